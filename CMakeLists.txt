@@ -34,6 +34,8 @@ endif()
 add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wswitch-enum -Werror -Wno-restrict
     -fno-omit-frame-pointer -fstack-protector-strong -fPIE -fpch-preprocess)
 add_link_options(-pie)
+# The compiler collects its garbage from 1 GB on, not from 128 MB on: a tenth of its time.
+add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1000000>)
 add_compile_definitions(_FILE_OFFSET_BITS=64 LUMEO_VERSION="${PROJECT_VERSION}")
 if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT LUMEO_SANITIZE)
     add_compile_definitions(_FORTIFY_SOURCE=2)
@@ -63,6 +65,14 @@ include_directories(${CMAKE_SOURCE_DIR})
 function(lumeo_speaks_messages)
     foreach(target ${ARGN})
         target_precompile_headers(${target} REUSE_FROM lumeo_precompiled)
+    endforeach()
+endfunction()
+
+# lumeo_seldom_runs(TARGET…): code whose speed nobody notices is hardly optimised, which halves the time of its
+# compilation. Not for a part of a daemon or the mount: the linker may take its copy of a template for all.
+function(lumeo_seldom_runs)
+    foreach(target ${ARGN})
+        target_compile_options(${target} PRIVATE $<$<NOT:$<CONFIG:Debug>>:-Og>)
     endforeach()
 endfunction()
 

@@ -11,6 +11,3 @@ target_precompile_headers(lumeo_precompiled PRIVATE <algorithm> <deque> <functio
 
 lumeo_room(rpc common/rpc LINKS lumeo_wire ${NNG_LIBRARY})
 lumeo_room(config common/config LINKS lumeo_base lumeo_env)
-
-add_executable(rpc_bench ${CMAKE_SOURCE_DIR}/bench/rpc_bench.cc)
-target_link_libraries(rpc_bench PRIVATE lumeo_rpc)

@@ -15,24 +15,10 @@
 
 namespace lumeofs::wire {
 
-// T is a generated table type with the object API (T::NativeTableType).
+// T is a table that is sent as a message of its own: codec.cc has a line for each.
 template <typename T>
-Bytes encode(const typename T::NativeTableType& message) {
-    flatbuffers::FlatBufferBuilder builder(512);
-    builder.Finish(T::Pack(builder, &message));
-    return Bytes(builder.GetBufferPointer(), builder.GetBufferPointer() + builder.GetSize());
-}
-
+Bytes encode(const typename T::NativeTableType& message);
 template <typename T>
-Result<typename T::NativeTableType> decode(View bytes) {
-    if (bytes.size() > kMaxBodyBytes) return Status(Errc::corrupt, "message is too large");
-    flatbuffers::Verifier verifier(bytes.data(), bytes.size(), kMaxVerifyDepth, kMaxVerifyTables);
-    if (!verifier.VerifyBuffer<T>(nullptr)) {
-        return Status(Errc::corrupt, "message does not have the form of its type");
-    }
-    typename T::NativeTableType message;
-    flatbuffers::GetRoot<T>(bytes.data())->UnPackTo(&message);
-    return message;
-}
+Result<typename T::NativeTableType> decode(View bytes);
 
 }  // namespace lumeofs::wire

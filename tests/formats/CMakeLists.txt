@@ -12,4 +12,6 @@ target_link_libraries(lumeo_formats PRIVATE lumeo_chunkd_service lumeo_consensus
 target_compile_definitions(lumeo_formats PRIVATE LUMEO_SCHEMAS="${schemas}"
     LUMEO_FIXTURES="${CMAKE_CURRENT_SOURCE_DIR}/fixtures" DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
 lumeo_speaks_messages(lumeo_formats)
+set_target_properties(lumeo_formats PROPERTIES UNITY_BUILD ${LUMEO_ROOMS_AT_ONCE})
+lumeo_seldom_runs(lumeo_formats)
 add_test(NAME formats COMMAND lumeo_formats)

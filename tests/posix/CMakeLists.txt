@@ -8,6 +8,8 @@ target_include_directories(lfsx PRIVATE ${PROJECT_SOURCE_DIR})
 file(GLOB posix_conformance_sources CONFIGURE_DEPENDS conformance/*.cc)
 add_executable(posix_conformance ${posix_conformance_sources})
 target_include_directories(posix_conformance PRIVATE ${PROJECT_SOURCE_DIR})
+target_precompile_headers(posix_conformance PRIVATE conformance/framework.h)
+lumeo_seldom_runs(posix_conformance)
 
 add_test(NAME posix_tools COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/self_test)
 set_tests_properties(posix_tools PROPERTIES ENVIRONMENT BUILD=${CMAKE_BINARY_DIR} TIMEOUT 300)

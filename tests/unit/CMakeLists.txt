@@ -1,13 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 # One test binary per room, from tests/unit/<room path>/*_test.cc (the tree mirrors the source).
+add_library(lumeo_test_main OBJECT test_main.cc)
+lumeo_seldom_runs(lumeo_test_main)
+
 function(lumeo_unit name dir)
     cmake_parse_arguments(UNIT "" "" "LINKS" ${ARGN})
     file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/${dir}/*_test.cc
         ${CMAKE_CURRENT_SOURCE_DIR}/${dir}/ops/*_test.cc ${CMAKE_CURRENT_SOURCE_DIR}/${dir}/fixture.cc)
     set_property(GLOBAL APPEND PROPERTY lumeo_unit_sources ${sources})
-    add_executable(unit_${name} ${CMAKE_CURRENT_SOURCE_DIR}/test_main.cc ${sources})
+    add_executable(unit_${name} ${sources})
+    lumeo_seldom_runs(unit_${name})
     set_target_properties(unit_${name} PROPERTIES UNITY_BUILD ${LUMEO_ROOMS_AT_ONCE})
-    target_link_libraries(unit_${name} PRIVATE ${UNIT_LINKS} doctest::doctest)
+    target_link_libraries(unit_${name} PRIVATE ${UNIT_LINKS} lumeo_test_main doctest::doctest)
     target_compile_definitions(unit_${name} PRIVATE DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
     # Only where there is some: a path in the command keeps a compiler cache from serving other clones.
     if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${dir}/testdata)

@@ -22,7 +22,7 @@ Configuration config_of(uint64_t epoch, std::vector<ShrinkMark> marks = {}) {
 struct Facts {
     Configuration ours = config_of(5);
     Configuration grant = config_of(5);
-    OwnFacts own{NodeId{1}, nullptr, Role::serving, true, false, false};
+    OwnFacts own{NodeId{1}, nullptr, replication::Role::serving, true, false, false};
     WriteFacts write;
     ReadFacts read;
 
@@ -127,7 +127,7 @@ TEST_CASE("repeats, roles and newer configurations") {
         CHECK(f.plan().step == WriteStep::join);
     }
     SUBCASE("recovering") {
-        f.own.role = Role::recovering;
+        f.own.role = replication::Role::recovering;
         CHECK(f.plan().step == WriteStep::wait);
     }
     SUBCASE("newer epoch") {
@@ -135,12 +135,12 @@ TEST_CASE("repeats, roles and newer configurations") {
         CHECK(f.plan().step == WriteStep::ask);
     }
     SUBCASE("small at a secondary") {
-        f.own.role = Role::member;
+        f.own.role = replication::Role::member;
         f.own.self = NodeId{2};
         CHECK(f.plan().step == WriteStep::forward);
     }
     SUBCASE("large at a secondary") {
-        f.own.role = Role::member;
+        f.own.role = replication::Role::member;
         f.own.self = NodeId{2};
         f.write.range.length = f.write.payload_bytes = f.write.write_limit = kForwardMax + 1;
         f.write.checksum_count = piece_count(0, kForwardMax + 1);
@@ -164,9 +164,9 @@ TEST_CASE("reads: undecided ranges only at the primary, older epochs if nothing 
     CHECK(f.plan_a_read().step == ReadStep::serve);
     f.read.undecided = true;
     CHECK(f.plan_a_read().step == ReadStep::serve);
-    f.own.role = Role::recovering;
+    f.own.role = replication::Role::recovering;
     CHECK(f.plan_a_read().step == ReadStep::wait);
-    f.own.role = Role::member;
+    f.own.role = replication::Role::member;
     f.own.self = NodeId{2};
     CHECK(f.plan_a_read().step == ReadStep::redirect);
     f.read.undecided = false;
@@ -182,7 +182,7 @@ TEST_CASE("reads: undecided ranges only at the primary, older epochs if nothing 
 
 TEST_CASE("messages of a primary") {
     const Configuration ours = config_of(5);
-    OwnFacts own{NodeId{2}, &ours, Role::member, false, false};
+    OwnFacts own{NodeId{2}, &ours, replication::Role::member, false, false};
     Configuration theirs = config_of(5);
     ReplicaFacts message{
         &theirs, NodeId{1}, {Epoch{5}, Incarnation{3}}, {Epoch{5}, Incarnation{3}}, false};
