@@ -56,6 +56,8 @@ pkg_check_modules(SQLITE3 REQUIRED IMPORTED_TARGET sqlite3)
 find_package(spdlog REQUIRED)
 find_package(doctest REQUIRED)
 find_library(NNG_LIBRARY nng REQUIRED)
+find_library(PROMETHEUS_LIBRARY prometheus-cpp-core REQUIRED)
+find_library(MICROHTTPD_LIBRARY microhttpd REQUIRED)
 find_program(FLATC flatc REQUIRED)
 
 include_directories(${CMAKE_SOURCE_DIR})
@@ -68,8 +70,8 @@ function(lumeo_speaks_messages)
     endforeach()
 endfunction()
 
-# lumeo_seldom_runs(TARGET…): code whose speed nobody notices is hardly optimised, which halves the time of its
-# compilation. Not for a part of a daemon or the mount: the linker may take its copy of a template for all.
+# lumeo_seldom_runs(TARGET…): code whose speed nobody notices is hardly optimised, and compiles in half the
+# time. Not for a room of a daemon or the mount: the linker might take its slow copy of a template for all.
 function(lumeo_seldom_runs)
     foreach(target ${ARGN})
         target_compile_options(${target} PRIVATE $<$<NOT:$<CONFIG:Debug>>:-Og>)
@@ -94,7 +96,7 @@ function(lumeo_room name dir)
 endfunction()
 
 enable_testing()
-foreach(room schema common metad chunkd client fuse mount-helper cli tests/world tests/unit tests/posix tests/sim
+foreach(room schema common metad chunkd client fuse mount-helper http cli tests/world tests/unit tests/posix tests/sim
         tests/fault tests/tidy tests/formats tests/fuzz bench)
     if(EXISTS ${CMAKE_SOURCE_DIR}/${room}/CMakeLists.txt)
         add_subdirectory(${room})
@@ -115,8 +117,19 @@ if(LUMEO_PLANTED_BUGS)
 endif()
 
 # mount(8) looks for its helper in /sbin and /usr/sbin only: `cmake --install build --prefix /usr`.
-set(programs lumeofs lumeofs-metad lumeofs-chunkd lumeofs-fuse)
+set(programs lumeofs lumeofs-metad lumeofs-chunkd lumeofs-chunkd-verify lumeofs-fuse)
 install(TARGETS ${programs} RUNTIME DESTINATION bin)
 install(TARGETS mount.fuse.lumeofs RUNTIME DESTINATION sbin)
+install(TARGETS lumeofs-http RUNTIME DESTINATION libexec/lumeofs)
+install(DIRECTORY packaging/monitoring packaging/logrotate DESTINATION share/lumeofs)
+# The names that manuals of such systems use. They are too common for anybody's PATH.
+set(aliases cluster-master datanode datanode-verify client)
+set(meant lumeofs-metad lumeofs-chunkd lumeofs-chunkd-verify lumeofs)
+file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/bin ${CMAKE_BINARY_DIR}/aliases)
+foreach(alias program IN ZIP_LISTS aliases meant)
+    file(CREATE_LINK ${program} ${CMAKE_BINARY_DIR}/bin/${alias} SYMBOLIC)
+    file(CREATE_LINK ../../../bin/${program} ${CMAKE_BINARY_DIR}/aliases/${alias} SYMBOLIC)
+endforeach()
+install(DIRECTORY ${CMAKE_BINARY_DIR}/aliases/ DESTINATION lib/lumeofs/bin)
 # What runs a cluster, without tests and benchmarks.
-add_custom_target(programs DEPENDS ${programs} mount.fuse.lumeofs)
+add_custom_target(programs DEPENDS ${programs} lumeofs-http mount.fuse.lumeofs)

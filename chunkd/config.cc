@@ -4,13 +4,12 @@
 #include <algorithm>
 #include <set>
 
+#include "common/base/words.h"
 #include "common/config/addresses.h"
 #include "common/config/json_config.h"
 
 namespace lumeofs::chunkd {
 namespace {
-
-constexpr uint64_t kMaxNode = 1'000'000;
 
 void read_masters(JsonConfig& json, ChunkdConfig* config) {
     auto masters = parse_metads(json.required_text("master_address"));
@@ -18,6 +17,12 @@ void read_masters(JsonConfig& json, ChunkdConfig* config) {
         return json.refuse("master_address", "a list such as \"h1:9100,h2:9100,h3:9100\"");
     }
     config->masters = std::move(*masters);
+    // Manuals of other systems name the HTTP port here. No metad takes RPC on it.
+    for (std::string& master : config->masters) {
+        if (!master.ends_with(":9000")) continue;
+        master = host_of(master) + ":9100";
+        config->remark = "master_address names port 9000, which is for HTTP: 9100 is taken";
+    }
 }
 
 void read_data_dirs(JsonConfig& json, ChunkdConfig* config) {
@@ -52,12 +57,14 @@ void read_reserved(JsonConfig& json) {
 
 Result<ChunkdConfig> read(JsonConfig json) {
     ChunkdConfig config;
-    config.node_id = NodeId{json.required_number("node_id", 1, kMaxNode)};
+    config.node_id = json.required_node("node_id");
     config.address = json.text("address", config.address);
     if (config.address.empty()) json.refuse("address", "a host name or address");
     if (has_port(config.address)) json.refuse("address", kNoPort);
     config.port = static_cast<uint16_t>(json.number("port", config.port, 0, 65535));
-    config.http_port = static_cast<uint16_t>(json.number("http_port", config.http_port, 0, 65535));
+    config.http_port = {
+        static_cast<uint16_t>(json.number("http_port", config.http_port.number, 0, 65535)),
+        !json.has("http_port")};
     read_data_dirs(json, &config);
     read_masters(json, &config);
     // The beat that renews the node lease stays within kBeat; slower settings are accepted for
@@ -76,13 +83,13 @@ Result<ChunkdConfig> read(JsonConfig json) {
     config.read_cache_size =
         json.number("read_cache_size", config.read_cache_size, 0, uint64_t{1} << 40, "bytes");
     config.scrub_rate_mbps =
-        static_cast<uint32_t>(json.number("scrub_rate_mbps", 0, 0, 1'000, "megabits per second"));
+        static_cast<uint32_t>(json.number("scrub_rate_mbps", 0, 0, 1'000, "megabytes per second"));
     JsonConfig log = json.section("log");
     parse_log_level(log.choice("level", "info", {"trace", "debug", "info", "warn", "error", "off"}),
                     &config.log.level);
     config.log.file = log.text("file", "");
     config.log.json = log.choice("format", "text", {"text", "json"}) == "json";
-    config.log.program = "lumeofs-chunkd/" + config.node_id.to_string();
+    config.log.program = chunkd_name(config.node_id);
     read_reserved(json);
     LFS_TRY(json.finish());
     return config;

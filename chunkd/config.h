@@ -12,6 +12,7 @@
 #include "common/base/log.h"
 #include "common/base/result.h"
 #include "common/env/file_system.h"
+#include "common/env/http_companion.h"
 
 namespace lumeofs::chunkd {
 
@@ -19,7 +20,7 @@ struct ChunkdConfig {
     NodeId node_id;
     std::string address = "127.0.0.1";
     uint16_t port = 10101;  // 0: a free one
-    uint16_t http_port = 10001;
+    HttpPort http_port = {10001, true};
     std::vector<std::string> data_dirs;  // each is one disk
     std::vector<std::string> masters;    // host:port of every metad
     Nanos heartbeat_interval = kBeat;
@@ -32,6 +33,7 @@ struct ChunkdConfig {
     uint32_t scrub_rate_mbps = 0;       // 0 = no scrub in the background
     Nanos gc_delay = 86'400 * kSecond;  // removed chunks stay in the trash this long [18]
     LogOptions log;
+    std::string remark;  // for the log, about what the file says
 
     // For tests and the simulator: sizes of the store's files, 0 = the store's defaults.
     uint64_t wal_segment_size = 0;

@@ -20,7 +20,9 @@ int main(int argc, char** argv) {
         program.fail(why);
         loop.stop();
     };
-    chunkd::ChunkdEnv env{loop, program.fs(), transport, system_random(), fail};
+    if (!program.config().remark.empty()) LFS_LOG(warn, "{}", program.config().remark);
+    HttpCompanion http(loop);
+    chunkd::ChunkdEnv env{loop, program.fs(), transport, system_random(), fail, &http};
     auto server = std::make_unique<chunkd::ChunkdServer>(env, program.config());
     Status started;
     loop.run_and_wait([&] { started = server->start(); });

@@ -3,37 +3,29 @@
 
 #include <algorithm>
 
-#include "chunkd/replication/driver.h"
+#include "chunkd/admin/admin_service.h"
 #include "chunkd/service/chunk_service.h"
 #include "chunkd/service/identity.h"
 #include "chunkd/service/metad_duties.h"
-#include "chunkd/service/metad_link.h"
 #include "chunkd/service/peer_links.h"
-#include "chunkd/store/trash_delay.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
+#include "common/base/words.h"
 #include "common/rpc/server.h"
 #include "common/wire/frame.h"
 
 namespace lumeofs::chunkd {
 
-namespace {
-
-constexpr Nanos kHousekeeping = kSecond;
-constexpr Nanos kScrubEvery = kSecond / 10;  // reading holds up the loop: half of its time at most
-constexpr uint32_t kTrashPerRound = 64;
-constexpr Nanos kRepairAgain = 60 * kSecond;
-constexpr size_t kRepairsPerRound = 32;
-constexpr const char* kRelease = LUMEO_VERSION;
-
-}  // namespace
-
 ChunkdServer::ChunkdServer(const ChunkdEnv& env, const ChunkdConfig& config)
-    : env_(env), config_(config), prng_(env.seed), housekeeping_(env.loop), scrubbing_(env.loop) {}
+    : env_(env),
+      config_(config),
+      prng_(env.seed),
+      requests_(env.loop, [this] { return store_->disk_time(); }) {}
 
 ChunkdServer::~ChunkdServer() {
     alive_.reset();
-    stop_timers();
+    admin_.reset();
+    upkeep_.reset();
     server_.reset();
     duties_.reset();
     metad_.reset();
@@ -48,12 +40,17 @@ std::vector<std::string> ChunkdServer::store_dirs() const {
     return dirs;
 }
 
-Status ChunkdServer::start() {
+Status ChunkdServer::open_disks() {
     std::vector<std::string> dirs;
     for (const std::string& dir : store::mounted_dirs(env_.fs, store_dirs())) {
         dirs.push_back(parent_dir(dir));
     }
     LFS_ASSIGN(identity_, NodeIdentity::open(env_.fs, dirs, config_.node_id, prng_));
+    return identity_->has_cluster() ? open_store() : Status();
+}
+
+Status ChunkdServer::start() {
+    LFS_TRY(open_disks());
     peers_ = std::make_unique<PeerLinks>(env_.loop,
                                          env_.transport,
                                          prng_.fork("peers"),
@@ -66,22 +63,26 @@ Status ChunkdServer::start() {
                                                          [this](NodeId node) {
                                                              if (driver_) driver_->peer_down(node);
                                                          }});
-    if (identity_->has_cluster()) LFS_TRY(open_store());
     LFS_TRY(listen());
+    if (env_.http) LFS_TRY(env_.http->start("chunkd", address(), config_.http_port));
     MetadLinkEvents on;
     on.fill_register = [this](wire::RegisterT* message) {
         message->node = config_.node_id.value;
         message->uuid_high = identity_->uuid_high;
         message->uuid_low = identity_->uuid_low;
         message->address = address();
-        message->http_address = config_.address + ":" + std::to_string(config_.http_port);
+        const std::string http = env_.http ? env_.http->address() : "";
+        message->http_address = http.empty() ? config_.address + ":0" : http;
         message->zone = config_.zone;
-        message->release = kRelease;
+        message->release = LUMEO_VERSION;
         if (duties_) message->disks = duties_->disks();
     };
     on.on_registered = [this](const wire::RegisterReplyT& reply) { registered(reply); };
     on.on_refused = [this](const Status& status) { fail(status); };
-    on.fill_heartbeat = [this](wire::HeartbeatT* beat) { duties_->fill_heartbeat(beat); };
+    on.fill_heartbeat = [this](wire::HeartbeatT* beat) {
+        duties_->fill_heartbeat(beat);
+        if (requests_.lately().count > 0) beat->disk_p99_ns = store_->disk_p99();
+    };
     on.on_beat = [this](const wire::HeartbeatReplyT& reply) { duties_->on_beat(reply); };
     on.on_beat_lost = [this] { duties_->on_beat_lost(); };
     on.on_configs = [this](const wire::ConfigReplyT& made) {
@@ -95,6 +96,14 @@ Status ChunkdServer::start() {
         prng_.fork("metad"),
         MetadLinkOptions{config_.masters, config_.heartbeat_interval, [this] { return hello(); }},
         std::move(on));
+    admin_ = std::make_unique<AdminService>(env_.loop,
+                                            env_.transport,
+                                            Here{OwnLoop(env_.loop),
+                                                 env_.fs,
+                                                 chunkd_name(config_.node_id),
+                                                 requests_,
+                                                 *metad_,
+                                                 env_.http});
     metad_->start();
     return Status();
 }
@@ -126,11 +135,7 @@ Status ChunkdServer::open_store() {
         duties_->report_holdings();
     };
     options.on_bad_block = [this](const store::BadBlock& bad) {
-        if (!driver_ || stopped_) return;
-        env_.loop.post([this, bad, alive = std::weak_ptr<char>(alive_)] {
-            if (alive.expired() || !driver_ || stopped_ || !driver_->started()) return;
-            repair(bad);
-        });
+        if (upkeep_) upkeep_->mend(bad);
     };
     LFS_ASSIGN(store_, store::ChunkStore::open(env_.fs, env_.loop, std::move(options)));
     replication::Outside& outside = *this;
@@ -166,10 +171,13 @@ Status ChunkdServer::listen() {
         return Status();
     };
     on.on_request = [this](RpcPeer& peer, RpcRequest request) {
+        if (request.method == static_cast<uint16_t>(Method::admin)) {
+            return admin_->router().on_request(request, peer.address());
+        }
         if (!driver_ || stopped_) {
             return request.responder.reply(Status(Errc::unavailable, "this chunkd is starting"));
         }
-        serve_request(*driver_, peer.hello(), std::move(request));
+        serve_request(*driver_, requests_, peer.hello(), std::move(request));
     };
     on.on_push = [this](RpcPeer& peer, const RpcPush& push) {
         if (driver_ && !stopped_) serve_push(*driver_, peer.hello(), push);
@@ -208,15 +216,20 @@ void ChunkdServer::registered(const wire::RegisterReplyT& reply) {
     duties_->start(reply);
     driver_->start(incarnation_, reply.min_write_replicas, ChunkId{reply.last_chunk});
     peers_->learn(reply.nodes);
-    if (housekeeping_.running()) return;
-    housekeeping_.repeat(kHousekeeping, [this] { housekeeping(); });
-    if (config_.scrub_rate_mbps != 0) scrub();
+    if (upkeep_) return;
+    upkeep_ = std::make_unique<Upkeep>(
+        env_.loop,
+        *store_,
+        *driver_,
+        prng_.fork("upkeep"),
+        Upkeep::Options{config_.scrub_rate_mbps * kMegabyte, config_.gc_delay});
+    admin_->begin_serving(*driver_, *upkeep_);
 }
 
 void ChunkdServer::fail(const Status& status) {
     LFS_LOG(error, "{}", status.to_string());
     stopped_ = true;
-    stop_timers();
+    end_upkeep();
     if (driver_) driver_->stop();
     if (metad_) metad_->stop(false, {});
     env_.loop.post([this, status, alive = std::weak_ptr<char>(alive_)] {
@@ -225,51 +238,9 @@ void ChunkdServer::fail(const Status& status) {
     });
 }
 
-void ChunkdServer::repair(const store::BadBlock& bad) {
-    driver_->repair(bad.chunk, {bad.block}, [](const Status& status) {
-        ignore(status, "it stays in quarantine: repair_again");
-    });
-}
-
-// The others may have been away when these blocks were met. From anywhere in the list, so that the
-// hopeless ones hold up no others.
-void ChunkdServer::repair_again() {
-    const std::vector<store::BadBlock> bad = store_->quarantine();
-    if (bad.empty() || !driver_->started()) return;
-    const uint64_t first = prng_.below(bad.size());
-    for (size_t i = 0; i < std::min(bad.size(), kRepairsPerRound); ++i) {
-        repair(bad[(first + i) % bad.size()]);
-    }
-}
-
-// Trash that is old enough is freed; a slice of the disks is read and verified.
-void ChunkdServer::housekeeping() {
-    if (env_.loop.now() - repaired_at_ >= kRepairAgain) {
-        repaired_at_ = env_.loop.now();
-        repair_again();
-    }
-    const Nanos now = env_.loop.wall_now();
-    const Nanos delay = store::trash_delay(store_->space(), config_.gc_delay);
-    if (now > delay) {
-        auto purged = store_->purge_trash(now - delay, kTrashPerRound, [](const Status& s) {
-            ignore(s, "purged again in the next round");
-        });
-        ignore(purged, "tried again in the next round");
-    }
-}
-
-// Bad blocks are told to on_bad_block.
-void ChunkdServer::scrub() {
-    const uint64_t per_second = (uint64_t{config_.scrub_rate_mbps} << 20) / 8 / kBlockSize;
-    const Nanos began = env_.loop.now();
-    store_->scrub(static_cast<uint32_t>(per_second * kScrubEvery / kSecond));
-    const Nanos took = env_.loop.now() - began;
-    scrubbing_.start(std::max(kScrubEvery - took, took), [this] { scrub(); });
-}
-
-void ChunkdServer::stop_timers() {
-    housekeeping_.stop();
-    scrubbing_.stop();
+void ChunkdServer::end_upkeep() {
+    if (admin_) admin_->end_serving();
+    upkeep_.reset();
 }
 
 void ChunkdServer::stop(std::function<void()> done) {
@@ -278,7 +249,7 @@ void ChunkdServer::stop(std::function<void()> done) {
         return;
     }
     stopped_ = true;
-    stop_timers();
+    end_upkeep();
     if (driver_) driver_->stop();
     if (duties_) duties_->stop();
     if (store_) ignore(store_->flush(), "the disk was taken out; its log is replayed");
@@ -309,6 +280,10 @@ bool ChunkdServer::push_node(NodeId node, Method method, Bytes body) {
 }
 
 bool ChunkdServer::node_up(NodeId node) const { return peers_->is_up(node); }
+
+bool ChunkdServer::node_away(NodeId node, Nanos patience) const {
+    return peers_->is_away(node, patience);
+}
 
 void ChunkdServer::call_metad(wire::NodeOpUnion op,
                               Nanos timeout,

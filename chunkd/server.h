@@ -21,6 +21,7 @@
 #include "common/base/prng.h"
 #include "common/env/file_system.h"
 #include "common/env/loop.h"
+#include "common/env/request_stats.h"
 #include "common/env/transport.h"
 
 namespace lumeofs {
@@ -32,10 +33,12 @@ class Driver;
 
 namespace lumeofs::chunkd {
 
+class AdminService;
 class MetadDuties;
 class MetadLink;
 class NodeIdentity;
 class PeerLinks;
+class Upkeep;
 
 struct ChunkdEnv {
     Loop& loop;
@@ -43,6 +46,7 @@ struct ChunkdEnv {
     Transport& transport;
     uint64_t seed = 0;  // from the system's random source; the simulator's is its own
     std::function<void(const Status&)> on_failure;  // the process must end with this error
+    HttpCompanion* http = nullptr;
 };
 
 class ChunkdServer final : private replication::Outside {
@@ -55,6 +59,8 @@ public:
     // config: a data directory is foreign or missing, an address cannot be listened on. busy:
     // another chunkd runs on it. corrupt, io: damage.
     Status start();
+    // The first part of start(), alone: for a tool that reads the disks while no chunkd runs.
+    Status open_disks();
     // Clean stop; `done` (may be empty) when metad knows or half a second later. The object may be
     // destroyed at any time instead: that is a crash.
     void stop(std::function<void()> done);
@@ -73,11 +79,7 @@ private:
     Status listen();
     void registered(const wire::RegisterReplyT& reply);
     Hello hello() const;
-    void housekeeping();
-    void scrub();
-    void stop_timers();
-    void repair(const store::BadBlock& bad);
-    void repair_again();
+    void end_upkeep();
     void fail(const Status& status);
 
     // replication::Outside
@@ -90,6 +92,7 @@ private:
                    RpcDone done) override;
     bool push_node(NodeId node, Method method, Bytes body) override;
     bool node_up(NodeId node) const override;
+    bool node_away(NodeId node, Nanos patience) const override;
     void call_metad(wire::NodeOpUnion op,
                     Nanos timeout,
                     std::function<void(Result<wire::ConfigReplyT>)> done) override;
@@ -97,6 +100,7 @@ private:
     ChunkdEnv env_;
     ChunkdConfig config_;
     Prng prng_;
+    RequestStats requests_;
     Incarnation incarnation_;
     bool stopped_ = false;
     std::unique_ptr<NodeIdentity> identity_;
@@ -106,9 +110,8 @@ private:
     std::unique_ptr<replication::Driver> driver_;
     std::unique_ptr<MetadDuties> duties_;
     std::unique_ptr<RpcServer> server_;
-    Timer housekeeping_;
-    Timer scrubbing_;
-    Nanos repaired_at_ = 0;
+    std::unique_ptr<Upkeep> upkeep_;
+    std::unique_ptr<AdminService> admin_;
     std::shared_ptr<char> alive_ = std::make_shared<char>();
 };
 

@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-lumeo_room(cli cli LINKS lumeo_client lumeo_config lumeo_rpc)
+lumeo_room(cli cli LINKS lumeo_remote lumeo_prometheus lumeo_config)
 add_executable(lumeofs main.cc)
 target_link_libraries(lumeofs PRIVATE lumeo_cli)
 add_executable(lumeofs-embedded embedded/main.cc embedded/cluster.cc)

@@ -5,11 +5,43 @@
 #include <algorithm>
 #include <cstdlib>
 
+#include <sstream>
+#include "common/base/words.h"
 #include "common/config/addresses.h"
 #include "common/env/daemon.h"
 
 namespace lumeofs::cli {
 namespace {
+
+void add_word(CLI::App& parser, std::string spelled, Json& given) {
+    const bool optional = spelled.starts_with('[');
+    if (optional) spelled = spelled.substr(1, spelled.size() - 2);
+    const auto word = std::ranges::find(words(), spelled, &Word::spelled);
+    LFS_ASSERT(word != words().end());
+    const bool operand = !spelled.starts_with("--");
+    const std::string name = spelled.substr(0, spelled.find('='));
+    std::string key = name.substr(operand ? 0 : 2);
+    for (char& c : key) c = c == '-' ? '_' : static_cast<char>(std::tolower(c));
+    if (!operand && name == spelled) {
+        parser.add_flag_callback(
+            name, [key, &given] { given.set(key, true); }, word->help);
+        return;
+    }
+    const auto keep = [key, operand, &given](const std::string& value) {
+        given.set(key, value);
+        if (operand && given["*"].is_null()) given.set("*", value);
+    };
+    const std::string kind = operand ? "" : spelled.substr(name.size() + 1);
+    CLI::Option* option = parser.add_option_function<std::string>(name, keep, word->help);
+    option->type_name(kind)->required(operand && !optional);
+    if (kind != "N" && kind != "PORT") return;
+    option->check([most = kind == "N" ? UINT32_MAX : UINT16_MAX](const std::string& value) {
+        if (parse_number(value).value_or(UINT64_MAX) <= most) return std::string();
+        return "a whole number up to " + std::to_string(most) + " is expected, not '" + value + "'";
+    });
+}
+
+bool is_local(const Command& command) { return command.name.starts_with("dev"); }
 
 // The command that was given is remembered; a command within a group before its group.
 void add_commands(CLI::App& app, Arguments* out) {
@@ -20,7 +52,9 @@ void add_commands(CLI::App& app, Arguments* out) {
             grouped ? app.get_subcommand(std::string(command.name.substr(0, space))) : &app;
         const std::string name(grouped ? command.name.substr(space + 1) : command.name);
         CLI::App* parser = group->add_subcommand(name, command.help);
-        if (command.add_options != nullptr) command.add_options(*parser, *out);
+        const char* common = is_local(command) ? " --dir=DIR" : " --metads=LIST --dir=DIR --json";
+        std::istringstream takes(command.run ? std::string(command.takes) + common : "");
+        for (std::string word; takes >> word;) add_word(*parser, word, out->given);
         if (command.run == nullptr) parser->require_subcommand(1);
         parser->callback([out, &command] {
             if (out->command == nullptr) out->command = &command;
@@ -53,21 +87,25 @@ Arguments parse_arguments(const std::vector<std::string>& args) {
         std::string what = unknown ? "there is no command '" + args[0] + "'" : error.what();
         if (early) what = args[0] + " stands behind the command: lumeofs status " + args[0] + " …";
         out.exit_status = kExitUsage;
-        out.text = "lumeofs: " + what + " (see lumeofs --help)\n";
-    }
-    if (out.metads.empty() && out.cluster.dir.empty()) {
-        if (const char* known = std::getenv("LUMEOFS_METADS")) out.metads = known;
-    }
-    if (out.exit_status < 0 && !out.metads.empty()) {
-        auto parsed = parse_metads(out.metads);
-        if (parsed) {
-            out.cluster.metads = *parsed;
-        } else {
-            out.exit_status = kExitUsage;
-            out.text = "lumeofs: --metads '" + out.metads +
-                       "': " + std::string(parsed.status().text()) +
-                       "; HOST:PORT,HOST:PORT… is expected\n";
+        std::string reached;
+        for (const CLI::App* at = &app; !at->get_subcommands().empty();) {
+            at = at->get_subcommands()[0];
+            reached += " " + at->get_name();
         }
+        out.text = "lumeofs: " + what + " (see lumeofs" + reached + " --help)\n";
+    }
+    if (out.exit_status >= 0 || is_local(*out.command)) return out;
+    std::string metads = out.given["metads"].text();
+    if (metads.empty() && out.given["dir"].is_null()) {
+        if (const char* known = std::getenv("LUMEOFS_METADS")) metads = known;
+    }
+    if (metads.empty()) return out;
+    if (const auto parsed = parse_metads(metads)) {
+        out.metads = *parsed;
+    } else {
+        out.exit_status = kExitUsage;
+        out.text = "lumeofs: --metads '" + metads + "': " + std::string(parsed.status().text()) +
+                   "; HOST:PORT,HOST:PORT… is expected\n";
     }
     return out;
 }

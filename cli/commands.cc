@@ -1,151 +1,172 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/commands.h"
 
-#include <CLI/CLI.hpp>
-
+#include "cli/dev.h"
+#include "cli/ops/ops.h"
 #include "cli/transfer.h"
 
 namespace lumeofs::cli {
 namespace {
 
-using Parser = CLI::App;
-using Given = const Arguments&;
-
-// -------------------------------------------------------------------------------- a local cluster
-
-void dev_dir(Parser& parser, Arguments& out) {
-    parser.add_option("--dir", out.dev.dir, "Its directory [~/.lumeofs-dev]");
-}
-
-void dev_up_options(Parser& parser, Arguments& out) {
-    parser.add_option("--metads", out.dev.metads, "1, 3 or 5 metadata servers [3]");
-    parser.add_option("--chunkds", out.dev.chunkds, "Chunk servers [3]");
-    parser.add_option("--base-port", out.dev.base_port, "Ports are this plus 1, 2 … [19000]");
-    parser.add_option("--mount", out.dev.mount, "Where to mount [DIR/mnt]");
-    parser.add_flag("--embedded", out.dev.embedded, "All in one process");
-    dev_dir(parser, out);
-}
-
-void dev_down_options(Parser& parser, Arguments& out) {
-    parser.add_flag("--purge", out.dev.purge, "Delete its data too");
-    dev_dir(parser, out);
-}
-
-void dev_status_options(Parser& parser, Arguments& out) {
-    parser.add_flag("--json", out.dev.json, "As JSON");
-    dev_dir(parser, out);
-}
-
-void dev_daemon(Parser& parser, Arguments& out) {
-    parser.add_option("NAME", out.dev.name, "metad1, chunkd2 …")->required();
-    dev_dir(parser, out);
-}
-
-// ------------------------------------------------------------------------------------ any cluster
-
-void which_cluster(Parser& parser, Arguments& out) {
-    parser.add_option("--metads", out.metads, "HOST:PORT,HOST:PORT… [$LUMEOFS_METADS]");
-    parser.add_option("--dir", out.cluster.dir, "Of a local cluster [~/.lumeofs-dev]");
-    parser.add_flag("--json", out.cluster.json, "As JSON");
-}
-
-void chunks_options(Parser& parser, Arguments& out) {
-    parser.add_option("--node", out.cluster.node, "Only those of this node");
-    which_cluster(parser, out);
-}
-
-void one_chunk(Parser& parser, Arguments& out) {
-    parser.add_option("CHUNK", out.cluster.chunk, "Its number, as logs name it")->required();
-    which_cluster(parser, out);
-}
-
-void one_node(Parser& parser, Arguments& out) {
-    parser.add_option("NODE_ID", out.cluster.node, "As it is configured")->required();
-    which_cluster(parser, out);
-}
-
-void one_path(Parser& parser, Arguments& out) {
-    parser.add_option("PATH", out.cluster.path, "From the root of the file system")->required();
-    which_cluster(parser, out);
-}
-
-void from_here(Parser& parser, Arguments& out) {
-    parser.add_option("LOCAL", out.from, "File or directory")->required();
-    parser.add_option("REMOTE", out.to, "Path in the file system")->required();
-    which_cluster(parser, out);
-}
-
-void from_there(Parser& parser, Arguments& out) {
-    parser.add_option("REMOTE", out.from, "Path in the file system")->required();
-    parser.add_option("LOCAL", out.to, "File or directory")->required();
-    which_cluster(parser, out);
+template <int (*Run)(const DevOptions&)>
+int local(Call& call) {
+    DevOptions options;
+    options.dir = call["dir"].text();
+    options.name = call["name"].text();
+    options.embedded = call["embedded"].flag();
+    options.purge = call["purge"].flag();
+    options.json = call.as_json();
+    if (!call["metads"].is_null()) options.metads = call["metads"].number();
+    if (!call["chunkds"].is_null()) options.chunkds = call["chunkds"].number();
+    if (!call["base_port"].is_null()) options.base_port = call["base_port"].number();
+    if (!call["mount"].is_null()) options.mount = call["mount"].text();
+    return Run(options);
 }
 
 constexpr Command kCommands[] = {
-    {"dev", "A local cluster on loopback, with its mount", nullptr, nullptr},
-    {"dev up", "Start it and mount it", dev_up_options, [](Given a) { return dev_up(a.dev); }},
-    {"dev down", "Unmount and stop it", dev_down_options, [](Given a) { return dev_down(a.dev); }},
-    {"dev status", "What runs", dev_status_options, [](Given a) { return dev_status(a.dev); }},
-    {"dev start", "Start one daemon again", dev_daemon, [](Given a) { return dev_start(a.dev); }},
-    {"dev stop", "End one daemon cleanly", dev_daemon, [](Given a) { return dev_stop(a.dev); }},
-    {"dev leader",
-     "Print the name of the leading metad",
-     dev_dir,
-     [](Given a) { return dev_leader(a.dev); }},
-    {"dev healthy",
-     "Exit status 0 when all is well",
-     dev_dir,
-     [](Given a) { return dev_healthy(a.dev); }},
-    {"status", "Is anything wrong?", which_cluster, [](Given a) { return show_status(a.cluster); }},
-    {"nodes", "The chunk servers", which_cluster, [](Given a) { return show_nodes(a.cluster); }},
-    {"chunks",
-     "Chunks and where they are",
-     chunks_options,
-     [](Given a) { return show_chunks(a.cluster); }},
-    {"chunk", "One of them", one_chunk, [](Given a) { return show_chunk(a.cluster); }},
-    {"sessions", "Clients", which_cluster, [](Given a) { return show_sessions(a.cluster); }},
-    {"raft",
-     "Consensus as each metad sees it",
-     which_cluster,
-     [](Given a) { return show_raft(a.cluster); }},
-    {"raft members",
-     "Who belongs to the group, with which disk",
-     which_cluster,
-     [](Given a) { return show_members(a.cluster); }},
-    {"raft readmit",
-     "Take in a metad that lost its disk; it must run",
-     one_node,
-     [](Given a) { return change_group(a.cluster, "raft readmit"); }},
+    {"status", "Is anything wrong, and what helps?", "--watch --nagios", show_status},
+    {"explain", "Cause, impact and cure of a problem", "[CODE]", explain},
+    {"doctor", "Try all links, clocks and disks", "", doctor},
+    {"events", "What has happened", "--limit=N", show_events},
+    {"mute", "Take a known problem out of health and alerts", "CODE [NODE] --for=TIME --end", mute},
+
+    {"nodes", "All daemons", "", list_nodes},
+    {"node", "Stop, empty, remove or replace one"},
+    {"node list", "All daemons", "", list_nodes},
+    {"node show", "One of them, with its disks", "NODE", show_node},
+    {"node can-stop", "Exit status 0 if nobody would notice", "NODE", can_stop},
+    {"node maintenance",
+     "Let a chunkd be away for a while",
+     "NODE --hours=N --end",
+     set_maintenance},
+    {"node decommission", "Move all copies off a chunkd", "NODE --wait --stop", decommission},
+    {"node remove",
+     "Take out a chunkd that is empty, or lost",
+     "NODE --lost --chunks=N",
+     remove_node},
+    {"node readmit", "Take in a chunkd that lost its disk, or was removed", "NODE", readmit_node},
+
+    {"raft", "The group of the metads", "", show_raft},
+    {"raft status", "Consensus as each metad sees it", "", show_raft},
+    {"raft members", "Who belongs to the group, with which disk", "", show_members},
+    {"raft add", "Take in a new metad; it must run", "NODE --learner", add_member},
+    {"raft promote", "Give a learner a vote", "NODE", promote_member},
+    {"raft remove", "Take out a metad", "NODE", remove_member},
+    {"raft transfer", "Let another metad lead", "[NODE]", transfer_leadership},
+    {"raft compact", "Cut the log of a metad, or of the leader", "[NODE]", compact_log},
+    {"raft readmit", "Take in a metad that lost its disk; it must run", "NODE", readmit_member},
     {"raft recover",
      "Go on from the only disk that is left; its metad must run",
-     one_node,
-     [](Given a) { return change_group(a.cluster, "raft recover"); }},
-    {"node", "One chunk server", nullptr, nullptr},
-    {"node readmit",
-     "Take in a chunkd that lost its disk",
-     one_node,
-     [](Given a) { return readmit_node(a.cluster); }},
-    {"file", "Files", nullptr, nullptr},
-    {"file info",
-     "What is stored of a file",
-     one_path,
-     [](Given a) { return show_file(a.cluster); }},
-    {"upload",
-     "Copy into the file system",
-     from_here,
-     [](Given a) { return upload(a.cluster, a.from, a.to); }},
-    {"download",
-     "Copy out of the file system",
-     from_there,
-     [](Given a) { return download(a.cluster, a.from, a.to); }},
+     "NODE",
+     recover_group},
+
+    {"recovery", "New copies for those that were lost", "--wait", show_recovery},
+    {"recovery status", "How far it is", "--wait", show_recovery},
+    {"recovery start", "Wait no longer for chunkds that are away", "--wait", start_recovery},
+    {"recovery speed", "Of all copying", "SPEED", set_speed},
+    {"rebalance", "Fill all chunkds alike", "--wait", show_rebalance},
+    {"rebalance status", "How far it is", "--wait", show_rebalance},
+    {"rebalance start", "It ends by itself", "--wait", start_rebalance},
+    {"rebalance stop", "What has moved stays", "", stop_rebalance},
+    {"gc", "The space of deleted and moved chunks", "--wait", show_garbage},
+    {"gc status", "What waits to be freed", "--wait", show_garbage},
+    {"gc run", "Free it", "--now --wait", collect_garbage},
+    {"scrub", "Read all of a chunkd, and mend it"},
+    {"scrub status", "How far it is", "NODE --wait", show_scrub},
+    {"scrub start", "From the beginning", "NODE --rate-mbps=N --wait", start_scrub},
+
+    {"chunks", "Chunks, their files and their nodes", "--node=NODE --state=STATE", list_chunks},
+    {"chunk", "One of them", "[CHUNK]", show_chunk},
+    {"chunk list", "All of them", "--node=NODE --state=STATE", list_chunks},
+    {"chunk show", "Its file and its nodes", "CHUNK", show_chunk},
+    {"chunk repair", "Read all its copies, and mend them", "CHUNK", repair_chunk},
+    {"file", "Files"},
+    {"file info", "What is stored of a file", "FILE", show_file},
     {"verify",
-     "Compare by checksum",
-     from_here,
-     [](Given a) { return verify(a.cluster, a.from, a.to); }},
+     "Read and mend all copies of FILE; or compare a local one with REMOTE",
+     "FILE [REMOTE]",
+     verify},
+    {"upload", "Copy into the file system", "LOCAL [REMOTE]", upload},
+    {"download", "Copy out of the file system", "REMOTE [LOCAL]", download},
+    {"ls", "List a directory", "[REMOTE]", list_directory},
+    {"cat", "Print a file", "REMOTE", print_file},
+    {"rm", "Delete a file, or an empty directory", "REMOTE", remove_file},
+
+    {"sessions", "All clients", "", list_clients},
+    {"client", "Mounts, and other clients"},
+    {"client list", "All of them", "", list_clients},
+    {"client evict", "End a session; what it has not written is lost", "SESSION", evict_client},
+
+    {"top", "Nodes, clients and operations, live", "--count=N --sort=BY", top},
+    {"stats", "A line a second", "[WHOSE] --count=N", show_stats},
+    {"profile", "Where the time of each operation goes", "[WHOSE] --seconds=N", show_profile},
+    {"slow", "The last slow requests", "[NODE]", show_slow},
+    {"metrics", "Of all daemons, for Prometheus", "--textfile=FILE", show_metrics},
+    {"config", "Settings"},
+    {"config get", "Those that hold now", "[KEY]", show_config},
+    {"api", "Any request of the HTTP API", "METHOD PATH [ARGUMENTS] --node=NODE", call_api},
+
+    {"dev", "A local cluster on loopback, with its mount"},
+    {"dev up",
+     "Start it and mount it",
+     "--metads=N --chunkds=N --base-port=PORT --mount=DIR --embedded",
+     local<dev_up>},
+    {"dev down", "Unmount and stop it", "--purge", local<dev_down>},
+    {"dev status", "What runs", "--json", local<dev_status>},
+    {"dev start", "Start one daemon again", "NAME", local<dev_start>},
+    {"dev stop", "End one daemon cleanly", "NAME", local<dev_stop>},
+    {"dev leader", "Print the name of the leading metad", "", local<dev_leader>},
+    {"dev healthy", "Exit status 0 when all is well", "", local<dev_healthy>},
+};
+
+constexpr Word kWords[] = {
+    {"ARGUMENTS", "A JSON object"},
+    {"CHUNK", "Its number, as logs name it"},
+    {"CODE", "As status names it: NODE_DOWN …"},
+    {"FILE", "A path from the root of the file system, or an inode"},
+    {"KEY", "Only this one"},
+    {"LOCAL", "File or directory"},
+    {"METHOD", "GET, POST or DELETE"},
+    {"NAME", "metad1, chunkd2 …"},
+    {"NODE", "master-1, datanode-2 …, a node_id or a host"},
+    {"PATH", "Below /api/v1; /routes lists them"},
+    {"REMOTE", "A path from the root of the file system"},
+    {"SESSION", "As `lumeofs client list` names it"},
+    {"SPEED", "slow, normal or fast"},
+    {"WHOSE", "The path of a mount, or a node [the leader]"},
+    {"--base-port=PORT", "Ports are this plus 1, 2 …; those of HTTP 500 more [19000]"},
+    {"--chunkds=N", "Chunk servers [3]"},
+    {"--chunks=N", "Give up so many chunks, of which it has the last copy"},
+    {"--count=N", "End after so many looks"},
+    {"--dir=DIR", "Of a local cluster [~/.lumeofs-dev]"},
+    {"--embedded", "All in one process"},
+    {"--end", "End it"},
+    {"--for=TIME", "30m, 4h … up to 7d [4h]"},
+    {"--hours=N", "For so long its chunks are not copied [4]"},
+    {"--json", "As JSON"},
+    {"--learner", "It keeps a copy of the metadata, and has no vote"},
+    {"--limit=N", "So many [100]"},
+    {"--lost", "It is away, and will not come back"},
+    {"--metads=LIST", "HOST:PORT,HOST:PORT… [$LUMEOFS_METADS]"},
+    {"--metads=N", "1, 3 or 5 metadata servers [3]"},
+    {"--mount=DIR", "Where to mount [DIR/mnt]"},
+    {"--nagios", "One line, and exit status 0 to 3"},
+    {"--node=NODE", "Of this node"},
+    {"--now", "Also what is younger than the safety delay"},
+    {"--purge", "Delete its data too"},
+    {"--rate-mbps=N", "Of reading [200]"},
+    {"--seconds=N", "Of the next so many seconds [since the start]"},
+    {"--sort=BY", "Nodes by name, read, write, latency or used [name]"},
+    {"--state=STATE", "Only those that are ok, short, missing or lost"},
+    {"--stop", "Keep the chunkd after all"},
+    {"--textfile=FILE", "Replace this file, for node_exporter"},
+    {"--wait", "Until it is done"},
+    {"--watch", "Again every two seconds"},
 };
 
 }  // namespace
 
 std::span<const Command> commands() { return kCommands; }
+std::span<const Word> words() { return kWords; }
 
 }  // namespace lumeofs::cli

@@ -7,17 +7,16 @@
 
 #include <cstdio>
 #include <filesystem>
-#include <nlohmann/json.hpp>
 
-#include "cli/admin_client.h"
 #include "cli/dev_layout.h"
 #include "cli/dev_mount.h"
 #include "cli/process.h"
+#include "common/admin/admin_client.h"
+#include "common/base/words.h"
+#include "common/env/daemon.h"
 
 namespace lumeofs::cli {
 namespace {
-
-using nlohmann::json;
 
 constexpr Nanos kHealthPatience = 60 * kSecond;
 constexpr Nanos kStartPatience = 30 * kSecond;
@@ -138,34 +137,25 @@ Status wait_until_it_listens(const DevDaemon& daemon, Nanos deadline) {
 
 struct Health {
     bool all_online = false;  // every chunkd
-    bool whole = false;       // and the cluster sees no problem at all
+    bool whole = false;       // and no copy and no vote is lacking
     std::string leader;       // name
     std::string text;         // why not, one line
 };
 
 Health health_of(AdminClient& admin, const Place& place, Nanos patience) {
     Health health;
-    auto answer = admin.ask({.what = "status"}, patience);
-    if (!answer) {
-        health.text = answer.status().text();
+    const ApiAnswer answer = admin.ask_leader({"GET", "/cluster/status"}, patience);
+    if (!answer.is_ok()) {
+        health.text = answer.error_text();
         return health;
     }
-    const json status = json::parse(*answer, nullptr, false);
-    if (!status.is_object()) {
-        health.text = "the leader's answer is no JSON";
-        return health;
-    }
-    size_t online = 0;
-    for (const json& node : status.value("chunkds", json::array())) {
-        online += node.value("state", "") == "online";
-    }
+    const Json& status = answer.json;
+    const size_t online = status["chunkds"]["online"].number();
     health.all_online = online >= place.shape.chunkds;  // some may have been added by hand
-    health.whole = health.all_online && status.value("health", "") == "healthy";
-    health.leader =
-        "metad" + std::to_string(status.value("raft", json::object()).value("leader", 0u));
-    for (const json& problem : status.value("problems", json::array())) {
-        if (!problem.is_object()) continue;
-        health.text += (health.text.empty() ? "" : "; ") + problem.value("text", "");
+    health.whole = health.all_online && status["stable"].flag();
+    health.leader = "metad" + parse_node_name(status["raft"]["leader_id"].text()).to_string();
+    for (const Json& problem : status["problems"].items()) {
+        health.text += (health.text.empty() ? "" : "; ") + problem["title"].text();
     }
     if (health.text.empty() && !health.all_online) {
         health.text = std::to_string(online) + " of " + std::to_string(place.shape.chunkds) +
@@ -261,6 +251,10 @@ void print_place(const Place& place, const char* what) {
                 place.shape.metads,
                 place.shape.chunkds,
                 place.shape.mount.c_str());
+    if (!place.shape.embedded) {
+        std::printf("HTTP:    curl http://127.0.0.1:%d/api/v1/cluster/status\n",
+                    place.daemons[0].port + kDevHttpOffset);
+    }
     const std::string dir = place.dir == default_dev_dir() ? "" : " --dir " + place.dir;
     std::printf(
         "look:    lumeofs status%s\nend it:  lumeofs dev down%s\n", dir.c_str(), dir.c_str());
@@ -338,26 +332,28 @@ int dev_status(const DevOptions& options) {
     Health health;
     {
         AdminClient admin(metads_of(place->shape));
-        health = health_of(admin, *place, kAskPatience);
+        health = health_of(admin, *place, AdminClient::kElectionPatience);
     }
     const pid_t mount = mount_pid(place->dir, place->shape);
     const bool mounted = mount != 0 && is_mounted(place->shape.mount);
     const bool good = health.whole && mounted;
     if (options.json) {
-        json out = {{"dir", place->dir},
-                    {"health", health.whole ? "healthy" : "trouble"},
-                    {"problems", health.text},
-                    {"leader", health.leader},
-                    {"mount", {{"path", place->shape.mount}, {"mounted", mounted}, {"pid", mount}}},
-                    {"daemons", json::array()}};
+        std::vector<Json> daemons;
         for (const DevDaemon& daemon : place->daemons) {
-            out["daemons"].push_back({{"name", daemon.name},
-                                      {"role", daemon.role},
-                                      {"node", daemon.node},
-                                      {"port", daemon.port},
-                                      {"pid", pid_of(daemon)}});
+            daemons.push_back({{"name", daemon.name},
+                               {"role", daemon.role},
+                               {"node", daemon.node},
+                               {"port", daemon.port},
+                               {"pid", pid_of(daemon)}});
         }
-        std::printf("%s\n", out.dump(2).c_str());
+        const Json out = {
+            {"dir", place->dir},
+            {"health", health.whole ? "healthy" : "trouble"},
+            {"problems", health.text},
+            {"leader", health.leader},
+            {"mount", {{"path", place->shape.mount}, {"mounted", mounted}, {"pid", mount}}},
+            {"daemons", daemons}};
+        std::printf("%s\n", out.indented().c_str());
         return good ? 0 : kNotWhole;
     }
     std::printf("%s\n", health.whole ? "healthy" : ("trouble: " + health.text).c_str());
@@ -382,7 +378,7 @@ int with_daemon(const DevOptions& options, int (*act)(const DevDaemon&)) {
     if (!place) return trouble(place.status());
     std::string names;
     for (const DevDaemon& daemon : place->daemons) {
-        if (daemon.name == options.name) return act(daemon);
+        if (daemon.node == parse_node_name(options.name).value) return act(daemon);
         names += " " + daemon.name;
     }
     return trouble(Status(Errc::inval, "no daemon '" + options.name + "'; known:" + names));
@@ -411,7 +407,7 @@ int dev_leader(const DevOptions& options) {
     auto place = find_place(options);
     if (!place) return trouble(place.status());
     AdminClient admin(metads_of(place->shape));
-    const Health health = health_of(admin, *place, kAskPatience);
+    const Health health = health_of(admin, *place, AdminClient::kElectionPatience);
     if (health.leader.empty()) return trouble(Status(Errc::unavailable, health.text));
     std::printf("%s\n", health.leader.c_str());
     return 0;

@@ -7,14 +7,12 @@
 #include <algorithm>
 #include <cstdlib>
 #include <filesystem>
-#include <nlohmann/json.hpp>
 
 #include "cli/process.h"
+#include "common/admin/json.h"
 
 namespace lumeofs::cli {
 namespace {
-
-using Json = nlohmann::ordered_json;
 
 constexpr const char* kHost = "127.0.0.1";
 
@@ -23,14 +21,14 @@ uint16_t port_of(const DevShape& shape, uint64_t node) {
 }
 
 Json metad_config(const DevShape& shape, const DevDaemon& daemon) {
-    Json peers = Json::array();
+    std::vector<Json> peers;
     for (uint32_t i = 1; i <= shape.metads; ++i) {
         peers.push_back({{"node_id", i}, {"address", kHost}, {"port", port_of(shape, i)}});
     }
     return {{"node_id", daemon.node},
             {"address", kHost},
             {"port", daemon.port},
-            {"http_port", 0},
+            {"http_port", shape.embedded ? 0 : daemon.port + kDevHttpOffset},
             {"data_dir", daemon.data_dir},
             {"peers", peers},
             {"default_replicas", std::min(3u, shape.chunkds)},
@@ -46,7 +44,7 @@ Json chunkd_config(const DevShape& shape, const DevDaemon& daemon) {
     return {{"node_id", daemon.node},
             {"address", kHost},
             {"port", daemon.port},
-            {"http_port", 0},
+            {"http_port", shape.embedded ? 0 : daemon.port + kDevHttpOffset},
             {"data_dir", daemon.data_dir},
             {"master_address", masters},
             {"reserve_percent", 1},
@@ -70,7 +68,7 @@ DevDaemon daemon_of(const std::string& dir,
     daemon.data_dir = stem;
     const Json config =
         role == "metad" ? metad_config(shape, daemon) : chunkd_config(shape, daemon);
-    daemon.config = config.dump(2) + "\n";
+    daemon.config = config.indented() + "\n";
     return daemon;
 }
 
@@ -86,11 +84,10 @@ Status check_shape(const DevShape& shape) {
                       "--chunkds " + std::to_string(shape.chunkds) + ": from 1 to " +
                           std::to_string(kMaxDevChunkds) + " are possible");
     }
-    const uint64_t last = uint64_t{shape.base_port} + kFirstChunkdNode + kMaxDevChunkds;
-    if (shape.base_port < 1'024 || last > 65'535) {
+    if (shape.base_port < 1'024 || shape.base_port > 64'000) {
         return Status(
             Errc::config,
-            "--base-port " + std::to_string(shape.base_port) + ": from 1024 to 65000 is possible");
+            "--base-port " + std::to_string(shape.base_port) + ": from 1024 to 64000 is possible");
     }
     return ok_status();
 }
@@ -117,16 +114,17 @@ std::vector<std::string> metads_of(const DevShape& shape) {
 std::string manifest_text(const std::string& self, const std::string& dir, const DevShape& shape) {
     const std::string program = shell_quoted(self) + " dev ";
     const std::string where = " --dir " + shell_quoted(dir);
-    Json out = {{"daemons", Json::array()}};
+    std::vector<Json> daemons;
     for (const DevDaemon& daemon : daemons_of(dir, shape)) {
-        out["daemons"].push_back({{"name", daemon.name},
-                                  {"role", daemon.role},
-                                  {"pid_file", daemon.pid_file},
-                                  {"restart", program + "start " + daemon.name + where}});
+        daemons.push_back({{"name", daemon.name},
+                           {"role", daemon.role},
+                           {"pid_file", daemon.pid_file},
+                           {"restart", program + "start " + daemon.name + where}});
     }
-    out["leader"] = program + "leader" + where;
-    out["healthy"] = program + "healthy" + where;
-    return out.dump(2) + "\n";
+    const Json out = {{"daemons", daemons},
+                      {"leader", program + "leader" + where},
+                      {"healthy", program + "healthy" + where}};
+    return out.indented() + "\n";
 }
 
 std::string shape_text(const DevShape& shape) {
@@ -135,24 +133,22 @@ std::string shape_text(const DevShape& shape) {
                       {"base_port", shape.base_port},
                       {"mount", shape.mount},
                       {"embedded", shape.embedded}};
-    return out.dump(2) + "\n";
+    return out.indented() + "\n";
 }
 
 Result<DevShape> parse_shape(const std::string& text, const std::string& file_name) {
-    const Json in = Json::parse(text, nullptr, false);
+    const Json in = Json::parse(text);
     const Status wrong(Errc::config, file_name + " does not describe a local cluster");
-    if (!in.is_object()) return wrong;
     for (const char* key : {"metads", "chunkds", "base_port"}) {
-        if (!in.contains(key) || !in[key].is_number_unsigned()) return wrong;
+        if (in[key].number() == 0 || in[key].number() > UINT16_MAX) return wrong;
     }
-    if (!in.contains("mount") || !in["mount"].is_string()) return wrong;
+    if (in["mount"].is_null()) return wrong;
     DevShape shape;
-    shape.metads = in["metads"].get<uint32_t>();
-    shape.chunkds = in["chunkds"].get<uint32_t>();
-    shape.base_port = in["base_port"].get<uint16_t>();
-    shape.mount = in["mount"].get<std::string>();
-    shape.embedded =
-        in.contains("embedded") && in["embedded"].is_boolean() && in["embedded"].get<bool>();
+    shape.metads = static_cast<uint32_t>(in["metads"].number());
+    shape.chunkds = static_cast<uint32_t>(in["chunkds"].number());
+    shape.base_port = static_cast<uint16_t>(in["base_port"].number());
+    shape.mount = in["mount"].text();
+    shape.embedded = in["embedded"].flag();
     LFS_TRY(check_shape(shape).with_context(file_name));
     return shape;
 }

@@ -17,6 +17,8 @@ namespace lumeofs::cli {
 inline constexpr uint64_t kFirstChunkdNode = 101;
 inline constexpr uint32_t kMaxDevChunkds = 64;
 
+inline constexpr int kDevHttpOffset = 500;  // from the port of a daemon to that of its HTTP
+
 struct DevShape {
     uint32_t metads = 3;
     uint32_t chunkds = 3;

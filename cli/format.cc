@@ -1,25 +1,43 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/format.h"
 
+#include <unistd.h>
 #include <algorithm>
 #include <cstdio>
+#include <sstream>
 
 namespace lumeofs::cli {
 
-std::string size_text(uint64_t bytes) {
-    const char* const units[] = {"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
-    size_t unit = 0;
-    auto value = static_cast<double>(bytes);
-    while (value >= 1023.95 && unit + 1 < std::size(units)) {
-        value /= 1024;
-        ++unit;
-    }
-    char text[32];
-    std::snprintf(text, sizeof text, unit == 0 ? "%.0f %s" : "%.1f %s", value, units[unit]);
+namespace {
+
+std::string value_text(std::string_view key, const Json& value) {
+    if (value.is_null() || value.text().empty()) return "-";
+    if (value.compact() == "true" || value.compact() == "false") return value.flag() ? "yes" : "no";
+    if (key.ends_with("bytes") || key.starts_with("bytes") || key.ends_with("size"))
+        return size_text(value.number());
+    if (key.ends_with("_percent")) return format("{:.0f} %", value.real());
+    if (key.ends_with("_mbps")) return format("{:.1f} MB/s", value.real());
+    if (!key.ends_with("_ms")) return printable(value.text());
+    if (value.real() >= 10'000) return time_text(static_cast<Nanos>(value.real()) * kMillisecond);
+    return format("{:.{}f} ms", value.real(), value.real() > 0 && value.real() < 10 ? 2 : 0);
+}
+
+}  // namespace
+
+void print(std::string_view text) {
+    std::fwrite(text.data(), 1, text.size(), stdout);
+    std::fflush(stdout);
+}
+
+void begin_screen() { print(isatty(STDOUT_FILENO) == 1 ? "\033[H\033[2J" : "\n"); }
+
+std::string printable(std::string text) {
+    std::ranges::replace_if(
+        text, [](unsigned char c) { return c < ' ' || c == 0x7f; }, '?');
     return text;
 }
 
-std::string table_text(const std::vector<std::vector<std::string>>& rows) {
+std::string table_text(const Rows& rows) {
     std::vector<size_t> widths;
     for (const auto& row : rows) {
         widths.resize(std::max(widths.size(), row.size()));
@@ -34,6 +52,57 @@ std::string table_text(const std::vector<std::vector<std::string>>& rows) {
         out += '\n';
     }
     return out;
+}
+
+std::string table_text(const Json& items, std::string_view columns) {
+    const std::vector<Json> list = items.items();
+    Rows rows(list.size() + 1);
+    std::istringstream words{std::string(columns)};
+    for (std::string column; words >> column;) {
+        const std::string key = column.substr(column.find('=') + 1);
+        const size_t dot = key.find('.');
+        rows[0].push_back(column.substr(0, column.find('=')));
+        for (size_t i = 0; i < list.size(); ++i) {
+            const Json outer = list[i][key.substr(0, dot)];
+            rows[i + 1].push_back(
+                value_text(key, dot == std::string::npos ? outer : outer[key.substr(dot + 1)]));
+        }
+    }
+    return table_text(rows);
+}
+
+std::string record_text(const Json& record) {
+    Rows rows;
+    for (const std::string& key : record.keys()) {
+        const Json value = record[key];
+        if (value.is_null() || value.is_object() || value.compact().starts_with('[')) continue;
+        rows.push_back({key, value_text(key, value)});
+    }
+    return table_text(rows);
+}
+
+std::string message_text(const Json& answer) { return answer["message"].text() + "\n"; }
+
+std::string task_text(const Json& task) {
+    const std::string state = task["state"].text();
+    const std::string why = task["why"].is_null() ? "" : ": " + task["why"].text();
+    const uint64_t done = task["done"].number(), left = task["left"].number();
+    if (state == "idle" || state == "done")
+        return format("{}: {}{}", task["kind"].text(), state, why);
+    const uint64_t all = std::max<uint64_t>(done + left, 1);
+    std::string text = format("{}: [{:.<20}] {} of {}",
+                              task["kind"].text(),
+                              std::string(done * 20 / all, '#'),
+                              done,
+                              done + left);
+    if (state != "running") return text + ", " + state + why;
+    text += format(", {:.0f} MB/s", task["rate_mbps"].real());
+    const Json eta = task["eta_seconds"];
+    return text +
+           (eta.is_null()
+                ? ""
+                : ", " + time_text(static_cast<Nanos>(eta.number()) * kSecond) + " left") +
+           why;
 }
 
 }  // namespace lumeofs::cli

@@ -1,16 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
-// Text for people: sizes and small tables. Pure.
+// Answers as text for people: tables, records, tasks. Pure, but for those that print.
 #pragma once
 
-#include <cstdint>
-#include <string>
-#include <vector>
+#include <fmt/format.h>
+
+#include "common/admin/json.h"
+#include "common/base/words.h"
 
 namespace lumeofs::cli {
 
-// "0 B", "1.5 GiB"
-std::string size_text(uint64_t bytes);
+using fmt::format;
+using Rows = std::vector<std::vector<std::string>>;
+
+void print(std::string_view text);
+void begin_screen();  // a terminal is cleared, a file gets an empty line
+// Users choose the names of files, and administrators read them: no character steers a terminal.
+std::string printable(std::string text);
+
 // Columns as wide as needed, two spaces between; the first row is the heading.
-std::string table_text(const std::vector<std::vector<std::string>>& rows);
+std::string table_text(const Rows& rows);
+// `columns`: "HEADING=key HEADING=key.inner …". The end of a key says how its value is shown.
+std::string table_text(const Json& items, std::string_view columns);
+std::string record_text(const Json& record);  // a line for each plain field that has a value
+std::string message_text(const Json& answer);
+std::string task_text(const Json& task);  // without the end of the line
 
 }  // namespace lumeofs::cli

@@ -10,14 +10,15 @@
 using namespace lumeofs;
 
 int main(int argc, char** argv) {
-    const auto given = cli::parse_arguments(std::vector<std::string>(argv + 1, argv + argc));
-    if (given.exit_status >= 0) {
-        std::fputs(given.text.c_str(), given.exit_status == 0 ? stdout : stderr);
-        return given.exit_status;
+    const auto typed = cli::parse_arguments(std::vector<std::string>(argv + 1, argv + argc));
+    if (typed.exit_status >= 0) {
+        std::fputs(typed.text.c_str(), typed.exit_status == 0 ? stdout : stderr);
+        return typed.exit_status;
     }
     LogOptions log;
     log.level = LogLevel::off;  // what matters is said once, by the command itself
     log.program = "lumeofs";
     init_log(log);
-    return given.command->run(given);
+    cli::Call call(typed.given, typed.metads);
+    return typed.command->run(call);
 }

@@ -20,6 +20,8 @@
 
 extern char** environ;
 
+#include "common/env/daemon.h"
+
 namespace lumeofs::cli {
 namespace {
 
@@ -179,12 +181,6 @@ Nanos time_now() {
 void look_again_later(Nanos pause) {
     timespec time = {pause / kSecond, pause % kSecond};
     nanosleep(&time, nullptr);
-}
-
-std::string own_path() {
-    char target[4096];
-    const ssize_t length = readlink("/proc/self/exe", target, sizeof target);
-    return length <= 0 ? "" : std::string(target, static_cast<size_t>(length));
 }
 
 std::string own_directory() {

@@ -47,7 +47,6 @@ void look_again_later(Nanos pause = 20 * kMillisecond);
 
 // Directory of the running executable, "" if unknown.
 std::string own_directory();
-std::string own_path();
 bool write_whole_file(const std::string& path, const std::string& text);  // by rename
 Result<std::string> read_whole_file(const std::string& path);
 Status make_directories(const std::string& path);

@@ -8,18 +8,18 @@
 #include <cstdio>
 #include <filesystem>
 #include <memory>
-#include <nlohmann/json.hpp>
 #include <set>
 
 #include "cli/format.h"
 #include "cli/process.h"
-#include "cli/remote_fs.h"
+#include "client/remote/remote_fs.h"
 #include "common/base/checksum.h"
 
 namespace lumeofs::cli {
 namespace {
 
 namespace files = std::filesystem;
+using client::RemoteFs;
 
 constexpr size_t kPiece = size_t{1} << 20;
 
@@ -56,23 +56,26 @@ public:
                      size_text(speed(now)).c_str(),
                      name_.c_str());
     }
+    void file_stored(const std::string& path, uint64_t sum) {
+        stored_ = format("{} {}, checksum {:016x}\n", path, size_text(in_file_), sum);
+    }
     void problem(const std::string& text) { problems_.push_back(text); }
 
     // Prints the outcome; the exit status.
     int finish(bool as_json) const {
         if (shown_) std::fputs("\r\033[K", stderr);
         if (as_json) {
-            const nlohmann::json out = {{"action", verb_},
-                                        {"files", files_},
-                                        {"bytes", bytes_},
-                                        {"bytes_per_second", speed(time_now())},
-                                        {"problems", problems_}};
-            std::printf("%s\n",
-                        out.dump(2, ' ', false, nlohmann::json::error_handler_t::replace).c_str());
+            const Json out = {{"action", verb_},
+                              {"files", files_},
+                              {"bytes", bytes_},
+                              {"bytes_per_second", speed(time_now())},
+                              {"problems", std::vector<Json>(problems_.begin(), problems_.end())}};
+            print(out.indented() + "\n");
         } else {
             for (const std::string& text : problems_) {
                 std::fprintf(stderr, "lumeofs: %s\n", text.c_str());
             }
+            if (files_ == 1) print(stored_);
             std::printf("%s: %llu files, %s, %s/s, %zu problems\n",
                         verb_,
                         static_cast<unsigned long long>(files_),
@@ -93,7 +96,7 @@ private:
     const bool shown_;
     const Nanos start_;
     Nanos last_shown_ = 0;
-    std::string name_;
+    std::string name_, stored_;
     uint64_t size_ = 0, in_file_ = 0, files_ = 0, bytes_ = 0;
     std::vector<std::string> problems_;
 };
@@ -133,18 +136,21 @@ void upload_file(RemoteFs& remote,
     auto handle = remote.create(to, attr.st_mode & 07777);
     if (!handle) return report.problem(handle.status().to_string());
     Status status;
+    uint64_t sum = 0;
     for (uint64_t offset = 0; status.is_ok();) {
         Buffer piece = Buffer::allocate(kPiece);
         const size_t count = std::fread(piece.mutable_data(), 1, kPiece, file.get());
         if (std::ferror(file.get())) report.problem("cannot read " + from);
         if (count == 0) break;
+        sum = checksum_seeded({piece.data(), count}, sum);
         status = remote.write(*handle, offset, piece.slice(0, count));
         offset += count;
         report.bytes_done(count);
     }
     const Status synced = remote.close_written(*handle);
     if (status.is_ok()) status = synced;
-    if (!status.is_ok()) report.problem(to + ": " + status.to_string());
+    if (!status.is_ok()) return report.problem(to + ": " + status.to_string());
+    report.file_stored(to, sum);
 }
 
 void upload_tree(RemoteFs& remote, const std::string& from, const std::string& to, Report& report) {
@@ -162,7 +168,8 @@ void upload_tree(RemoteFs& remote, const std::string& from, const std::string& t
 // Gives the file's bytes, piece by piece.
 template <typename Take>
 Status read_remote(RemoteFs& remote, InodeId file, Take take) {
-    LFS_ASSIGN(const client::HandleId handle, remote.open(file));
+    LFS_ASSIGN(const client::Opened opened, remote.open(file));
+    const client::HandleId handle = opened.handle;
     Status status;
     for (uint64_t offset = 0;;) {
         auto data = remote.read(handle, offset, kPiece);
@@ -291,9 +298,16 @@ void verify_tree(RemoteFs& remote,
     }
 }
 
-Status connect(RemoteFs& remote, const ClusterOptions& options) {
-    LFS_ASSIGN(const auto metads, metads_to_ask(options));
-    return remote.connect(metads);
+// `work` gets the file system and the path in it that was given.
+int with_remote(Call& call, const std::function<Result<int>(RemoteFs&, const std::string&)>& work) {
+    client::ClientOptions options;
+    options.metads = call.admin().metads();
+    options.mount_path = "lumeofs";
+    RemoteFs fs;
+    if (const Status up = fs.connect(options); !up.is_ok())
+        return call.complain(api_error(503, "no_leader", up.text()));
+    const Result<int> result = work(fs, call["remote"].is_null() ? "/" : call["remote"].text());
+    return result ? *result : call.complain(api_error(500, "failed", result.status().to_string()));
 }
 
 std::string last_part(const std::string& path) {
@@ -305,36 +319,74 @@ std::string last_part(const std::string& path) {
 }  // namespace
 
 // As cp: what goes onto an existing directory goes into it.
-int upload(const ClusterOptions& options, const std::string& local, const std::string& remote) {
-    RemoteFs fs;
-    if (const Status up = connect(fs, options); !up.is_ok()) return complain(up);
-    Report report("upload");
-    auto there = fs.find(remote);
-    const bool into = there && is_directory(*there);
-    upload_tree(fs, local, into ? below(remote, last_part(local)) : remote, report);
-    return report.finish(options.json);
+int upload(Call& call) {
+    return with_remote(call, [&call](RemoteFs& fs, const std::string& remote) {
+        const std::string local = call["local"].text();
+        Report report("upload");
+        auto there = fs.find(remote);
+        const bool into = there && is_directory(*there);
+        upload_tree(fs, local, into ? below(remote, last_part(local)) : remote, report);
+        return report.finish(call.as_json());
+    });
 }
 
-int download(const ClusterOptions& options, const std::string& remote, const std::string& local) {
-    RemoteFs fs;
-    if (const Status up = connect(fs, options); !up.is_ok()) return complain(up);
-    Report report("download");
-    auto there = fs.find(remote);
-    if (there) {
+int download(Call& call) {
+    return with_remote(call, [&call](RemoteFs& fs, const std::string& remote) -> Result<int> {
+        const std::string local = call["local"].is_null() ? "." : call["local"].text();
+        LFS_ASSIGN(const client::Attr there, fs.find(remote));
+        Report report("download");
         const bool into = files::is_directory(local) && !last_part(remote).empty();
-        download_tree(fs, remote, *there, into ? below(local, last_part(remote)) : local, report);
-    } else {
-        report.problem(there.status().to_string());
-    }
-    return report.finish(options.json);
+        download_tree(fs, remote, there, into ? below(local, last_part(remote)) : local, report);
+        return report.finish(call.as_json());
+    });
 }
 
-int verify(const ClusterOptions& options, const std::string& local, const std::string& remote) {
-    RemoteFs fs;
-    if (const Status up = connect(fs, options); !up.is_ok()) return complain(up);
-    Report report("verify");
-    verify_tree(fs, local, remote, report);
-    return report.finish(options.json);
+int compare(Call& call) {
+    return with_remote(call, [&call](RemoteFs& fs, const std::string& remote) {
+        Report report("verify");
+        verify_tree(fs, call["file"].text(), remote, report);
+        return report.finish(call.as_json());
+    });
+}
+
+int list_directory(Call& call) {
+    return with_remote(call, [&call](RemoteFs& fs, const std::string& remote) -> Result<int> {
+        LFS_ASSIGN(const client::Attr there, fs.find(remote));
+        std::set<std::string> names;
+        if (is_directory(there)) {
+            LFS_ASSIGN(const auto entries, fs.list(there.ino));
+            for (const auto& entry : entries)
+                names.insert(entry.name + (S_ISDIR(entry.type << 12) ? "/" : ""));
+        } else {
+            names.insert(remote);
+        }
+        return call.tell(api_list(std::vector<Json>(names.begin(), names.end())),
+                         [](const Json& list) {
+                             std::string text;
+                             for (const Json& name : list["items"].items())
+                                 text += printable(name.text()) + "\n";
+                             return text;
+                         });
+    });
+}
+
+int print_file(Call& call) {
+    return with_remote(call, [](RemoteFs& fs, const std::string& remote) -> Result<int> {
+        LFS_ASSIGN(const client::Attr there, fs.find(remote));
+        if (!is_file(there)) return Status(Errc::inval, remote + " is no regular file");
+        LFS_TRY(read_remote(
+            fs, there.ino, [](View part) { std::fwrite(part.data(), 1, part.size(), stdout); }));
+        if (std::fflush(stdout) != 0 || std::ferror(stdout))
+            return Status(Errc::io, "cannot write the output");
+        return 0;
+    });
+}
+
+int remove_file(Call& call) {
+    return with_remote(call, [](RemoteFs& fs, const std::string& remote) -> Result<int> {
+        LFS_TRY(fs.remove(remote).with_context(remote));
+        return 0;
+    });
 }
 
 }  // namespace lumeofs::cli

@@ -50,10 +50,15 @@ uint64_t OpTracker::add(const Caller& caller,
     return serial;
 }
 
-void OpTracker::remove(uint64_t serial) {
+void OpTracker::remove(uint64_t serial, Errc outcome, uint64_t bytes) {
     auto it = running_.find(serial);
     if (it == running_.end()) return;
-    auto op = by_op_.find(it->second.op);
+    const Entry& entry = it->second;
+    stats_.end({entry.name, {}, entry.ino, entry.started, entry.started},
+               &TimeParts::peers,
+               !is_failure(outcome),
+               bytes);
+    auto op = by_op_.find(entry.op);
     if (op != by_op_.end() && op->second == serial) by_op_.erase(op);
     running_.erase(it);
 }
@@ -117,7 +122,7 @@ void OpTracker::expire() {
                 it->second.name,
                 it->second.ino.to_string(),
                 errc_name(code));
-        remove(serial);
+        remove(serial, code);
         give_up(code);
     }
     schedule();
@@ -126,7 +131,7 @@ void OpTracker::expire() {
 void OpTracker::give_up_all(Errc code) {
     while (!running_.empty()) {
         auto give_up = std::move(running_.begin()->second.give_up);
-        remove(running_.begin()->first);
+        remove(running_.begin()->first, code);
         give_up(code);
     }
 }

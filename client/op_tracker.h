@@ -16,7 +16,7 @@
 #include <utility>
 
 #include "client/types.h"
-#include "common/env/loop.h"
+#include "common/env/request_stats.h"
 
 namespace lumeofs::client {
 
@@ -42,7 +42,8 @@ public:
         std::function<void(Errc)> give_up;
     };
 
-    OpTracker(Loop& loop, Options options) : loop_(loop), options_(options), timer_(loop) {}
+    OpTracker(Loop& loop, Options options)
+        : loop_(loop), options_(options), timer_(loop), stats_(loop) {}
 
     OpId new_op() { return ++last_op_; }
 
@@ -62,12 +63,13 @@ public:
             call(std::move(result));
         };
         const uint64_t serial = add(caller, name, ino, [finish](Errc code) { finish(code); });
-        return [this, serial, answer, finish, abandoned = std::move(abandoned)](Result<T> result) {
+        return [this, serial, name, answer, finish, abandoned = std::move(abandoned)](
+                   Result<T> result) {
             if (!*answer) {
                 if (abandoned && result.is_ok()) abandoned(*result);
                 return;
             }
-            remove(serial);
+            remove(serial, result.code(), result.is_ok() ? bytes_of(name, *result) : 0);
             finish(std::move(result));
         };
     }
@@ -78,13 +80,20 @@ public:
     // Answers everything that runs with `code`.
     void give_up_all(Errc code);
     const std::map<uint64_t, Entry>& running() const { return running_; }
+    const RequestStats& stats() const { return stats_; }
 
 private:
     uint64_t add(const Caller& caller,
                  const char* name,
                  InodeId ino,
                  std::function<void(Errc)> give_up);
-    void remove(uint64_t serial);
+    void remove(uint64_t serial, Errc outcome, uint64_t bytes = 0);
+    template <typename T>
+    static uint64_t bytes_of(std::string_view name, const T& result) {
+        if constexpr (std::is_same_v<T, ReadData>) return result.size;
+        if constexpr (std::is_same_v<T, uint64_t>) return name == "write" ? result : 0;
+        return 0;
+    }
     void schedule();
     void expire();
     Nanos due(const Entry& entry) const;  // when to give it up; 0 = never
@@ -98,6 +107,7 @@ private:
     std::map<uint64_t, Entry> running_;  // by start
     std::map<OpId, uint64_t> by_op_;
     Timer timer_;
+    RequestStats stats_;
 };
 
 }  // namespace lumeofs::client

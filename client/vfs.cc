@@ -85,6 +85,7 @@ InodeId Vfs::root() const { return mount_->names.root(); }
 OpId Vfs::new_op() { return mount_->tracker.new_op(); }
 void Vfs::interrupt(OpId op) { mount_->tracker.interrupt(op); }
 ClientStatus Vfs::status() const { return mount_->status(); }
+const RequestStats& Vfs::requests() const { return mount_->tracker.stats(); }
 std::vector<OpStatus> Vfs::waiting() const { return mount_->waiting(); }
 
 // --- names

@@ -33,7 +33,7 @@
 
 #include "client/types.h"
 #include "common/base/prng.h"
-#include "common/env/loop.h"
+#include "common/env/request_stats.h"
 #include "common/env/transport.h"
 
 namespace lumeofs::client {
@@ -65,6 +65,7 @@ public:
     void interrupt(OpId op);
     ClientStatus status() const;
     std::vector<OpStatus> waiting() const;  // that part of it alone
+    const RequestStats& requests() const;
 
     // --- names ------------------------------------------------------------------------------
     // Name arguments are one component without '/'; Errc::nametoolong beyond kMaxNameBytes.

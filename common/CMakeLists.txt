@@ -11,3 +11,6 @@ target_precompile_headers(lumeo_precompiled PRIVATE <algorithm> <deque> <functio
 
 lumeo_room(rpc common/rpc LINKS lumeo_wire ${NNG_LIBRARY})
 lumeo_room(config common/config LINKS lumeo_base lumeo_env)
+lumeo_room(admin common/admin LINKS lumeo_rpc)
+lumeo_room(prometheus common/prometheus LINKS lumeo_admin ${PROMETHEUS_LIBRARY})
+lumeo_speaks_messages(lumeo_admin)

@@ -4,17 +4,16 @@
 #include <algorithm>
 #include <set>
 
+#include "common/base/words.h"
 #include "common/config/json_config.h"
 
 namespace lumeofs::metad {
 namespace {
 
-constexpr uint64_t kMaxNode = 1'000'000;
-
 void read_peers(JsonConfig& json, MetadConfig* config) {
     std::set<NodeId> seen;
     for (JsonConfig& peer : json.sections("peers")) {
-        const NodeId node{peer.required_number("node_id", 1, kMaxNode)};
+        const NodeId node = peer.required_node("node_id");
         const std::string host = peer.required_text("address");
         if (has_port(host)) peer.refuse("address", kNoPort);
         const uint64_t port = peer.number("port", 9100, 1, 65535);
@@ -25,7 +24,7 @@ void read_peers(JsonConfig& json, MetadConfig* config) {
         config->peers.push_back({config->node_id, config->listen_address()});
     }
     const size_t count = config->peers.size();
-    if (count != 1 && count != 3 && count != 5) json.refuse("peers", "1, 3 or 5 metads");
+    if (count == 2 || count > 7) json.refuse("peers", "1 metad, or 3 to 7: two bear no failure");
     const auto self = std::find_if(config->peers.begin(),
                                    config->peers.end(),
                                    [&](const PeerConfig& p) { return p.node == config->node_id; });
@@ -46,7 +45,6 @@ void read_reserved(JsonConfig& json) {
     if (json.number("chunk_size", kChunkSize, 0, UINT64_MAX) != kChunkSize) {
         json.refuse("chunk_size", "67108864");
     }
-    json.number("recovery_rate_mbps", 0, 0, 1'000'000);
     if (json.number("trash_days", 0, 0, 3'650) != 0) {
         json.refuse("trash_days", "0; the trash is not available in this release");
     }
@@ -64,11 +62,14 @@ void read_reserved(JsonConfig& json) {
 
 Result<MetadConfig> read(JsonConfig json) {
     MetadConfig config;
-    config.node_id = NodeId{json.required_number("node_id", 1, kMaxNode)};
+    config.node_id = json.required_node("node_id");
     config.address = json.text("address", config.address);
     if (has_port(config.address)) json.refuse("address", kNoPort);
     config.port = static_cast<uint16_t>(json.number("port", config.port, 1, 65535));
-    config.http_port = static_cast<uint16_t>(json.number("http_port", config.http_port, 0, 65535));
+    if (config.port == 9000) json.refuse("port", "another one, such as 9100: 9000 is for HTTP");
+    config.http_port = {
+        static_cast<uint16_t>(json.number("http_port", config.http_port.number, 0, 65535)),
+        !json.has("http_port")};
     config.data_dir = json.required_text("data_dir");
     if (!config.data_dir.empty() && config.data_dir[0] != '/') {
         json.refuse("data_dir", "an absolute path");
@@ -97,12 +98,14 @@ Result<MetadConfig> read(JsonConfig json) {
     config.node_timeout =
         static_cast<Nanos>(json.number("node_timeout", 30'000, 5'000, 86'400'000, "milliseconds")) *
         kMillisecond;
+    config.recovery_rate_mbps = json.number(
+        "recovery_rate_mbps", config.recovery_rate_mbps, 0, 1'000'000, "megabytes per second");
     JsonConfig log = json.section("log");
     parse_log_level(log.choice("level", "info", {"trace", "debug", "info", "warn", "error", "off"}),
                     &config.log.level);
     config.log.file = log.text("file", "");
     config.log.json = log.choice("format", "text", {"text", "json"}) == "json";
-    config.log.program = "lumeofs-metad/" + config.node_id.to_string();
+    config.log.program = metad_name(config.node_id);
     read_reserved(json);
     LFS_TRY(json.finish());
     return config;

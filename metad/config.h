@@ -12,6 +12,7 @@
 #include "common/base/log.h"
 #include "common/base/result.h"
 #include "common/env/file_system.h"
+#include "common/env/http_companion.h"
 
 namespace lumeofs::metad {
 
@@ -24,7 +25,7 @@ struct MetadConfig {
     NodeId node_id;
     std::string address = "127.0.0.1";
     uint16_t port = 9100;
-    uint16_t http_port = 9000;
+    HttpPort http_port = {9000, true};
     std::string data_dir;
     std::vector<PeerConfig> peers;  // all members at the first start, this one included
     Nanos election_timeout = kElectionTimeoutMin;
@@ -33,6 +34,7 @@ struct MetadConfig {
     uint32_t default_replicas = 3;
     uint32_t min_write_replicas = 2;
     Nanos node_timeout = 30 * kSecond;
+    uint64_t recovery_rate_mbps = 200;  // of each chunkd; 0 = no limit
     LogOptions log;
 
     std::string listen_address() const { return address + ":" + std::to_string(port); }

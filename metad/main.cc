@@ -38,6 +38,7 @@ int main(int argc, char** argv) {
     RealLoop loop;
     DetourTransport transport(loop, std::make_unique<NngTransport>(loop), Prng(system_random()));
     SideThreads side(loop);
+    HttpCompanion http(loop);
     Status failure;
     auto fail = [&](const Status& why) {
         failure = why;
@@ -50,7 +51,7 @@ int main(int argc, char** argv) {
     };
     auto end_now = [&](const Status& why) { std::_Exit(end(why)); };
     metad::MetadEnv env{
-        loop, program.fs(), transport, system_random(), "", false, fail, end_now, &side};
+        loop, program.fs(), transport, system_random(), "", false, fail, end_now, &side, &http};
     std::unique_ptr<metad::MetadServer> server;
     const Status started = start_with_room([&] {
         Status status;
@@ -70,8 +71,10 @@ int main(int argc, char** argv) {
             program.config().node_id.value,
             program.config().listen_address());
     program.run(loop, [&] {
-        server->stop();
-        loop.stop();
+        server->step_aside([&] {
+            server->stop();
+            loop.stop();
+        });
     });
     server.reset();
     return failure.is_ok() ? program.exit_status() : end(failure);

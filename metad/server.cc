@@ -6,11 +6,11 @@
 #include <algorithm>
 
 #include "common/base/log.h"
+#include "common/base/words.h"
 #include "common/rpc/server.h"
 #include "common/wire/frame.h"
 #include "common/wire/method.h"
 #include "metad/admin/admin_service.h"
-#include "metad/admin/problem_log.h"
 #include "metad/consensus/driver.h"
 #include "metad/namespace/damaged_state.h"
 #include "metad/namespace/state_machine.h"
@@ -34,9 +34,17 @@ ServiceSettings settings_of(const MetadConfig& config) {
     settings.default_replicas = config.default_replicas;
     settings.min_write_replicas = config.min_write_replicas;
     settings.node_timeout = config.node_timeout;
+    settings.recovery_rate = config.recovery_rate_mbps * kMegabyte;
     settings.node_lease = std::max(kNodeLease, kBeat + 2 * config.election_timeout + kSecond);
     settings.client_lease = std::max(kClientLease, settings.node_lease);
     return settings;
+}
+
+Json shared_keys(const MetadConfig& config) {
+    return {{"election_timeout", config.election_timeout / kMillisecond},
+            {"heartbeat_interval", config.heartbeat_interval / kMillisecond},
+            {"node_timeout", config.node_timeout / kMillisecond},
+            {"recovery_rate_mbps", config.recovery_rate_mbps}};
 }
 
 }  // namespace
@@ -46,7 +54,8 @@ MetadServer::MetadServer(const MetadEnv& env, const MetadConfig& config)
       config_(config),
       files_(env.fs, config.data_dir + "/ballast"),
       prng_(env.seed),
-      checkpoint_timer_(env.loop) {}
+      checkpoint_timer_(env.loop),
+      aside_timer_(env.loop) {}
 
 MetadServer::~MetadServer() { stop(); }
 
@@ -131,6 +140,9 @@ Status MetadServer::open_raft() {
     options.log_bytes_kept = config_.raft_log_max_size / 8;
     options.hello = [this] { return own_hello(); };
     options.on_failure = env_.on_failure;
+    options.is_retired = [this](NodeId node) {
+        return state_->has_directive(Directive::retired, node);
+    };
     options.on_no_room = [this] {
         ignore(remove_damaged_state(files_, state_file()), "tried again with the next state");
     };
@@ -149,7 +161,7 @@ Status MetadServer::listen() {
         if (request.method == static_cast<uint16_t>(Method::snapshot_piece)) {
             raft_->on_request(peer.hello(), std::move(request));
         } else if (request.method == static_cast<uint16_t>(Method::admin)) {
-            admin_->on_request(request);
+            admin().on_request(request, peer.address());
         } else {
             service_->on_request(peer, std::move(request));
         }
@@ -183,9 +195,18 @@ Status MetadServer::start() {
     LFS_TRY(keep_last_state());
     service_ = std::make_unique<MetadService>(
         env_.loop, *raft_, *state_, settings_of(config_), prng_.fork("service"));
-    admin_ = std::make_unique<AdminService>(*raft_, *service_, config_.node_id);
-    problem_log_ = std::make_unique<ProblemLog>(env_.loop, *service_);
+    std::vector<std::string> peers;
+    for (const PeerConfig& peer : config_.peers) peers.push_back(peer.address);
+    admin_ = std::make_unique<AdminService>(AdminService::Parts{env_.loop,
+                                                                env_.transport,
+                                                                *raft_,
+                                                                *state_,
+                                                                *service_,
+                                                                env_.http,
+                                                                shared_keys(config_),
+                                                                peers});
     LFS_TRY(listen());
+    if (env_.http) LFS_TRY(env_.http->start("metad", config_.listen_address(), config_.http_port));
     raft_->start();
     checkpoint_timer_.repeat(kCheckpointEvery, [this] {
         Status status = find_directory();
@@ -255,14 +276,29 @@ void MetadServer::checkpoint_if_due() {
     raft_->compact(shorten);
 }
 
+Router& MetadServer::admin() { return admin_->router(); }
+
+void MetadServer::step_aside(std::function<void()> done) {
+    if (!raft_->transfer_leadership({}).is_ok()) return done();
+    aside_timer_.repeat(kRaftTick, [this, done, until = env_.loop.now() + kSecond] {
+        const bool succeeded = raft_->leader() && raft_->leader() != config_.node_id;
+        if (!succeeded && env_.loop.now() < until) return;
+        aside_timer_.stop();
+        done();
+    });
+}
+
+// The loop must run no further task of this server: a leadership goes a task later than its
+// service.
 void MetadServer::stop() {
+    aside_timer_.stop();
     checkpoint_timer_.stop();
     if (server_) server_->stop();
     if (raft_) raft_->stop();
     server_.reset();
-    problem_log_.reset();
     service_.reset();
     raft_.reset();
+    admin_.reset();
     state_.reset();
     lock_.reset();
 }

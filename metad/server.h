@@ -20,6 +20,7 @@
 #include "metad/service/disk_room.h"
 
 namespace lumeofs {
+class Router;
 class RpcServer;
 namespace consensus {
 class RaftDriver;
@@ -29,7 +30,6 @@ class RaftDriver;
 namespace lumeofs::metad {
 
 class AdminService;
-class ProblemLog;
 class MetadService;
 class StateMachine;
 
@@ -46,6 +46,7 @@ struct MetadEnv {
     // from this call on nothing may leave the process, nor reach its disks. It ends there.
     std::function<void(const Status&)> on_unreadable_state;
     SideWork* side = nullptr;  // null: long work is done on the loop
+    HttpCompanion* http = nullptr;
 };
 
 class MetadServer {
@@ -58,12 +59,15 @@ public:
     // config: the data directory is foreign, an address cannot be listened on. corrupt: damage.
     // nospc: the disk is full, and this can begin as soon as there is room.
     Status start();
+    // Before a clean stop: a leader hands over, so that nobody waits for an election.
+    void step_aside(std::function<void()> done);
     void stop();
 
     // For status, tests and the simulator's checkers; valid between start() and stop().
     StateMachine& state() { return *state_; }
     consensus::RaftDriver& raft() { return *raft_; }
     MetadService& service() { return *service_; }
+    Router& admin();
 
 private:
     Status open_ballast();
@@ -89,9 +93,9 @@ private:
     std::unique_ptr<consensus::RaftDriver> raft_;
     std::unique_ptr<MetadService> service_;
     std::unique_ptr<AdminService> admin_;
-    std::unique_ptr<ProblemLog> problem_log_;
     std::unique_ptr<RpcServer> server_;
     Timer checkpoint_timer_;
+    Timer aside_timer_;
     DiskRoom disk_;
     bool was_low_ = false;
 };

@@ -30,7 +30,10 @@ void Complaints::about(std::vector<OtherCopy>& others, Nanos now) {
             }
             continue;
         }
-        if (one.trouble == OtherCopy::Trouble::down && !one.gone_for(kDownPatience, now)) continue;
+        // A node is waited for once, not anew by each of its chunks.
+        const bool waited =
+            one.gone_for(kDownPatience, now) || host_.outside().node_away(one.node, kDownPatience);
+        if (one.trouble == OtherCopy::Trouble::down && !waited) continue;
         if (!is_due(one)) continue;
         one.reported_at = now;
         if (one.last_error == Errc::not_found) {

@@ -31,6 +31,8 @@ public:
         NodeId node, Method method, Bytes body, Buffer payload, Nanos timeout, RpcDone done) = 0;
     virtual bool push_node(NodeId node, Method method, Bytes body) = 0;
     virtual bool node_up(NodeId node) const = 0;
+    // No link for so long, or it is known to be stopped.
+    virtual bool node_away(NodeId node, Nanos patience) const = 0;
     // Asks the metad leader; finds it, and repeats, within `timeout`.
     virtual void call_metad(wire::NodeOpUnion op,
                             Nanos timeout,

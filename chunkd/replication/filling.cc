@@ -201,6 +201,7 @@ void Filling::send(const Run& run, store::BlockData blocks) {
     const auto meta = host_.store().meta(copy_.chunk());
     if (meta.is_ok()) message.length = meta->length;
     ++copies_;
+    sent_bytes_ += blocks.data.size();
     host_.stats().filled_blocks += run.second;
     host_.outside().call_node(node_,
                               Method::copy_blocks,
@@ -252,6 +253,7 @@ void Filling::join_done(bool ok) {
     done.joiner = node_.value;
     done.sequence = copy_.applied().sequence;
     done.ok = ok;
+    done.copied_bytes = sent_bytes_;
     if (!ok) done.errc = static_cast<uint16_t>(broke_off_);
     wire::NodeOpUnion op;
     op.Set(std::move(done));

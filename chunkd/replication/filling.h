@@ -80,11 +80,12 @@ private:
     bool asking_ = false;      // a call is on its way (compare, or JoinDone)
     uint32_t next_block_ = 0;  // compare from here
     uint32_t end_block_ = 0;
-    std::deque<Run> runs_;       // to copy
-    std::set<uint32_t> lost_;    // blocks that no member has
-    bool repairing_ = false;     // those that do not verify here
-    uint32_t copies_ = 0;        // on their way
-    uint64_t copied_to_ = 0;     // blocks were compared or copied with the writes below this one
+    std::deque<Run> runs_;     // to copy
+    std::set<uint32_t> lost_;  // blocks that no member has
+    bool repairing_ = false;   // those that do not verify here
+    uint32_t copies_ = 0;      // on their way
+    uint64_t copied_to_ = 0;   // blocks were compared or copied with the writes below this one
+    uint64_t sent_bytes_ = 0;
     uint32_t failures_ = 0;      // of earlier tries
     Errc broke_off_ = Errc::ok;  // why, the last time
     Nanos retry_at_ = 0;

@@ -94,7 +94,11 @@ bool Recovery::still_awaited() const {
     const Nanos now = host_.loop().now();
     const std::vector<OtherCopy>& others = lead_.others();
     return std::any_of(others.begin(), others.end(), [&](const OtherCopy& one) {
-        return !one.gathered && !one.gone_for(loss_.patience(), now);
+        const Nanos patience = loss_.patience();
+        // The short wait is for a node, not for each of its chunks.
+        const bool away = patience == kDownPatience && one.trouble == OtherCopy::Trouble::down &&
+                          host_.outside().node_away(one.node, patience);
+        return !one.gathered && !away && !one.gone_for(patience, now);
     });
 }
 

@@ -7,36 +7,52 @@ namespace lumeofs::chunkd {
 
 namespace {
 
-replication::ChunkAnswer answer_to(const Responder& to) {
-    return [to](const wire::ChunkReplyT& reply, Buffer payload) {
+template <typename Message>
+replication::ChunkAnswer answer_to(const RpcRequest& request,
+                                   RequestStats& stats,
+                                   std::string_view operation,
+                                   const Message& message) {
+    const Trace trace = stats.begin(operation, {}, InodeId{message.grant ? message.grant->ino : 0});
+    return [to = request.responder, &stats, trace, written = request.payload.size()](
+               const wire::ChunkReplyT& reply, Buffer payload) {
+        stats.end(trace,
+                  written > 0 ? &TimeParts::peers : &TimeParts::queue,
+                  !is_failure(static_cast<Errc>(reply.errc)),
+                  written + payload.size());
         to.reply_ok(wire::encode<wire::ChunkReply>(reply), std::move(payload));
     };
 }
 
 }  // namespace
 
-void serve_request(replication::Driver& driver, const Hello& peer, RpcRequest request) {
+void serve_request(replication::Driver& driver,
+                   RequestStats& stats,
+                   const Hello& peer,
+                   RpcRequest request) {
     const Responder to = request.responder;
     const bool chunkd = peer.role == Role::chunkd && peer.node;
     switch (static_cast<Method>(request.method)) {
         case Method::write_chunk: {
             auto message = wire::decode<wire::WriteChunk>(request.body);
             if (!message.is_ok()) return to.reply(message.status());
+            auto answer = answer_to(request, stats, "write", *message);
             return driver.write(std::move(message).value(),
                                 std::move(request.payload),
                                 chunkd,
                                 request.deadline,
-                                answer_to(to));
+                                std::move(answer));
         }
         case Method::read_chunk: {
             auto message = wire::decode<wire::ReadChunk>(request.body);
             if (!message.is_ok()) return to.reply(message.status());
-            return driver.read(*message, request.deadline, answer_to(to));
+            return driver.read(
+                *message, request.deadline, answer_to(request, stats, "read", *message));
         }
         case Method::chunk_extents: {
             auto message = wire::decode<wire::ChunkExtents>(request.body);
             if (!message.is_ok()) return to.reply(message.status());
-            return driver.extents(*message, request.deadline, answer_to(to));
+            return driver.extents(
+                *message, request.deadline, answer_to(request, stats, "extents", *message));
         }
         case Method::replicate:
         case Method::gather:

@@ -6,12 +6,16 @@
 #pragma once
 
 #include "chunkd/replication/driver.h"
+#include "common/env/request_stats.h"
 #include "common/rpc/peer.h"
 
 namespace lumeofs::chunkd {
 
 // `peer` is who sent it; its role decides what it may ask for.
-void serve_request(replication::Driver& driver, const Hello& peer, RpcRequest request);
+void serve_request(replication::Driver& driver,
+                   RequestStats& stats,
+                   const Hello& peer,
+                   RpcRequest request);
 void serve_push(replication::Driver& driver, const Hello& peer, const RpcPush& push);
 
 }  // namespace lumeofs::chunkd

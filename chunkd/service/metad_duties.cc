@@ -67,16 +67,12 @@ void MetadDuties::fill_heartbeat(wire::HeartbeatT* beat) {
     beat->incarnation = incarnation_;
     group_->fill_heartbeat(beat);
     const store::DiskSpaceInfo space = store_.space();
-    const store::StoreStats stats = store_.stats();
     beat->total_bytes = space.total_bytes;
     beat->free_bytes = space.free_bytes;
     beat->chunks = store_.chunk_count();
     beat->disks = disks();
     beat->nodes_version = nodes_version_;
-    beat->writes = stats.writes;
-    beat->reads = stats.reads;
-    beat->corrupt_blocks = stats.bad_blocks_seen;
-    beat->dirty_log_bytes = stats.log_live_bytes;
+    beat->used_bytes = space.used_bytes;
     beat->lost_chunks = driver_.lost_chunks().size();
     for (ChunkId chunk : driver_.lost_chunks()) {
         if (beat->lost.size() == kLostNamed) break;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/base/words.h"
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
 
@@ -147,7 +148,7 @@ void MetadLink::registered(Result<wire::RegisterReplyT> reply) {
             return;
         }
         // Troubles that a person can mend while we wait are logged once.
-        const bool refused = errc == Errc::conflict || errc == Errc::busy;
+        const bool refused = errc == Errc::conflict || errc == Errc::busy || errc == Errc::perm;
         if (!refused) {
             LFS_LOG(info, "not registered yet: {} {}", errc_name(errc), text);
         } else if (std::exchange(refusal_, text) != text) {
@@ -159,10 +160,7 @@ void MetadLink::registered(Result<wire::RegisterReplyT> reply) {
     refusal_.clear();
     registered_ = true;
     lease_until_ = 0;
-    for (const auto& node : reply->nodes) {
-        if (node->role == static_cast<uint8_t>(Role::metad))
-            metads_.learn(node->node, node->address);
-    }
+    learn_metads(reply->nodes);
     events_.on_registered(*reply);
     if (registered_ && !stopping_) beat();
 }
@@ -204,10 +202,14 @@ void MetadLink::beaten(Result<wire::HeartbeatReplyT> reply) {
         return try_register();
     }
     if (errc != Errc::ok) {
+        ++beats_.failed;
+        logged_term_ = 0;
         events_.on_beat_lost();
         timer_.start(2 * kAskAgain, [this] { beat(); });
         return;
     }
+    note_answer(*reply);
+    learn_metads(reply->nodes);
     // First what must be obeyed, then the time in which we may serve.
     events_.on_beat(*reply);
     if (reply->lease_ns != 0 && reply->sent_ns <= loop_.now()) {
@@ -216,6 +218,25 @@ void MetadLink::beaten(Result<wire::HeartbeatReplyT> reply) {
     }
     if (beat_again_) return beat();
     timer_.start(options_.beat, [this] { beat(); });
+}
+
+void MetadLink::learn_metads(const std::vector<std::unique_ptr<wire::NodeAddressT>>& nodes) {
+    for (const auto& node : nodes) {
+        if (node->role == static_cast<uint8_t>(Role::metad))
+            metads_.learn(node->node, node->address);
+    }
+}
+
+// A line for the first answer after a start, a loss or an election, and one a minute.
+void MetadLink::note_answer(const wire::HeartbeatReplyT& reply) {
+    ++beats_.answered;
+    if (std::exchange(logged_term_, reply.term) == reply.term && loop_.now() - logged_at_ < kMinute)
+        return;
+    logged_at_ = loop_.now();
+    LFS_LOG(info,
+            "heartbeat answered by {}, lease {} ms",
+            metad_name(NodeId{reply.leader}),
+            reply.lease_ns / kMillisecond);
 }
 
 void MetadLink::call(wire::NodeOpUnion op,

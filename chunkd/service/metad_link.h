@@ -56,6 +56,11 @@ public:
 
     bool registered() const { return registered_; }
     bool lease_valid() const { return registered_ && !stopping_ && loop_.now() < lease_until_; }
+    Nanos lease_left() const { return lease_valid() ? lease_until_ - loop_.now() : 0; }
+    struct Beats {
+        uint64_t answered = 0, failed = 0;
+    };
+    const Beats& beats() const { return beats_; }
     void beat_soon();
     // One operation, repeated at whoever leads until `timeout`. `done` exactly once unless stopped.
     void call(wire::NodeOpUnion op,
@@ -71,6 +76,8 @@ private:
     void registered(Result<wire::RegisterReplyT> reply);
     void beat();
     void beaten(Result<wire::HeartbeatReplyT> reply);
+    void note_answer(const wire::HeartbeatReplyT& reply);
+    void learn_metads(const std::vector<std::unique_ptr<wire::NodeAddressT>>& nodes);
     void on_push(size_t at, const RpcPush& push);
 
     Loop& loop_;
@@ -87,6 +94,9 @@ private:
     bool beating_ = false;
     bool beat_again_ = false;
     Nanos lease_until_ = 0;
+    Beats beats_;
+    uint64_t logged_term_ = 0;  // of the last answer that the log has told of
+    Nanos logged_at_ = 0;
     Timer timer_;
     std::shared_ptr<char> alive_ = std::make_shared<char>();
 };

@@ -20,9 +20,14 @@ void PeerLinks::learn(const std::vector<std::unique_ptr<wire::NodeAddressT>>& no
         }
         const NodeId node{one->node};
         if (node == self_ || !node) continue;
+        const auto state = static_cast<wire::NodeState>(one->state);
+        stopped_.erase(node);
+        if (state == wire::NodeState::maintenance || state == wire::NodeState::offline)
+            stopped_.insert(node);
         auto it = links_.find(node);
         if (it != links_.end()) {
             const bool anew = std::exchange(starts_[node], one->incarnation) != one->incarnation;
+            if (anew && down_since_.contains(node)) down_since_[node] = loop_.now();
             const bool sleeps = it->second->is_ready() && !it->second->is_up();
             if (it->second->address() == one->address && !(anew && sleeps)) continue;
             it->second->set_address(one->address);
@@ -34,9 +39,14 @@ void PeerLinks::learn(const std::vector<std::unique_ptr<wire::NodeAddressT>>& no
         how.hello = events_.hello;
         how.silence_max = events_.silence;
         ConnectorEvents on;
-        on.on_up = [this, node](RpcPeer&) { events_.on_up(node); };
+        on.on_up = [this, node](RpcPeer&) {
+            down_since_.erase(node);
+            stopped_.erase(node);
+            events_.on_up(node);
+        };
         on.on_down = [this, node](const Status& why) {
             LFS_LOG(debug, "link to chunkd {} ended: {}", node.value, why.to_string());
+            down_since_[node] = loop_.now();
             events_.on_down(node);
         };
         auto link = std::make_unique<Connector>(
@@ -71,6 +81,12 @@ bool PeerLinks::push(NodeId node, Method method, Bytes body) {
 bool PeerLinks::is_up(NodeId node) const {
     auto it = links_.find(node);
     return it != links_.end() && it->second->is_ready();
+}
+
+bool PeerLinks::is_away(NodeId node, Nanos patience) const {
+    const auto down = down_since_.find(node);
+    return stopped_.contains(node) ||
+           (down != down_since_.end() && loop_.now() - down->second >= patience);
 }
 
 void PeerLinks::reconnect() {

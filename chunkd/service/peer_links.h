@@ -9,6 +9,7 @@
 #include <map>
 #include <memory>
 
+#include <set>
 #include "common/base/prng.h"
 #include "common/rpc/connector.h"
 #include "common/wire/messages.h"
@@ -34,6 +35,8 @@ public:
     void call(NodeId node, Method method, Bytes body, Buffer payload, Nanos timeout, RpcDone done);
     bool push(NodeId node, Method method, Bytes body);
     bool is_up(NodeId node) const;
+    // Its link has been down for so long, or metad has said that it is stopped or dead.
+    bool is_away(NodeId node, Nanos patience) const;
     // All links are made anew: our hello names another incarnation.
     void reconnect();
     void stop();
@@ -47,6 +50,8 @@ private:
     PeerLinksEvents events_;
     std::map<NodeId, std::unique_ptr<Connector>> links_;
     std::map<NodeId, uint64_t> starts_;  // the newest incarnation that metad has named
+    std::map<NodeId, Nanos> down_since_;
+    std::set<NodeId> stopped_;
 };
 
 }  // namespace lumeofs::chunkd

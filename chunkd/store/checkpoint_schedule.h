@@ -35,10 +35,11 @@ public:
 
     void consider();  // the log has grown
     Status now();     // a whole one, in one piece
+    void start();     // in slices
+    bool running() const { return slice_timer_.running(); }
     void stop();
 
 private:
-    void start();
     void slice();
     Status ended(const Status& status);
 

@@ -206,6 +206,18 @@ Status ChunkStore::checkpoint_now() {
     return result;
 }
 
+void ChunkStore::begin_checkpoint() {
+    for (const auto& disk : disks_) {
+        if (disk->health().ok() && !disk->checkpoints().running()) disk->checkpoints().start();
+    }
+}
+
+bool ChunkStore::is_checkpointing() const {
+    return std::any_of(disks_.begin(), disks_.end(), [](const auto& disk) {
+        return disk->checkpoints().running();
+    });
+}
+
 Status ChunkStore::rewrite_blocks(
     ChunkId chunk, const BlockData& blocks, const WriteName& as_of, uint64_t length, Done done) {
     LFS_ASSIGN(Disk * disk, usable_disk_of(chunk));
@@ -364,6 +376,37 @@ StoreStats ChunkStore::stats() const {
     return now;
 }
 
+const DiskIo& ChunkStore::reads(size_t disk) const { return disks_[disk]->health().reads; }
+const DiskIo& ChunkStore::writes(size_t disk) const { return disks_[disk]->health().writes; }
+
+Nanos ChunkStore::disk_time() const {
+    Nanos sum = 0;
+    for (size_t i = 0; i < disks_.size(); ++i)
+        sum += reads(i).times.ever().sum + writes(i).times.ever().sum;
+    return sum;
+}
+
+Nanos ChunkStore::disk_p99() const {
+    Nanos slowest = 0;
+    for (size_t i = 0; i < disks_.size(); ++i) {
+        Histogram both = reads(i).times.lately(loop_.now());
+        both.add(writes(i).times.lately(loop_.now()));
+        slowest = std::max(slowest, both.quantile(0.99));
+    }
+    return slowest;
+}
+
+Result<BlockData> ChunkStore::read_from_disk(ChunkId chunk,
+                                             uint64_t offset,
+                                             uint64_t length,
+                                             std::vector<uint32_t>* bad_blocks) {
+    LFS_ASSIGN(Disk * disk, usable_disk_of(chunk));
+    disk->blocks().bypass_cache(true);
+    Result<BlockData> blocks = disk->read(chunk, offset, length, ReadView::newest, bad_blocks);
+    disk->blocks().bypass_cache(false);
+    return blocks;
+}
+
 std::vector<BadBlock> ChunkStore::scrub(uint32_t max_blocks) {
     std::vector<BadBlock> out;
     uint32_t looked_at = 0;
@@ -380,6 +423,17 @@ std::vector<BadBlock> ChunkStore::scrub(uint32_t max_blocks) {
         ++scrub_rounds_;
     }
     return out;
+}
+
+void ChunkStore::scrub_anew() {
+    scrub_disk_ = 0;
+    for (const auto& disk : disks_) disk->scrub().begin_anew();
+}
+
+uint64_t ChunkStore::scrubbed_chunks() const {
+    uint64_t count = 0;
+    for (const auto& disk : disks_) count += disk->scrub().chunks_begun();
+    return count;
 }
 
 uint64_t ChunkStore::scrub_rounds() const { return scrub_rounds_; }

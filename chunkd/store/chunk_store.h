@@ -138,6 +138,11 @@ public:
                            uint64_t length,
                            ReadView view = ReadView::newest,
                            std::vector<uint32_t>* bad_blocks = nullptr);
+    // The same past the cache, to see what the disk holds.
+    Result<BlockData> read_from_disk(ChunkId chunk,
+                                     uint64_t offset,
+                                     uint64_t length,
+                                     std::vector<uint32_t>* bad_blocks);
     Result<std::vector<Extent>> extents(ChunkId chunk, uint64_t offset, uint64_t length);
     Result<uint64_t> allocated_bytes(ChunkId chunk);  // of blocks that are not holes
 
@@ -168,17 +173,25 @@ public:
     DiskSpaceInfo space() const;  // of all usable disks
     bool usable() const;          // at least one disk is ok
     StoreStats stats() const;
+    const DiskIo& reads(size_t disk) const;
+    const DiskIo& writes(size_t disk) const;
+    Nanos disk_time() const;  // of all disks, ever
+    Nanos disk_p99() const;   // of the slowest, lately
     // Reads and verifies up to `max_blocks` blocks behind where the last call stopped, over all
     // chunks, and returns the bad ones; they go to the quarantine list too. Returns to the start
     // when all were seen: then scrub_rounds() rises.
     std::vector<BadBlock> scrub(uint32_t max_blocks);
     uint64_t scrub_rounds() const;
+    uint64_t scrubbed_chunks() const;  // ever
+    void scrub_anew();                 // the round begins again
     // Bad blocks that were met and not written again since, and how many were ever dropped from the
     // list because it was full.
     std::vector<BadBlock> quarantine() const;
     uint64_t quarantine_dropped() const;
     // Carries everything home now (tests, clean stop). The loop is blocked meanwhile.
     Status checkpoint_now();
+    void begin_checkpoint();  // the same between other work
+    bool is_checkpointing() const;
 
 private:
     ChunkStore(FileSystem& fs, Loop& loop, StoreOptions options);

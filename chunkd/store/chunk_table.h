@@ -44,6 +44,7 @@ public:
 
     // --- all of them ----------------------------------------------------------------------------
     uint64_t living() const { return living_.size(); }
+    uint64_t in_trash() const { return trash_.size(); }
     void list(ChunkId after, uint32_t max, std::vector<ChunkListing>& out) const;
     void list_in_doubt(std::vector<ChunkId>& out) const;
     void list_trash(uint32_t max, std::vector<TrashEntry>& out) const;

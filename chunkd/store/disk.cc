@@ -171,6 +171,7 @@ Status Disk::write(WriteRecord record, Payload payload, Done done, std::vector<u
     space_.open_reserve(false);
     LFS_TRY(planned);
     stats_.write_bytes += payload.data.size();
+    health_.writes.count(payload.data.size(), loop_.now());
     const bool whole = create || (record.kind == RecordKind::set_epoch && record.whole);
     if (whole) change.record().aux = chunks_.losses();
     change.record().change = std::move(record);
@@ -179,6 +180,7 @@ Status Disk::write(WriteRecord record, Payload payload, Done done, std::vector<u
 
 Status Disk::rewrite(
     ChunkId id, const BlockData& blocks, const WriteName& as_of, uint64_t length, Done done) {
+    health_.writes.count(blocks.data.size(), loop_.now());
     if (!health_.ok()) return health_.error();
     LFS_TRY(check_copy(blocks, length));
     LFS_TRY(make_log_room(blocks.data.size() + 4 * kBlock, false));
@@ -285,7 +287,10 @@ Result<BlockData> Disk::read(
         return pages;
     }
     out.data = Buffer::allocate(uint64_t{end - first} * kBlock);
+    const Nanos began = loop_.now();
     LFS_TRY(blocks_.read(*chunk, first, view, out.data.mutable_view(), bad, &out));
+    health_.reads.times.add(loop_.now() - began, began);
+    health_.reads.count(out.data.size(), began);
     ++stats_.reads;
     stats_.read_bytes += out.data.size();
     return out;
@@ -388,6 +393,7 @@ DiskInfo Disk::info() {
     info.reason = health_.reason();
     info.space = space_.info();
     info.chunks = chunks_.living();
+    info.trash = chunks_.in_trash();
     if (health_.ok()) info.log = wal_.last_synced();
     return info;
 }

@@ -56,6 +56,8 @@ public:
     Result<std::vector<Extent>> extents(ChunkId chunk, uint64_t offset, uint64_t length);
 
     ChunkTable& chunks() { return chunks_; }
+    Blocks& blocks() { return blocks_; }
+    CheckpointSchedule& checkpoints() { return checkpoints_; }
     Health& health() { return health_; }
     Scrub& scrub() { return scrub_; }
     Space& space() { return space_; }

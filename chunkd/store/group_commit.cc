@@ -105,6 +105,7 @@ Status GroupCommit::write() {
         record.change.commit_point = chunk->meta.commit_point;
         append(record);
     }
+    const Nanos began = loop_.now();
     if (!planted_bug("store.unwritten_space_unsynced")) LFS_TRY(home_.sync_uncovered());  // [16]
     for (const Batch& batch : batches_) {
         LFS_ASSERT(batch.number == wal_.head().number);
@@ -118,6 +119,7 @@ Status GroupCommit::write() {
     const Nanos before = loop_.now();
     if (!planted_bug("store.ack_before_sync")) LFS_TRY(wal_.sync());
     const auto took = static_cast<uint64_t>(loop_.now() - before);
+    health_.writes.times.add(before - began + static_cast<Nanos>(took), began);
     ++stats_.log_syncs;
     stats_.sync_nanos += took;
     stats_.sync_nanos_max = std::max(stats_.sync_nanos_max, took);

@@ -31,6 +31,8 @@ public:
     Status require(const Status& status);
     void take_out(DiskState state, const Status& why);
 
+    DiskIo reads, writes;
+
 private:
     const uint32_t disk_;
     const std::string dir_;

@@ -13,8 +13,13 @@ bool Scrub::go_on(uint32_t max_blocks, uint32_t* looked_at, std::vector<BadBlock
             chunk_ = next.empty() ? ChunkId{} : next.front().chunk;
             block_ = 0;
             if (next.empty()) return true;
+            ++chunks_begun_;
         }
         auto chunk = chunks_.load({0, chunk_});
+        if (!chunk.is_ok()) {  // its record is damaged, and the copy with it
+            out.push_back({chunk_, 0, health_.disk()});
+            block_ = 0;
+        }
         if (chunk.is_ok() && !verify(**chunk, max_blocks, looked_at, out).is_ok()) break;
         ++*looked_at;  // an empty chunk counts too, or the call might look at all of them
     }

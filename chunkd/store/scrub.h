@@ -18,6 +18,11 @@ public:
     // Goes on where the last call stopped, until *looked_at is `max_blocks` or the round is done.
     // Bad blocks are added to `out`. True: the round is done.
     bool go_on(uint32_t max_blocks, uint32_t* looked_at, std::vector<BadBlock>& out);
+    void begin_anew() {
+        chunk_ = {};
+        block_ = 0;
+    }
+    uint64_t chunks_begun() const { return chunks_begun_; }  // ever
 
 private:
     Status verify(Chunk& chunk, uint32_t max, uint32_t* looked_at, std::vector<BadBlock>& out);
@@ -27,6 +32,7 @@ private:
     Blocks& blocks_;
     ChunkId chunk_;       // the last one that was looked at
     uint32_t block_ = 0;  // the next one in it, 0 = it is done
+    uint64_t chunks_begun_ = 0;
 };
 
 }  // namespace lumeofs::store

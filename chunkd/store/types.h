@@ -13,8 +13,10 @@
 #include <vector>
 
 #include "common/base/bytes.h"
+#include "common/base/histogram.h"
 #include "common/base/ids.h"
 #include "common/base/limits.h"
+#include "common/base/rate.h"
 
 namespace lumeofs::store {
 
@@ -164,7 +166,19 @@ struct DiskInfo {
     std::string reason;  // why it is not ok, "" otherwise
     DiskSpaceInfo space;
     uint64_t chunks = 0;
-    uint64_t log = 0;  // number of the newest batch that was synced; 0 if it is not ok
+    uint64_t trash = 0;  // removed chunks that keep their space
+    uint64_t log = 0;    // number of the newest batch that was synced; 0 if it is not ok
+};
+
+// What a disk has done in one direction. The time of writes is that of a batch with its sync.
+struct DiskIo {
+    void count(uint64_t more, Nanos now) {
+        bytes += more;
+        rate.add(more, now);
+    }
+    Timings times;
+    uint64_t bytes = 0;
+    Rate rate;
 };
 
 struct ChunkListing {

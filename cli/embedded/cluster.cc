@@ -20,7 +20,7 @@
 namespace lumeofs::embedded {
 namespace {
 
-constexpr Nanos kQuestionPatience = 3 * kSecond;
+constexpr Nanos kQuestionPatience = 30 * kSecond;  // as an order may take
 
 void fail(const Status& why) {
     std::fprintf(stderr, "lumeofs-embedded: %s\n", std::string(why.text()).c_str());

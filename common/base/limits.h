@@ -13,6 +13,9 @@ using Nanos = int64_t;  // durations and points of time in nanoseconds
 inline constexpr Nanos kMicrosecond = 1'000;
 inline constexpr Nanos kMillisecond = 1'000'000;
 inline constexpr Nanos kSecond = 1'000'000'000;
+inline constexpr Nanos kMinute = 60 * kSecond;
+inline constexpr Nanos kHour = 60 * kMinute;
+inline constexpr Nanos kDay = 24 * kHour;
 
 // --- time -----------------------------------------------------------------------------------
 inline constexpr Nanos kBeat = 1 * kSecond;                // chunkd -> metad and session renewals

@@ -44,7 +44,7 @@ std::shared_ptr<spdlog::logger> make_logger(const LogOptions& options) {
         logger->set_pattern(
             R"({"time":"%Y-%m-%dT%H:%M:%S.%e%z","level":"%l","program":"%n","message":%v})");
     } else {
-        logger->set_pattern("%Y-%m-%dT%H:%M:%S.%e %L %n %v");
+        logger->set_pattern("%Y-%m-%d %H:%M:%S.%e %l %n %v");
     }
     return logger;
 }
@@ -84,6 +84,11 @@ void reopen_log() {
         std::lock_guard lock(state().mutex);
         options = state().options;
     }
+    if (options.file.empty() || options.file == "syslog:") return;
+    // The old file stays if no new one can be made.
+    FILE* file = std::fopen(options.file.c_str(), "ae");
+    if (file == nullptr) return;
+    std::fclose(file);
     options.level = static_cast<LogLevel>(g_level.load());
     init_log(options);
 }

@@ -26,7 +26,7 @@ struct LogOptions {
 
 void init_log(const LogOptions& options);
 void set_log_level(LogLevel level);
-// Closes and opens the log file again (SIGUSR1 after logrotate).
+// Closes and opens the log file again (logrotate may have moved it away).
 void reopen_log();
 // All lines go to `hook` instead; an empty one restores the log. Not thread-safe: tests only.
 void set_log_hook(std::function<void(LogLevel, std::string_view)> hook);

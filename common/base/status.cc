@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/base/status.h"
 
+#include <system_error>
+
 #include <array>
 #include <utility>
 
@@ -89,6 +91,11 @@ const Row* find(uint16_t number) {
 std::string errc_name(Errc code) {
     const Row* row = find(static_cast<uint16_t>(code));
     return row ? row->name : "errc_" + std::to_string(static_cast<uint16_t>(code));
+}
+
+std::string errc_text(Errc code) {
+    return code < Errc::not_leader ? std::generic_category().message(static_cast<int>(code))
+                                   : errc_name(code);
 }
 
 bool errc_known(uint16_t number) { return find(number) != nullptr; }

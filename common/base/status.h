@@ -85,6 +85,13 @@ enum class Errc : uint16_t {
 
 // The stable lower-case name ("noent", "stale_epoch"); "errc_N" for a number we do not know.
 std::string errc_name(Errc code);
+// For people: "No such file or directory"; of an internal code its name.
+std::string errc_text(Errc code);
+// The cluster could not serve. "No such file" is an answer, and no failure.
+inline bool is_failure(Errc code) {
+    return code == Errc::io || code == Errc::nospc || code == Errc::timedout ||
+           code >= Errc::not_leader;
+}
 // True for a number that this build knows.
 bool errc_known(uint16_t number);
 

@@ -63,6 +63,7 @@ public:
     // Says why; the exit status for it.
     int fail(const Status& why) {
         std::fprintf(stderr, "%s: %s\n", name_, std::string(why.text()).c_str());
+        if (config_ && !config_->log.file.empty()) LFS_LOG(error, "ends: {}", why.text());
         exit_status_ = why.code() == Errc::config ? kExitConfig : kExitFailure;
         return exit_status_;
     }

@@ -9,6 +9,7 @@
 #include <numeric>
 #include <set>
 #include <utility>
+#include "common/base/words.h"
 
 namespace lumeofs {
 
@@ -234,6 +235,14 @@ uint64_t JsonConfig::required_number(std::string_view key, uint64_t low, uint64_
         return low;
     }
     return number(key, low, low, high);
+}
+
+NodeId JsonConfig::required_node(std::string_view key) {
+    const Json* value = node_->ask(key);
+    if (value == nullptr || !value->is_string()) return NodeId{required_number(key, 1, kMaxNodeId)};
+    const NodeId node = parse_node_name(value->get<std::string>());
+    if (!node) refuse(key, "a number, or a name such as \"master-1\" or \"datanode-1\"");
+    return node;
 }
 
 std::string JsonConfig::required_text(std::string_view key) {

@@ -24,6 +24,7 @@
 #include <string_view>
 #include <vector>
 
+#include "common/base/ids.h"
 #include "common/base/result.h"
 #include "common/env/file_system.h"
 
@@ -62,6 +63,7 @@ public:
     std::vector<std::string> texts(std::string_view key);
     // As number(), text(), texts(), but the key must be there (and the texts not be empty).
     uint64_t required_number(std::string_view key, uint64_t low, uint64_t high);
+    NodeId required_node(std::string_view key);  // a number, or a name such as "datanode-1"
     std::string required_text(std::string_view key);
     std::vector<std::string> required_texts(std::string_view key);
     // An object; empty if absent.

@@ -81,9 +81,9 @@ void run_daemon(RealLoop& loop, const DaemonSignals& signals) {
         const sigset_t set = daemon_signals();
         bool stopping = false;
         for (;;) {
-            int number = 0;
-            if (sigwait(&set, &number) != 0) continue;
-            if (number == SIGUSR1) {
+            const timespec minute{60, 0};
+            const int number = sigtimedwait(&set, nullptr, &minute);
+            if (number < 0 || number == SIGUSR1) {
                 reopen_log();
             } else if (number == SIGHUP) {
                 post(signals.reload);
@@ -125,6 +125,12 @@ uint64_t system_random() {
 std::string host_name() {
     char name[256] = "";
     return gethostname(name, sizeof name - 1) == 0 ? name : "unknown";
+}
+
+std::string own_path() {
+    char path[4096];
+    const ssize_t length = readlink("/proc/self/exe", path, sizeof path);
+    return {path, length > 0 ? static_cast<size_t>(length) : 0};
 }
 
 void raise_file_limit() {

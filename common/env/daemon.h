@@ -32,8 +32,9 @@ struct DaemonSignals {
 
 // Blocks the signals for all threads: call it before any thread is started.
 void block_daemon_signals();
-// Runs the loop until it is stopped, handling signals meanwhile (SIGUSR1 reopens the log). The
-// first SIGTERM or SIGINT calls stop(), a second one ends the process at once.
+// Runs the loop until it is stopped, handling signals meanwhile (the log is opened anew at
+// SIGUSR1, and each minute for a logrotate that signals nobody).
+// The first SIGTERM or SIGINT calls stop(), a second one ends the process at once.
 void run_daemon(RealLoop& loop, const DaemonSignals& signals);
 
 // Before run_daemon(): waits so long. False: a signal says that the daemon is to end.
@@ -45,6 +46,7 @@ bool pause_daemon(Nanos time);
 // 64 bits from the kernel's random source.
 uint64_t system_random();
 std::string host_name();  // of this machine, for people
+std::string own_path();   // of the running program; "" if it is not known
 // Opens files up to the hard limit: one connection per client, one file per segment.
 void raise_file_limit();
 

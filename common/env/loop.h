@@ -18,6 +18,8 @@
 
 namespace lumeofs {
 
+class Timings;
+
 using Task = std::function<void()>;
 using TimerId = uint64_t;  // 0 = none
 
@@ -40,6 +42,8 @@ public:
     // False: this loop cannot wait for descriptors.
     virtual bool watch(int /*fd*/, Task /*ready*/) { return false; }
     virtual void unwatch(int /*fd*/) {}
+    // For how long tasks have kept the loop. Null: this loop does not count.
+    virtual const Timings* turns() const { return nullptr; }
 };
 
 // A timer that is forgotten with its owner, and that restarts itself if asked to.

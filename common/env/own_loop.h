@@ -24,6 +24,7 @@ public:
     void at_end_of_batch(Task idle) override {
         loop_.at_end_of_batch(while_alive(std::move(idle)));
     }
+    const Timings* turns() const override { return loop_.turns(); }
     // At once if that time is past.
     void at(Nanos when, Task task) {
         const Nanos wait = when - loop_.now();

@@ -287,7 +287,7 @@ Result<DiskSpace> PosixFileSystem::space(const std::string& dir) {
     if (retried([&] { return statvfs(dir.c_str(), &info); }) < 0) {
         return failed("statvfs", dir, errno);
     }
-    return DiskSpace{info.f_frsize * info.f_blocks, info.f_frsize * info.f_bavail};
+    return DiskSpace{info.f_frsize * info.f_blocks, info.f_frsize * info.f_bavail, info.f_fsid};
 }
 
 Result<std::unique_ptr<FileLock>> PosixFileSystem::lock(const std::string& path) {

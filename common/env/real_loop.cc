@@ -158,8 +158,9 @@ void RealLoop::at_end_of_batch(Task idle) {
 // Requires: this thread has just taken the role of runner (running_ was set for it).
 void RealLoop::drain(bool visitor) {
     runner_.store(&t_here, std::memory_order_relaxed);
-    const Nanos until = visitor ? now() + options_.visit_limit : 0;
-    Nanos looked_at = now();
+    Nanos time = now();
+    const Nanos until = time + options_.visit_limit;
+    Nanos looked_at = time;
     int tasks = 0;
     while (next_batch()) {
         if (!batch_.empty()) {
@@ -171,15 +172,16 @@ void RealLoop::drain(bool visitor) {
         }
         run_due_idle();
         ++tasks;
+        const Nanos began = std::exchange(time, now());
+        turns_.add(time - began, time);
         if (!visitor) {
-            const Nanos time = now();
             if (tasks % kTasksPerLook == 0 || time - looked_at >= kLookEvery) {
                 looked_at = time;
                 bool rang = false;
                 look(0, &rang);
             }
             run_timers_if_due();  // behind the look, which may have taken their ring
-        } else if (tasks >= options_.tasks_per_visit || now() >= until) {
+        } else if (tasks >= options_.tasks_per_visit || time >= until) {
             if (hand_over()) return;
         }
     }

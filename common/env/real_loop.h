@@ -28,6 +28,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "common/base/histogram.h"
 #include "common/env/loop.h"
 
 namespace lumeofs {
@@ -55,6 +56,7 @@ public:
     void at_end_of_batch(Task idle) override;
     bool watch(int fd, Task ready) override;
     void unwatch(int fd) override;
+    const Timings* turns() const override { return &turns_; }
 
     // Posts and blocks until `task` has run; inline from inside a task. For main(), tests and other
     // threads that need an answer at once. Returns false if the loop was stopped before it ran.
@@ -116,6 +118,7 @@ private:
     std::deque<Task> batch_;                    // the runner's: taken from queue_, not yet run
     uint64_t executed_ = 0;                     // the runner's: tasks run so far
     std::deque<Idle> idle_;                     // the runner's
+    Timings turns_;                             // the runner's
 
     std::mutex timer_mutex_;  // guards down to the end; never held while a task runs
     std::map<TimerKey, Task> timers_;

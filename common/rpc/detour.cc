@@ -63,6 +63,9 @@ void DetourTransport::connect(const std::string& address,
                               const Hello& hello,
                               Nanos deadline,
                               std::function<void(Result<std::shared_ptr<Link>>)> done) {
+    // Administration is to see the network as it is.
+    if (hello.role == Role::admin)
+        return wires_->connect(address, hello, deadline, std::move(done));
     if (auto found = better_.find(address); found != better_.end()) {
         WatchedLinkPtr better = std::move(found->second);
         better_.erase(found);

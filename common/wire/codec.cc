@@ -41,6 +41,7 @@ LFS_MESSAGE(RegisterReply);
 LFS_MESSAGE(HeartbeatReply);
 LFS_MESSAGE(ConfigReply);
 LFS_MESSAGE(AdminRequest);
+LFS_MESSAGE(AdminReply);
 LFS_MESSAGE(WriteChunk);
 LFS_MESSAGE(ReadChunk);
 LFS_MESSAGE(ChunkExtents);

@@ -16,7 +16,7 @@ enum class Method : uint16_t {
     leader_hello = 11,  // I lead: attach. To a chunkd: I have something for you, beat at once
     // chunkd -> metad (schema/cluster.fbs): NodeRequest; the reply type is said there
     node = 20,
-    // clients and tools -> metad: AdminRequest; the reply's payload is JSON
+    // anybody -> metad or chunkd: AdminRequest; the reply is AdminReply
     admin = 30,
     // clients -> chunkd (schema/chunk.fbs); replies are ChunkReply
     write_chunk = 40,

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Handlers: attributes and extended attributes, access and statfs.
+#include "common/admin/figures.h"
 #include "fuse/ops/ops.h"
 
 namespace lumeofs::fusefs {
@@ -75,9 +76,22 @@ auto sized_answer(size_t size) {
     };
 }
 
+Bytes figures_of(const client::Vfs& vfs) {
+    const client::ClientStatus status = vfs.status();
+    const std::string text =
+        stats_json(vfs.requests())
+            .merge({{"dirty_bytes", status.dirty_bytes},
+                    {"waiting", status.waiting.size()},
+                    {"waits_for",
+                     status.waiting.empty() ? Json() : Json(status.waiting[0].waits_for)}})
+            .compact();
+    return {text.begin(), text.end()};
+}
+
 void get_xattr(fuse_req_t req, fuse_ino_t ino, const char* name, size_t size) {
     Session& s = session_of(req);
     s.run(req, "getxattr", [=, &s, name = std::string(name)](RequestPtr r) {
+        if (name == kStatsAttribute) return sized_answer(size)(*r, figures_of(s.vfs()));
         const auto& caller = r->caller();
         s.vfs().getxattr(caller, s.inode(ino), name, done_with<Bytes>(r, sized_answer(size)));
     });

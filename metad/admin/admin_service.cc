@@ -1,36 +1,77 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/admin/admin_service.h"
 
-#include <memory>
-
-#include "common/wire/codec.h"
-#include "metad/admin/questions.h"
+#include "common/admin/process_routes.h"
+#include "metad/admin/routes.h"
 
 namespace lumeofs::metad {
+namespace {
 
-void AdminService::on_request(const RpcRequest& request) {
-    auto message = wire::decode<wire::AdminRequest>(request.body);
-    if (!message) return request.responder.reply(message.status());
-    const AdminAnswer answer = [responder = request.responder](const Result<std::string>& text) {
-        if (!text) return responder.reply(text.status());
-        responder.reply_ok({}, Buffer::copy_of(as_view(*text)));
-    };
-    const Question* question = find_question(message->what);
-    if (question == nullptr) {
-        return answer(Status(Errc::inval,
-                             "no question '" + message->what + "'; known: " + known_questions()));
+void serve(Here& here, const Route& route, const ApiRequest& request, const ApiDone& done) {
+    if (AskHere* const* ask = std::get_if<AskHere*>(&route.handler))
+        return (*ask)(here, request, done);
+    Office* office = here.office();
+    if (office == nullptr) return done(not_leader(here.consensus.leader_address()));
+    here.consensus.read_barrier(office->leader.guarded([=](const Status& status) {
+        if (!status.is_ok()) return done(not_leader(""));
+        std::get<AskLeader*>(route.handler)(*office, request, done);
+    }));
+}
+
+}  // namespace
+
+AdminService::AdminService(const Parts& parts)
+    : loop_(parts.loop),
+      asker_(parts.loop, parts.transport),
+      here_{loop_,
+            parts.consensus,
+            parts.state,
+            parts.service,
+            asker_,
+            parts.http,
+            parts.config,
+            parts.peers,
+            [this] { return office(); }},
+      router_([this](const std::string& line) { here_.note(LogLevel::info, "ORDER", "", line); }),
+      ticker_(parts.loop) {
+    for (const Route& route : kRoutes) {
+        router_.add(route.text, [this, &route](const ApiRequest& request, const ApiDone& done) {
+            serve(here_, route, request, done);
+        });
     }
-    if (question->here != nullptr) return question->here(consensus_, self_, *message, answer);
-    const auto parts = service_.leadership();
-    if (!parts) return answer(Status(Errc::not_leader, consensus_.leader_address()));
-    auto asked = std::make_shared<wire::AdminRequestT>(std::move(*message));
-    consensus_.read_barrier(
-        parts->leader.guarded([this, question, asked, answer](const Status& status) {
-            if (!status.is_ok()) return answer(status);
-            const auto now = service_.leadership();
-            if (!now) return answer(Status(Errc::not_leader));
-            question->leader(*now, *asked, answer);
-        }));
+    add_process_routes(router_, parts.loop, parts.transport);
+    ticker_.repeat(kBeat, [this] { tick(); });
+}
+
+void AdminService::tick() {
+    if (!here_.consensus.leader()) return;
+    const Nanos now = here_.leader_known_at = loop_.now();
+    if (Office* open = office()) return open->tick();
+    if (now - copied_at_ < kSurveyEvery) return;
+    copied_at_ = now;
+    asker_.ask(here_.consensus.leader_address(),
+               {"GET", "/status"},
+               kRpcTimeout,
+               [this, now](const ApiAnswer& leader) {
+                   if (!leader.is_ok()) return;
+                   const Json ages = leader.json["problem_ages_seconds"];
+                   here_.problems_since.clear();
+                   for (const std::string& key : ages.keys()) {
+                       here_.problems_since[key] =
+                           now - static_cast<uint32_t>(ages[key].number()) * kSecond;
+                   }
+               });
+}
+
+Office* AdminService::office() {
+    const auto parts = here_.service.leadership();
+    if (!parts) return nullptr;
+    std::shared_ptr<Office> open = office_.lock();
+    if (!open || &open->leader != &parts->leader) {
+        office_ = open = std::make_shared<Office>(here_, *parts);
+        here_.service.keep_with_leadership(open);
+    }
+    return open.get();
 }
 
 }  // namespace lumeofs::metad

@@ -1,24 +1,42 @@
 // SPDX-License-Identifier: Apache-2.0
-// AdminService: the door of a metad for tools and people (Method::admin). Finds the question in the
-// table and has it answered by this metad, or by the leadership after a read barrier.
+// AdminService: the door of a metad for tools and people (Method::admin). It leads each route of
+// routes.h to this metad, or to the Office of its leadership.
 // single-thread: the metad loop.
 #pragma once
 
-#include "common/rpc/server.h"
-#include "metad/service/metad_service.h"
+#include "common/admin/router.h"
+#include "common/env/own_loop.h"
+#include "metad/admin/here.h"
 
 namespace lumeofs::metad {
 
 class AdminService {
 public:
-    AdminService(Consensus& consensus, MetadService& service, NodeId self)
-        : consensus_(consensus), service_(service), self_(self) {}
-    void on_request(const RpcRequest& request);
+    struct Parts {
+        Loop& loop;
+        Transport& transport;
+        Consensus& consensus;
+        StateMachine& state;
+        MetadService& service;
+        const HttpCompanion* http = nullptr;
+        Json config = {};
+        std::vector<std::string> peers = {};
+    };
+    explicit AdminService(const Parts& parts);
+
+    Router& router() { return router_; }
 
 private:
-    Consensus& consensus_;
-    MetadService& service_;
-    const NodeId self_;
+    Office* office();
+    void tick();
+
+    OwnLoop loop_;
+    Asker asker_;
+    Here here_;
+    Router router_;
+    std::weak_ptr<Office> office_;
+    Timer ticker_;
+    Nanos copied_at_ = 0;
 };
 
 }  // namespace lumeofs::metad

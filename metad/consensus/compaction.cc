@@ -18,7 +18,8 @@ Compaction::Compaction(DurableRaft& raft,
       ready_(std::move(ready)),
       long_at_bytes_(bytes_max) {}
 
-void Compaction::start(bool everything) {
+void Compaction::start(bool everything, std::function<void()> then) {
+    if (then) waiting_.push_back(std::move(then));
     if (running_) return;
     running_ = true;
     const uint64_t kept = everything ? 0 : bytes_kept_;
@@ -49,6 +50,7 @@ void Compaction::cut(const SnapshotSenders* senders) {
     }
     // The rest (a pinned snapshot, a laggard being filled) is cut a bit later.
     long_at_bytes_ = std::max(bytes_max_, log.live_bytes() + bytes_max_ / 8);
+    for (const auto& then : std::exchange(waiting_, {})) then();
 }
 
 LogIndex Compaction::end_of_cut(const Checkpoint& done, const SnapshotSenders* senders) const {

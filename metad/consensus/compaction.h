@@ -26,7 +26,8 @@ public:
                std::function<void()> ready);
 
     // Begins a checkpoint unless one runs. With `everything` nothing is kept for laggards.
-    void start(bool everything);
+    // `then` is called after the next cut.
+    void start(bool everything, std::function<void()> then = {});
     void start_if_long();
     // `senders`: of this metad, if it leads.
     void cut(const SnapshotSenders* senders);
@@ -45,6 +46,7 @@ private:
     uint64_t long_at_bytes_;
     bool running_ = false;
     std::optional<Checkpoint> done_;
+    std::vector<std::function<void()>> waiting_;
     std::shared_ptr<char> alive_ = std::make_shared<char>();  // goes with us
 };
 

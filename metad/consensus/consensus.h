@@ -12,6 +12,7 @@
 #include "common/base/ids.h"
 #include "common/base/limits.h"
 #include "common/base/result.h"
+#include "metad/consensus/figures.h"
 
 namespace lumeofs {
 
@@ -26,16 +27,34 @@ struct ConsensusStatus {
         NodeId node;
         std::string address;
         bool learner = false;
+        bool standby = false;          // a learner that is to stay one
         std::string disk;              // that the group knows
-        bool came_back_empty = false;  // the node has another disk now: see readmit()
+        bool came_back_empty = false;  // the node has another disk now
         bool disk_full = false;
-        LogIndex match;        // leader only
+        bool serves = true;  // leader only: it has answered the last heartbeats, and has its state
+        LogIndex match;      // leader only
         Nanos silent_for = 0;  // leader only: since it was heard
     };
     std::vector<Member> members;
     uint64_t log_bytes = 0;
     std::string trouble;  // "" or what keeps it from working, for people
 };
+
+// What people ask of the group.
+struct GroupOrder {
+    enum Kind : uint8_t {
+        take_in,      // a new metad, or one with another disk; it votes when it has caught up
+        add_standby,  // a new metad that gets everything, and no vote
+        promote,
+        remove,
+        recover,   // `node`, this one, goes on alone: all other members have lost their disks
+        transfer,  // of the leadership; node 0: to whoever can lead best
+        compact,   // the log of this metad
+    };
+    Kind kind;
+    NodeId node = {};
+};
+using GroupAnswer = std::function<void(Result<std::string>)>;  // a sentence for people
 
 class Consensus {
 public:
@@ -65,14 +84,12 @@ public:
     virtual bool has_room() const { return true; }
     // Called on the loop when is_ready_leader() turns true or false.
     virtual void on_leadership(std::function<void(bool ready_leader)> changed) = 0;
-    // Takes a metad that came back with an empty disk into the group again; answers a sentence.
-    virtual void readmit(NodeId /*node*/, std::function<void(Result<std::string>)> done) {
-        done(Status(Errc::nosys));
-    }
-    // Goes on from the disk of `node`, this one, after all other members have lost theirs.
-    virtual void recover(NodeId /*node*/, std::function<void(Result<std::string>)> done) {
-        done(Status(Errc::nosys));
-    }
+    // Asking again is harmless. `done` may come from inside the call.
+    virtual void order(const GroupOrder& /*order*/, GroupAnswer done) { done(Status(Errc::nosys)); }
+    const ConsensusFigures& figures() const { return figures_; }
+
+protected:
+    ConsensusFigures figures_;
 };
 
 }  // namespace lumeofs

@@ -9,7 +9,6 @@
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/method.h"
-#include "metad/consensus/founding.h"
 
 namespace lumeofs::consensus {
 namespace {
@@ -34,16 +33,6 @@ Status check_options(const DriverOptions& options) {
         return bad_options(fmt::format("node_id {} is not among peers", options.node.value));
     }
     return Status();
-}
-
-RaftRole role_of(raft::Role role, bool learner) {
-    switch (role) {
-        case raft::Role::leader: return RaftRole::leader;
-        case raft::Role::pre_candidate:
-        case raft::Role::candidate: return RaftRole::candidate;
-        case raft::Role::follower: break;
-    }
-    return learner ? RaftRole::learner : RaftRole::follower;
 }
 
 StorageOptions storage_options(const DriverOptions& options, Prng ids) {
@@ -209,7 +198,7 @@ void RaftDriver::work() {
     // frees the next commit. It ends, because proposals and messages wait for the next batch.
     do {
         flush_links();  // the others write while we do
-        raft_.persist();
+        persist();
         flush_links();
         if (running_) raft_.apply();
         if (running_ && raft_.install()) {
@@ -229,6 +218,15 @@ void RaftDriver::work() {
     work_scheduled_ = false;
     const bool sends = leadership_ && leadership_->snapshots.waiting();
     if (proposals_.due() || reads_.due() || raft_.has_orders() || sends) schedule_work();
+}
+
+void RaftDriver::persist() {
+    const uint64_t before = log().live_bytes();
+    const Nanos began = env_.loop.now();
+    raft_.persist();
+    if (log().live_bytes() <= before) return;
+    const Nanos now = env_.loop.now();
+    figures_.syncs.add(log().live_bytes() - before, now - began, now);
 }
 
 void RaftDriver::flush_links() {
@@ -293,8 +291,9 @@ void RaftDriver::follow_role() {
         // Their entries may or may not be applied later: their clients repeat them in their slots.
         proposals_.fail_appended(Status(Errc::not_leader, "the leadership was lost"));
     }
+    note_leader();
     if (!raft_.leads() || leadership_) return;
-    LFS_LOG(info, "leader of term {}", now.term.value);
+    LFS_LOG(info, "election won: leader of term {}", now.term.value);
     leadership_ = std::make_unique<Leadership>(env_.loop, raft_, group_, links_);
 }
 
@@ -330,7 +329,13 @@ void RaftDriver::propose(Bytes command, ProposeDone done) {
     if (!proposals_.has_room_for(command)) {
         return done(Status(Errc::busy, "too many proposals wait"));
     }
-    proposals_.add(std::move(command), std::move(done));
+    auto timed = [this, size = command.size(), began = env_.loop.now(), done = std::move(done)](
+                     Result<Bytes> reply) {
+        const Nanos now = env_.loop.now();
+        if (reply) figures_.commits.add(size, now - began, now);
+        done(std::move(reply));
+    };
+    proposals_.add(std::move(command), std::move(timed));
     schedule_work();
 }
 
@@ -500,80 +505,6 @@ void RaftDriver::on_request(const Hello& from, RpcRequest request) {
     if (status.is_ok() && head->term < term()) status = Status(Errc::stale, "an old leader");
     if (!status.is_ok()) return request.responder.reply(status);
     snapshots_.take(*head, request.payload.view(), request.responder);
-}
-
-// --- administration and status ------------------------------------------------------------------
-
-Status RaftDriver::transfer_leadership(NodeId target) {
-    if (!running_) return Status(Errc::unavailable, "consensus has stopped");
-    if (!target) target = group_.successor(raft_.status().followers, false);
-    if (!target) return Status(Errc::unavailable, "nobody else can lead now");
-    const Errc code = raft_.step(raft::TransferLeadership{target})->code;
-    return code == Errc::ok ? Status() : Status(code, "cannot hand over now");
-}
-
-// Told again and again while it lasts: what does not come about now is tried again then.
-void RaftDriver::set_disk_full(bool full) {
-    group_.set_disk_full(full);
-    if (!full || !ready_) return;
-    const NodeId next = group_.successor(raft_.status().followers, true);
-    if (!next) return;
-    LFS_LOG(warn, "the disk is full: metad {} is to lead, which has room", next.value);
-    ignore(transfer_leadership(next), "tried again when the disk is measured next");
-}
-
-std::string RaftDriver::leader_address() const {
-    const raft::Member* member = group_.find(leader());
-    return member == nullptr ? "" : member->address;
-}
-
-ConsensusStatus RaftDriver::status() const {
-    const raft::NodeStatus core = raft_.status();
-    const raft::Member* self = group_.find(options_.node);
-    ConsensusStatus status;
-    status.role = role_of(core.role, self != nullptr && self->role != raft::MemberRole::voter);
-    status.term = core.term;
-    status.leader = core.leader;
-    status.last = core.last;
-    status.commit = core.commit;
-    status.applied = raft_.state().applied();
-    status.first = storage_->log->floor().index + 1;
-    status.log_bytes = storage_->log->live_bytes();
-    for (const raft::Member& member : group_.membership().members) {
-        ConsensusStatus::Member out;
-        out.node = member.id;
-        out.address = member.address;
-        out.learner = member.role != raft::MemberRole::voter;
-        out.disk = member.disk.to_string();
-        out.came_back_empty = group_.came_back_empty(member);
-        out.disk_full = group_.disk_full(member.id);
-        if (member.id == options_.node) out.match = core.stable;
-        for (const raft::FollowerStatus& follower : core.followers) {
-            if (follower.id != member.id) continue;
-            out.match = follower.match;
-            out.silent_for = group_.silent_for(member);
-        }
-        status.members.push_back(std::move(out));
-    }
-    status.trouble = trouble();
-    return status;
-}
-
-std::string RaftDriver::trouble() const {
-    if (!failure_.is_ok()) return failure_.to_string();
-    if (const std::string advice = group_.needs_people(); !advice.empty()) return advice;
-    if (raft_.lacks_state()) {
-        return raft_.leads()
-                   ? "its database was lost or damaged: another metad leads as soon as it "
-                     "has all that this one has in its log"
-                   : "its database was lost or damaged: it waits for one from the leader";
-    }
-    if (const std::string states = comparison_.trouble(); ready_ && !states.empty()) return states;
-    if (const raft::Member* awaited = group_.awaited()) {
-        return fmt::format("the cluster begins to serve when metad {} has joined",
-                           awaited->id.value);
-    }
-    return leader() ? who_has_no_vote(group_) : group_.no_leader();
 }
 
 }  // namespace lumeofs::consensus

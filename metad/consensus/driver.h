@@ -53,6 +53,7 @@ struct DriverOptions {
     std::function<Hello()> hello;                   // for links to other metads
     std::function<void(const Status&)> on_failure;  // once; the process should exit with this error
     std::function<void()> on_no_room;               // for the state that the leader sends
+    std::function<bool(NodeId)> is_retired;  // of `peers`, and removed on purpose; may be empty
 };
 
 // The largest command that propose() takes.
@@ -106,17 +107,7 @@ public:
         if (!running_) return done(Status(Errc::unavailable, "consensus has stopped"));
         changes_.change(change, std::move(done));
     }
-    // Takes the disk that `node` has now into the group in the place of the one that it had; waits
-    // a moment for it. `done` gets a sentence about what is so or begins now; the rest goes by
-    // itself, over any number of leaders, and asking again is harmless.
-    void readmit(NodeId node, std::function<void(Result<std::string>)> done) override {
-        if (!running_) return done(Status(Errc::unavailable, "consensus has stopped"));
-        changes_.readmit(node, std::move(done));
-    }
-    void recover(NodeId node, std::function<void(Result<std::string>)> done) override {
-        if (!running_) return done(Status(Errc::unavailable, "consensus has stopped"));
-        changes_.recover(node, done);
-    }
+    void order(const GroupOrder& order, GroupAnswer done) override;
     // Target 0: whoever can lead best. ok: begun (see leader() for what comes of it).
     Status transfer_leadership(NodeId target);
     // Begins a checkpoint unless one runs, and cuts the log when it is done: down to
@@ -148,11 +139,13 @@ private:
     void applied(const std::vector<raft::Entry>& entries, std::vector<Bytes> replies);
     void schedule_work();
     void work();
+    void persist();
     void flush_links();
     void on_tick();
 
     // Who leads, and who belongs to the group.
     void follow_role();
+    void note_leader();
     void follow(raft::Membership now);
     void publish_leadership();
     bool read_lease_holds() const;

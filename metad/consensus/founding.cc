@@ -75,12 +75,13 @@ std::string why_it_waits(const Group& group) {
            silent;
 }
 
-std::string who_has_no_vote(const Group& group) {
+std::string who_has_no_vote(const Group& group, const std::function<bool(NodeId)>& is_retired) {
     std::string strangers;
     size_t votes = 0;
     for (const raft::Member& peer : group.peers()) {
         const raft::Member* member = group.find(peer.id);
         if (member == nullptr) {
+            if (is_retired && is_retired(peer.id)) continue;
             strangers += strangers.empty() ? readmit_command(peer.id)
                                            : fmt::format(", then {}", peer.id.value);
         } else if (member->role == raft::MemberRole::voter) {

@@ -40,6 +40,6 @@ std::optional<raft::Membership> may_found(const Group& group);
 // For people: why this metad without a log takes no part yet, and what to do.
 std::string why_it_waits(const Group& group);
 // For people: who of the configuration is no member, though it is meant to be; "" if all are.
-std::string who_has_no_vote(const Group& group);
+std::string who_has_no_vote(const Group& group, const std::function<bool(NodeId)>& is_retired);
 
 }  // namespace lumeofs::consensus

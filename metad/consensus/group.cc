@@ -96,16 +96,24 @@ NodeId Group::successor(const std::vector<raft::FollowerStatus>& followers, bool
     return best;
 }
 
+bool Group::is_standby(NodeId node) const {
+    const raft::Member* member = find(node);
+    return member != nullptr && member->role == raft::MemberRole::standby;
+}
+
 NodeId Group::another_member() const {
-    const auto found = std::find_if(
-        heard_.begin(), heard_.end(), [](const auto& said) { return said.second.member; });
+    const auto found = std::find_if(heard_.begin(), heard_.end(), [this](const auto& said) {
+        return said.second.member && !is_standby(said.first);
+    });
     return found == heard_.end() ? NodeId() : found->first;
 }
 
 std::string Group::needs_people() const {
     if (!has_log()) return why_it_waits(*this);
     const bool member = is_member();
-    const auto& members = membership_.members;
+    auto members = membership_.members;
+    std::erase_if(members,
+                  [this](const auto& one) { return one.id != own_.node && is_standby(one.id); });
     const bool others_lost =
         std::all_of(members.begin(), members.end(), [this](const raft::Member& other) {
             return other.id == own_.node || came_back_empty(other);
@@ -120,7 +128,7 @@ std::string Group::needs_people() const {
     if (member) return "";
     return fmt::format(
         "the disk of this metad was replaced, or put back to an older state: it has "
-        "no vote. If there is no better one, run: {}",
+        "no vote. If there is no better one, run: {}. If it was removed from the group, stop it",
         readmit_command(own_.node));
 }
 

@@ -66,6 +66,7 @@ public:
 
     // This disk is a member.
     bool is_member() const;
+    bool is_standby(NodeId node) const;
     // The member itself, with the disk that the group knows, was heard a moment ago.
     bool answers(const raft::Member& member) const;
     Nanos silent_for(const raft::Member& member) const;

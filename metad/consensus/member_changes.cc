@@ -8,6 +8,7 @@
 
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
+#include "common/base/words.h"
 #include "metad/consensus/founding.h"
 
 namespace lumeofs::consensus {
@@ -28,7 +29,8 @@ void MemberChanges::introduce(PeerLinks& links) {
     const Nanos now = loop_.now();
     if (now - introduced_at_ < kIntroduceEvery) return;
     introduced_at_ = now;
-    if (!group_.has_log() || !group_.is_member()) links.introduce();
+    const bool unasked = group_.is_standby(group_.own().node) && !raft_.soft().leader;
+    if (!group_.has_log() || !group_.is_member() || unasked) links.introduce();
     if (!group_.has_log()) try_to_found();
     const std::string advice = group_.needs_people();
     if (advice == told_ || now - group_.since() < kElectionTimeoutMax) return;
@@ -74,7 +76,8 @@ void MemberChanges::care_for_learners() {
             return;
         }
         const bool caught_up = follower.match && follower.match + kCaughtUp >= core.last;
-        if (!group_.answers(member) || !caught_up) continue;
+        if (member.role == raft::MemberRole::standby || !group_.answers(member) || !caught_up)
+            continue;
         raft_.step(raft::MembershipProposed{Kind::promote, member});
         return;
     }
@@ -93,12 +96,52 @@ Errc MemberChanges::propose(const raft::MembershipProposed& change, ProposeDone 
 void MemberChanges::change(const raft::MembershipProposed& change,
                            std::function<void(Status)> done) {
     const Errc code = propose(change, [done](const Result<Bytes>& reply) { done(reply.status()); });
-    if (code != Errc::ok) done(Status(code, "the group does not take this change now"));
+    if (code != Errc::ok)
+        done(Status(code,
+                    "the group takes this change when the last one is done, and its members have "
+                    "caught up: ask again"));
 }
 
-void MemberChanges::readmit(NodeId node, Answer done) {
+void MemberChanges::promote(NodeId node, const Answer& done) {
+    const std::string name = metad_name(node);
+    const raft::Member* member = group_.find(node);
+    if (member == nullptr) return done(Status(Errc::noent, name + " is no member"));
+    if (is_voter(*member)) return done(name + " votes");
+    if (!group_.answers(*member))
+        return done(Status(Errc::conflict, name + " does not answer: start it first"));
+    change({Kind::promote, *member},
+           [=](const Status& status) { done(status.is_ok() ? Result(name + " votes") : status); });
+}
+
+Status MemberChanges::may_remove(NodeId node) const {
+    size_t left = 0, answering = 0;
+    for (const raft::Member& member : group_.membership().members) {
+        if (member.id == node || !is_voter(member)) continue;
+        ++left;
+        const bool self = member.id == group_.own().node;
+        if (self || (group_.answers(member) && !group_.heard(member.id)->lacks_state)) ++answering;
+    }
+    if (answering > left / 2) return ok_status();
+    return Status(
+        Errc::conflict,
+        fmt::format(
+            "without {}, {} of {} would answer, which is no majority: start or add others first",
+            metad_name(node),
+            answering,
+            count_text(left, "voter")));
+}
+
+void MemberChanges::remove(NodeId node, const Answer& done) {
+    const std::string gone = metad_name(node) + " is no member any more: stop it";
+    const raft::Member* member = group_.find(node);
+    if (member == nullptr) return done(gone);
+    change({Kind::remove, *member},
+           [=](const Status& status) { done(status.is_ok() ? Result(gone) : status); });
+}
+
+void MemberChanges::take_in(NodeId node, raft::MemberRole role, Answer done) {
     if (planted_bug("consensus.no_way_back")) return done(Status(Errc::inval, "not taken in"));
-    const Readmission asked{node, loop_.now(), std::move(done)};
+    const Readmission asked{node, role, loop_.now(), std::move(done)};
     if (!readmitted(asked)) readmissions_.push_back(asked);
 }
 
@@ -129,24 +172,23 @@ bool MemberChanges::readmitted(const Readmission& asked) {
     }
     const raft::Member* member = group_.find(node);
     const Introduction* here = group_.heard(node, loop_.now() - asked.asked_at);
+    const bool standby =
+        (member != nullptr ? member->role : asked.role) == raft::MemberRole::standby;
+    const char* const vote = standby ? "; it has no vote until it is promoted"
+                                     : "; it votes as soon as it has caught up";
     if (node == raft_.storage().identity.node ||
         (here != nullptr && member != nullptr && !group_.came_back_empty(*member))) {
         return say(fmt::format("metad {} is a member with the disk that it has{}",
                                node.value,
-                               member != nullptr && is_voter(*member)
-                                   ? ""
-                                   : "; it votes as soon as it has caught up"));
+                               member != nullptr && is_voter(*member) ? "" : vote));
     }
     if (here != nullptr && !here->member) {
-        const raft::MembershipProposed change{
-            member == nullptr ? Kind::add_learner : Kind::replace,
-            {node, raft::MemberRole::learner, here->address, here->disk}};
-        const Errc code = propose(change, [asked](const Result<Bytes>& reply) {
+        const raft::MembershipProposed change{member == nullptr ? Kind::add_learner : Kind::replace,
+                                              {node, asked.role, here->address, here->disk}};
+        const Errc code = propose(change, [asked, vote](const Result<Bytes>& reply) {
             if (!reply) return asked.done(Status(Errc::unavailable, reply.status().text()));
             asked.done(
-                fmt::format("metad {} is taken in with its new disk; it votes as soon "
-                            "as it has caught up",
-                            asked.node.value));
+                fmt::format("metad {} is taken in with its new disk{}", asked.node.value, vote));
         });
         if (code == Errc::ok) return true;
     }
@@ -181,8 +223,8 @@ void MemberChanges::recover(NodeId node, const Answer& done) {
     const raft::NodeStatus core = raft_.status();
     raft::Membership next = core.membership;
     for (raft::Member& member : next.members) {
-        member.role = raft::MemberRole::voter;
         if (member.id == node) {
+            member.role = raft::MemberRole::voter;
             member.disk = own.node_uuid;  // another one, if the disk was put back
             continue;
         }
@@ -193,7 +235,7 @@ void MemberChanges::recover(NodeId node, const Answer& done) {
                                       member.id.value,
                                       member.id.value));
         }
-        member.role = raft::MemberRole::learner;
+        if (!group_.is_standby(member.id)) member.role = raft::MemberRole::learner;
         member.disk = said->disk;
     }
     LFS_LOG(warn, "going on alone from entry {}, by command", core.last.value);

@@ -32,12 +32,17 @@ public:
     void try_to_found();
     // A founder that has its log was heard of: this metad without one founds no other group.
     Status know_cluster(const Sender& sender);
-    // Every learner is on its way to be a voter.
+    // Every learner but a standby is on its way to be a voter.
     void care_for_learners();
 
     void change(const raft::MembershipProposed& change, std::function<void(Status)> done);
-    // See Consensus.
-    void readmit(NodeId node, Answer done);
+    // See GroupOrder. take_in() waits a moment for the disk that `node` has now; the rest goes by
+    // itself, over any number of leaders. `role` counts for a node that is no member yet.
+    void take_in(NodeId node, raft::MemberRole role, Answer done);
+    void promote(NodeId node, const Answer& done);
+    // Those who answer must be a majority of the voters that are left.
+    Status may_remove(NodeId node) const;
+    void remove(NodeId node, const Answer& done);
     void recover(NodeId node, const Answer& done);
     // Now and then: readmissions wait a moment for the disk that they are about.
     void answer_readmissions();
@@ -46,6 +51,7 @@ public:
 private:
     struct Readmission {
         NodeId node;
+        raft::MemberRole role;
         Nanos asked_at = 0;
         Answer done;
     };

@@ -57,6 +57,7 @@ Reply dispatch(OpContext& ctx, const wire::CommandOpUnion& op) {
         case wire::CommandOp::ApplyTrimMarks: return trim_marks(ctx, *op.AsApplyTrimMarks());
         case wire::CommandOp::ApplyCondemn: return condemn(ctx, *op.AsApplyCondemn());
         case wire::CommandOp::ApplyCutTails: return cut_tails(ctx, *op.AsApplyCutTails());
+        case wire::CommandOp::ApplyDirective: return direct(ctx, *op.AsApplyDirective());
         case wire::CommandOp::ApplyMutation:  // apply_command() has gone another way
         case wire::CommandOp::NONE: break;
     }

@@ -141,6 +141,10 @@ ChunkTable::ChunkTable(Db& db, Totals& totals)
                   "SELECT " CHUNK_COLUMNS
                   " FROM chunk c WHERE member_count < wanted"
                   " AND member_count=?1 AND id>?2 ORDER BY id LIMIT ?3"),
+      page_overfull_(db,
+                     "SELECT " CHUNK_COLUMNS
+                     " FROM chunk c INDEXED BY chunk_overfull"
+                     " WHERE wanted < member_count + (joiner<>0) AND id>?1 ORDER BY id LIMIT ?2"),
       page_marked_(db,
                    "SELECT " CHUNK_COLUMNS
                    " FROM chunk c WHERE length(marks) >= 64 AND length(marks)=?1 AND id>?2"
@@ -253,6 +257,9 @@ std::vector<AbsentCopy> ChunkTable::page_absent(NodeId node, ChunkId after, uint
 }
 std::vector<ChunkRow> ChunkTable::page_short(uint32_t members, ChunkId after, uint32_t limit) {
     return collect(page_short_.start(members, after, limit));
+}
+std::vector<ChunkRow> ChunkTable::page_overfull(ChunkId after, uint32_t limit) {
+    return collect(page_overfull_.start(after, limit));
 }
 std::vector<ChunkRow> ChunkTable::page_marked(size_t marks, ChunkId after, uint32_t limit) {
     return collect(page_marked_.start(uint64_t{marks * 16}, after, limit));

@@ -64,6 +64,8 @@ public:
         "CREATE TABLE chunk_node(node INTEGER, chunk INTEGER, role INTEGER, PRIMARY KEY(node,"
         " chunk)) WITHOUT ROWID;"
         "CREATE INDEX chunk_absent ON chunk_node(node, chunk) WHERE role=3";
+    static constexpr const char* kCreateOverfull =
+        "CREATE INDEX chunk_overfull ON chunk(id) WHERE wanted < member_count + (joiner<>0)";
     ChunkTable(Db& db, Totals& totals);
     std::optional<ChunkRow> load(ChunkId id);
     void insert(const ChunkRow& row);
@@ -73,6 +75,7 @@ public:
     std::vector<ChunkRow> page_of_node(NodeId node, ChunkId after, uint32_t limit);
     std::vector<AbsentCopy> page_absent(NodeId node, ChunkId after, uint32_t limit);
     std::vector<ChunkRow> page_short(uint32_t members, ChunkId after, uint32_t limit);
+    std::vector<ChunkRow> page_overfull(ChunkId after, uint32_t limit);
     std::vector<ChunkRow> page_marked(size_t marks, ChunkId after, uint32_t limit);
     std::optional<wire::Holdings> holdings(NodeId node, ChunkId after, ChunkId end, uint32_t count);
 
@@ -88,6 +91,7 @@ private:
     Statement page_of_node_;
     Statement page_absent_;
     Statement page_short_;
+    Statement page_overfull_;
     Statement page_marked_;
     Statement roles_of_node_;
     Statement put_node_;

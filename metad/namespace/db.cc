@@ -83,9 +83,11 @@ Status Db::configure(const DbOptions& options) {
     const int64_t revision = ask(handle_, "PRAGMA user_version");
     if (is_new_) {
         exec(fmt::format("PRAGMA application_id={}", kApplicationId).c_str());
-        exec(fmt::format("PRAGMA user_version={}", kRevision).c_str());
+        set_revision();
     } else if (application != kApplicationId) {
         return Status(Errc::config, "is no LumeoFS metadata database");
+    } else if (revision == kOldestRevision) {
+        is_old_ = true;
     } else if (revision != kRevision) {
         return Status(Errc::config,
                       fmt::format("format revision {}, this program knows {}: start the release of "
@@ -101,6 +103,8 @@ Status Db::configure(const DbOptions& options) {
     sqlite3_wal_hook(handle_, on_wal_commit, &wal_pages_);
     return error_;
 }
+
+void Db::set_revision() { exec(fmt::format("PRAGMA user_version={}", kRevision).c_str()); }
 
 Db::~Db() {
     if (reading_ || writing_) sqlite3_exec(handle_, "ROLLBACK", nullptr, nullptr, nullptr);

@@ -11,6 +11,7 @@
 
 #include "common/base/ids.h"
 #include "common/base/limits.h"
+#include "common/wire/messages.h"
 
 namespace lumeofs::metad {
 
@@ -56,6 +57,24 @@ struct NodeRow {
     uint64_t attempt = 0;  // of the start that got this incarnation
     std::string release;
     std::string disk_logs;  // metad/service/disk_logs.h
+};
+
+// What an administrator has decided. It holds under every leader.
+//
+//   kind          node    word            until          amount
+//   maintenance   chunkd                  its end
+//   decommission  chunkd                                 its chunks at the start
+//   removed       chunkd
+//   retired       metad
+//   mute          or 0    problem code    its end
+//   rebalance                             0: it runs     chunks moved, when it is done
+//   speed                                                Speed of metad/placement/pace.h
+struct DirectiveRow {
+    wire::DirectiveKind kind = {};
+    NodeId node = {};
+    std::string word = {};
+    Nanos since = 0, until = 0;  // cluster time
+    uint64_t amount = 0;
 };
 
 struct ShrinkMark {

@@ -43,6 +43,11 @@ Status StateMachine::open_database() {
     if (db_->is_new()) {
         db_->begin();
         for (const char* statement : kCreateStatements) db_->exec(statement);
+    } else if (db_->is_old()) {
+        db_->begin();
+        for (const char* statement : kSinceRevision6) db_->exec(statement);
+        db_->set_revision();
+        db_->commit();
     }
     tables_ = std::make_unique<Tables>(*db_);
     if (db_->is_new()) {

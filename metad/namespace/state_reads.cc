@@ -146,6 +146,20 @@ std::optional<InodeId> FileReads::resolve(InodeId parent, std::string_view name)
     return dentry->ino;
 }
 
+InodeId FileReads::parent_of(InodeId ino) {
+    const std::optional<InodeRow> row = tables().inodes.load(ino);
+    return row ? row->parent : InodeId{};
+}
+
+std::vector<std::pair<InodeId, std::string>> FileReads::first_names(InodeId directory,
+                                                                    uint32_t limit) {
+    std::vector<std::pair<InodeId, std::string>> names;
+    for (auto& entry : tables().dentries.page(directory, 0, limit, false)) {
+        names.emplace_back(entry.dentry.ino, std::move(entry.dentry.name));
+    }
+    return names;
+}
+
 std::optional<uint64_t> FileReads::taken(InodeId ino) {
     const std::optional<InodeRow> row = tables().inodes.load(ino);
     if (!row || !row->is_regular()) return std::nullopt;
@@ -216,6 +230,9 @@ std::vector<ChunkRow> ChunkReads::under_replicated(uint32_t members,
                                                    uint32_t limit) {
     return with_lengths(tables().chunks.page_short(members, after, limit));
 }
+std::vector<ChunkRow> ChunkReads::overfull(ChunkId after, uint32_t limit) {
+    return with_lengths(tables().chunks.page_overfull(after, limit));
+}
 std::vector<ChunkRow> ChunkReads::chunks_with_marks(size_t marks, ChunkId after, uint32_t limit) {
     return with_lengths(tables().chunks.page_marked(marks, after, limit));
 }
@@ -235,6 +252,10 @@ bool FileReads::cleanup_pending() {
 std::vector<NodeRow> ClusterReads::nodes() { return tables().nodes.all(); }
 std::optional<NodeRow> ClusterReads::node(NodeId node) { return tables().nodes.load(node); }
 uint64_t ClusterReads::nodes_version() const { return tables().state.nodes_version; }
+std::vector<DirectiveRow> ClusterReads::directives() { return tables().directives.all(); }
+bool ClusterReads::has_directive(wire::DirectiveKind kind, NodeId node) {
+    return tables().directives.has(kind, node);
+}
 bool ClusterReads::is_bootstrapped() const { return tables().state.bootstrapped; }
 ClusterRow ClusterReads::cluster() const { return tables().state.cluster; }
 Totals ClusterReads::totals() const { return tables().state.totals; }

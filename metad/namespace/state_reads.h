@@ -73,6 +73,8 @@ public:
     // ---- inodes
     std::optional<InodeId> resolve(InodeId parent, std::string_view name);
     std::optional<wire::AttrT> inode(InodeId ino);
+    InodeId parent_of(InodeId ino);  // a directory that had a name of it once; 0 = no such inode
+    std::vector<std::pair<InodeId, std::string>> first_names(InodeId directory, uint32_t limit);
     // The log index of the last ApplyTake of the file, or of its creation; nothing: no such file.
     std::optional<uint64_t> taken(InodeId ino);
     // The session that may have written beyond the committed size.
@@ -105,6 +107,8 @@ public:
     std::vector<AbsentCopy> absent_chunks(NodeId node, ChunkId after, uint32_t limit);
     // Chunks with exactly `members` members although more are wanted (joiners do not count).
     std::vector<ChunkRow> under_replicated(uint32_t members, ChunkId after, uint32_t limit);
+    // Chunks with more members than wanted, the joiner counted: they are on the move.
+    std::vector<ChunkRow> overfull(ChunkId after, uint32_t limit);
     // Chunks with exactly `marks` shrink marks, kMarksToTrim or more (candidates for
     // ApplyTrimMarks).
     std::vector<ChunkRow> chunks_with_marks(size_t marks, ChunkId after, uint32_t limit);
@@ -137,7 +141,9 @@ public:
 
     std::vector<NodeRow> nodes();  // ascending
     std::optional<NodeRow> node(NodeId node);
-    uint64_t nodes_version() const;  // log index of the last change, 0 = none
+    uint64_t nodes_version() const;          // log index of the last change, 0 = none
+    std::vector<DirectiveRow> directives();  // a change raises nodes_version
+    bool has_directive(wire::DirectiveKind kind, NodeId node);
     bool is_bootstrapped() const;
     ClusterRow cluster() const;
     Totals totals() const;

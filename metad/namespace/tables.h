@@ -12,6 +12,7 @@
 
 #include "metad/namespace/chunk_table.h"
 #include "metad/namespace/dentry_table.h"
+#include "metad/namespace/directive_table.h"
 #include "metad/namespace/inode_table.h"
 #include "metad/namespace/session_table.h"
 #include "metad/namespace/state_table.h"
@@ -32,7 +33,12 @@ inline constexpr const char* kCreateStatements[] = {
     CleanupTable::kCreate,
     SessionTable::kCreate,
     NodeTable::kCreate,
+    DirectiveTable::kCreate,
+    ChunkTable::kCreateOverfull,
 };
+// A database of revision 6 lacks these, and gets them when it is opened.
+inline constexpr const char* kSinceRevision6[] = {DirectiveTable::kCreate,
+                                                  ChunkTable::kCreateOverfull};
 
 // Table and what its rows are ordered by.
 struct TableOrder {
@@ -56,6 +62,7 @@ inline constexpr TableOrder kDigestOrder[] = {
     {"slot", "session, slot"},
     {"fence", "number"},
     {"node", "id"},
+    {"directive", "kind, node, word"},
 };
 
 // Indexes over all rows of a table, with what makes their order unique.
@@ -82,7 +89,8 @@ struct Tables {
           garbage(db, state.totals),
           cleanup(db),
           sessions(db, state.totals),
-          nodes(db) {}
+          nodes(db),
+          directives(db) {}
 
     // Something that only a mistake of ours can have brought about, on all nodes alike. Says
     // nothing after an error of the database, which explains it.
@@ -104,6 +112,7 @@ struct Tables {
     CleanupTable cleanup;
     SessionTable sessions;
     NodeTable nodes;
+    DirectiveTable directives;
 };
 
 }  // namespace lumeofs::metad

@@ -83,7 +83,7 @@ Result<Membership> decode_membership(View bytes) {
             !take(bytes, member.disk.low) || !take(bytes, length)) {
             return bad;
         }
-        if (!member.id || role > static_cast<uint8_t>(MemberRole::awaited)) return bad;
+        if (!member.id || role > static_cast<uint8_t>(MemberRole::standby)) return bad;
         if (length > kMaxAddressBytes || bytes.size() < length) return bad;
         if (!membership.members.empty() && membership.members.back().id >= member.id) return bad;
         member.role = static_cast<MemberRole>(role);
@@ -112,7 +112,8 @@ Result<Membership> change_membership(const Membership& now, const MembershipProp
             if (!change.member.id) return Status(Errc::inval, "node id 0");
             if (next.members.size() >= kMaxMembers) return Status(Errc::inval, "too many members");
             Member member = change.member;
-            member.role = change.kind == Kind::add_voter ? MemberRole::voter : MemberRole::learner;
+            if (member.role != MemberRole::standby) member.role = MemberRole::learner;
+            if (change.kind == Kind::add_voter) member.role = MemberRole::voter;
             auto at = std::find_if(next.members.begin(), next.members.end(), [&](const Member& m) {
                 return m.id > member.id;
             });

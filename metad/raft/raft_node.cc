@@ -118,6 +118,10 @@ void Core::on(const Tick& /*event*/) {
     } else if (election_elapsed_ >= election_timeout_ && start_pause_left_ == 0 && may_campaign()) {
         restart_election_timer();
         campaign();
+    } else if (election_elapsed_ >= election_timeout_) {
+        // A standby never stands for election, and would believe in a dead leader for ever.
+        const Member* self = membership().find(options_.id);
+        if (self != nullptr && self->role == MemberRole::standby) leader_ = {};
     }
 }
 

@@ -79,6 +79,7 @@ enum class MemberRole : uint8_t {
     voter = 0,
     learner = 1,  // receives the log, is in no quorum, never campaigns
     awaited = 2,  // a learner without which the group does not begin to serve (see Found)
+    standby = 3,  // a learner that becomes a voter only when a person says so
 };
 
 struct Member {

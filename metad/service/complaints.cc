@@ -19,4 +19,12 @@ size_t Complaints::about(NodeId node, Nanos now) const {
         }));
 }
 
+std::vector<std::pair<NodeId, NodeId>> Complaints::pairs(Nanos now) const {
+    std::vector<std::pair<NodeId, NodeId>> result;
+    for (const auto& [pair, at] : last_) {
+        if (now - at <= kRemembered) result.push_back(pair);
+    }
+    return result;
+}
+
 }  // namespace lumeofs::metad

@@ -6,6 +6,7 @@
 
 #include <map>
 #include <utility>
+#include <vector>
 
 #include "common/base/ids.h"
 #include "common/base/limits.h"
@@ -14,6 +15,8 @@ namespace lumeofs::metad {
 
 class Complaints {
 public:
+    static constexpr Nanos kRemembered = 15 * kSecond;  // they are repeated every 2 s
+
     void note(NodeId one, NodeId other, Nanos now);
     // With how many others a connection of `node` has failed lately.
     size_t about(NodeId node, Nanos now) const;
@@ -22,10 +25,9 @@ public:
         const size_t failing = about(node, now);
         return failing >= 2 && 2 * failing > others;
     }
+    std::vector<std::pair<NodeId, NodeId>> pairs(Nanos now) const;
 
 private:
-    static constexpr Nanos kRemembered = 15 * kSecond;  // they are repeated every 2 s
-
     std::map<std::pair<NodeId, NodeId>, Nanos> last_;  // the smaller number first
 };
 

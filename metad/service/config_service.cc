@@ -97,6 +97,7 @@ void ConfigService::change(std::vector<wire::ConfigChangeT> changes,
                 }
                 LiveNode* live = leader_.node(node);
                 if (live) live->removals[old.id] = {Epoch{grant->epoch}, live->lease_until};
+                if (live) leader_.call_soon(*live);
                 wait.removed.emplace_back(node, old.id);
             }
             for (NodeId node : old.absent) wait.removed.emplace_back(node, old.id);
@@ -170,7 +171,9 @@ void ConfigService::acknowledged(NodeId id, const std::vector<uint64_t>& removal
 std::vector<uint64_t> ConfigService::surplus_copies(const ChunkRow& row, size_t members) const {
     std::vector<uint64_t> nodes;
     for (NodeId node : row.absent) {
-        if (members >= row.wanted && leader_.knows_removed(node, row.id)) {
+        const bool removed =
+            leader_.directive(Directive::removed, node) && !leader_.may_serve(node);
+        if (members >= row.wanted && (removed || leader_.knows_removed(node, row.id))) {
             nodes.push_back(node.value);
         }
     }
@@ -518,6 +521,7 @@ void ConfigService::join_done(const wire::JoinDoneT& report,
     wire::ConfigChangeT change_to_make = change_of(*row);
     change_to_make.joiner = 0;
     if (report.ok) {
+        leader_.pace.finish(row->id, report.copied_bytes, leader_.loop.now());
         change_to_make.members.push_back(report.joiner);
         change_to_make.written_off = surplus_copies(*row, change_to_make.members.size());
     }

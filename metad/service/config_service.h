@@ -48,6 +48,9 @@ public:
     // Puts them into `reply` and answers with it.
     static Grants reply_with(std::shared_ptr<wire::ConfigReplyT> reply,
                              std::function<void(wire::ConfigReplyT)> done);
+    // The primaries of `chunks` take these grants up now, though nobody may use the chunks.
+    void tell_primaries(const std::set<uint64_t>& chunks,
+                        const std::vector<wire::ChunkGrantT>& grants);
     bool in_force(const ChunkRow& row) const;
     // The change that makes a usable member the primary of a chunk whose primary is gone, dropping
     // the dead as far as min_write_replicas allows. Nothing if no member is usable or the primary
@@ -91,8 +94,6 @@ private:
     Grants note_going_on(std::set<uint64_t> chunks,
                          std::shared_ptr<wire::ConfigReplyT> reply,
                          Grants answer);
-    void tell_primaries(const std::set<uint64_t>& chunks,
-                        const std::vector<wire::ChunkGrantT>& grants);
 
     // Absent copies that are not needed for `members`, where the nodes know that they are out.
     std::vector<uint64_t> surplus_copies(const ChunkRow& row, size_t members) const;

@@ -29,6 +29,8 @@ public:
 
     // A page of what a node holds: all of its chunks in that range.
     void reported(const wire::ChunkReportT& report);
+    // Somebody has found that `node` has no copy.
+    void doubt(ChunkId chunk, NodeId node) { missing_[chunk].nodes.insert(node); }
     // Every beat.
     void tick();
     // The primary has asked its members, by this order.

@@ -29,6 +29,7 @@ void Housekeeper::tick() {
     if (sessions_.recovering()) return;
     free_orphans();
     clean_up();
+    follow_directives();
     take_out();
     repair(true);
 }
@@ -86,27 +87,14 @@ void Housekeeper::clean_up() {
     });
 }
 
-size_t Housekeeper::joins_of(NodeId node) const {
-    return static_cast<size_t>(std::count_if(
-        joins_.begin(), joins_.end(), [node](const auto& join) { return join.second == node; }));
-}
-
-void Housekeeper::order_fill(const ChunkRow& row) {
-    LiveNode* primary = leader_.node(row.members[0]);
-    if (!primary) return;
-    for (auto it = primary->orders.begin(); it != primary->orders.end();) {
-        const wire::OrderT& order = it->second;
-        if (order.kind == wire::OrderKind::fill_joiner && order.grant->chunk == row.id.value) {
-            if (order.grant->epoch == row.epoch.value && order.node == row.joiner.value) return;
-            it = primary->orders.erase(it);  // of an older configuration
-        } else {
-            ++it;
-        }
+void Housekeeper::follow_directives() {
+    const DirectiveRow* speed = leader_.directive(Directive::speed);
+    leader_.pace.set_speed(speed ? static_cast<Speed>(speed->amount) : Speed::normal);
+    // Not at once: a clock that was set wrong for a while must end nothing for good.
+    for (const DirectiveRow& row : leader_.directives()) {
+        const bool over = row.until != 0 && leader_.loop.wall_now() - row.until > kDay;
+        if (over) return leader_.direct(row, {}, true);
     }
-    leader_.order(*primary,
-                  wire::OrderKind::fill_joiner,
-                  std::make_unique<wire::ChunkGrantT>(StateMachine::to_grant(row)),
-                  row.joiner);
 }
 
 // Nobody can be filled from a lost chunk. A node that was taken out of it earlier may have all of
@@ -119,7 +107,7 @@ std::optional<wire::ConfigChangeT> Housekeeper::seek_holder(const ChunkRow& row)
     if (row.joiner) {
         if (std::exchange(search.node, row.joiner) != row.joiner) search.since = now;
         if (leader_.usable(row.joiner) && now - search.since < kSoughtAt) {
-            order_fill(row);
+            leader_.order_fill(row);
             return std::nullopt;
         }
         change.joiner = 0;
@@ -140,11 +128,7 @@ std::optional<wire::ConfigChangeT> Housekeeper::seek_holder(const ChunkRow& row)
 
 // Of all lost chunks, however many members they have: all of those may have lost it.
 void Housekeeper::seek_holders(std::vector<wire::ConfigChangeT>* changes) {
-    std::set<ChunkId> lost;
-    for (const auto& [id, node] : leader_.nodes) {
-        if (!leader_.usable(id)) continue;
-        for (uint64_t chunk : node.lost) lost.insert(ChunkId{chunk});
-    }
+    const std::set<ChunkId> lost = leader_.lost_chunks();
     std::erase_if(searches_, [&lost](const auto& one) { return !lost.contains(one.first); });
     auto at = lost.upper_bound(lost_cursor_);
     for (uint32_t looked = 0; at != lost.end() && looked < kRowsLookedAt; ++at, ++looked) {
@@ -200,18 +184,23 @@ std::optional<wire::ConfigChangeT> Housekeeper::next_step(const ChunkRow& row) {
     if (leader_.is_lost(row)) return std::nullopt;     // see seek_holders()
     if (row.joiner) {
         if (leader_.usable(row.joiner)) {
-            joins_[row.id] = row.joiner;
-            order_fill(row);
+            if (!leader_.pace.under_way().contains(row.id)) {  // an earlier leader has begun it
+                leader_.pace.begin(
+                    row.id, {row.members[0], row.joiner, row.length}, leader_.loop.now());
+            }
+            leader_.order_fill(row);
             return std::nullopt;
         }
         wire::ConfigChangeT change = change_of(row);
         change.joiner = 0;
         return change;
     }
+    if (leader_.pace.under_way().contains(row.id)) return std::nullopt;  // planned in this round
     // A node that has an older copy catches up by difference: cheaper than an empty one.
     NodeId target;
     bool expected = false;
     for (NodeId node : row.absent) {
+        if (leader_.directive(Directive::decommission, node)) continue;
         if (leader_.knows_removed(node, row.id) && !leader_.node(node)->full) target = node;
         expected |= leader_.expected_back(node);
     }
@@ -224,8 +213,18 @@ std::optional<wire::ConfigChangeT> Housekeeper::next_step(const ChunkRow& row) {
         if (!chosen) return std::nullopt;
         target = *chosen;
     }
-    if (joins_of(target) >= leader_.settings.joins_per_node) return std::nullopt;
-    joins_[row.id] = target;
+    // The rate holds back no copy that programs wait for, or that saves the last one.
+    // Nor is it charged: the others would wait for its debt.
+    const auto online = std::count_if(row.members.begin(), row.members.end(), [this](NodeId node) {
+        return leader_.usable(node);
+    });
+    const bool urgent = static_cast<size_t>(online) < std::max<size_t>(least, 2);
+    const Pace::Copy copy{row.members[0], target, urgent ? 0 : row.length};
+    const Nanos now = leader_.loop.now();
+    leader_.pace.note_repair(now);
+    if (urgent ? !leader_.pace.has_place(target) : !leader_.pace.allows(copy, now))
+        return std::nullopt;
+    leader_.pace.begin(row.id, copy, now);
     wire::ConfigChangeT change = change_of(row);
     change.joiner = target.value;
     change.raise_epoch = false;
@@ -286,9 +285,24 @@ void Housekeeper::take_out() {
     for (const NodeRow& row : leader_.node_rows()) {
         if (row.state != static_cast<uint8_t>(wire::NodeState::removed)) continue;
         const LiveNode* node = leader_.node(row.id);
+        if (leader_.directive(Directive::removed, row.id)) drop_garbage(row.id);
         if (!node || node->taken_out || leader_.may_serve(row.id)) continue;
         if (taking_out_.try_emplace(row.id).second) take_out_step(row.id);
     }
+}
+
+// A node that was removed will never say that it has deleted anything.
+void Housekeeper::drop_garbage(NodeId id) {
+    wire::ApplyGarbageDoneT command;
+    command.node = id.value;
+    for (const GarbageRow& row : leader_.state.garbage_of_node(id, {}, kRowsLookedAt)) {
+        command.chunks.push_back(row.chunk.value);
+    }
+    if (command.chunks.empty()) return;
+    wire::CommandOpUnion op;
+    op.Set(std::move(command));
+    leader_.propose(std::move(op),
+                    [](const Result<wire::MetaReplyT>&) {});  // else in the next beat
 }
 
 void Housekeeper::take_out_step(NodeId id) {
@@ -300,7 +314,12 @@ void Housekeeper::take_out_step(NodeId id) {
         if (row.joiner == id) change.joiner = 0;
         std::erase(change.members, id.value);
         if (change.members.empty()) continue;  // nobody else ever had it
-        if (row.joiner != id && change.members.size() == row.members.size()) continue;
+        if (row.joiner != id && change.members.size() == row.members.size()) {
+            // Its old copy is remembered while the chunk may yet need it.
+            const bool whole = row.members.size() >= row.wanted && !leader_.is_lost(row);
+            if (!whole || !leader_.directive(Directive::removed, id)) continue;
+            change.written_off = {id.value};
+        }
         const auto well = [this](uint64_t node) { return leader_.usable(NodeId{node}); };
         if (row.members[0] == id) {
             std::stable_partition(change.members.begin(), change.members.end(), well);
@@ -320,16 +339,14 @@ void Housekeeper::take_out_step(NodeId id) {
     }
     taking_out_.erase(id);
     if (LiveNode* node = leader_.node(id)) node->taken_out = true;
-    LFS_LOG(info, "chunkd {} may register with any data directory", id.value);
+    LFS_LOG(info, "chunkd {} is taken out of its chunks", id.value);
 }
 
 // Members of dead nodes have their share of each beat: there may always be something else to do.
 void Housekeeper::repair(bool beat) {
+    repair_due_ |= repair_running_ && beat;
     if (repair_running_) return;
-    std::erase_if(joins_, [this](const auto& join) {
-        const auto row = leader_.state.chunk(join.first);
-        return !row || row->joiner != join.second;
-    });
+    forget_ended_copies();
     std::vector<wire::ConfigChangeT> changes;
     seek_holders(&changes);
     const uint32_t wanted = leader_.state.cluster().default_replicas;
@@ -345,20 +362,46 @@ void Housekeeper::repair(bool beat) {
         cursor = more.size() < kChunksPerBeat ? ChunkId{} : more.back().id;
     }
     if (beat || changes.empty()) replace_offline(&changes);
-    if (changes.empty()) return;
+    Changes all{std::move(changes), {}};
+    mover_.finish_moves(&all);
+    mover_.begin_moves(&all);
+    carry_out(std::move(all));
+}
+
+void Housekeeper::move() {
+    if (repair_running_ || sessions_.recovering() || !mover_.has_work()) return;
+    Changes changes;
+    mover_.finish_moves(&changes);
+    mover_.begin_moves(&changes);
+    carry_out(std::move(changes));
+}
+
+void Housekeeper::forget_ended_copies() {
+    std::vector<ChunkId> ended;
+    for (const auto& [chunk, copy] : leader_.pace.under_way()) {
+        const auto row = leader_.state.chunk(chunk);
+        if (!row || row->joiner != copy.to) ended.push_back(chunk);
+    }
+    for (ChunkId chunk : ended) leader_.pace.give_up(chunk);
+}
+
+void Housekeeper::carry_out(Changes changes) {
+    if (changes.list.empty()) return;
     repair_running_ = true;
-    configs_.change(std::move(changes),
-                    [this](const Result<std::vector<wire::ChunkGrantT>>& grants) {
-                        repair_running_ = false;
-                        if (!grants) return;
-                        for (const auto& grant : *grants) {
-                            auto row = leader_.state.chunk(ChunkId{grant.chunk});
-                            if (row && row->joiner && configs_.in_force(*row) &&
-                                leader_.usable(row->members[0])) {
-                                order_fill(*row);
-                            }
-                        }
-                    });
+    auto changed = [this, told = std::move(changes.to_tell)](
+                       const Result<std::vector<wire::ChunkGrantT>>& grants) {
+        repair_running_ = false;
+        if (!grants) return;
+        configs_.tell_primaries(told, *grants);
+        for (const auto& grant : *grants) {
+            auto row = leader_.state.chunk(ChunkId{grant.chunk});
+            if (row && row->joiner && configs_.in_force(*row) && leader_.usable(row->members[0])) {
+                leader_.order_fill(*row);
+            }
+        }
+        if (std::exchange(repair_due_, false)) repair(true);
+    };
+    configs_.change(std::move(changes.list), std::move(changed));
 }
 
 }  // namespace lumeofs::metad

@@ -3,6 +3,7 @@
 // nobody has open, cuts tails, works through clean-ups, and repairs: promotes where the primary is
 // gone, fills new or returning replicas (fewest copies first), gives up on joiners that died, moves
 // replicas away from nodes that stay offline. Garbage is handed out with heartbeats (node_service).
+// What repair leaves of the rate goes to the moves that administrators have asked for (mover.h).
 //
 // A node whose disk is gone (`lumeofs node readmit`) is first taken out of every configuration that
 // has another member, then the next data directory that registers is its: until then nobody may
@@ -12,6 +13,7 @@
 
 #include "metad/service/config_service.h"
 #include "metad/service/leader.h"
+#include "metad/service/mover.h"
 #include "metad/service/session_service.h"
 
 namespace lumeofs::metad {
@@ -19,11 +21,13 @@ namespace lumeofs::metad {
 class Housekeeper {
 public:
     Housekeeper(Leader& leader, ConfigService& configs, SessionService& sessions)
-        : leader_(leader), configs_(configs), sessions_(sessions) {}
+        : leader_(leader), configs_(configs), sessions_(sessions), mover_(leader, configs) {}
 
     void tick();  // every beat, when recovered
     // A joiner was filled, or given up: the next one can be.
     void joined();
+    void move();  // often: moves go on page by page
+    const Mover& mover() const { return mover_; }
 
 private:
     struct Search {   // for a node that has all of a chunk
@@ -33,6 +37,7 @@ private:
     };
     void free_orphans();
     void clean_up();
+    void follow_directives();
     void repair(bool beat);
     void take_out();
     void take_out_step(NodeId id);
@@ -45,18 +50,20 @@ private:
     std::optional<wire::ConfigChangeT> without(NodeId offline,
                                                const ChunkRow& row,
                                                const std::vector<Candidate>& candidates);
-    void order_fill(const ChunkRow& row);
-    size_t joins_of(NodeId node) const;
+    void forget_ended_copies();
+    void carry_out(Changes changes);
+    void drop_garbage(NodeId id);
 
     Leader& leader_;
     ConfigService& configs_;
     SessionService& sessions_;
+    Mover mover_;
     bool orphans_running_ = false;
     std::map<InodeId, Nanos> unused_orphans_;  // not open since then, as far as we have looked
     InodeId orphan_cursor_;
     bool cleanup_running_ = false;
     bool repair_running_ = false;
-    std::map<ChunkId, NodeId> joins_;     // that we know to be under way
+    bool repair_due_ = false;             // a beat came meanwhile
     std::map<ChunkId, Search> searches_;  // of lost ones
     ChunkId lost_cursor_;
     std::map<uint32_t, ChunkId> repair_cursors_;  // by the number of members

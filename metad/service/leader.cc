@@ -31,7 +31,9 @@ Leader::Leader(Loop& loop_in,
              {[this](const PendingRecall& recall) { send_recall(recall); },
               [this](InodeId ino) { return state.taken(ino); },
               [this](InodeId ino, std::function<void()> done) { take(ino, std::move(done)); }}),
-      readers(term, [this](const PendingRecall& recall) { send_recall(recall); }) {
+      readers(term, [this](const PendingRecall& recall) { send_recall(recall); }),
+      pace(settings.recovery_rate, settings.joins_per_node),
+      requests(std::make_shared<RequestStats>(loop)) {
     for (const SessionRow& row : state.sessions()) {
         LiveSession& live = enroll(row.id);
         live.ending = row.state == SessionState::fenced;
@@ -125,10 +127,67 @@ uint64_t Leader::order(LiveNode& node,
     order.node = about.value;
     order.grant = std::move(grant);
     node.orders.emplace(order.number, std::move(order));
-    if (!std::exchange(node.called, true)) {
-        loop.at_end_of_batch(guarded([this, id = node.node] { call(id); }));
-    }
+    call_soon(node);
     return last_order_;
+}
+
+void Leader::order_fill(const ChunkRow& row) {
+    LiveNode* primary = node(row.members[0]);
+    if (!primary) return;
+    for (auto it = primary->orders.begin(); it != primary->orders.end();) {
+        const wire::OrderT& given = it->second;
+        if (given.kind == wire::OrderKind::fill_joiner && given.grant->chunk == row.id.value) {
+            if (given.grant->epoch == row.epoch.value && given.node == row.joiner.value) return;
+            it = primary->orders.erase(it);  // of an older configuration
+        } else {
+            ++it;
+        }
+    }
+    order(*primary,
+          wire::OrderKind::fill_joiner,
+          std::make_unique<wire::ChunkGrantT>(StateMachine::to_grant(row)),
+          row.joiner);
+}
+
+const std::vector<DirectiveRow>& Leader::directives() const {
+    node_rows();
+    return directives_;
+}
+
+const DirectiveRow* Leader::directive(Directive kind, NodeId node, std::string_view word) const {
+    const std::vector<DirectiveRow>& all = directives();
+    const auto key = [](const DirectiveRow& row) {
+        return std::tuple(row.kind, row.node, std::string_view(row.word));
+    };
+    const std::tuple sought(kind, node, word);
+    const auto found = std::ranges::lower_bound(all, sought, {}, key);
+    if (found == all.end() || key(*found) != sought) return nullptr;
+    const bool ends = kind == Directive::maintenance || kind == Directive::mute;
+    return ends && found->until <= loop.wall_now() ? nullptr : &*found;
+}
+
+void Leader::direct(const DirectiveRow& row, std::function<void(Status)> done, bool withdraw) {
+    wire::ApplyDirectiveT command;
+    command.kind = row.kind;
+    command.node = row.node.value;
+    command.word = row.word;
+    command.until_ns = row.until;
+    command.amount = row.amount;
+    command.withdraw = withdraw;
+    wire::CommandOpUnion op;
+    op.Set(std::move(command));
+    propose(std::move(op), [done = std::move(done)](const Result<wire::MetaReplyT>& reply) {
+        if (done) done(reply ? Status(static_cast<Errc>(reply->errc)) : reply.status());
+    });
+}
+
+bool Leader::is_drained(NodeId id) const {
+    return directive(Directive::maintenance, id) || directive(Directive::decommission, id);
+}
+
+void Leader::call_soon(LiveNode& node) {
+    if (std::exchange(node.called, true)) return;
+    loop.at_end_of_batch(guarded([this, id = node.node] { call(id); }));
 }
 
 void Leader::call_all() {
@@ -189,10 +248,21 @@ bool Leader::is_lost(const ChunkRow& row) const {
                primary->second.lost.begin(), primary->second.lost.end(), row.id.value);
 }
 
+std::set<ChunkId> Leader::lost_chunks() const {
+    std::set<ChunkId> lost;
+    for (const auto& [id, node] : nodes) {
+        if (!usable(id)) continue;
+        for (uint64_t chunk : node.lost) lost.insert(ChunkId{chunk});
+    }
+    return lost;
+}
+
 wire::NodeState Leader::state_of(NodeId id) const {
     auto it = nodes.find(id);
     if (it == nodes.end()) return wire::NodeState::unknown;
     if (usable(id)) return wire::NodeState::online;
+    if (directive(Directive::maintenance, id)) return wire::NodeState::maintenance;
+    if (it->second.given_up || directive(Directive::removed, id)) return wire::NodeState::offline;
     const Nanos heard = it->second.last_beat != 0 ? it->second.last_beat : since;
     const Nanos silent = loop.now() - heard;
     if (it->second.goodbye && silent < settings.maintenance) return wire::NodeState::maintenance;
@@ -218,6 +288,7 @@ const std::vector<NodeRow>& Leader::node_rows() const {
             if (old == node_rows_.end() || !same(*old, row)) node_versions_[row.id] = now;
         }
         node_rows_ = std::move(rows);
+        directives_ = state.directives();
         node_rows_version_ = now;
     }
     return node_rows_;
@@ -240,13 +311,19 @@ std::vector<Candidate> Leader::candidates() const {
         return usable(node.first) && !is_cut_off(node.first);
     });
     const bool choosy = connected >= static_cast<int64_t>(state.cluster().min_write_replicas);
+    const auto staying = std::count_if(nodes.begin(), nodes.end(), [&](const auto& node) {
+        return usable(node.first) && !is_drained(node.first) &&
+               node.second.free_bytes >= kChunkSize;
+    });
+    const ClusterRow cluster = state.cluster();
     for (const NodeRow& row : node_rows()) {
         auto it = nodes.find(row.id);
         if (it == nodes.end()) continue;
         const bool cut_off = choosy && is_cut_off(row.id);
-        const auto stored = static_cast<wire::NodeState>(row.state);
         const bool leaving =
-            stored == wire::NodeState::decommissioning || stored == wire::NodeState::removed;
+            row.state == static_cast<uint8_t>(wire::NodeState::removed) ||
+            (staying >= cluster.min_write_replicas && directive(Directive::decommission, row.id)) ||
+            (staying >= cluster.default_replicas && directive(Directive::maintenance, row.id));
         const LiveNode& node = it->second;
         // Its last disk has failed: that is no want of room, and it will not beat much longer.
         const bool diskless = node.last_beat != 0 && node.total_bytes == 0;

@@ -18,13 +18,12 @@
 #include <utility>
 #include <vector>
 
-#include "common/base/prng.h"
-#include "common/env/loop.h"
+#include "common/env/request_stats.h"
 #include "common/rpc/peer.h"
-#include "common/wire/messages.h"
 #include "metad/consensus/consensus.h"
 #include "metad/namespace/state_machine.h"
 #include "metad/placement/allocator.h"
+#include "metad/placement/pace.h"
 #include "metad/service/complaints.h"
 #include "metad/service/disk_logs.h"
 #include "metad/service/disk_room.h"
@@ -43,7 +42,10 @@ struct ServiceSettings {
     Nanos node_lease = kNodeLease;
     Nanos client_lease = kClientLease;
     uint32_t joins_per_node = 8;  // replicas that one node is being filled with at a time
+    uint64_t recovery_rate = 0;   // bytes a second that a node copies; 0 = no limit
 };
+
+using Directive = wire::DirectiveKind;
 
 enum class Lapse : uint8_t {
     none,
@@ -66,6 +68,8 @@ struct LiveSession {
     bool ending = false;     // being fenced or closed: refused
     Nanos last_renewed = 0;  // its leases end client_lease after that, at the latest
     uint64_t grants = 0;     // number of the last grant: first_number(term) and up [27]
+    Rate operations;
+    bool evicted = false;  // by a person: not renewed, and ended when its leases are over
 
     struct InFlight {  // a mutation that is being carried out
         uint64_t sequence = 0;
@@ -92,12 +96,14 @@ struct LiveNode {
     Nanos last_beat = 0;    // 0: not heard in this term of leadership
     Nanos here_since = 0;   // its start, or when this leader heard it first
     bool goodbye = false;   // stopped cleanly: serves nothing
+    bool given_up = false;  // a person does not want to wait for it: offline until it is heard
     uint64_t acked_fence = 0;
     uint64_t total_bytes = 0;
     uint64_t free_bytes = 0;
+    uint64_t used_bytes = 0;
     bool full = false;  // a disk of it had no room for a write, and has none for a chunk
     uint64_t chunks = 0;
-    uint64_t writes = 0, reads = 0, corrupt_blocks = 0, dirty_log_bytes = 0, lost_chunks = 0;
+    uint64_t lost_chunks = 0;
     std::vector<uint64_t> lost;  // the first of them, ascending
     std::vector<wire::DiskInfoT> disks;
     DiskLogs disk_logs;
@@ -136,6 +142,8 @@ public:
     LeaseTable leases;
     ReadLeases readers;
     DiskRoom disk;  // of this metad
+    Pace pace;
+    std::shared_ptr<RequestStats> requests;  // of all leaderships of this process
 
     // Proposes with a fresh time stamp. `done` is not called any more once leadership is lost.
     void propose(wire::CommandOpUnion op, std::function<void(Result<wire::MetaReplyT>)> done);
@@ -157,6 +165,18 @@ public:
                    std::unique_ptr<wire::ChunkGrantT> grant,
                    NodeId about = {});
 
+    // The primary is to fill the joiner. Harmless if it was told so.
+    void order_fill(const ChunkRow& row);
+
+    // What administrators have decided. Null: nothing, or its time is over.
+    const DirectiveRow* directive(Directive kind,
+                                  NodeId node = {},
+                                  std::string_view word = "") const;
+    const std::vector<DirectiveRow>& directives() const;
+    void direct(const DirectiveRow& row, std::function<void(Status)> done, bool withdraw = false);
+    // In maintenance, or being decommissioned.
+    bool is_drained(NodeId id) const;
+
     // The session, known from now on, as renewed just now.
     LiveSession& enroll(SessionId id);
     // nullptr if there is no such session, or it is ending.
@@ -174,9 +194,11 @@ public:
     bool knows_removed(NodeId id, ChunkId chunk) const;
     // Its primary has found that no member has all that was written.
     bool is_lost(const ChunkRow& row) const;
+    std::set<ChunkId> lost_chunks() const;  // as far as their primaries name them
     wire::NodeState state_of(NodeId id) const;
     // It is away, but not for so long that others should take its place.
     bool expected_back(NodeId id) const;
+    // A node that is drained is usable only where too few others are.
     std::vector<Candidate> candidates() const;
     // The table of nodes, read again when one has changed.
     const std::vector<NodeRow>& node_rows() const;
@@ -188,6 +210,7 @@ public:
     // They answer with a heartbeat, which fetches what there is to be told: the next beat
     // may be a second away.
     void call(NodeId id);
+    void call_soon(LiveNode& node);  // once, at the end of this turn
     void call_all();
 
 private:
@@ -197,6 +220,7 @@ private:
     int64_t last_time_ = 0;
     uint64_t last_order_ = 0;
     mutable std::vector<NodeRow> node_rows_;
+    mutable std::vector<DirectiveRow> directives_;
     mutable std::map<NodeId, uint64_t> node_versions_;
     mutable uint64_t node_rows_version_ = 0;
 };

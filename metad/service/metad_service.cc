@@ -4,7 +4,6 @@
 #include "common/base/log.h"
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
-#include "metad/service/chunk_census.h"
 #include "metad/service/config_service.h"
 #include "metad/service/copy_checks.h"
 #include "metad/service/housekeeper.h"
@@ -45,12 +44,12 @@ struct MetadService::Leadership {
                      copies.done(primary, chunk, order);
                  }}),
           housekeeper(*leader, configs, sessions),
-          census(*leader),
           quick(loop),
           slow(loop) {
         quick.repeat(kQuickTick, [this] {
             configs.tick();
             sessions.tick();
+            housekeeper.move();
         });
         slow.repeat(kBeat, [this] {
             housekeeper.tick();
@@ -67,14 +66,20 @@ struct MetadService::Leadership {
     NamespaceService names;
     NodeService nodes;
     Housekeeper housekeeper;
-    ChunkCensus census;
     Timer quick;
     Timer slow;
+    std::shared_ptr<void> kept;
 };
 
 MetadService::MetadService(
     Loop& loop, Consensus& consensus, StateMachine& state, ServiceSettings settings, Prng prng)
-    : loop_(loop), consensus_(consensus), state_(state), settings_(settings), prng_(prng) {
+    : loop_(loop),
+      consensus_(consensus),
+      state_(state),
+      settings_(settings),
+      prng_(prng),
+      requests_(std::make_shared<RequestStats>(
+          loop, [&consensus] { return consensus.figures().syncs.times.ever().sum; })) {
     consensus_.on_leadership([this](bool ready) { leadership_changed(ready); });
 }
 
@@ -94,7 +99,14 @@ Leader* MetadService::leader() { return leadership_ ? leadership_->leader.get() 
 
 std::optional<LeaderParts> MetadService::leadership() {
     if (!leadership_ || !state_.is_bootstrapped()) return std::nullopt;
-    return LeaderParts{*leadership_->leader, leadership_->sessions, leadership_->census};
+    return LeaderParts{*leadership_->leader,
+                       leadership_->sessions,
+                       leadership_->housekeeper.mover(),
+                       leadership_->copies};
+}
+
+void MetadService::keep_with_leadership(std::shared_ptr<void> part) {
+    leadership_->kept = std::move(part);
 }
 
 void MetadService::leadership_changed(bool ready) {
@@ -108,6 +120,7 @@ void MetadService::leadership_changed(bool ready) {
     leadership_ = std::make_shared<Leadership>(
         loop_, consensus_, state_, settings_, prng_.fork(consensus_.term().to_string()));
     leadership_->leader->disk = disk_;
+    leadership_->leader->requests = requests_;
     if (!state_.is_bootstrapped()) return bootstrap();
     greet();
 }

@@ -13,15 +13,17 @@
 
 namespace lumeofs::metad {
 
-class ChunkCensus;
+class CopyChecks;
+class Mover;
 class SessionService;
 
 // The parts of a leadership that administration looks at (metad/admin). Good while it lasts:
 // callbacks go through Leader::guarded.
 struct LeaderParts {
     Leader& leader;
-    const SessionService& sessions;
-    ChunkCensus& census;
+    SessionService& sessions;
+    const Mover& mover;
+    CopyChecks& copies;
 };
 
 class MetadService {
@@ -37,9 +39,13 @@ public:
 
     void set_disk(const DiskRoom& disk);
 
+    const RequestStats& requests() const { return *requests_; }
+    const ServiceSettings& settings() const { return settings_; }
     bool leading() const { return leadership_ != nullptr; }
     // None: this metad does not lead, or the cluster is not founded yet.
     std::optional<LeaderParts> leadership();
+    // Requires: it leads. `part` dies with this leadership, before all else.
+    void keep_with_leadership(std::shared_ptr<void> part);
     // For the checks of the simulator; null when not leading.
     Leader* leader();
 
@@ -56,6 +62,7 @@ private:
     StateMachine& state_;
     const ServiceSettings settings_;
     Prng prng_;
+    const std::shared_ptr<RequestStats> requests_;
     std::function<void(const std::function<void(RpcPeer&)>&)> for_each_peer_;
     std::shared_ptr<Leadership> leadership_;
     DiskRoom disk_;

@@ -23,6 +23,13 @@ struct NamespaceService::Running {
     bool readers_blocked = false;
     size_t recalling = 0;  // of `touched`, not answered yet
     int attempts = 0;
+    Trace trace;
+};
+
+struct NamespaceService::Asked {
+    wire::QueryT query;
+    Responder responder;
+    Trace trace;
 };
 
 namespace {
@@ -74,6 +81,9 @@ void NamespaceService::handle_mutation(const RpcRequest& request) {
         }
         return;
     }
+    run->trace =
+        leader_.requests->begin(wire::EnumNameMutationOp(run->mutation.op.type), run->session);
+    session->operations.add(1, run->trace.began);
     session->in_flight[slot] = {run->mutation.sequence, {request.responder}};
     sessions_.when_recovered(leader_.guarded([this, run] { start(run); }));
 }
@@ -109,6 +119,7 @@ void NamespaceService::start(const RunningPtr& run) {
     run->targets = leader_.state.lease_targets(mutation);
     sort_unique(run->targets);
     run->claimed = 0;
+    leader_.requests->mark(run->trace, &TimeParts::queue);
     claim_next(run);
 }
 
@@ -153,6 +164,7 @@ void NamespaceService::recall_readers(const RunningPtr& run) {
 }
 
 void NamespaceService::propose(const RunningPtr& run) {
+    leader_.requests->mark(run->trace, &TimeParts::recall);
     if (!leader_.session(run->session)) {
         unblock(run);
         return finish(run, error_reply(Errc::no_session, "the session was ended"));
@@ -312,6 +324,9 @@ void NamespaceService::keep(LiveSession& session,
 }
 
 void NamespaceService::finish(const RunningPtr& run, const Bytes& reply) {
+    const auto& inodes = run->targets.empty() ? run->touched : run->targets;
+    if (!inodes.empty()) run->trace.ino = inodes.front();
+    leader_.requests->end(run->trace, &TimeParts::peers, !is_failure(errc_of(reply)));
     auto it = leader_.sessions.find(run->session);
     if (it == leader_.sessions.end()) return;
     auto flight = it->second.in_flight.find(run->mutation.slot);
@@ -347,16 +362,15 @@ void NamespaceService::handle_query(const RpcRequest& request) {
         request.responder.reply_ok(error_reply(Errc::unavailable, "attach first"));
         return;
     }
-    auto query_ptr = std::make_shared<wire::QueryT>(std::move(*message));
-    leader_.consensus.read_barrier(
-        leader_.guarded([this, query_ptr, responder = request.responder](const Status& status) {
-            if (!status.is_ok()) {
-                responder.reply_ok(error_reply(status.code(), status.text()));
-                return;
-            }
-            sessions_.when_recovered(
-                leader_.guarded([this, query_ptr, responder] { query(query_ptr, responder); }));
-        }));
+    const Trace trace =
+        leader_.requests->begin(wire::EnumNameQueryOp(message->op.type), session->id);
+    session->operations.add(1, trace.began);
+    auto asked = std::make_shared<Asked>(Asked{std::move(*message), request.responder, trace});
+    leader_.consensus.read_barrier(leader_.guarded([this, asked](const Status& status) {
+        if (!status.is_ok())
+            return asked->responder.reply_ok(error_reply(status.code(), status.text()));
+        sessions_.when_recovered(leader_.guarded([this, asked] { query(asked); }));
+    }));
 }
 
 InodeId NamespaceService::target_of(const wire::QueryT& query) {
@@ -372,21 +386,22 @@ InodeId NamespaceService::target_of(const wire::QueryT& query) {
 // A session that asks for attributes is shown them with the changes that another session has
 // buffered; else these must be in the state before anything is answered. A look-up whose name means
 // another inode after the wait starts over.
-void NamespaceService::query(const std::shared_ptr<wire::QueryT>& query_ptr,
-                             const Responder& responder) {
-    const SessionId session{query_ptr->session};
-    const InodeId target = target_of(*query_ptr);
+void NamespaceService::query(const std::shared_ptr<Asked>& asked) {
+    const SessionId session{asked->query.session};
+    const InodeId target = asked->trace.ino = target_of(asked->query);
     if (!target || !leader_.leases.written_by_other(session, target)) {
-        return answer_query(*query_ptr, nullptr, responder);
+        return answer_query(*asked, nullptr);
     }
-    auto go_on = leader_.guarded([this, query_ptr, responder, target](const wire::AttrT* shown) {
-        if (target_of(*query_ptr) != target) {
-            query(query_ptr, responder);
+    leader_.requests->mark(asked->trace, &TimeParts::queue);
+    auto go_on = leader_.guarded([this, asked, target](const wire::AttrT* shown) {
+        leader_.requests->mark(asked->trace, &TimeParts::recall);
+        if (target_of(asked->query) != target) {
+            query(asked);
         } else {
-            answer_query(*query_ptr, shown, responder);
+            answer_query(*asked, shown);
         }
     });
-    if (query_ptr->op.AsGetLayout() == nullptr) {
+    if (asked->query.op.AsGetLayout() == nullptr) {
         return leader_.leases.look(session, target, leader_.loop.now(), go_on);
     }
     leader_.leases.claim(
@@ -405,9 +420,8 @@ void NamespaceService::lay_over(const wire::AttrT& shown, wire::AttrT* attr) {
     attr->ctime_ns = std::max(attr->ctime_ns, shown.ctime_ns);
 }
 
-void NamespaceService::answer_query(const wire::QueryT& query,
-                                    const wire::AttrT* shown,
-                                    const Responder& responder) {
+void NamespaceService::answer_query(const Asked& asked, const wire::AttrT* shown) {
+    const wire::QueryT& query = asked.query;
     const SessionId session{query.session};
     wire::MetaReplyT reply;
     if (const auto* op = query.op.AsGetLayout()) {
@@ -440,7 +454,9 @@ void NamespaceService::answer_query(const wire::QueryT& query,
         }
     }
     keep_answer(query, &reply);
-    responder.reply_ok(encoded(reply));
+    asked.responder.reply_ok(encoded(reply));
+    leader_.requests->end(
+        asked.trace, &TimeParts::queue, !is_failure(static_cast<Errc>(reply.errc)));
 }
 
 void NamespaceService::keep_answer(const wire::QueryT& query, wire::MetaReplyT* reply) {

@@ -32,6 +32,7 @@ public:
 
 private:
     struct Running;  // one mutation on its way
+    struct Asked;    // one query
     using RunningPtr = std::shared_ptr<Running>;
 
     void start(const RunningPtr& run);
@@ -47,11 +48,9 @@ private:
     void finish(const RunningPtr& run, const Bytes& reply);
     void unblock(const RunningPtr& run);
 
-    void query(const std::shared_ptr<wire::QueryT>& query, const Responder& responder);
+    void query(const std::shared_ptr<Asked>& asked);
     // `shown`: attributes of its target that are not committed, good for this answer; or null.
-    void answer_query(const wire::QueryT& query,
-                      const wire::AttrT* shown,
-                      const Responder& responder);
+    void answer_query(const Asked& asked, const wire::AttrT* shown);
     static void lay_over(const wire::AttrT& shown, wire::AttrT* attr);
     void keep_answer(const wire::QueryT& query, wire::MetaReplyT* reply);
     InodeId target_of(const wire::QueryT& query);

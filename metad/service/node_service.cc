@@ -8,6 +8,7 @@
 
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
+#include "common/base/words.h"
 #include "common/wire/codec.h"
 #include "metad/service/session_service.h"
 
@@ -130,6 +131,7 @@ void NodeService::register_node(const std::shared_ptr<RpcPeer>& peer,
     };
     LiveNode* live = leader_.node(id);
     const bool taken_out = live && live->taken_out && !planted_bug("metad.no_way_back");
+    if (leader_.directive(Directive::removed, id)) return refuse(Errc::perm, "");
     if (live && !taken_out && is_removed(id)) return refuse(Errc::busy, "");
     if (live) live->registering = true;
     leader_.propose(std::move(command_op), [=, this](Result<wire::MetaReplyT> applied) {
@@ -200,13 +202,12 @@ void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
     node->total_bytes = op.total_bytes;
     node->free_bytes = op.free_bytes;
     node->chunks = op.chunks;
-    node->writes = op.writes;
-    node->reads = op.reads;
-    node->corrupt_blocks = op.corrupt_blocks;
+    node->used_bytes = op.used_bytes;
+    node->given_up = false;
+    leader_.pace.note_disks(node->node, op.disk_p99_ns, now);
     node->lost_chunks = op.lost_chunks;
     node->lost = op.lost;
     std::sort(node->lost.begin(), node->lost.end());
-    node->dirty_log_bytes = op.dirty_log_bytes;
     node->disks.clear();
     for (const auto& disk : op.disks) node->disks.push_back(*disk);
     if (std::none_of(op.disks.begin(), op.disks.end(), [](const auto& disk) {
@@ -220,6 +221,7 @@ void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
     wire::HeartbeatReplyT reply;
     reply.sent_ns = op.sent_ns;
     reply.term = leader_.term.value;
+    reply.leader = leader_.settings.self.value;
     reply.cluster_time_ns = leader_.cluster_time();
     reply.nodes_version = leader_.state.nodes_version();
     if (op.nodes_version != reply.nodes_version) {
@@ -249,10 +251,16 @@ void NodeService::save_for_next_leader(LiveNode& node) {
     wire::ApplyNodeT command;
     command.node = node.node.value;
     command.disk_logs = format_disk_logs(node.disk_logs);
-    if (node.goodbye) command.state = static_cast<uint8_t>(wire::NodeState::maintenance);
+    // A late goodbye must not be applied after the registration of the next start.
+    if (node.goodbye && !node.registering)
+        command.state = static_cast<uint8_t>(wire::NodeState::maintenance);
     wire::CommandOpUnion op;
     op.Set(std::move(command));
-    leader_.propose(std::move(op), [](const Result<wire::MetaReplyT>&) {});  // else a little older
+    leader_.propose(std::move(op),
+                    [this, stopped = node.goodbye](const Result<wire::MetaReplyT>& reply) {
+                        if (reply && stopped)
+                            leader_.call_all();  // so that no primary waits for it
+                    });
 }
 
 bool NodeService::is_removed(NodeId id) const {
@@ -269,6 +277,12 @@ std::string NodeService::refusal(NodeId id,
     if (code == Errc::busy) {
         text = fmt::format("chunkd {} is being taken in again: it registers when that is done",
                            id.value);
+    } else if (code == Errc::perm) {
+        text = fmt::format(
+            "{} was removed from the cluster: stop it. To use it again, say "
+            "`lumeofs node readmit {}`",
+            chunkd_name(id),
+            chunkd_name(id));
     } else if (code == Errc::conflict) {
         const auto row = leader_.state.node(id);
         if (row && leader_.usable(id) && row->address != address) {
@@ -279,12 +293,12 @@ std::string NodeService::refusal(NodeId id,
                 row->address);
         } else {
             text = fmt::format(
-                "chunkd {} came with another or an emptied data directory: what the cluster "
+                "{} came with another or an emptied data directory: what the cluster "
                 "believes to be there is not. Bring back the right one with its chunkd.identity, "
                 "or, if that is lost, say `lumeofs node readmit {}`: its chunks are then filled "
                 "again from the other copies. A new chunkd needs a node_id of its own",
-                id.value,
-                id.value);
+                chunkd_name(id),
+                chunkd_name(id));
         }
     } else {
         return text;

@@ -35,7 +35,7 @@ std::vector<std::unique_ptr<wire::NodeAddressT>> node_addresses(const Leader& le
         address->incarnation = row.incarnation.value;
         result.push_back(std::move(address));
     }
-    if (known != 0) return result;
+    if (known != 0 && known == leader.state.nodes_version()) return result;
     for (const auto& metad : leader.consensus.status().members) {
         auto address = std::make_unique<wire::NodeAddressT>();
         address->node = metad.node.value;
@@ -57,7 +57,16 @@ void SessionService::handle(const std::shared_ptr<RpcPeer>& peer, const RpcReque
         request.responder.reply_ok(error_reply(Errc::protocol, message.status().text()));
         return;
     }
-    const Answer answer = [responder = request.responder](const wire::MetaReplyT& reply) {
+    const auto* opened = message->op.AsOpen();
+    const Trace trace = leader_.requests->begin(wire::EnumNameSessionOp(message->op.type),
+                                                SessionId{message->session},
+                                                InodeId{opened ? opened->ino : 0});
+    const bool recalls = opened != nullptr || message->op.AsAcquireLease() != nullptr;
+    const Answer answer = [=, responder = request.responder, requests = leader_.requests](
+                              const wire::MetaReplyT& reply) {
+        requests->end(trace,
+                      recalls ? &TimeParts::recall : &TimeParts::peers,
+                      !is_failure(static_cast<Errc>(reply.errc)));
         responder.reply_ok(encoded(reply));
     };
     // A leader that was deposed and does not know it yet must not renew or grant anything [26].
@@ -82,6 +91,7 @@ void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
     const SessionId id{request.session};
     LiveSession* session = leader_.session(id);
     if (!session) return answer(failed(Errc::no_session, "the session was ended or never opened"));
+    if (session->evicted) return answer(failed(Errc::unavailable, "the session is being ended"));
     if (const auto* op = request.op.AsAttach()) return attach(peer, id, *op, answer);
     if (request.op.AsCloseSession()) return close_session(id, answer);
     // On another connection than the attached one it is late: what it undoes may be of later [27].

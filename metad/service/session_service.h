@@ -53,6 +53,8 @@ public:
     void complete_open(LiveSession& session, InodeId ino, bool writer, wire::MetaReplyT* reply);
     // Every 100 ms or so: recalls that are not obeyed, silent sessions, fences that are complete.
     void tick();
+    // Ends a session as if it had fallen silent: when its leases have run out [9].
+    void evict(SessionId id, std::function<void()> fenced);
 
 private:
     using Answer = std::function<void(const wire::MetaReplyT&)>;
@@ -118,7 +120,7 @@ private:
 };
 
 // The nodes that have changed since version `known` (0: all), with the states as
-// this leader sees them.
+// this leader sees them; and the metads, if anything has changed.
 std::vector<std::unique_ptr<wire::NodeAddressT>> node_addresses(const Leader& leader,
                                                                 uint64_t known);
 

@@ -116,6 +116,18 @@ void SessionService::end(SessionId id, const std::string& reason) {
     });
 }
 
+void SessionService::evict(SessionId id, std::function<void()> fenced) {
+    const auto row = leader_.state.session(id);
+    if (!row || row->state != SessionState::live) return fenced();
+    if (LiveSession* session = leader_.session(id)) {
+        session->evicted = true;
+        if (leader_.loop.now() - session->last_renewed > leader_.settings.client_lease) {
+            end(id, "evicted by an administrator");
+        }
+    }
+    leader_.loop.after(kBeat / 4, leader_.guarded([this, id, fenced] { evict(id, fenced); }));
+}
+
 // Of a session whose lease time is over, and that is not connected or does not obey: others go on
 // without it, and it may come back.
 void SessionService::lapse(SessionId id) {

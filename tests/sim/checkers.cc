@@ -56,6 +56,18 @@ void Checkers::tick() {
     histories();
     node_leases();
     if (cluster_.removals_must_be_known && ++ticks_ % kTicksPerRound == 0) removals();
+    if (cluster_.copies_must_stay) copies();
+}
+
+void Checkers::copies() {
+    metad::MetadServer* leader = cluster_.leader();
+    if (leader == nullptr) return;
+    for (const metad::ChunkRow& row : leader->state().chunks(ChunkId{}, UINT32_MAX)) {
+        const size_t now = std::min<size_t>(row.members.size(), row.wanted);
+        if (now >= std::exchange(copies_[row.id.value], now)) continue;
+        cluster_.fail(
+            fmt::format("a copy less on the way: chunk {}, {}", row.id.value, members_of(row)));
+    }
 }
 
 void Checkers::leaders() {
@@ -165,7 +177,7 @@ std::string Checkers::unrest() {
     }
     for (const metad::ChunkRow& row : state.chunks(ChunkId{}, UINT32_MAX)) {
         if (row.members.size() < std::min<size_t>(row.wanted, cluster_.living_chunkds()) ||
-            row.joiner) {
+            row.members.size() > row.wanted || row.joiner) {
             return fmt::format("chunk {} has {} of {} members, joiner {}",
                                row.id.value,
                                row.members.size(),

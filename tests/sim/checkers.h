@@ -41,6 +41,7 @@ private:
     void histories();
     void node_leases();
     void removals();
+    void copies();
     void compare_chunks(metad::MetadServer& leader);
     store::ChunkStore* store_of(NodeId node);
     std::string describe_copies(const metad::ChunkRow& row, uint64_t block);
@@ -50,6 +51,7 @@ private:
     Cluster& cluster_;
     std::map<uint64_t, uint64_t> leader_of_;  // by term
     std::map<uint64_t, uint64_t> history_;    // by applied index
+    std::map<uint64_t, size_t> copies_;       // by chunk, up to those that it wants
     uint64_t ticks_ = 0;
     uint64_t chunks_compared_ = 0;
     uint64_t leftover_copies_ = 0;

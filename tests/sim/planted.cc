@@ -35,6 +35,7 @@ const std::vector<PlantedBug>& planted_bugs() {
         {"client.blames_first_asked", 0, 0, "one-chunkd-away,-all"},
         {"metad.cut_off_keeps_chunks", 0, 0, "one-chunkd-away,-all"},
         // Hazards.
+        {"metad.member_goes_first", 0, 1, "only-moves,-all"},
         {"chunkd.no_reconcile", 0, 1, ""},
         {"chunkd.ack_before_secondaries", 0, 26, ""},
         {"ns.single_mark", 0, 4, ""},

@@ -8,8 +8,6 @@
 
 #include "common/base/log.h"
 #include "metad/consensus/driver.h"
-#include "metad/service/leader.h"
-#include "metad/service/metad_service.h"
 
 namespace lumeofs::sim {
 
@@ -53,8 +51,8 @@ bool Wishes::forbids(const std::string& name) const {
 
 size_t Trouble::chunkds(uint64_t seed, const Wishes& wishes) {
     Prng random = Prng(seed).fork("chunkds");
-    if (wishes.forces("dead-for-good") || wishes.forces("one-chunkd-away")) {
-        return random.between(4, 5);
+    for (const char* kind : {"dead-for-good", "one-chunkd-away", "orders", "only-moves"}) {
+        if (wishes.forces(kind)) return random.between(4, 5);
     }
     return random.chance(2, 3) ? 3 : random.between(4, 5);
 }
@@ -194,38 +192,6 @@ void Trouble::crash(Process& process, bool power) {
     cluster_.world.at(cluster_.world.now() + downtime(), [this, dead = &process] {
         if (cluster_.violation().empty()) cluster_.start(*dead);
     });
-}
-
-// Takes in whoever came back with an empty disk, or is no member, as `status` asks for.
-void Trouble::operate() {
-    Process* leader = leading();
-    if (leader == nullptr) return;
-    const auto members = leader->metad->raft().status().members;
-    for (size_t i = 0; i < kMetads; ++i) {
-        const NodeId node{cluster_.metad(i).id};
-        const auto member = std::find_if(
-            members.begin(), members.end(), [node](const auto& one) { return one.node == node; });
-        if (member != members.end() && !member->came_back_empty) continue;
-        LFS_LOG(info, "metad {} is taken in again", node.value);
-        leader->loop->post([leader, node] {
-            leader->metad->raft().readmit(node, [](const Result<std::string>& answer) {
-                LFS_LOG(
-                    debug, "answer: {}", answer.is_ok() ? *answer : answer.status().to_string());
-            });
-        });
-    }
-    metad::Leader* book = leader->metad->service().leader();
-    if (book == nullptr) return;
-    for (const auto& [id, node] : book->nodes) {
-        if (node.refused.empty() || book->usable(id)) continue;
-        LFS_LOG(info, "chunkd {} is taken in again", id.value);
-        wire::ApplyNodeT command;  // as `lumeofs node readmit`
-        command.node = id.value;
-        command.state = static_cast<uint8_t>(wire::NodeState::removed);
-        wire::CommandOpUnion op;
-        op.Set(std::move(command));
-        book->propose(std::move(op), [](const Result<wire::MetaReplyT>&) {});
-    }
 }
 
 // A daemon that is excused ended itself. Errors of its disk pass. Who finds his directory unusable

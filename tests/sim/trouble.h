@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "common/admin/api.h"
 #include "common/base/prng.h"
 #include "tests/sim/checkers.h"
 #include "tests/sim/workload.h"
@@ -117,6 +118,11 @@ private:
     void damage_chunkd();
     void rot();
     void lying_disk();
+
+    // --- kinds: administrators (trouble_orders.cc)
+    void orders();
+    void only_moves();
+    void ask(const ApiRequest& request);
 
     // --- what they are made of (trouble.cc)
     Process& any();  // whom trouble may hit

@@ -61,6 +61,8 @@ const std::vector<Trouble::Row>& Trouble::kinds() {
         {"rot", kUsual, false, &Trouble::rot, kRots},
         {"lying-disk", kUsual, false, &Trouble::lying_disk, kRefuses},
         {"leaves-the-group", 10, false, &Trouble::leave_group, 0},
+        {"orders", 3, true, &Trouble::orders, 0},
+        {"only-moves", kAlone, true, &Trouble::only_moves, 0},
         {"no-room", 10, false, &Trouble::no_room, kNoRoom | kEnds},
         {"long-life", 60, true, &Trouble::long_life, 0},
     };

@@ -110,6 +110,7 @@ public:
     bool sessions_must_live = false;
     bool data_must_be_answered = false;
     bool removals_must_be_known = false;
+    bool copies_must_stay = false;  // nothing fails, and copies only move
     void fail(const std::string& what);
     const std::string& violation() const { return violation_; }
     uint64_t crashes() const { return crashes_; }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Nodes and the settings that all of them share.
+// Nodes, the settings that all of them share, and what administrators decide about them.
 #include <sys/stat.h>
 
 #include "metad/namespace/ops/op.h"
@@ -62,6 +62,9 @@ Reply change_node(OpContext& ctx, const wire::ApplyNodeT& op) {
     for (const std::string* text : {&op.address, &op.http_address, &op.zone, &op.release}) {
         if (text->size() > kTextMax) return reply_error(Errc::toobig);
     }
+    if (ctx.t.directives.has(wire::DirectiveKind::removed, NodeId{op.node})) {
+        return reply_error(Errc::perm);
+    }
     const std::optional<NodeRow> old = ctx.t.nodes.load(NodeId{op.node});
     NodeRow row = old.value_or(NodeRow());
     const bool has_uuid = op.uuid_high != 0 || op.uuid_low != 0;
@@ -97,6 +100,29 @@ Reply change_node(OpContext& ctx, const wire::ApplyNodeT& op) {
     reply.incarnation = row.incarnation.value;
     reply.nodes_version = state.nodes_version;
     return reply;
+}
+
+// A node that is removed is taken out of its chunks as one whose disk is lost, and nothing changes
+// its row any more: it cannot register.
+Reply direct(OpContext& ctx, const wire::ApplyDirectiveT& op) {
+    using Kind = wire::DirectiveKind;
+    if (op.word.size() > kTextMax) return reply_error(Errc::toobig);
+    const NodeId node{op.node};
+    if (op.kind == Kind::removed && !op.withdraw) {
+        std::optional<NodeRow> row = ctx.t.nodes.load(node);
+        if (!row) return reply_error(Errc::noent);
+        row->state = static_cast<uint8_t>(wire::NodeState::removed);
+        ctx.t.nodes.save(*row);
+        ctx.t.directives.remove(Kind::maintenance, node);
+        ctx.t.directives.remove(Kind::decommission, node);
+    }
+    if (op.withdraw) {
+        ctx.t.directives.remove(op.kind, node, op.word);
+    } else {
+        ctx.t.directives.save({op.kind, node, op.word, ctx.now_ns, op.until_ns, op.amount});
+    }
+    ctx.t.state.nodes_version = ctx.index;
+    return Reply();
 }
 
 }  // namespace lumeofs::metad

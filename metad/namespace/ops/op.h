@@ -64,6 +64,7 @@ Reply cut_tails(OpContext& ctx, const wire::ApplyCutTailsT& op);
 Reply free_orphans(OpContext& ctx, const wire::ApplyFreeOrphansT& op);
 Reply cleanup(OpContext& ctx);
 Reply change_node(OpContext& ctx, const wire::ApplyNodeT& op);
+Reply direct(OpContext& ctx, const wire::ApplyDirectiveT& op);
 Reply change_configs(OpContext& ctx, const wire::ApplyConfigChangesT& op);
 Reply garbage_done(OpContext& ctx, const wire::ApplyGarbageDoneT& op);
 Reply bootstrap(OpContext& ctx, const wire::ApplyBootstrapT& op);

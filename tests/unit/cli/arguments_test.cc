@@ -12,23 +12,23 @@ TEST_CASE("a command with its options") {
     const Arguments up = parse_arguments({"dev", "up", "--chunkds", "5", "--dir", "/x"});
     CHECK(up.exit_status == -1);
     CHECK(up.command->name == "dev up");
-    CHECK(up.dev.chunkds == 5);
-    CHECK(!up.dev.metads.has_value());
-    CHECK(up.dev.dir == "/x");
+    CHECK(up.given["chunkds"].number() == 5);
+    CHECK(up.given["metads"].is_null());
+    CHECK(up.given["dir"].text() == "/x");
     const Arguments info = parse_arguments({"file", "info", "/a b", "--json"});
     CHECK(info.command->name == "file info");
-    CHECK(info.cluster.path == "/a b");
-    CHECK(info.cluster.json);
+    CHECK(info.given["file"].text() == "/a b");
+    CHECK(info.given["json"].flag());
     CHECK(parse_arguments({"raft"}).command->name == "raft");
     CHECK(parse_arguments({"raft", "members"}).command->name == "raft members");
     const Arguments readmit = parse_arguments({"raft", "readmit", "2"});
     CHECK(readmit.command->name == "raft readmit");
-    CHECK(readmit.cluster.node == 2);
-    CHECK(parse_arguments({"chunk", "77"}).cluster.chunk == 77);
+    CHECK(readmit.given["node"].number() == 2);
+    CHECK(parse_arguments({"chunk", "77"}).given["chunk"].number() == 77);
     const Arguments verify = parse_arguments({"verify", "here", "/there"});
     CHECK(verify.command->name == "verify");
-    CHECK(verify.from == "here");
-    CHECK(verify.to == "/there");
+    CHECK(verify.given["file"].text() == "here");
+    CHECK(verify.given["remote"].text() == "/there");
 }
 
 TEST_CASE("wrong arguments give one line and status 64") {
@@ -39,7 +39,7 @@ TEST_CASE("wrong arguments give one line and status 64") {
                                                          {"dev", "up", "--base-port", "70000"},
                                                          {"dev", "start"},
                                                          {"raft", "readmit"},
-                                                         {"upload", "one"},
+                                                         {"upload"},
                                                          {"status", "--metads", "h:0"}};
     for (const auto& args : wrong) {
         const Arguments out = parse_arguments(args);
@@ -52,14 +52,20 @@ TEST_CASE("wrong arguments give one line and status 64") {
 
 TEST_CASE("addresses of metads") {
     setenv("LUMEOFS_METADS", "e1,e2:1", 1);
-    CHECK(parse_arguments({"status"}).cluster.metads ==
-          std::vector<std::string>{"e1:9100", "e2:1"});
-    CHECK(parse_arguments({"status", "--metads", "h"}).cluster.metads ==
+    CHECK(parse_arguments({"status"}).metads == std::vector<std::string>{"e1:9100", "e2:1"});
+    CHECK(parse_arguments({"status", "--metads", "h"}).metads ==
           std::vector<std::string>{"h:9100"});
-    CHECK(parse_arguments({"status", "--dir", "/d"}).cluster.metads.empty());
+    CHECK(parse_arguments({"status", "--dir", "/d"}).metads.empty());
     unsetenv("LUMEOFS_METADS");
-    CHECK(parse_arguments({"status"}).cluster.metads.empty());
+    CHECK(parse_arguments({"status"}).metads.empty());
     for (const char* bad : {",", "h:", ":1", "h:65536", "h:1x", "h,"}) {
         CHECK(parse_arguments({"status", "--metads", bad}).exit_status == 64);
     }
+}
+
+TEST_CASE("what is typed fills a route, and cannot choose another one") {
+    const Arguments typed = parse_arguments({"node", "remove", "a/maintenance", "--lost"});
+    const ApiRequest request = Call(typed.given, {"h:1"}).request("DELETE /nodes/* lost chunks");
+    CHECK(request.path == "/nodes/a?maintenance");
+    CHECK(request.arguments.compact() == R"({"lost":true})");
 }

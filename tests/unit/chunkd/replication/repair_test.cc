@@ -94,7 +94,7 @@ TEST_CASE("a block that a member has who is away is not lost") {
 
 TEST_CASE("the scrub reads as much as the configuration says") {
     Cluster c;
-    c.scrub_rate_mbps = 1'000;  // 8 times these 16 MiB in a second
+    c.scrub_rate_mbps = 135;  // 8 times these 16 MiB in a second
     c.metad.chunk(kX, {11, 12, 13});
     for (uint64_t at = 0; at < 16; ++at) {
         REQUIRE(c.write(kX, at << 20, fill('a', 1 << 20)) == Errc::ok);

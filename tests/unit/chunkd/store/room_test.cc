@@ -123,7 +123,6 @@ TEST_CASE(
 }
 
 TEST_CASE("removed chunks give their space back early where a new one has no place") {
-    constexpr Nanos kDay = 24 * 3600 * kSecond;
     const auto delay = [&](uint64_t free, uint64_t total) {
         DiskSpaceInfo space;
         space.free_bytes = free << 20;

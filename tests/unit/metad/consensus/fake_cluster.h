@@ -357,10 +357,13 @@ public:
 
     // The leader's word, or timeout.
     Result<std::string> readmit(uint64_t leader, uint64_t id) {
+        return order(leader, GroupOrder::take_in, id);
+    }
+    Result<std::string> order(uint64_t leader, GroupOrder::Kind kind, uint64_t id) {
         auto answer = std::make_shared<Result<std::string>>(Errc::timeout);
-        loop.post([this, leader, id, answer] {
-            driver(leader).readmit(NodeId{id},
-                                   [answer](Result<std::string> r) { *answer = std::move(r); });
+        loop.post([this, leader, kind, id, answer] {
+            driver(leader).order({kind, NodeId{id}},
+                                 [answer](Result<std::string> r) { *answer = std::move(r); });
         });
         loop.run_for(3 * kSecond);
         return *answer;

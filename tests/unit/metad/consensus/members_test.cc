@@ -77,8 +77,9 @@ TEST_CASE("two emptied metads do not begin a new cluster") {
     const auto recover = [&](uint64_t asked, uint64_t id) {
         auto answer = std::make_shared<Result<std::string>>(Errc::timeout);
         cluster.loop.post([&, answer] {
-            cluster.driver(asked).recover(
-                NodeId{id}, [answer](Result<std::string> r) { *answer = std::move(r); });
+            cluster.driver(asked).order(
+                {GroupOrder::recover, NodeId{id}},
+                [answer](Result<std::string> r) { *answer = std::move(r); });
         });
         cluster.loop.run_for(2 * kSecond);
         return answer->code();
@@ -207,8 +208,9 @@ TEST_CASE("a metad that is not there, or has its disk, is not taken in") {
     // The command may come a little before the disk.
     auto answer = std::make_shared<Result<std::string>>(Errc::timeout);
     cluster.loop.post([&, answer] {
-        cluster.driver(leader).readmit(
-            NodeId{node}, [answer](Result<std::string> said) { *answer = std::move(said); });
+        cluster.driver(leader).order(
+            {GroupOrder::take_in, NodeId{node}},
+            [answer](Result<std::string> said) { *answer = std::move(said); });
     });
     cluster.loop.run_for(kSecond);
     REQUIRE(cluster.start(node).is_ok());
@@ -403,6 +405,66 @@ TEST_CASE("a new node joins with an empty log and becomes a voter; one is remove
     CHECK(cluster.node(removed).state->log == std::vector<std::string>{"x", "y"});
 }
 
+// The leader.
+static uint64_t add_fourth_as_learner(FakeCluster& cluster) {
+    cluster.start_all();
+    const uint64_t leader = cluster.wait_for_leader();
+    std::vector<raft::Member> peers = cluster.node(1).options.peers;
+    peers.push_back({NodeId{4}, raft::MemberRole::voter, FakeCluster::address(4)});
+    cluster.add(4, peers);
+    REQUIRE(cluster.start(4).is_ok());
+    REQUIRE(cluster.order(leader, GroupOrder::add_standby, 4).is_ok());
+    REQUIRE(cluster.propose(leader, "x").is_ok());
+    cluster.loop.run_for(10 * kSecond);
+    return leader;
+}
+
+TEST_CASE("a learner gets everything, and a vote only by order") {
+    FakeCluster cluster(3);
+    const uint64_t leader = add_fourth_as_learner(cluster);
+    CHECK(cluster.node(4).state->log == std::vector<std::string>{"x"});
+    CHECK(cluster.driver(4).status().role == RaftRole::learner);
+    CHECK(cluster.order(leader, GroupOrder::transfer, 4).code() == Errc::conflict);
+    REQUIRE(cluster.order(leader, GroupOrder::promote, 4).is_ok());
+    REQUIRE(cluster.order(leader, GroupOrder::transfer, 4).is_ok());
+    CHECK(cluster.wait_for_leader() == 4);
+}
+
+TEST_CASE("a learner's disk is gone on from, and is kept when a voter's is") {
+    for (const uint64_t left : {4u, 3u}) {
+        FakeCluster cluster(3);
+        add_fourth_as_learner(cluster);
+
+        for (uint64_t id = 1; id < left; ++id) {
+            cluster.wipe(id);
+            cluster.node(id).options.peers = cluster.node(4).options.peers;
+            REQUIRE(cluster.start(id).is_ok());
+        }
+        cluster.loop.run_for(5 * kSecond);
+        CHECK(says(cluster.driver(left), "lumeofs raft recover"));
+        const auto said = cluster.order(left, GroupOrder::recover, left);
+        REQUIRE_MESSAGE(said.is_ok(), said.status().text());
+        REQUIRE(cluster.propose(left, "y").is_ok());
+        cluster.loop.run_for(kSecond);
+        for (uint64_t id : {1u, 4u})
+            CHECK(cluster.node(id).state->log == std::vector<std::string>{"x", "y"});
+        CHECK((cluster.driver(4).status().role == RaftRole::learner) == (left == 3));
+    }
+}
+
+TEST_CASE("a metad that the majority needs is not removed") {
+    FakeCluster cluster(3);
+    cluster.start_all();
+    const uint64_t leader = cluster.wait_for_leader();
+    const uint64_t dead = other_than(leader);
+    cluster.stop(dead);
+    cluster.loop.run_for(3 * kSecond);
+    CHECK(cluster.order(leader, GroupOrder::remove, other_than(leader, dead)).code() ==
+          Errc::conflict);
+    CHECK(cluster.order(leader, GroupOrder::remove, dead).is_ok());
+    CHECK(cluster.propose(leader, "x").is_ok());
+}
+
 // Without that number damage of the log's end looks like a write that was cut short.
 TEST_CASE("a metad that does not know where its log ended has no vote") {
     FakeCluster cluster(3);
@@ -464,8 +526,8 @@ TEST_CASE("where a majority was put back, people go on with the disk that has mo
     const auto recover = [&](uint64_t id) {
         auto answer = std::make_shared<Result<std::string>>(Errc::timeout);
         cluster.loop.post([&, answer] {
-            cluster.driver(id).recover(NodeId{id},
-                                       [answer](Result<std::string> r) { *answer = std::move(r); });
+            cluster.driver(id).order({GroupOrder::recover, NodeId{id}},
+                                     [answer](Result<std::string> r) { *answer = std::move(r); });
         });
         cluster.loop.run_for(2 * kSecond);
         return *answer;
@@ -502,7 +564,9 @@ TEST_CASE("a lone metad that does not know where its log ended goes on by comman
     REQUIRE(cluster.start(1).is_ok());
     CHECK(cluster.wait_for_leader(5 * kSecond) == 0);
     CHECK(says(cluster.driver(1), "lumeofs raft recover 1"));
-    cluster.loop.post([&] { cluster.driver(1).recover(NodeId{1}, [](const auto&) {}); });
+    cluster.loop.post([&] {
+        cluster.driver(1).order({GroupOrder::recover, NodeId{1}}, [](const auto&) {});
+    });
     REQUIRE(cluster.wait_for_leader() == 1);
     CHECK(cluster.node(1).state->log == std::vector<std::string>{"x"});
 }

@@ -10,7 +10,7 @@ namespace {
 double cpu_seconds() { return static_cast<double>(std::clock()) / CLOCKS_PER_SEC; }
 
 // From the election to the first answers of a client and of the chunkds, one of which is away; and
-// what `lumeofs status` takes then before anybody else gets a turn.
+// what 20 `lumeofs status` take then before anybody else gets a turn.
 void elect(uint32_t chunks, double limit) {
     MetadBox box;
     std::vector<std::unique_ptr<BoxChunkd>> nodes;
@@ -37,21 +37,28 @@ void elect(uint32_t chunks, double limit) {
         box.run(kSecond);
     }
     double longest = 0;
-    std::string status;
-    box.ask_admin("status", 0, &status);
-    for (int i = 0; i < 200 && status.empty(); ++i) {
+    std::vector<std::optional<ApiAnswer>> answers(20);
+    const auto counted = [&] {
+        return answers.back() && answers.back()->json["data"]["short"].number() == chunks;
+    };
+    for (int i = 0; i < 20'000 && !counted(); ++i) {
         const double task = cpu_seconds();
-        box.run(5 * kMillisecond);
+        if (i % 500 == 0) {
+            for (auto& node : nodes) node->beat();
+            for (auto& answer : answers) box.ask_admin({"GET", "/cluster/status"}, &answer);
+        }
+        box.run(kMillisecond);
         longest = std::max(longest, cpu_seconds() - task);
     }
-    MESSAGE("longest turn of a status: " << longest * 1000 << " ms");
-    CHECK(longest < 0.1);
-    CHECK(status.find("is suspect") != std::string::npos);
+    MESSAGE("longest turn under 20 status: " << longest * 1000 << " ms");
+    CHECK(longest < 0.05);
+    REQUIRE(counted());
+    CHECK(answers[0]->json["problems"].items().at(0)["code"].text() == "NODE_DOWN");
 }
 
 }  // namespace
 
-TEST_CASE("a new leader of 100,000 chunks serves at once") { elect(100'000, 0.1); }
+TEST_CASE("a new leader of 300,000 chunks serves at once") { elect(300'000, 0.1); }
 
 // Takes half a minute, most of it to make them: bin/unit_metad_service -ns -tc="*1,000,000*"
 TEST_CASE("a new leader of 1,000,000 chunks serves at once" * doctest::skip()) {

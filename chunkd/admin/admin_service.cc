@@ -1,0 +1,279 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "chunkd/admin/admin_service.h"
+
+#include "chunkd/admin/verify_copy.h"
+#include "common/admin/figures.h"
+#include "common/admin/process_routes.h"
+#include "common/base/log.h"
+#include "common/base/words.h"
+
+namespace lumeofs::chunkd {
+namespace {
+
+constexpr size_t kBadBlocksNamed = 50;
+constexpr uint32_t kTrashLookedAt = 2'000;  // the rest is taken to be like these
+
+std::vector<store::DiskInfo> disks_of(const Here& here) {
+    return here.driver ? here.driver->store().disks() : std::vector<store::DiskInfo>();
+}
+
+// Read and written.
+std::pair<double, double> mbps_of(Here& here) {
+    const store::ChunkStore& store = here.driver->store();
+    double read = 0, written = 0;
+    for (size_t i = 0, count = disks_of(here).size(); i < count; ++i) {
+        read += store.reads(i).rate.per_second(here.loop.now());
+        written += store.writes(i).rate.per_second(here.loop.now());
+    }
+    return {as_mbps(read), as_mbps(written)};
+}
+
+void health(Here& here, const ApiRequest&, const ApiDone& done) {
+    const auto disks = disks_of(here);
+    const auto good = std::ranges::count(disks, store::DiskState::ok, &store::DiskInfo::state);
+    const bool serving = here.metad.lease_valid();
+    done({serving ? 200 : 503,
+          {{"status",
+            serving                   ? "ok"
+            : here.metad.registered() ? "no_lease"
+                                      : "not_registered"},
+           {"node_id", here.name},
+           {"serving", serving},
+           {"release", LUMEO_VERSION},
+           {"lease_ms", here.metad.lease_left() / kMillisecond},
+           {"disks", {{"ok", good}, {"failed", std::ssize(disks) - good}}}}});
+}
+
+void status(Here& here, const ApiRequest&, const ApiDone& done) {
+    const store::ChunkStore& store = here.driver->store();
+    std::vector<Json> disks;
+    for (const store::DiskInfo& disk : store.disks()) {
+        const bool good = disk.state == store::DiskState::ok;
+        const Result<DiskSpace> space = good ? here.fs.space(disk.dir) : Result(DiskSpace());
+        disks.push_back(
+            {{"path", disk.dir},
+             {"uuid", disk.uuid},
+             {"state", good ? "ok" : "failed"},
+             {"total_bytes", disk.space.total_bytes},
+             {"free_bytes", disk.space.free_bytes},
+             {"chunks", disk.chunks},
+             {"error", Json::unless_empty(disk.reason)},
+             {"file_system",
+              space && space->file_system != 0 ? Json(std::to_string(space->file_system))
+                                               : Json()}});
+    }
+    const std::vector<store::BadBlock> bad = store.quarantine();
+    std::vector<Json> first_bad;
+    for (size_t i = 0; i < std::min(bad.size(), kBadBlocksNamed); ++i)
+        first_bad.push_back({{"chunk", bad[i].chunk.to_string()}, {"block", bad[i].block}});
+    const auto [read, written] = mbps_of(here);
+    done({200,
+          process_json(here.name, here.loop, here.http)
+              .merge({{"role", "chunkd"},
+                      {"chunks", store.chunk_count()},
+                      {"bad_blocks", bad.size()},
+                      {"first_bad_blocks", first_bad},
+                      {"read_mbps", read},
+                      {"write_mbps", written},
+                      {"io_latency_ms", as_ms(store.disk_p99())},
+                      {"copied_bytes", here.driver->statistics().filled_blocks * kBlockSize},
+                      {"disks", disks}})});
+}
+
+void stats(Here& here, const ApiRequest&, const ApiDone& done) {
+    const store::ChunkStore& store = here.driver->store();
+    std::vector<Json> disks;
+    for (const store::DiskInfo& disk : store.disks()) {
+        const store::DiskIo& reads = store.reads(disks.size());
+        const store::DiskIo& writes = store.writes(disks.size());
+        Histogram lately = reads.times.lately(here.loop.now());
+        lately.add(writes.times.lately(here.loop.now()));
+        disks.push_back({{"path", disk.dir},
+                         {"reads", reads.times.ever().count},
+                         {"writes", writes.times.ever().count},
+                         {"bytes", reads.bytes + writes.bytes},
+                         {"p50_ms", as_ms(lately.quantile(0.5))},
+                         {"p99_ms", as_ms(lately.quantile(0.99))}});
+    }
+    done({200, stats_json(here.requests).set("disks", disks)});
+}
+
+void slow_requests(Here& here, const ApiRequest&, const ApiDone& done) {
+    std::vector<Json> items;
+    for (const RequestStats::Slow& slow : here.requests.slow()) items.push_back(slow_json(slow));
+    done(api_list(items));
+}
+
+void metrics(Here& here, const ApiRequest&, const ApiDone& done) {
+    Metrics out(here.name, here.requests);
+    out.counter(
+        "heartbeats_total", "Heartbeats that a leader has answered", here.metad.beats().answered);
+    out.counter("heartbeat_failures_total", "Heartbeats that none has", here.metad.beats().failed);
+    if (here.driver == nullptr) return done(out.answer());
+    const store::ChunkStore& store = here.driver->store();
+    const auto [read, written] = mbps_of(here);
+    out.gauge("chunk_count", "Copies on this chunkd", store.chunk_count());
+    out.gauge("read_throughput_mbps", "MB/s read in the last ten seconds", read);
+    out.gauge("write_throughput_mbps", "MB/s written in the last ten seconds", written);
+    out.gauge(
+        "io_latency_ms", "p99 of the slowest disk in the last minute", as_ms(store.disk_p99()));
+    out.counter("blocks_corrupt_total",
+                "Blocks that did not match their checksums",
+                store.stats().bad_blocks_seen);
+    const auto disks = store.disks();
+    for (size_t i = 0; i < disks.size(); ++i) {
+        const store::DiskSpaceInfo& space = disks[i].space;
+        out.gauge("disk_usage_percent",
+                  "Of the space that chunks can have",
+                  percent(space.used_bytes, space.used_bytes + space.free_bytes),
+                  {{"disk", disks[i].dir}});
+        for (const auto& [dir, io] :
+             {std::pair("read", &store.reads(i)), std::pair("write", &store.writes(i))}) {
+            const Json labels = {{"disk", disks[i].dir}, {"dir", dir}};
+            out.counter("io_bytes_total", "Bytes of chunks", io->bytes, labels);
+            out.histogram("disk_io_duration_seconds",
+                          "A read, or a batch with its sync",
+                          io->times.ever(),
+                          labels);
+        }
+    }
+    done(out.answer());
+}
+
+void list_copies(Here& here, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const uint64_t limit, request.limit());
+    LFS_OR_ANSWER(const uint64_t after, request.after());
+    const auto disks = disks_of(here);
+    const auto copies = here.driver->store().list(ChunkId{after}, static_cast<uint32_t>(limit));
+    std::vector<Json> items;
+    for (const store::ChunkListing& copy : copies) {
+        items.push_back({{"id", copy.chunk.to_string()},
+                         {"state", copy.doubt == store::Doubt::none ? "ok" : "in_doubt"},
+                         {"epoch", copy.epoch.to_string()},
+                         {"length_bytes", copy.length},
+                         {"disk", disks[copy.disk].dir}});
+    }
+    done(api_list(items, copies.size() == limit ? copies.back().chunk.value : 0));
+}
+
+void verify(Here& here, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const uint64_t rate, request.number("rate_mbps", 200, 1, 1'000));
+    if (request.is_order()) here.upkeep->verify_all(rate * kMegabyte);
+    const Upkeep::Round& round = here.upkeep->round();
+    const store::ChunkStore& store = here.driver->store();
+    Progress task{"verify",
+                  round.running        ? "running"
+                  : round.started != 0 ? "done"
+                                       : "idle",
+                  "",
+                  round.chunks};
+    if (round.running) task.left = std::max(store.chunk_count(), round.chunks) - round.chunks;
+    if (task.left > 0) task.bytes_left = store.space().used_bytes / store.chunk_count() * task.left;
+    task.per_second = round.chunk_rate.per_second(here.loop.now());
+    task.bytes_per_second = round.byte_rate.per_second(here.loop.now());
+    task.started = round.started;
+    for (const store::DiskInfo& disk : store.disks()) {
+        if (disk.state != store::DiskState::ok)
+            task.why = disk.dir + " has failed, and is not read";
+    }
+    const uint64_t repaired = here.driver->statistics().repaired_blocks - round.repaired_before;
+    done({request.is_order() ? 202 : 200,
+          task.json().merge({{"id", here.name},
+                             {"total", task.done + task.left},
+                             {"bad_blocks", round.bad_blocks},
+                             {"repaired", std::min(repaired, round.bad_blocks)}})});
+}
+
+void garbage(Here& here, const ApiRequest& request, const ApiDone& done) {
+    if (request.arguments["now"].flag()) here.upkeep->empty_trash();
+    const store::ChunkStore& store = here.driver->store();
+    uint64_t copies = 0, bytes = 0, due = 0;
+    for (const store::DiskInfo& disk : store.disks())
+        copies += disk.state == store::DiskState::ok ? disk.trash : 0;
+    const std::vector<store::TrashEntry> first = store.trash(kTrashLookedAt);
+    const Nanos due_before = here.upkeep->trash_due_before();
+    Nanos oldest = INT64_MAX;
+    for (const store::TrashEntry& entry : first) {
+        bytes += entry.used_bytes;
+        due += entry.removed_at < due_before ? 1 : 0;
+        oldest = std::min(oldest, entry.removed_at);
+    }
+    const auto of_all = [&](uint64_t sum) {
+        return first.empty() ? 0 : sum * copies / first.size();
+    };
+    const Progress task{
+        "gc", of_all(due) > 0 ? "running" : "idle", "", here.upkeep->purged(), of_all(due)};
+    done({request.is_order() ? 202 : 200,
+          task.json().merge({{"copies_waiting", copies},
+                             {"bytes_waiting", of_all(bytes)},
+                             {"oldest_at", first.empty() ? Json() : Json(date_text(oldest))},
+                             {"delay_hours", here.upkeep->trash_delay() / kHour},
+                             {"quarantined_bytes", store.quarantine().size() * kBlockSize}})});
+}
+
+void await_checkpoint(Here& here, uint64_t was, const ApiDone& done) {
+    const store::ChunkStore& store = here.driver->store();
+    if (store.is_checkpointing()) {
+        here.loop.after(20 * kMillisecond, [=, &here] { await_checkpoint(here, was, done); });
+        return;
+    }
+    const uint64_t now = store.stats().log_live_bytes;
+    done({200, {{"wal_bytes", now}, {"freed_bytes", was - std::min(was, now)}}});
+}
+
+void clean_wal(Here& here, const ApiRequest&, const ApiDone& done) {
+    const uint64_t was = here.driver->store().stats().log_live_bytes;
+    here.driver->store().begin_checkpoint();
+    await_checkpoint(here, was, done);
+}
+
+struct Route {
+    std::string_view text;  // method, path, and the arguments that it takes
+    void (*handler)(Here&, const ApiRequest&, const ApiDone&);
+    bool before_registration = false;
+};
+
+constexpr Route kRoutes[] = {
+    {"GET /health", health, true},
+    {"GET /metrics", metrics, true},
+    {"GET /status", status},
+    {"GET /stats own", stats},
+    {"GET /stats/slow-requests", slow_requests},
+    {"GET /chunks limit after", list_copies},
+    {"POST /chunks/*/verify length", verify_copy},
+    {"POST /verify/all rate_mbps", verify},
+    {"GET /verify/status", verify},
+    {"POST /gc/run now", garbage},
+    {"GET /gc/status", garbage},
+    {"POST /wal/cleanup", clean_wal},
+};
+
+}  // namespace
+
+AdminService::AdminService(Loop& loop, Transport& transport, Here here)
+    : here_(std::move(here)),
+      router_([](const std::string& line) { LFS_LOG(info, "ORDER: {}", line); }) {
+    for (const Route& route : kRoutes) {
+        router_.add(route.text, [this, &route](const ApiRequest& request, const ApiDone& done) {
+            if (here_.driver != nullptr || route.before_registration)
+                return route.handler(here_, request, done);
+            done(api_error(503,
+                           "unavailable",
+                           here_.name + " is not registered with a metad: its log says why"));
+        });
+    }
+    add_process_routes(router_, loop, transport);
+}
+
+void AdminService::begin_serving(replication::Driver& driver, Upkeep& upkeep) {
+    here_.driver = &driver;
+    here_.upkeep = &upkeep;
+}
+
+void AdminService::end_serving() {
+    here_.loop.forget_tasks();
+    here_.driver = nullptr;
+    here_.upkeep = nullptr;
+}
+
+}  // namespace lumeofs::chunkd

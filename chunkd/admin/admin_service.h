@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+// AdminService: the door of a chunkd for tools and people (Method::admin). A chunkd speaks of
+// itself only. THE TABLE of its routes is at the end of admin_service.cc.
+// single-thread: the chunkd loop.
+#pragma once
+
+#include "chunkd/service/metad_link.h"
+#include "chunkd/service/upkeep.h"
+#include "common/admin/router.h"
+#include "common/env/http_companion.h"
+#include "common/env/request_stats.h"
+
+namespace lumeofs::chunkd {
+
+// This chunkd as its handlers see it.
+struct Here {
+    OwnLoop loop;
+    FileSystem& fs;
+    std::string name;
+    const RequestStats& requests;
+    const MetadLink& metad;
+    const HttpCompanion* http = nullptr;
+    // Null until it has registered, and when it stops.
+    replication::Driver* driver = nullptr;
+    Upkeep* upkeep = nullptr;
+};
+
+class AdminService {
+public:
+    AdminService(Loop& loop, Transport& transport, Here here);
+
+    Router& router() { return router_; }
+    void begin_serving(replication::Driver& driver, Upkeep& upkeep);
+    void end_serving();
+
+private:
+    Here here_;
+    Router router_;
+};
+
+}  // namespace lumeofs::chunkd

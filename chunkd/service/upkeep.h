@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+// Upkeep: what a chunkd does for its disks besides serving. It empties the trash, reads all copies
+// to find bad blocks (the scrub), and has those mended from other members. People can hurry the
+// first two. Reading holds up the loop, so the scrub takes half of its time at most.
+// single-thread: the chunkd loop.
+#pragma once
+
+#include "chunkd/replication/driver.h"
+#include "common/base/prng.h"
+#include "common/env/own_loop.h"
+
+namespace lumeofs::chunkd {
+
+class Upkeep {
+public:
+    struct Options {
+        uint64_t scrub_bytes_per_second = 0;  // in the background; 0: only when somebody asks
+        Nanos trash_delay = 0;
+    };
+    struct Round {  // of the scrub, that somebody has asked for
+        bool running = false;
+        Nanos started = 0;  // wall clock
+        uint64_t bytes_per_second = 0;
+        uint64_t chunks = 0, bad_blocks = 0;
+        uint64_t repaired_before = 0;  // blocks, by the driver's count
+        Rate chunk_rate = {}, byte_rate = {};
+    };
+
+    Upkeep(Loop& loop,
+           store::ChunkStore& store,
+           replication::Driver& driver,
+           Prng prng,
+           Options options);
+
+    void mend(const store::BadBlock& bad);  // in a later task
+
+    void verify_all(uint64_t bytes_per_second);  // of a round that runs it changes the rate
+    const Round& round() const { return round_; }
+
+    // All that is in the trash now goes at once.
+    void empty_trash() { emptied_at_ = loop_.wall_now(); }
+    Nanos trash_delay() const;
+    Nanos trash_due_before() const;
+    uint64_t purged() const { return purged_; }
+
+private:
+    void purge();
+    void scrub();
+    void mend_again();
+
+    OwnLoop loop_;
+    store::ChunkStore& store_;
+    replication::Driver& driver_;
+    Prng prng_;
+    const Options options_;
+    Round round_;
+    Nanos emptied_at_ = 0;
+    uint64_t purged_ = 0;
+    Timer purging_, scrubbing_, mending_;
+};
+
+}  // namespace lumeofs::chunkd

@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+// lumeofs-chunkd-verify: reads every block that the chunkds of this host hold. One that runs is
+// asked to do it, and mends what is bad. The disks of one that does not are read here, under its
+// lock. Exit status: 0 all is good; 1 bad blocks, or an error; 64 wrong arguments.
+#include <cstdio>
+
+#include "chunkd/server.h"
+#include "common/admin/admin_client.h"
+#include "common/base/words.h"
+#include "common/env/daemon.h"
+#include "common/env/posix_file_system.h"
+#include "common/rpc/nng_transport.h"
+
+using namespace lumeofs;
+
+namespace {
+
+constexpr const char* kConfigurations = "/etc/lumeofs";
+constexpr const char* kUsage =
+    "usage: lumeofs-chunkd-verify [--checksum] [-config FILE.json]...\n"
+    "without a file: every chunkd that is configured in /etc/lumeofs\n";
+
+struct Found {
+    uint64_t chunks = 0, bad = 0, repaired = 0;
+};
+
+Result<Found> read_disks(FileSystem& fs, const chunkd::ChunkdConfig& config) {
+    for (const std::string& dir : config.data_dirs) {
+        LFS_ASSIGN(const bool used, fs.exists(dir + "/store"));
+        if (!used) return Status(Errc::noent, dir + " holds no chunks: is its disk mounted?");
+    }
+    RealLoop loop;
+    NngTransport unused(loop);
+    const auto read = [&]() -> Result<Found> {
+        chunkd::ChunkdServer server({loop, fs, unused, system_random(), {}}, config);
+        LFS_TRY(server.open_disks());
+        store::ChunkStore* store = server.store();
+        if (store == nullptr) return Status(Errc::noent, "it belongs to no cluster");
+        Found found{store->chunk_count()};
+        while (store->scrub_rounds() == 0) found.bad += store->scrub(kBlocksPerChunk).size();
+        for (const store::DiskInfo& disk : store->disks()) {
+            if (disk.state != store::DiskState::ok)
+                return Status(Errc::io, disk.dir + ": " + disk.reason);
+        }
+        return found;
+    };
+    Result<Found> found = Errc::canceled;
+    loop.run_and_wait([&] { found = read(); });
+    loop.stop();
+    return found;
+}
+
+Result<Found> verify(FileSystem& fs, const chunkd::ChunkdConfig& config) {
+    AdminClient admin({});
+    ApiAnswer answer = admin.ask(config.listen_address(), {"POST", "/verify/all"});
+    if (answer.error_code() == "unreachable") return read_disks(fs, config);
+    // Once more when it is done: the last bad blocks are being mended then.
+    for (bool runs = true; runs && answer.is_ok();) {
+        runs = answer.json["state"].text() == "running";
+        if (!pause_daemon(kSecond / 4))
+            return Status(Errc::intr, "interrupted; the chunkd goes on");
+        answer = admin.ask(config.listen_address(), {"GET", "/verify/status"});
+    }
+    if (!answer.is_ok()) return Status(Errc::io, answer.error_text());
+    const Json& round = answer.json;
+    if (round["state"].text() == "idle") return Status(Errc::io, "it was started again meanwhile");
+    if (!round["why"].is_null()) return Status(Errc::io, round["why"].text());
+    return Found{round["done"].number(), round["bad_blocks"].number(), round["repaired"].number()};
+}
+
+bool is_good(FileSystem& fs, const std::string& file) {
+    const auto config = chunkd::load_chunkd_config(fs, file);
+    const Result<Found> found = config ? verify(fs, *config) : config.status();
+    const std::string name = config ? chunkd_name(config->node_id) : file;
+    if (!found) {
+        fmt::print(stderr, "lumeofs-chunkd-verify: {}: {}\n", name, found.status().text());
+        return false;
+    }
+    fmt::print("{}: {}, {}, {} repaired\n",
+               name,
+               count_text(found->chunks, "chunk"),
+               count_text(found->bad, "bad block"),
+               found->repaired);
+    return found->bad == 0;
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+    PosixFileSystem fs;
+    std::vector<std::string> files;
+    for (int i = 1; i < argc; ++i) {
+        const std::string_view word = argv[i];
+        if (word == "-config" && i + 1 < argc) {
+            files.emplace_back(argv[++i]);
+        } else if (word != "--checksum") {
+            std::fputs(kUsage, word == "--help" ? stdout : stderr);
+            return word == "--help" ? kExitOk : kExitUsage;
+        }
+    }
+    if (const auto names = fs.list(kConfigurations); names && files.empty()) {
+        for (const std::string& name : *names) {
+            const std::string file = fmt::format("{}/{}", kConfigurations, name);
+            if (name.ends_with(".json") && chunkd::load_chunkd_config(fs, file))
+                files.push_back(file);
+        }
+    }
+    if (files.empty()) {
+        std::fputs(kUsage, stderr);
+        return kExitUsage;
+    }
+    bool good = true;
+    for (const std::string& file : files) good &= is_good(fs, file);
+    return good ? kExitOk : kExitFailure;
+}

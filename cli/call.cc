@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "cli/call.h"
+
+#include <unistd.h>
+
+#include <sstream>
+
+#include <set>
+#include "cli/dev_layout.h"
+#include "cli/format.h"
+#include "cli/process.h"
+#include "common/env/daemon.h"
+
+namespace lumeofs::cli {
+
+Call::Call(const Json& given, std::vector<std::string> metads)
+    : given_(given), metads_(std::move(metads)) {
+    if (!metads_.empty()) return;
+    const std::string dir = given["dir"].text();
+    const auto shape = load_shape(dir.empty() ? default_dev_dir() : absolute_path(dir));
+    if (shape) {
+        metads_ = metads_of(*shape);
+        return;
+    }
+    guess_ = shape.status().text();
+    // An order for a mistyped directory must not reach another cluster.
+    if (dir.empty()) metads_ = {"127.0.0.1:9100"};
+}
+
+AdminClient& Call::admin() { return admin_ ? *admin_ : admin_.emplace(metads_); }
+
+ApiRequest Call::request(std::string_view route) const {
+    ApiRequest out;
+    std::istringstream words{std::string(route)};
+    words >> out.method >> out.path;
+    if (const size_t star = out.path.find('*'); star != std::string::npos) {
+        std::string subject = given_["*"].text();
+        std::ranges::replace(subject, '/', '?');  // it would choose another route
+        out.path.replace(star, 1, subject);
+    }
+    for (std::string name; words >> name;) {
+        if (!given_[name].is_null()) out.arguments.set(name, given_[name]);
+    }
+    out.caller = format("lumeofs, uid {}", getuid());
+    return out;
+}
+
+ApiAnswer Call::ask(ApiRequest request, std::string_view pages) {
+    std::vector<Json> all;
+    for (;;) {
+        ApiAnswer page = admin().ask_leader(request);
+        if (page.json[pages].is_null()) return page;
+        for (const Json& item : page.json[pages].items()) all.push_back(item);
+        if (page.json["next"].is_null()) return {page.status, page.json.set(pages, all)};
+        request.arguments.set("after", page.json["next"]);
+    }
+}
+
+std::vector<ApiAnswer> Call::ask_metads() {
+    const ApiRequest own{"GET", "/raft/status"};
+    std::vector<std::string> addresses = metads_;
+    std::vector<ApiAnswer> answers = admin().ask_all(addresses, own);
+    const auto has_answered = [&answers](const Json& member) {
+        return std::ranges::any_of(answers, [&](const ApiAnswer& one) {
+            return one.json["node_id"].text() == member["id"].text();
+        });
+    };
+    std::set<std::string> members;
+    for (const ApiAnswer& answer : answers) {
+        for (const Json& member : answer.json["members"].items()) {
+            const std::string address = member["address"].text();
+            members.insert(address);
+            if (!has_answered(member) && std::ranges::count(addresses, address) == 0)
+                addresses.push_back(address);
+        }
+    }
+    const std::vector<std::string> more(addresses.begin() + std::ssize(answers), addresses.end());
+    for (const ApiAnswer& answer : admin().ask_all(more, own)) answers.push_back(answer);
+    for (size_t i = 0; i < answers.size(); ++i) answers[i].json.set("address", addresses[i]);
+    std::erase_if(answers, [&members](const ApiAnswer& one) {  // it was removed
+        return !one.is_ok() && !members.empty() && !members.contains(one.json["address"].text());
+    });
+    return answers;
+}
+
+ApiAnswer Call::ask_node(const std::string& name, const ApiRequest& request) {
+    if (name.starts_with('m') && parse_node_name(name)) {
+        for (const ApiAnswer& metad : ask_metads()) {
+            if (metad.json["node_id"].text() != metad_name(parse_node_name(name))) continue;
+            return admin().ask(metad.json["address"].text(), request);
+        }
+        return api_error(503,
+                         "unreachable",
+                         name + " does not answer, or is not of this cluster",
+                         "lumeofs raft");
+    }
+    const ApiAnswer node = ask(ApiRequest{"GET", "/nodes/" + name});
+    return node.is_ok() ? admin().ask(node.json["address"].text(), request) : node;
+}
+
+int Call::tell(const ApiAnswer& answer, const Show& show, bool is_good) const {
+    if (!answer.is_ok()) return complain(answer);
+    print(as_json() ? answer.json.indented() + "\n" : show(answer.json));
+    return is_good && answer.json["state"].text() != "stuck" ? 0 : kExitTrouble;
+}
+
+ApiAnswer Call::follow(ApiAnswer task, const std::function<ApiAnswer()>& status) const {
+    const auto state = [&task] { return task.json["state"].text(); };
+    const bool shown = isatty(STDERR_FILENO) == 1;
+    while (given_["wait"].flag() && (state() == "running" || state() == "paused")) {
+        if (shown) fmt::print(stderr, "{}", task_text(task.json));
+        look_again_later(kSecond / 2);
+        task = status();
+        if (shown) fmt::print(stderr, "\r\033[K");
+    }
+    return task;
+}
+
+int Call::complain(const ApiAnswer& error) const {
+    const bool nobody = error.error_code() == "no_leader" || error.error_code() == "unreachable";
+    const std::string next = error.json["error"]["next"].text();
+    if (as_json()) print(error.json.indented() + "\n");
+    if (!metads_.empty() || !nobody) fmt::print(stderr, "lumeofs: {}\n", error.error_text());
+    if (!next.empty()) {
+        fmt::print(stderr, "   next: {}\n", next);
+    } else if (error.error_code() == "no_leader" && !guess_.empty()) {
+        fmt::print(stderr,
+                   "lumeofs: which cluster? Give --metads HOST:PORT,…, set LUMEOFS_METADS, or give "
+                   "--dir DIR of a local one: {}\n",
+                   guess_);
+    }
+    return nobody ? kExitUnreachable : error.status == 400 ? kExitUsage : kExitTrouble;
+}
+
+}  // namespace lumeofs::cli

@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+// `lumeofs doctor`: what would hurt at the next failure. Each daemon dials each other one.
+// Clocks, releases and settings are watched by the leader all the time; its findings are added.
+#include <unistd.h>
+
+#include <map>
+
+#include "cli/ops/ops.h"
+
+namespace lumeofs::cli {
+namespace {
+
+constexpr double kSlowSyncMs = 250;  // a quarter of the time after which metads elect
+
+struct Visit {
+    std::vector<Json> nodes;  // those that answer: their own status, and their address
+    std::vector<Json> findings;
+    size_t links = 0;
+
+    void find(const char* code,
+              const std::string& title,
+              const char* impact,
+              const char* help,
+              const std::string& command = "") {
+        const Json step = {{"text", help}, {"command", Json::unless_empty(command)}};
+        findings.push_back({{"code", code},
+                            {"severity", "warning"},
+                            {"title", title},
+                            {"impact", impact},
+                            {"next", std::vector<Json>(1, step)}});
+    }
+};
+
+void try_links(Call& call, Visit& visit) {
+    for (const Json& target : visit.nodes) {
+        const std::string address = target["address"].text();
+        const auto tried = call.admin().ask_all(addresses_of(visit.nodes),
+                                                {"GET", "/debug/link", {{"address", address}}});
+        visit.links += tried.size() - 1;
+        std::vector<std::string> failed;
+        std::string why;
+        for (size_t i = 0; i < tried.size(); ++i) {
+            if (!tried[i].is_ok() || tried[i].json["reached"].flag()) continue;
+            failed.push_back(visit.nodes[i]["id"].text());
+            why = tried[i].json["why"].text();
+        }
+        if (failed.empty()) continue;
+        visit.find("LINK_BROKEN",
+                   format("{} cannot reach {} at {}: {}",
+                          fmt::join(failed, ", "),
+                          target["id"].text(),
+                          address,
+                          why),
+                   "Their traffic takes a detour, or waits.",
+                   "look at routes, and open the port",
+                   format("ssh {} firewall-cmd --add-port={}/tcp",
+                          host_of(address),
+                          address.substr(address.rfind(':') + 1)));
+    }
+}
+
+void look_at_disks(Visit& visit) {
+    std::map<std::pair<std::string, std::string>, std::vector<std::string>> sharing;
+    for (const Json& node : visit.nodes) {
+        if (const double took = node["io_latency_ms"].real(); took > kSlowSyncMs) {
+            visit.find("DISK_SLOW",
+                       format("a disk of {} took {:.0f} ms in the last minute (p99)",
+                              node["id"].text(),
+                              took),
+                       "Writes wait as long.",
+                       "see what else uses it",
+                       "ssh " + host_of(node["address"].text()) + " iostat -x 1");
+        }
+        for (const Json& disk : node["disks"].items()) {
+            if (disk["file_system"].is_null()) continue;
+            sharing[{host_of(node["address"].text()), disk["file_system"].text()}].push_back(
+                disk["path"].text());
+        }
+    }
+    for (const auto& [place, paths] : sharing) {
+        if (paths.size() < 2) continue;
+        visit.find("advice",
+                   format("on {} one file system holds {}", place.first, fmt::join(paths, ", ")),
+                   "Its space is counted more than once, and its failure takes them all.",
+                   "give each data_dir a disk of its own, unless this cluster is a trial");
+    }
+}
+
+}  // namespace
+
+int doctor(Call& call) {
+    Visit visit;
+    const ApiAnswer health = call.ask("GET /cluster/health");
+    std::vector<Json> known;
+    if (health.is_ok()) {
+        visit.findings = health.json["problems"].items();
+        known = call.ask("GET /nodes").json["items"].items();
+    } else {
+        const std::vector<ApiAnswer> metads = call.ask_metads();
+        if (std::ranges::none_of(metads, &ApiAnswer::is_ok)) return call.complain(health);
+        visit.findings = judge_group(metads)["problems"].items();
+        for (const ApiAnswer& metad : metads) known.push_back(metad.json);
+    }
+    auto own = call.admin().ask_all(addresses_of(known), {"GET", "/status"});
+    for (size_t i = 0; i < known.size(); ++i) {
+        if (own[i].is_ok()) {
+            visit.nodes.push_back(own[i].json.set("address", known[i]["address"]));
+        } else if (known[i]["state"].text() == "online") {
+            visit.find(
+                "LINK_BROKEN",
+                format("this host cannot reach {}: {}", known[i]["id"].text(), own[i].error_text()),
+                "A mount here takes a detour, or waits.",
+                "look at routes, and open the port");
+        }
+    }
+    try_links(call, visit);
+    look_at_disks(visit);
+    const Json found = {{"nodes", visit.nodes},
+                        {"links", visit.links},
+                        {"can_mount", access("/dev/fuse", R_OK | W_OK) == 0},
+                        {"problems", visit.findings}};
+    call.tell({200, found}, [&visit](const Json& all) {
+        return table_text(all["nodes"],
+                          "NODE=id ADDRESS=address RELEASE=release DISK-P99=io_latency_ms") +
+               format("\nlooked at {}, clocks, disks, releases and settings: {}\n",
+                      count_text(visit.links, "link"),
+                      count_text(visit.findings.size(), "finding")) +
+               (all["can_mount"].flag()
+                    ? ""
+                    : "this host cannot mount: /dev/fuse does not open (modprobe fuse)\n") +
+               problems_text(all["problems"]);
+    });
+    const auto expected = [](const Json& one) { return one["severity"].text() == "info"; };
+    return std::ranges::all_of(visit.findings, expected) ? 0 : kExitTrouble;
+}
+
+}  // namespace lumeofs::cli

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+// The commands for administrators. Each asks the API, and shows the answer as text or as it came.
+// They give the exit status. Blocking; single-thread: main.
+#pragma once
+
+#include "cli/call.h"
+#include "cli/format.h"
+
+namespace lumeofs::cli {
+
+using Run = int(Call&);
+
+// status.cc: what is wrong
+Run show_status, explain, show_events, mute, list_clients, evict_client, show_config, call_api;
+// doctor.cc: what could go wrong
+Run doctor;
+// nodes.cc: the life of a node
+Run list_nodes, show_node, can_stop, set_maintenance, decommission, remove_node, readmit_node;
+// group.cc: the metads
+Run show_raft, show_members, add_member, promote_member, remove_member, transfer_leadership,
+    compact_log, readmit_member, recover_group;
+// upkeep.cc: work that takes time
+Run show_recovery, start_recovery, set_speed, show_rebalance, start_rebalance, stop_rebalance,
+    show_garbage, collect_garbage, show_scrub, start_scrub;
+// chunks.cc: chunks and files
+Run list_chunks, show_chunk, repair_chunk, show_file, verify;
+// figures.cc: where the time goes
+Run top, show_stats, show_profile, show_slow, show_metrics;
+
+inline Show as_table(std::string_view columns) {
+    return [columns](const Json& list) { return table_text(list["items"], columns); };
+}
+std::string problems_text(const Json& problems);
+// The status of a cluster without a leader, from the answers of Call::ask_metads(). Pure.
+Json judge_group(const std::vector<ApiAnswer>& metads);
+std::vector<std::string> addresses_of(const Json& nodes);
+
+}  // namespace lumeofs::cli

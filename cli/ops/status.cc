@@ -1,0 +1,264 @@
+// SPDX-License-Identifier: Apache-2.0
+// What is wrong: status, explain, events, mute, clients; and the settings and the API as they are.
+#include <unistd.h>
+
+#include "cli/ops/ops.h"
+#include "cli/process.h"
+#include "common/admin/problem_table.h"
+
+namespace lumeofs::cli {
+namespace {
+
+std::string age_text(const Json& seconds) {
+    return time_text(static_cast<Nanos>(seconds.number()) * kSecond);
+}
+
+std::string coloured(const std::string& health) {
+    if (isatty(STDOUT_FILENO) != 1 || std::getenv("NO_COLOR") != nullptr)
+        return format("{:<10}", health);
+    return format("\033[1;{}m{:<10}\033[0m",
+                  health == "healthy"    ? 32
+                  : health == "degraded" ? 33
+                                         : 31,
+                  health);
+}
+
+std::string service_text(const Json& status) {
+    if (status["raft"].is_null()) return "all programs wait";
+    if (!status["can_read"].flag()) return "some files cannot be read";
+    if (!status["can_write"].flag()) return "files can be read; some writes wait or fail";
+    const Json spare = status["tolerates"];
+    return format("files can be read and written; {} may fail without a stop, {} without a loss",
+                  count_text(spare["metads"].number(), "master"),
+                  count_text(spare["chunkds"].number(), "datanode"));
+}
+
+std::string status_text(const Json& status) {
+    const std::string head = format("{} {}\n{}",
+                                    coloured(status["health"].text()),
+                                    service_text(status),
+                                    problems_text(status["problems"]));
+    if (status["raft"].is_null()) return head;
+    const auto part = [&](const char* role) {
+        return status[role]["online"].text() + " of " + status[role]["total"].text();
+    };
+    const Json space = status["capacity"], data = status["data"];
+    return head +
+           format("masters    {}, {} leads for {}; {}; {} with {}\n",
+                  part("metads"),
+                  status["raft"]["leader_id"].text(),
+                  age_text(status["raft"]["leads_seconds"]),
+                  count_text(status["clients"]["total"].number(), "client"),
+                  count_text(data["files"].number(), "inode"),
+                  size_text(data["bytes"].number())) +
+           format("datanodes  {}; {} of {} free after copies\n",
+                  part("chunkds"),
+                  size_text(space["usable_free_bytes"].number()),
+                  size_text(space["usable_bytes"].number()));
+}
+
+ApiAnswer ask_status(Call& call) {
+    const ApiAnswer answer = call.ask("GET /cluster/status");
+    if (answer.error_code() != "no_leader") return answer;
+    const std::vector<ApiAnswer> metads = call.ask_metads();
+    return std::ranges::any_of(metads, &ApiAnswer::is_ok) ? ApiAnswer{200, judge_group(metads)}
+                                                          : answer;
+}
+
+int tell_nagios(const ApiAnswer& answer) {
+    constexpr const char* kLevels[] = {"OK", "WARNING", "CRITICAL", "UNKNOWN"};
+    const std::string health = answer.json["health"].text();
+    const int level = !answer.is_ok() ? 3 : health == "healthy" ? 0 : health == "degraded" ? 1 : 2;
+    std::string line = answer.is_ok() ? health : answer.error_text();
+    for (const Json& one : answer.json["problems"].items()) line += "; " + one["title"].text();
+    print(format("LUMEOFS {} - {}\n", kLevels[level], printable(line)));
+    return level;
+}
+
+std::string wrapped(std::string_view label, std::string_view text) {
+    constexpr size_t kWidth = 86;
+    const size_t end = text.size() <= kWidth ? text.size() : text.rfind(' ', kWidth);
+    const std::string line = format("  {:<8} {}\n", label, text.substr(0, end));
+    return end >= text.size() ? line : line + wrapped("", text.substr(end + 1));
+}
+
+}  // namespace
+
+std::string problems_text(const Json& problems) {
+    std::string text;
+    for (const Json& one : problems.items()) {
+        const std::string code = one["code"].text();
+        const bool muted = !one["muted_until_at"].is_null();
+        text += format("{} {}  {}\n",
+                       muted || one["severity"].text() == "info" ? '-' : '!',
+                       code,
+                       printable(one["title"].text()));
+        if (muted) {
+            text += wrapped("muted", "until " + one["muted_until_at"].text());
+            continue;
+        }
+        const std::string date =
+            one["since_at"].is_null() ? "" : " (" + one["since_at"].text() + ")";
+        if (!one["age_seconds"].is_null())
+            text += wrapped("since", age_text(one["age_seconds"]) + " ago" + date);
+        text += wrapped("impact", one["impact"].text());
+        for (const Json& file : one["subjects"].items()) {
+            if (code.starts_with("CHUNKS_"))
+                text += format("  file     {}\n", printable(file.text()));
+        }
+        if (!one["task"].is_null()) text += wrapped("now", task_text(one["task"]));
+        for (const Json& step : one["next"].items()) {
+            const std::string command = step["command"].text();
+            text += format(
+                "  next     {}{}{}\n", step["text"].text(), command.empty() ? "" : ": ", command);
+        }
+    }
+    return text;
+}
+
+Json judge_group(const std::vector<ApiAnswer>& metads) {
+    constexpr ProblemCode kKind = "NO_LEADER";
+    std::vector<Json> next;
+    uint64_t age = 0;
+    for (const ApiAnswer& metad : metads) {
+        const Json& own = metad.json;
+        const bool has_log = own["last_index"].number() != 0;
+        if (has_log) age = std::max(age, own["leaderless_seconds"].number());
+        if (!metad.is_ok()) {
+            next.push_back(
+                {{"text",
+                  "start the metad at " + own["address"].text() + ", or see why it is silent"},
+                 {"command", "ssh " + host_of(own["address"].text()) + " pgrep -a lumeofs"}});
+        } else if (!own["trouble"].is_null()) {
+            // Who has the data knows what comes first.
+            next.insert(has_log ? next.begin() : next.end(),
+                        Json{{"text", own["node_id"].text() + ": " + own["trouble"].text()},
+                             {"command", Json()}});
+        }
+    }
+    if (next.empty())
+        next.push_back({{"text", "they may not reach each other"}, {"command", "lumeofs doctor"}});
+    const Json problem = {{"code", kKind->code},
+                          {"severity", "critical"},
+                          {"title",
+                           format("no metad leads; {} of {} answer",
+                                  std::ranges::count_if(metads, &ApiAnswer::is_ok),
+                                  metads.size())},
+                          {"age_seconds", age},
+                          {"impact", kKind->impact},
+                          {"next", next}};
+    return {{"health", "damaged"},
+            {"can_read", false},
+            {"can_write", false},
+            {"stable", false},
+            {"problems", std::vector<Json>(1, problem)}};
+}
+
+int show_status(Call& call) {
+    for (const bool watch = call["watch"].flag();; look_again_later(2 * kSecond)) {
+        const ApiAnswer answer = ask_status(call);
+        if (call["nagios"].flag()) return tell_nagios(answer);
+        if (watch) begin_screen();
+        const int failed = call.tell(answer, status_text);
+        if (!watch)
+            return std::max(failed, answer.json["health"].text() == "healthy" ? 0 : kExitTrouble);
+    }
+}
+
+int explain(Call& call) {
+    std::string code = call["code"].text();
+    for (char& c : code) c = static_cast<char>(std::toupper(c));
+    std::vector<Json> kinds;
+    for (const ProblemKind& kind : kProblemKinds) {
+        if (!code.empty() && kind.code != code) continue;
+        kinds.push_back({{"code", kind.code},
+                         {"severity", severity_name(kind.severity)},
+                         {"cause", kind.cause},
+                         {"impact", kind.impact},
+                         {"help", kind.help}});
+    }
+    if (kinds.empty())
+        return call.complain(
+            api_error(404, "not_found", "no problem has the code " + code, "lumeofs explain"));
+    if (code.empty())
+        return call.tell(api_list(kinds), as_table("CODE=code SEVERITY=severity CAUSE=cause"));
+    return call.tell({200, kinds[0]}, [](const Json& kind) {
+        return format("{} ({})\n", kind["code"].text(), kind["severity"].text()) +
+               wrapped("cause", kind["cause"].text()) + wrapped("impact", kind["impact"].text()) +
+               wrapped("help", kind["help"].text());
+    });
+}
+
+// Any metad answers: what has happened matters most when none leads.
+int show_events(Call& call) {
+    const ApiRequest request = call.request("GET /events limit");
+    const auto answers = call.admin().ask_all(call.admin().metads(), request);
+    const auto good = std::ranges::find_if(answers, &ApiAnswer::is_ok);
+    for (const ApiAnswer& one : answers) {
+        if (good != answers.end() && one.status == 503)
+            fmt::print(stderr, "lumeofs: events are lacking, see its log: {}\n", one.error_text());
+    }
+    return call.tell(good != answers.end() ? *good : call.ask(request), [](const Json& list) {
+        std::vector<Json> events = list["items"].items();
+        std::ranges::reverse(events);
+        return table_text(events, "AT=at CODE=code WHAT=text");
+    });
+}
+
+int mute(Call& call) {
+    return call.tell(call["end"].flag() ? "DELETE /mutes/* node" : "POST /mutes/* node for",
+                     [](const Json& muted) {
+                         const std::string until = muted["muted_until_at"].text();
+                         return muted["code"].text() + (until.empty()
+                                                            ? " is not muted\n"
+                                                            : " is muted until " + until + "\n");
+                     });
+}
+
+int list_clients(Call& call) {
+    return call.tell("GET /sessions",
+                     as_table("SESSION=id HOST=host MOUNT=mount STATE=state CONNECTED=connected "
+                              "OPEN=open_files OPS/S=ops_per_s SILENT=last_heard_ms OWES=owes"));
+}
+
+int evict_client(Call& call) { return call.tell("DELETE /sessions/*", record_text); }
+
+int show_config(Call& call) {
+    const ApiAnswer all = call.ask("GET /cluster/config");
+    const std::string key = call["key"].text();
+    if (all.is_ok() && !key.empty()) {
+        if (all.json[key].is_null())
+            return call.complain(
+                api_error(404, "not_found", "there is no setting " + key, "lumeofs config get"));
+        return call.tell({200, all.json[key]},
+                         [](const Json& one) { return one["value"].text() + "\n"; });
+    }
+    return call.tell(all, [](const Json& config) {
+        Rows rows = {{"KEY", "VALUE", "FROM"}};
+        for (const std::string& name : config.keys())
+            rows.push_back({name, config[name]["value"].text(), config[name]["from"].text()});
+        return table_text(rows);
+    });
+}
+
+int call_api(Call& call) {
+    ApiRequest request = call.request("");
+    request.method = call["method"].text();
+    request.path = call["path"].text();
+    if (request.path.starts_with("/api/v1/")) request.path.erase(0, 7);
+    request.arguments =
+        call["arguments"].is_null() ? Json::object() : Json::parse(call["arguments"].text());
+    if (!request.arguments.is_object() || request.path.find('?') != std::string::npos) {
+        return call.complain(api_error(400,
+                                       "bad_request",
+                                       "arguments are a JSON object behind the path",
+                                       R"(lumeofs api GET /nodes '{"role":"chunkd"}')"));
+    }
+    const ApiAnswer answer = call["node"].is_null() ? call.admin().ask_leader(request)
+                                                    : call.ask_node(call["node"].text(), request);
+    if (!answer.error_code().empty()) return call.complain(answer);
+    print(answer.raw.value_or(answer.json.indented() + "\n"));
+    return answer.is_ok() ? 0 : kExitTrouble;
+}
+
+}  // namespace lumeofs::cli

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+// RemoteFs: the client library for a thread that does one thing at a time: every call waits for
+// its answer. Writes are write-behind and reads are read ahead all the same (client/vfs.h).
+// Blocking; thread-safe after connect(): the work runs on a loop of its own.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "client/types.h"
+#include "common/base/result.h"
+
+namespace lumeofs::client {
+
+class RemoteFs {
+public:
+    RemoteFs();
+    ~RemoteFs();  // writes back; errors of that were shown by close_written()
+    RemoteFs(const RemoteFs&) = delete;
+    RemoteFs& operator=(const RemoteFs&) = delete;
+
+    // Errc::unavailable, with each host's reason, if no leader can be asked now.
+    Status connect(ClientOptions options);
+
+    Result<Attr> find(const std::string& path);  // symbolic links are followed
+    Result<Attr> make_directory(const std::string& path, uint32_t mode);  // may exist
+    Result<std::vector<DirEntry>> list(InodeId directory);
+    Result<DirPage> list_page(InodeId directory, uint64_t cookie);  // without "." and ".."
+    Status rename(const std::string& from, const std::string& to, bool may_replace);
+    Status remove(const std::string& path);  // a file, or an empty directory
+    // Made or emptied, for writing.
+    Result<HandleId> create(const std::string& path, uint32_t mode);
+    Result<Opened> open(InodeId file);
+    Status write(HandleId handle, uint64_t offset, Buffer data);
+    // Short only at the end.
+    Result<ReadData> read(HandleId handle, uint64_t offset, uint64_t size);
+    Status close_written(HandleId handle);  // the data is on stable storage
+    void close(HandleId handle);
+
+private:
+    struct Inside;
+    std::unique_ptr<Inside> inside_;
+};
+
+}  // namespace lumeofs::client

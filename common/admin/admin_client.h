@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+// AdminClient: the Asker for programs that wait for their answers: `lumeofs` and lumeofs-http.
+//
+// The leader is found by a question to all metads at once. A metad that does not lead names the
+// leader, so one address of a cluster is enough. Only the leader gets the request itself.
+// Blocking; owns a loop and a transport. thread-safe.
+#pragma once
+
+#include <memory>
+
+#include "common/admin/api.h"
+
+namespace lumeofs {
+
+class AdminClient {
+public:
+    static constexpr Nanos kElectionPatience = 4 * kSecond;
+
+    explicit AdminClient(std::vector<std::string> metads);
+    ~AdminClient();
+
+    const std::vector<std::string>& metads() const { return metads_; }
+    ApiAnswer ask(const std::string& address, const ApiRequest& request);
+    std::vector<ApiAnswer> ask_all(const std::vector<std::string>& addresses,
+                                   const ApiRequest& request);
+    // Waits for so long while metads answer and none leads. The error `no_leader` names each with
+    // its reason. `leader` gets what the leader has said to GET /raft/leader.
+    ApiAnswer ask_leader(const ApiRequest& request,
+                         Nanos patience = kElectionPatience,
+                         Json* leader = nullptr);
+
+private:
+    struct Found;
+    struct Running;
+    struct Search;
+    void seek(const std::shared_ptr<Search>& search, const std::string& address);
+
+    const std::vector<std::string> metads_;
+    const std::unique_ptr<Running> running_;
+};
+
+}  // namespace lumeofs

@@ -1,0 +1,90 @@
+// SPDX-License-Identifier: Apache-2.0
+// The API of administrators: questions (GET) and orders (all other methods), the same through every
+// door. The command line, lumeofs-http and the simulator send an ApiRequest over RPC; a daemon
+// finds it in its table of routes. docs/api/openapi.json describes the answers.
+// Plain values; thread-compatible.
+#pragma once
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "common/admin/json.h"
+#include "common/base/limits.h"
+#include "common/base/result.h"
+
+namespace lumeofs {
+
+inline constexpr size_t kMaxArgumentBytes = 16 * 1024;
+
+struct ApiRequest {
+    std::string method;
+    std::string path;          // below /api/v1: "/nodes/datanode-1"
+    Json arguments = {};       // of the query and of the body alike
+    std::string caller = {};   // for the log, as the door says
+    std::string subject = {};  // what stands for the * of its route
+
+    bool is_order() const { return method != "GET"; }
+    // Errc::inval says what was expected.
+    Result<uint64_t> number(std::string_view key,
+                            uint64_t usual,
+                            uint64_t low,
+                            uint64_t high) const;
+    // "" if it is not given.
+    Result<std::string> choice(std::string_view key,
+                               std::initializer_list<std::string_view> allowed) const;
+    Result<uint64_t> limit() const { return number("limit", 100, 1, 1'000); }
+    Result<uint64_t> after() const { return number("after", 0, 0, INT64_MAX); }
+    // How long a door waits for the answer.
+    Nanos patience() const;
+};
+
+struct ApiAnswer {
+    int status = 200;  // as in HTTP
+    Json json = {};
+    std::optional<std::string> raw = {};  // instead of JSON
+
+    bool is_ok() const { return status < 300; }
+    std::string error_code() const { return json["error"]["code"].text(); }
+    std::string error_text() const { return json["error"]["message"].text(); }
+};
+using ApiDone = std::function<void(const ApiAnswer&)>;
+
+// `next` is a command that helps, if there is one.
+ApiAnswer api_error(int status,
+                    std::string_view code,
+                    std::string_view message,
+                    std::string_view next = "");
+ApiAnswer api_error(const Status& status);
+// The door is to ask at `leader` (HOST:PORT), or, without one, a little later.
+ApiAnswer not_leader(const std::string& leader);
+// `next`: the `after` of the next page; 0 at the end.
+ApiAnswer api_list(const std::vector<Json>& items, uint64_t next = 0);
+
+inline double as_ms(Nanos time) { return static_cast<double>(time / kMicrosecond) / 1e3; }
+double as_mbps(double bytes_per_second);
+double percent(uint64_t part, uint64_t all);
+
+// Work that takes time. Whatever pauses says why.
+struct Progress {
+    std::string_view kind;
+    std::string_view state = "idle";  // running, paused, stuck, done
+    std::string why = {};
+    uint64_t done = 0, left = 0, bytes_left = 0;
+    double per_second = 0, bytes_per_second = 0;
+    Nanos started = 0;  // wall clock; 0 = never
+
+    Json json() const;
+};
+
+}  // namespace lumeofs
+
+// As LFS_ASSIGN, in a handler: an error is the answer, given to `done`.
+#define LFS_OR_ANSWER_INNER(decl, expr, tmp)                \
+    auto tmp = (expr);                                      \
+    if (!tmp.is_ok()) return done(api_error(tmp.status())); \
+    decl = std::move(tmp).value()
+#define LFS_OR_ANSWER(decl, expr) \
+    LFS_OR_ANSWER_INNER(decl, expr, LFS_CONCAT(lfs_result_, __COUNTER__))

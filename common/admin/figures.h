@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a program has counted, as answers: the times of its requests, and its metrics.
+//
+// A daemon only copies its numbers. Who asked makes Prometheus' text of them (common/prometheus).
+// Labels never name a client, a chunk or a path of the file system: they would have no bound.
+// single-thread: the loop.
+#pragma once
+
+#include "common/admin/api.h"
+#include "common/env/request_stats.h"
+
+namespace lumeofs {
+
+// A mount gives its figures as this attribute of any of its files, without asking the cluster.
+inline constexpr const char* kStatsAttribute = "system.lumeofs.stats";
+
+// Counts, buckets and parts are since the start; p50, p99 and max are of the last minute.
+Json stats_json(const RequestStats& requests);
+Json slow_json(const RequestStats::Slow& slow);  // with `path` and `client` left null
+
+class Metrics {
+public:
+    // With what every daemon has.
+    Metrics(std::string node, const RequestStats& requests);
+
+    // Names get "lumeofs_" in front, labels get node_id.
+    void gauge(std::string_view name, std::string_view help, const Json& value, Json labels = {});
+    void counter(std::string_view name, std::string_view help, uint64_t value, Json labels = {});
+    void histogram(std::string_view name,
+                   std::string_view help,
+                   const Histogram& times,
+                   Json labels = {});
+    ApiAnswer answer() const { return api_list(items_); }
+
+private:
+    void add(std::string_view name, std::string_view help, Json labels, const Json& value);
+
+    const std::string node_;
+    std::vector<Json> items_;
+};
+
+}  // namespace lumeofs

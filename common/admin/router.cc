@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "common/admin/router.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "common/wire/codec.h"
+#include "common/wire/messages.h"
+
+namespace lumeofs {
+namespace {
+
+// What stands for the *, or "" if the pattern has none.
+std::optional<std::string_view> match(std::string_view pattern, std::string_view path) {
+    const size_t star = pattern.find('*');
+    if (star == std::string_view::npos) {
+        return pattern == path ? std::optional<std::string_view>("") : std::nullopt;
+    }
+    if (path.size() < pattern.size() || !path.starts_with(pattern.substr(0, star)) ||
+        !path.ends_with(pattern.substr(star + 1))) {
+        return std::nullopt;
+    }
+    const std::string_view subject = path.substr(star, path.size() - pattern.size() + 1);
+    if (subject.find('/') != std::string_view::npos) return std::nullopt;
+    return subject;
+}
+
+// A stranger's words must neither fill a log nor forge a line of it.
+std::string tamed(std::string text) {
+    text.resize(std::min<size_t>(text.size(), 200));
+    std::replace_if(
+        text.begin(), text.end(), [](unsigned char c) { return c < ' ' || c > '~'; }, '?');
+    return text;
+}
+
+}  // namespace
+
+Router::Router(Note note) : note_(std::move(note)) {
+    add("GET /routes", [this](const ApiRequest&, const ApiDone& done) {
+        std::vector<Json> items;
+        for (const Route& route : routes_) items.emplace_back(route.text);
+        done(api_list(items));
+    });
+}
+
+void Router::add(std::string_view route, Handler handler) {
+    std::vector<std::string_view> words;
+    for (size_t at = 0; at < route.size(); at += words.back().size() + 1) {
+        words.push_back(route.substr(at, route.find(' ', at) - at));
+    }
+    routes_.push_back({route, std::move(words), std::move(handler)});
+}
+
+void Router::on_request(const RpcRequest& request, const std::string& peer_address) {
+    if (request.body.size() > 2 * kMaxArgumentBytes) {
+        return request.responder.reply(Status(Errc::toobig, "the question is too long"));
+    }
+    const auto message = wire::decode<wire::AdminRequest>(request.body);
+    if (!message) return request.responder.reply(message.status());
+    answer({message->method,
+            message->path,
+            Json::parse(message->arguments),
+            message->caller.empty() ? peer_address : message->caller},
+           [responder = request.responder](const ApiAnswer& answer) {
+               wire::AdminReplyT reply;
+               reply.status = static_cast<uint16_t>(answer.status);
+               reply.raw = answer.raw.has_value();
+               const std::string payload = answer.raw ? *answer.raw : answer.json.compact();
+               responder.reply_ok(wire::encode<wire::AdminReply>(reply),
+                                  Buffer::copy_of(as_view(payload)));
+           });
+}
+
+void Router::answer(ApiRequest request, const ApiDone& done) {
+    std::vector<std::string_view> methods;
+    for (const Route& route : routes_) {
+        const auto subject = match(route.words[1], request.path);
+        if (!subject) continue;
+        methods.push_back(route.words[0]);
+        if (route.words[0] != request.method) continue;
+        request.subject = *subject;
+        return run(route, request, done);
+    }
+    if (methods.empty()) {
+        return done(api_error(
+            404, "not_found", "this daemon has no " + request.path, "lumeofs api GET /routes"));
+    }
+    done(api_error(
+        405, "wrong_method", fmt::format("{} takes {}", request.path, fmt::join(methods, " or "))));
+}
+
+void Router::run(const Route& route, const ApiRequest& request, const ApiDone& done) {
+    const std::span known(route.words.begin() + 2, route.words.end());
+    for (const std::string& key : request.arguments.keys()) {
+        if (std::find(known.begin(), known.end(), key) != known.end()) continue;
+        return done(api_error(400,
+                              "bad_request",
+                              fmt::format("{} has no argument '{}'; it takes {}{}",
+                                          request.path,
+                                          key,
+                                          known.empty() ? "none" : "",
+                                          fmt::join(known, ", "))));
+    }
+    if (!request.is_order()) return route.handler(request, done);
+    const bool bare = request.arguments.keys().empty();
+    const std::string order = tamed(fmt::format(
+        "{} {}{}", request.method, request.path, bare ? "" : " " + request.arguments.compact()));
+    route.handler(
+        request, [note = note_, order, who = tamed(request.caller), done](const ApiAnswer& answer) {
+            if (answer.error_code() != "no_leader") {
+                note(fmt::format(
+                    "{} from {}: {}", order, who, answer.is_ok() ? "ok" : answer.error_code()));
+            }
+            done(answer);
+        });
+}
+
+}  // namespace lumeofs

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "common/env/http_companion.h"
+
+#include <fcntl.h>
+#include <netdb.h>
+#include <poll.h>
+#include <signal.h>
+#include <spawn.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <utility>
+
+#include "common/base/log.h"
+#include "common/base/words.h"
+#include "common/env/daemon.h"
+#include "common/env/file_system.h"
+
+namespace lumeofs {
+namespace {
+
+constexpr int kFirstSocket = 3;
+constexpr int kPortsTried = 64;
+constexpr int kLooksForPort = 50;  // 10 ms apart
+constexpr Nanos kLongestPause = 30 * kSecond;
+
+// A descriptor, or -errno.
+int listen_on(const std::string& host, uint16_t port) {
+    addrinfo wanted = {};
+    wanted.ai_socktype = SOCK_STREAM;
+    addrinfo* found = nullptr;
+    const bool brackets = host.starts_with('[');
+    const std::string bare = brackets ? host.substr(1, host.size() - 2) : host;
+    if (getaddrinfo(bare.c_str(), std::to_string(port).c_str(), &wanted, &found) != 0) {
+        return -EADDRNOTAVAIL;
+    }
+    const int low = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+    const int yes = 1;
+    setsockopt(low, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
+    const bool good = bind(low, found->ai_addr, found->ai_addrlen) == 0 && ::listen(low, 256) == 0;
+    // Away from the numbers that the companion gets.
+    const int result = good ? fcntl(low, F_DUPFD_CLOEXEC, 2 * kFirstSocket) : -errno;
+    close(low);
+    freeaddrinfo(found);
+    return result;
+}
+
+std::string companion_path() {
+    const std::string beside = parent_dir(own_path()) + "/lumeofs-http";
+    const std::string installed = parent_dir(own_path()) + "/../libexec/lumeofs/lumeofs-http";
+    return access(installed.c_str(), X_OK) == 0 ? installed : beside;
+}
+
+}  // namespace
+
+HttpCompanion::~HttpCompanion() {
+    for (int socket : sockets_) close(socket);
+    if (pid_ == 0) return;
+    close(life_line_);
+    kill(pid_, SIGKILL);
+    waitpid(pid_, nullptr, 0);
+}
+
+// 0, or errno. Loopback comes second: `host` may cover it, or be one of several on this machine.
+int HttpCompanion::open_sockets(const std::string& host, uint16_t port) {
+    const int own = listen_on(host, port);
+    if (own < 0) return -own;
+    sockets_ = {own};
+    if (const int local = listen_on("127.0.0.1", port); local >= 0) sockets_.push_back(local);
+    address_ = host + ":" + std::to_string(port);
+    return 0;
+}
+
+Status HttpCompanion::listen(const std::string& host, HttpPort port) {
+    int error = open_sockets(host, port.number);
+    // The companion of our last start may need a moment to end.
+    for (int i = 0; error == EADDRINUSE && i < kLooksForPort; ++i) {
+        poll(nullptr, 0, 10);
+        error = open_sockets(host, port.number);
+    }
+    for (int i = 1; error == EADDRINUSE && port.or_next && i < kPortsTried; ++i) {
+        error = open_sockets(host, static_cast<uint16_t>(port.number + i));
+    }
+    if (error == 0) return ok_status();
+    return Status(
+        Errc::config,
+        fmt::format("cannot listen for HTTP on {}:{}: {}. \"address\" must be one of this "
+                    "host, \"http_port\" a free port, or 0 for no HTTP",
+                    host,
+                    port.number,
+                    std::strerror(error)));
+}
+
+Status HttpCompanion::start(const std::string& role, const std::string& daemon, HttpPort port) {
+    if (port.number == 0) return ok_status();
+    LFS_TRY(listen(host_of(daemon), port));
+    arguments_ = {companion_path(), role, daemon, std::to_string(sockets_.size())};
+    LFS_LOG(info, "HTTP on {}", address_);
+    spawn();
+    return ok_status();
+}
+
+void HttpCompanion::spawn() {
+    started_ = loop_.now();
+    int ends[2];
+    if (pipe2(ends, O_CLOEXEC) != 0) return try_again(std::strerror(errno));
+    posix_spawn_file_actions_t files;
+    posix_spawn_file_actions_init(&files);
+    posix_spawn_file_actions_adddup2(&files, ends[0], STDIN_FILENO);
+    int next = kFirstSocket;
+    for (int socket : sockets_) posix_spawn_file_actions_adddup2(&files, socket, next++);
+    posix_spawn_file_actions_addclosefrom_np(&files, next);
+    std::vector<char*> words;
+    for (std::string& word : arguments_) words.push_back(word.data());
+    words.push_back(nullptr);
+    const int error = posix_spawn(&pid_, words[0], &files, nullptr, words.data(), environ);
+    posix_spawn_file_actions_destroy(&files);
+    close(ends[0]);
+    life_line_ = ends[1];
+    if (error != 0) return try_again(arguments_[0] + ": " + std::strerror(error));
+    timer_.repeat(kSecond, [this] { look(); });
+}
+
+void HttpCompanion::look() {
+    int status = 0;
+    // Any child: a metad that has begun anew has the one of its former self, too.
+    if (waitpid(-1, &status, WNOHANG) != pid_) return trouble_.clear();
+    try_again(WIFSIGNALED(status) ? fmt::format("it ended by signal {}", WTERMSIG(status))
+                                  : fmt::format("it ended with status {}", WEXITSTATUS(status)));
+}
+
+void HttpCompanion::try_again(const std::string& why) {
+    pid_ = 0;
+    if (life_line_ >= 0) close(std::exchange(life_line_, -1));
+    if (std::exchange(trouble_, why) != why) LFS_LOG(warn, "lumeofs-http does not run: {}", why);
+    if (loop_.now() - started_ > kLongestPause) pause_ = kSecond;
+    timer_.start(pause_, [this] { spawn(); });
+    pause_ = std::min(2 * pause_, kLongestPause);
+}
+
+}  // namespace lumeofs

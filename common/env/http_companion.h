@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+// HttpCompanion: the lumeofs-http beside a daemon. No HTTP runs in a process that votes or stores.
+//
+// The daemon opens the port, so that a port in use refuses its start, and hands the sockets on as
+// descriptors 3 and 4. The companion's standard input is a pipe from the daemon: it ends when that
+// closes, however the daemon has died. A companion that ends is started again after 1, 2, 4 … 30 s.
+// single-thread: the loop.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "common/base/result.h"
+#include "common/env/loop.h"
+
+namespace lumeofs {
+
+struct HttpPort {
+    uint16_t number = 0;   // 0: no HTTP
+    bool or_next = false;  // nobody chose it: a later one will do if it is taken
+};
+
+class HttpCompanion {
+public:
+    explicit HttpCompanion(Loop& loop) : loop_(loop), timer_(loop) {}
+    ~HttpCompanion();
+
+    // `role`: "metad" or "chunkd"; `daemon`: HOST:PORT of its RPC. Listens on that host and on
+    // 127.0.0.1. Errc::config says why it cannot.
+    Status start(const std::string& role, const std::string& daemon, HttpPort port);
+
+    const std::string& address() const { return address_; }  // "": no HTTP
+    const std::string& trouble() const { return trouble_; }  // "": it runs
+
+private:
+    Status listen(const std::string& host, HttpPort port);
+    int open_sockets(const std::string& host, uint16_t port);
+    void spawn();
+    void look();
+    void try_again(const std::string& why);
+
+    Loop& loop_;
+    Timer timer_;
+    std::vector<int> sockets_;
+    std::vector<std::string> arguments_;
+    std::string address_, trouble_;
+    int pid_ = 0;
+    int life_line_ = -1;
+    Nanos started_ = 0;
+    Nanos pause_ = kSecond;
+};
+
+}  // namespace lumeofs

@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "common/env/profiler.h"
+
+#include <dlfcn.h>
+#include <gperftools/malloc_extension.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <cstdlib>
+#include <utility>
+
+namespace lumeofs {
+namespace {
+
+int g_profile = -1;  // the file in memory that the running profile goes to
+
+void* of_profiler(const char* name) {
+    void* library = dlopen("libprofiler.so.0", RTLD_NOW);
+    return library == nullptr ? nullptr : dlsym(library, name);
+}
+
+}  // namespace
+
+Status begin_cpu_profile() {
+    if (g_profile >= 0) return Status(Errc::busy, "a profile is being taken: ask when it is done");
+    const auto start = reinterpret_cast<int (*)(const char*)>(of_profiler("ProfilerStart"));
+    if (start == nullptr) {
+        return Status(Errc::nosys, "profiles need a library: apt install libgoogle-perftools4");
+    }
+    g_profile = memfd_create("profile", MFD_CLOEXEC);
+    if (start(("/proc/self/fd/" + std::to_string(g_profile)).c_str()) != 0) return ok_status();
+    close(std::exchange(g_profile, -1));
+    return Status(Errc::io, "the profiler does not start");
+}
+
+std::string end_cpu_profile() {
+    reinterpret_cast<void (*)()>(of_profiler("ProfilerStop"))();
+    std::string profile;
+    char piece[4096];
+    for (ssize_t count = 0; (count = read(g_profile, piece, sizeof piece)) > 0;) {
+        profile.append(piece, static_cast<size_t>(count));
+    }
+    close(std::exchange(g_profile, -1));
+    return profile;
+}
+
+Result<std::string> heap_profile() {
+    const auto instance = reinterpret_cast<MallocExtension* (*)()>(
+        dlsym(RTLD_DEFAULT, "_ZN15MallocExtension8instanceEv"));
+    if (instance == nullptr || std::getenv("TCMALLOC_SAMPLE_PARAMETER") == nullptr) {
+        return Status(Errc::nosys,
+                      "this daemon takes no samples of its memory: start it with "
+                      "LD_PRELOAD=libtcmalloc.so.4 TCMALLOC_SAMPLE_PARAMETER=524288");
+    }
+    std::string profile;
+    instance()->GetHeapSample(&profile);
+    return profile;
+}
+
+}  // namespace lumeofs

@@ -1,0 +1,129 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "http/access.h"
+
+#include <arpa/inet.h>
+#include <strings.h>
+
+#include <algorithm>
+#include <charconv>
+
+#include "common/base/words.h"
+
+namespace lumeofs::http {
+namespace {
+
+constexpr std::string_view kApi = "/api/v1/";
+constexpr std::pair<std::string_view, std::string_view> kShortPaths[] = {
+    {"/", "/openapi.json"},
+    {"/metrics", "/metrics"},
+    {"/stats", "/stats"},
+    {"/cluster/stats", "/cluster/status"},
+    {"/datanodes", "/nodes"},
+    {"/raft/stats", "/raft/status"},
+    {"/kv/optimize", "/optimize"},
+    {"/debug/pprof/profile", "/debug/pprof/profile"},
+    {"/debug/pprof/heap", "/debug/pprof/heap"},
+};
+
+// Takes the text before `mark` out of `rest`.
+std::string_view take_until(std::string_view& rest, char mark) {
+    const std::string_view part = rest.substr(0, rest.find(mark));
+    rest.remove_prefix(std::min(rest.size(), part.size() + 1));
+    return part;
+}
+
+Result<std::string> unescaped(std::string_view text) {
+    std::string out;
+    for (size_t i = 0; i < text.size(); ++i) {
+        auto byte = static_cast<uint8_t>(text[i]);
+        if (byte == '%') {
+            const std::string_view hex = text.substr(i + 1, 2);
+            if (hex.size() < 2 ||
+                std::from_chars(hex.begin(), hex.end(), byte, 16).ptr != hex.end()) {
+                return Status(Errc::inval,
+                              "a % in the URL must be followed by two hexadecimal digits");
+            }
+            i += 2;
+        }
+        if (byte == 0) return Status(Errc::inval, "the URL must not contain %00");
+        out += static_cast<char>(byte);
+    }
+    return out;
+}
+
+bool is_own_host(const std::string& header, const std::vector<std::string>& own_names) {
+    const bool six = header.starts_with('[');
+    const std::string host = six ? header.substr(1, header.find(']') - 1) : host_of(header);
+    const auto is = [&](const std::string& name) {
+        return strcasecmp(name.c_str(), host.c_str()) == 0;
+    };
+    in6_addr address;
+    return header.empty() || inet_pton(six ? AF_INET6 : AF_INET, host.c_str(), &address) == 1 ||
+           is("localhost") || std::any_of(own_names.begin(), own_names.end(), is);
+}
+
+}  // namespace
+
+Result<ApiRequest> parse_request(std::string_view method, std::string_view uri) {
+    if (uri.size() > kMaxArgumentBytes) return Status(Errc::toobig, "the URL is too long");
+    LFS_ASSIGN(const std::string path, unescaped(take_until(uri, '?')));
+    for (std::string_view rest = path; !rest.empty();) {
+        const std::string_view name = take_until(rest, '/');
+        if (name == "." || name == "..")
+            return Status(Errc::inval, "a path must not contain . or ..");
+    }
+    ApiRequest request{std::string(method == "HEAD" ? "GET" : method), ""};
+    if (path.starts_with(kApi)) request.path = path.substr(kApi.size() - 1);
+    for (const auto& [from, to] : kShortPaths) {
+        if (path == from) request.path = to;
+    }
+    if (request.path.empty())
+        return Status(Errc::noent, "nothing is served here: see /api/v1/openapi.json");
+    if (path == "/datanodes") request.arguments = {{"state", "online"}, {"role", "chunkd"}};
+    while (!uri.empty()) {
+        std::string_view pair = take_until(uri, '&');
+        const bool bare = pair.find('=') == std::string_view::npos;
+        LFS_ASSIGN(const std::string key, unescaped(take_until(pair, '=')));
+        LFS_ASSIGN(const std::string value, unescaped(pair));
+        if (!key.empty()) request.arguments.set(key, bare ? "true" : value);
+    }
+    return request;
+}
+
+bool is_about_files(const ApiRequest& request) { return request.path.starts_with("/files/"); }
+
+std::optional<ApiAnswer> refusal(const ApiRequest& request,
+                                 const Visitor& visitor,
+                                 const std::vector<std::string>& own_names) {
+    if (!is_own_host(visitor.host, own_names)) {
+        return api_error(
+            421, "wrong_host", "ask by an address, by localhost, or by the name of this host");
+    }
+    const bool guarded =
+        request.is_order() || is_about_files(request) || request.path.starts_with("/debug/");
+    const bool other_origin = !visitor.origin.empty() && visitor.origin != "http://" + visitor.host;
+    if (other_origin || (guarded && visitor.fetch_site.ends_with("-site"))) {
+        return api_error(403, "forbidden", "pages of other sites may not ask here");
+    }
+    if (guarded && !visitor.local) {
+        return api_error(
+            403,
+            "forbidden",
+            "other hosts may ask questions only. For orders, files and profiles ask on this host, "
+            "or use the command lumeofs");
+    }
+    return std::nullopt;
+}
+
+std::optional<ByteRange> parse_range(std::string_view header, uint64_t size) {
+    if (take_until(header, '=') != "bytes" || header.find('-') == std::string_view::npos)
+        return std::nullopt;
+    const std::string_view from = take_until(header, '-');
+    const auto first = parse_number(from), last = parse_number(header);
+    if (from.empty() && last) return ByteRange{size - std::min(size, *last), std::min(size, *last)};
+    if (!first || (!header.empty() && (!last || *last < *first))) return std::nullopt;
+    if (*first >= size) return ByteRange{};
+    return ByteRange{*first, std::min(last.value_or(size), size - 1) - *first + 1};
+}
+
+}  // namespace lumeofs::http

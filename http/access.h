@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+// What a request means, and who may make it. Pure.
+//
+// There is no login yet. Programs on this host may do everything. Others may ask questions, but
+// give no orders, and get neither files nor profiles. A browser on this host must not become a
+// stranger's tool: the Host must be ours (against DNS rebinding), and a page of another site gets
+// nothing.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "common/admin/api.h"
+
+namespace lumeofs::http {
+
+struct Visitor {
+    std::string address;
+    bool local = false;
+    std::string host, origin, fetch_site;  // the headers
+};
+
+// The URI is decoded here, and only once. Short paths of manuals become those below /api/v1.
+// Errc::inval: a bad escape, a NUL, "." or "..". noent: nothing is served there.
+Result<ApiRequest> parse_request(std::string_view method, std::string_view uri);
+bool is_about_files(const ApiRequest& request);
+// Nothing: it may be answered. `own_names`: of this host, besides its addresses and localhost.
+std::optional<ApiAnswer> refusal(const ApiRequest& request,
+                                 const Visitor& visitor,
+                                 const std::vector<std::string>& own_names);
+
+struct ByteRange {
+    uint64_t first = 0, length = 0;  // 0: it lies beyond the end
+    bool operator==(const ByteRange&) const = default;
+};
+// Nothing: the header is none that is understood, and the whole file is sent (RFC 9110, 14.2).
+std::optional<ByteRange> parse_range(std::string_view header, uint64_t size);
+
+}  // namespace lumeofs::http

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+// Files: /api/v1/files/PATH, through the client library as any mount does it, with the rights of
+// the daemon's user. Memory is bounded: eight transfers, a piece each, and one client for all,
+// which lives only while somebody uses it.
+//
+// An upload is written under a hidden name, synced and renamed: it is there whole, or not at all.
+// thread-safe.
+#pragma once
+
+#include <mutex>
+
+#include "client/remote/remote_fs.h"
+#include "http/forward.h"
+
+namespace lumeofs::http {
+
+class Files {
+public:
+    Files(std::string metad, Forward& forward) : metad_(std::move(metad)), forward_(forward) {}
+
+    std::unique_ptr<Exchange> exchange(const ApiRequest& request,
+                                       const std::string& uri,
+                                       const Header& header);
+
+    struct Use {  // of the client, by one transfer
+        std::shared_ptr<void> place;
+        std::shared_ptr<client::RemoteFs> fs;
+    };
+    Result<Use> use();  // Errc::again: too many transfers
+
+private:
+    static constexpr int kTransfersAtOnce = 8;
+
+    const std::string metad_;
+    Forward& forward_;
+    std::counting_semaphore<> places_{kTransfersAtOnce};
+    std::mutex mutex_;  // guards fs_
+    std::weak_ptr<client::RemoteFs> fs_;
+};
+
+}  // namespace lumeofs::http

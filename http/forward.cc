@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "http/forward.h"
+
+#include "common/base/words.h"
+#include "common/prometheus/exposition.h"
+
+namespace lumeofs::http {
+
+extern const char kOpenApi[];  // docs/api/openapi.json, by CMakeLists.txt
+
+namespace {
+
+class Question final : public Exchange {
+public:
+    Question(Forward& forward, ApiRequest request, std::string uri, uint64_t announced)
+        : forward_(forward),
+          request_(std::move(request)),
+          uri_(std::move(uri)),
+          announced_(announced) {}
+
+    std::optional<Reply> begin() override {
+        if (announced_ <= kMaxArgumentBytes) return std::nullopt;
+        return api_error(413, "too_large", "a body may have " + size_text(kMaxArgumentBytes));
+    }
+    bool take(View body) override { return (body_ += as_text(body)).size() <= kMaxArgumentBytes; }
+    Reply finish() override {
+        const Json fields = Json::parse(body_);
+        if (!body_.empty() && !fields.is_object()) {
+            return api_error(
+                400, "bad_request", "the body must be a JSON object, such as {\"hours\":4}");
+        }
+        request_.arguments.merge(fields);
+        return forward_.ask(request_, uri_);
+    }
+
+private:
+    Forward& forward_;
+    ApiRequest request_;
+    const std::string uri_;
+    const uint64_t announced_;
+    std::string body_;
+};
+
+}  // namespace
+
+std::unique_ptr<Exchange> Forward::exchange(ApiRequest request,
+                                            std::string uri,
+                                            const Header& header) {
+    const uint64_t announced = parse_number(header("Content-Length")).value_or(0);
+    return std::make_unique<Question>(*this, std::move(request), std::move(uri), announced);
+}
+
+Reply Forward::ask(const ApiRequest& given, const std::string& uri) {
+    if (given.path == "/openapi.json" && !given.is_order())
+        return {200, "application/json", kOpenApi};
+    const auto place = take_place(places_);
+    if (!place) return api_error(429, "busy", "too many questions at once");
+    ApiRequest request{given.method, given.path, {}, given.caller};
+    for (const std::string& key : given.arguments.keys()) {
+        if (key != "redirect") request.arguments.set(key, given.arguments[key]);
+    }
+    const ApiAnswer own = admin_.ask(admin_.metads()[0], request);
+    if (request.path == "/metrics" && own.is_ok()) {
+        return {200, "text/plain; version=0.0.4", exposition(own.json["items"].items())};
+    }
+    // A load balancer wants to know about this metad.
+    if (own.error_code() != "no_leader" || request.path == "/raft/leader") return own;
+    if (given.arguments["redirect"].flag()) {
+        const std::string there =
+            admin_.ask_leader({"GET", "/raft/leader"}, kSecond).json["http_address"].text();
+        Reply moved(307, "text/plain", "");
+        moved.headers["Location"] = "http://" + there + uri;
+        if (!there.empty()) return moved;
+    }
+    Json leader;
+    const ApiAnswer answer = admin_.ask_leader(request, kElectionTimeoutMax, &leader);
+    // By now this metad knows that nobody leads, and some questions have an answer for that.
+    if (answer.error_code() == "no_leader" && !request.is_order()) {
+        const ApiAnswer again = admin_.ask(admin_.metads()[0], request);
+        if (again.error_code().empty()) return again;
+    }
+    Reply reply(answer);
+    if (!leader.is_null()) reply.headers["X-Lumeofs-Leader"] = leader["leader_id"].text();
+    return reply;
+}
+
+}  // namespace lumeofs::http

@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+// Forward: questions and orders go to the daemon over RPC, as those of `lumeofs` do. If a metad
+// says that it does not lead, the leader is asked in its place: `curl -X POST` follows no
+// redirection, and would do nothing. With ?redirect=1 the answer is 307 instead.
+// thread-safe.
+#pragma once
+
+#include "common/admin/admin_client.h"
+#include "http/exchange.h"
+
+namespace lumeofs::http {
+
+class Forward {
+public:
+    explicit Forward(const std::string& daemon) : admin_({daemon}) {}
+
+    // Reads the arguments of the body, then asks.
+    std::unique_ptr<Exchange> exchange(ApiRequest request, std::string uri, const Header& header);
+    Reply ask(const ApiRequest& request, const std::string& uri);
+
+private:
+    static constexpr int kQuestionsAtOnce = 64;
+
+    AdminClient admin_;
+    std::counting_semaphore<> places_{kQuestionsAtOnce};
+};
+
+}  // namespace lumeofs::http

@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "http/server.h"
+
+#include <microhttpd.h>
+#include <netdb.h>
+
+#include "http/access.h"
+
+namespace lumeofs::http {
+namespace {
+
+constexpr unsigned kSilenceSeconds = 20;
+constexpr size_t kSentAtOnce = 512 * 1024;
+
+struct Visit {
+    std::string uri;  // as it came
+    std::unique_ptr<Exchange> exchange;
+};
+
+// The time in which we wait for the cluster is not the visitor's silence.
+struct OurTurn {
+    explicit OurTurn(MHD_Connection* of) : connection(of) { set(0); }
+    ~OurTurn() { set(kSilenceSeconds); }
+    void set(unsigned seconds) const {
+        MHD_set_connection_option(connection, MHD_CONNECTION_OPTION_TIMEOUT, seconds);
+    }
+    MHD_Connection* connection;
+};
+
+std::string address_of(int socket, int (*which_end)(int, sockaddr*, socklen_t*)) {
+    sockaddr_storage storage = {};
+    auto* address = reinterpret_cast<sockaddr*>(&storage);
+    socklen_t size = sizeof storage;
+    char host[NI_MAXHOST] = "";
+    if (which_end(socket, address, &size) == 0)
+        getnameinfo(address, size, host, sizeof host, nullptr, 0, NI_NUMERICHOST);
+    return host;
+}
+
+int socket_of(MHD_Connection* connection) {
+    return MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+}
+
+Stragglers& stragglers_of(void* server) { return static_cast<Server*>(server)->stragglers; }
+
+Visitor visitor_of(MHD_Connection* connection, const Header& header) {
+    const int socket = socket_of(connection);
+    const std::string from = address_of(socket, getpeername);
+    const bool local =
+        from.starts_with("127.") || (!from.empty() && from == address_of(socket, getsockname));
+    return {from, local, header("Host"), header("Origin"), header("Sec-Fetch-Site")};
+}
+
+MHD_Response* streamed(MHD_Connection* connection, const Reply& reply) {
+    using Source = std::pair<MHD_Connection*, decltype(reply.source)>;
+    const auto read = [](void* own, uint64_t at, char* into, size_t size) {
+        const Source& source = *static_cast<Source*>(own);
+        const OurTurn turn(source.first);
+        const size_t count = source.second(at, {reinterpret_cast<uint8_t*>(into), size});
+        return count == 0 ? MHD_CONTENT_READER_END_WITH_ERROR : static_cast<ssize_t>(count);
+    };
+    return MHD_create_response_from_callback(
+        reply.size, kSentAtOnce, read, new Source(connection, reply.source), [](void* own) {
+            delete static_cast<Source*>(own);
+        });
+}
+
+MHD_Result send_reply(MHD_Connection* connection, Reply reply) {
+    MHD_Response* response = reply.source
+                                 ? streamed(connection, reply)
+                                 : MHD_create_response_from_buffer(
+                                       reply.body.size(), reply.body.data(), MHD_RESPMEM_MUST_COPY);
+    if (response == nullptr) return MHD_NO;
+    reply.headers.insert(
+        {{"X-Content-Type-Options", "nosniff"}, {"Content-Security-Policy", "default-src 'self'"}});
+    for (const auto& [name, value] : reply.headers)
+        MHD_add_response_header(response, name.c_str(), value.c_str());
+    const MHD_Result queued =
+        MHD_queue_response(connection, static_cast<unsigned>(reply.status), response);
+    MHD_destroy_response(response);
+    return queued;
+}
+
+std::optional<Reply> begin_visit(Server& server,
+                                 MHD_Connection* connection,
+                                 const char* method,
+                                 Visit& visit) {
+    const Header header = [connection](const char* name) -> std::string {
+        const char* value = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, name);
+        return value == nullptr ? "" : value;
+    };
+    auto request = parse_request(method, visit.uri);
+    if (!request) return api_error(request.status());
+    const Visitor visitor = visitor_of(connection, header);
+    if (const auto refused = refusal(*request, visitor, server.own_names)) return *refused;
+    request->caller = visitor.address + " by HTTP";
+    if (is_about_files(*request)) server.stragglers.forget(socket_of(connection));
+    visit.exchange = server.files != nullptr && is_about_files(*request)
+                         ? server.files->exchange(*request, visit.uri, header)
+                         : server.forward.exchange(*request, visit.uri, header);
+    return visit.exchange->begin();
+}
+
+// Called for the headers, for each piece of the body, and at its end.
+MHD_Result on_request(void* server,
+                      MHD_Connection* connection,
+                      const char* /*decoded*/,
+                      const char* method,
+                      const char* /*version*/,
+                      const char* body,
+                      size_t* size,
+                      void** own) {
+    Visit& visit = *static_cast<Visit*>(*own);
+    const OurTurn turn(connection);
+    if (!visit.exchange) {
+        auto early = begin_visit(*static_cast<Server*>(server), connection, method, visit);
+        return early ? send_reply(connection, std::move(*early)) : MHD_YES;
+    }
+    if (*size == 0) {
+        stragglers_of(server).forget(socket_of(connection));
+        return send_reply(connection, visit.exchange->finish());
+    }
+    return visit.exchange->take(as_view({body, std::exchange(*size, 0)})) ? MHD_YES : MHD_NO;
+}
+
+void* on_uri(void*, const char* uri, MHD_Connection*) {
+    return new Visit{uri == nullptr ? "" : uri, nullptr};
+}
+
+void on_end(void* server, MHD_Connection* connection, void** own, MHD_RequestTerminationCode how) {
+    delete static_cast<Visit*>(std::exchange(*own, nullptr));
+    if (how == MHD_REQUEST_TERMINATED_COMPLETED_OK)
+        stragglers_of(server).await(socket_of(connection));
+}
+
+void on_connection(void* server,
+                   MHD_Connection* connection,
+                   void**,
+                   MHD_ConnectionNotificationCode what) {
+    if (what == MHD_CONNECTION_NOTIFY_STARTED)
+        return stragglers_of(server).await(socket_of(connection));
+    stragglers_of(server).forget(socket_of(connection));
+}
+
+}  // namespace
+
+bool Server::serve(int socket) {
+    const MHD_OptionItem options[] = {
+        {MHD_OPTION_LISTEN_SOCKET, socket, nullptr},
+        {MHD_OPTION_CONNECTION_LIMIT, 256, nullptr},
+        {MHD_OPTION_PER_IP_CONNECTION_LIMIT, 32, nullptr},
+        {MHD_OPTION_CONNECTION_MEMORY_LIMIT, 64 * 1024, nullptr},
+        {MHD_OPTION_CONNECTION_TIMEOUT, kSilenceSeconds, nullptr},
+        {MHD_OPTION_URI_LOG_CALLBACK, reinterpret_cast<intptr_t>(on_uri), nullptr},
+        {MHD_OPTION_NOTIFY_COMPLETED, reinterpret_cast<intptr_t>(on_end), this},
+        {MHD_OPTION_NOTIFY_CONNECTION, reinterpret_cast<intptr_t>(on_connection), this},
+        {MHD_OPTION_END, 0, nullptr},
+    };
+    const unsigned flags =
+        MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_ITC;
+    return MHD_start_daemon(flags,
+                            0,
+                            nullptr,
+                            nullptr,
+                            on_request,
+                            this,
+                            MHD_OPTION_ARRAY,
+                            options,
+                            MHD_OPTION_END) != nullptr;
+}
+
+}  // namespace lumeofs::http

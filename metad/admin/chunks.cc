@@ -1,0 +1,209 @@
+// SPDX-License-Identifier: Apache-2.0
+// Chunks and files: where their copies are, and whether these are good.
+#include "common/base/file_time.h"
+#include "common/base/words.h"
+#include "metad/admin/node_names.h"
+#include "metad/admin/paths.h"
+#include "metad/admin/routes.h"
+#include "metad/service/copy_checks.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr uint32_t kChunksPerPage = 300;  // three rows each, and a thousand for their paths
+constexpr Nanos kVerifyPatience = 25 * kSecond;
+
+std::string_view chunk_state(const Leader& leader, const ChunkRow& row) {
+    const auto online =
+        std::ranges::count_if(row.members, [&](NodeId node) { return leader.usable(node); });
+    if (online == 0) return "missing";
+    if (leader.is_lost(row)) return "lost";
+    return online < row.wanted ? "short" : "ok";
+}
+
+Json replicas_json(const Leader& leader, const ChunkRow& row, std::string_view key) {
+    std::vector<Json> replicas;
+    const auto add = [&](NodeId node, const char* role) {
+        replicas.push_back({{key, chunkd_name(node)},
+                            {"role", role},
+                            {"state", wire::EnumNameNodeState(leader.state_of(node))}});
+    };
+    for (NodeId node : row.members) add(node, replicas.empty() ? "primary" : "secondary");
+    if (row.joiner) add(row.joiner, "joining");
+    return replicas;
+}
+
+Json chunk_json(const Leader& leader, const ChunkRow& row, Paths& paths) {
+    return {{"id", row.id.to_string()},
+            {"state", chunk_state(leader, row)},
+            {"epoch", row.epoch.to_string()},
+            {"file",
+             {{"inode", row.owner.to_string()}, {"path", Json::unless_empty(paths.of(row.owner))}}},
+            {"index", row.index},
+            {"length_bytes", row.length},
+            {"wanted", row.wanted},
+            {"replicas", replicas_json(leader, row, "node")}};
+}
+
+Result<ChunkRow> chunk_named(const Leader& leader, const std::string& text) {
+    auto row = leader.state.chunk(ChunkId{parse_number(text).value_or(0)});
+    if (!row) return Status(Errc::noent, "there is no chunk " + text);
+    return std::move(*row);
+}
+
+Result<InodeId> inode_at(FileReads& files, const std::string& path) {
+    if (path.empty() || path.size() > kMaxPathBytes)
+        return Status(Errc::inval, "give a path of up to 4096 bytes, or an inode");
+    InodeId ino = kRootInode;
+    for (size_t at = 0, end = 0; at < path.size(); at = end + 1) {
+        end = std::min(path.find('/', at), path.size());
+        const std::string name = path.substr(at, end - at);
+        const auto next = name.empty() ? ino : files.resolve(ino, name);
+        if (!next) {
+            return Status(
+                Errc::noent,
+                fmt::format("no '{}' in the path {}, which begins at the root of the file system",
+                            name,
+                            path));
+        }
+        ino = *next;
+    }
+    return ino;
+}
+
+// Copies of one version must be equal. Those of a chunk that is being written have none.
+Json judge_copies(const std::vector<NodeId>& members, const std::vector<ApiAnswer>& answers) {
+    std::vector<Json> copies;
+    for (size_t i = 0; i < members.size(); ++i) {
+        const Json& own = answers[i].json;
+        const bool differs = std::ranges::any_of(answers, [&](const ApiAnswer& other) {
+            return !own["version"].is_null() &&
+                   other.json["version"].text() == own["version"].text() &&
+                   other.json["digest"].text() != own["digest"].text();
+        });
+        const uint64_t bad = own["bad_blocks"].number(), repaired = own["repaired"].number();
+        std::string_view state = differs          ? "differs"
+                                 : bad > repaired ? "corrupt"
+                                 : bad > 0        ? "repaired"
+                                                  : "good";
+        if (!answers[i].is_ok()) state = answers[i].status == 404 ? "missing" : "unreachable";
+        copies.push_back(
+            {{"node", chunkd_name(members[i])}, {"state", state}, {"bad_blocks", bad}});
+    }
+    return copies;
+}
+
+}  // namespace
+
+// A page may be shorter than `limit`, even empty: only `next` says whether more follow.
+void list_chunks(Office& at, const ApiRequest& request, const ApiDone& done) {
+    Leader& leader = at.leader;
+    LFS_OR_ANSWER(const uint64_t limit, request.limit());
+    LFS_OR_ANSWER(const uint64_t after, request.after());
+    LFS_OR_ANSWER(const std::string state,
+                  request.choice("state", {"ok", "short", "missing", "lost"}));
+    const Json named = request.arguments["node"];
+    LFS_OR_ANSWER(const NodeId node,
+                  named.is_null() ? Result(NodeId{}) : find_chunkd(leader, named.text()));
+    const auto rows = node ? leader.state.chunks_of_node(node, ChunkId{after}, kChunksPerPage)
+                           : leader.state.chunks(ChunkId{after}, kChunksPerPage);
+    Paths paths(leader.state);
+    std::vector<Json> items;
+    for (const ChunkRow& row : rows) {
+        if (items.size() == limit) return done(api_list(items, items.back()["id"].number()));
+        if (std::ranges::count(row.absent, node) != 0) continue;
+        if (state.empty() || chunk_state(leader, row) == state)
+            items.push_back(chunk_json(leader, row, paths));
+    }
+    done(api_list(items, rows.size() == kChunksPerPage ? rows.back().id.value : 0));
+}
+
+void show_chunk(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const ChunkRow row, chunk_named(at.leader, request.subject));
+    Paths paths(at.leader.state);
+    done({200, chunk_json(at.leader, row, paths)});
+}
+
+// Each member reads its copy from its disk, and mends bad blocks from the others. If one has no
+// copy, the primary looks into that, and repair follows.
+void repair_chunk(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const ChunkRow row, chunk_named(at.leader, request.subject));
+    const std::string_view state = chunk_state(at.leader, row);
+    if (state == "missing" || state == "lost") {
+        return done(
+            api_error(409,
+                      "no_good_copy",
+                      fmt::format("chunk {} is {}: no good copy is online", row.id.value, state),
+                      "lumeofs status"));
+    }
+    std::vector<std::string> addresses;
+    for (NodeId node : row.members)
+        addresses.push_back(at.leader.state.node(node).value_or(NodeRow()).address);
+    if (row.reached.sequence == 0) addresses.clear();  // it holds no data, and may have no copies
+    const ApiRequest verify{
+        "POST", "/chunks/" + row.id.to_string() + "/verify", {{"length", row.length}}};
+    auto verified = [=, &at](const std::vector<ApiAnswer>& answers) {
+        const Json copies =
+            judge_copies(answers.empty() ? std::vector<NodeId>() : row.members, answers);
+        Progress task{"repair", state == "ok" ? "done" : "running"};
+        Json from, to;
+        for (const Json& copy : copies.items()) {
+            const std::string found = copy["state"].text();
+            (found == "good" ? from : to) = copy["node"];
+            ++(found == "good" || found == "repaired" ? task.done : task.left);
+            if (found == "missing")
+                at.parts.copies.doubt(row.id, parse_node_name(copy["node"].text()));
+            if (found == "corrupt" || found == "differs")
+                task.why = "no copy can mend " + copy["node"].text();
+        }
+        if (task.left > 0) task.state = task.why.empty() ? "running" : "stuck";
+        done({202,
+              task.json().merge(
+                  {{"id", row.id.to_string()}, {"from", from}, {"to", to}, {"copies", copies}})});
+    };
+    at.here.asker.ask_all(addresses, verify, kVerifyPatience, at.leader.guarded(verified));
+}
+
+void show_file(Office& at, const ApiRequest& request, const ApiDone& done) {
+    StateMachine& state = at.leader.state;
+    LFS_OR_ANSWER(const uint64_t number, request.number("inode", 0, 1, INT64_MAX));
+    LFS_OR_ANSWER(const uint64_t after, request.number("after", 0, 0, UINT32_MAX));
+    const std::string path = request.arguments["path"].text();
+    LFS_OR_ANSWER(const InodeId ino, number != 0 ? Result(InodeId{number}) : inode_at(state, path));
+    const auto attr = state.inode(ino);
+    if (!attr) return done(api_error(404, "not_found", "there is no inode " + ino.to_string()));
+    const auto first = static_cast<uint32_t>(after);
+    const auto layout = state.layout(ino, first, UINT32_MAX - first, SessionId{}, false);
+    uint32_t next = layout.next_index;
+    std::vector<Json> chunks;
+    for (const auto& grant : layout.grants) {
+        if (chunks.size() == kChunksPerPage / 2) {
+            next = grant->index;
+            break;
+        }
+        const auto row = state.chunk(ChunkId{grant->chunk});
+        if (!row) continue;
+        chunks.push_back({{"chunk_id", row->id.to_string()},
+                          {"index", grant->index},
+                          {"size", row->length},
+                          {"state", chunk_state(at.leader, *row)},
+                          {"replicas", replicas_json(at.leader, *row, "node_id")}});
+    }
+    done({200,
+          {{"file_id", ino.to_string()},
+           {"file_name", number != 0 ? Paths(state, 400).called(ino) : path},
+           {"file_size", attr->size},
+           {"inode", ino.to_string()},
+           {"mode", fmt::format("{:06o}", attr->mode)},
+           {"nlink", attr->nlink},
+           {"uid", attr->uid},
+           {"gid", attr->gid},
+           {"allocated_bytes", attr->allocated},
+           {"mtime_at", date_text(FileTime(attr->mtime).ns())},
+           {"inline", attr->is_inline},
+           {"open", at.leader.leases.is_open(ino)},
+           {"chunks", chunks},
+           {"next", next == 0 ? Json() : Json(std::to_string(next))}}});
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,289 @@
+// SPDX-License-Identifier: Apache-2.0
+// The cluster in one look: status, health, mutes, events, clients.
+#include "common/admin/process_routes.h"
+#include "common/base/words.h"
+#include "metad/admin/node_names.h"
+#include "metad/admin/paths.h"
+#include "metad/admin/routes.h"
+#include "metad/service/session_service.h"
+
+namespace lumeofs::metad {
+namespace {
+
+Json problem_json(const Problem& one, Nanos wall) {
+    std::vector<Json> subjects(one.files.begin(), one.files.end());
+    if (!one.about.empty()) subjects.emplace_back(one.about);
+    std::vector<Json> next;
+    for (const auto& step : one.next)
+        next.push_back({{"text", step.text}, {"command", step.command}});
+    if (next.empty()) next.push_back({{"text", one.kind->help}, {"command", Json()}});
+    return {{"code", one.kind->code},
+            {"severity", severity_name(one.kind->severity)},
+            {"title", one.title},
+            {"since_at", date_text(wall - one.age)},
+            {"age_seconds", one.age / kSecond},
+            {"count", one.count},
+            {"subjects", subjects},
+            {"impact", one.impact.empty() ? one.kind->impact : one.impact},
+            {"task", one.task ? one.task->json() : Json()},
+            {"next", next},
+            {"muted_until_at", one.muted_until == 0 ? Json() : Json(date_text(one.muted_until))}};
+}
+
+Json health_json(const Report& report, Nanos wall) {
+    const Facts& facts = report.facts;
+    std::vector<Json> problems;
+    for (const Problem& one : report.problems) problems.push_back(problem_json(one, wall));
+    return {
+        {"health", health_of(report.problems)},
+        {"can_read",
+         facts.group.leader && facts.corrupt_files.empty() &&
+             facts.lost_chunks + facts.count.with_fewer_than(1) == 0},
+        {"can_write", problems.empty() || report.problems[0].kind->severity != Severity::critical},
+        {"problems", problems}};
+}
+
+Json capacity_json(const Facts& facts) {
+    uint64_t total = 0, free = 0, used = 0;
+    std::vector<uint64_t> sizes, rooms;
+    for (const ChunkdFacts& node : facts.chunkds) {
+        if (!node.online() || node.decommissioning) continue;
+        sizes.push_back(node.used_bytes + node.free_bytes);
+        rooms.push_back(node.free_bytes);
+        total += node.total_bytes;
+        free += node.free_bytes;
+        used += node.used_bytes;
+    }
+    return {{"total_bytes", total},
+            {"free_bytes", free},
+            {"usable_bytes", after_copies(facts, sizes)},
+            {"usable_free_bytes", after_copies(facts, rooms)},
+            {"used_percent", percent(used, used + free)}};
+}
+
+Json tasks_json(const Facts& facts) {
+    std::vector<Json> tasks;
+    const auto add = [&tasks](const Progress& task, const Json& node) {
+        if (task.state != "idle" && task.state != "done")
+            tasks.push_back(task.json().set("id", node));
+    };
+    add(facts.repair, {});
+    add(facts.rebalance, {});
+    for (const ChunkdFacts& node : facts.chunkds) {
+        if (node.migration) add(*node.migration, chunkd_name(node.id));
+    }
+    return tasks;
+}
+
+Json status_json(const Leader& leader, const Report& report) {
+    const Facts& facts = report.facts;
+    const ClusterRow cluster = leader.state.cluster();
+    const Totals totals = leader.state.totals();
+    const bool stable = std::ranges::all_of(
+        report.problems, [](const Problem& one) { return one.kind->concern == Concern::advice; });
+    uint64_t corrupt = 0;
+    for (const auto& [name, seen] : facts.seen)
+        corrupt += seen.fresh ? seen.status["bad_blocks"].number() : 0;
+    Json out = health_json(report, leader.loop.wall_now());
+    out.set("stable", stable);
+    out.set("tolerates", {{"metads", spare_metads(facts)}, {"chunkds", spare_chunkds(facts)}});
+    out.set("tasks", tasks_json(facts));
+    out.set("cluster",
+            {{"id", fmt::format("{:016x}{:016x}", cluster.cluster_id_high, cluster.cluster_id_low)},
+             {"release", LUMEO_VERSION},
+             {"copies", facts.wanted}});
+    out.set("raft",
+            {{"leader_id", metad_name(facts.group.leader)},
+             {"term", leader.term.value},
+             {"leads_seconds", (leader.loop.now() - leader.since) / kSecond}});
+    out.set("metads",
+            {{"total", facts.group.members.size()},
+             {"online", std::ranges::count_if(facts.group.members, answers)}});
+    out.set("chunkds", {{"total", facts.chunkds.size()}, {"online", facts.chunkds_online()}});
+    out.set("capacity", capacity_json(facts));
+    out.set("data",
+            {{"files", totals.inodes - 1},  // the root is none
+             {"bytes", totals.bytes},
+             {"chunks", totals.chunks},
+             {"short", facts.count.all_short()},
+             {"missing", facts.count.with_fewer_than(1)},
+             {"lost", facts.lost_chunks},
+             {"corrupt", corrupt}});
+    out.set("clients",
+            {{"total", leader.sessions.size()}, {"waiting", facts.stuck_clients.size()}});
+    return out.set("as_of", date_text(leader.loop.wall_now()));
+}
+
+}  // namespace
+
+void cluster_status(Office& at, const ApiRequest&, const ApiDone& done) {
+    at.report([&at, done](const Report& report) { done({200, status_json(at.leader, report)}); });
+}
+
+// Answered without a leader, too: that there is none is the answer then.
+void cluster_health(Here& here, const ApiRequest& request, const ApiDone& done) {
+    const auto tell =
+        [&here, done, strict = request.arguments["strict"].flag()](const Report& report) {
+            const bool refused = strict && health_of(report.problems) != "healthy";
+            done({refused ? 503 : 200, health_json(report, here.loop.wall_now())});
+        };
+    if (Office* office = here.office()) return office->report(tell);
+    Facts facts;
+    facts.group = here.consensus.status();
+    const NodeId leader = std::exchange(facts.group.leader, {});
+    const auto& members = facts.group.members;
+    const bool outside =
+        std::ranges::count(members, here.self(), &ConsensusStatus::Member::node) == 0;
+    if (outside || (leader && leader != here.self()))
+        return done(not_leader(here.consensus.leader_address()));
+    Report report{facts, diagnose(facts)};
+    report.problems[0].age = here.loop.now() - here.leader_known_at;
+    tell(report);
+}
+
+void cluster_config(Office& at, const ApiRequest&, const ApiDone& done) {
+    Json out;
+    const auto add = [&out](std::string_view key, const Json& value, const std::string& from) {
+        out.set(key, {{"value", value}, {"from", from}, {"live", false}});
+    };
+    const ClusterRow cluster = at.leader.state.cluster();
+    add("default_replicas", cluster.default_replicas, "the founding of the cluster");
+    add("min_write_replicas", cluster.min_write_replicas, "the founding of the cluster");
+    for (const std::string& key : at.here.config.keys()) {
+        add(key, at.here.config[key], "the configuration of " + metad_name(at.here.self()));
+    }
+    add("node_lease_ms",
+        at.leader.settings.node_lease / kMillisecond,
+        "election_timeout; writes wait so long for a dead chunkd");
+    add("client_lease_ms",
+        at.leader.settings.client_lease / kMillisecond,
+        "election_timeout; changes wait so long for a dead client");
+    done({200, out});
+}
+
+void own_health(Here& here, const ApiRequest&, const ApiDone& done) {
+    const bool serving = static_cast<bool>(here.consensus.leader());
+    done({serving ? 200 : 503,
+          {{"status", serving ? "ok" : "no_leader"},
+           {"node_id", metad_name(here.self())},
+           {"serving", serving},
+           {"release", LUMEO_VERSION}}});
+}
+
+void own_status(Here& here, const ApiRequest&, const ApiDone& done) {
+    Json ages = Json::object();
+    for (const auto& [key, since] : here.problems_since)
+        ages.set(key, (here.loop.now() - since) / kSecond);
+    const Histogram syncs = here.consensus.figures().syncs.times.lately(here.loop.now());
+    done({200,
+          process_json(metad_name(here.self()), here.loop, here.http)
+              .merge({{"role", "metad"},
+                      {"io_latency_ms", as_ms(syncs.quantile(0.99))},
+                      {"config", here.config},
+                      {"problem_ages_seconds", ages}})});
+}
+
+void mute(Office& at, const ApiRequest& request, const ApiDone& done) {
+    if (find_problem_kind(request.subject) == nullptr) {
+        return done(api_error(
+            404, "not_found", "no problem has the code " + request.subject, "lumeofs explain"));
+    }
+    DirectiveRow row{Directive::mute, {}, request.subject};
+    if (const Json named = request.arguments["node"]; !named.is_null()) {
+        LFS_OR_ANSWER(const NamedNode node, find_node(at.leader, named.text()));
+        row.node = node.id;
+    }
+    const Json given = request.arguments["for"];
+    const auto time = given.is_null() ? 4 * kHour : parse_time(given.text());
+    if (!time || *time > 7 * kDay) {
+        return done(
+            api_error(400,
+                      "bad_request",
+                      "for must be a time such as 30m or 4h, up to 7d, not " + given.compact()));
+    }
+    row.until = at.leader.loop.wall_now() + *time;
+    const bool ends = request.method == "DELETE";
+    for (const DirectiveRow& other : at.leader.directives()) {  // without a node: for all nodes
+        if (!ends || row.node || other.kind != row.kind || other.word != row.word || !other.node)
+            continue;
+        return at.direct(other, true, done, [=, &at] { mute(at, request, done); });
+    }
+    at.direct(row, ends, done, [=] {
+        done(
+            {200,
+             {{"code", row.word}, {"muted_until_at", ends ? Json() : Json(date_text(row.until))}}});
+    });
+}
+
+// Each metad knows the events of its own leaderships, so all are asked.
+void list_events(Here& here, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const uint64_t limit, request.limit());
+    std::multimap<uint64_t, Json, std::greater<>> found;
+    for (const Event& event : here.events) {
+        if (found.size() == limit) break;
+        found.emplace(event.wall / kMillisecond,
+                      Json{{"at", date_text(event.wall)},
+                           {"clock_ms", event.wall / kMillisecond},
+                           {"code", event.code},
+                           {"text", event.text},
+                           {"subject", Json::unless_empty(event.subject)}});
+    }
+    std::vector<std::string> others;
+    for (const auto& member : here.consensus.status().members) {
+        if (member.node != here.self() && !request.arguments["own"].flag())
+            others.push_back(member.address);
+    }
+    const ApiRequest own{"GET", "/events", {{"limit", limit}, {"own", true}}};
+    here.asker.ask_all(others, own, kSecond, [=](const std::vector<ApiAnswer>& answers) mutable {
+        for (const ApiAnswer& answer : answers) {
+            for (const Json& event : answer.json["items"].items())
+                found.emplace(event["clock_ms"].number(), event);
+        }
+        std::vector<Json> items;
+        for (auto at = found.begin(); at != found.end() && items.size() < limit; ++at)
+            items.push_back(at->second);
+        done(api_list(items));
+    });
+}
+
+void list_sessions(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const uint64_t limit, request.limit());
+    LFS_OR_ANSWER(const uint64_t after, request.after());
+    Leader& leader = at.leader;
+    const Nanos now = leader.loop.now();
+    std::map<SessionId, InodeId> owed;
+    for (const PendingRecall& recall : leader.leases.pending())
+        owed.emplace(recall.session, recall.ino);
+    Paths paths(leader.state);
+    std::vector<Json> items;
+    for (auto it = leader.sessions.upper_bound(SessionId{after}); it != leader.sessions.end();
+         ++it) {
+        if (items.size() == limit) return done(api_list(items, items.back()["id"].number()));
+        const auto& [id, live] = *it;
+        const auto row = leader.state.session(id);
+        if (!row) continue;
+        items.push_back({{"id", id.to_string()},
+                         {"host", row->host},
+                         {"mount", row->mount},
+                         {"state", live.ending ? "fenced" : "live"},
+                         {"connected", live.peer != nullptr},
+                         {"last_heard_ms", (now - live.last_renewed) / kMillisecond},
+                         {"open_files", leader.leases.opened_by(id).size()},
+                         {"ops_per_s", static_cast<uint64_t>(live.operations.per_second(now))},
+                         {"owes", owed.contains(id) ? Json(paths.called(owed[id])) : Json()}});
+    }
+    done(api_list(items));
+}
+
+void evict_session(Office& at, const ApiRequest& request, const ApiDone& done) {
+    const SessionId id{parse_number(request.subject).value_or(0)};
+    if (!at.leader.sessions.contains(id)) {
+        return done(api_error(
+            404, "not_found", "there is no session " + request.subject, "lumeofs client list"));
+    }
+    at.parts.sessions.evict(id, [=] {
+        done({200, {{"id", id.to_string()}, {"state", "fenced"}}});
+    });
+}
+
+}  // namespace lumeofs::metad

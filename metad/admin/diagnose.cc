@@ -1,0 +1,526 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/admin/diagnose.h"
+
+#include <fmt/format.h>
+
+#include <set>
+
+#include <numeric>
+#include "common/base/words.h"
+
+namespace lumeofs::metad {
+namespace {
+
+using Problems = std::vector<Problem>;
+using fmt::format;
+using wire::NodeState;
+
+std::string chunks_text(const Facts& facts, uint64_t chunks) {
+    return (facts.count.whole ? "" : "at least ") + count_text(chunks, "chunk");
+}
+
+Problem::Step look_at_host(const std::string& address) {
+    return {"start it, or see why it is silent",
+            format("ssh {} pgrep -a lumeofs", host_of(address))};
+}
+
+// A node without a zone is a zone of its own.
+size_t count_zones(const Facts& facts, NodeId without) {
+    std::set<std::string> zones;
+    for (const ChunkdFacts& node : facts.chunkds) {
+        if (node.id == without || node.decommissioning) continue;
+        zones.insert(node.zone.empty() ? chunkd_name(node.id) : node.zone);
+    }
+    return zones.size();
+}
+
+// --- chunkds -------------------------------------------------------------------------------------
+
+std::string impact_of_absence(const Facts& facts, const ChunkdFacts& node) {
+    std::string text = format("in all {} of {} with too few copies",
+                              chunks_text(facts, facts.count.all_short()),
+                              facts.chunks);
+    if (node.waited_for > 0 && facts.chunkds_online() >= facts.wanted)
+        text += "; copying begins in " + time_text(node.waited_for);
+    std::vector<std::string> needed;
+    for (const auto& [id, of] : facts.count.nodes) {
+        if (of.needed > 0) needed.push_back(chunkd_name(id));
+    }
+    if (needed.size() > 4) return text + "; stop no other chunkd now";
+    return needed.empty() ? text
+                          : format("{}; do not stop {} now", text, fmt::join(needed, " or "));
+}
+
+void look_at_absent(const Facts& facts, const ChunkdFacts& node, Problems& found) {
+    const std::string name = chunkd_name(node.id);
+    const std::string place =
+        format("{} ({}{}{})", name, node.address, node.zone.empty() ? "" : ", ", node.zone);
+    const bool emptied = node.decommissioning && node.migration->state == "done";
+    if (!node.refused.empty()) {
+        found.push_back({"NODE_REFUSED",
+                         name,
+                         node.refused,
+                         {{"if its disk is lost", "lumeofs node readmit " + name}}});
+    }
+    if (emptied || !node.refused.empty()) return;
+    Problem problem{"NODE_DOWN",
+                    name,
+                    place + " does not answer",
+                    {look_at_host(node.address),
+                     {"if it is gone for good", "lumeofs node remove " + name + " --lost"}},
+                    impact_of_absence(facts, node)};
+    problem.age = node.silent;
+    if (node.state == NodeState::suspect)
+        problem.told_after = kBeat;  // it may have just registered
+    if (node.state == NodeState::maintenance) {
+        problem.kind = "MAINTENANCE";
+        problem.title = place + " was stopped";
+        problem.next = {{"if it takes longer", "lumeofs node maintenance " + name + " --hours 4"}};
+    }
+    found.push_back(std::move(problem));
+}
+
+void look_at_online(const Facts& facts, const ChunkdFacts& node, Problems& found) {
+    const std::string name = chunkd_name(node.id);
+    if (node.full) {
+        found.push_back({"NODE_FULL",
+                         name,
+                         format("{} is full: {} are free", name, size_text(node.free_bytes))});
+    } else if (node.used_percent() >= 80 || node.free_bytes < kChunkSize) {
+        found.push_back({"SPACE_LOW",
+                         name,
+                         format("{} has {} left, beside {} of chunks",
+                                name,
+                                size_text(node.free_bytes),
+                                size_text(node.used_bytes))});
+    }
+    std::vector<std::string> failed;
+    for (const auto& disk : node.disks) {
+        if (disk.failed) failed.push_back(disk.path);
+    }
+    if (!failed.empty()) {
+        found.push_back(
+            {"DISK_FAILED",
+             name,
+             format("{}: disk {} failed and was taken out", name, fmt::join(failed, ", "))});
+    }
+    if (node.maintenance_until == 0) return;
+    const std::string why = why_not_stop(facts, node);
+    found.push_back(
+        {"MAINTENANCE",
+         name,
+         format("{} runs, and is in maintenance until {}", name, date_text(node.maintenance_until)),
+         {{"when the work is done", "lumeofs node maintenance " + name + " --end"}},
+         why.empty() ? "it may be stopped now" : "do not stop it yet: " + why});
+}
+
+void look_at_chunkds(const Facts& facts, Problems& found) {
+    for (const ChunkdFacts& node : facts.chunkds) {
+        (node.online() ? look_at_online : look_at_absent)(facts, node, found);
+        if (!node.decommissioning) continue;
+        const std::string name = chunkd_name(node.id);
+        if (node.migration->state == "done") {
+            found.push_back({"DRAINING",
+                             name,
+                             name + " is empty",
+                             {{"take it out", "lumeofs node remove " + name}},
+                             "none"});
+        } else {
+            found.push_back({"DRAINING",
+                             name,
+                             name + " is being emptied",
+                             {{"to keep it", "lumeofs node decommission " + name + " --stop"}}});
+            found.back().task = node.migration;
+            if (node.migration->state == "stuck") found.back().kind = "MOVE_STUCK";
+        }
+    }
+    for (const auto& [one, other] : facts.broken_links) {
+        const std::string pair = chunkd_name(one) + " and " + chunkd_name(other);
+        found.push_back({"LINK_BROKEN",
+                         pair,
+                         pair + " do not reach each other",
+                         {{"try all links", "lumeofs doctor"}}});
+    }
+}
+
+// Are there enough chunkds, and can enough of them take a new chunk?
+void look_at_places(const Facts& facts, Problems& found) {
+    const size_t online = facts.chunkds_online();
+    const auto roomy = std::ranges::count_if(facts.chunkds, [](const ChunkdFacts& node) {
+        return node.online() && node.free_bytes >= kChunkSize;
+    });
+    const uint64_t frozen =
+        facts.count.with_fewer_than(facts.least) - facts.count.with_fewer_than(1);
+    if (online < facts.least) {
+        found.push_back(
+            {"WRITES_WAIT",
+             "",
+             format("{} online; writing needs {}", count_text(online, "chunkd"), facts.least),
+             {{"start those that are down", "lumeofs nodes"}}});
+    } else if (frozen > 0) {
+        found.push_back(
+            {"WRITES_WAIT",
+             "",
+             chunks_text(facts, frozen) + " can be read but not written",
+             {{"start the chunkds that are down, or copy now", "lumeofs recovery start"}},
+             "",
+             frozen});
+    }
+    if (online >= facts.least && roomy < facts.least) {
+        found.push_back(
+            {"SPACE_FULL",
+             "",
+             format("{} of {} with room for a chunk, and new data needs {}: programs get ENOSPC",
+                    roomy,
+                    count_text(online, "chunkd"),
+                    facts.least),
+             {{"add disks or chunkds; or delete files, then", "lumeofs gc run --now"}}});
+    }
+    const size_t zones = count_zones(facts, {});
+    if (zones < facts.wanted && online >= facts.wanted) {
+        found.push_back({"ZONE_SHORT",
+                         "",
+                         format("{} copies share {}", facts.wanted, count_text(zones, "zone"))});
+    }
+    if (facts.wanted == 1) found.push_back({"ONE_COPY", "", "each chunk has one copy only"});
+}
+
+// --- chunks --------------------------------------------------------------------------------------
+
+void look_at_chunks(const Facts& facts, Problems& found) {
+    if (facts.lost_chunks > 0) {
+        found.push_back(
+            {"CHUNKS_LOST",
+             "",
+             count_text(facts.lost_chunks, "chunk") + " of which no node has all that was written",
+             {{"bring back a disk that had them; the files", "lumeofs chunks --state lost"}},
+             "",
+             facts.lost_chunks,
+             facts.lost_files});
+    }
+    if (const auto& files = facts.corrupt_files; !files.empty()) {
+        found.push_back(
+            {"CHUNKS_CORRUPT",
+             "",
+             count_text(files.size(), "file") + " with a block that is bad in every copy online",
+             {},
+             "",
+             files.size(),
+             files});
+    }
+    const uint64_t missing = facts.count.with_fewer_than(1);
+    if (missing > 0) {
+        found.push_back({"CHUNKS_MISSING",
+                         "",
+                         chunks_text(facts, missing) + " without a copy online",
+                         {{"start a chunkd that has them", "lumeofs chunks --state missing"}},
+                         "",
+                         missing,
+                         facts.missing_files});
+        for (const auto& [id, of] : facts.count.nodes) {
+            if (of.last_copies == 0 || facts.chunkd(id) != nullptr) continue;
+            found.back().next.push_back({"one that was removed has some; if its disk is found",
+                                         "lumeofs node readmit " + chunkd_name(id)});
+        }
+        found.back().next.push_back(
+            {"if all their disks are lost, delete and restore", "lumeofs rm FILE"});
+    }
+    const uint64_t few = facts.count.all_short() - missing - facts.count.planned;
+    if (few > 0) {
+        Problem problem{
+            "CHUNKS_SHORT",
+            "",
+            format("{} with fewer than {} copies", chunks_text(facts, few), facts.wanted),
+            {{"follow the repair", "lumeofs recovery status"}},
+            "",
+            few,
+            {},
+            facts.repair};
+        if (const uint64_t last = facts.count.with_fewer_than(2) - missing; last > 0)
+            problem.title += format(", {} with only one", last);
+        if (facts.count.homeless > 0)
+            problem.next = {{"start or add a chunkd, or make room", "lumeofs nodes"}};
+        if (facts.repair.state == "stuck") {
+            problem.kind = "REPAIR_STUCK";
+            problem.next.clear();
+        }
+        found.push_back(std::move(problem));
+    }
+    if (facts.rebalance.state != "idle" && facts.rebalance.state != "done") {
+        found.push_back({"REBALANCING",
+                         "",
+                         "chunks move to emptier chunkds",
+                         {{"to end it", "lumeofs rebalance stop"}}});
+        found.back().task = facts.rebalance;
+        if (facts.rebalance.state == "stuck") found.back().kind = "MOVE_STUCK";
+    }
+}
+
+// --- metads --------------------------------------------------------------------------------------
+
+void look_at_metads(const Facts& facts, Problems& found) {
+    if (!facts.group_has_room) {
+        found.push_back(
+            {"METADATA_FULL", "", "the disks of the metads are full: nothing new can be made"});
+    }
+    if (!facts.group.trouble.empty()) found.push_back({"METAD_TROUBLE", "", facts.group.trouble});
+    if (facts.leaders_fall_silent) {
+        found.push_back({"LEADER_UNSTABLE",
+                         "",
+                         "three leaders fell silent within 15 min",
+                         {{"measure disks and links", "lumeofs doctor"}}});
+    }
+    const std::string impact =
+        spare_metads(facts) == 0 ? "stop no other metad now: all programs would wait" : "";
+    for (const auto& member : facts.group.members) {
+        const std::string name = metad_name(member.node);
+        const std::string place = name + " (" + member.address + ") ";
+        if (member.disk_full) {
+            found.push_back({"METADATA_LOW", name, "the disk of " + name + " is full"});
+        } else if (member.node == facts.group.leader && facts.leader_disk.scarce()) {
+            found.push_back({"METADATA_LOW",
+                             name,
+                             format("the disk of {} has {} left, and counts as full below {}",
+                                    name,
+                                    size_text(facts.leader_disk.usable()),
+                                    size_text(facts.leader_disk.kept_bytes))});
+        }
+        if (member.came_back_empty) {
+            found.push_back({"METAD_REPLACED",
+                             name,
+                             place + "came back with another disk and has no vote",
+                             {{"if the old disk is lost for good", "lumeofs raft readmit " + name}},
+                             impact});
+        } else if (!answers(member)) {
+            found.push_back({"METAD_DOWN",
+                             name,
+                             place + "does not answer",
+                             {look_at_host(member.address),
+                              {"if it is gone for good", "lumeofs raft remove " + name}},
+                             impact});
+            found.back().age = member.silent_for;
+        } else if (member.learner && !member.standby) {
+            found.push_back(
+                {"METAD_FILLING", name, place + "is being filled and has no vote yet", {}, impact});
+        }
+    }
+}
+
+// --- what the daemons say of themselves ----------------------------------------------------------
+
+void look_at_daemon(const std::string& name,
+                    const Seen& seen,
+                    const Json& leader,
+                    Problems& found) {
+    const Json& own = seen.status;
+    if (!own["http_trouble"].is_null()) {
+        found.push_back(
+            {"HTTP_DOWN", name, name + " answers no HTTP: " + own["http_trouble"].text()});
+    }
+    if (std::abs(seen.clock_ahead) > kSecond) {
+        found.push_back({"CLOCK_SKEW",
+                         name,
+                         format("the clock of {} is {} {} the leader's",
+                                name,
+                                time_text(std::abs(seen.clock_ahead)),
+                                seen.clock_ahead > 0 ? "ahead of" : "behind")});
+    }
+    if (own["io_latency_ms"].real() > 1'000) {
+        found.push_back(
+            {"DISK_SLOW",
+             name,
+             format("a disk of {} takes {:.0f} ms (p99)", name, own["io_latency_ms"].real())});
+    }
+    if (const uint64_t bad = own["bad_blocks"].number(); bad > 0) {
+        found.push_back({"BLOCKS_CORRUPT",
+                         name,
+                         format("{} has {}", name, count_text(bad, "bad block")),
+                         {{"read all of it, and mend", "lumeofs scrub start " + name}},
+                         "",
+                         bad});
+    }
+    if (own["debug_log"].flag()) {
+        found.push_back({"DEBUG_LOG", name, name + " logs at the level debug"});
+        found.back().told_after = kHour;
+    }
+    if (leader.is_null()) return;
+    if (own["release"].text() != leader["release"].text()) {
+        found.push_back({"VERSIONS_MIXED",
+                         name,
+                         format("{} runs {}, the leader {}",
+                                name,
+                                own["release"].text(),
+                                leader["release"].text())});
+        found.back().told_after = kDay;
+    }
+    for (const std::string& key : own["config"].keys()) {
+        const std::string here = own["config"][key].text(), there = leader["config"][key].text();
+        if (here == there) continue;
+        found.push_back({"CONFIG_DIFFERS",
+                         name,
+                         format("{} has {} {}, the leader {}", name, key, here, there)});
+        break;
+    }
+}
+
+void look_at_clients(const Facts& facts, Problems& found) {
+    if (facts.clients_attach)
+        found.push_back({"CLIENTS_ATTACH", "", "the new leader waits for clients to attach"});
+    for (const StuckClient& client : facts.stuck_clients) {
+        const std::string id = client.session.to_string();
+        found.push_back(
+            {"CLIENT_STUCK",
+             "session " + id,
+             format("{} has kept others from {} for {}",
+                    client.who,
+                    client.file,
+                    time_text(client.since)),
+             {{"if it may lose what it has not written", "lumeofs client evict " + id}}});
+        found.back().age = client.since;
+    }
+}
+
+}  // namespace
+
+std::vector<Problem> diagnose(const Facts& facts) {
+    Problems found;
+    if (!facts.group.leader) {
+        const std::string& why = facts.group.trouble;
+        return {{"NO_LEADER",
+                 "",
+                 why.empty() ? "no metad leads" : why,
+                 {{"what each metad waits for", "lumeofs raft"}}}};
+    }
+    look_at_metads(facts, found);
+    look_at_chunkds(facts, found);
+    look_at_chunks(facts, found);
+    look_at_places(facts, found);
+    look_at_clients(facts, found);
+    const auto leader = facts.seen.find(metad_name(facts.group.leader));
+    for (const auto& [name, seen] : facts.seen) {
+        if (seen.fresh)
+            look_at_daemon(
+                name, seen, leader == facts.seen.end() ? Json() : leader->second.status, found);
+    }
+    Problems sorted;
+    for (Severity severity : {Severity::critical, Severity::warning, Severity::info}) {
+        for (const Problem& one : found) {
+            if (one.kind->severity == severity) sorted.push_back(one);
+        }
+    }
+    return sorted;
+}
+
+std::string_view health_of(const std::vector<Problem>& problems) {
+    for (const Problem& one : problems) {
+        if (one.muted_until != 0 || one.kind->severity == Severity::info) continue;
+        return one.kind->severity == Severity::critical ? "damaged" : "degraded";
+    }
+    return "healthy";
+}
+
+// --- what may be done ----------------------------------------------------------------------------
+
+bool answers(const ConsensusStatus::Member& metad) {
+    return !metad.came_back_empty && metad.silent_for <= kElectionTimeoutMax;
+}
+
+size_t spare_metads(const Facts& facts) {
+    size_t voters = 0, here = 0;
+    for (const auto& member : facts.group.members) {
+        voters += member.learner ? 0 : 1;
+        here += !member.learner && answers(member) && member.serves ? 1 : 0;
+    }
+    return here - std::min(here, voters / 2 + 1);
+}
+
+size_t spare_chunkds(const Facts& facts) {
+    const auto& few = facts.count.by_copies;
+    const size_t copies =
+        few.empty() ? std::min<size_t>(facts.wanted, facts.chunkds_online()) : few.begin()->first;
+    return std::max<size_t>(copies, 1) - 1;
+}
+
+uint64_t after_copies(const Facts& facts, std::vector<uint64_t> bytes) {
+    if (bytes.size() < facts.least) return 0;
+    std::ranges::sort(bytes);
+    uint64_t fits = UINT64_MAX;
+    for (size_t copies = std::min<size_t>(facts.wanted, bytes.size()); copies > 0; --copies) {
+        fits = std::min(fits, std::accumulate(bytes.begin(), bytes.end(), uint64_t{0}) / copies);
+        bytes.pop_back();  // the largest takes one copy of all, and the others the rest
+    }
+    return fits;
+}
+
+std::string why_not_stop(const Facts& facts, const ChunkdFacts& node) {
+    if (!node.online()) return "";
+    if (facts.chunkds_online() <= facts.least) {
+        return format("{} would be left, and writing needs {}",
+                      count_text(facts.chunkds_online() - 1, "chunkd"),
+                      facts.least);
+    }
+    for (const ChunkdFacts& other : facts.chunkds) {
+        // Of those that are about to be stopped, one at a time is told that it may.
+        if (node.maintenance_until == 0 || other.maintenance_until == 0 || !other.online() ||
+            other.id >= node.id)
+            continue;
+        return chunkd_name(other.id) +
+               " runs in maintenance too: stop that one first, or end its maintenance";
+    }
+    const ChunkCount::OfNode of = facts.count.of(node.id);
+    if (of.needed > 0) {
+        return format("{} would have fewer than {} copies online",
+                      chunks_text(facts, of.needed),
+                      facts.least);
+    }
+    if (!facts.count.whole) return "the chunks are being counted: ask again";
+    if (node.decommissioning && of.held == 0) return "";
+    // The census does not read chunks that have all their members, but for those of drained nodes.
+    if (facts.wanted <= facts.least && node.chunks > 0 && !node.migration) {
+        return "no copy is spare, as min_write_replicas is default_replicas: begin a maintenance";
+    }
+    for (const ChunkdFacts& other : facts.chunkds) {
+        if (other.late && other.id != node.id)
+            return chunkd_name(other.id) + " has just fallen silent";
+    }
+    if (facts.doubted_chunks == 0) return "";
+    return format("the copies of {} are being checked: ask again",
+                  count_text(facts.doubted_chunks, "chunk"));
+}
+
+std::string why_not_stop(const Facts& facts, const ConsensusStatus::Member& metad) {
+    if (metad.learner || !answers(metad) || spare_metads(facts) > 0) return "";
+    return "the metads that are left would be no majority";
+}
+
+std::string why_not_decommission(const Facts& facts, const ChunkdFacts& node) {
+    uint64_t staying = 0, room = 0, moving = 0;
+    for (const ChunkdFacts& one : facts.chunkds) {
+        if (one.id == node.id || one.decommissioning) {
+            moving += one.decommissioning ? std::min(one.used_bytes, one.migration->bytes_left)
+                                          : one.used_bytes;
+        } else if (one.state != NodeState::offline) {
+            ++staying;
+            room += one.free_bytes;
+        }
+    }
+    if (staying < facts.wanted) {
+        return format("{} would be left for {} copies: add a chunkd first",
+                      count_text(staying, "chunkd"),
+                      facts.wanted);
+    }
+    if (room < moving) {
+        return format(
+            "{} are to move, and the others have {} free: add a chunkd, or free deleted chunks by "
+            "`lumeofs gc run --now`",
+            size_text(moving),
+            size_text(room));
+    }
+    const size_t zones = count_zones(facts, node.id);
+    if (zones >= std::min<size_t>(facts.wanted, count_zones(facts, {}))) return "";
+    return format("{} would be left for {} copies: add a chunkd in another zone first",
+                  count_text(zones, "zone"),
+                  facts.wanted);
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+// Facts: all that is known of the cluster at one moment, as plain values. gather.cc fills them, and
+// diagnose.h judges them without a clock or a database.
+// Plain values; thread-compatible.
+#pragma once
+
+#include <map>
+
+#include "common/admin/api.h"
+#include "common/wire/messages.h"
+#include "metad/consensus/consensus.h"
+#include "metad/service/disk_room.h"
+
+namespace lumeofs::metad {
+
+struct ChunkCount {
+    struct OfNode {
+        uint64_t held = 0, bytes = 0;  // if it is away, or being decommissioned
+        uint64_t last_copies = 0;      // of them: no other member is online
+        ChunkId example;               // a last copy, if there is one
+        uint64_t needed = 0;           // could not be written without it
+    };
+    bool whole = true;                     // else: at least so many
+    std::map<size_t, uint64_t> by_copies;  // chunks that are short, by their copies online
+    uint64_t short_bytes = 0;
+    // Of those that are short and have a copy online:
+    uint64_t awaited = 0;          // wait for a node that is expected back
+    uint64_t planned = 0;          // of them: for one in maintenance
+    uint64_t homeless = 0;         // no further node has room
+    std::vector<ChunkId> missing;  // the first without a copy online
+    std::map<NodeId, OfNode> nodes;
+
+    uint64_t with_fewer_than(size_t copies) const {
+        uint64_t sum = 0;
+        for (const auto& [online, chunks] : by_copies) sum += online < copies ? chunks : 0;
+        return sum;
+    }
+    uint64_t all_short() const { return with_fewer_than(SIZE_MAX); }
+    OfNode of(NodeId node) const { return nodes.contains(node) ? nodes.at(node) : OfNode(); }
+};
+
+struct ChunkdFacts {
+    NodeId id;
+    std::string address, zone;
+    wire::NodeState state = wire::NodeState::online;
+    bool late = false;  // online by its lease, but it may have died
+    bool full = false;
+    bool decommissioning = false;
+    Nanos maintenance_until = 0;  // wall clock; 0 = nobody has asked for one
+    Nanos silent = 0;
+    Nanos in_state = 0;    // as far as this leader knows
+    Nanos waited_for = 0;  // so much longer; then its chunks are copied elsewhere
+    uint64_t total_bytes = 0, free_bytes = 0, used_bytes = 0, chunks = 0;
+    std::vector<wire::DiskInfoT> disks;
+    std::string refused;
+    std::optional<Progress> migration;
+
+    bool online() const { return state == wire::NodeState::online; }
+    // As df counts: what other programs have put on the disk is neither used nor free.
+    double used_percent() const { return percent(used_bytes, used_bytes + free_bytes); }
+};
+
+// What a daemon has said of itself (GET /status).
+struct Seen {
+    Json status;
+    Nanos clock_ahead = 0;  // of the leader's, at least
+    bool fresh = true;      // it has answered the last round
+};
+
+struct StuckClient {
+    SessionId session;
+    std::string who, file;
+    Nanos since = 0;
+};
+
+struct Facts {
+    uint32_t wanted = 3, least = 2;  // copies
+    std::vector<ChunkdFacts> chunkds;
+    std::vector<std::pair<NodeId, NodeId>> broken_links;
+    std::map<std::string, Seen> seen;  // by the name of the node
+
+    ConsensusStatus group;
+    DiskRoom leader_disk;
+    bool group_has_room = true;
+    bool leaders_fall_silent = false;
+
+    uint64_t chunks = 0, lost_chunks = 0;
+    uint64_t doubted_chunks = 0;  // a member may lack its copy; the primary is asking
+    ChunkCount count;
+    std::vector<std::string> missing_files, lost_files, corrupt_files;
+    Progress repair{"repair"}, rebalance{"rebalance"};
+
+    bool clients_attach = false;
+    std::vector<StuckClient> stuck_clients;
+
+    const ChunkdFacts* chunkd(NodeId id) const {
+        for (const ChunkdFacts& one : chunkds) {
+            if (one.id == id) return &one;
+        }
+        return nullptr;
+    }
+    size_t chunkds_online() const {
+        return static_cast<size_t>(std::ranges::count_if(chunkds, &ChunkdFacts::online));
+    }
+};
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,237 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/admin/gather.h"
+
+#include "common/base/words.h"
+#include "metad/admin/paths.h"
+#include "metad/service/copy_checks.h"
+#include "metad/service/mover.h"
+#include "metad/service/session_service.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr size_t kFilesNamed = 20;
+constexpr size_t kChunksLookedUp = 30;  // for their names
+constexpr size_t kBlocksLookedUp = 50;
+constexpr uint32_t kRowsForNames = 300;
+constexpr Nanos kStuckAfter = kMinute;
+constexpr Nanos kClientStuckAfter = 2 * kSecond;
+
+Progress progress_of(const Leader& leader, std::string_view kind, Purpose purpose) {
+    const Pace::Tally tally = leader.pace.tally(purpose);
+    const Nanos now = leader.loop.now();
+    Progress task{kind, "running"};
+    task.done = tally.done;
+    task.per_second = tally.copies.per_second(now);
+    task.bytes_per_second = tally.bytes.per_second(now);
+    if (tally.began != 0) task.started = leader.loop.wall_now() - (now - tally.began);
+    return task;
+}
+
+Progress repair_of(const Leader& leader, const ChunkCount& count, Nanos due_since) {
+    Progress task = progress_of(leader, "repair", {});
+    task.left = count.all_short();
+    task.bytes_left = count.short_bytes;
+    uint64_t blocked = 0;
+    for (const auto& [why, chunks] : blocked_repairs(count)) {
+        blocked += chunks;
+        task.why = why;
+    }
+    const Nanos still = leader.loop.now() - std::max(due_since, leader.pace.tally({}).moved);
+    if (task.left == 0 && count.whole) {
+        task.state = task.done == 0 ? "idle" : "done";
+    } else if (still > kStuckAfter) {
+        task.state = "stuck";
+        if (task.why.empty()) task.why = "no copy has come to its end for a minute";
+    } else if (blocked > 0 && blocked == task.left) {
+        task.state = "paused";
+    } else {
+        task.why.clear();
+    }
+    return task;
+}
+
+Progress drain_of(const LeaderParts& at, const DirectiveRow& asked, const ChunkCount& count) {
+    const bool for_good = asked.kind == Directive::decommission;
+    const Purpose purpose{Purpose::drain, asked.node};
+    Progress task = progress_of(at.leader, for_good ? "decommission" : "maintenance", purpose);
+    const ChunkCount::OfNode of = count.of(asked.node);
+    task.started = asked.since;
+    task.left = for_good ? of.held : of.needed;
+    task.bytes_left = of.bytes * (task.left == 0 ? 0 : 1);
+    if (for_good && count.whole) task.done = std::max(asked.amount, of.held) - of.held;
+    if (task.left == 0 && count.whole) {
+        task.state = "done";
+    } else if (!at.leader.pace.is_under_way(purpose)) {
+        const bool yields = for_good && at.leader.pace.repairs(at.leader.loop.now());
+        task.why = yields ? "repair goes first" : at.mover.hindrance(asked.node);
+        if (!task.why.empty()) task.state = "paused";
+    }
+    return task;
+}
+
+Progress rebalance_of(const LeaderParts& at) {
+    const DirectiveRow* asked = at.leader.directive(Directive::rebalance);
+    if (asked == nullptr) return {"rebalance"};
+    const Balancer& balancer = at.mover.balancer();
+    if (asked->until != 0) {
+        const char* why =
+            balancer.loads().is_even() ? "" : "as even as whole chunks, zones and room allow";
+        return {"rebalance", "done", why, asked->amount};
+    }
+    Progress task = progress_of(at.leader, "rebalance", {Purpose::rebalance});
+    task.started = asked->since;
+    task.bytes_left = balancer.loads().excess_bytes();
+    task.left = task.bytes_left / balancer.mean_chunk_bytes();
+    task.why = balancer.hindrance();
+    if (!task.why.empty()) task.state = "paused";
+    return task;
+}
+
+ChunkdFacts chunkd_of(const LeaderParts& at, const NodeRow& row, const ChunkCount& count) {
+    const Leader& leader = at.leader;
+    const LiveNode& live = leader.nodes.at(row.id);
+    const Nanos now = leader.loop.now();
+    ChunkdFacts node;
+    node.id = row.id;
+    node.address = row.address;
+    node.zone = row.zone;
+    node.state = leader.state_of(row.id);
+    node.late = node.online() && (!live.peer || !leader.heard(row.id));
+    node.full = live.full;
+    node.silent = now - std::max({live.last_beat, live.here_since, leader.since});
+    node.in_state = node.online() ? now - live.here_since : node.silent;
+    if (leader.expected_back(row.id)) {
+        const ServiceSettings& waits = leader.settings;
+        node.waited_for = (live.goodbye ? waits.maintenance : waits.node_timeout) - node.silent;
+    }
+    node.total_bytes = live.total_bytes;
+    node.free_bytes = live.free_bytes;
+    node.used_bytes = live.used_bytes;
+    node.chunks = live.chunks;
+    node.disks = live.disks;
+    node.refused = live.refused;
+    if (const DirectiveRow* asked = leader.directive(Directive::maintenance, row.id)) {
+        node.maintenance_until = asked->until;
+        node.waited_for = asked->until - leader.loop.wall_now();
+        node.migration = drain_of(at, *asked, count);
+    }
+    if (const DirectiveRow* asked = leader.directive(Directive::decommission, row.id)) {
+        node.decommissioning = true;
+        node.migration = drain_of(at, *asked, count);
+    }
+    return node;
+}
+
+// Each file once.
+template <typename Chunks>
+std::vector<std::string> files_of(const Leader& leader, const Chunks& chunks, Paths& paths) {
+    std::set<std::string> files;
+    size_t looked_up = 0;
+    for (ChunkId chunk : chunks) {
+        if (files.size() == kFilesNamed || ++looked_up > kChunksLookedUp) break;
+        if (const auto row = leader.state.chunk(chunk)) files.insert(paths.called(row->owner));
+    }
+    return {files.begin(), files.end()};
+}
+
+// Chunks with a block that each member online has found to be bad.
+std::set<ChunkId> unreadable_chunks(const Leader& leader, const std::map<std::string, Seen>& seen) {
+    std::map<std::pair<ChunkId, uint64_t>, std::set<NodeId>> bad_at;
+    for (const auto& [name, one] : seen) {
+        for (const Json& bad : one.status["first_bad_blocks"].items()) {
+            if (one.fresh)
+                bad_at[{ChunkId{bad["chunk"].number()}, bad["block"].number()}].insert(
+                    parse_node_name(name));
+        }
+    }
+    std::set<ChunkId> found;
+    size_t looked_up = 0;
+    for (auto at = bad_at.begin(); at != bad_at.end() && looked_up++ < kBlocksLookedUp; ++at) {
+        const auto row = leader.state.chunk(at->first.first);
+        const auto may_have_it = [&](NodeId node) {
+            return leader.usable(node) && !at->second.contains(node);
+        };
+        if (row && std::ranges::none_of(row->members, may_have_it)) found.insert(row->id);
+    }
+    return found;
+}
+
+std::vector<StuckClient> stuck_clients(const Leader& leader, Paths& paths) {
+    std::vector<StuckClient> stuck;
+    std::set<SessionId> named;
+    for (const PendingRecall& recall : leader.leases.pending()) {
+        const Nanos age = leader.loop.now() - recall.started;
+        if (age < kClientStuckAfter || named.size() == kFilesNamed) continue;
+        if (!named.insert(recall.session).second) continue;
+        stuck.push_back({recall.session,
+                         client_name(leader.state, recall.session),
+                         paths.called(recall.ino),
+                         age});
+    }
+    return stuck;
+}
+
+}  // namespace
+
+std::vector<std::pair<std::string, uint64_t>> blocked_repairs(const ChunkCount& count) {
+    std::vector<std::pair<std::string, uint64_t>> all = {
+        {"a chunkd is expected back with its copies", count.awaited},
+        {"no copy is online", count.with_fewer_than(1)},
+        {"no further chunkd is online and has room", count.homeless}};
+    std::erase_if(all, [](const auto& one) { return one.second == 0; });
+    return all;
+}
+
+std::string client_name(ClusterReads& state, SessionId session) {
+    const auto row = state.session(session);
+    return row ? row->host + ":" + row->mount : "session " + session.to_string();
+}
+
+Facts gather(const LeaderParts& at,
+             const ChunkCount& count,
+             const std::map<std::string, Seen>& seen,
+             Nanos repair_due_since) {
+    const Leader& leader = at.leader;
+    const Nanos now = leader.loop.now();
+    Facts facts;
+    facts.wanted = leader.state.cluster().default_replicas;
+    facts.least = leader.state.cluster().min_write_replicas;
+    for (const NodeRow& row : leader.node_rows()) {
+        if (!leader.nodes.contains(row.id) || leader.directive(Directive::removed, row.id))
+            continue;
+        facts.chunkds.push_back(chunkd_of(at, row, count));
+        if (leader.usable(row.id)) facts.lost_chunks += leader.nodes.at(row.id).lost_chunks;
+    }
+    // A node that has died, or was started again, fails everybody.
+    const auto was_here = [&](NodeId id) {
+        const ChunkdFacts* node = facts.chunkd(id);
+        return node && node->online() && !node->late &&
+               node->in_state > 2 * Complaints::kRemembered;
+    };
+    for (const auto& pair : leader.complaints.pairs(now)) {
+        if (was_here(pair.first) && was_here(pair.second)) facts.broken_links.push_back(pair);
+    }
+    facts.group = leader.consensus.status();
+    facts.group.leader = leader.consensus.leader();
+    facts.leader_disk = leader.disk;
+    facts.group_has_room = leader.consensus.has_room();
+    const auto& silences = leader.consensus.figures().silences;
+    facts.leaders_fall_silent =
+        silences.size() == ConsensusFigures::kSilencesKept && now - silences.front() < 15 * kMinute;
+    Paths paths(leader.state, kRowsForNames);
+    facts.chunks = leader.state.totals().chunks;
+    facts.doubted_chunks = at.copies.pending();
+    facts.count = count;
+    facts.lost_files = files_of(leader, leader.lost_chunks(), paths);
+    facts.missing_files = files_of(leader, count.missing, paths);
+    facts.seen = seen;
+    facts.corrupt_files = files_of(leader, unreadable_chunks(leader, seen), paths);
+    facts.repair = repair_of(leader, count, repair_due_since);
+    facts.rebalance = rebalance_of(at);
+    facts.clients_attach = at.sessions.recovering();
+    facts.stuck_clients = stuck_clients(leader, paths);
+    return facts;
+}
+
+}  // namespace lumeofs::metad

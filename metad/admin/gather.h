@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+// Gathers the facts from the memory of a leadership. Reads a few hundred rows at most.
+// single-thread: the metad loop.
+#pragma once
+
+#include "metad/admin/facts.h"
+#include "metad/service/metad_service.h"
+
+namespace lumeofs::metad {
+
+// `repair_due_since`: when a count last found nothing that repair could do.
+Facts gather(const LeaderParts& at,
+             const ChunkCount& count,
+             const std::map<std::string, Seen>& seen,
+             Nanos repair_due_since);
+// Chunks that repair cannot help now, by the reason.
+std::vector<std::pair<std::string, uint64_t>> blocked_repairs(const ChunkCount& count);
+std::string client_name(ClusterReads& state, SessionId session);  // "web1:/mnt"
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,183 @@
+// SPDX-License-Identifier: Apache-2.0
+// The group of the metads: who belongs to it, who leads, and its log.
+#include "common/base/words.h"
+#include "metad/admin/routes.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr Nanos kHandOverPatience = 5 * kSecond;
+
+Json group_json(const Here& here) {
+    constexpr const char* kRoles[] = {"follower", "candidate", "leader", "learner"};
+    const ConsensusStatus status = here.consensus.status();
+    std::vector<Json> members;
+    for (const auto& member : status.members) {
+        const bool known = status.role == RaftRole::leader && !member.came_back_empty;
+        const auto figure = [known](const Json& value) { return known ? value : Json(); };
+        members.push_back({{"id", metad_name(member.node)},
+                           {"address", member.address},
+                           {"role",
+                            member.node == status.leader ? "leader"
+                            : member.learner             ? "learner"
+                                                         : "voter"},
+                           {"disk", member.disk},
+                           {"came_back_empty", member.came_back_empty},
+                           {"match_index", figure(member.match.value)},
+                           {"lag", figure(status.last.value - member.match.value)},
+                           {"last_heard_ms", figure(member.silent_for / kMillisecond)}});
+    }
+    return {{"node_id", metad_name(here.self())},
+            {"role", kRoles[static_cast<size_t>(status.role)]},
+            {"term", status.term.value},
+            {"leader_id", status.leader ? Json(metad_name(status.leader)) : Json()},
+            {"leader_address", Json::unless_empty(here.consensus.leader_address())},
+            {"commit_index", status.commit.value},
+            {"applied_index", status.applied.value},
+            {"last_index", status.last.value},
+            {"first_index", status.first.value},
+            {"log_bytes", status.log_bytes},
+            {"leaderless_seconds",
+             status.leader ? 0 : (here.loop.now() - here.leader_known_at) / kSecond},
+            {"trouble", Json::unless_empty(status.trouble)},
+            {"members", members}};
+}
+
+Result<NodeId> metad_named(const std::string& text) {
+    const NodeId id = parse_node_name(text);
+    if (id && (text.starts_with('m') || parse_number(text))) return id;
+    return Status(Errc::inval,
+                  "a metad is named by its node_id, or as master-1; not as '" + text + "'");
+}
+
+// A learner that was just added needs a moment before it can be promoted.
+void order_group(Here& here, const GroupOrder& order, const ApiDone& done, int tries = 25) {
+    here.consensus.order(order, [=, &here](const Result<std::string>& said) {
+        if (order.kind == GroupOrder::promote && said.code() == Errc::unavailable && tries > 0) {
+            here.loop.after(kLookAgain, [=, &here] { order_group(here, order, done, tries - 1); });
+            return;
+        }
+        if (said.code() == Errc::not_leader)
+            return done(not_leader(here.consensus.leader_address()));
+        if (!said) return done(api_error(said.status()));
+        done({200, {{"message", *said}, {"members", group_json(here)["members"]}}});
+    });
+}
+
+// A directive changes the version of the nodes: so clients and chunkds hear of the new metad.
+void take_in(Here& here, const GroupOrder& order, const ApiDone& done) {
+    order_group(here, order, [=, &here](const ApiAnswer& answer) {
+        Office* office = answer.is_ok() ? here.office() : nullptr;
+        if (office == nullptr) return done(answer);
+        office->direct({Directive::retired, order.node}, true, done, [=] { done(answer); });
+    });
+}
+
+void await_successor(Here& here, Nanos deadline, const ApiDone& done) {
+    const NodeId leader = here.consensus.leader();
+    if (leader && leader != here.self()) return done({200, {{"leader_id", metad_name(leader)}}});
+    if (here.loop.now() > deadline)
+        return done(api_error(503, "unavailable", "nobody has taken over", "lumeofs raft"));
+    here.loop.after(kRaftTick, [=, &here] { await_successor(here, deadline, done); });
+}
+
+}  // namespace
+
+void group_status(Here& here, const ApiRequest&, const ApiDone& done) {
+    done({200, group_json(here)});
+}
+
+void who_leads(Here& here, const ApiRequest&, const ApiDone& done) {
+    if (here.consensus.leader() != here.self()) {
+        // One that has lost its disk hears of no leader: the asker is to try the others.
+        ApiAnswer other = not_leader(here.consensus.leader_address());
+        if (!here.consensus.leader())
+            other.json.set("peers", std::vector<Json>(here.peers.begin(), here.peers.end()));
+        return done(other);
+    }
+    done({200,
+          {{"leader_id", metad_name(here.self())},
+           {"http_address", Json::unless_empty(here.http ? here.http->address() : "")}}});
+}
+
+void list_members(Office& at, const ApiRequest&, const ApiDone& done) {
+    done({200, {{"members", group_json(at.here)["members"]}}});
+}
+
+void add_member(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const std::string role, request.choice("role", {"voter", "learner"}));
+    const auto add = [&here = at.here, role, done](const std::string& name) {
+        LFS_OR_ANSWER(const NodeId id, metad_named(name));
+        take_in(
+            here, {role == "learner" ? GroupOrder::add_standby : GroupOrder::take_in, id}, done);
+    };
+    const std::string address = request.arguments["address"].text();
+    if (address.empty()) return add(request.arguments["id"].text());
+    at.here.asker.ask(address, {"GET", "/status"}, kRpcTimeout, [=](const ApiAnswer& found) {
+        if (found.is_ok()) return add(found.json["id"].text());
+        done(api_error(
+            409,
+            "conflict",
+            "start the new metad first, with an empty data_dir (" + found.error_text() + ")"));
+    });
+}
+
+void promote_member(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const NodeId id, metad_named(request.subject));
+    order_group(at.here, {GroupOrder::promote, id}, done);
+}
+
+// Also for a leader that does not serve yet.
+void readmit_member(Here& here, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const NodeId id, metad_named(request.subject));
+    take_in(here, {GroupOrder::take_in, id}, done);
+}
+
+// The directive says that it is not to be missed, though the `peers` of the others name it.
+void remove_member(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const NodeId id, metad_named(request.subject));
+    const auto members = at.here.consensus.status().members;
+    if (std::ranges::count(members, id, &ConsensusStatus::Member::node) == 0 &&
+        !at.leader.directive(Directive::retired, id)) {
+        return done(
+            api_error(404, "not_found", metad_name(id) + " is no member", "lumeofs raft members"));
+    }
+    at.direct({Directive::retired, id}, false, done, [=, &at] {
+        // Not from inside the apply of the directive.
+        at.leader.loop.post(at.leader.guarded([=, &at] {
+            at.hear_metads(at.leader.loop.now(), [=, &at] {
+                order_group(at.here, {GroupOrder::remove, id}, done);
+            });
+        }));
+    });
+}
+
+void transfer_leadership(Office& at, const ApiRequest& request, const ApiDone& done) {
+    const Json to = request.arguments["to"];
+    LFS_OR_ANSWER(const NodeId id, to.is_null() ? Result(NodeId{}) : metad_named(to.text()));
+    if (id == at.here.self()) return done({200, {{"leader_id", metad_name(id)}}});
+    order_group(
+        at.here, {GroupOrder::transfer, id}, [&here = at.here, done](const ApiAnswer& begun) {
+            if (!begun.is_ok()) return done(begun);
+            await_successor(here, here.loop.now() + kHandOverPatience, done);
+        });
+}
+
+void compact_log(Here& here, const ApiRequest&, const ApiDone& done) {
+    const uint64_t was = here.consensus.status().log_bytes;
+    order_group(here, {GroupOrder::compact}, [=, &here](const ApiAnswer& cut) {
+        if (!cut.is_ok()) return done(cut);
+        const ConsensusStatus now = here.consensus.status();
+        done({200,
+              {{"node_id", metad_name(here.self())},
+               {"log_bytes", now.log_bytes},
+               {"was_bytes", was},
+               {"first_index", now.first.value}}});
+    });
+}
+
+void recover_group(Here& here, const ApiRequest&, const ApiDone& done) {
+    order_group(here, {GroupOrder::recover, here.self()}, done);
+}
+
+}  // namespace lumeofs::metad

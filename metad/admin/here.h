@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+// Here: this metad as its handlers see it, whether it leads or not; and the events that it has
+// seen. Events are kept in memory, and each is a line of the log, too.
+// single-thread: the metad loop.
+#pragma once
+
+#include <deque>
+
+#include "common/admin/asker.h"
+#include "common/base/log.h"
+#include "common/env/http_companion.h"
+#include "metad/service/metad_service.h"
+
+namespace lumeofs::metad {
+
+inline constexpr Nanos kLookAgain = 200 * kMillisecond;  // for a handler that waits
+
+inline constexpr Nanos kSurveyEvery = 5 * kSecond;  // daemons are asked for their status
+
+struct Event {
+    Nanos wall = 0;
+    std::string code, subject, text;
+};
+
+class Office;
+
+struct Here {
+    static constexpr size_t kEventsKept = 10'000;
+
+    Loop& loop;  // forgets its tasks with this object
+    Consensus& consensus;
+    StateMachine& state;
+    MetadService& service;
+    Asker& asker;
+    const HttpCompanion* http;        // may be null
+    Json config;                      // the keys that all metads are to have alike
+    std::vector<std::string> peers;   // the addresses in its configuration
+    std::function<Office*()> office;  // null: it does not lead
+    std::deque<Event> events = {};    // the newest first
+    // By code and subject. Followers copy it, so that a new leader knows since when.
+    std::map<std::string, Nanos> problems_since = {};
+    Nanos leader_known_at = loop.now();
+
+    NodeId self() const { return service.settings().self; }
+    void note(LogLevel level,
+              std::string_view code,
+              const std::string& subject,
+              const std::string& text) {
+        if (log_enabled(level)) log_line(level, fmt::format("{}: {}", code, text));
+        events.push_front({loop.wall_now(), std::string(code), subject, text});
+        if (events.size() > kEventsKept) events.pop_back();
+    }
+};
+
+}  // namespace lumeofs::metad

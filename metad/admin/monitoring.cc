@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+// Figures: metrics, the times of requests, and the targets for Prometheus.
+#include "common/admin/figures.h"
+#include "common/base/words.h"
+#include "metad/admin/gather.h"
+#include "metad/admin/paths.h"
+#include "metad/admin/routes.h"
+
+namespace lumeofs::metad {
+namespace {
+
+// Only the leader gives these, from its last report.
+void add_cluster_metrics(const Report& report, Metrics& out) {
+    const Facts& facts = report.facts;
+    for (const ProblemKind& kind : kProblemKinds) {
+        for (const bool muted : {false, true}) {
+            const auto count = std::ranges::count_if(report.problems, [&](const Problem& one) {
+                return one.kind->code == kind.code && (one.muted_until != 0) == muted;
+            });
+            if (muted && count == 0) continue;
+            out.gauge("problem",
+                      "Problems of this code now; see lumeofs explain CODE",
+                      count,
+                      {{"code", kind.code},
+                       {"severity", severity_name(kind.severity)},
+                       {"muted", muted}});
+        }
+    }
+    const uint64_t few = facts.count.all_short(), missing = facts.count.with_fewer_than(1);
+    const std::pair<const char*, uint64_t> states[] = {
+        {"ok", facts.chunks - std::min(facts.chunks, few + facts.lost_chunks)},
+        {"short", few - missing},
+        {"missing", missing},
+        {"lost", facts.lost_chunks}};
+    for (const auto& [state, chunks] : states)
+        out.gauge("chunks", "Chunks by their state", chunks, {{"state", state}});
+    std::map<std::string_view, uint64_t> left = {{"repair", facts.repair.left},
+                                                 {"rebalance", facts.rebalance.left},
+                                                 {"decommission", 0},
+                                                 {"maintenance", 0}};
+    for (const ChunkdFacts& node : facts.chunkds) {
+        if (node.migration) left[node.migration->kind] += node.migration->left;
+        out.gauge("datanode_up",
+                  "1 while the leader hears this chunkd",
+                  node.online() ? 1 : 0,
+                  {{"datanode", chunkd_name(node.id)}});
+    }
+    for (const auto& [kind, chunks] : left)
+        out.gauge("task_left", "Chunks that a task has yet to copy", chunks, {{"kind", kind}});
+}
+
+Json writes_json(const WriteFigures& writes) {
+    return {{"value_size_stats", std::vector<Json>(writes.sizes.begin(), writes.sizes.end())},
+            {"write_latency_stats",
+             std::vector<Json>(writes.latencies.begin(), writes.latencies.end())}};
+}
+
+}  // namespace
+
+void metrics(Here& here, const ApiRequest&, const ApiDone& done) {
+    const ConsensusStatus raft = here.consensus.status();
+    const ConsensusFigures& figures = here.consensus.figures();
+    const Totals totals = here.state.totals();
+    const Office* office = here.office();
+    Metrics out(metad_name(here.self()), here.service.requests());
+    out.gauge("raft_is_leader", "1 on the metad that leads", office != nullptr ? 1 : 0);
+    out.gauge("raft_term", "The term of Raft", raft.term.value);
+    out.gauge("raft_commit_index", "The last entry that is committed", raft.commit.value);
+    out.gauge("raft_last_index", "The last entry of the log", raft.last.value);
+    out.gauge("raft_log_bytes", "The size of the log", raft.log_bytes);
+    out.counter("elections_total", "Leaders that this metad has seen", figures.elections);
+    out.histogram("raft_sync_duration_seconds",
+                  "A write of the log with its sync",
+                  figures.syncs.times.ever());
+    out.histogram("raft_commit_duration_seconds",
+                  "From a proposal to its answer",
+                  figures.commits.times.ever());
+    out.gauge("metadata_count", "Inodes", totals.inodes);
+    out.gauge("clients", "Sessions", totals.sessions);
+    out.gauge(
+        "garbage_copies", "Copies of deleted chunks that are in no trash yet", totals.garbage);
+    out.gauge("api_latency_ms",
+              "p99 of the requests of the last minute",
+              as_ms(here.service.requests().lately().quantile(0.99)));
+    if (office != nullptr && office->last_report())
+        add_cluster_metrics(*office->last_report(), out);
+    done(out.answer());
+}
+
+// The leader's, as it answers all requests; with `own` those of the metad that is asked.
+void stats(Here& here, const ApiRequest& request, const ApiDone& done) {
+    if (here.office() == nullptr && !request.arguments["own"].flag())
+        return done(not_leader(here.consensus.leader_address()));
+    const ConsensusFigures& figures = here.consensus.figures();
+    const Json volume = {{"name", "default"},
+                         {"db_write_stats", writes_json(figures.syncs)},
+                         {"cluster_write_stats", writes_json(figures.commits)}};
+    done({200, stats_json(here.service.requests()).set("ns_stats", std::vector<Json>(1, volume))});
+}
+
+void slow_requests(Office& at, const ApiRequest&, const ApiDone& done) {
+    Paths paths(at.leader.state);
+    std::vector<Json> items;
+    for (const RequestStats::Slow& slow : at.here.service.requests().slow()) {
+        items.push_back(
+            slow_json(slow).merge({{"path", Json::unless_empty(paths.of(slow.trace.ino))},
+                                   {"client", client_name(at.leader.state, slow.trace.session)}}));
+    }
+    done(api_list(items));
+}
+
+// For Prometheus' http_sd_configs. A node that is down stays a target; one that was removed goes.
+void scrape_targets(Office& at, const ApiRequest&, const ApiDone& done) {
+    at.report([&at, done](const Report& report) {
+        std::vector<Json> groups;
+        const auto add = [&groups](const std::string& address, const char* role) {
+            if (address.empty() || address.ends_with(":0")) return;
+            groups.push_back(
+                {{"targets", std::vector<Json>(1, address)}, {"labels", {{"role", role}}}});
+        };
+        for (const auto& member : report.facts.group.members) {
+            const auto seen = report.facts.seen.find(metad_name(member.node));
+            if (seen != report.facts.seen.end())
+                add(seen->second.status["http_address"].text(), "metad");
+        }
+        for (const NodeRow& row : at.leader.node_rows()) {
+            if (report.facts.chunkd(row.id) != nullptr) add(row.http_address, "chunkd");
+        }
+        done({200, groups});
+    });
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,159 @@
+// SPDX-License-Identifier: Apache-2.0
+// Work on the whole cluster: repair, rebalance, garbage, and shortening the logs.
+#include "common/base/words.h"
+#include "metad/admin/gather.h"
+#include "metad/admin/routes.h"
+#include "metad/service/mover.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr const char* kSpeeds[] = {"normal", "slow", "fast"};  // by the number of their Speed
+constexpr uint32_t kOrphansCounted = 1'000;
+
+Json garbage_json(Office& at, const std::vector<ApiAnswer>& answers) {
+    Progress task{"gc"};
+    task.left = at.leader.state.totals().garbage;  // not in a trash yet
+    uint64_t copies = task.left, bytes = 0, bad = 0, hours = 0, silent = 0;
+    std::string oldest;
+    for (const ApiAnswer& answer : answers) {
+        const Json& node = answer.json;
+        silent += answer.is_ok() ? 0 : 1;
+        task.done += node["done"].number();
+        task.left += node["left"].number();
+        copies += node["copies_waiting"].number();
+        bytes += node["bytes_waiting"].number();
+        bad += node["quarantined_bytes"].number();
+        hours = std::max(hours, node["delay_hours"].number());
+        const std::string since = node["oldest_at"].text();
+        if (!since.empty() && (oldest.empty() || since < oldest)) oldest = since;
+    }
+    task.state = task.left > 0 ? "running" : task.done > 0 ? "done" : "idle";
+    if (silent > 0) task.why = count_text(silent, "chunkd") + " did not answer";
+    return task.json().merge({{"copies_waiting", copies},
+                              {"bytes_waiting", bytes},
+                              {"oldest_at", Json::unless_empty(oldest)},
+                              {"delay_hours", hours},
+                              {"quarantined_bytes", bad},
+                              {"orphans", at.leader.state.orphans({}, kOrphansCounted).size()}});
+}
+
+void optimize_next(Office& at, std::vector<Daemon> left) {
+    Progress& task = at.optimizing;
+    task.left = left.size();
+    task.state = left.empty() ? "done" : "running";
+    if (left.empty()) return;
+    const Daemon daemon = left.back();
+    left.pop_back();
+    const ApiRequest order{"POST", daemon.is_metad ? "/raft/compact" : "/wal/cleanup"};
+    at.here.asker.ask(daemon.address,
+                      order,
+                      order.patience(),
+                      at.leader.guarded([=, &at, &task](const ApiAnswer& answer) {
+                          task.done += answer.is_ok() ? 1 : 0;
+                          if (!answer.is_ok()) task.why = daemon.name + ": " + answer.error_text();
+                          optimize_next(at, left);
+                      }));
+}
+
+}  // namespace
+
+void recovery_status(Office& at, const ApiRequest& request, const ApiDone& done) {
+    at.report([=, &at](const Report& report) {
+        const ChunkCount& count = report.facts.count;
+        std::vector<Json> by_copies, blocked;
+        for (const auto& [copies, chunks] : count.by_copies)
+            by_copies.push_back({{"copies", copies}, {"chunks", chunks}});
+        for (const auto& [why, chunks] : blocked_repairs(count))
+            blocked.push_back({{"why", why}, {"chunks", chunks}});
+        const DirectiveRow* speed = at.leader.directive(Directive::speed);
+        done({request.is_order() ? 202 : 200,
+              report.facts.repair.json().merge(
+                  {{"one_copy_left", count.with_fewer_than(2) - count.with_fewer_than(1)},
+                   {"by_copies", by_copies},
+                   {"blocked", blocked},
+                   {"speed", kSpeeds[speed ? speed->amount % std::size(kSpeeds) : 0]}})});
+    });
+}
+
+// Nobody who is away is waited for any longer, but for a maintenance that was asked for.
+void start_recovery(Office& at, const ApiRequest& request, const ApiDone& done) {
+    at.report([=, &at](const Report& report) {
+        for (const ChunkdFacts& node : report.facts.chunkds) {
+            if (!node.online() || node.late) at.leader.nodes.at(node.id).given_up = true;
+        }
+        recovery_status(at, request, done);
+    });
+}
+
+void set_speed(Office& at, const ApiRequest& request, const ApiDone& done) {
+    const auto* speed =
+        std::find(std::begin(kSpeeds), std::end(kSpeeds), request.arguments["speed"].text());
+    if (speed == std::end(kSpeeds))
+        return done(api_error(400, "bad_request", "speed must be slow, normal or fast"));
+    at.direct({.kind = Directive::speed, .amount = static_cast<uint64_t>(speed - kSpeeds)},
+              false,
+              done,
+              [=, &at] { recovery_status(at, request, done); });
+}
+
+void rebalance_status(Office& at, const ApiRequest& request, const ApiDone& done) {
+    at.report([=, &at](const Report& report) {
+        // By the rebalance's own count if there is one: moved copies keep their space for a day.
+        Loads loads = at.parts.mover.balancer().loads();
+        if (loads.nodes().empty() || report.facts.rebalance.state == "idle") {
+            loads = {};
+            for (const ChunkdFacts& node : report.facts.chunkds) {
+                if (node.online()) loads.add_node(node.id, node.zone, node.total_bytes);
+                loads.add_copy(node.id, node.used_bytes);
+            }
+        }
+        const auto [least, most] = loads.least_and_most_used();
+        done({request.is_order() ? 202 : 200,
+              report.facts.rebalance.json().merge(
+                  {{"most_percent", most * 100}, {"least_percent", least * 100}})});
+    });
+}
+
+void start_rebalance(Office& at, const ApiRequest& request, const ApiDone& done) {
+    if (at.parts.mover.balancer().is_wanted()) return rebalance_status(at, request, done);
+    at.leader.pace.forget({Purpose::rebalance});
+    at.direct(
+        {Directive::rebalance}, false, done, [=, &at] { rebalance_status(at, request, done); });
+}
+
+void stop_rebalance(Office& at, const ApiRequest& request, const ApiDone& done) {
+    at.direct(
+        {Directive::rebalance}, true, done, [=, &at] { rebalance_status(at, request, done); });
+}
+
+// Deleted chunks wait in the trash of their chunkds: each gets the same question, or order.
+void ask_about_garbage(Office& at, const ApiRequest& request, const ApiDone& done) {
+    std::vector<std::string> addresses;
+    for (const Daemon& daemon : at.daemons()) {
+        if (!daemon.is_metad) addresses.push_back(daemon.address);
+    }
+    at.here.asker.ask_all(addresses,
+                          request,
+                          kRpcTimeout,
+                          at.leader.guarded([=, &at](const std::vector<ApiAnswer>& answers) {
+                              Json out = garbage_json(at, answers);
+                              if (request.arguments["now"].flag()) {
+                                  out.set("message",
+                                          "metadata that is put back to an earlier state will not "
+                                          "find the data of deleted files");
+                              }
+                              done({request.is_order() ? 202 : 200, out});
+                          }));
+}
+
+// One node after the other writes a checkpoint and cuts its log.
+void optimize(Office& at, const ApiRequest& request, const ApiDone& done) {
+    if (request.is_order() && at.optimizing.state != "running") {
+        at.optimizing = {.kind = "optimize", .started = at.leader.loop.wall_now()};
+        optimize_next(at, at.daemons());
+    }
+    done({request.is_order() ? 202 : 200, at.optimizing.json()});
+}
+
+}  // namespace lumeofs::metad

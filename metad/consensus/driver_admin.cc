@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+// RaftDriver for people: their orders, and what it says of itself.
+#include "common/base/log.h"
+#include "common/base/words.h"
+#include "metad/consensus/driver.h"
+#include "metad/consensus/founding.h"
+
+namespace lumeofs::consensus {
+namespace {
+
+RaftRole role_of(raft::Role role, bool learner) {
+    switch (role) {
+        case raft::Role::leader: return RaftRole::leader;
+        case raft::Role::pre_candidate:
+        case raft::Role::candidate: return RaftRole::candidate;
+        case raft::Role::follower: break;
+    }
+    return learner ? RaftRole::learner : RaftRole::follower;
+}
+
+}  // namespace
+
+void RaftDriver::order(const GroupOrder& order, GroupAnswer done) {
+    if (!running_) return done(Status(Errc::unavailable, "consensus has stopped"));
+    const NodeId node = order.node;
+    switch (order.kind) {
+        case GroupOrder::take_in:
+            return changes_.take_in(node, raft::MemberRole::learner, std::move(done));
+        case GroupOrder::add_standby:
+            return changes_.take_in(node, raft::MemberRole::standby, std::move(done));
+        case GroupOrder::promote: return changes_.promote(node, done);
+        case GroupOrder::recover: return changes_.recover(node, done);
+        case GroupOrder::compact:
+            return compaction_.start(true, [done] { done(std::string("the log is cut")); });
+        case GroupOrder::remove:
+            if (const Status may = changes_.may_remove(node); !may.is_ok()) return done(may);
+            if (node != options_.node) return changes_.remove(node, done);
+            ignore(transfer_leadership({}), "the asker comes again");
+            return done(Status(Errc::not_leader, "the leader hands over before it is removed"));
+        case GroupOrder::transfer: break;
+    }
+    const raft::Member* next = group_.find(node);
+    if (node && !(group_.membership().is_voter(node) && group_.answers(*next))) {
+        return done(Status(Errc::conflict,
+                           metad_name(node) + " cannot lead: it has no vote, or does not answer"));
+    }
+    const Status begun = transfer_leadership(node);
+    done(begun.is_ok() ? Result(std::string("the leader hands over")) : begun);
+}
+
+void RaftDriver::note_leader() {
+    if (!leader() || figures_.term == term()) return;
+    const NodeId before = std::exchange(figures_.leader, leader());
+    figures_.term = term();
+    ++figures_.elections;
+    // One that has handed over was heard a moment ago.
+    const Nanos timeout = options_.tick * options_.election_ticks;
+    if (before && before != options_.node && group_.heard(before, timeout / 2) == nullptr) {
+        figures_.silences.push_back(env_.loop.now());
+        if (figures_.silences.size() > ConsensusFigures::kSilencesKept)
+            figures_.silences.pop_front();
+    }
+    if (raft_.leads()) return;
+    // Operators grep for these words, in both languages of their manuals.
+    LFS_LOG(info,
+            "follows leader {}, term {}: heartbeat received (收到心跳)",
+            metad_name(leader()),
+            term().value);
+}
+
+Status RaftDriver::transfer_leadership(NodeId target) {
+    if (!running_) return Status(Errc::unavailable, "consensus has stopped");
+    if (!target) target = group_.successor(raft_.status().followers, false);
+    if (!target) return Status(Errc::unavailable, "nobody else can lead now");
+    const Errc code = raft_.step(raft::TransferLeadership{target})->code;
+    return code == Errc::ok ? Status() : Status(code, "cannot hand over now");
+}
+
+// Told again and again while it lasts: what does not come about now is tried again then.
+void RaftDriver::set_disk_full(bool full) {
+    group_.set_disk_full(full);
+    if (!full || !ready_) return;
+    const NodeId next = group_.successor(raft_.status().followers, true);
+    if (!next) return;
+    LFS_LOG(warn, "the disk is full: metad {} is to lead, which has room", next.value);
+    ignore(transfer_leadership(next), "tried again when the disk is measured next");
+}
+
+std::string RaftDriver::leader_address() const {
+    const raft::Member* member = group_.find(leader());
+    return member == nullptr ? "" : member->address;
+}
+
+ConsensusStatus RaftDriver::status() const {
+    const raft::NodeStatus core = raft_.status();
+    const raft::Member* self = group_.find(options_.node);
+    ConsensusStatus status;
+    status.role = role_of(core.role, self != nullptr && self->role != raft::MemberRole::voter);
+    status.term = core.term;
+    status.leader = core.leader;
+    status.last = core.last;
+    status.commit = core.commit;
+    status.applied = raft_.state().applied();
+    status.first = storage_->log->floor().index + 1;
+    status.log_bytes = storage_->log->live_bytes();
+    for (const raft::Member& member : group_.membership().members) {
+        ConsensusStatus::Member out;
+        out.node = member.id;
+        out.address = member.address;
+        out.learner = member.role != raft::MemberRole::voter;
+        out.standby = member.role == raft::MemberRole::standby;
+        out.disk = member.disk.to_string();
+        out.came_back_empty = group_.came_back_empty(member);
+        out.disk_full = group_.disk_full(member.id);
+        if (member.id == options_.node) out.match = core.stable;
+        for (const raft::FollowerStatus& follower : core.followers) {
+            if (follower.id != member.id) continue;
+            out.match = follower.match;
+            out.silent_for = group_.silent_for(member);
+            const Introduction* said =
+                group_.heard(member.id, 3 * options_.tick * options_.heartbeat_ticks);
+            out.serves = said != nullptr && !said->lacks_state;
+        }
+        status.members.push_back(std::move(out));
+    }
+    status.trouble = trouble();
+    return status;
+}
+
+std::string RaftDriver::trouble() const {
+    if (!failure_.is_ok()) return failure_.to_string();
+    if (const std::string advice = group_.needs_people(); !advice.empty()) return advice;
+    if (raft_.lacks_state()) {
+        return raft_.leads()
+                   ? "its database was lost or damaged: another metad leads as soon as it "
+                     "has all that this one has in its log"
+                   : "its database was lost or damaged: it waits for one from the leader";
+    }
+    if (const std::string states = comparison_.trouble(); ready_ && !states.empty()) return states;
+    if (const raft::Member* awaited = group_.awaited()) {
+        return fmt::format("the cluster begins to serve when metad {} has joined",
+                           awaited->id.value);
+    }
+    return leader() ? who_has_no_vote(group_, options_.is_retired) : group_.no_leader();
+}
+
+}  // namespace lumeofs::consensus

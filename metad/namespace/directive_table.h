@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+// What administrators have decided (DirectiveRow): rows only, no policy. There are few.
+// single-thread: the metad loop.
+#pragma once
+
+#include <vector>
+
+#include "metad/namespace/db.h"
+#include "metad/namespace/rows.h"
+
+namespace lumeofs::metad {
+
+class DirectiveTable {
+public:
+    static constexpr const char* kCreate =
+        "CREATE TABLE directive(kind INTEGER, node INTEGER, word BLOB, since INTEGER,"
+        " until INTEGER, amount INTEGER, PRIMARY KEY(kind, node, word)) WITHOUT ROWID";
+    explicit DirectiveTable(Db& db);
+    std::vector<DirectiveRow> all();
+    bool has(wire::DirectiveKind kind, NodeId node);
+    void save(const DirectiveRow& row);
+    void remove(wire::DirectiveKind kind, NodeId node, const std::string& word = "");
+
+private:
+    Statement all_;
+    Statement has_;
+    Statement replace_;
+    Statement delete_;
+};
+
+}  // namespace lumeofs::metad

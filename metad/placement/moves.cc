@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/placement/moves.h"
+
+#include <algorithm>
+#include <cmath>
+#include <tuple>
+
+namespace lumeofs::metad {
+
+std::optional<NodeId> surplus_member(const std::vector<Holder>& members,
+                                     size_t wanted,
+                                     size_t least) {
+    if (members.size() <= wanted) return std::nullopt;
+    const auto count = [&](auto is) {
+        return static_cast<size_t>(std::count_if(members.begin(), members.end(), is));
+    };
+    const auto worth = [&](const Holder& one) {
+        const bool own_zone = one.zone.empty() || count([&](const Holder& other) {
+                                                      return other.zone == one.zone;
+                                                  }) == 1;
+        return std::tuple(one.standing, own_zone, one.free_bytes);
+    };
+    const Holder& first =
+        *std::min_element(members.begin(), members.end(), [&](const Holder& a, const Holder& b) {
+            return worth(a) < worth(b);
+        });
+    const size_t online = count([](const Holder& one) {
+        return one.standing != Holder::gone && one.standing != Holder::expected_back;
+    });
+    const bool may_go = first.standing == Holder::gone ? online >= least : online > wanted;
+    return may_go ? std::optional(first.node) : std::nullopt;
+}
+
+void Loads::add_node(NodeId node, std::string zone, uint64_t total_bytes) {
+    const auto total = static_cast<double>(std::max<uint64_t>(total_bytes, 1));
+    loads_[node] = {std::move(zone), total, 0};
+    total_ += total;
+}
+
+void Loads::add_copy(NodeId node, uint64_t bytes) {
+    const auto load = loads_.find(node);
+    if (load == loads_.end()) return;
+    load->second.held += static_cast<double>(bytes);
+    held_ += static_cast<double>(bytes);
+}
+
+void Loads::apply(const Move& move, uint64_t bytes) {
+    loads_.at(move.from).held -= static_cast<double>(bytes);
+    loads_.at(move.to).held += static_cast<double>(bytes);
+}
+
+std::vector<NodeId> Loads::nodes() const {
+    std::vector<NodeId> ids;
+    for (const auto& [id, load] : loads_) ids.push_back(id);
+    return ids;
+}
+
+bool Loads::is_even() const {
+    return std::all_of(loads_.begin(), loads_.end(), [this](const auto& one) {
+        const double off = excess(one.second);
+        return std::abs(off) <= 0.025 * (one.second.held - off);
+    });
+}
+
+uint64_t Loads::excess_bytes() const {
+    double sum = 0;
+    for (const auto& [id, load] : loads_) sum += std::max(excess(load), 0.0);
+    return static_cast<uint64_t>(sum);
+}
+
+std::pair<double, double> Loads::least_and_most_used() const {
+    double least = loads_.empty() ? 0 : HUGE_VAL, most = 0;
+    for (const auto& [id, load] : loads_) {
+        least = std::min(least, load.held / load.total);
+        most = std::max(most, load.held / load.total);
+    }
+    return {least, most};
+}
+
+bool Loads::costs_zone(const std::vector<NodeId>& members, const Move& move) const {
+    const auto zone = [this](NodeId node) {
+        return loads_.contains(node) ? loads_.at(node).zone : "";
+    };
+    const auto shares_zone = [&](NodeId one) {
+        return !zone(one).empty() && std::ranges::any_of(members, [&](NodeId other) {
+            return other != move.from && zone(other) == zone(one);
+        });
+    };
+    return shares_zone(move.to) && !shares_zone(move.from);
+}
+
+// A move counts only if the gap between its two nodes is larger than the chunk. Each move then
+// lowers the sum of the squares of all excesses, so that a rebalance ends.
+std::optional<Loads::Move> Loads::best_move(const std::vector<NodeId>& members,
+                                            uint64_t bytes,
+                                            const std::vector<NodeId>& targets) const {
+    std::optional<Move> best;
+    double widest = static_cast<double>(bytes) + 0.5;
+    for (NodeId from : members) {
+        const auto source = loads_.find(from);
+        if (bytes == 0 || source == loads_.end() || excess(source->second) <= 0) continue;
+        for (NodeId to : targets) {
+            const auto target = loads_.find(to);
+            if (target == loads_.end() || excess(target->second) >= 0) continue;
+            const double gap = excess(source->second) - excess(target->second);
+            if (gap <= widest || std::count(members.begin(), members.end(), to) != 0) continue;
+            if (costs_zone(members, {from, to})) continue;
+            widest = gap;
+            best = {from, to};
+        }
+    }
+    return best;
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/placement/pace.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace lumeofs::metad {
+
+void Pace::set_speed(Speed speed) {
+    if (std::exchange(speed_, speed) == speed) return;
+    for (auto& [id, node] : nodes_) node.free_at = 0;
+}
+
+void Pace::note_disks(NodeId id, Nanos p99, Nanos now) {
+    Node& node = nodes_[id];
+    if (now - node.free_at > kMinute) node.p99_at_rest = p99;
+    node.strained = node.p99_at_rest > 0 && p99 / 2 > node.p99_at_rest;
+}
+
+bool Pace::has_place(NodeId to) const {
+    const auto node = nodes_.find(to);
+    return node == nodes_.end() || node->second.filled < at_once_;
+}
+
+bool Pace::allows(const Copy& copy, Nanos now) const {
+    const auto is_free = [&](NodeId id) {
+        const auto node = nodes_.find(id);
+        return node == nodes_.end() || node->second.free_at <= now;
+    };
+    return has_place(copy.to) && is_free(copy.from) && is_free(copy.to);
+}
+
+// The planners may look only once a beat: so much time that was not used counts.
+Nanos Pace::charge(NodeId id, uint64_t bytes, Nanos now) {
+    Node& node = nodes_[id];
+    const uint64_t rate = rate_ / (speed_ == Speed::slow ? 4 : 1) / (node.strained ? 2 : 1);
+    const bool free = rate == 0 || speed_ == Speed::fast;
+    const auto debt = static_cast<Nanos>(free ? 0 : bytes * kSecond / rate);
+    node.free_at = std::max(node.free_at, now - kBeat) + debt;
+    return debt;
+}
+
+void Pace::begin(ChunkId chunk, Copy copy, Nanos now) {
+    give_up(chunk);
+    copy.from_debt = charge(copy.from, copy.bytes, now);
+    copy.to_debt = charge(copy.to, copy.bytes, now);
+    ++nodes_[copy.to].filled;
+    copies_.emplace(chunk, copy);
+    const auto [tally, fresh] = tallies_.try_emplace(copy.purpose);
+    if (fresh) tally->second.began = tally->second.moved = now;
+}
+
+void Pace::finish(ChunkId chunk, uint64_t copied, Nanos now) {
+    const auto copy = copies_.find(chunk);
+    if (copy == copies_.end()) return;
+    if (const auto found = tallies_.find(copy->second.purpose); found != tallies_.end()) {
+        Tally& tally = found->second;
+        ++tally.done;
+        tally.moved = now;
+        tally.copies.add(1, now);
+        tally.bytes.add(copied, now);
+    }
+    const uint64_t size = copy->second.bytes;
+    end(copy, copied >= size ? 0 : 1 - static_cast<double>(copied) / static_cast<double>(size));
+}
+
+void Pace::give_up(ChunkId chunk) {
+    if (const auto copy = copies_.find(chunk); copy != copies_.end()) end(copy, 1);
+}
+
+void Pace::end(std::map<ChunkId, Copy>::iterator at, double unsent_share) {
+    const Copy& copy = at->second;
+    const auto unused = [=](Nanos debt) {
+        return static_cast<Nanos>(static_cast<double>(debt) * unsent_share);
+    };
+    nodes_[copy.from].free_at -= unused(copy.from_debt);
+    nodes_[copy.to].free_at -= unused(copy.to_debt);
+    --nodes_[copy.to].filled;
+    copies_.erase(at);
+}
+
+bool Pace::is_under_way(Purpose purpose) const {
+    return std::any_of(copies_.begin(), copies_.end(), [&](const auto& copy) {
+        return copy.second.purpose == purpose;
+    });
+}
+
+Pace::Tally Pace::tally(Purpose purpose) const {
+    const auto found = tallies_.find(purpose);
+    return found == tallies_.end() ? Tally() : found->second;
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+// Pace: the copies that are being made, when the next may begin, and how far each task is.
+//
+// Each node has a clock of debt. A copy puts the clocks of its two nodes forward by its size at the
+// allowed rate; the next one begins when both have run out. What a copy did not have to send
+// (holes, blocks that were there) is given back at its end. A node whose disks have become twice as
+// slow for its clients as they were at rest goes at half the rate. PURE.
+#pragma once
+
+#include <map>
+
+#include "common/base/ids.h"
+#include "common/base/rate.h"
+
+namespace lumeofs::metad {
+
+// The numbers are stored in a directive. slow: a quarter of the rate. fast: no limit.
+enum class Speed : uint8_t { normal = 0, slow = 1, fast = 2 };
+
+struct Purpose {
+    enum Kind : uint8_t { repair, drain, rebalance } kind = repair;
+    NodeId node = {};  // that is drained
+    auto operator<=>(const Purpose&) const = default;
+};
+
+class Pace {
+public:
+    struct Copy {
+        NodeId from, to;
+        uint64_t bytes = 0;
+        Purpose purpose = {};
+        Nanos from_debt = 0, to_debt = 0;
+    };
+    struct Tally {
+        uint64_t done = 0;
+        Nanos began = 0;
+        Nanos moved = 0;  // when it began, or a copy was done
+        Rate copies, bytes;
+    };
+
+    // For each node. A rate of 0 is no limit.
+    Pace(uint64_t bytes_per_second, size_t at_once) : rate_(bytes_per_second), at_once_(at_once) {}
+
+    void set_speed(Speed speed);
+    void note_disks(NodeId node, Nanos p99, Nanos now);
+
+    bool has_place(NodeId to) const;
+    bool allows(const Copy& copy, Nanos now) const;
+    void begin(ChunkId chunk, Copy copy, Nanos now);
+    void finish(ChunkId chunk, uint64_t copied, Nanos now);
+    void give_up(ChunkId chunk);
+    const std::map<ChunkId, Copy>& under_way() const { return copies_; }
+    bool is_under_way(Purpose purpose) const;
+
+    // Repair has a copy to make: moves give way to it for a moment.
+    void note_repair(Nanos now) { repairs_until_ = now + 2 * kBeat; }
+    bool repairs(Nanos now) const { return now < repairs_until_; }
+
+    Tally tally(Purpose purpose) const;
+    void forget(Purpose purpose) { tallies_.erase(purpose); }
+
+private:
+    struct Node {
+        Nanos free_at = 0;
+        Nanos p99_at_rest = 0;
+        bool strained = false;
+        size_t filled = 0;  // copies on their way to it
+    };
+    Nanos charge(NodeId node, uint64_t bytes, Nanos now);
+    void end(std::map<ChunkId, Copy>::iterator copy, double unsent_share);
+
+    const uint64_t rate_;
+    const size_t at_once_;
+    Speed speed_ = Speed::normal;
+    Nanos repairs_until_ = 0;
+    std::map<NodeId, Node> nodes_;
+    std::map<ChunkId, Copy> copies_;
+    std::map<Purpose, Tally> tallies_;
+};
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,54 @@
+# SPDX-License-Identifier: Apache-2.0
+# The leader judges what is wrong, and gives it as lumeofs_problem. So two rules tell of every code
+# (CHUNKS_SHORT, CHUNKS_MISSING …), and `lumeofs mute` and a maintenance silence them.
+groups:
+  - name: lumeofs
+    rules:
+      - alert: LumeoFSNoLeader
+        expr: (sum(lumeofs_raft_is_leader) or vector(0)) == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "No metad leads: all programs wait. Run lumeofs status"
+      - alert: DataNodeDown
+        expr: max by (code) (lumeofs_problem{code="NODE_DOWN", muted="false"}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "A chunkd is away, and not for maintenance. Run lumeofs status"
+      - alert: DiskSpaceLow
+        expr: lumeofs_disk_usage_percent > 90
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.disk }} of {{ $labels.node_id }} is over 90 % full"
+      - alert: HighAPILatency
+        expr: lumeofs_api_latency_ms > 1000
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Requests to {{ $labels.node_id }} take over a second. Run lumeofs slow"
+      - alert: LumeoFSDamaged
+        expr: max by (code) (lumeofs_problem{severity="critical", muted="false"}) > 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "Programs wait or fail. Run lumeofs explain {{ $labels.code }}"
+      - alert: LumeoFSDegraded
+        expr: max by (code) (lumeofs_problem{severity="warning", muted="false", code!~"NODE_DOWN|LEADER_UNSTABLE"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "One more failure could hurt. Run lumeofs explain {{ $labels.code }}"
+      - alert: LumeoFSLeaderUnstable
+        expr: max by (code) (lumeofs_problem{code="LEADER_UNSTABLE", muted="false"}) > 0
+        for: 0s
+        labels: {severity: warning}
+        annotations:
+          summary: "Leaders keep falling silent. Run lumeofs doctor"
+      - alert: LumeoFSCommitStalled
+        expr: lumeofs_raft_last_index > lumeofs_raft_commit_index and changes(lumeofs_raft_commit_index[2m]) == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "The log of {{ $labels.node_id }} is not being committed. Run lumeofs raft"

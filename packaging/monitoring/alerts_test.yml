@@ -1,0 +1,74 @@
+# SPDX-License-Identifier: Apache-2.0
+# promtool test rules alerts_test.yml
+# For ten minutes all is well, muted or planned. Then everything breaks.
+rule_files: [alerts.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - series: lumeofs_raft_is_leader{node_id="master-1"}
+        values: 1x10 stale
+      - series: lumeofs_problem{code="NODE_DOWN", severity="warning", muted="false"}
+        values: 0x10 1x10
+      - series: lumeofs_problem{code="CHUNKS_SHORT", severity="warning", muted="false"}
+        values: 0x10 1x10
+      - series: lumeofs_problem{code="LEADER_UNSTABLE", severity="warning", muted="false"}
+        values: 0x10 1x10
+      - series: lumeofs_problem{code="CHUNKS_MISSING", severity="critical", muted="false"}
+        values: 0x10 1x10
+      - series: lumeofs_problem{code="NODE_DOWN", severity="warning", muted="true"}
+        values: 1x20
+      - series: lumeofs_problem{code="CHUNKS_LOST", severity="critical", muted="true"}
+        values: 1x20
+      - series: lumeofs_problem{code="MAINTENANCE", severity="info", muted="false"}
+        values: 1x20
+      - series: lumeofs_disk_usage_percent{node_id="datanode-1", disk="/a"}
+        values: 89x10 91x10
+      - series: lumeofs_api_latency_ms{node_id="master-1"}
+        values: 900x10 1100x10
+      - series: lumeofs_raft_last_index{node_id="master-1"}
+        values: 1+1x20
+      - series: lumeofs_raft_commit_index{node_id="master-1"}
+        values: 0+1x10 10x10
+    promql_expr_test:
+      - {expr: 'ALERTS{alertstate="firing"}', eval_time: 10m, exp_samples: []}
+    alert_rule_test:
+      - alertname: LumeoFSNoLeader
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: critical}
+            exp_annotations: {summary: "No metad leads: all programs wait. Run lumeofs status"}
+      - alertname: DataNodeDown
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: warning, code: NODE_DOWN}
+            exp_annotations: {summary: "A chunkd is away, and not for maintenance. Run lumeofs status"}
+      - alertname: DiskSpaceLow
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, node_id: datanode-1, disk: /a}
+            exp_annotations: {summary: "/a of datanode-1 is over 90 % full"}
+      - alertname: HighAPILatency
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, node_id: master-1}
+            exp_annotations: {summary: "Requests to master-1 take over a second. Run lumeofs slow"}
+      - alertname: LumeoFSDamaged
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {severity: critical, code: CHUNKS_MISSING}
+            exp_annotations: {summary: "Programs wait or fail. Run lumeofs explain CHUNKS_MISSING"}
+      - alertname: LumeoFSDegraded
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: warning, code: CHUNKS_SHORT}
+            exp_annotations: {summary: "One more failure could hurt. Run lumeofs explain CHUNKS_SHORT"}
+      - alertname: LumeoFSLeaderUnstable
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {severity: warning, code: LEADER_UNSTABLE}
+            exp_annotations: {summary: "Leaders keep falling silent. Run lumeofs doctor"}
+      - alertname: LumeoFSCommitStalled
+        eval_time: 14m
+        exp_alerts:
+          - exp_labels: {severity: warning, node_id: master-1}
+            exp_annotations: {summary: "The log of master-1 is not being committed. Run lumeofs raft"}

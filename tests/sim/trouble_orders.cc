@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+// Administrators: one who gives orders at random, and one who does what `status` asks for. Both go
+// through the table of routes, as the command line does.
+#include "common/admin/router.h"
+#include "common/base/log.h"
+#include "common/base/words.h"
+#include "metad/consensus/driver.h"
+#include "metad/service/leader.h"
+#include "metad/service/metad_service.h"
+#include "tests/sim/trouble.h"
+
+namespace lumeofs::sim {
+
+void Trouble::ask(const ApiRequest& request) {
+    Process* leader = leading();
+    if (leader == nullptr) return;
+    leader->loop->post([leader, request] {
+        leader->metad->admin().answer(request, [request](const ApiAnswer& answer) {
+            LFS_LOG(debug, "{} {}: {}", request.method, request.path, answer.json.compact());
+        });
+    });
+}
+
+// No order that is obeyed may lose anything, whatever else goes on.
+void Trouble::orders() {
+    Process& hit = chunkd();
+    const std::string node = "/nodes/" + chunkd_name(NodeId{hit.id});
+    const ApiRequest all[] = {
+        {"POST", node + "/maintenance"},
+        {"DELETE", node + "/maintenance"},
+        {"DELETE", node + "/maintenance"},
+        {"POST", node + "/decommission"},
+        {"POST", node + "/decommission"},
+        {"DELETE", node + "/decommission"},
+        {"DELETE", node},
+        {"POST", "/rebalance/start"},
+        {"POST", "/recovery/start"},
+        {"POST", "/gc/run", {{"now", true}}},
+        {"POST", "/optimize"},
+        {"POST", "/raft/transfer-leadership"},
+        {"GET", "/cluster/status"},
+        {"GET", "/chunks"},
+    };
+    const ApiRequest& request = all[random_.below(std::size(all))];
+    if (request.path == node) hit.excuses |= kRefuses;  // a chunkd that is removed ends
+    ask(request);
+    later(static_cast<Nanos>(random_.below(3 * kSecond)), [this] { orders(); });
+}
+
+void Trouble::only_moves() {
+    cluster_.copies_must_stay = true;
+    orders();
+}
+
+// Takes in whoever came back with an empty disk, or is no member. At the end all orders are undone.
+void Trouble::operate() {
+    Process* leader = leading();
+    if (leader == nullptr) return;
+    const auto members = leader->metad->raft().status().members;
+    for (size_t i = 0; i < kMetads; ++i) {
+        const NodeId node{cluster_.metad(i).id};
+        const auto member = std::ranges::find(members, node, &ConsensusStatus::Member::node);
+        if (member != members.end() && !member->came_back_empty) continue;
+        ask({"POST", "/raft/members/" + metad_name(node) + "/readmit"});
+    }
+    metad::Leader* book = leader->metad->service().leader();
+    if (book == nullptr) return;
+    using metad::Directive;
+    for (const auto& [id, node] : book->nodes) {
+        const std::string path = "/nodes/" + chunkd_name(id);
+        const bool refused = !node.refused.empty() && !book->usable(id);
+        if (refused || book->directive(Directive::removed, id)) ask({"POST", path + "/readmit"});
+        if (!healing_) continue;
+        if (book->directive(Directive::maintenance, id)) ask({"DELETE", path + "/maintenance"});
+        if (book->directive(Directive::decommission, id)) ask({"DELETE", path + "/decommission"});
+    }
+}
+
+}  // namespace lumeofs::sim

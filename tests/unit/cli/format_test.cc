@@ -1,0 +1,36 @@
+// SPDX-License-Identifier: Apache-2.0
+#include <doctest/doctest.h>
+
+#include "cli/ops/ops.h"
+
+namespace lumeofs::cli {
+
+TEST_CASE("a table shows values by their keys, and lets no name steer the terminal") {
+    const Json items =
+        Json::parse(R"([{"free_bytes":2048,"file":{"path":"/a\u001b[2J\n"},"ok":true},{}])");
+    CHECK(table_text(items, "FREE=free_bytes FILE=file.path OK=ok") ==
+          "FREE     FILE     OK\n"
+          "2.0 KiB  /a?[2J?  yes\n"
+          "-        -        -\n");
+}
+
+TEST_CASE("a task says how far it is, or why it waits") {
+    Progress task{"repair", "running", "", 10, 30, 0, 1, 84e6};
+    CHECK(task_text(task.json()) == "repair: [#####...............] 10 of 40, 84 MB/s, 30 s left");
+    task.state = "stuck";
+    task.why = "no room";
+    CHECK(task_text(task.json()).ends_with("10 of 40, stuck: no room"));
+}
+
+TEST_CASE("a group without a leader is told of with those who are missing") {
+    const Json status = judge_group({{200, {{"node_id", "master-1"}, {"trouble", "it waits"}}},
+                                     {503, {{"address", "b:9100"}}}});
+    CHECK(status["health"].text() == "damaged");
+    const std::string text = problems_text(status["problems"]);
+    for (const char* part :
+         {"NO_LEADER", "1 of 2 answer", "master-1: it waits", "start the metad at b:9100"}) {
+        CHECK_MESSAGE(text.find(part) != std::string::npos, text);
+    }
+}
+
+}  // namespace lumeofs::cli

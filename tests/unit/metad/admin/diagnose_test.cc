@@ -1,0 +1,145 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/admin/diagnose.h"
+
+#include <doctest/doctest.h>
+
+namespace lumeofs::metad {
+namespace {
+
+Facts all_well() {
+    Facts facts;
+    facts.group.leader = NodeId{1};
+    for (uint64_t id = 1; id <= 3; ++id) {
+        facts.group.members.emplace_back().node = NodeId{id};
+        facts.seen["master-" + std::to_string(id)].status = {{"release", "1"},
+                                                             {"config", {{"a", 1}}}};
+    }
+    for (uint64_t id = 101; id <= 104; ++id) {
+        ChunkdFacts& node = facts.chunkds.emplace_back();
+        node.id = NodeId{id};
+        node.free_bytes = node.used_bytes = 100 * kChunkSize;
+    }
+    return facts;
+}
+
+Json& said(Facts& facts) { return facts.seen["master-2"].status; }
+
+const std::map<std::string_view, void (*)(Facts&)> kCauses = {
+    {"NO_LEADER", [](Facts& f) { f.group.leader = {}; }},
+    {"CHUNKS_MISSING", [](Facts& f) { f.count.by_copies[0] = 1; }},
+    {"CHUNKS_LOST", [](Facts& f) { f.lost_chunks = 1; }},
+    {"CHUNKS_CORRUPT", [](Facts& f) { f.corrupt_files = {"/a"}; }},
+    {"WRITES_WAIT", [](Facts& f) { f.count.by_copies[1] = 1; }},
+    {"SPACE_FULL",
+     [](Facts& f) {
+         for (auto& node : f.chunkds) node.free_bytes = 0;
+     }},
+    {"METADATA_FULL", [](Facts& f) { f.group_has_room = false; }},
+    {"METADATA_LOW", [](Facts& f) { f.group.members[1].disk_full = true; }},
+    {"METAD_DOWN", [](Facts& f) { f.group.members[1].silent_for = kMinute; }},
+    {"METAD_REPLACED", [](Facts& f) { f.group.members[1].came_back_empty = true; }},
+    {"METAD_FILLING", [](Facts& f) { f.group.members[1].learner = true; }},
+    {"METAD_TROUBLE", [](Facts& f) { f.group.trouble = "something"; }},
+    {"LEADER_UNSTABLE", [](Facts& f) { f.leaders_fall_silent = true; }},
+    {"NODE_DOWN", [](Facts& f) { f.chunkds[0].state = wire::NodeState::suspect; }},
+    {"NODE_REFUSED",
+     [](Facts& f) {
+         f.chunkds[0].state = wire::NodeState::offline;
+         f.chunkds[0].refused = "another disk";
+     }},
+    {"MAINTENANCE", [](Facts& f) { f.chunkds[0].state = wire::NodeState::maintenance; }},
+    {"NODE_FULL", [](Facts& f) { f.chunkds[0].full = true; }},
+    {"SPACE_LOW", [](Facts& f) { f.chunkds[0].used_bytes *= 4; }},
+    {"DISK_FAILED", [](Facts& f) { f.chunkds[0].disks.emplace_back().failed = true; }},
+    {"DRAINING",
+     [](Facts& f) {
+         f.chunkds[0].decommissioning = true;
+         f.chunkds[0].migration = {"decommission", "running"};
+     }},
+    {"LINK_BROKEN", [](Facts& f) { f.broken_links.emplace_back(NodeId{101}, NodeId{102}); }},
+    {"ZONE_SHORT",
+     [](Facts& f) {
+         for (auto& node : f.chunkds) node.zone = "one";
+     }},
+    {"ONE_COPY", [](Facts& f) { f.wanted = f.least = 1; }},
+    {"CHUNKS_SHORT", [](Facts& f) { f.count.by_copies[2] = 1; }},
+    {"REPAIR_STUCK",
+     [](Facts& f) {
+         f.count.by_copies[2] = 1;
+         f.repair.state = "stuck";
+     }},
+    {"REBALANCING", [](Facts& f) { f.rebalance.state = "running"; }},
+    {"MOVE_STUCK", [](Facts& f) { f.rebalance.state = "stuck"; }},
+    {"HTTP_DOWN", [](Facts& f) { said(f).set("http_trouble", "it has ended"); }},
+    {"CLOCK_SKEW", [](Facts& f) { f.seen["master-2"].clock_ahead = -2 * kSecond; }},
+    {"DISK_SLOW", [](Facts& f) { said(f).set("io_latency_ms", 1'500); }},
+    {"BLOCKS_CORRUPT", [](Facts& f) { said(f).set("bad_blocks", 1); }},
+    {"DEBUG_LOG", [](Facts& f) { said(f).set("debug_log", true); }},
+    {"VERSIONS_MIXED", [](Facts& f) { said(f).set("release", "2"); }},
+    {"CONFIG_DIFFERS",
+     [](Facts& f) {
+         said(f).set("config", {{"a", 2}});
+     }},
+    {"CLIENTS_ATTACH", [](Facts& f) { f.clients_attach = true; }},
+    {"CLIENT_STUCK", [](Facts& f) { f.stuck_clients.emplace_back(); }},
+};
+
+}  // namespace
+
+TEST_CASE("each row of the table of problems is found by its cause, and first") {
+    CHECK(diagnose(all_well()).empty());
+    for (const ProblemKind& kind : kProblemKinds) {
+        CAPTURE(kind.code);
+        REQUIRE(kCauses.contains(kind.code));
+        Facts facts = all_well();
+        kCauses.at(kind.code)(facts);
+        std::vector<Problem> found = diagnose(facts);
+        CHECK(found.at(0).kind->code == kind.code);
+        CHECK((health_of(found) == "healthy") == (kind.severity == Severity::info));
+        for (Problem& one : found) one.muted_until = 1;
+        CHECK(health_of(found) == "healthy");
+    }
+}
+
+TEST_CASE("a large chunkd holds only one copy of each chunk") {
+    CHECK(after_copies(Facts(), {10, 10, 40}) == 10);
+    CHECK(after_copies(Facts(), {10, 40, 10, 10}) == 15);
+    CHECK(after_copies(Facts(), {30, 30, 30, 30}) == 40);
+    CHECK(after_copies(Facts(), {30}) == 0);
+}
+
+TEST_CASE("a node may not stop while it is needed, or while that is not known") {
+    const auto may_stop = [](void (*change)(Facts&)) {
+        Facts facts = all_well();
+        change(facts);
+        return why_not_stop(facts, facts.chunkds[0]).empty();
+    };
+    CHECK(may_stop([](Facts&) {}));
+    CHECK(!may_stop([](Facts& f) { f.count.nodes[NodeId{101}].needed = 1; }));
+    CHECK(!may_stop([](Facts& f) { f.count.whole = false; }));
+    CHECK(!may_stop([](Facts& f) { f.chunkds[1].late = true; }));
+    CHECK(!may_stop([](Facts& f) { f.doubted_chunks = 1; }));
+    CHECK(!may_stop([](Facts& f) { f.chunkds.resize(2); }));
+    Facts facts = all_well();
+    CHECK(why_not_stop(facts, facts.group.members[0]).empty());
+    facts.group.members[1].learner = true;
+    CHECK(!why_not_stop(facts, facts.group.members[0]).empty());
+}
+
+TEST_CASE("a node is not emptied if the others are too few, too full or in too few zones") {
+    const auto why_not = [](void (*change)(Facts&)) {
+        Facts facts = all_well();
+        change(facts);
+        return why_not_decommission(facts, facts.chunkds[0]);
+    };
+    CHECK(why_not([](Facts&) {}).empty());
+    CHECK(why_not([](Facts& f) { f.chunkds.pop_back(); }).starts_with("2 chunkds would be left"));
+    CHECK(why_not([](Facts& f) {
+              f.chunkds[0].used_bytes *= 4;
+          }).starts_with("25.0 GiB are to move"));
+    CHECK(why_not([](Facts& f) {
+              f.chunkds[1].zone = f.chunkds[2].zone = "a";
+          }).starts_with("2 zones"));
+}
+
+}  // namespace lumeofs::metad

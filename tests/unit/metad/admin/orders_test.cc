@@ -1,0 +1,43 @@
+// SPDX-License-Identifier: Apache-2.0
+// Orders that cannot be carried out, or that would give up data.
+#include "tests/unit/metad/service/one_chunk.h"
+
+namespace lumeofs::metad {
+namespace {
+
+void pass(OneChunk& t, int seconds) {
+    for (int i = 0; i < seconds; ++i) {
+        t.box.run(kSecond);
+        t.all_beat();
+    }
+}
+
+}  // namespace
+
+TEST_CASE("a decommission whose copies never end says that it is stuck") {
+    OneChunk t;
+    t.nodes.push_back(std::make_unique<BoxChunkd>(t.box, 14));
+    pass(t, 1);
+    REQUIRE(t.box.admin({"POST", "/nodes/11/decommission"}).status == 202);
+    pass(t, 60);
+    CHECK(t.row().joiner == NodeId{14});
+    CHECK(t.box.status().find("MOVE_STUCK") == std::string::npos);
+    pass(t, 65);
+    CHECK(t.box.status().find("MOVE_STUCK") != std::string::npos);
+    CHECK(t.row().members.size() == 3);
+}
+
+TEST_CASE("a dead chunkd is not simply removed while the copies online are known to be old") {
+    OneChunk t;
+    t.node(t.lost).reset();
+    t.node(t.primary)->lost_chunks = 1;
+    pass(t, 6);
+    ApiRequest remove{"DELETE", "/nodes/" + std::to_string(t.lost), {{"lost", true}}};
+    const ApiAnswer refused = t.box.admin(remove);
+    CHECK(refused.error_code() == "would_lose_data");
+    CHECK(refused.json["error"]["next"].text() == "lumeofs status");
+    remove.arguments.set("chunks", 1);
+    CHECK(t.box.admin(remove).is_ok());
+}
+
+}  // namespace lumeofs::metad
