@@ -202,7 +202,11 @@ std::optional<wire::ConfigChangeT> Housekeeper::next_step(const ChunkRow& row) {
     for (NodeId node : row.absent) {
         if (leader_.directive(Directive::decommission, node)) continue;
         if (leader_.knows_removed(node, row.id) && !leader_.node(node)->full) target = node;
-        expected |= leader_.expected_back(node);
+        // One that is just back learns first which chunks it is out of.
+        const bool learns =
+            leader_.usable(node) && !leader_.knows_removed(node, row.id) &&
+            leader_.loop.now() - leader_.node(node)->here_since < leader_.settings.node_timeout;
+        expected |= learns || leader_.expected_back(node);
     }
     // A member that was only started again has its copy: it is waited for, as long as writes
     // can go on without it.

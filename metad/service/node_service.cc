@@ -152,6 +152,9 @@ void NodeService::register_node(const std::shared_ptr<RpcPeer>& peer,
         }
         node.node = id;
         node.peer = peer;
+        // One that is new, or was stopped for long, must not look dead until its first heartbeat.
+        const bool was_due = node.goodbye || !node.incarnation;
+        if (was_due && node.lease_until <= leader_.loop.now()) node.last_beat = leader_.loop.now();
         node.incarnation = incarnation;
         node.goodbye = false;
         node.disk_logs = logs;

@@ -28,7 +28,7 @@ def run_apart(test):
     """Runs test(Lab) as the first process of new namespaces: its end ends everything."""
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     os.environ["BUILD"] = BUILD
-    if os.getpid() != 1:
+    if os.getpid() != 1 or not os.getcwd().endswith(".lumeofs-lab"):
         with tempfile.TemporaryDirectory(".lumeofs-lab", dir=os.environ.get("TMPDIR",
                                                                             "/var/tmp")) as place:
             apart = ["unshare", "--net", "--pid", "--mount-proc", "--kill-child", sys.executable]
@@ -43,7 +43,10 @@ def run_apart(test):
     sh(f"""ip link set lo up && ip route add local 10.0.0.0/16 dev lo && ln -s {BUILD}/bin bin
            cp -a /etc etc && rm -rf etc/lumeofs && mkdir -p etc/lumeofs log/lumeofs mnt
            mount --bind etc /etc && mount --bind log /var/log && ln -s /etc/lumeofs configs""")
-    test(Lab())
+    try:
+        test(Lab())
+    finally:
+        os.kill(-1, signal.SIGKILL)  # of this namespace: a load may hang in its mount
 
 
 def sh(command, sees="", status=0):
@@ -185,15 +188,18 @@ class Load(threading.Thread):
         for file, blocks in enumerate(self.versions):
             with open(f"mnt/load{file}", "wb", 1 << 20) as out:
                 out.writelines(self.content(file, block) for block in range(len(blocks)))
+        self.is_apart = threading.Event()
         self.start()
+        self.is_apart.wait()  # or it would take the pipe of a command along
 
     def content(self, file, block):
         name = f"{file} {block} {self.versions[file][block]}"
         return hashlib.sha256(name.encode()).digest() * (self.BLOCK // 32)
 
     def run(self):
-        ctypes.CDLL(None).unshare(
-            CLONE_FILES)  # else commands inherit its file, and wait to close it
+        # Else commands would inherit its open file, and wait for the cluster to close it.
+        ctypes.CDLL(None).unshare(CLONE_FILES)
+        self.is_apart.set()
         while not self.ending:
             file, block = random.randrange(len(self.versions)), random.randrange(
                 len(self.versions[0]))

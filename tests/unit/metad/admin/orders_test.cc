@@ -27,6 +27,25 @@ TEST_CASE("a decommission whose copies never end says that it is stuck") {
     CHECK(t.row().members.size() == 3);
 }
 
+TEST_CASE("a stopped chunkd keeps its chunks through each step of its return") {
+    OneChunk t;
+    t.nodes.push_back(std::make_unique<BoxChunkd>(t.box, 14));
+    t.node(t.lost)->leaves = true;
+    t.all_beat();
+    t.box.wait<wire::ConfigReply>(t.report_lost());
+    t.node(t.lost).reset();
+    pass(t, 60);
+    BoxChunkd back(t.box, t.lost);
+    pass(t, 2);
+    REQUIRE(!t.row().joiner);
+    back.beat();
+    pass(t, 2);
+    REQUIRE(!t.row().joiner);
+    back.beat(t.known());
+    pass(t, 2);
+    CHECK(t.row().joiner.value == t.lost);
+}
+
 TEST_CASE("a dead chunkd is not simply removed while the copies online are known to be old") {
     OneChunk t;
     t.node(t.lost).reset();
