@@ -15,6 +15,14 @@
 #include "common/wire/frame.h"
 
 namespace lumeofs::chunkd {
+namespace {
+
+std::unique_ptr<wire::Standing> obeyed_by(const NodeIdentity& node) {
+    const auto [generation, term, index] = node.obeyed();
+    return std::make_unique<wire::Standing>(generation, term, index);
+}
+
+}  // namespace
 
 ChunkdServer::ChunkdServer(const ChunkdEnv& env, const ChunkdConfig& config)
     : env_(env),
@@ -75,15 +83,21 @@ Status ChunkdServer::start() {
         message->http_address = http.empty() ? config_.address + ":0" : http;
         message->zone = config_.zone;
         message->release = LUMEO_VERSION;
+        message->obeyed = obeyed_by(*identity_);
         if (duties_) message->disks = duties_->disks();
     };
     on.on_registered = [this](const wire::RegisterReplyT& reply) { registered(reply); };
     on.on_refused = [this](const Status& status) { fail(status); };
     on.fill_heartbeat = [this](wire::HeartbeatT* beat) {
         duties_->fill_heartbeat(beat);
+        beat->obeyed = obeyed_by(*identity_);
         if (requests_.lately().count > 0) beat->disk_p99_ns = store_->disk_p99();
     };
-    on.on_beat = [this](const wire::HeartbeatReplyT& reply) { duties_->on_beat(reply); };
+    on.on_beat = [this](const wire::HeartbeatReplyT& reply) {
+        if (const auto& told = reply.standing)
+            identity_->obey({told->generation(), told->term(), told->index()}, env_.loop.now());
+        duties_->on_beat(reply);
+    };
     on.on_beat_lost = [this] { duties_->on_beat_lost(); };
     on.on_configs = [this](const wire::ConfigReplyT& made) {
         for (const auto& grant : made.grants) {
@@ -252,6 +266,7 @@ void ChunkdServer::stop(std::function<void()> done) {
     end_upkeep();
     if (driver_) driver_->stop();
     if (duties_) duties_->stop();
+    if (identity_) identity_->save_obeyed();
     if (store_) ignore(store_->flush(), "the disk was taken out; its log is replayed");
     if (!metad_) {
         if (done) env_.loop.post(std::move(done));

@@ -59,6 +59,7 @@ constexpr Command kCommands[] = {
      "Go on from the only disk that is left; its metad must run",
      "NODE",
      recover_group},
+    {"raft adopt", "Go on from an earlier state of all metads", "--lost", adopt_metadata},
 
     {"recovery", "New copies for those that were lost", "--wait", show_recovery},
     {"recovery status", "How far it is", "--wait", show_recovery},
@@ -146,7 +147,7 @@ constexpr Word kWords[] = {
     {"--json", "As JSON"},
     {"--learner", "It keeps a copy of the metadata, and has no vote"},
     {"--limit=N", "So many [100]"},
-    {"--lost", "It is away, and will not come back"},
+    {"--lost", "What is away will not come back"},
     {"--metads=LIST", "HOST:PORT,HOST:PORT… [$LUMEOFS_METADS]"},
     {"--metads=N", "1, 3 or 5 metadata servers [3]"},
     {"--mount=DIR", "Where to mount [DIR/mnt]"},

@@ -266,6 +266,7 @@ void MetaClient::session_lost() {
     ++counts_.sessions_lost;
     session_ = new_session();
     slots_.reset();
+    search_.hello_term = 0;  // metads that were put back count their terms anew
     for (auto& queue : wants_slot_) queue.clear();
     std::vector<MetaDone> failed;
     for (auto it = requests_.begin(); it != requests_.end();) {

@@ -7,6 +7,7 @@
 #include <cinttypes>
 #include <cstdio>
 
+#include <utility>
 #include "common/base/checksum.h"
 #include "common/base/log.h"
 
@@ -66,6 +67,7 @@ Result<std::unique_ptr<NodeIdentity>> NodeIdentity::open(FileSystem& fs,
                                 node.value,
                                 owner->value));
             }
+            identity->saved_ = identity->obeyed_ = std::max(identity->obeyed_, found.obeyed_);
             if (!known.empty()) continue;
             known = *file;
             identity->uuid_high = found.uuid_high;
@@ -111,6 +113,19 @@ Status NodeIdentity::join_cluster(uint64_t high, uint64_t low) {
     return save();
 }
 
+void NodeIdentity::obey(const Standing& standing, Nanos now) {
+    obeyed_ = std::max(obeyed_, standing);
+    const bool same_leader = obeyed_[0] == saved_[0] && obeyed_[1] == saved_[1];
+    if (same_leader && now - saved_at_ < kMinute) return;
+    saved_at_ = now;
+    save_obeyed();
+}
+
+void NodeIdentity::save_obeyed() {
+    if (std::exchange(saved_, obeyed_) == obeyed_) return;
+    ignore(save(), "a full disk must not stop this chunkd; the others are witnesses, too");
+}
+
 Result<NodeId> NodeIdentity::parse(const Result<Bytes>& file) {
     if (!file.is_ok()) return file.status();
     const std::string text(as_text(*file));
@@ -119,19 +134,23 @@ Result<NodeId> NodeIdentity::parse(const Result<Bytes>& file) {
     uint32_t revision = 0;
     const int fields = std::sscanf(text.c_str(),
                                    "format %" SCNu32 "\nnode %" SCNu64 "\nuuid %" SCNu64 " %" SCNu64
-                                   "\ncluster %" SCNu64 " %" SCNu64 "\n",
+                                   "\ncluster %" SCNu64 " %" SCNu64 "\nobeyed %" SCNu64 " %" SCNu64
+                                   " %" SCNu64 "\n",
                                    &revision,
                                    &owner,
                                    &uuid_high,
                                    &uuid_low,
                                    &cluster_high,
-                                   &cluster_low);
+                                   &cluster_low,
+                                   &obeyed_[0],
+                                   &obeyed_[1],
+                                   &obeyed_[2]);
     const size_t end = std::min(text.rfind("sum "), text.size());
     if (std::sscanf(text.c_str() + end, "sum %" SCNu64 "\n", &sum) != 1 ||
         checksum(as_view(std::string_view(text).substr(0, end))) != sum) {
         return Status(Errc::corrupt, "does not verify");
     }
-    if (fields != 6 || revision != kRevision) {
+    if (fields < 6 || revision != kRevision) {
         return Status(Errc::config,
                       fmt::format("format revision {}, this program knows {}: start the "
                                   "release of lumeofs-chunkd that has written it",
@@ -149,6 +168,7 @@ Status NodeIdentity::save() {
                                    uuid_low,
                                    cluster_high,
                                    cluster_low);
+    if (obeyed_ != Standing{}) text += fmt::format("obeyed {}\n", fmt::join(obeyed_, " "));
     text += fmt::format("sum {}\n", checksum(as_view(text)));
     Status result(Errc::io, "no data directory can be written to");
     for (const std::string& path : paths_) {

@@ -4,7 +4,8 @@
 // subdirectory `store` of each data directory to itself.)
 //
 // File `chunkd.identity`, text: "format" with kRevision, "node N", "uuid HIGH LOW", "cluster HIGH
-// LOW" (0 0 until the first registration), "sum" with the XXH3-64 of the lines before, one per
+// LOW" (0 0 until the first registration), "obeyed GENERATION TERM INDEX" (not before the first
+// heartbeat), "sum" with the XXH3-64 of the lines before, one per
 // line, decimal.
 // There is a second one, `chunkd.identity.copy`: if one is lost or damaged the other one counts.
 // The lock is what entitles a start to a new incarnation: nobody else can be running on these
@@ -15,7 +16,9 @@
 #include <string>
 #include <vector>
 
+#include <array>
 #include "common/base/ids.h"
+#include "common/base/limits.h"
 #include "common/base/prng.h"
 #include "common/env/file_system.h"
 
@@ -35,6 +38,12 @@ public:
                                                       Prng& random);
     // Durable when it returns. config: the directory belongs to another cluster.
     Status join_cluster(uint64_t high, uint64_t low);
+    // The newest standing of the metadata that a leader has told: metad/service/old_metadata.h.
+    // That of a new leader is written at once, a later one of the same leader now and then.
+    using Standing = std::array<uint64_t, 3>;  // generation, term, index
+    const Standing& obeyed() const { return obeyed_; }
+    void obey(const Standing& standing, Nanos now);
+    void save_obeyed();
 
     uint64_t uuid_high = 0;
     uint64_t uuid_low = 0;
@@ -52,6 +61,8 @@ private:
     const NodeId node_;
     std::vector<std::string> paths_;  // in the directories that can be used
     std::vector<std::unique_ptr<FileLock>> locks_;
+    Standing obeyed_ = {}, saved_ = {};
+    Nanos saved_at_ = 0;
 };
 
 }  // namespace lumeofs::chunkd

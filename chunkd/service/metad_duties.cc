@@ -33,9 +33,13 @@ MetadDuties::MetadDuties(
 MetadDuties::~MetadDuties() { driver_.on_write_decided({}); }
 
 void MetadDuties::start(const wire::RegisterReplyT& reply) {
+    // A new generation may begin with a lower term.
+    const bool anew =
+        generation_of(Incarnation{reply.incarnation}) != generation_of(Incarnation{incarnation_});
     incarnation_ = reply.incarnation;
     nodes_version_ = reply.nodes_version;
-    group_ = std::make_unique<GroupDuties>(loop_, driver_, group_->term(), needs_.beat_soon);
+    group_ =
+        std::make_unique<GroupDuties>(loop_, driver_, anew ? 0 : group_->term(), needs_.beat_soon);
     report_.begin(incarnation_, true);
 }
 

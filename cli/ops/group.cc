@@ -73,4 +73,6 @@ int recover_group(Call& call) {
                      message_text);
 }
 
+int adopt_metadata(Call& call) { return call.tell("POST /raft/adopt lost", message_text); }
+
 }  // namespace lumeofs::cli

@@ -18,7 +18,7 @@ Run doctor;
 Run list_nodes, show_node, can_stop, set_maintenance, decommission, remove_node, readmit_node;
 // group.cc: the metads
 Run show_raft, show_members, add_member, promote_member, remove_member, transfer_leadership,
-    compact_log, readmit_member, recover_group;
+    compact_log, readmit_member, recover_group, adopt_metadata;
 // upkeep.cc: work that takes time
 Run show_recovery, start_recovery, set_speed, show_rebalance, start_rebalance, stop_rebalance,
     show_garbage, collect_garbage, show_scrub, start_scrub;

@@ -74,6 +74,15 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "The disks of a majority of the metads are full.",
      "Programs get ENOSPC for what creates something. Reading and deleting go on.",
      "Delete files, or give the data_dir of the metads more room."},
+    {"METADATA_OLD",
+     Severity::critical,
+     Concern::service,
+     "The metads were put back to an earlier state: a backup, or snapshots of their machines.",
+     "All programs wait. Nothing is changed or deleted on the chunkds.",
+     "Stop all metads, bring their newer data_dirs back, and start them: nothing is lost. If those "
+     "are gone, `lumeofs raft adopt --lost` goes on from this state. Names and sizes are then as "
+     "they were; files that were deleted or cut since have lost that data, and open files give "
+     "EIO."},
     {"METAD_DOWN",
      Severity::warning,
      Concern::service,

@@ -5,7 +5,7 @@
 // is 1 (group 0, generation 0). The generation rises when metadata is restored from a backup or a
 // group is forced, so ids made after the restore never equal ids made after the backup.
 // Epoch: generation in the high 16 bits, number in the low 48: compares in the right order.
-// Incarnation: one per start of a chunkd, given by a commit; 0 = none.
+// Incarnation: one per start of a chunkd, given by a commit; 0 = none. It is built as an epoch.
 #pragma once
 
 #include <compare>
@@ -50,6 +50,9 @@ constexpr uint64_t make_id(uint64_t group, uint64_t generation, uint64_t counter
 constexpr Epoch make_epoch(uint64_t generation, uint64_t number) {
     return Epoch{(generation << kCounterBits) | (number & kCounterMask)};
 }
+
+constexpr uint64_t generation_of(Epoch epoch) { return epoch.value >> kCounterBits; }
+constexpr uint64_t generation_of(Incarnation start) { return start.value >> kCounterBits; }
 
 // The name of a chunk write [4 sequence used twice]. Ordered as they are applied: an epoch has
 // one primary at a time, and incarnations come from one counter, so a later primary of the same

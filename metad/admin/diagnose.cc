@@ -391,6 +391,17 @@ std::vector<Problem> diagnose(const Facts& facts) {
                  why.empty() ? "no metad leads" : why,
                  {{"what each metad waits for", "lumeofs raft"}}}};
     }
+    // The chunkds are kept out: nothing is known of them, or of chunks.
+    if (facts.adopting)
+        return {{"METADATA_OLD",
+                 "",
+                 "an earlier state of the metadata is being adopted; this ends by itself"}};
+    if (facts.metadata_old) {
+        return {{"METADATA_OLD",
+                 "",
+                 "the metads have an earlier state than the chunkds have obeyed",
+                 {{"the two ways on", "lumeofs explain METADATA_OLD"}}}};
+    }
     look_at_metads(facts, found);
     look_at_chunkds(facts, found);
     look_at_chunks(facts, found);

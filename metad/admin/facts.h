@@ -83,6 +83,7 @@ struct Facts {
     DiskRoom leader_disk;
     bool group_has_room = true;
     bool leaders_fall_silent = false;
+    bool metadata_old = false, adopting = false;
 
     uint64_t chunks = 0, lost_chunks = 0;
     uint64_t doubted_chunks = 0;  // a member may lack its copy; the primary is asking

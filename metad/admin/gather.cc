@@ -215,6 +215,8 @@ Facts gather(const LeaderParts& at,
     facts.group = leader.consensus.status();
     facts.group.leader = leader.consensus.leader();
     facts.leader_disk = leader.disk;
+    facts.metadata_old = leader.directive(Directive::outdated) != nullptr;
+    facts.adopting = leader.directive(Directive::adoption) != nullptr;
     facts.group_has_room = leader.consensus.has_room();
     const auto& silences = leader.consensus.figures().silences;
     facts.leaders_fall_silent =

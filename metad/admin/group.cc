@@ -2,6 +2,7 @@
 // The group of the metads: who belongs to it, who leads, and its log.
 #include "common/base/words.h"
 #include "metad/admin/routes.h"
+#include "metad/service/old_metadata.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -177,7 +178,33 @@ void compact_log(Here& here, const ApiRequest&, const ApiDone& done) {
 }
 
 void recover_group(Here& here, const ApiRequest&, const ApiDone& done) {
-    order_group(here, {GroupOrder::recover, here.self()}, done);
+    order_group(here, {GroupOrder::recover, here.self()}, [=, &here](const ApiAnswer& answer) {
+        if (answer.is_ok()) here.service.adopt_when_leading();
+        done(answer);
+    });
+}
+
+void adopt_metadata(Office& at, const ApiRequest& request, const ApiDone& done) {
+    if (!at.parts.old.stops_service()) {
+        return done(api_error(409,
+                              "conflict",
+                              "no chunkd knows of newer metadata: there is nothing to adopt",
+                              "lumeofs status"));
+    }
+    if (!request.arguments["lost"].flag()) {
+        return done(api_error(409,
+                              "would_lose_data",
+                              "this gives up, for good, all that was made or changed since that "
+                              "state. If the newer disks of the metads are lost, add --lost",
+                              "lumeofs explain METADATA_OLD"));
+    }
+    at.parts.old.adopt([=, &at](const Status& status) {
+        if (!status.is_ok()) return done(api_error(status));
+        done({200,
+              {{"message",
+                "the cluster goes on from this state; `lumeofs status` says when it serves"},
+               {"members", group_json(at.here)["members"]}}});
+    });
 }
 
 }  // namespace lumeofs::metad

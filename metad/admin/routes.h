@@ -25,7 +25,8 @@ AskLeader list_nodes, show_node, set_maintenance, set_decommission, decommission
     remove_node, readmit_node;
 // group.cc: the metads
 AskHere group_status, who_leads, readmit_member, compact_log, recover_group;
-AskLeader list_members, add_member, promote_member, remove_member, transfer_leadership;
+AskLeader list_members, add_member, promote_member, remove_member, transfer_leadership,
+    adopt_metadata;
 // chunks.cc: chunks and files
 AskLeader list_chunks, show_chunk, repair_chunk, show_file;
 // upkeep.cc: work on the whole cluster
@@ -73,6 +74,7 @@ inline constexpr Route kRoutes[] = {
     {"POST /raft/transfer-leadership to", transfer_leadership},
     {"POST /raft/compact", compact_log},
     {"POST /raft/recover", recover_group},
+    {"POST /raft/adopt lost", adopt_metadata},
 
     {"GET /chunks node state limit after", list_chunks},
     {"GET /chunks/*", show_chunk},

@@ -312,6 +312,7 @@ bool Statement::Cursor::next() {
     Db& db = statement_->db_;
     if (db.failed() || statement_->stmt_ == nullptr) return false;
     const int code = sqlite3_step(statement_->stmt_);
+    db.rows_read_ += code == SQLITE_ROW ? 1 : 0;
     if (code == SQLITE_ROW) return true;
     if (code != SQLITE_DONE) {
         db.fail(errc_of(code),

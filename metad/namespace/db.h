@@ -70,6 +70,7 @@ public:
 
     // Rows inserted, updated or deleted on this connection so far.
     uint64_t changes() const;
+    uint64_t rows_read() const { return rows_read_; }  // that statements have given
 
     // Moves the whole WAL into the main file, durably, and empties it. false: failed.
     bool checkpoint();
@@ -105,6 +106,7 @@ private:
     bool writing_ = false;
     bool reading_ = false;
     uint64_t wal_pages_ = 0;
+    uint64_t rows_read_ = 0;
     std::string path_;
     std::string vfs_;
     std::unique_ptr<PageSums> sums_;  // under the files of this connection

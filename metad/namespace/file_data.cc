@@ -77,7 +77,7 @@ std::vector<MapRow> live_range(
     *next = 0;
     std::vector<MapRow> found;
     if (row.chunks == 0) return found;
-    const uint32_t read_max = 8 * limit;
+    const uint32_t read_max = std::min(8 * limit, limit + 256);  // some may be hidden
     const std::vector<MapRow> rows = t.map.range(row.ino, first, last, kBornAny, read_max);
     for (const MapRow& map : rows) {
         if (row.dead_ranges > 0 && t.cleanup.hides(map)) continue;

@@ -69,6 +69,8 @@ struct NodeRow {
 //   mute          or 0    problem code    its end
 //   rebalance                             0: it runs     chunks moved, when it is done
 //   speed                                                Speed of metad/placement/pace.h
+//   outdated                                             the newest generation that chunkds know
+//   adoption                                             the generation that begins
 struct DirectiveRow {
     wire::DirectiveKind kind = {};
     NodeId node = {};

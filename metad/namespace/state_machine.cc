@@ -65,6 +65,8 @@ Status StateMachine::open_database() {
 
 LogIndex StateMachine::applied() const { return LogIndex{tables_->state.applied}; }
 
+uint64_t StateMachine::rows_read() const { return db_->rows_read(); }
+
 uint64_t StateMachine::reusable_bytes() { return db_->free_pages() * Db::kPageBytes; }
 
 uint64_t StateMachine::bytes_since_checkpoint() const { return db_->wal_bytes(); }

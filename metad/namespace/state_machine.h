@@ -82,6 +82,7 @@ public:
     // A running sum over (index, reply) of every command ever applied, kept in the database: O(1)
     // to ask, and different as soon as two nodes answered one command differently.
     uint64_t history() const;
+    uint64_t rows_read() const;  // since the database was opened
     // Everything that must hold between the tables (see invariants.h), and what apply has met since
     // the start that cannot be; one sentence for each break.
     std::vector<std::string> check_invariants();

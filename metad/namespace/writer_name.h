@@ -12,7 +12,8 @@ namespace lumeofs::metad {
 // Requires: the session is live.
 inline SessionId writer_name(const SessionRow& session) {
     if (session.fence_number == 0) return session.id;
-    return SessionId{make_id((1 << kGroupBits) - 1, 0, session.fence_number)};
+    const uint64_t generation = (session.id.value >> kCounterBits) % (1 << kGenerationBits);
+    return SessionId{make_id((1 << kGroupBits) - 1, generation, session.fence_number)};
 }
 
 }  // namespace lumeofs::metad

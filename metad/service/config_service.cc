@@ -13,6 +13,7 @@ namespace {
 
 constexpr Nanos kReportPatience = kSecond;  // a primary that is well meanwhile is tried again
 constexpr Nanos kReportWait = 8 * kSecond;  // by then the client has asked again
+constexpr size_t kAwaitedMax = 64;
 
 constexpr size_t kCondemnedAtOnce = 400;
 constexpr uint32_t kAbsentAtOnce = 1'000;
@@ -232,6 +233,9 @@ void ConfigService::tick() {
     const std::vector<Report> reports = std::move(reports_);
     reports_.clear();
     for (const Report& report : reports) answer_report(report);
+    std::erase_if(awaited_, [this](const auto& one) {
+        return leader_.loop.now() - one.second > kReportWait;
+    });
     write_off_surplus();
 }
 
@@ -257,6 +261,7 @@ std::optional<wire::ConfigChangeT> ConfigService::promotion(const ChunkRow& row)
 void ConfigService::client_report(const wire::ReportChunkT& report,
                                   SessionId session,
                                   std::function<void(Result<wire::MetaReplyT>)> done) {
+    if (awaited_.size() < kAwaitedMax) awaited_[ChunkId{report.chunk}] = leader_.loop.now();
     answer_report({report, session, std::move(done), leader_.loop.now()});
 }
 

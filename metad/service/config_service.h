@@ -70,6 +70,8 @@ public:
     // A node cannot serve any more, or time has passed: looks at who still waits.
     void tick();
     size_t waiting() const { return waits_.size(); }
+    // Chunks that clients have lately asked about, and when: programs wait for them.
+    const std::map<ChunkId, Nanos>& awaited() const { return awaited_; }
 
 private:
     struct Wait {
@@ -105,6 +107,7 @@ private:
         unseen_;  // changes of that epoch without an answer yet
     std::vector<Wait> waits_;
     std::vector<Report> reports_;
+    std::map<ChunkId, Nanos> awaited_;
     std::deque<std::pair<Nanos, ChunkId>>
         surplus_;  // may have absent copies that nobody needs, since then
     bool writing_off_ = false;

@@ -258,6 +258,23 @@ std::optional<wire::ConfigChangeT> Housekeeper::without(NodeId offline,
     return change;
 }
 
+// They get the next free place: their turn may be hours away.
+void Housekeeper::repair_awaited(std::vector<wire::ConfigChangeT>* changes) {
+    for (const auto& [chunk, since] : configs_.awaited()) {
+        const auto row = leader_.state.chunk(chunk);
+        if (!row) continue;
+        const auto dead = std::ranges::find_if(row->members, [this](NodeId node) {
+            return leader_.state_of(node) == wire::NodeState::offline;
+        });
+        if (dead != row->members.end()) {
+            if (auto change = without(*dead, *row, leader_.candidates()))
+                changes->push_back(std::move(*change));
+        } else if (row->members.size() < leader_.state.cluster().min_write_replicas) {
+            repair_page({*row}, changes);
+        }
+    }
+}
+
 // All of them side by side, each from where its last turn ended: one of which nothing can be moved
 // must not hold up the others.
 void Housekeeper::replace_offline(std::vector<wire::ConfigChangeT>* changes) {
@@ -353,6 +370,7 @@ void Housekeeper::repair(bool beat) {
     forget_ended_copies();
     std::vector<wire::ConfigChangeT> changes;
     seek_holders(&changes);
+    repair_awaited(&changes);
     const uint32_t wanted = leader_.state.cluster().default_replicas;
     for (uint32_t members = 1; members < wanted && changes.size() < kChunksPerBeat; ++members) {
         const auto first = leader_.state.under_replicated(members, ChunkId{}, kChunksPerBeat);

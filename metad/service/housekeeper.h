@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Housekeeper: what the leader does on its own, a bounded bit every beat: frees unlinked files that
 // nobody has open, cuts tails, works through clean-ups, and repairs: promotes where the primary is
-// gone, fills new or returning replicas (fewest copies first), gives up on joiners that died, moves
-// replicas away from nodes that stay offline. Garbage is handed out with heartbeats (node_service).
-// What repair leaves of the rate goes to the moves that administrators have asked for (mover.h).
+// gone, fills new or returning replicas (first for programs that wait, then fewest copies), gives
+// up on joiners that died, moves replicas away from nodes that stay offline. Garbage is handed out
+// with heartbeats (node_service). What repair leaves of the rate goes to the moves that
+// administrators have asked for (mover.h).
 //
 // A node whose disk is gone (`lumeofs node readmit`) is first taken out of every configuration that
 // has another member, then the next data directory that registers is its: until then nobody may
@@ -46,6 +47,7 @@ private:
     std::optional<wire::ConfigChangeT> elsewhere(const ChunkRow& row);
     std::optional<wire::ConfigChangeT> seek_holder(const ChunkRow& row);
     void seek_holders(std::vector<wire::ConfigChangeT>* changes);
+    void repair_awaited(std::vector<wire::ConfigChangeT>* changes);
     void replace_offline(std::vector<wire::ConfigChangeT>* changes);
     std::optional<wire::ConfigChangeT> without(NodeId offline,
                                                const ChunkRow& row,

@@ -263,7 +263,7 @@ wire::NodeState Leader::state_of(NodeId id) const {
     if (usable(id)) return wire::NodeState::online;
     if (directive(Directive::maintenance, id)) return wire::NodeState::maintenance;
     if (it->second.given_up || directive(Directive::removed, id)) return wire::NodeState::offline;
-    const Nanos heard = it->second.last_beat != 0 ? it->second.last_beat : since;
+    const Nanos heard = std::max(it->second.last_beat, listens_since);
     const Nanos silent = loop.now() - heard;
     if (it->second.goodbye && silent < settings.maintenance) return wire::NodeState::maintenance;
     if (!it->second.goodbye && silent < settings.node_timeout) return wire::NodeState::suspect;
@@ -330,7 +330,7 @@ std::vector<Candidate> Leader::candidates() const {
         const bool may_have_room = node.last_beat == 0 || node.free_bytes >= kChunkSize;
         // Whether it died or was stopped: a restart is waited for, not the end of a long
         // maintenance.
-        const Nanos heard = node.last_beat != 0 ? node.last_beat : since;
+        const Nanos heard = std::max(node.last_beat, listens_since);
         const bool restarts = !usable(row.id) && loop.now() - heard < settings.node_timeout;
         result.push_back({row.id,
                           row.zone,

@@ -135,6 +135,7 @@ public:
     Prng prng;
     const Nanos since;  // when this leadership began
     const Term term;
+    Nanos listens_since = since;  // to chunkds: their silence counts from here
 
     Complaints complaints;
     std::map<SessionId, LiveSession> sessions;

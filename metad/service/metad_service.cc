@@ -32,8 +32,10 @@ struct MetadService::Leadership {
           marks(*leader, configs),
           copies(*leader, configs),
           names(*leader, sessions, [this] { marks.tick_soon(); }),
+          old(*leader, sessions),
           nodes(*leader,
                 configs,
+                old,
                 {[this] { sessions.tick(); },
                  [this](NodeId node, ChunkId chunk, Epoch epoch) {
                      marks.adopted(node, chunk, epoch);
@@ -49,6 +51,7 @@ struct MetadService::Leadership {
         quick.repeat(kQuickTick, [this] {
             configs.tick();
             sessions.tick();
+            old.tick();
             housekeeper.move();
         });
         slow.repeat(kBeat, [this] {
@@ -64,6 +67,7 @@ struct MetadService::Leadership {
     MarkTrimmer marks;
     CopyChecks copies;
     NamespaceService names;
+    OldMetadata old;
     NodeService nodes;
     Housekeeper housekeeper;
     Timer quick;
@@ -102,7 +106,8 @@ std::optional<LeaderParts> MetadService::leadership() {
     return LeaderParts{*leadership_->leader,
                        leadership_->sessions,
                        leadership_->housekeeper.mover(),
-                       leadership_->copies};
+                       leadership_->copies,
+                       leadership_->old};
 }
 
 void MetadService::keep_with_leadership(std::shared_ptr<void> part) {
@@ -122,6 +127,9 @@ void MetadService::leadership_changed(bool ready) {
     leadership_->leader->disk = disk_;
     leadership_->leader->requests = requests_;
     if (!state_.is_bootstrapped()) return bootstrap();
+    if (adopts_next_) {
+        leadership_->old.adopt([this](const Status& status) { adopts_next_ = !status.is_ok(); });
+    }
     greet();
 }
 
@@ -206,7 +214,11 @@ void MetadService::on_request(RpcPeer& peer, RpcRequest request) {
     if (!leadership_ || !state_.is_bootstrapped()) return refuse(request);
     // Held for the call: an answer that is given inside may end this leadership.
     const std::shared_ptr<Leadership> leadership = leadership_;
-    if (method == Method::query) {
+    const bool of_client =
+        method == Method::query || method == Method::mutation || method == Method::session;
+    if (of_client && leadership->old.stops_service()) {
+        request.responder.reply_ok(error_reply(Errc::unavailable, OldMetadata::kRefusal));
+    } else if (method == Method::query) {
         leadership->names.handle_query(request);
     } else if (method == Method::mutation) {
         leadership->names.handle_mutation(request);

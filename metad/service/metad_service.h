@@ -15,6 +15,7 @@ namespace lumeofs::metad {
 
 class CopyChecks;
 class Mover;
+class OldMetadata;
 class SessionService;
 
 // The parts of a leadership that administration looks at (metad/admin). Good while it lasts:
@@ -24,6 +25,7 @@ struct LeaderParts {
     SessionService& sessions;
     const Mover& mover;
     CopyChecks& copies;
+    OldMetadata& old;
 };
 
 class MetadService {
@@ -38,6 +40,8 @@ public:
     void set_peers(std::function<void(const std::function<void(RpcPeer&)>&)> for_each_peer);
 
     void set_disk(const DiskRoom& disk);
+    // The group goes on from one disk, which may lack the last changes: see old_metadata.h.
+    void adopt_when_leading() { adopts_next_ = true; }
 
     const RequestStats& requests() const { return *requests_; }
     const ServiceSettings& settings() const { return settings_; }
@@ -66,6 +70,7 @@ private:
     std::function<void(const std::function<void(RpcPeer&)>&)> for_each_peer_;
     std::shared_ptr<Leadership> leadership_;
     DiskRoom disk_;
+    bool adopts_next_ = false;
 };
 
 }  // namespace lumeofs::metad

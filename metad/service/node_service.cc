@@ -76,12 +76,28 @@ void NodeService::handle(const std::shared_ptr<RpcPeer>& peer, const RpcRequest&
         }));
 }
 
+// An outdated leader gives no lease and no order. The chunkd goes back to its registration.
+Errc NodeService::judge_standing(const wire::NodeOpUnion& op) {
+    const auto* start = op.AsRegister();
+    const auto* beat = op.AsHeartbeat();
+    if (start) old_.compare(NodeId{start->node}, start->obeyed.get());
+    if (beat) old_.compare(NodeId{beat->node}, beat->obeyed.get());
+    if (old_.stops_service())
+        return start ? Errc::conflict : beat ? Errc::fenced : Errc::unavailable;
+    const bool of_earlier =
+        beat && generation_of(Incarnation{beat->incarnation}) != old_.standing().generation();
+    return of_earlier ? Errc::fenced : Errc::ok;
+}
+
 void NodeService::dispatch(const std::shared_ptr<RpcPeer>& peer,
                            const wire::NodeRequestT& request,
                            const Responder& responder) {
     const auto answer = [responder](const wire::ConfigReplyT& reply) {
         responder.reply_ok(wire::encode<wire::ConfigReply>(reply));
     };
+    if (const Errc refused = judge_standing(request.op); refused != Errc::ok) {
+        return responder.reply_ok(error_for(request, refused, OldMetadata::kRefusal, {}, ""));
+    }
     if (const auto* op = request.op.AsRegister()) {
         register_node(peer, *op, responder);
     } else if (const auto* beat = request.op.AsHeartbeat()) {
@@ -224,6 +240,7 @@ void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
     wire::HeartbeatReplyT reply;
     reply.sent_ns = op.sent_ns;
     reply.term = leader_.term.value;
+    reply.standing = std::make_unique<wire::Standing>(old_.standing());
     reply.leader = leader_.settings.self.value;
     reply.cluster_time_ns = leader_.cluster_time();
     reply.nodes_version = leader_.state.nodes_version();

@@ -10,6 +10,7 @@
 
 #include "metad/service/config_service.h"
 #include "metad/service/leader.h"
+#include "metad/service/old_metadata.h"
 
 namespace lumeofs::metad {
 
@@ -23,8 +24,8 @@ public:
         // The primary has asked the members, by the order of this number.
         std::function<void(NodeId, ChunkId, uint64_t)> checked;
     };
-    NodeService(Leader& leader, ConfigService& configs, Events events)
-        : leader_(leader), configs_(configs), events_(std::move(events)) {}
+    NodeService(Leader& leader, ConfigService& configs, OldMetadata& old, Events events)
+        : leader_(leader), configs_(configs), old_(old), events_(std::move(events)) {}
 
     void handle(const std::shared_ptr<RpcPeer>& peer, const RpcRequest& request);
     void peer_closed(const RpcPeer* peer);
@@ -39,6 +40,7 @@ private:
     void dispatch(const std::shared_ptr<RpcPeer>& peer,
                   const wire::NodeRequestT& request,
                   const Responder& responder);
+    Errc judge_standing(const wire::NodeOpUnion& op);
     void register_node(const std::shared_ptr<RpcPeer>& peer,
                        const wire::RegisterT& op,
                        const Responder& responder);
@@ -60,6 +62,7 @@ private:
 
     Leader& leader_;
     ConfigService& configs_;
+    OldMetadata& old_;
     Events events_;
 };
 

@@ -106,6 +106,9 @@ void Cluster::start(Process& process) {
     if (process.loop != nullptr || process.gone) return;
     if (process.disk && !process.disk->powered()) process.disk->power_on();
     ++process.starts;
+    // In a quarter of the runs each start is an upgrade, or the way back.
+    network.newer.erase(process.id);
+    if (seed_ % 4 == 3 && (process.id + process.starts) % 2 == 0) network.newer.insert(process.id);
     process.started_at = world.now();
     loops_.push_back(std::make_unique<SimLoop>(world, process.id, process.skew));
     process.loop = loops_.back().get();

@@ -116,7 +116,12 @@ public:
                  const Hello& hello,
                  Nanos deadline,
                  Done done) override {
-        network_.dial(process_, loop_, address, hello, deadline, std::move(done));
+        network_.dial(process_,
+                      loop_,
+                      address,
+                      network_.as_said_by(process_, hello),
+                      deadline,
+                      std::move(done));
     }
     Result<std::unique_ptr<Listener>> listen(
         const std::string& address,
@@ -314,6 +319,13 @@ void SimNetwork::process_died(ProcessId process, bool silently) {
     }
 }
 
+Hello SimNetwork::as_said_by(ProcessId process, Hello hello) const {
+    if (!newer.contains(process)) return hello;
+    ++hello.protocol_revision;
+    hello.features |= uint64_t{1} << 63;
+    return hello;
+}
+
 void SimNetwork::dial(ProcessId from,
                       Loop& loop,
                       const std::string& address,
@@ -346,7 +358,7 @@ void SimNetwork::dial(ProcessId from,
             if (!listening->open || far->loop == nullptr) {
                 return fail(Status(Errc::disconnected, "nobody listens on " + address));
             }
-            const Hello own = listening->hello();
+            const Hello own = as_said_by(listening->process, listening->hello());
             Status status = check_hello(own, hello);
             if (status.is_ok() && listening->check) status = listening->check(hello);
             if (!status.is_ok()) return fail(status.with_context("refused by " + address));

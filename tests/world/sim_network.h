@@ -54,6 +54,8 @@ public:
     std::unique_ptr<Transport> transport(ProcessId process, Loop& loop);
 
     NetworkFaults faults;
+    // These processes are of the next release: they offer one more revision of the protocol.
+    std::set<ProcessId> newer;
     // Sees every frame that is sent, and may change it.
     std::function<Fate(ProcessId from, ProcessId to, Frame& frame)> inspect;
     void block(ProcessId from, ProcessId to) { blocked_.insert({from, to}); }
@@ -75,6 +77,7 @@ private:
     friend class SimListener;
     using SidePtr = std::shared_ptr<Side>;
 
+    Hello as_said_by(ProcessId process, Hello hello) const;
     Nanos latency();
     void send(const SidePtr& from, const SidePtr& to, Frame frame, uint64_t bytes);
     void deliver(const SidePtr& to, Nanos when, Frame frame, uint64_t bytes);

@@ -23,6 +23,7 @@ Reply bootstrap(OpContext& ctx, const wire::ApplyBootstrapT& op) {
                      op.generation,
                      op.default_replicas,
                      op.min_write_replicas};
+    state.incarnation = std::max(state.incarnation, make_epoch(op.generation, 0).value);
     if (!state.bootstrapped) {
         InodeRow root;
         root.ino = kRootInode;

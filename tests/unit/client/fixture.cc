@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tests/unit/client/fixture.h"
 
+#include "common/admin/router.h"
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
 #include "common/wire/write_name.h"
@@ -217,16 +218,38 @@ void Cluster::empty_disks() {
     for (auto& process : servers_->processes()) process->disk->set_capacity(kPlenty);
 }
 
-std::function<void()> Cluster::disks_of_now() {
-    std::vector<std::shared_ptr<const sim::SimDisk::Image>> images;
-    for (size_t i = 0; i < kChunkds; ++i) images.push_back(servers_->chunkd(i).disk->image());
+std::function<void()> Cluster::disks_of_now() { return images_of(metads_.size(), kChunkds); }
+std::function<void()> Cluster::metads_of_now() { return images_of(0, metads_.size()); }
+
+std::function<void()> Cluster::images_of(size_t first, size_t count) {
+    std::vector<std::pair<sim::Process*, std::shared_ptr<const sim::SimDisk::Image>>> images;
+    for (size_t i = first; i < first + count; ++i) {
+        sim::Process* process = servers_->processes()[i].get();
+        images.emplace_back(process, process->disk->image());
+    }
     return [this, images] {
-        for (size_t i = 0; i < kChunkds; ++i) {
-            servers_->crash(servers_->chunkd(i), true);
-            servers_->chunkd(i).disk->restore(*images[i]);
+        for (const auto& [process, image] : images) {
+            servers_->crash(*process, true);
+            process->disk->restore(*image);
         }
-        for (size_t i = 0; i < kChunkds; ++i) start_chunkd(i);
+        for (const auto& [process, image] : images) servers_->start(*process);
     };
+}
+
+void Cluster::empty_metad(size_t i) {
+    kill_metad(i);
+    servers_->metad(i).disk->lose_tree("/data");
+    start_metad(i);
+}
+
+ApiAnswer Cluster::admin(const ApiRequest& request, size_t metad) {
+    std::optional<ApiAnswer> answer;
+    sim::Process& asked = servers_->metad(metad);
+    asked.loop->post([&] {
+        asked.metad->admin().answer(request, [&](const ApiAnswer& given) { answer = given; });
+    });
+    LFS_ASSERT(run_until([&] { return answer.has_value(); }));
+    return *answer;
 }
 
 wire::AttrT Cluster::committed(InodeId ino) {

@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "client/vfs.h"
+#include "common/admin/api.h"
 #include "common/wire/messages.h"
 #include "common/wire/method.h"
 #include "tests/world/sim_loop.h"
@@ -116,6 +117,10 @@ public:
     void empty_disks();
     // Called, it lets the chunkds come back with the disks that they have now.
     std::function<void()> disks_of_now();
+    std::function<void()> metads_of_now();  // likewise
+    void empty_metad(size_t i);
+    ApiAnswer admin(const ApiRequest& request) { return admin(request, leader()); }
+    ApiAnswer admin(const ApiRequest& request, size_t metad);
     std::vector<wire::NodeAddressT> chunkds();
     static uint64_t chunkd_id(size_t i) { return 11 + i; }
     static constexpr size_t kChunkds = 3;
@@ -138,6 +143,7 @@ public:
 private:
     explicit Cluster(std::unique_ptr<sim::Cluster> servers, uint64_t seed);
     metad::MetadServer& leading();
+    std::function<void()> images_of(size_t first, size_t count);  // of the processes
 
     std::unique_ptr<sim::Cluster> servers_;
     std::vector<std::string> metads_;

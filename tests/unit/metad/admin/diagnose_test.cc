@@ -35,6 +35,7 @@ const std::map<std::string_view, void (*)(Facts&)> kCauses = {
          for (auto& node : f.chunkds) node.free_bytes = 0;
      }},
     {"METADATA_FULL", [](Facts& f) { f.group_has_room = false; }},
+    {"METADATA_OLD", [](Facts& f) { f.metadata_old = true; }},
     {"METADATA_LOW", [](Facts& f) { f.group.members[1].disk_full = true; }},
     {"METAD_DOWN", [](Facts& f) { f.group.members[1].silent_for = kMinute; }},
     {"METAD_REPLACED", [](Facts& f) { f.group.members[1].came_back_empty = true; }},

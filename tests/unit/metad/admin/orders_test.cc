@@ -59,4 +59,23 @@ TEST_CASE("a dead chunkd is not simply removed while the copies online are known
     CHECK(t.box.admin(remove).is_ok());
 }
 
+TEST_CASE("after two deaths the chunk that a program waits for gets the next free place") {
+    OneChunk t;
+    const InodeId large{t.box.fs.big_file(kRoot, "large", 2'000 * kChunkSize)};
+    const auto last = [&] { return *t.box.fs.sm->chunk_at(large, 1'999); };
+    t.nodes.push_back(std::make_unique<BoxChunkd>(t.box, 14));
+    t.node(last().members[1].value).reset();
+    t.node(last().members[2].value).reset();
+    wire::ReportChunkT report;
+    report.chunk = last().id.value;
+    report.ino = large.value;
+    report.index = 1'999;
+    for (int i = 0; i < 35 && !last().joiner; ++i) {
+        t.client.renew();
+        t.client.session(report);
+        pass(t, 1);
+    }
+    CHECK(last().joiner == NodeId{14});
+}
+
 }  // namespace lumeofs::metad

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/service/old_metadata.h"
+
+#include "common/base/log.h"
+#include "common/base/words.h"
+#include "metad/service/config_service.h"
+
+namespace lumeofs::metad {
+namespace {
+constexpr uint32_t kRaisedAtOnce = 200;
+}  // namespace
+
+bool OldMetadata::stops_service() const {
+    return proposed_ > 0 || leader_.directive(Directive::outdated) ||
+           leader_.directive(Directive::adoption);
+}
+
+wire::Standing OldMetadata::standing() const {
+    return {leader_.state.cluster().generation, leader_.term.value, leader_.state.applied().value};
+}
+
+void OldMetadata::compare(NodeId node, const wire::Standing* obeyed) {
+    const wire::Standing own = standing();
+    if (obeyed == nullptr || obeyed->generation() < own.generation()) return;
+    const uint64_t known = obeyed->term() == own.term() ? own.index() : first_index_;
+    if (obeyed->generation() == own.generation() && obeyed->term() <= own.term() &&
+        obeyed->index() <= known) {
+        return;
+    }
+    const DirectiveRow* found = leader_.directive(Directive::outdated);
+    if (proposed_ > 0 || (found && found->amount >= obeyed->generation())) return;
+    LFS_LOG(error,
+            "{} has obeyed generation {}, term {}, entry {}; this leader began with generation {}, "
+            "term {}, entry {}: {}",
+            chunkd_name(node),
+            obeyed->generation(),
+            obeyed->term(),
+            obeyed->index(),
+            own.generation(),
+            own.term(),
+            first_index_,
+            kRefusal);
+    decide(Directive::outdated, obeyed->generation(), {});
+}
+
+void OldMetadata::adopt(std::function<void(Status)> done) {
+    if (leader_.directive(Directive::adoption)) return done(Status());
+    const DirectiveRow* found = leader_.directive(Directive::outdated);
+    const uint64_t last = std::max(standing().generation(), found ? found->amount : 0);
+    if (last >= (1u << kGenerationBits) - 1) {
+        return done(Status(Errc::conflict, "all 64 generations of this cluster are used up"));
+    }
+    decide(Directive::adoption, last + 1, std::move(done));
+}
+
+void OldMetadata::decide(Directive kind, uint64_t generation, std::function<void(Status)> done) {
+    ++proposed_;
+    leader_.direct({.kind = kind, .amount = generation}, [this, done](const Status& status) {
+        --proposed_;
+        if (done) done(status);
+    });
+}
+
+void OldMetadata::tick() {
+    const DirectiveRow* adoption = leader_.directive(Directive::adoption);
+    if (adoption == nullptr || proposed_ > 0) return;
+    if (adoption->amount > standing().generation()) return begin_generation(adoption->amount);
+    // Also sessions that this metadata does not know have leases.
+    if (leader_.loop.now() - leader_.since < leader_.settings.client_lease) return;
+    if (leader_.sessions.empty()) return raise_epochs();
+    for (const SessionRow& row : leader_.state.sessions()) {
+        const LiveSession* session = leader_.session(row.id);
+        if (session && !session->evicted) sessions_.evict(row.id, [] {});
+    }
+}
+
+void OldMetadata::begin_generation(uint64_t generation) {
+    const ClusterRow cluster = leader_.state.cluster();
+    wire::ApplyBootstrapT command;
+    command.cluster_id_high = cluster.cluster_id_high;
+    command.cluster_id_low = cluster.cluster_id_low;
+    command.generation = static_cast<uint32_t>(generation);
+    command.default_replicas = cluster.default_replicas;
+    command.min_write_replicas = cluster.min_write_replicas;
+    raised_to_ = {};
+    wire::CommandOpUnion op;
+    op.Set(std::move(command));
+    step(std::move(op));
+}
+
+// A page is left when none of its chunks has an old epoch. The last step ends the directives.
+void OldMetadata::raise_epochs() {
+    const auto rows = leader_.state.chunks(raised_to_, kRaisedAtOnce);
+    wire::ApplyConfigChangesT command;
+    for (const ChunkRow& row : rows) {
+        if (generation_of(row.epoch) == standing().generation()) continue;
+        command.changes.push_back(std::make_unique<wire::ConfigChangeT>(change_of(row)));
+        command.changes.back()->joiner = 0;
+    }
+    wire::CommandOpUnion op;
+    if (rows.empty()) {
+        wire::ApplyDirectiveT end;
+        end.kind =
+            leader_.directive(Directive::outdated) ? Directive::outdated : Directive::adoption;
+        end.withdraw = true;
+        op.Set(std::move(end));
+    } else if (command.changes.empty()) {
+        raised_to_ = rows.back().id;
+        return leader_.loop.post(leader_.guarded([this] { tick(); }));
+    } else {
+        op.Set(std::move(command));
+    }
+    step(std::move(op));
+}
+
+void OldMetadata::step(wire::CommandOpUnion op) {
+    // The chunkds were kept out. They are not dead, and their chunks are not to be moved.
+    leader_.listens_since = leader_.loop.now();
+    ++proposed_;
+    leader_.propose(std::move(op), [this](const Result<wire::MetaReplyT>& reply) {
+        --proposed_;
+        if (reply && reply->errc == 0) tick();
+    });
+}
+
+}  // namespace lumeofs::metad
