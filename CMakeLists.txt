@@ -58,6 +58,7 @@ find_package(doctest REQUIRED)
 find_library(NNG_LIBRARY nng REQUIRED)
 find_library(PROMETHEUS_LIBRARY prometheus-cpp-core REQUIRED)
 find_library(MICROHTTPD_LIBRARY microhttpd REQUIRED)
+find_library(TCMALLOC_LIBRARY tcmalloc REQUIRED)
 find_program(FLATC flatc REQUIRED)
 
 include_directories(${CMAKE_SOURCE_DIR})
@@ -102,6 +103,13 @@ foreach(room schema common metad chunkd client fuse mount-helper http cli tests/
         add_subdirectory(${room})
     endif()
 endforeach()
+
+# Sanitizers bring an allocator of their own.
+if(NOT LUMEO_SANITIZE)
+    foreach(program lumeofs-metad lumeofs-chunkd lumeofs-fuse lumeo_sim)
+        target_link_libraries(${program} PRIVATE ${TCMALLOC_LIBRARY})
+    endforeach()
+endif()
 
 # Defined only where planted bugs are: all other objects are those of an ordinary build.
 if(LUMEO_PLANTED_BUGS)

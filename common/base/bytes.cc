@@ -6,6 +6,7 @@
 #include <cstdlib>
 #include <mutex>
 
+#include <sys/mman.h>
 #include "common/base/assert.h"
 
 namespace lumeofs {
@@ -13,13 +14,15 @@ namespace {
 
 static_assert(std::endian::native == std::endian::little, "formats are read in place");
 
-// Free lists of blocks by power of two, 64 KiB to 8 MiB, so that bulk buffers are warm memory.
-// Bounded: what does not fit is given back to the system.
+// Free lists of blocks by power of two, 64 KiB to 8 MiB, so that bulk buffers are warm memory. They
+// lie in huge pages: a direct read or write of one is then one piece for the disk, not 256.
+// Bounded: more blocks than these come from the system, and go back to it.
 class Pool {
 public:
     static constexpr size_t kSmallest = 64 * 1024;
     static constexpr size_t kClasses = 8;
     static constexpr size_t kKeptPerClassBytes = 32u << 20;
+    static constexpr size_t kHugePage = 2u << 20;
 
     static size_t class_of(size_t size) {
         size_t index = 0;
@@ -30,21 +33,30 @@ public:
     uint8_t* take(size_t index) {
         std::lock_guard lock(mutex_);
         auto& list = free_[index];
+        if (list.empty()) grow(index);
         if (list.empty()) return nullptr;
         uint8_t* block = list.back();
         list.pop_back();
         return block;
     }
 
-    bool give(size_t index, uint8_t* block) {
+    void give(size_t index, uint8_t* block) {
         std::lock_guard lock(mutex_);
-        auto& list = free_[index];
-        if ((list.size() + 1) * (kSmallest << index) > kKeptPerClassBytes) return false;
-        list.push_back(block);
-        return true;
+        free_[index].push_back(block);
     }
 
 private:
+    void grow(size_t index) {
+        if (bytes_[index] >= kKeptPerClassBytes) return;
+        const size_t block = kSmallest << index, bytes = std::max(block, kHugePage);
+        auto* slab = static_cast<uint8_t*>(std::aligned_alloc(kHugePage, bytes));
+        LFS_ASSERT(slab != nullptr);
+        madvise(slab, bytes, MADV_HUGEPAGE);  // a wish
+        bytes_[index] += bytes;
+        for (size_t at = 0; at < bytes; at += block) free_[index].push_back(slab + at);
+    }
+
+    std::array<size_t, kClasses> bytes_ = {};
     std::mutex mutex_;
     std::array<std::vector<uint8_t*>, kClasses> free_;
 };
@@ -67,12 +79,10 @@ Buffer Buffer::allocate(size_t size) {
     Buffer buffer;
     if (size == 0) return buffer;
     size_t index = Pool::class_of(size);
-    if (size >= Pool::kSmallest && index < Pool::kClasses) {
-        uint8_t* block = pool().take(index);
-        if (!block) block = raw_allocate(Pool::kSmallest << index);
-        buffer.block_ = std::shared_ptr<uint8_t>(block, [index](uint8_t* p) {
-            if (!pool().give(index, p)) std::free(p);
-        });
+    const bool bulk = size >= Pool::kSmallest && index < Pool::kClasses;
+    if (uint8_t* block = bulk ? pool().take(index) : nullptr) {
+        buffer.block_ =
+            std::shared_ptr<uint8_t>(block, [index](uint8_t* p) { pool().give(index, p); });
     } else {
         buffer.block_ =
             std::shared_ptr<uint8_t>(raw_allocate(size), [](uint8_t* p) { std::free(p); });

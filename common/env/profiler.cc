@@ -50,7 +50,7 @@ Result<std::string> heap_profile() {
     if (instance == nullptr || std::getenv("TCMALLOC_SAMPLE_PARAMETER") == nullptr) {
         return Status(Errc::nosys,
                       "this daemon takes no samples of its memory: start it with "
-                      "LD_PRELOAD=libtcmalloc.so.4 TCMALLOC_SAMPLE_PARAMETER=524288");
+                      "TCMALLOC_SAMPLE_PARAMETER=524288");
     }
     std::string profile;
     instance()->GetHeapSample(&profile);

@@ -9,7 +9,6 @@
 //   --planted-bugs      each planted bug that is known to be caught, or --bug NAME; --seeds: how
 //                       many are tried
 // Exit status: 0 if all went as it should.
-#include <malloc.h>
 #include <sys/time.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -323,10 +322,6 @@ bool parse(int argc, char** argv, Args* args) {
 }  // namespace
 
 int main(int argc, char** argv) {
-    // Memory that was touched once stays: page faults took a fifth of the time.
-    mallopt(M_MMAP_THRESHOLD, 1 << 30);
-    mallopt(M_TRIM_THRESHOLD, INT_MAX);
-    mallopt(M_TOP_PAD, 64 << 20);
     Args args;
     if (!parse(argc, argv, &args)) {
         std::fprintf(stderr,
