@@ -30,7 +30,8 @@ struct ChunkdConfig {
     uint64_t wal_max_size = uint64_t{256} << 20;
     uint32_t max_concurrent_writes = 100;
     uint64_t read_cache_size = uint64_t{128} << 20;
-    uint32_t scrub_rate_mbps = 0;       // 0 = no scrub in the background
+    uint32_t scrub_rate_mbps = 10;      // 0 = no scrub in the background
+    Nanos scrub_pause = kDay;           // not in the file
     Nanos gc_delay = 86'400 * kSecond;  // removed chunks stay in the trash this long [18]
     LogOptions log;
     std::string remark;  // for the log, about what the file says

@@ -91,6 +91,7 @@ Status ChunkdServer::start() {
     on.fill_heartbeat = [this](wire::HeartbeatT* beat) {
         duties_->fill_heartbeat(beat);
         beat->obeyed = obeyed_by(*identity_);
+        if (upkeep_) beat->damaged_copies = upkeep_->damaged_copies();
         if (requests_.lately().count > 0) beat->disk_p99_ns = store_->disk_p99();
     };
     on.on_beat = [this](const wire::HeartbeatReplyT& reply) {
@@ -231,12 +232,14 @@ void ChunkdServer::registered(const wire::RegisterReplyT& reply) {
     driver_->start(incarnation_, reply.min_write_replicas, ChunkId{reply.last_chunk});
     peers_->learn(reply.nodes);
     if (upkeep_) return;
-    upkeep_ = std::make_unique<Upkeep>(
-        env_.loop,
-        *store_,
-        *driver_,
-        prng_.fork("upkeep"),
-        Upkeep::Options{config_.scrub_rate_mbps * kMegabyte, config_.gc_delay});
+    upkeep_ = std::make_unique<Upkeep>(env_.loop,
+                                       *store_,
+                                       *driver_,
+                                       prng_.fork("upkeep"),
+                                       Upkeep::Options{config_.scrub_rate_mbps * kMegabyte,
+                                                       config_.gc_delay,
+                                                       config_.scrub_pause,
+                                                       [this] { duties_->report_holdings(); }});
     admin_->begin_serving(*driver_, *upkeep_);
 }
 

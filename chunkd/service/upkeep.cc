@@ -21,9 +21,10 @@ Upkeep::Upkeep(
       options_(options),
       purging_(loop),
       scrubbing_(loop),
-      mending_(loop) {
+      mending_(loop),
+      index_(loop, store, driver, options.copies_gone) {
     purging_.start(kSecond, [this] { purge(); });
-    scrubbing_.start(0, [this] { scrub(); });
+    scrubbing_.start(options.scrub_pause / 24, [this] { scrub(); });
     mending_.start(kSecond, [this] { mend_again(); });
 }
 
@@ -94,7 +95,8 @@ void Upkeep::scrub() {
         round_.byte_rate.add(blocks * kBlockSize, began);
     }
     const Nanos took = loop_.now() - began;
-    scrubbing_.start(std::max(kScrubEvery - took, took), [this] { scrub(); });
+    const Nanos pause = store_.scrub_rounds() == rounds ? 0 : options_.scrub_pause;
+    scrubbing_.start(std::max({kScrubEvery - took, took, pause}), [this] { scrub(); });
 }
 
 }  // namespace lumeofs::chunkd

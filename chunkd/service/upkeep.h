@@ -6,6 +6,7 @@
 #pragma once
 
 #include "chunkd/replication/driver.h"
+#include "chunkd/service/index_check.h"
 #include "common/base/prng.h"
 #include "common/env/own_loop.h"
 
@@ -16,6 +17,8 @@ public:
     struct Options {
         uint64_t scrub_bytes_per_second = 0;  // in the background; 0: only when somebody asks
         Nanos trash_delay = 0;
+        Nanos scrub_pause = 0;  // between two rounds; the first begins after a 24th of it
+        Task copies_gone;
     };
     struct Round {  // of the scrub, that somebody has asked for
         bool running = false;
@@ -33,6 +36,7 @@ public:
            Options options);
 
     void mend(const store::BadBlock& bad);  // in a later task
+    uint64_t damaged_copies() const { return index_.damaged(); }
 
     void verify_all(uint64_t bytes_per_second);  // of a round that runs it changes the rate
     const Round& round() const { return round_; }
@@ -57,6 +61,7 @@ private:
     Nanos emptied_at_ = 0;
     uint64_t purged_ = 0;
     Timer purging_, scrubbing_, mending_;
+    IndexCheck index_;
 };
 
 }  // namespace lumeofs::chunkd

@@ -25,9 +25,9 @@ void Page::set_unit(uint32_t unit, uint32_t home_unit) {
     while (!units_.empty() && units_.back() == kNoUnit) units_.pop_back();
 }
 
-std::unique_ptr<Page> Page::lost() {
+std::unique_ptr<Page> Page::lost(uint32_t blocks) {
     auto page = std::make_unique<Page>();
-    page->sums_.assign(kBlocksPerPage, UINT64_MAX);
+    page->sums_.assign(std::min(blocks, kBlocksPerPage), kUnknownSum);
     return page;
 }
 

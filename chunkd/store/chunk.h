@@ -25,7 +25,8 @@
 
 namespace lumeofs::store {
 
-inline constexpr uint64_t kHole = 0;  // as a stored checksum
+inline constexpr uint64_t kHole = 0;                 // as a stored checksum
+inline constexpr uint64_t kUnknownSum = UINT64_MAX;  // its table was lost
 
 // The checksum stored for a block; never kHole.
 inline uint64_t stored_sum(uint64_t plain, ChunkId chunk, uint32_t block) {
@@ -71,7 +72,7 @@ public:
     Bytes encode(uint32_t number, uint64_t trash) const;
     static Result<std::unique_ptr<Page>> decode(View body, uint32_t number);
     // The table could not be read: each block has a checksum that nothing has, and no place.
-    static std::unique_ptr<Page> lost();
+    static std::unique_ptr<Page> lost(uint32_t blocks);
 
 private:
     std::vector<uint64_t> sums_;

@@ -425,6 +425,11 @@ std::vector<BadBlock> ChunkStore::scrub(uint32_t max_blocks) {
     return out;
 }
 
+Result<std::vector<uint32_t>> ChunkStore::check_tables(ChunkId chunk) {
+    LFS_ASSIGN(Disk * disk, usable_disk_of(chunk));
+    return disk->scrub().check_tables(chunk);
+}
+
 void ChunkStore::scrub_anew() {
     scrub_disk_ = 0;
     for (const auto& disk : disks_) disk->scrub().begin_anew();

@@ -184,6 +184,9 @@ public:
     uint64_t scrub_rounds() const;
     uint64_t scrubbed_chunks() const;  // ever
     void scrub_anew();                 // the round begins again
+    // Reads what the index has of the chunk, and no data. Returns the blocks whose table is lost.
+    // not_found: its own record is damaged, and the copy is gone.
+    Result<std::vector<uint32_t>> check_tables(ChunkId chunk);
     // Bad blocks that were met and not written again since, and how many were ever dropped from the
     // list because it was full.
     std::vector<BadBlock> quarantine() const;

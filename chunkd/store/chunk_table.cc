@@ -69,7 +69,8 @@ Status ChunkTable::load_pages(Chunk& chunk, uint32_t first_block, uint32_t end_b
         auto body = index_.read(chunk.page_at[number], IndexKind::page, chunk.meta.chunk.value);
         if (body.code() == Errc::corrupt) {  // all of its blocks are bad; other members have them
             LFS_LOG(error, "disk {}: {}", health_.disk(), body.status().to_string());
-            chunk.pages[number] = Page::lost();
+            const auto end = static_cast<uint32_t>((chunk.meta.length + kBlock - 1) / kBlock);
+            chunk.pages[number] = Page::lost(end - std::min(end, number * kBlocksPerPage));
             lost_pages_ = true;
             chunk.dirty_pages |= uint32_t{1} << number;
             mark_dirty(chunk);

@@ -51,4 +51,16 @@ Status Scrub::verify(Chunk& chunk, uint32_t max, uint32_t* looked_at, std::vecto
     return ok_status();
 }
 
+Result<std::vector<uint32_t>> Scrub::check_tables(ChunkId id) {
+    LFS_ASSIGN(Chunk* const chunk, chunks_.load({0, id}));
+    const uint32_t end = chunk->end_block();
+    LFS_TRY(chunks_.load_pages(*chunk, 0, end));
+    std::vector<uint32_t> lost;
+    for (uint32_t block = 0; block < end; ++block) {
+        if (chunk->home_sum(block) == kUnknownSum && !chunk->overlay.contains(block))
+            lost.push_back(block);
+    }
+    return lost;
+}
+
 }  // namespace lumeofs::store

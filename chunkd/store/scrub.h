@@ -18,6 +18,7 @@ public:
     // Goes on where the last call stopped, until *looked_at is `max_blocks` or the round is done.
     // Bad blocks are added to `out`. True: the round is done.
     bool go_on(uint32_t max_blocks, uint32_t* looked_at, std::vector<BadBlock>& out);
+    Result<std::vector<uint32_t>> check_tables(ChunkId id);  // see ChunkStore
     void begin_anew() {
         chunk_ = {};
         block_ = 0;

@@ -79,8 +79,10 @@ Json status_json(const Leader& leader, const Report& report) {
     const Facts& facts = report.facts;
     const ClusterRow cluster = leader.state.cluster();
     const Totals totals = leader.state.totals();
-    const bool stable = std::ranges::all_of(
-        report.problems, [](const Problem& one) { return one.kind->concern == Concern::advice; });
+    const bool stable =
+        facts.doubted_chunks == 0 && std::ranges::all_of(report.problems, [](const Problem& one) {
+            return one.kind->concern == Concern::advice;
+        });
     uint64_t corrupt = 0;
     for (const auto& [name, seen] : facts.seen)
         corrupt += seen.fresh ? seen.status["bad_blocks"].number() : 0;

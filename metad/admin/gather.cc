@@ -224,6 +224,8 @@ Facts gather(const LeaderParts& at,
     Paths paths(leader.state, kRowsForNames);
     facts.chunks = leader.state.totals().chunks;
     facts.doubted_chunks = at.copies.pending();
+    for (const auto& [id, node] : leader.nodes)
+        facts.doubted_chunks += leader.usable(id) ? node.damaged_copies : 0;
     facts.count = count;
     facts.lost_files = files_of(leader, leader.lost_chunks(), paths);
     facts.missing_files = files_of(leader, count.missing, paths);

@@ -104,6 +104,7 @@ struct LiveNode {
     bool full = false;  // a disk of it had no room for a write, and has none for a chunk
     uint64_t chunks = 0;
     uint64_t lost_chunks = 0;
+    uint64_t damaged_copies = 0;
     std::vector<uint64_t> lost;  // the first of them, ascending
     std::vector<wire::DiskInfoT> disks;
     DiskLogs disk_logs;

@@ -225,6 +225,7 @@ void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
     node->given_up = false;
     leader_.pace.note_disks(node->node, op.disk_p99_ns, now);
     node->lost_chunks = op.lost_chunks;
+    node->damaged_copies = op.damaged_copies;
     node->lost = op.lost;
     std::sort(node->lost.begin(), node->lost.end());
     node->disks.clear();

@@ -378,6 +378,7 @@ struct Cluster {
         config.max_concurrent_writes = max_concurrent_writes;
         config.link_silence = link_silence;
         config.scrub_rate_mbps = scrub_rate_mbps;
+        config.scrub_pause = 0;
         chunkd::ChunkdEnv env{loop, *disks[id], transport, ++starts * 1000 + id, {}};
         servers[id] = std::make_unique<chunkd::ChunkdServer>(env, config);
         const Status status = servers[id]->start();

@@ -225,3 +225,33 @@ TEST_CASE(
     c.run_for(2 * kSecond);
     CHECK(c.read(12, kX, 0, 10, &old).errc == Errc::not_member);
 }
+
+TEST_CASE("a table that has rotted in an older file of the index is mended after the start") {
+    Cluster c;
+    c.metad.chunk(kX, {11, 12, 13});
+    const auto index_files = [&] {
+        std::vector<std::string> files = c.disks[12]->files();
+        std::erase_if(files, [](const auto& path) { return path.find("/index/") == path.npos; });
+        return files;
+    };
+    REQUIRE(c.write(kX, 0, fill('a', 1 << 20)) == Errc::ok);
+    c.run_for(3 * kSecond);
+    const std::string older = index_files().at(0);
+    const uint64_t table = c.disks[12]->size_of(older) + 1'000;
+    for (uint64_t other = kX + 1; index_files().size() == 1; ++other) {
+        REQUIRE(other < kX + 600);
+        c.metad.chunk(other, {11, 12, 13});
+        for (uint64_t end = 2; end <= 64; end += 2)
+            REQUIRE(c.write(other, (end << 20) - 1, "b") == Errc::ok);
+        REQUIRE(c.servers[12]->store()->checkpoint_now().is_ok());
+    }
+    c.run_for(3 * kSecond);
+    REQUIRE(c.servers[12]->store()->checkpoint_now().is_ok());
+    c.kill(12);
+    REQUIRE(c.disks[12]->flip_bit(older, table, 1));
+    c.start(12);
+    c.wait_serving(12);
+    c.run_for(5 * kSecond);
+    CHECK(c.servers[12]->driver()->statistics().repaired_blocks >= 256);
+    CHECK((c.raw(12, kX, 0, 1 << 20) == fill('a', 1 << 20)));
+}
