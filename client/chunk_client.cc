@@ -236,6 +236,8 @@ void ChunkClient::on_written(uint64_t number,
     Write& write = it->second;
     const uint64_t node = std::exchange(write.node, 0);
     const Errc code = status.code();
+    if (status.is_ok() && from_wire(reply.commit_point.get()) >= write.chunk->reached)
+        write.chunk->blocks = reply.blocks;
     if (status.is_ok()) return finish_write(number, from_wire(reply.commit_point.get()));
     const bool hopeless =
         code != Errc::nospc || !may_find_room(node) || planted_bug("client.first_nospc_counts");

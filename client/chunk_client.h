@@ -30,7 +30,8 @@ namespace lumeofs::client {
 // A chunk as it is known now; shared by all who use it, so that each learns a new configuration.
 struct ChunkRef {
     wire::ChunkGrantT grant;
-    WriteName reached;  // by answers to our own writes: no copy that ends before it is read
+    WriteName reached;    // by answers to our own writes: no copy that ends before it is read
+    uint32_t blocks = 0;  // that it takes, by the newest of them
 
     // For a reader. Metad may know less than we do, or more.
     wire::ChunkGrantT to_read() const;
@@ -46,12 +47,6 @@ Status every_copy_lost(uint64_t chunk);
 // other.
 Status every_copy_damaged(uint64_t chunk);
 inline constexpr Nanos kHealPatience = 10 * kSecond;
-
-struct DataRange {
-    uint64_t offset = 0;
-    uint64_t length = 0;
-    uint64_t end() const { return offset + length; }
-};
 
 struct ChunkEvents {
     std::function<Hello()> hello;

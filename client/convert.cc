@@ -18,6 +18,7 @@ Attr to_attr(const wire::AttrT& wire) {
     attr.ctime_ns = wire.ctime_ns;
     attr.btime_ns = wire.btime_ns;
     attr.version = wire.version;
+    attr.flags = wire.flags;
     return attr;
 }
 
@@ -63,6 +64,8 @@ wire::SetAttrT to_wire(InodeId ino, const SetAttrs& attrs) {
         add(Bits::mtime);
         op.mtime = attrs.mtime->bits();
     }
+    if (attrs.flags) add(Bits::flags);
+    op.flags = attrs.flags.value_or(0);
     if (attrs.kill_suid) add(Bits::kill_suid);
     return op;
 }

@@ -302,6 +302,7 @@ void Flusher::send_commit(const InodePtr& inode, uint64_t covered) {
     for (const auto& [chunk, one] : changes.chunks) {
         if (op.written.size() == most) break;
         op.written.emplace_back(chunk, one.since.value, to_wire(one.reached));
+        op.blocks.push_back(one.blocks);
     }
     inode->release_request = names_.write_back(wire::CommitWriteT(op), committed(inode, commit));
 }
@@ -355,7 +356,7 @@ void Flusher::on_committed(const InodePtr& inode, const Commit& commit, const Me
     const bool refused = code == Errc::io && changes.refused(commit.said.written);
     const bool released = commit.said.release && !refused;
     if (ok) {
-        changes.told(commit.said.written);
+        changes.told(commit.said);
         held.layout.told(commit.said.written);
         if (commit.said.moved_out) {
             held.moving.under_way = false;

@@ -72,7 +72,7 @@ void Inode::wake_readers() {
 }
 
 Attr Inode::overlaid(Attr attr) const {
-    if (held && dirty()) held->lay_over(unwritten.buffer.bytes(), &attr);
+    if (held && dirty()) held->lay_over(unwritten.untold_bytes(), &attr);
     return attr;
 }
 
@@ -118,6 +118,8 @@ std::string Inode::describe() const {
     flag(unwritten.allocating, "allocating");
     flag(held && held->moving.under_way, "moving out");
     flag(dirty(), "dirty");
+    flag(pages.phase != KernelPages::Phase::open, "taking pages back");
+    count(pages.held.size(), "requests for pages");
     count(opens.handles, "handles");
     count(opens.pending, "pending");
     count(waiters.size(), "waiters");

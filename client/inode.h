@@ -27,6 +27,7 @@ struct Opens {
     uint32_t writers = 0;
     uint32_t past = 0;        // writers that go past the kernel's pages
     uint32_t cached = 0;      // handles that read through them
+    uint32_t mappers = 0;     // handles whose mappings may be stored into: O_RDWR
     uint32_t pending = 0;     // operations that keep it in the table
     bool registered = false;  // the leader knows us as an opener
     bool registered_writer = false;
@@ -52,6 +53,24 @@ struct LeaseWaiter {
     StatusDone run;  // ok: the lease is held now; else why not
 };
 
+// The kernel's pages of the file; pages.h tells the rules.
+struct KernelPages {
+    enum class Lease : uint8_t { none, shared, alone };  // that they are under
+    enum class Phase : uint8_t { open, due, closing, sweeping };
+    struct Request {
+        DataRange locked;  // pages that are empty until it is answered
+        StatusDone go;
+    };
+    Lease lease = Lease::none;
+    Phase phase = Phase::open;
+    Nanos since = 0;
+    bool asking = false;
+    uint64_t void_grants = 0;
+    uint32_t reading = 0;
+    std::vector<Request> held;
+    std::vector<Task> gone;  // wait until the kernel has none
+};
+
 struct Inode {
     Inode(InodeId number, std::shared_ptr<CacheBudget> budget)
         : ino(number), cache_budget(std::move(budget)) {
@@ -66,6 +85,7 @@ struct Inode {
     Lease lease;
     std::unique_ptr<Held> held;  // while the lease is held, or taken again
     Unwritten unwritten;
+    KernelPages pages;
 
     uint64_t serial = 0;  // rises when the data known here is void: what is fetched is not kept
     std::deque<LeaseWaiter> waiters;
@@ -86,8 +106,11 @@ struct Inode {
     bool idle() const {
         return !opens.wanted() && !opens.asking && !lease.held() && !busy() && waiters.empty();
     }
+    bool has_pages_alone() const { return pages.lease == KernelPages::Lease::alone; }
+    // Programs may store into them, and nobody is told.
+    bool may_store() const { return has_pages_alone() && lease.writes() && opens.mappers > 0; }
     LeaseStep next_step() const {
-        return lease.next({lost, exclusive, !waiters.empty(), unsaved()});
+        return lease.next({lost, exclusive, !waiters.empty(), unsaved(), has_pages_alone()});
     }
 
     // The reply of Open, Make or AcquireLease gave us the lease.
@@ -127,6 +150,7 @@ struct Handle {
     InodePtr inode;  // files
     InodeId ino;
     uint32_t flags = 0;  // OpenMode
+    HandleId id = 0;
     bool writer = false;
     bool cached = false;  // reads go through the kernel's pages
     // How many failures of write-back an fsync has told, and how many a write has shown.
@@ -139,6 +163,7 @@ struct Handle {
     uint64_t serial_at_open = 0;
     std::optional<Listing> listing;  // directories
 
+    bool may_map() const { return (flags & OpenMode::kAccess) == 2; }  // and store
     bool is_dir() const { return listing.has_value(); }
 };
 using HandlePtr = std::shared_ptr<Handle>;

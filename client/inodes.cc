@@ -12,6 +12,7 @@ Inodes::~Inodes() {
         inode.unwritten.jobs.clear();
         inode.opens.waiting.clear();
         inode.readers.clear();
+        inode.pages = {};
     };
     for (const auto& [ino, inode] : inodes_) drop_waiters(*inode);
     for (const auto& [id, file] : handles_) {
@@ -63,7 +64,8 @@ void Inodes::doubt_attr(InodeId ino) {
 }
 
 HandleId Inodes::open_handle(HandlePtr handle) {
-    handles_[++last_handle_] = std::move(handle);
+    handle->id = ++last_handle_;
+    handles_[last_handle_] = std::move(handle);
     return last_handle_;
 }
 

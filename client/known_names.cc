@@ -25,8 +25,10 @@ void KnownNames::drop_if_full() {
     if (!cache_.full()) return;
     cache_.close();
     loop_.at(lent_.until_all(), [this] {
-        meta_.session_request(wire::GiveBackReadT{},
-                              [this](const MetaAnswer&) { cache_.reopen(); });
+        meta_.session_request(wire::GiveBackReadT{}, [this](const MetaAnswer&) {
+            cache_.reopen();
+            gave_all_back_();
+        });
     });
 }
 

@@ -23,8 +23,8 @@ namespace lumeofs::client {
 
 class KnownNames {
 public:
-    KnownNames(OwnLoop& loop, MetaClient& meta, Nanos kernel_time)
-        : loop_(loop), meta_(meta), lent_(kernel_time) {}
+    KnownNames(OwnLoop& loop, MetaClient& meta, Nanos kernel_time, Task gave_all_back)
+        : loop_(loop), meta_(meta), lent_(kernel_time), gave_all_back_(std::move(gave_all_back)) {}
 
     // --- changes, as Change has them; `op` is one of the mutations
     template <typename T>
@@ -51,6 +51,7 @@ public:
     // May it be told? Our leases count, and the leader need not check permissions.
     bool counts(const Caller& caller) const { return !caller.check && meta_.lease_valid(); }
     std::optional<Attr> attr(InodeId ino) const { return cache_.attr(ino); }
+    Attr* kept_attr(InodeId ino) { return cache_.kept_attr(ino); }
     // As NameCache::child().
     std::optional<InodeId> child(InodeId parent, const std::string& name) const {
         return cache_.child(parent, name);
@@ -88,6 +89,7 @@ private:
     MetaClient& meta_;
     NameCache cache_;
     Lent lent_;
+    const Task gave_all_back_;
 };
 
 }  // namespace lumeofs::client

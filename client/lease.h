@@ -28,6 +28,7 @@ struct LeaseFacts {
     bool exclusive = false;  // an operation has the file to itself
     bool wanted = false;     // operations wait for the write lease
     bool unsaved = false;    // only a commit can end it
+    bool pages = false;      // the kernel has pages under it
 };
 enum class LeaseStep : uint8_t {
     fail,       // all who wait are told that the session has ended
@@ -66,7 +67,7 @@ public:
         if (forgotten_) return LeaseStep::take;
         if (winding()) return LeaseStep::flush;
         if (facts.wanted) return writes() ? LeaseStep::run : LeaseStep::take;
-        return transient_ ? LeaseStep::wind : LeaseStep::idle;
+        return transient_ && !facts.pages ? LeaseStep::wind : LeaseStep::idle;
     }
 
     // --- from state to state

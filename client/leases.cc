@@ -235,7 +235,9 @@ void Leases::acknowledge(InodeId ino, uint64_t number, wire::RecallKind kind) {
 void Leases::say_obeying() {
     wire::ObeyingT op;
     for (const auto& [ino, inode] : inodes_.all()) {
-        if (inode->revoked || !inode->flush_recalls.empty()) op.inodes.push_back(ino.value);
+        const bool sweeps = inode->pages.phase != KernelPages::Phase::open;
+        if (inode->revoked || !inode->flush_recalls.empty() || sweeps)
+            op.inodes.push_back(ino.value);
     }
     if (!op.inodes.empty()) meta_.tell(std::move(op));
 }
@@ -303,7 +305,8 @@ void Leases::drop_expired() {
 void Leases::on_lost(InodeId ino) {
     const InodePtr inode = inodes_.find(ino);
     if (!inode) return;
-    if (!inode->unsaved() && !inode->exclusive && !inode->lease.forgotten()) {
+    if (!inode->unsaved() && !inode->exclusive && !inode->lease.forgotten() &&
+        !inode->may_store()) {
         inode->end_lease();
         return advance(inode);
     }

@@ -55,6 +55,7 @@ uint64_t MetaClient::mutate(Change change,
     request.kind = Kind::mutation;
     request.change = change;
     request.fate = caller.fate;
+    request.pid = caller.pid;
     request.mutation = std::make_shared<wire::MutationT>();
     request.mutation->caller = to_wire(caller);
     request.mutation->op = std::move(op);
@@ -117,6 +118,10 @@ void MetaClient::try_send(uint64_t id) {
     if (request.sent_on == metads_.link(leader_)) return;  // under way there
     if (request.tries == 0 && !is_waited_for(request.fate)) {
         return finish(id, {Status(Errc::canceled, "nobody waits for it any more"), {}, 0});
+    }
+    if (request.tries == 0 && request.pid != 0) {
+        if (Status may = events_.may_change(request.pid); !may.is_ok())
+            return finish(id, {may, {}, 0});
     }
     Method method = Method::query;
     Bytes body;

@@ -47,17 +47,23 @@ struct MetaAnswer {
 };
 using MetaDone = std::function<void(MetaAnswer)>;
 
+struct Declared {
+    std::vector<wire::OpenRecordT> opens;
+    uint64_t locks_serial = 0;
+};
+
 struct MetaEvents {
     // Before an Attach: drops what no new leader knows of; when the Attach may be sent (a boot
     // time).
     std::function<Nanos()> before_attach;
     // The inodes that the session holds, for Attach; and one that it has lost by then to others.
-    std::function<std::vector<wire::OpenRecordT>()> declare;
+    std::function<Declared()> declare;
     std::function<void(InodeId)> on_lease_gone;
     std::function<void()> on_beat;  // the session was renewed, or is being
     std::function<void(const wire::RecallT&)> on_recall;
     std::function<void()> on_lease;  // leases count again: their time had run out
     std::function<void()> on_session_lost;
+    std::function<Status(int32_t pid)> may_change;           // asked just before a mutation is sent
     std::function<void(const wire::NodeAddressT&)> on_node;  // an address, maybe a new one
 };
 
@@ -160,6 +166,7 @@ private:
         Kind kind = Kind::query;
         Change change = Change::plain;              // mutations
         FatePtr fate;                               // likewise
+        int32_t pid = 0;                            // likewise
         std::shared_ptr<wire::MutationT> mutation;  // exactly one of the three
         std::shared_ptr<wire::QueryT> query;
         std::shared_ptr<wire::SessionRequestT> session;
@@ -192,8 +199,7 @@ private:
     void lost_leader(const wire::MetaReplyT* reply);
     void probe_next();
     void probe(size_t at);
-    using Opens = std::shared_ptr<std::vector<wire::OpenRecordT>>;
-    void attach(size_t at, uint64_t number, const Opens& opens);
+    void attach(size_t at, uint64_t number, const std::shared_ptr<Declared>& left);
     void ask(size_t at, wire::SessionOpUnion op, std::function<void(RpcReply)> done);
     void on_probe(size_t at, uint64_t number, bool attach, Nanos sent, RpcReply reply);
     void become_ready(size_t at, Nanos sent, const wire::MetaReplyT& reply);

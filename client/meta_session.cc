@@ -160,8 +160,7 @@ void MetaClient::probe(size_t at) {
     search_.asking = true;
     const uint64_t number = ++search_.question;
     if (session_.number != 0) {
-        return attach(
-            at, number, std::make_shared<std::vector<wire::OpenRecordT>>(events_.declare()));
+        return attach(at, number, std::make_shared<Declared>(events_.declare()));
     }
     wire::OpenSessionT op;
     op.client_id_high = session_.client_id_high;
@@ -176,20 +175,23 @@ void MetaClient::probe(size_t at) {
 }
 
 // Declares the opens, from the last on, in as many requests as it takes.
-void MetaClient::attach(size_t at, uint64_t number, const Opens& opens) {
+void MetaClient::attach(size_t at, uint64_t number, const std::shared_ptr<Declared>& left) {
     wire::AttachT op;
     op.number = number;
-    while (!opens->empty() && op.opens.size() < kOpensPerAttach) {
-        op.opens.push_back(std::make_unique<wire::OpenRecordT>(std::move(opens->back())));
-        opens->pop_back();
+    op.locks_serial = left->locks_serial;
+    for (size_t rows = 0; !left->opens.empty() && rows < kOpensPerAttach; ++rows) {
+        wire::OpenRecordT& open = left->opens.back();
+        if (open.locks) rows += 2 * (1 + open.locks->held.size() + open.locks->asked.size());
+        op.opens.push_back(std::make_unique<wire::OpenRecordT>(std::move(open)));
+        left->opens.pop_back();
     }
-    op.more = !opens->empty();
+    op.more = !left->opens.empty();
     wire::SessionOpUnion request;
     request.Set(std::move(op));
-    ask(at, std::move(request), [this, at, number, opens, sent = loop_.now()](RpcReply reply) {
-        const bool go_on = !opens->empty() && to_answer(reply).status.is_ok();
+    ask(at, std::move(request), [this, at, number, left, sent = loop_.now()](RpcReply reply) {
+        const bool go_on = !left->opens.empty() && to_answer(reply).status.is_ok();
         if (!go_on) return on_probe(at, number, true, sent, std::move(reply));
-        if (number == search_.question && phase_ == Phase::searching) attach(at, number, opens);
+        if (number == search_.question && phase_ == Phase::searching) attach(at, number, left);
     });
 }
 

@@ -22,7 +22,7 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
       inodes_(cache_budget_),
       meta_(loop, transport, prng.fork("meta"), options_, meta_events()),
       chunks_(loop, transport, prng.fork("chunk"), chunk_events()),
-      known_names_(loop_, meta_, options_.kernel_time),
+      known_names_(loop_, meta_, options_.kernel_time, [this] { pages.on_read_leases_gone(); }),
       flusher_(loop_,
                meta_,
                known_names_,
@@ -39,15 +39,20 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
               inodes_,
               flusher_,
               [this](const InodePtr& inode) { files.close_if_unused(inode); }),
+      atimes_(loop, meta_, known_names_, inodes_, options_),
       tick_timer_(loop),
       stop_timer_(loop),
       tracker(loop,
               {options_.interrupt_patience, options_.soft ? options_.timeo : 0, options_.is_dying}),
-      attributes(meta_, known_names_, inodes_, leases_, flusher_),
-      files(loop, meta_, known_names_, inodes_, leases_, attributes),
+      lost_locks(options_),
+      locks(loop_, meta_, lost_locks, options_),
+      pages(loop_, meta_, inodes_, leases_),
+      attributes(meta_, known_names_, inodes_, leases_, flusher_, atimes_),
+      xattrs(meta_, known_names_, inodes_, flusher_, attributes),
+      files(loop, meta_, known_names_, inodes_, leases_, attributes, locks, pages),
       names(meta_, known_names_, inodes_, attributes, files),
       reader(meta_, chunks_, options_),
-      writer(meta_, leases_, flusher_, reader),
+      writer(meta_, leases_, flusher_, reader, lost_locks),
       space(meta_, known_names_, chunks_, leases_, flusher_, attributes, reader) {}
 
 MetaEvents Mount::meta_events() {
@@ -55,17 +60,35 @@ MetaEvents Mount::meta_events() {
     on.before_attach = [this] {
         const Nanos until = known_names_.forget_all();  // the new leader counts on it [32]
         leases_.drop_expired();
+        pages.on_read_leases_gone();
         return until;
     };
-    on.declare = [this] { return leases_.declare(); };
-    on.on_lease_gone = [this](InodeId ino) { leases_.on_lost(ino); };
+    on.declare = [this] {
+        Declared all{leases_.declare()};
+        all.locks_serial = locks.declare(all.opens);
+        return all;
+    };
+    on.on_lease_gone = [this](InodeId ino) {
+        const InodePtr inode = inodes_.find(ino);
+        pages.on_lease_gone(inode);
+        leases_.on_lost(ino);
+        if (inode && inode->lost) locks.lose(ino);
+    };
+    on.may_change = [this](int32_t pid) { return lost_locks.check(pid); };
     on.on_beat = [this] { leases_.say_obeying(); };
-    on.on_recall = [this](const wire::RecallT& recall) { leases_.on_recall(recall); };
+    on.on_recall = [this](const wire::RecallT& recall) {
+        const bool of_locks =
+            recall.kind == wire::RecallKind::locks || recall.kind == wire::RecallKind::break_locks;
+        of_locks ? locks.on_recall(recall) : pages.on_recall(recall);
+    };
     on.on_lease = [this] {
         reader.resume();
         leases_.on_time();
+        locks.on_time();
     };
     on.on_session_lost = [this] {
+        locks.lose_all();
+        for (const auto& [ino, inode] : inodes_.all()) pages.on_lease_gone(inode);
         leases_.on_session_lost();
         reader.resume();
     };
@@ -95,13 +118,17 @@ ChunkEvents Mount::chunk_events() {
 
 void Mount::start(StatusDone done) {
     meta_.start();
-    tick_timer_.repeat(kTick, [this] { flusher_.flush_late(); });
+    tick_timer_.repeat(kTick, [this] {
+        flusher_.flush_late();
+        pages.tick();
+    });
     names.start(options_.subdir, std::move(done));
 }
 
 void Mount::stop(Nanos patience, StatusDone done) {
     files.close_at_once();
     tracker.give_up_all(Errc::canceled);
+    atimes_.tell();
     const Inodes::Table inodes = inodes_.all();
     for (const auto& [ino, inode] : inodes) {
         if (inode->lease.held()) leases_.wind_down(inode);
@@ -146,6 +173,7 @@ void Mount::say_unwritten() const {
 void Mount::finish_stop(Nanos patience, const Status& status, StatusDone done) {
     tick_timer_.stop();
     files.stop();
+    locks.lose_all();
     chunks_.stop();
     meta_.stop(std::min(patience, kRpcTimeout), [this, status, done = std::move(done)] {
         loop_.forget_tasks();

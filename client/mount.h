@@ -20,6 +20,7 @@
 #include "client/ops/reader.h"
 #include "client/ops/space.h"
 #include "client/ops/writer.h"
+#include "client/ops/xattrs.h"
 
 namespace lumeofs::client {
 
@@ -50,12 +51,17 @@ private:
     KnownNames known_names_;
     Flusher flusher_;
     Leases leases_;
+    Atimes atimes_;
     Timer tick_timer_;
     Timer stop_timer_;
 
 public:
     OpTracker tracker;
+    LostLocks lost_locks;
+    Locks locks;
+    Pages pages;
     Attributes attributes;
+    Xattrs xattrs;
     OpenFiles files;
     Names names;
     Reader reader;

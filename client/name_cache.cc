@@ -43,6 +43,11 @@ std::optional<Attr> NameCache::attr(InodeId ino) const {
     return it == inodes_.end() ? std::nullopt : it->second.attr;
 }
 
+Attr* NameCache::kept_attr(InodeId ino) {
+    auto it = inodes_.find(ino);
+    return it != inodes_.end() && it->second.attr ? &*it->second.attr : nullptr;
+}
+
 std::optional<InodeId> NameCache::child(InodeId parent, const std::string& name) const {
     auto it = inodes_.find(parent);
     if (it == inodes_.end()) return std::nullopt;
@@ -115,7 +120,9 @@ NameChange NameCache::begin(const wire::MutationOpUnion& op) {
         change.names.push_back({one.parent, std::move(name), one.after});
     }
     if (const auto* make = op.AsMake()) change.makes_directory = S_ISDIR(make->mode);
-    if (print.names.size() == 2 && print.names[1].after == NameChange::After::changed) {
+    const auto* rename = op.AsRename();
+    if (rename && (rename->flags & wire::kRenameWhiteout) == 0 &&
+        print.names[1].after == NameChange::After::changed) {
         const auto from = child(change.names[0].parent, change.names[0].name);
         const auto to = child(change.names[1].parent, change.names[1].name);
         if (from && to && *from != *to) change.move = NameChange::Move{*from, *to};

@@ -54,6 +54,7 @@ public:
 
     // nullopt: not known.
     std::optional<Attr> attr(InodeId ino) const;
+    Attr* kept_attr(InodeId ino);  // or null; to set the atime
     // nullopt: not known; InodeId{}: there is no such name.
     std::optional<InodeId> child(InodeId parent, const std::string& name) const;
 

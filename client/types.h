@@ -15,7 +15,9 @@
 #include "common/base/bytes.h"
 #include "common/base/file_time.h"
 #include "common/base/ids.h"
+#include "common/base/inode_flags.h"
 #include "common/base/limits.h"
+#include "common/base/lock.h"
 #include "common/base/result.h"
 
 namespace lumeofs::client {
@@ -49,7 +51,7 @@ struct Caller {
     uint32_t gid = 0;
     uint32_t umask = 0;
     int32_t pid = 0;               // of the program, or of its thread
-    std::vector<uint32_t> groups;  // with `check` only
+    std::vector<uint32_t> groups;  // with `check`, and to set an ACL
     bool check = false;
     OpId op = 0;
     FatePtr fate;  // set by Vfs
@@ -72,6 +74,7 @@ struct Attr {
     int64_t ctime_ns = 0;
     int64_t btime_ns = 0;
     uint64_t version = 0;  // of the committed state
+    uint32_t flags = 0;    // InodeFlags
     // For how long the kernel may answer by itself with these attributes, and with the name that
     // was looked up or made; nobody else changes them meanwhile. Nanoseconds, 0 = it must ask.
     Nanos attr_time = 0;
@@ -86,6 +89,7 @@ struct SetAttrs {
     std::optional<uint64_t> size;
     std::optional<FileTime> atime;
     std::optional<FileTime> mtime;
+    std::optional<uint32_t> flags;  // those of chattr(1)
     bool atime_now = false;
     bool mtime_now = false;
     bool kill_suid = false;  // clear setuid, and setgid if group execute is set
@@ -100,7 +104,7 @@ struct Opened {
     HandleId handle = 0;
     bool direct_io = false;
     bool keep_cache = false;
-    // Somebody here has it open and writes past the kernel's pages: do not read through them.
+    // Others write to it past the kernel's pages, here or elsewhere: better not read through them.
     bool written_past = false;
 };
 
@@ -141,6 +145,8 @@ struct OpenMode {
     static constexpr uint32_t kTruncate = 01000;
     static constexpr uint32_t kAppend = 02000;
     static constexpr uint32_t kDirect = 040000;
+    static constexpr uint32_t kNoAtime = 01000000;
+    static constexpr uint32_t kNameless = 020000000;  // of O_TMPFILE
 };
 // Files opened so are read and written past the kernel's pages; see Opened.
 inline bool opens_direct(uint32_t flags) {
@@ -165,6 +171,19 @@ enum class Append : uint8_t { as_opened, no, yes };
 // What is durable before a write is answered: O_DSYNC, O_SYNC.
 enum class Sync : uint8_t { none, data, all };
 
+struct DataRange {
+    uint64_t offset = 0;
+    uint64_t length = 0;
+    uint64_t end() const { return offset + length; }
+};
+
+// The kernel is to write back and forget its pages in these ranges; `done` comes on the loop.
+using ForgetPages =
+    std::function<void(InodeId, std::vector<DataRange>, std::function<void()> done)>;
+
+// When a read sets the atime, as mount(8) has it.
+enum class Atime : uint8_t { never, relative, strict };
+
 // A kernel_time worth having: long enough for `ls -l` to use what a page of the listing said, short
 // enough for whoever has to wait for it.
 inline constexpr Nanos kKernelTime = 50 * kMillisecond;
@@ -187,8 +206,13 @@ struct ClientOptions {
     // that may happen all the same is waited for: a program that lives would repeat it.
     Nanos interrupt_patience = 2 * kSecond;
     std::function<bool(int32_t pid)> is_dying;  // unset: whoever is signalled dies
-    Nanos link_silence = kLinkSilence;          // then the link to a chunkd is closed
-    uint64_t cluster_id_high = 0;               // 0,0 = whichever answers
+    // Is the caller a thread of this process, or of a descendant? Unset: if the numbers are equal.
+    std::function<bool(int32_t pid, int32_t process)> belongs_to;
+    // Does he wait for a lock of his process, not of an open file? Unset: yes.
+    std::function<bool(int32_t pid)> waits_as_process;
+    Atime file_atime = Atime::never, directory_atime = Atime::never;
+    Nanos link_silence = kLinkSilence;  // then the link to a chunkd is closed
+    uint64_t cluster_id_high = 0;       // 0,0 = whichever answers
     uint64_t cluster_id_low = 0;
 };
 

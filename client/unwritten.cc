@@ -18,17 +18,27 @@ void Unwritten::reached(ChunkRef& chunk, const WriteName& name) {
     chunk.reached = std::max(chunk.reached, name);
     const auto [it, added] = chunks.try_emplace(chunk.grant.chunk);
     ChunkReach& one = it->second;
-    if (added) one = {!chunk.grant.reached, name.epoch, name};
+    if (added) one = {!chunk.grant.reached, name.epoch, name, 0, chunk.grant.blocks};
+    one.blocks = chunk.grant.blocks = chunk.blocks;
     one.since = std::min(one.since, name.epoch);
     one.reached = std::max(one.reached, name);
 }
 
-void Unwritten::told(const std::vector<wire::ChunkWritten>& written) {
-    for (const wire::ChunkWritten& one : written) {
+uint64_t Unwritten::untold_bytes() const {
+    uint64_t blocks = 0;
+    for (const auto& [id, one] : chunks)
+        blocks += one.blocks - std::min(one.blocks, one.blocks_told);
+    return buffer.bytes() + blocks * kBlockSize;
+}
+
+void Unwritten::told(const wire::CommitWriteT& commit) {
+    for (size_t i = 0; i < commit.written.size(); ++i) {
+        const wire::ChunkWritten& one = commit.written[i];
         const WriteName name = from_wire(&one.reached());
         const auto it = chunks.find(one.chunk());
         if (it == chunks.end()) continue;
         it->second.first = false;
+        it->second.blocks_told = commit.blocks[i];
         it->second.since = std::max(it->second.since, name.epoch);
         if (it->second.reached <= name) chunks.erase(it);
     }

@@ -34,6 +34,7 @@ struct ChunkReach {
     bool first = false;  // metad does not know yet that it holds data
     Epoch since;         // of the oldest write that counts
     WriteName reached;
+    uint32_t blocks = 0, blocks_told = 0;
 };
 
 struct Unwritten {
@@ -56,11 +57,12 @@ struct Unwritten {
     void touch() { buffer.write(0, {}); }
     // Nobody will take the changes any more.
     void discard();
+    uint64_t untold_bytes() const;  // that the file will take beyond those that metad counts
 
     // A chunk was written to.
     void reached(ChunkRef& chunk, const WriteName& name);
     // Metad has heard of these. Writes that came while the commit was under way go with the next.
-    void told(const std::vector<wire::ChunkWritten>& written);
+    void told(const wire::CommitWriteT& commit);
     // Metad has refused a commit, as one of these chunks has gone on without our writes; which one,
     // it does not say. The program is told, once, and later writes count. False: that was not it.
     bool refused(const std::vector<wire::ChunkWritten>& written);

@@ -22,14 +22,6 @@ Status check_name(const std::string& name) {
     return ok_status();
 }
 
-Status check_xattr(const std::string& name) {
-    constexpr std::string_view kUser = "user.";
-    if (name.size() > kMaxXattrNameBytes) return Status(Errc::range);
-    if (name.compare(0, kUser.size(), kUser) != 0) return Status(Errc::opnotsupp);
-    if (name.size() == kUser.size()) return Status(Errc::inval);
-    return ok_status();
-}
-
 // Answers what cannot be a name.
 template <typename Answer>
 bool name_fits(const std::string& name, const Answer& done) {
@@ -47,6 +39,7 @@ void list(Mount& mount, Caller caller, HandleId handle, Page page, Done<DirPage>
     const HandlePtr dir = mount.handle(handle);
     if (!dir || !dir->is_dir()) return done(Errc::badf);
     const char* name = page.plus ? "readdirplus" : "readdir";
+    if (page.cookie == 0) mount.attributes.was_read(dir->ino);
     mount.names.readdir(caller,
                         dir,
                         page.cookie,
@@ -83,7 +76,10 @@ void Vfs::stop(Nanos patience, StatusDone done) {
 
 InodeId Vfs::root() const { return mount_->names.root(); }
 OpId Vfs::new_op() { return mount_->tracker.new_op(); }
-void Vfs::interrupt(OpId op) { mount_->tracker.interrupt(op); }
+void Vfs::interrupt(OpId op) {
+    mount_->tracker.interrupt(op);
+    mount_->locks.interrupt(op);
+}
 ClientStatus Vfs::status() const { return mount_->status(); }
 const RequestStats& Vfs::requests() const { return mount_->tracker.stats(); }
 std::vector<OpStatus> Vfs::waiting() const { return mount_->waiting(); }
@@ -101,7 +97,7 @@ void Vfs::lookup(Caller caller, InodeId parent, std::string name, Done<Attr> don
 void Vfs::mkdir(Caller caller, InodeId parent, std::string name, uint32_t mode, Done<Attr> done) {
     done = mount_->tracker.track<Attr>(caller, "mkdir", parent, std::move(done));
     if (!name_fits(name, done)) return;
-    const uint32_t type_and_mode = S_IFDIR | (mode & 07777 & ~caller.umask);
+    const uint32_t type_and_mode = S_IFDIR | (mode & 07777);
     mount_->names.make(caller, make_of(parent, std::move(name), type_and_mode), std::move(done));
 }
 
@@ -113,7 +109,7 @@ void Vfs::mknod(Caller caller,
                 Done<Attr> done) {
     done = mount_->tracker.track<Attr>(caller, "mknod", parent, std::move(done));
     if (!name_fits(name, done)) return;
-    const uint32_t type_and_mode = (mode & S_IFMT) | (mode & 07777 & ~caller.umask);
+    const uint32_t type_and_mode = (mode & S_IFMT) | (mode & 07777);
     wire::MakeT op = make_of(parent, std::move(name), type_and_mode);
     op.rdev = rdev;
     mount_->names.make(caller, std::move(op), std::move(done));
@@ -131,6 +127,7 @@ void Vfs::symlink(
 }
 
 void Vfs::readlink(Caller caller, InodeId ino, Done<std::string> done) {
+    mount_->attributes.was_read(ino);
     mount_->names.readlink(
         caller, ino, mount_->tracker.track<std::string>(caller, "readlink", ino, std::move(done)));
 }
@@ -176,11 +173,7 @@ void Vfs::rename(Caller caller,
                  StatusDone done) {
     done = mount_->tracker.track_status(caller, "rename", parent, std::move(done));
     if (!name_fits(name, done) || !name_fits(new_name, done)) return;
-    // One of them at most.
-    if (flags > wire::kRenameExchange ||
-        flags == (wire::kRenameNoReplace | wire::kRenameExchange)) {
-        return done(Status(Errc::inval));
-    }
+    if (!wire::are_rename_flags(flags)) return done(Status(Errc::inval));
     wire::RenameT op;
     op.parent = parent.value;
     op.name = std::move(name);
@@ -215,41 +208,30 @@ void Vfs::statfs(Caller caller, InodeId ino, Done<StatFs> done) {
 void Vfs::setxattr(
     Caller caller, InodeId ino, std::string name, View value, uint32_t flags, StatusDone done) {
     done = mount_->tracker.track_status(caller, "setxattr", ino, std::move(done));
-    Status status = check_xattr(name);
-    if (status.is_ok() && value.size() > kMaxXattrValueBytes) status = Status(Errc::toobig);
-    if (!status.is_ok()) return done(status);
     wire::SetXattrT op;
     op.ino = ino.value;
     op.name = std::move(name);
     op.value.assign(value.begin(), value.end());
     op.flags = flags;
-    mount_->attributes.change_xattr(caller, std::move(op), std::move(done));
+    mount_->xattrs.set(caller, op, std::move(done));
 }
 
 void Vfs::getxattr(Caller caller, InodeId ino, std::string name, Done<Bytes> done) {
     done = mount_->tracker.track<Bytes>(caller, "getxattr", ino, std::move(done));
-    if (auto status = check_xattr(name); !status.is_ok()) return done(status);
-    wire::GetXattrT op;
-    op.ino = ino.value;
-    op.name = std::move(name);
-    mount_->attributes.read_xattr(caller, std::move(op), std::move(done));
+    mount_->xattrs.get(caller, ino, name, std::move(done));
 }
 
 void Vfs::listxattr(Caller caller, InodeId ino, Done<Bytes> done) {
-    wire::ListXattrT op;
-    op.ino = ino.value;
     done = mount_->tracker.track<Bytes>(caller, "listxattr", ino, std::move(done));
-    mount_->attributes.read_xattr(caller, op, std::move(done));
+    mount_->xattrs.list(caller, ino, std::move(done));
 }
 
 void Vfs::removexattr(Caller caller, InodeId ino, std::string name, StatusDone done) {
     done = mount_->tracker.track_status(caller, "removexattr", ino, std::move(done));
-    Status status = check_xattr(name);
-    if (!status.is_ok()) return done(status);
     wire::RemoveXattrT op;
     op.ino = ino.value;
     op.name = std::move(name);
-    mount_->attributes.change_xattr(caller, std::move(op), std::move(done));
+    mount_->xattrs.remove(caller, op, std::move(done));
 }
 
 // --- files
@@ -264,7 +246,7 @@ void Vfs::create(Caller caller,
         caller, "create", parent, std::move(done), [this](Opened& opened) {
             mount_->files.release(opened.handle);
         });
-    if (!name_fits(name, done)) return;
+    if ((flags & OpenMode::kNameless) == 0 && !name_fits(name, done)) return;
     mount_->files.create(caller, parent, std::move(name), mode, flags, std::move(done));
 }
 
@@ -281,6 +263,7 @@ void Vfs::read(
     const HandlePtr file = mount_->handle(handle);
     if (!file || file->is_dir() || (file->flags & OpenMode::kAccess) == 1) return done(Errc::badf);
     done = mount_->tracker.track<ReadData>(caller, "read", file->ino, std::move(done));
+    if ((file->flags & OpenMode::kNoAtime) == 0) mount_->attributes.was_read(file->ino);
     mount_->reader.read(caller, file, {offset, size}, std::move(done));
 }
 
@@ -290,10 +273,12 @@ void Vfs::write(Caller caller,
                 Buffer data,
                 Done<uint64_t> done,
                 Append append,
-                Sync sync) {
+                Sync sync,
+                bool through_pages) {
     const HandlePtr file = mount_->handle(handle);
     if (!file || file->is_dir() || !file->writer) return done(Errc::badf);
     done = mount_->tracker.track<uint64_t>(caller, "write", file->ino, std::move(done));
+    const DataRange pages{offset, data.size()};
     const bool opened_so = (file->flags & OpenMode::kAppend) != 0;
     const bool as_opened = append == Append::as_opened || planted_bug("client.append_as_opened");
     if (as_opened ? opened_so : append == Append::yes) offset = kAtEnd;
@@ -306,7 +291,15 @@ void Vfs::write(Caller caller,
             mount_->writer.fsync(caller, file, sync == Sync::data, std::move(synced));
         };
     }
-    mount_->writer.write(caller, file, offset, std::move(data), std::move(done));
+    if (!through_pages)
+        return mount_->writer.write(caller, file, offset, std::move(data), std::move(done));
+    auto ended = [=, this](const Result<uint64_t>& written) {
+        done(written);
+        mount_->pages.end_write(*file->inode, pages);
+    };
+    mount_->pages.begin_write(file->inode, [=, this](const Status& status) {
+        status.is_ok() ? mount_->writer.write(caller, file, offset, data, ended) : ended(status);
+    });
 }
 
 bool Vfs::writes_past_pages(HandleId handle) const {
@@ -319,11 +312,13 @@ void Vfs::reads_through_pages(HandleId handle) {
     if (!file || file->is_dir() || file->cached) return;
     file->cached = true;
     ++file->inode->opens.cached;
+    if (file->writer) --file->inode->opens.past;
 }
 
 void Vfs::flush(Caller caller, HandleId handle, StatusDone done) {
     const HandlePtr file = mount_->handle(handle);
     if (!file || file->is_dir()) return done(Status(Errc::badf));
+    if (!file->writer) return done(Status());  // nothing was written through it
     done = mount_->tracker.track_status(caller, "flush", file->ino, std::move(done));
     has_begun(caller.fate);  // the descriptor is closed, whatever the answer
     mount_->writer.close(file, std::move(done));
@@ -350,6 +345,7 @@ void Vfs::fallocate(Caller caller,
                     StatusDone done) {
     const HandlePtr file = mount_->handle(handle);
     if (!file || file->is_dir() || !file->writer) return done(Status(Errc::badf));
+    if (Status may = mount_->lost_locks.check(caller.pid, handle); !may.is_ok()) return done(may);
     mount_->space.fallocate(
         caller,
         file,
@@ -385,6 +381,47 @@ void Vfs::copy_file_range(Caller caller,
     done = mount_->tracker.track<uint64_t>(caller, "copy_file_range", target->ino, std::move(done));
     CopyJob job{source, from_offset, target, to_offset, length};
     mount_->writer.copy(caller, job, std::move(done));
+}
+
+// --- the kernel's pages
+
+void Vfs::set_kernel(ForgetPages forget) { mount_->pages.set_kernel(std::move(forget)); }
+
+void Vfs::read_pages(Caller caller, HandleId handle, DataRange range, Done<ReadData> done) {
+    const HandlePtr file = mount_->handle(handle);
+    if (!file || file->is_dir()) return done(Errc::badf);
+    done = mount_->tracker.track<ReadData>(caller, "read", file->ino, std::move(done));
+    if ((file->flags & OpenMode::kNoAtime) == 0) mount_->attributes.was_read(file->ino);
+    auto ended = [this, file, done = std::move(done)](Result<ReadData> data) {
+        mount_->pages.end_read(*file->inode);
+        done(std::move(data));
+    };
+    mount_->pages.begin_read(file->inode, range, [=, this](const Status& status) {
+        status.is_ok() ? mount_->reader.read(caller, file, range, ended) : ended(status);
+    });
+}
+
+// --- locks
+
+void Vfs::lock(Caller caller, HandleId handle, Lock lock, LockWish wish, Done<Lock> done) {
+    const HandlePtr file = mount_->handle(handle);
+    if (!file || file->is_dir()) return done(Errc::badf);
+    if (lock.from > lock.to || lock.to > Lock::kEnd) return done(Errc::inval);
+    if (file->inode->lost || !mount_->lost_locks.check(0, handle).is_ok()) return done(Errc::io);
+    lock.handle = handle;
+    if (lock.type == LockType::none && wish != LockWish::test) {
+        return mount_->locks.unlock(file->ino, lock, [done](const Status& status) {
+            status.is_ok() ? done(Lock()) : done(status);
+        });
+    }
+    if (!waits(wish))
+        done = mount_->tracker.track<Lock>(caller, "lock", file->ino, std::move(done));
+    mount_->locks.ask(caller, file->ino, lock, wish, std::move(done));
+}
+
+void Vfs::unlock_process(HandleId handle, uint64_t owner, const std::function<void()>& done) {
+    const HandlePtr file = mount_->handle(handle);
+    file ? mount_->locks.descriptor_closed(file->ino, handle, owner, done) : done();
 }
 
 // --- directories

@@ -73,7 +73,8 @@ public:
     // what it has only a handle of (open_by_handle_at, NFS export). They end at root(), and what is
     // not below it is Errc::stale.
     void lookup(Caller caller, InodeId parent, std::string name, Done<Attr> done);
-    // `mode` holds permission bits (mknod: the type too); the caller's umask is applied here.
+    // `mode` holds permission bits (mknod: the type too); the caller's umask is still to be
+    // applied.
     void mkdir(Caller caller, InodeId parent, std::string name, uint32_t mode, Done<Attr> done);
     void mknod(Caller caller,
                InodeId parent,
@@ -102,7 +103,7 @@ public:
     void setattr(
         Caller caller, InodeId ino, HandleId handle, const SetAttrs& attrs, Done<Attr> done);
     void statfs(Caller caller, InodeId ino, Done<StatFs> done);
-    // Names must start with "user."; others give Errc::opnotsupp (get, set, remove).
+    // Names are "user.*", "trusted.*", "security.*" and those of ACLs; others give Errc::opnotsupp.
     void setxattr(
         Caller caller, InodeId ino, std::string name, View value, uint32_t flags, StatusDone done);
     void getxattr(Caller caller, InodeId ino, std::string name, Done<Bytes> done);
@@ -112,7 +113,7 @@ public:
 
     // --- files ------------------------------------------------------------------------------
     // Makes a regular file and opens it, in one request; without kExclusive an existing one is
-    // opened.
+    // opened. With kNameless the name counts for nothing.
     void create(Caller caller,
                 InodeId parent,
                 std::string name,
@@ -129,7 +130,8 @@ public:
                Buffer data,
                Done<uint64_t> done,
                Append append = Append::as_opened,
-               Sync sync = Sync::none);
+               Sync sync = Sync::none,
+               bool through_pages = false);
     // The kernel may have pages of the file, for other handles, that this one does not change.
     bool writes_past_pages(HandleId handle) const;
     // The kernel does so in spite of Opened::written_past.
@@ -157,6 +159,17 @@ public:
                          uint64_t to_offset,
                          uint64_t length,
                          Done<uint64_t> done);
+
+    // --- the kernel's pages (pages.h) -------------------------------------------------------
+    void set_kernel(ForgetPages forget);  // before any request is about pages
+    void read_pages(Caller caller, HandleId handle, DataRange range, Done<ReadData> done);
+
+    // --- locks, against the programs of all mounts (locks.h) --------------------------------
+    // Type none unlocks. A test answers the lock that is in the way, or one of type none. A wait
+    // has no time-out, and ends at once with an interrupt.
+    void lock(Caller caller, HandleId handle, Lock lock, LockWish wish, Done<Lock> done);
+    // A process closes one descriptor of the handle: its locks of fcntl(2) on the file end.
+    void unlock_process(HandleId handle, uint64_t owner, const std::function<void()>& done);
 
     // --- directories ------------------------------------------------------------------------
     void opendir(const Caller& caller, InodeId ino, Done<HandleId> done);

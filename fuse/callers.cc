@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fuse/callers.h"
 
+#include <fcntl.h>
 #include <csignal>
 #include <cstdint>
 #include <fstream>
@@ -56,6 +57,26 @@ bool is_dying(pid_t pid) {
         if (field == "SigBlk:" || field == "SigIgn:" || field == "SigCgt:") handled |= mask();
     }
     return (pending & ~handled & ~kHarmless) != 0 || has_ended(pid);
+}
+
+bool belongs_to(pid_t pid, pid_t process) {
+    for (int depth = 0; pid > 1 && depth < 64; ++depth) {
+        std::ifstream status = about(pid, "status");
+        pid = 0;
+        for (std::string line; std::getline(status, line);) {
+            if (line.starts_with("Tgid:") && std::stoi(line.substr(5)) == process) return true;
+            if (line.starts_with("PPid:")) pid = std::stoi(line.substr(5));
+        }
+    }
+    return false;
+}
+
+// "NUMBER DESCRIPTOR COMMAND …", or "running" if it has not fallen asleep yet.
+bool waits_as_process(pid_t pid) {
+    std::string number, descriptor;
+    int command = 0;
+    about(pid, "syscall") >> number >> descriptor >> std::hex >> command;
+    return !number.empty() && command != F_OFD_SETLKW;
 }
 
 }  // namespace lumeofs::fusefs

@@ -14,4 +14,9 @@ std::string command_of(pid_t pid);
 // cannot be known: what nobody can kill is worse than a call that is ended too early.
 bool is_dying(pid_t pid);
 
+// Is it a thread of this process, or of one of its descendants?
+bool belongs_to(pid_t pid, pid_t process);
+// Does it wait in F_SETLKW? FUSE does not tell that from F_OFD_SETLKW. False if it cannot be known.
+bool waits_as_process(pid_t pid);
+
 }  // namespace lumeofs::fusefs

@@ -6,6 +6,8 @@
 #include <cerrno>
 #include <cstring>
 
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include "common/base/log.h"
 
 namespace lumeofs::fusefs {
@@ -13,8 +15,53 @@ namespace {
 
 constexpr uint32_t kMapsDirect = 1u
                                  << 4;  // FUSE_DIRECT_IO_ALLOW_MMAP in flags2; not in older headers
+constexpr uint32_t kTmpfile = 51, kStatx = 52;
+
+template <typename T>
+const T* arguments_of(const fuse_in_header& request, size_t size) {
+    return size < sizeof request + sizeof(T) ? nullptr : reinterpret_cast<const T*>(&request + 1);
+}
+
+statx_timestamp to_timestamp(FileTime time) { return {time.seconds(), time.nanoseconds(), 0}; }
 
 }  // namespace
+
+RawFacts read_raw(fuse_in_header& request, size_t size) {
+    RawFacts facts;
+    facts.statx = request.opcode == kStatx;
+    if (request.opcode == kTmpfile) request.opcode = FUSE_CREATE;  // its flags say the rest
+    if (facts.statx) request.opcode = FUSE_GETATTR;
+    const auto* set = arguments_of<fuse_setattr_in>(request, size);
+    if (request.opcode == FUSE_SETATTR && set)
+        facts.clear_suid = (set->valid & FATTR_KILL_SUIDGID) != 0;
+    const auto* lock = arguments_of<fuse_lk_in>(request, size);
+    if ((request.opcode == FUSE_SETLK || request.opcode == FUSE_SETLKW) && lock)
+        facts.lock_pid = static_cast<int32_t>(lock->lk.pid);
+    return facts;
+}
+
+// fuse_statx_out: 32 bytes that say for how long it holds, here not at all; then as statx(2).
+Bytes statx_reply(const client::Attr& attr) {
+    struct statx out = {};
+    out.stx_mask = STATX_BASIC_STATS | STATX_BTIME;
+    out.stx_blksize = kBlockSize;
+    out.stx_nlink = attr.nlink;
+    out.stx_uid = attr.uid;
+    out.stx_gid = attr.gid;
+    out.stx_mode = static_cast<uint16_t>(attr.mode);
+    out.stx_ino = attr.ino.value;
+    out.stx_size = attr.size;
+    out.stx_blocks = (attr.allocated + 511) / 512;
+    out.stx_atime = to_timestamp(attr.atime);
+    out.stx_btime = to_timestamp(FileTime::of(attr.btime_ns));
+    out.stx_ctime = to_timestamp(FileTime::of(attr.ctime_ns));
+    out.stx_mtime = to_timestamp(attr.mtime);
+    out.stx_rdev_major = major(attr.rdev);
+    out.stx_rdev_minor = minor(attr.rdev);
+    Bytes reply(32 + sizeof out);
+    std::memcpy(&reply[32], &out, sizeof out);
+    return reply;
+}
 
 void InitFlags::offered(const fuse_in_header& request, size_t size) {
     if (size < sizeof request + sizeof(fuse_init_in)) return;

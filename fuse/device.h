@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// What is said to the kernel past libfuse 3.14: flags of INIT that it does not know, and what
-// becomes of a reply that the kernel does not take. single-thread: whoever answers.
+// What is said to the kernel past libfuse 3.14: flags of INIT and requests that it does not know,
+// and what becomes of a reply that the kernel does not take. single-thread: whoever answers.
 #pragma once
 
 #include <linux/fuse.h>
@@ -8,6 +8,8 @@
 #include <sys/uio.h>
 
 #include <cstddef>
+#include <cstdint>
+#include "client/types.h"
 
 namespace lumeofs::fusefs {
 
@@ -23,6 +25,16 @@ public:
 private:
     bool maps_direct_ = false;
 };
+
+// What libfuse does not pass on of a request. Two that it does not know are turned into their older
+// kin, whose arguments begin alike: TMPFILE (Linux 6.1) into CREATE, and STATX (6.6) into GETATTR.
+struct RawFacts {
+    bool clear_suid = false;  // SETATTR; a write clears them by its uid
+    bool statx = false;
+    int32_t lock_pid = 0;  // the process, not its thread
+};
+RawFacts read_raw(fuse_in_header& request, size_t size);
+Bytes statx_reply(const client::Attr& attr);
 
 // As writev(2). The program whose reply is refused would wait for ever, and could not be killed:
 // its request ends with EIO instead. One that is gone (ENOENT, ENODEV) waits for nothing.

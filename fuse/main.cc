@@ -244,6 +244,8 @@ int run(const MountOptions& options) {
     client::ClientOptions client_options = options.client;
     client_options.host = host_name();
     client_options.is_dying = is_dying;
+    client_options.belongs_to = belongs_to;
+    client_options.waits_as_process = waits_as_process;
     std::unique_ptr<client::Vfs> vfs;
     loop.run_and_wait(
         [&] { vfs = std::make_unique<client::Vfs>(loop, transport, Prng(seed), client_options); });

@@ -65,6 +65,13 @@ bool apply_flag(const std::string& name, unsigned long* flags) {
     return false;
 }
 
+void follow_atime_flags(unsigned long flags, client::ClientOptions* options) {
+    if ((flags & (MS_NOATIME | MS_RDONLY)) != 0) return;
+    options->file_atime =
+        (flags & MS_STRICTATIME) != 0 ? client::Atime::strict : client::Atime::relative;
+    if ((flags & MS_NODIRATIME) == 0) options->directory_atime = options->file_atime;
+}
+
 bool meaningless(const std::string& name) {
     static const std::set<std::string> names = {"",
                                                 "_netdev",
@@ -100,6 +107,8 @@ constexpr Word kWords[] = {
     {"auto_unmount",
      "unmount if this program dies",
      [](MountOptions& to) { to.auto_unmount = true; }},
+    {"acl", "POSIX ACLs count (the default)", [](MountOptions& to) { to.acl = true; }},
+    {"noacl", "only the mode counts; fewer requests", [](MountOptions& to) { to.acl = false; }},
     {"remount", "change the flags of mount(8)", [](MountOptions& to) { to.remount = true; }},
 };
 
@@ -266,6 +275,7 @@ Result<MountOptions> parse_mount_options(const std::vector<std::string>& args) {
     LFS_TRY(parse_source(options.source, &options.client));
     if (!subdir.empty()) options.client.subdir = subdir;
     options.client.mount_path = options.mount_point;
+    follow_atime_flags(options.mount_flags, &options.client);
     return options;
 }
 

@@ -28,6 +28,7 @@ struct MountOptions {
     bool allow_other = false;
     bool allow_root = false;
     bool auto_unmount = false;
+    bool acl = true;
     bool remount = false;  // only give the mount that is there these flags
     bool foreground = false;
     bool help = false;

@@ -7,16 +7,15 @@
 
 namespace lumeofs::fusefs {
 
-Notifier::Notifier(RealLoop& loop, fuse_session* session)
-    : loop_(loop), session_(session), thread_([this] { run(); }) {}
+Notifier::Notifier(RealLoop& loop, fuse_session* session) : loop_(loop), session_(session) {}
 
 Notifier::~Notifier() {
     {
         std::lock_guard lock(mutex_);
         ended_ = true;
     }
-    changed_.notify_one();
-    thread_.join();
+    changed_.notify_all();
+    for (std::thread& thread : threads_) thread.join();
 }
 
 void Notifier::Waiting::look(Loop& loop, uint64_t number, int looks) {
@@ -40,25 +39,35 @@ void Notifier::forget(fuse_ino_t parent,
                       std::string name,
                       std::function<bool()> forgotten,
                       std::function<void()> done) {
-    order({parent, std::move(name), 0, 0, 0}, {std::move(forgotten), std::move(done)});
+    order({parent, std::move(name), {}}, {std::move(forgotten), std::move(done)});
 }
 
 void Notifier::forget_pages(fuse_ino_t ino,
                             off_t offset,
                             off_t length,
                             std::function<void()> done) {
-    order({ino, "", offset, length, 0}, {[] { return true; }, std::move(done)});
+    order({ino, "", {{static_cast<uint64_t>(offset), static_cast<uint64_t>(length)}}},
+          {[] { return true; }, std::move(done)});
+}
+
+void Notifier::sweep(fuse_ino_t ino,
+                     std::vector<client::DataRange> ranges,
+                     std::function<void()> done) {
+    order({ino, "", std::move(ranges), true}, {[] { return true; }, std::move(done)});
 }
 
 void Notifier::order(Order order, Call call) {
     if (waiting_->ended) return call.done();
     order.number = ++waiting_->last;
-    loop_.after(kPatience,
-                [waiting = waiting_, number = order.number] { waiting->finish(number); });
+    if (!order.patient)
+        loop_.after(kPatience,
+                    [waiting = waiting_, number = order.number] { waiting->finish(number); });
     waiting_->calls[order.number] = std::move(call);
     {
         std::lock_guard lock(mutex_);
         orders_.push_back(std::move(order));
+        if (orders_.size() > idle_ && threads_.size() < kThreadsMax)
+            threads_.emplace_back([this] { run(); });
     }
     changed_.notify_one();
 }
@@ -71,16 +80,23 @@ void Notifier::end() {
 void Notifier::run() {
     std::unique_lock lock(mutex_);
     for (;;) {
+        ++idle_;
         changed_.wait(lock, [this] { return ended_ || !orders_.empty(); });
+        --idle_;
         if (ended_) return;
         Order order = std::move(orders_.front());
         orders_.pop_front();
         lock.unlock();
-        const int rc =
-            order.name.empty()
-                ? fuse_lowlevel_notify_inval_inode(session_, order.ino, order.offset, order.length)
-                : fuse_lowlevel_notify_inval_entry(
-                      session_, order.ino, order.name.c_str(), order.name.size());
+        int rc = 0;
+        for (const client::DataRange& range : order.ranges) {
+            rc = fuse_lowlevel_notify_inval_inode(session_,
+                                                  order.ino,
+                                                  static_cast<off_t>(range.offset),
+                                                  static_cast<off_t>(range.length));
+        }
+        if (!order.name.empty())
+            rc = fuse_lowlevel_notify_inval_entry(
+                session_, order.ino, order.name.c_str(), order.name.size());
         LFS_LOG(debug, "the kernel was told to forget {}/{}: {}", order.ino, order.name, rc);
         loop_.post([&loop = loop_, waiting = waiting_, number = order.number] {
             waiting->look(loop, number, kLooks);

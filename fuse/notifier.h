@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Notifier: tells the kernel to forget a name, or pages, on a thread of its own: the kernel takes
+// Notifier: tells the kernel to forget a name, or pages, on threads of its own: the kernel takes
 // the lock of the directory or of the pages for it, which one of our own unanswered requests may
-// hold.
+// hold. An order that waits so holds up no other one.
 //
 // Pages: a program reads the end of a file through the kernel's pages while another one appends
 // past them. Its page may be read just before the write, and end with zeros where the new record
@@ -14,7 +14,7 @@
 // and the node with it, once nobody is on the way through it. If a program stands in it the node
 // stays, and the kernel has to try. Nobody counts on the kernel's obedience: after kPatience things
 // go on without. Two look-ups may each hold the lock that the other's order waits for.
-// single-thread: the loop, but for the thread inside, and the destructor.
+// single-thread: the loop, but for the threads inside, and the destructor.
 #pragma once
 
 #include <condition_variable>
@@ -36,6 +36,7 @@ public:
     static constexpr Nanos kPatience = 1 * kSecond;
     static constexpr Nanos kLook = 2 * kMillisecond;  // whether the node has gone
     static constexpr int kLooks = 50;
+    static constexpr size_t kThreadsMax = 64;
 
     Notifier(RealLoop& loop, fuse_session* session);
     // Requires: end() was called, and the kernel waits for no answer any more (it was unmounted).
@@ -49,6 +50,8 @@ public:
                 std::function<void()> done);
     // From `offset` on; length 0: to the end.
     void forget_pages(fuse_ino_t ino, off_t offset, off_t length, std::function<void()> done);
+    // For the lease of pages (client/pages.h): `done` comes only when the kernel has obeyed.
+    void sweep(fuse_ino_t ino, std::vector<client::DataRange> ranges, std::function<void()> done);
     // From now on nothing is waited for.
     void end();
 
@@ -67,9 +70,9 @@ private:
     struct Order {
         fuse_ino_t ino;    // of the directory, or the file
         std::string name;  // empty: its pages
-        off_t offset;
-        off_t length;
-        uint64_t number;
+        std::vector<client::DataRange> ranges;
+        bool patient = false;
+        uint64_t number = 0;
     };
     void order(Order order, Call call);
     void run();
@@ -77,11 +80,12 @@ private:
     RealLoop& loop_;
     fuse_session* session_;
     std::shared_ptr<Waiting> waiting_ = std::make_shared<Waiting>();
-    std::mutex mutex_;  // guards the next three
+    std::mutex mutex_;  // guards the next four
     std::condition_variable changed_;
     std::deque<Order> orders_;
     bool ended_ = false;
-    std::thread thread_;
+    size_t idle_ = 0;  // threads
+    std::vector<std::thread> threads_;
 };
 
 }  // namespace lumeofs::fusefs

@@ -11,7 +11,7 @@
 namespace lumeofs::fusefs {
 
 Request::Request(Session& session, fuse_req_t req, const char* name)
-    : session_(session), req_(req), name_(name) {
+    : session_(session), req_(req), name_(name), statx_(session.raw().statx) {
     const fuse_ctx* context = fuse_req_ctx(req);
     caller_.uid = context->uid;
     caller_.gid = context->gid;
@@ -51,6 +51,7 @@ void Request::entry(const client::Attr& attr, const Place& place) {
 
 void Request::attr(const client::Attr& attr) {
     session_.known_dirs().seen(attr);
+    if (statx_) return bytes(statx_reply(attr));
     const struct stat st = to_stat(attr);
     fuse_reply_attr(take(), &st, to_seconds(attr.attr_time));
 }
@@ -66,8 +67,6 @@ void fill_info(Session& session, const client::Opened& opened, fuse_file_info* i
         session.vfs().reads_through_pages(opened.handle);
     }
     info->keep_cache = opened.keep_cache ? 1 : 0;
-    // Nothing was written through it: its close has nothing to wait for, and saves a trip to us.
-    info->noflush = (info->flags & O_ACCMODE) == O_RDONLY ? 1 : 0;
 }
 
 }  // namespace
@@ -83,7 +82,9 @@ void Request::opened(const client::Opened& opened, fuse_file_info info) {
 
 void Request::created(const client::Opened& opened, fuse_file_info info) {
     fill_info(session_, opened, &info);
-    const fuse_entry_param param = to_entry(opened.attr);
+    fuse_entry_param param = to_entry(opened.attr);
+    // The kernel takes a link away from what it has made without a name.
+    if ((info.flags & client::OpenMode::kNameless) != 0) param.attr.st_nlink = 1;
     if (fuse_reply_create(take(), &param, &info) != 0) {
         session_.vfs().release(opened.handle, [](const Status&) {});
     }
@@ -107,6 +108,19 @@ void Request::data(const client::ReadData& data) {
 void Request::text(const std::string& text) { fuse_reply_readlink(take(), text.c_str()); }
 void Request::size(size_t size) { fuse_reply_xattr(take(), size); }
 void Request::offset(uint64_t offset) { fuse_reply_lseek(take(), static_cast<off_t>(offset)); }
+
+void Request::ioctl(View data) { fuse_reply_ioctl(take(), 0, data.data(), data.size()); }
+
+void Request::lock(const Lock& found) {
+    struct flock out = {};
+    out.l_type = found.type == LockType::write  ? F_WRLCK
+                 : found.type == LockType::read ? F_RDLCK
+                                                : F_UNLCK;
+    out.l_start = static_cast<off_t>(found.from);
+    out.l_len = found.to == Lock::kEnd ? 0 : static_cast<off_t>(found.to - found.from + 1);
+    out.l_pid = found.pid;
+    fuse_reply_lock(take(), &out);
+}
 
 void Request::statfs(const client::StatFs& info) {
     struct statvfs st = {};

@@ -41,6 +41,8 @@ public:
     void text(const std::string& text);
     void size(size_t size);
     void offset(uint64_t offset);
+    void lock(const Lock& found);
+    void ioctl(View data);
     void statfs(const client::StatFs& info);
 
 private:
@@ -51,6 +53,7 @@ private:
     fuse_req_t req_;
     const char* name_;
     client::Caller caller_;
+    const bool statx_;
 };
 
 using RequestPtr = std::shared_ptr<Request>;

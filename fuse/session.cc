@@ -38,7 +38,7 @@ std::string escaped(const std::string& text) {
     return out;
 }
 
-// The options that fusermount3 takes; other flags of atime change nothing, since reads set none.
+// The options that fusermount3 takes; the client looks after the other flags of atime.
 std::string for_libfuse(const MountOptions& options) {
     std::string text = "fsname=" + escaped(options.source) + ",subtype=lumeofs,default_permissions";
     auto add = [&text](bool on, const char* name) {
@@ -68,6 +68,7 @@ Session::~Session() {
     } else if (mounted_ && !is_unmounted(fuse_session_fd(session_))) {
         unmount_kernel(options_);
     }
+    guard_.reset();
     notifier_.reset();
     if (session_) fuse_session_destroy(session_);
 }
@@ -86,7 +87,6 @@ Status Session::mount() {
     int device = -1;
     if (can_mount(options_)) {
         LFS_ASSIGN(device, mount_kernel(options_));
-        notifier_ = std::make_unique<Notifier>(loop_, session_);
     } else if (fuse_session_mount(session_, options_.mount_point.c_str()) == 0) {
         device = fuse_session_fd(session_);
     } else {
@@ -99,7 +99,25 @@ Status Session::mount() {
     if (fuse_session_custom_io(session_, &io, device) != 0) {
         return Status(Errc::io, "libfuse does not take the custom I/O functions");
     }
+    start_notifier();
     return ok_status();
+}
+
+// Only if a thread that waits in the kernel can be set free: root has `umount -f` for that, too.
+void Session::start_notifier() {
+    guard_ = Guard::start(options_.mount_point);
+    if (!guard_ && !can_mount(options_)) {
+        LFS_LOG(warn,
+                "mappings do not follow other mounts: as root, mount -t fusectl none "
+                "/sys/fs/fuse/connections");
+        return;
+    }
+    notifier_ = std::make_unique<Notifier>(loop_, session_);
+    loop_.run_and_wait([this] {
+        vfs_.set_kernel([this](InodeId ino, auto ranges, auto done) {
+            notifier_->sweep(number(ino), std::move(ranges), std::move(done));
+        });
+    });
 }
 
 // The first reply is INIT's.
@@ -165,15 +183,9 @@ bool Session::receive_one() {
         return false;
     }
     quiet_ = false;
-    const auto* header = static_cast<const fuse_in_header*>(received.mem);
-    clear_suid_ = false;
-    if (header->opcode == FUSE_INIT) {
-        init_flags_.offered(*header, received.size);
-    } else if (header->opcode == FUSE_SETATTR &&
-               received.size >= sizeof(fuse_in_header) + sizeof(fuse_setattr_in)) {
-        const auto* set = reinterpret_cast<const fuse_setattr_in*>(header + 1);
-        clear_suid_ = (set->valid & FATTR_KILL_SUIDGID) != 0;
-    }
+    auto* header = static_cast<fuse_in_header*>(received.mem);
+    if (header->opcode == FUSE_INIT) init_flags_.offered(*header, received.size);
+    raw_ = read_raw(*header, received.size);
     fuse_session_process_buf(session_, &received);
     if (!fuse_session_exited(session_)) return true;
     end();

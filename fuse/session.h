@@ -9,8 +9,8 @@
 //
 // Two libfuse 3.14 matters are handled here: flags that it does not know are put into the
 // INIT reply (device.h; without FUSE_HANDLE_KILLPRIV_V2 the kernel asks for
-// security.capability before every write), and the per-request "clear setuid" flags that go
-// with it are read from the raw request.
+// security.capability before every write), and what it does not pass on is read from the raw
+// request.
 #pragma once
 
 #include <atomic>
@@ -24,6 +24,7 @@
 #include "common/env/real_loop.h"
 #include "fuse/convert.h"
 #include "fuse/device.h"
+#include "fuse/guard.h"
 #include "fuse/known_dirs.h"
 #include "fuse/mount_options.h"
 #include "fuse/notifier.h"
@@ -62,8 +63,8 @@ public:
 
     // Shared mappings need pages, or a kernel that gives them to files with direct_io too.
     bool maps_direct() const { return init_flags_.maps_direct(); }
-    // Of the setattr that is being dispatched; a write clears them by its uid.
-    bool wants_suid_cleared() const { return clear_suid_; }
+    const RawFacts& raw() const { return raw_; }  // of the request that is being dispatched
+    bool has_acls() const { return options_.acl; }
     // The data of the write that is being dispatched, without a copy where it is large.
     Buffer take_write_data(const fuse_bufvec& data);
 
@@ -75,6 +76,7 @@ private:
     bool receive_one();
     void end();
     void let_unmount();
+    void start_notifier();
     void begin(Request& request);
     static void interrupted(fuse_req_t req, void* session);
     static ssize_t write_reply(int fd, iovec* parts, int count, void* session);
@@ -88,6 +90,7 @@ private:
     bool init_answered_ = false;
     InitFlags init_flags_;
     KnownDirs known_dirs_;
+    std::unique_ptr<Guard> guard_;
     std::unique_ptr<Notifier> notifier_;
     std::atomic<bool> stopping_{false};
     std::mutex end_mutex_;  // guards ended_
@@ -101,7 +104,7 @@ private:
     bool lively_ = false;   // the last request came soon after the answer to the one before
     Buffer receive_buffer_;
     bool buffer_taken_ = false;
-    bool clear_suid_ = false;
+    RawFacts raw_;
 };
 
 // The table of handlers, from fuse/ops.

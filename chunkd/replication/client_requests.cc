@@ -93,6 +93,13 @@ wire::ChunkReplyT ClientRequests::ok_reply() const {
     return reply;
 }
 
+void ClientRequests::answer_ok(const ChunkAnswer& to) const {
+    wire::ChunkReplyT reply = ok_reply();
+    const auto blocks = host_.store().used_blocks(copy_.chunk());
+    reply.blocks = blocks ? *blocks : uint32_t{kBlocksPerChunk};  // too few would look like holes
+    to(std::move(reply), {});
+}
+
 void ClientRequests::redirect(const ChunkAnswer& to) const {
     ++host_.stats().redirects;
     wire::ChunkReplyT reply = ok_reply();

@@ -66,7 +66,7 @@ public:
     void handle(const std::shared_ptr<ClientRead>& read);
 
     void answer(const ChunkAnswer& to, Errc errc, bool send_config = false) const;
-    void answer_ok(const ChunkAnswer& to) const { to(ok_reply(), {}); }
+    void answer_ok(const ChunkAnswer& to) const;
     // Until run_waiting(). It takes none of the places of writes under way.
     void wait(const std::shared_ptr<ClientWrite>& write);
     void run_waiting(bool expired = false) { waiting_.run(expired); }

@@ -286,6 +286,12 @@ Result<ChunkMeta> ChunkStore::meta(ChunkId chunk) {
     return loaded->meta;
 }
 
+Result<uint32_t> ChunkStore::used_blocks(ChunkId chunk) {
+    LFS_ASSIGN(Disk * disk, usable_disk_of(chunk));
+    LFS_ASSIGN(Chunk * loaded, disk->chunks().load({0, chunk}));
+    return loaded->used_units * kUnitBlocks;
+}
+
 Result<std::vector<InDoubt>> ChunkStore::in_doubt(ChunkId chunk) {
     LFS_ASSIGN(Disk * disk, usable_disk_of(chunk));
     LFS_ASSIGN(Chunk * loaded, disk->chunks().load({0, chunk}));

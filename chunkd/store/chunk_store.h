@@ -154,6 +154,7 @@ public:
     // was put back to an earlier state, and all copies on it are in doubt from now on (Doubt::all).
     Status expect_log(const std::string& disk_uuid, uint64_t log);
     Result<ChunkMeta> meta(ChunkId chunk);
+    Result<uint32_t> used_blocks(ChunkId chunk);  // of home space, which is taken in units
     // Named records after the durable or noted commit point, in order of application.
     Result<std::vector<InDoubt>> in_doubt(ChunkId chunk);
     // True if a record after the commit point touches the range.

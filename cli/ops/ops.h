@@ -11,7 +11,8 @@ namespace lumeofs::cli {
 using Run = int(Call&);
 
 // status.cc: what is wrong
-Run show_status, explain, show_events, mute, list_clients, evict_client, show_config, call_api;
+Run show_status, explain, show_events, mute, list_clients, evict_client, list_locks, break_locks,
+    show_config, call_api;
 // doctor.cc: what could go wrong
 Run doctor;
 // nodes.cc: the life of a node

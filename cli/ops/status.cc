@@ -223,6 +223,26 @@ int list_clients(Call& call) {
 
 int evict_client(Call& call) { return call.tell("DELETE /sessions/*", record_text); }
 
+namespace {
+
+int tell_locks(Call& call, const char* route) {
+    ApiRequest request = call.request(route);
+    request.arguments.set("path", call["locked"]);
+    return call.tell(call.ask(request), [](const Json& locks) -> std::string {
+        if (locks["count"].number() == 0) return "no locks\n";
+        const uint64_t more = locks["count"].number() - locks["items"].items().size();
+        return table_text(locks["items"],
+                          "FILE=file STATE=state HOST=host MOUNT=mount PID=pid KIND=kind TYPE=type "
+                          "RANGE=range SINCE=since_at SESSION=session") +
+               (more == 0 ? "" : format("and {} more\n", more));
+    });
+}
+
+}  // namespace
+
+int list_locks(Call& call) { return tell_locks(call, "GET /locks limit"); }
+int break_locks(Call& call) { return tell_locks(call, "DELETE /locks host"); }
+
 int show_config(Call& call) {
     const ApiAnswer all = call.ask("GET /cluster/config");
     const std::string key = call["key"].text();

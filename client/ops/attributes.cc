@@ -16,6 +16,7 @@ std::optional<Attr> Attributes::known(const Caller& caller, InodeId ino) const {
 
 // An open inode changes without the kernel's doing (write-behind, the data lease): never lent.
 Attr Attributes::lent(const Caller& caller, Attr attr) {
+    atimes_.lay_over(&attr);
     attr.attr_time = inodes_.find(attr.ino) ? 0 : names_.lend_attr(caller, attr.ino);
     return attr;
 }
@@ -53,11 +54,17 @@ void Attributes::getattr(const Caller& caller, InodeId ino, Done<Attr> done) {
     });
 }
 
+void Attributes::was_read(InodeId ino) {
+    if (const auto attr = known({}, ino)) return atimes_.read(*attr);
+    if (const InodePtr inode = inodes_.find(ino)) atimes_.read(inode->shown());
+}
+
 void Attributes::setattr(const Caller& caller,
                          InodeId ino,
                          const SetAttrs& attrs,
                          Done<Attr> done) {
     if (attrs.size && *attrs.size > kFileSizeLimit) return done(Errc::fbig);
+    if (attrs.atime || attrs.atime_now) atimes_.forget(ino);
     const InodePtr inode = inodes_.find(ino);
     // Under the lease even if it must be taken: a write that takes it meanwhile would count on the
     // size and the layout of before.
@@ -95,8 +102,11 @@ void Attributes::setattr(const Caller& caller,
 // this client dies. Set-id bits have rules of their own: the leader's.
 bool Attributes::may_gather(const Caller& caller, const Inode& inode, const SetAttrs& attrs) const {
     const bool ours = leases_.may_write_now(inode) && !inode.lease.transient();
-    const bool plain = !attrs.size && !attrs.atime_now && !attrs.mtime_now && !caller.check;
+    const bool plain =
+        !attrs.size && !attrs.flags && !attrs.atime_now && !attrs.mtime_now && !caller.check;
     if (!ours || !plain || inode.opens.writers == 0 || !inode.held->attr_known) return false;
+    constexpr uint32_t kRules = InodeFlags::kProtected | InodeFlags::kAcl | InodeFlags::kCapability;
+    if ((inode.held->attr.flags & kRules) != 0) return false;
     const bool only_times = !attrs.mode && !attrs.uid && !attrs.gid;
     if (!only_times && (inode.held->attr.size > 0 || inode.unwritten.committing)) return false;
     return ((inode.shown().mode | attrs.mode.value_or(0)) & 06000) == 0 && !inode.held->clear_suid;

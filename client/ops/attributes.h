@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Attributes: getattr, setattr, statfs and extended attributes. What the leader answers is shown
+// Attributes: getattr, setattr and statfs. What the leader answers is shown
 // with our own unwritten changes laid over it.
 // single-thread: the loop.
 #pragma once
@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 
+#include "client/atimes.h"
 #include "client/convert.h"
 #include "client/flusher.h"
 #include "client/inodes.h"
@@ -18,28 +19,25 @@ namespace lumeofs::client {
 
 class Attributes {
 public:
-    Attributes(
-        MetaClient& meta, KnownNames& names, Inodes& inodes, Leases& leases, Flusher& flusher)
-        : meta_(meta), names_(names), inodes_(inodes), leases_(leases), flusher_(flusher) {}
+    Attributes(MetaClient& meta,
+               KnownNames& names,
+               Inodes& inodes,
+               Leases& leases,
+               Flusher& flusher,
+               Atimes& atimes)
+        : meta_(meta),
+          names_(names),
+          inodes_(inodes),
+          leases_(leases),
+          flusher_(flusher),
+          atimes_(atimes) {}
 
     void getattr(const Caller& caller, InodeId ino, Done<Attr> done);
     void setattr(const Caller& caller, InodeId ino, const SetAttrs& attrs, Done<Attr> done);
     // Makes an open file `size` bytes long unless it is longer already.
     void grow(const Caller& caller, const InodePtr& inode, uint64_t size, StatusDone done);
     void statfs(const Caller& caller, InodeId ino, Done<StatFs> done);
-    // `op`: SetXattr or RemoveXattr.
-    template <typename T>
-    void change_xattr(const Caller& caller, const T& op, StatusDone done) {
-        names_.change(caller, op, [this, ino = InodeId{op.ino}, done](const MetaAnswer& answer) {
-            inodes_.doubt_attr(ino);  // its ctime
-            done(answer.status);
-        });
-    }
-    // `op`: GetXattr or ListXattr.
-    template <typename T>
-    void read_xattr(const Caller& caller, const T& op, Done<Bytes> done) {
-        meta_.query(caller, op, [done](const MetaAnswer& answer) { done(data_of(answer)); });
-    }
+    void was_read(InodeId ino);
 
     // Without asking the leader; nullopt: not known here.
     std::optional<Attr> known(const Caller& caller, InodeId ino) const;
@@ -69,6 +67,7 @@ private:
     Inodes& inodes_;
     Leases& leases_;
     Flusher& flusher_;
+    Atimes& atimes_;
 };
 
 }  // namespace lumeofs::client

@@ -25,13 +25,17 @@ OpenFiles::OpenFiles(Loop& loop,
                      KnownNames& names,
                      Inodes& inodes,
                      Leases& leases,
-                     Attributes& attributes)
+                     Attributes& attributes,
+                     Locks& locks,
+                     Pages& pages)
     : loop_(loop),
       meta_(meta),
       names_(names),
       inodes_(inodes),
       leases_(leases),
       attributes_(attributes),
+      locks_(locks),
+      pages_(pages),
       timer_(loop) {}
 
 void OpenFiles::open(const Caller& caller, InodeId ino, uint32_t flags, Done<Opened> done) {
@@ -72,6 +76,7 @@ void OpenFiles::make_known(const InodePtr& inode, bool writer, StatusDone done) 
                                       inode->opens.registered = true;
                                       inode->opens.registered_writer |= writer;
                                       leases_.take(inode, times, answer.reply);
+                                      locks_.opened(inode->ino, answer.reply);
                                   }
                                   done(answer.status);
                                   inode->opens.answered();
@@ -93,31 +98,48 @@ void OpenFiles::add_handle(const InodePtr& inode,
     ++inode->opens.handles;
     inode->opens.wanted_elsewhere = false;
     if (file->writer) ++inode->opens.writers;
-    const bool written_past = !file->writer && inode->opens.past > 0;
+    if (file->may_map()) ++inode->opens.mappers;
+    const bool alone = inode->lease.writes() && !inode->lease.transient();
+    const bool written_past = file->writer ? file->may_map() && !alone : inode->opens.past > 0;
     file->cached = !opens_direct(flags) && !written_past;
     if (file->cached) ++inode->opens.cached;
     if (file->writer && !file->cached) ++inode->opens.past;
     const HandleId id = inodes_.open_handle(file);
-    auto answer = [=, this] {
+    auto answer = [=](bool keep_cache) {
         Opened opened;
         opened.attr = inode->shown();
         opened.handle = id;
         opened.direct_io = opens_direct(flags);
         opened.written_past = written_past;
-        opened.keep_cache = file->cached && kernel_pages_hold(*inode);
+        opened.keep_cache = keep_cache;
         file->version_at_open = opened.attr.version;
         file->serial_at_open = inode->serial;
         done(opened);
     };
-    if ((flags & OpenMode::kTruncate) == 0) return answer();
-    SetAttrs cut;
-    cut.size = 0;
-    attributes_.setattr(
-        caller, inode->ino, cut, [this, id, answer, done](const Result<Attr>& attr) {
-            if (attr.is_ok()) return answer();
-            release(id);
-            done(attr.status());
-        });
+    prepare(file, caller, [=, this](const Status& status) {
+        if (status.is_ok())
+            return pages_.opened(inode, file->cached && kernel_pages_hold(*inode), answer);
+        release(id);
+        done(status);
+    });
+}
+
+// O_TRUNC, and the flags of chattr(1), of which the kernel knows nothing.
+void OpenFiles::prepare(const HandlePtr& file, const Caller& caller, StatusDone done) {
+    if ((file->flags & OpenMode::kTruncate) != 0) {
+        SetAttrs cut;
+        cut.size = 0;
+        return attributes_.setattr(
+            caller, file->ino, cut, [done](const Result<Attr>& attr) { done(attr.status()); });
+    }
+    const bool appends = (file->flags & OpenMode::kAppend) != 0;
+    const uint32_t forbids = appends ? InodeFlags::kImmutable : InodeFlags::kProtected;
+    const bool just_told =
+        file->inode->opens.handles == 1 && (file->inode->shown().flags & forbids) == 0;
+    if (!file->writer || just_told) return done(Status());
+    attributes_.getattr(caller, file->ino, [=](const Result<Attr>& attr) {
+        done(attr && (attr->flags & forbids) != 0 ? Status(Errc::perm) : attr.status());
+    });
 }
 
 // The kernel has pages of the file as it is now: they were read under leases that ended with no
@@ -156,7 +178,8 @@ void OpenFiles::create(const Caller& caller,
     wire::MakeT op;
     op.parent = parent.value;
     op.name = name;
-    op.mode = S_IFREG | (mode & 07777 & ~caller.umask);
+    op.mode = S_IFREG | (mode & 07777);
+    op.nameless = (flags & OpenMode::kNameless) != 0;
     op.exclusive = (flags & OpenMode::kExclusive) != 0;
     op.open_flags = wants_write(flags) ? kOpenWrite : kOpen;
     inodes_.begin_create();
@@ -179,6 +202,7 @@ void OpenFiles::create(const Caller& caller,
         inode->opens.registered = true;
         inode->opens.registered_writer = wants_write(flags);
         leases_.take(inode, inode->lease.times_given_back(), answer.reply);
+        locks_.opened(ino, answer.reply);
         add_handle(inode, caller, rest, done);
     });
 }
@@ -194,6 +218,12 @@ void OpenFiles::release(HandleId id) {
     if (file->writer && !file->cached) --file->inode->opens.past;
     --file->inode->opens.handles;
     if (file->writer) --file->inode->opens.writers;
+    if (file->may_map()) --file->inode->opens.mappers;
+    // The next open decides about the pages that the kernel keeps.
+    KernelPages& pages = file->inode->pages;
+    if (file->inode->opens.handles == 0 && pages.phase == KernelPages::Phase::open)
+        pages.lease = KernelPages::Lease::none;
+    locks_.handle_closed(file->ino, id);
     close_if_unused(file->inode);
 }
 
@@ -217,6 +247,7 @@ void OpenFiles::close(const InodePtr& inode, bool may_linger) {
         if (inode->lost) return inode->opens.answered();
         inode->opens.registered = inode->opens.registered_writer = false;
         inode->lease.closed();
+        locks_.closed(inode->ino);
         to_release_.push_back(inode);
         if (!gathering_) send_releases();
     });

@@ -12,8 +12,10 @@
 #include "client/inodes.h"
 #include "client/known_names.h"
 #include "client/leases.h"
+#include "client/locks.h"
 #include "client/meta_client.h"
 #include "client/ops/attributes.h"
+#include "client/pages.h"
 
 namespace lumeofs::client {
 
@@ -24,7 +26,9 @@ public:
               KnownNames& names,
               Inodes& inodes,
               Leases& leases,
-              Attributes& attributes);
+              Attributes& attributes,
+              Locks& locks,
+              Pages& pages);
 
     void create(const Caller& caller,
                 InodeId parent,
@@ -46,6 +50,7 @@ public:
 private:
     void make_known(const InodePtr& inode, bool writer, StatusDone done);
     void add_handle(const InodePtr& inode, const Caller& caller, uint32_t flags, Done<Opened> done);
+    void prepare(const HandlePtr& file, const Caller& caller, StatusDone done);
     void close(const InodePtr& inode, bool may_linger);
     void linger(const InodePtr& inode);
     void run_lingering();
@@ -59,6 +64,8 @@ private:
     Inodes& inodes_;
     Leases& leases_;
     Attributes& attributes_;
+    Locks& locks_;
+    Pages& pages_;
     std::map<InodeId, uint64_t> kernel_pages_;  // version of the pages that the kernel has
     bool lingers_ = true;
     std::multimap<Nanos, InodePtr> lingering_;  // by when the leader is told of the close

@@ -41,6 +41,7 @@ void Space::punch(const Caller& caller, const InodePtr& inode, DataRange range, 
         has_begun(caller.fate);
         Held& held = *inode->held;
         const uint64_t stop = std::min(range.end(), held.size);
+        if ((held.attr.flags & InodeFlags::kProtected) != 0) return finish(Status(Errc::perm));
         auto commit = [this, inode, finish](const Status& punched) {
             if (!punched.is_ok() || inode->lost) return finish(punched);
             inode->held->cache.clear();

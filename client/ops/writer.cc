@@ -66,6 +66,9 @@ void Writer::admit(const Caller& caller,
     Held& held = *inode->held;
     if (offset == kAtEnd) offset = held.size;
     if (too_large(offset, data)) return done(Errc::fbig);
+    if (Status may = lost_locks_.check(caller.pid, file->id); !may.is_ok()) return done(may);
+    const uint32_t forbids = offset < held.size ? InodeFlags::kProtected : InodeFlags::kImmutable;
+    if ((held.attr.flags & forbids) != 0) return done(Errc::perm);
     has_begun(caller.fate);
     if (caller.uid != 0 && (held.attr.mode & kSetIdBits) != 0) {
         held.clear_suid = true;
@@ -107,7 +110,8 @@ void Writer::close(const HandlePtr& file, StatusDone done) {
     if (inode->lost || !inode->dirty()) return done(untold_error(*file));
     const bool last =
         inode->opens.handles == 1 && inode->opens.pending == 0 && inode->waiters.empty();
-    if (last) leases_.wind_down(inode);  // first, so that the commit carries the release
+    // First, so that the commit carries the release. A mapping outlives the descriptor.
+    if (last && !inode->has_pages_alone()) leases_.wind_down(inode);
     flusher_.flush(inode, [file, done = std::move(done)](const Status& status) {
         done(status.is_ok() ? untold_error(*file) : status);
     });

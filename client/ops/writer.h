@@ -8,6 +8,7 @@
 #include "client/flusher.h"
 #include "client/inode.h"
 #include "client/leases.h"
+#include "client/lost_locks.h"
 #include "client/meta_client.h"
 #include "client/ops/reader.h"
 
@@ -28,8 +29,16 @@ struct CopyJob {
 
 class Writer {
 public:
-    Writer(MetaClient& meta, Leases& leases, Flusher& flusher, Reader& reader)
-        : meta_(meta), leases_(leases), flusher_(flusher), reader_(reader) {}
+    Writer(MetaClient& meta,
+           Leases& leases,
+           Flusher& flusher,
+           Reader& reader,
+           const LostLocks& lost_locks)
+        : meta_(meta),
+          leases_(leases),
+          flusher_(flusher),
+          reader_(reader),
+          lost_locks_(lost_locks) {}
 
     void write(const Caller& caller,
                const HandlePtr& file,
@@ -55,6 +64,7 @@ private:
     Leases& leases_;
     Flusher& flusher_;
     Reader& reader_;
+    const LostLocks& lost_locks_;
 };
 
 }  // namespace lumeofs::client

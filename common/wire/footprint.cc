@@ -40,6 +40,7 @@ Footprint footprint_of(const MutationOpUnion& op) {
     Footprint print;
     switch (op.type) {
         case MutationOp::Make:
+            if (op.AsMake()->nameless) return print;
             print.names = {{InodeId{op.AsMake()->parent}, op.AsMake()->name, After::changed}};
             return print;
         case MutationOp::Link:
@@ -73,6 +74,7 @@ Footprint footprint_of(const MutationOpUnion& op) {
             print.may_cut = op.AsCommitWrite()->cut;
             return print;
         case MutationOp::PunchChunks: return of_data(op.AsPunchChunks()->ino);
+        case MutationOp::Touch:
         case MutationOp::NONE: break;
     }
     return print;

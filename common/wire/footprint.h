@@ -16,6 +16,10 @@ namespace lumeofs::wire {
 // As renameat2(2) has them.
 inline constexpr uint32_t kRenameNoReplace = 1;
 inline constexpr uint32_t kRenameExchange = 2;
+inline constexpr uint32_t kRenameWhiteout = 4;
+inline bool are_rename_flags(uint32_t flags) {
+    return flags == kRenameExchange || (flags & ~(kRenameNoReplace | kRenameWhiteout)) == 0;
+}
 
 struct Footprint {
     enum class After {

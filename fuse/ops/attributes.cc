@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Handlers: attributes and extended attributes, access and statfs.
+// Handlers: attributes and extended attributes, the flags of chattr(1), and statfs.
+#include <linux/fs.h>
 #include "common/admin/figures.h"
 #include "fuse/ops/ops.h"
 
@@ -32,7 +33,7 @@ void set_attributes(
     Session& s = session_of(req);
     const client::HandleId handle = info ? info->fh : 0;
     client::SetAttrs attrs = to_set_attrs(*attr, to_set);
-    attrs.kill_suid = s.wants_suid_cleared();
+    attrs.kill_suid = s.raw().clear_suid;
     s.run(req, "setattr", [=, &s](RequestPtr r) {
         const auto& caller = r->caller();
         s.vfs().setattr(caller, s.inode(ino), handle, attrs, done_with_attr(r, s.inode(ino)));
@@ -50,6 +51,58 @@ void file_system_info(fuse_req_t req, fuse_ino_t ino) {
     });
 }
 
+uint32_t as_xflags(uint32_t flags) {
+    const auto as = [flags](uint32_t ours, uint32_t theirs) {
+        return (flags & ours) != 0 ? theirs : 0;
+    };
+    return as(InodeFlags::kImmutable, FS_XFLAG_IMMUTABLE) |
+           as(InodeFlags::kAppendOnly, FS_XFLAG_APPEND) | as(InodeFlags::kNoDump, FS_XFLAG_NODUMP) |
+           as(InodeFlags::kNoAtime, FS_XFLAG_NOATIME);
+}
+
+// The kernel has checked who may set which. It reads them in the form of XFS, too.
+void file_flags(fuse_req_t req,
+                fuse_ino_t ino,
+                unsigned command,
+                void* /*argument*/,
+                fuse_file_info* /*info*/,
+                unsigned /*flags*/,
+                const void* in,
+                size_t in_bytes,
+                size_t out_bytes) {
+    Session& s = session_of(req);
+    s.run(req, "ioctl", [&](RequestPtr r) {
+        auto answer = done_with<client::Attr>(r, [=](Request& q, const client::Attr& attr) {
+            uint32_t flags = attr.flags & InodeFlags::kOfChattr;
+            if (command == FS_IOC_FSGETXATTR) flags = as_xflags(flags);
+            Bytes out(out_bytes);
+            if (out_bytes >= sizeof flags) put_le(out.data(), flags);
+            q.ioctl(out);
+        });
+        if (command == FS_IOC_GETFLAGS || command == FS_IOC_FSGETXATTR)
+            return s.vfs().getattr(r->caller(), s.inode(ino), 0, answer);
+        if (command != FS_IOC_SETFLAGS || in_bytes < 4) return r->error(Status(Errc::notty));
+        client::SetAttrs attrs;
+        attrs.flags = get_le<uint32_t>(static_cast<const uint8_t*>(in));
+        s.vfs().setattr(r->caller(), s.inode(ino), 0, attrs, answer);
+    });
+}
+
+bool is_refused_acl(const Session& s, std::string_view name) {
+    return !s.has_acls() && (name == kAclName || name == kDefaultAclName);
+}
+
+// Whoever sets an ACL, and is not in the group of the file, clears its setgid bit.
+client::Caller with_groups(Request& request) {
+    client::Caller caller = request.caller();
+    if (caller.uid == 0) return caller;
+    constexpr int kGroupsMax = 1'024;
+    caller.groups.resize(kGroupsMax);
+    const int count = fuse_req_getgroups(request.raw(), kGroupsMax, caller.groups.data());
+    caller.groups.resize(static_cast<size_t>(std::clamp(count, 0, kGroupsMax)));
+    return caller;
+}
+
 void set_xattr(
     fuse_req_t req, fuse_ino_t ino, const char* name, const char* value, size_t size, int flags) {
     Session& s = session_of(req);
@@ -57,7 +110,8 @@ void set_xattr(
     s.run(req,
           "setxattr",
           [=, &s, name = std::string(name), value = Bytes(bytes, bytes + size)](RequestPtr r) {
-              const auto& caller = r->caller();
+              if (is_refused_acl(s, name)) return r->error(Status(Errc::opnotsupp));
+              const auto caller = name == kAclName ? with_groups(*r) : r->caller();
               s.vfs().setxattr(
                   caller, s.inode(ino), name, value, static_cast<uint32_t>(flags), done_status(r));
           });
@@ -93,6 +147,7 @@ void get_xattr(fuse_req_t req, fuse_ino_t ino, const char* name, size_t size) {
     s.run(req, "getxattr", [=, &s, name = std::string(name)](RequestPtr r) {
         if (name == kStatsAttribute) return sized_answer(size)(*r, figures_of(s.vfs()));
         const auto& caller = r->caller();
+        if (is_refused_acl(s, name)) return r->error(Status(Errc::opnotsupp));
         s.vfs().getxattr(caller, s.inode(ino), name, done_with<Bytes>(r, sized_answer(size)));
     });
 }
@@ -109,6 +164,7 @@ void remove_xattr(fuse_req_t req, fuse_ino_t ino, const char* name) {
     Session& s = session_of(req);
     s.run(req, "removexattr", [=, &s, name = std::string(name)](RequestPtr r) {
         const auto& caller = r->caller();
+        if (is_refused_acl(s, name)) return r->error(Status(Errc::opnotsupp));
         s.vfs().removexattr(caller, s.inode(ino), name, done_status(r));
     });
 }
@@ -119,6 +175,7 @@ void add_attribute_operations(fuse_lowlevel_ops* table) {
     table->getattr = get_attributes;
     table->setattr = set_attributes;
     table->statfs = file_system_info;
+    table->ioctl = file_flags;
     table->setxattr = set_xattr;
     table->getxattr = get_xattr;
     table->listxattr = list_xattr;

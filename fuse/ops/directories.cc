@@ -99,15 +99,18 @@ void release_directory(fuse_req_t req, fuse_ino_t /*ino*/, fuse_file_info* info)
     });
 }
 
-void init(void* /*session*/, fuse_conn_info* connection) {
-    const unsigned wanted = FUSE_CAP_PARALLEL_DIROPS | FUSE_CAP_ASYNC_READ | FUSE_CAP_ASYNC_DIO |
-                            FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_AUTO_INVAL_DATA |
-                            FUSE_CAP_EXPORT_SUPPORT | FUSE_CAP_READDIRPLUS |
-                            FUSE_CAP_READDIRPLUS_AUTO | FUSE_CAP_HANDLE_KILLPRIV;
+void init(void* session, fuse_conn_info* connection) {
+    unsigned wanted = FUSE_CAP_PARALLEL_DIROPS | FUSE_CAP_ASYNC_READ | FUSE_CAP_ASYNC_DIO |
+                      FUSE_CAP_ATOMIC_O_TRUNC | FUSE_CAP_AUTO_INVAL_DATA | FUSE_CAP_EXPORT_SUPPORT |
+                      FUSE_CAP_READDIRPLUS | FUSE_CAP_READDIRPLUS_AUTO | FUSE_CAP_HANDLE_KILLPRIV |
+                      FUSE_CAP_POSIX_LOCKS | FUSE_CAP_FLOCK_LOCKS | FUSE_CAP_IOCTL_DIR |
+                      FUSE_CAP_DONT_MASK;
+    if (static_cast<Session*>(session)->has_acls()) wanted |= FUSE_CAP_POSIX_ACL;
     // Everything else that libfuse switches on by itself is off: splice costs more than it gains,
     // and the kernel's write-back cache would ignore sizes that other clients commit.
     connection->want = connection->capable & wanted;
-    connection->max_background = 64;
+    // Reads that wait for a lease must leave room for the dirty pages of other files.
+    connection->max_background = 1'024;
     connection->congestion_threshold = 48;
 }
 
@@ -128,6 +131,7 @@ const fuse_lowlevel_ops& operations() {
         add_name_operations(&ops);
         add_attribute_operations(&ops);
         add_file_operations(&ops);
+        add_lock_operations(&ops);
         add_directory_operations(&ops);
         return ops;
     }();

@@ -40,16 +40,19 @@ void open_file(fuse_req_t req, fuse_ino_t ino, fuse_file_info* info) {
     });
 }
 
+// Only a request that goes past the kernel's pages names a process.
+bool is_of_pages(Session& s, const fuse_file_info& info) {
+    return s.notifier() != nullptr && info.lock_owner == 0 && info.writepage == 0;
+}
+
 void read_file_data(
     fuse_req_t req, fuse_ino_t /*ino*/, size_t size, off_t offset, fuse_file_info* info) {
     Session& s = session_of(req);
-    s.run(req, "read", [=, &s, handle = info->fh](RequestPtr r) {
-        const auto& caller = r->caller();
-        s.vfs().read(caller,
-                     handle,
-                     static_cast<uint64_t>(offset),
-                     size,
-                     done_with<client::ReadData>(r, [](Request& q, auto& data) { q.data(data); }));
+    s.run(req, "read", [&](RequestPtr r) {
+        const client::DataRange range{static_cast<uint64_t>(offset), size};
+        auto answer = done_with<client::ReadData>(r, [](Request& q, auto& data) { q.data(data); });
+        if (is_of_pages(s, *info)) return s.vfs().read_pages(r->caller(), info->fh, range, answer);
+        s.vfs().read(r->caller(), info->fh, range.offset, size, answer);
     });
 }
 
@@ -93,15 +96,17 @@ void write_file_data(
                       buffer,
                       answer,
                       append,
-                      sync_of(info.flags));
+                      sync_of(info.flags),
+                      is_of_pages(s, info));
     });
 }
 
 void flush_file(fuse_req_t req, fuse_ino_t /*ino*/, fuse_file_info* info) {
     Session& s = session_of(req);
-    s.run(req, "flush", [&s, handle = info->fh](RequestPtr r) {
-        const auto& caller = r->caller();
-        s.vfs().flush(caller, handle, done_status(r));
+    s.run(req, "flush", [&](RequestPtr r) {
+        s.vfs().unlock_process(info->fh, info->lock_owner, [&s, r, handle = info->fh] {
+            s.vfs().flush(r->caller(), handle, done_status(r));
+        });
     });
 }
 

@@ -51,26 +51,6 @@ Result<ChunkRow> chunk_named(const Leader& leader, const std::string& text) {
     return std::move(*row);
 }
 
-Result<InodeId> inode_at(FileReads& files, const std::string& path) {
-    if (path.empty() || path.size() > kMaxPathBytes)
-        return Status(Errc::inval, "give a path of up to 4096 bytes, or an inode");
-    InodeId ino = kRootInode;
-    for (size_t at = 0, end = 0; at < path.size(); at = end + 1) {
-        end = std::min(path.find('/', at), path.size());
-        const std::string name = path.substr(at, end - at);
-        const auto next = name.empty() ? ino : files.resolve(ino, name);
-        if (!next) {
-            return Status(
-                Errc::noent,
-                fmt::format("no '{}' in the path {}, which begins at the root of the file system",
-                            name,
-                            path));
-        }
-        ino = *next;
-    }
-    return ino;
-}
-
 // Copies of one version must be equal. Those of a chunk that is being written have none.
 Json judge_copies(const std::vector<NodeId>& members, const std::vector<ApiAnswer>& answers) {
     std::vector<Json> copies;

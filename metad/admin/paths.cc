@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/admin/paths.h"
+#include <fmt/format.h>
 
 namespace lumeofs::metad {
 
@@ -25,6 +26,26 @@ std::string Paths::of(InodeId ino) {
 std::string Paths::called(InodeId ino) {
     const std::string path = of(ino);
     return path.empty() ? "inode " + ino.to_string() : path;
+}
+
+Result<InodeId> inode_at(FileReads& files, const std::string& path) {
+    if (path.empty() || path.size() > kMaxPathBytes)
+        return Status(Errc::inval, "give a path of up to 4096 bytes, or an inode");
+    InodeId ino = kRootInode;
+    for (size_t at = 0, end = 0; at < path.size(); at = end + 1) {
+        end = std::min(path.find('/', at), path.size());
+        const std::string name = path.substr(at, end - at);
+        const auto next = name.empty() ? ino : files.resolve(ino, name);
+        if (!next) {
+            return Status(
+                Errc::noent,
+                fmt::format("no '{}' in the path {}, which begins at the root of the file system",
+                            name,
+                            path));
+        }
+        ino = *next;
+    }
+    return ino;
 }
 
 }  // namespace lumeofs::metad

@@ -7,6 +7,7 @@
 #include <map>
 #include <string>
 
+#include "common/base/result.h"
 #include "metad/namespace/state_reads.h"
 
 namespace lumeofs::metad {
@@ -24,5 +25,7 @@ private:
     std::map<InodeId, std::string> paths_;
     std::map<InodeId, std::map<InodeId, std::string>> directories_;
 };
+
+Result<InodeId> inode_at(FileReads& files, const std::string& path);  // the other way
 
 }  // namespace lumeofs::metad

@@ -20,6 +20,8 @@ using AskLeader = void(Office&, const ApiRequest&, const ApiDone&);
 // cluster.cc: the cluster in one look
 AskHere cluster_health, own_health, own_status, list_events;
 AskLeader cluster_status, cluster_config, mute, list_sessions, evict_session;
+// locks.cc: the locks of programs
+AskLeader list_locks, break_locks;
 // nodes.cc: the life of a node
 AskLeader list_nodes, show_node, set_maintenance, set_decommission, decommission_status,
     remove_node, readmit_node;
@@ -52,6 +54,8 @@ inline constexpr Route kRoutes[] = {
     {"GET /events limit own", list_events},
     {"GET /sessions limit after", list_sessions},
     {"DELETE /sessions/*", evict_session},
+    {"GET /locks path limit", list_locks},
+    {"DELETE /locks path host", break_locks},
 
     {"GET /nodes role state limit after", list_nodes},
     {"GET /nodes/*", show_node},

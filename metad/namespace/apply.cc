@@ -36,6 +36,7 @@ Reply dispatch(OpContext& ctx, const wire::MutationOpUnion& op) {
         case wire::MutationOp::Allocate: return allocate(ctx, *op.AsAllocate());
         case wire::MutationOp::CommitWrite: return commit_write(ctx, *op.AsCommitWrite());
         case wire::MutationOp::PunchChunks: return punch_chunks(ctx, *op.AsPunchChunks());
+        case wire::MutationOp::Touch: return touch_atimes(ctx, *op.AsTouch());
         case wire::MutationOp::NONE: break;
     }
     return reply_error(Errc::corrupt);

@@ -79,13 +79,14 @@ uint64_t is_short(const ChunkRow& row) { return row.members.size() < row.wanted 
 }  // namespace
 
 MapTable::MapTable(Db& db)
-    : select_(db, "SELECT ino, idx, chunk, valid_to, born FROM map WHERE ino=?1 AND idx=?2"),
+    : select_(db, "SELECT * FROM map WHERE ino=?1 AND idx=?2"),
       range_(db,
-             "SELECT ino, idx, chunk, valid_to, born FROM map WHERE ino=?1 AND idx>=?2"
+             "SELECT * FROM map WHERE ino=?1 AND idx>=?2"
              " AND idx<=?3 AND born<?4 ORDER BY idx LIMIT ?5"),
+      blocks_(db, LFS_BLOCKS_OF_LIVE_ROWS " AND m.ino=?1 AND m.idx BETWEEN ?2 AND ?3"),
       replace_(db,
-               "INSERT INTO map VALUES(?1,?2,?3,?4,?5) ON CONFLICT(ino, idx) DO UPDATE SET"
-               " chunk=?3, valid_to=?4, born=?5"),
+               "INSERT INTO map VALUES(?1,?2,?3,?4,?5,?6) ON CONFLICT(ino, idx) DO UPDATE SET"
+               " chunk=?3, valid_to=?4, born=?5, blocks=?6"),
       delete_(db, "DELETE FROM map WHERE ino=?1 AND idx=?2") {}
 
 namespace {
@@ -96,6 +97,7 @@ MapRow read_map(const Statement::Cursor& cursor) {
     row.chunk = cursor.id<ChunkId>(2);
     row.valid_to = cursor.u64(3);
     row.born = cursor.u64(4);
+    row.blocks = cursor.u32(5);
     return row;
 }
 }  // namespace
@@ -114,8 +116,13 @@ std::vector<MapRow> MapTable::range(
     return found;
 }
 
+uint64_t MapTable::live_blocks(InodeId ino, uint32_t first, uint32_t last) {
+    Statement::Cursor cursor = blocks_.start(ino, first, last);
+    return cursor.next() ? cursor.u64(0) : 0;
+}
+
 void MapTable::save(const MapRow& row) {
-    replace_.run(row.ino, row.index, row.chunk, row.valid_to, row.born);
+    replace_.run(row.ino, row.index, row.chunk, row.valid_to, row.born, row.blocks);
 }
 void MapTable::remove(InodeId ino, uint32_t index) { delete_.run(ino, index); }
 

@@ -27,24 +27,34 @@ struct MapRow {
     ChunkId chunk;
     uint64_t valid_to = kChunkSize;  // shows bytes [0, valid_to) of the chunk [42]
     uint64_t born = 0;
+    uint32_t blocks = 0;  // that the chunk takes: as its writer has said, or at most
 };
+
+// Further conditions on the map rows `m` follow.
+#define LFS_BLOCKS_OF_LIVE_ROWS                                                             \
+    "SELECT coalesce(sum(m.blocks),0) FROM map m WHERE NOT EXISTS (SELECT 1 FROM cleanup k" \
+    " WHERE k.kind=1 AND k.ino=m.ino AND m.idx BETWEEN k.first AND k.last AND m.born<k.stamp)"
 
 class MapTable {
 public:
     static constexpr const char* kCreate =
         "CREATE TABLE map(ino INTEGER, idx INTEGER, chunk INTEGER, valid_to INTEGER,"
-        " born INTEGER, PRIMARY KEY(ino, idx)) WITHOUT ROWID";
+        " born INTEGER, blocks INTEGER, PRIMARY KEY(ino, idx)) WITHOUT ROWID";
     explicit MapTable(Db& db);
     std::optional<MapRow> load(InodeId ino, uint32_t index);
     // Ascending, [first, last], born before `born_before`.
     std::vector<MapRow> range(
         InodeId ino, uint32_t first, uint32_t last, uint64_t born_before, uint32_t limit);
+    uint64_t live_blocks(InodeId ino,
+                         uint32_t first,
+                         uint32_t last);  // of rows that are not hidden
     void save(const MapRow& row);
     void remove(InodeId ino, uint32_t index);
 
 private:
     Statement select_;
     Statement range_;
+    Statement blocks_;
     Statement replace_;
     Statement delete_;
 };

@@ -86,8 +86,8 @@ Status Db::configure(const DbOptions& options) {
         set_revision();
     } else if (application != kApplicationId) {
         return Status(Errc::config, "is no LumeoFS metadata database");
-    } else if (revision == kOldestRevision) {
-        is_old_ = true;
+    } else if (revision >= kOldestRevision && revision < kRevision) {
+        found_revision_ = static_cast<int>(revision);
     } else if (revision != kRevision) {
         return Status(Errc::config,
                       fmt::format("format revision {}, this program knows {}: start the release of "

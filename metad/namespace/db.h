@@ -40,7 +40,7 @@ struct DbOptions {
 
 class Db {
 public:
-    static constexpr int kRevision = 7;  // of tables, columns and what stands in them: user_version
+    static constexpr int kRevision = 8;  // of tables, columns and what stands in them: user_version
     static constexpr int kOldestRevision = 6;  // that can be brought up to date
 
     // Errors: config (another application's file, another format), corrupt (damaged), io.
@@ -57,8 +57,8 @@ public:
 
     void exec(const char* sql);
     bool is_new() const { return is_new_; }  // had no tables when it was opened
-    bool is_old() const { return is_old_; }  // had kOldestRevision
-    void set_revision();                     // to kRevision
+    int found_revision() const { return found_revision_; }
+    void set_revision();  // to kRevision
 
     // Writes happen inside begin()..commit(); reads anywhere. Outside, reads share a read
     // transaction that is opened on the first one and closed by the next begin() or checkpoint
@@ -101,7 +101,7 @@ private:
     sqlite3* copier_ = nullptr;  // copy_wal()'s
     Status error_;
     bool is_new_ = false;
-    bool is_old_ = false;
+    int found_revision_ = kRevision;
     bool in_memory_ = false;
     bool writing_ = false;
     bool reading_ = false;

@@ -103,10 +103,15 @@ void drop_range(OpContext& ctx, InodeRow& row, uint64_t first, uint64_t last) {
     uint32_t next = 0;  // rows that are hidden already do not count, they have their clean-up
     const std::vector<MapRow> rows = live_range(ctx.t, row, from, to, kDirectDropMax + 1, &next);
     if (next == 0 && rows.size() <= kDirectDropMax) {
-        for (const MapRow& map : rows) drop_map_row(ctx, map);
+        for (const MapRow& map : rows) {
+            drop_map_row(ctx, map);
+            row.blocks -= map.blocks;
+        }
         row.chunks -= rows.size();
         return;
     }
+    const bool all = from == 0 && to == kLastChunkIndex;
+    row.blocks -= all ? row.blocks : ctx.t.map.live_blocks(row.ino, from, to);
     ctx.t.cleanup.insert(
         {++ctx.t.state.cleanup_counter, CleanupKind::map_range, row.ino, from, to, ctx.index});
     ++row.dead_ranges;
@@ -130,6 +135,8 @@ void cut_data(OpContext& ctx, InodeRow& row, uint64_t size) {
     if (offset != 0) {
         const std::optional<MapRow> map = live_map(ctx.t, row, static_cast<uint32_t>(index));
         if (map) mark_chunk(ctx, *map, offset);
+        const auto left = static_cast<uint32_t>((offset + kBlockSize - 1) / kBlockSize);
+        if (map && map->blocks > left) set_blocks(ctx.t, row, map->index, map->chunk, left);
     }
     drop_range(ctx, row, offset == 0 ? index : index + 1, kLastChunkIndex);
 }
@@ -162,6 +169,14 @@ bool tail_uncut(Tables& t, InodeId ino) {
 void set_size(Tables& t, InodeRow& row, uint64_t size) {
     if (row.is_regular()) t.state.totals.bytes += size - row.size;
     row.size = size;
+}
+
+void set_blocks(Tables& t, InodeRow& row, uint32_t index, ChunkId chunk, uint32_t blocks) {
+    std::optional<MapRow> map = live_map(t, row, index);
+    if (!map || map->chunk != chunk || map->blocks == blocks) return;
+    row.blocks += uint64_t{blocks} - map->blocks;
+    map->blocks = blocks;
+    t.map.save(*map);
 }
 
 void set_inline(Tables& t, const InodeRow& row, uint64_t old_bytes, View data) {
@@ -199,6 +214,7 @@ wire::ChunkGrantT make_grant(const InodeRow& row,
     grant.ino = row.ino.value;
     grant.session = session.value;
     grant.valid_to = map.valid_to;
+    grant.blocks = map.blocks;
     if (writable) {
         grant.write_limit = is_grower ? kChunkSize : bytes_below(row.size, map.index);
     }

@@ -57,6 +57,8 @@ bool tail_uncut(Tables& t, InodeId ino);
 
 // Sets the size and the totals with it.
 void set_size(Tables& t, InodeRow& row, uint64_t size);
+// Of the piece `index`, if that is still this chunk.
+void set_blocks(Tables& t, InodeRow& row, uint32_t index, ChunkId chunk, uint32_t blocks);
 void set_inline(Tables& t, const InodeRow& row, uint64_t old_bytes, View data);
 
 // The inode and all that hangs on it. Requires: no name, no orphan row.

@@ -13,13 +13,14 @@ InodeTable::InodeTable(Db& db)
     : select_(db, "SELECT * FROM inode WHERE ino=?1"),
       insert_(db,
               "INSERT INTO inode VALUES(?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11,?12,?13,?14,?15,"
-              "?16,?17,?18,?19)"),
+              "?16,?17,?18,?19,?20,?21)"),
       update_(db,
               "UPDATE inode SET mode=?2, nlink=?3, uid=?4, gid=?5, rdev=?6, size=?7, atime=?8,"
               " mtime=?9, ctime=?10, btime=?11, version=?12, truncate_generation=?13,"
               " is_inline=?14, parent=?15, last_cookie=?16, chunks=?17, dead_ranges=?18,"
-              " taken=?19 WHERE ino=?1"),
+              " taken=?19, flags=?20, blocks=?21 WHERE ino=?1"),
       take_(db, "UPDATE inode SET taken=?2 WHERE ino=?1"),
+      acl_(db, "SELECT value FROM xattr WHERE ino=?1 AND name=?2"),
       delete_(db, "DELETE FROM inode WHERE ino=?1") {}
 
 InodeRow InodeTable::read(const Statement::Cursor& cursor, int first) {
@@ -44,58 +45,51 @@ InodeRow InodeTable::read(const Statement::Cursor& cursor, int first) {
     row.chunks = cursor.u64(column++);
     row.dead_ranges = cursor.u32(column++);
     row.taken = cursor.u64(column++);
+    row.flags = cursor.u32(column++);
+    row.blocks = cursor.u64(column++);
     return row;
 }
 
 std::optional<InodeRow> InodeTable::load(InodeId ino) {
     Statement::Cursor cursor = select_.start(ino);
     if (!cursor.next()) return std::nullopt;
-    return read(cursor, 0);
+    InodeRow row = read(cursor, 0);
+    if (!row.has(InodeFlags::kAcl)) return row;
+    if (Statement::Cursor acl = acl_.start(ino, kAclName); acl.next())
+        row.acl = Acl::parse(acl.blob(0));
+    return row;
 }
 
-void InodeTable::insert(const InodeRow& row) {
-    insert_.run(row.ino,
-                row.mode,
-                row.nlink,
-                row.uid,
-                row.gid,
-                row.rdev,
-                row.size,
-                row.atime.bits(),
-                row.mtime.bits(),
-                row.ctime_ns,
-                row.btime_ns,
-                row.version,
-                row.truncate_generation,
-                row.is_inline,
-                row.parent,
-                row.last_cookie,
-                row.chunks,
-                row.dead_ranges,
-                row.taken);
+namespace {
+
+void write_inode(Statement& statement, const InodeRow& row) {
+    statement.run(row.ino,
+                  row.mode,
+                  row.nlink,
+                  row.uid,
+                  row.gid,
+                  row.rdev,
+                  row.size,
+                  row.atime.bits(),
+                  row.mtime.bits(),
+                  row.ctime_ns,
+                  row.btime_ns,
+                  row.version,
+                  row.truncate_generation,
+                  row.is_inline,
+                  row.parent,
+                  row.last_cookie,
+                  row.chunks,
+                  row.dead_ranges,
+                  row.taken,
+                  row.flags,
+                  row.blocks);
 }
 
-void InodeTable::update(const InodeRow& row) {
-    update_.run(row.ino,
-                row.mode,
-                row.nlink,
-                row.uid,
-                row.gid,
-                row.rdev,
-                row.size,
-                row.atime.bits(),
-                row.mtime.bits(),
-                row.ctime_ns,
-                row.btime_ns,
-                row.version,
-                row.truncate_generation,
-                row.is_inline,
-                row.parent,
-                row.last_cookie,
-                row.chunks,
-                row.dead_ranges,
-                row.taken);
-}
+}  // namespace
+
+void InodeTable::insert(const InodeRow& row) { write_inode(insert_, row); }
+void InodeTable::update(const InodeRow& row) { write_inode(update_, row); }
 
 void InodeTable::take(InodeId ino, uint64_t index) { take_.run(ino, index); }
 

@@ -6,7 +6,9 @@
 #include <optional>
 #include <vector>
 
+#include "common/base/acl.h"
 #include "common/base/file_time.h"
+#include "common/base/inode_flags.h"
 #include "metad/namespace/db.h"
 #include "metad/namespace/rows.h"
 
@@ -32,7 +34,11 @@ struct InodeRow {
     uint64_t chunks = 0;       // map rows, those waiting for a clean-up included
     uint32_t dead_ranges = 0;  // clean-up entries that hide map rows of this inode
     uint64_t taken = 0;        // log index: who lapsed before that has no lease of it any more
+    uint32_t flags = 0;        // InodeFlags
+    uint64_t blocks = 0;       // of the map rows that are not hidden
+    std::optional<Acl> acl;    // its xattr; only InodeTable::load() fills it
 
+    bool has(uint32_t any_flag) const { return (flags & any_flag) != 0; }
     bool is_dir() const;
     bool is_regular() const;
     bool is_symlink() const;
@@ -45,7 +51,7 @@ public:
         " gid INTEGER, rdev INTEGER, size INTEGER, atime INTEGER,"
         " mtime INTEGER, ctime INTEGER, btime INTEGER, version INTEGER,"
         " truncate_generation INTEGER, is_inline INTEGER, parent INTEGER, last_cookie INTEGER,"
-        " chunks INTEGER, dead_ranges INTEGER, taken INTEGER)";
+        " chunks INTEGER, dead_ranges INTEGER, taken INTEGER, flags INTEGER, blocks INTEGER)";
     explicit InodeTable(Db& db);
     std::optional<InodeRow> load(InodeId ino);
     void insert(const InodeRow& row);
@@ -59,6 +65,7 @@ private:
     Statement insert_;
     Statement update_;
     Statement take_;
+    Statement acl_;
     Statement delete_;
 };
 

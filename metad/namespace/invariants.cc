@@ -70,6 +70,13 @@ constexpr Rule kRules[] = {
     {"inode {} counts {} map rows, it has another number of them",
      "SELECT i.ino, i.chunks FROM inode i WHERE i.chunks<>"
      "(SELECT count(*) FROM map m WHERE m.ino=i.ino)"},
+    {"inode {} counts {} blocks, its chunks have another number of them",
+     "SELECT i.ino, i.blocks FROM inode i WHERE i.blocks<>(" LFS_BLOCKS_OF_LIVE_ROWS
+     " AND m.ino=i.ino)"},
+    {"inode {} has the flags {}, and other xattrs than they say",
+     "SELECT i.ino, i.flags FROM inode i WHERE (i.flags&7)<>(SELECT total(CASE CAST(name AS TEXT)"
+     " WHEN 'system.posix_acl_access' THEN 1 WHEN 'system.posix_acl_default' THEN 2"
+     " WHEN 'security.capability' THEN 4 END) FROM xattr x WHERE x.ino=i.ino)"},
     {"inode {} counts {} hidden ranges, it has another number of them",
      "SELECT i.ino, i.dead_ranges FROM inode i WHERE i.dead_ranges<>"
      "(SELECT count(*) FROM cleanup k WHERE k.ino=i.ino AND k.kind=1)"},

@@ -20,6 +20,9 @@ bool may(const wire::CallerT& caller, const InodeRow& inode, uint32_t wanted) {
     uint32_t bits = inode.mode & 7;
     if (caller.uid == inode.uid) {
         bits = (inode.mode >> 6) & 7;
+    } else if (inode.acl && (inode.mode & S_IRWXG) != 0) {
+        const auto member = [&caller](uint32_t gid) { return in_group(caller, gid); };
+        return inode.acl->with_mode(inode.mode).allows(wanted, caller.uid, inode.gid, member);
     } else if (in_group(caller, inode.gid)) {
         bits = (inode.mode >> 3) & 7;
     }
@@ -31,10 +34,12 @@ bool owns(const wire::CallerT& caller, const InodeRow& inode) {
 }
 
 Errc may_add(const wire::CallerT& caller, const InodeRow& dir) {
+    if (dir.has(InodeFlags::kImmutable)) return Errc::perm;
     return may(caller, dir, kMayWrite | kMayExecute) ? Errc::ok : Errc::acces;
 }
 
 Errc may_remove(const wire::CallerT& caller, const InodeRow& dir, const InodeRow& victim) {
+    if (dir.has(InodeFlags::kProtected) || victim.has(InodeFlags::kProtected)) return Errc::perm;
     if (!may(caller, dir, kMayWrite | kMayExecute)) return Errc::acces;
     if ((dir.mode & S_ISVTX) != 0 && !owns(caller, victim) && !owns(caller, dir)) return Errc::perm;
     return Errc::ok;

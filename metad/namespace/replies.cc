@@ -10,9 +10,8 @@ namespace lumeofs::metad {
 uint64_t allocated_bytes(const InodeRow& row) {
     if (row.is_dir()) return kBlockSize;
     if (!row.is_regular()) return 0;
-    if (row.is_inline && row.chunks == 0) return std::min(row.size, kInlineMax);
-    if (row.chunks > row.size / kChunkSize) return row.size;
-    return row.chunks * kChunkSize;
+    if (row.is_inline) return std::min(row.size, kInlineMax);
+    return std::min(row.blocks, (row.size + kBlockSize - 1) / kBlockSize) * kBlockSize;
 }
 
 wire::AttrT to_attr(const InodeRow& row) {
@@ -33,6 +32,7 @@ wire::AttrT to_attr(const InodeRow& row) {
     attr.truncate_generation = row.truncate_generation;
     attr.is_inline = row.is_inline;
     attr.parent = row.is_dir() ? row.parent.value : 0;
+    attr.flags = row.flags;
     return attr;
 }
 

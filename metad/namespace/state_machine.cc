@@ -43,9 +43,11 @@ Status StateMachine::open_database() {
     if (db_->is_new()) {
         db_->begin();
         for (const char* statement : kCreateStatements) db_->exec(statement);
-    } else if (db_->is_old()) {
+    } else if (db_->found_revision() < Db::kRevision) {
         db_->begin();
-        for (const char* statement : kSinceRevision6) db_->exec(statement);
+        for (const Upgrade& step : kUpgrades) {
+            if (step.to > db_->found_revision()) db_->exec(step.sql);
+        }
         db_->set_revision();
         db_->commit();
     }

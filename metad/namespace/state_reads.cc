@@ -23,7 +23,7 @@ Reply answer(Tables& t, const wire::QueryT& query) {
         case wire::QueryOp::ReadLink: return read_link(t, *op.AsReadLink());
         case wire::QueryOp::ReadDir: return read_dir(t, caller, *op.AsReadDir());
         case wire::QueryOp::GetXattr: return get_xattr(t, caller, *op.AsGetXattr());
-        case wire::QueryOp::ListXattr: return list_xattr(t, *op.AsListXattr());
+        case wire::QueryOp::ListXattr: return list_xattr(t, caller, *op.AsListXattr());
         case wire::QueryOp::StatFs: return stat_fs(t);
         case wire::QueryOp::GetLayout: {
             const auto* get = op.AsGetLayout();
@@ -69,6 +69,11 @@ bool ChunkReads::was_deleted(ChunkId chunk) {
     return tables().state.gave(chunk) && !tables().chunks.load(chunk);
 }
 
+InodeId FileReads::last_inode() const {
+    const State& state = tables().state;
+    return InodeId{make_id(0, state.cluster.generation, state.inode_counter)};
+}
+
 ChunkId ChunkReads::last_chunk() const { return tables().state.last_chunk(); }
 
 // Everything whose attributes change: a holder answers stat(2) from what it knows,
@@ -111,6 +116,7 @@ bool FileReads::needs_room(const wire::MutationT& mutation) {
         case wire::MutationOp::RemoveXattr:
         case wire::MutationOp::CommitWrite:
         case wire::MutationOp::PunchChunks:
+        case wire::MutationOp::Touch:
         case wire::MutationOp::NONE: return false;
     }
     return false;

@@ -36,9 +36,20 @@ inline constexpr const char* kCreateStatements[] = {
     DirectiveTable::kCreate,
     ChunkTable::kCreateOverfull,
 };
-// A database of revision 6 lacks these, and gets them when it is opened.
-inline constexpr const char* kSinceRevision6[] = {DirectiveTable::kCreate,
-                                                  ChunkTable::kCreateOverfull};
+// An older database is brought up to date when it is opened.
+struct Upgrade {
+    int to;  // revision
+    const char* sql;
+};
+inline constexpr Upgrade kUpgrades[] = {
+    {7, DirectiveTable::kCreate},
+    {7, ChunkTable::kCreateOverfull},
+    {8, "ALTER TABLE inode ADD flags INTEGER DEFAULT 0"},
+    {8, "ALTER TABLE inode ADD blocks INTEGER DEFAULT 0"},
+    // A chunk counts as full until it is written to.
+    {8, "ALTER TABLE map ADD blocks INTEGER DEFAULT 16384"},
+    {8, "UPDATE inode SET blocks=(" LFS_BLOCKS_OF_LIVE_ROWS " AND m.ino=inode.ino) WHERE chunks>0"},
+};
 
 // Table and what its rows are ordered by.
 struct TableOrder {

@@ -64,10 +64,11 @@ struct LiveSession {
     uint64_t last_attach = 0;       // number of that declaration
     std::vector<wire::OpenRecordT> declared;  // so far, by an attach in pieces
     Lapse lapse = Lapse::none;
-    bool overdue = false;    // it has not obeyed a recall for too long: not renewed [28]
-    bool ending = false;     // being fenced or closed: refused
-    Nanos last_renewed = 0;  // its leases end client_lease after that, at the latest
-    uint64_t grants = 0;     // number of the last grant: first_number(term) and up [27]
+    bool overdue = false;       // it has not obeyed a recall for too long: not renewed [28]
+    bool ending = false;        // being fenced or closed: refused
+    Nanos last_renewed = 0;     // its leases end client_lease after that, at the latest
+    uint64_t grants = 0;        // number of the last grant: first_number(term) and up [27]
+    uint64_t locks_serial = 0;  // of its last declaration of locks
     Rate operations;
     bool evicted = false;  // by a person: not renewed, and ended when its leases are over
 

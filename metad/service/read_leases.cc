@@ -36,6 +36,17 @@ bool ReadLeases::grant(SessionId session, InodeId ino, Nanos now) {
     return true;
 }
 
+bool ReadLeases::grant_or_wait(SessionId session, InodeId ino, std::function<void()> again) {
+    Inode& inode = inodes_[ino];
+    if (!inode.waiters.empty()) {
+        inode.next.push_back(std::move(again));
+        return false;
+    }
+    by_session_[session].insert(ino);
+    if (inode.readers.emplace(session, PendingRecall{}).second) ++count_;
+    return true;
+}
+
 bool ReadLeases::has(SessionId session, InodeId ino) const {
     auto it = inodes_.find(ino);
     return it != inodes_.end() && it->second.readers.contains(session);
@@ -111,6 +122,10 @@ void ReadLeases::wake(InodeId ino) {
         auto it = inodes_.find(ino);
         if (it == inodes_.end()) return;
         std::vector<Waiter>& waiters = it->second.waiters;
+        if (waiters.empty()) {
+            for (const auto& again : std::exchange(it->second.next, {})) again();
+            return;
+        }
         auto ready = std::find_if(waiters.begin(), waiters.end(), [&](const Waiter& waiter) {
             return only_reader(it->second.readers, waiter.session);
         });
@@ -161,7 +176,7 @@ void ReadLeases::forget_if_idle(InodeId ino) {
     auto it = inodes_.find(ino);
     if (it == inodes_.end()) return;
     const Inode& inode = it->second;
-    if (inode.readers.empty() && inode.blocks == 0 && inode.waiters.empty() &&
+    if (inode.readers.empty() && inode.blocks == 0 && inode.waiters.empty() && inode.next.empty() &&
         inode.contended_until == 0) {
         inodes_.erase(it);
     }

@@ -36,6 +36,9 @@ public:
 
     // True: the session may keep the inode from now on. False if it is being changed or contended.
     bool grant(SessionId session, InodeId ino, Nanos now);
+    // Also if it is contended, or blocked by a writer who has not got it yet. False: somebody waits
+    // for recalls; `again` is called when nobody does.
+    bool grant_or_wait(SessionId session, InodeId ino, std::function<void()> again);
     bool has(SessionId session, InodeId ino) const;
     bool others_have(SessionId session, InodeId ino) const;
 
@@ -64,6 +67,7 @@ private:
         int blocks = 0;
         Nanos contended_until = 0;
         std::vector<Waiter> waiters;
+        std::vector<std::function<void()>> next;  // after all of them
     };
 
     void drop(SessionId session, InodeId ino);

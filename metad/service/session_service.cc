@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 #include "metad/namespace/writer_name.h"
 #include "metad/service/config_service.h"
@@ -47,7 +48,7 @@ std::vector<std::unique_ptr<wire::NodeAddressT>> node_addresses(const Leader& le
 }
 
 SessionService::SessionService(Leader& leader, ConfigService& configs)
-    : leader_(leader), configs_(configs), last_tick_(leader.loop.now()) {
+    : leader_(leader), configs_(configs), locks_(leader), last_tick_(leader.loop.now()) {
     check_recovered();
 }
 
@@ -102,15 +103,16 @@ void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
     if (const auto* op = request.op.AsOpen()) {
         when_recovered([this, id, op = *op, answer] { open(id, op, answer); });
     } else if (const auto* release = request.op.AsRelease()) {
-        auto close = [this, id](uint64_t ino) {
-            leader_.leases.give_back(id, InodeId{ino}, leader_.loop.now());
-            leader_.leases.remove_opener(id, InodeId{ino});
-        };
-        close(release->ino);
-        for (uint64_t ino : release->others) close(ino);
+        close(id, InodeId{release->ino});
+        for (uint64_t ino : release->others) close(id, InodeId{ino});
         answer({});
     } else if (const auto* acquire_op = request.op.AsAcquireLease()) {
         when_recovered([this, id, op = *acquire_op, answer] { acquire(id, op, answer); });
+    } else if (const auto* pages = request.op.AsSharePages()) {
+        when_recovered(
+            [this, id, ino = InodeId{pages->ino}, answer] { share_pages(id, ino, answer); });
+    } else if (const auto* locks = request.op.AsLocks()) {
+        answer(locks_.declare(*session, *locks));
     } else if (const auto* back = request.op.AsGiveBack()) {
         leader_.leases.give_back(id, InodeId{back->ino}, leader_.loop.now());
         answer({});
@@ -211,6 +213,7 @@ void SessionService::attach(const std::shared_ptr<RpcPeer>& peer,
     // A lease that was granted in an answer which the client had not got when it sent this is not
     // declared and ends below: a repeat of the request must not be told of it again.
     session.answered.clear();
+    session.locks_serial = std::max(session.locks_serial, op.locks_serial);
     const std::vector<InodeId> lost = declare(session);
     if (lost.size() > kLostMax) {
         end(id, "others have had more of its leases than an answer can say");
@@ -264,6 +267,7 @@ std::vector<InodeId> SessionService::declare(LiveSession& session) {
         const InodeId ino{open.ino};
         declared.insert(ino);
         if (open.readers + open.writers > 0) leases.add_opener(id, ino, open.writers > 0);
+        locks_.attached(session, open);
         const Lease mode = declared_lease(id, open);
         if (mode == Lease::none) {
             leases.give_back(id, ino, now);
@@ -281,8 +285,7 @@ std::vector<InodeId> SessionService::declare(LiveSession& session) {
         if (declared.contains(ino)) {
             continue;  // an open that was in doubt: asked again by the client
         }
-        leases.give_back(id, ino, now);
-        leases.remove_opener(id, ino);
+        close(id, ino);
     }
     return lost;
 }
@@ -359,13 +362,33 @@ void SessionService::open(SessionId id, const wire::OpenT& op, const Answer& ans
         wire::MetaReplyT reply;
         auto attr = leader_.state.inode(ino);
         if (!attr) {
-            leader_.leases.remove_opener(id, ino);
+            close(id, ino);
             return answer(failed(Errc::stale, "the inode is gone"));
         }
         reply.attr = std::make_unique<wire::AttrT>(std::move(*attr));
         complete_open(*session, ino, writer, &reply);
         answer(reply);
     });
+}
+
+void SessionService::close(SessionId id, InodeId ino) {
+    locks_.closed(id, ino);
+    leader_.leases.give_back(id, ino, leader_.loop.now());
+    leader_.leases.remove_opener(id, ino);
+}
+
+// Readers of pages and writers take turns: each goes behind whoever waits already.
+void SessionService::share_pages(SessionId id, InodeId ino, const Answer& answer) {
+    auto claimed = [=, this] {
+        LiveSession* session = leader_.session(id);
+        if (!session) return answer(failed(Errc::no_session, "the session was ended"));
+        if (!leader_.readers.grant_or_wait(id, ino, [=, this] { share_pages(id, ino, answer); }))
+            return;
+        wire::MetaReplyT reply;
+        reply.grant_number = ++session->grants;
+        answer(reply);
+    };
+    leader_.leases.claim(id, ino, Claim::change, leader_.loop.now(), leader_.guarded(claimed));
 }
 
 // Recalls what contradicts a lease in this mode: that of another only opener, and for writing also
@@ -376,8 +399,11 @@ void SessionService::claim(SessionId id, InodeId ino, Lease mode, std::function<
         return leader_.leases.claim(id, ino, Claim::data, now, leader_.guarded(std::move(go)));
     }
     leader_.readers.block(ino);
-    auto claimed = leader_.guarded([this, ino, go = std::move(go)] {
-        go();
+    auto claimed = leader_.guarded([this, id, ino, go = std::move(go)] {
+        // A reader of pages may have had his turn meanwhile.
+        leader_.readers.others_have(id, ino) && !planted_bug("ns.no_read_recall")
+            ? claim(id, ino, Lease::write, go)
+            : go();
         leader_.readers.unblock(ino);
     });
     leader_.readers.recall_others(
@@ -398,6 +424,7 @@ void SessionService::complete_open(LiveSession& session,
         leader_.leases.grant(session.id, ino, writer ? Lease::write : Lease::read);
     }
     reply->lease = static_cast<wire::LeaseMode>(leader_.leases.held(session.id, ino));
+    reply->lock_lease = locks_.opened(session, ino);
     reply->grant_number = ++session.grants;
     fill_layout(session.id, ino, writer && reply->lease == wire::LeaseMode::write, reply);
 }

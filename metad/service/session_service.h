@@ -32,6 +32,7 @@
 #include <vector>
 
 #include "metad/service/leader.h"
+#include "metad/service/lock_service.h"
 
 namespace lumeofs::metad {
 
@@ -55,6 +56,7 @@ public:
     void tick();
     // Ends a session as if it had fallen silent: when its leases have run out [9].
     void evict(SessionId id, std::function<void()> fenced);
+    LockService& locks() { return locks_; }
 
 private:
     using Answer = std::function<void(const wire::MetaReplyT&)>;
@@ -80,6 +82,8 @@ private:
     void open(SessionId id, const wire::OpenT& op, const Answer& answer);
     void acquire(SessionId id, const wire::AcquireLeaseT& op, const Answer& answer);
     void claim(SessionId id, InodeId ino, Lease mode, std::function<void()> go);
+    void share_pages(SessionId id, InodeId ino, const Answer& answer);
+    void close(SessionId id, InodeId ino);
     void dispatch(const std::shared_ptr<RpcPeer>& peer,
                   const wire::SessionRequestT& request,
                   const Answer& answer);
@@ -109,6 +113,7 @@ private:
 
     Leader& leader_;
     ConfigService& configs_;
+    LockService locks_;
     bool recovering_ = true;
     Nanos last_tick_;
     Nanos listens_since_ = 0;  // it stood still before

@@ -262,6 +262,7 @@ void SessionService::tick() {
     }
     for (SessionId id : ending) go_on_ending(id);
     settle_data();
+    locks_.tick();
 }
 
 void SessionService::go_on_ending(SessionId id) {
@@ -285,6 +286,7 @@ void SessionService::go_on_ending(SessionId id) {
 
 void SessionService::finish_end(SessionId id) {
     leader_.sessions.erase(id);
+    for (InodeId ino : leader_.leases.opened_by(id)) locks_.closed(id, ino);
     leader_.leases.drop_session(id, leader_.loop.now());
     leader_.readers.drop_session(id);
     watch_strangers();

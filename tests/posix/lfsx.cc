@@ -24,7 +24,7 @@ namespace {
 constexpr std::string_view kUsage =
     "usage: lfsx [options] DIR | lfsx [options] --paths DIR,DIR...\n"
     "  --seed N --ops N --max-size BYTES --max-io BYTES --base OFFSET\n"
-    "  --no-mmap --no-direct --paths A,B (several mounts of one file system, without mmap)\n"
+    "  --no-mmap --no-direct --paths A,B (several mounts of one file system)\n"
     "  --close-to-open (several mounts: close on one before using the next)\n"
     "  --hook COMMAND --hook-every N (run between operations)\n"
     "  --plant N (self-test: damage a byte before each operation from N on; must end\n"
@@ -95,7 +95,6 @@ Options parse(const std::vector<std::string>& words) {
     options.max_size = round_up(std::max<size_t>(options.max_size, kPage));
     options.max_io = std::clamp<size_t>(options.max_io, 1, options.max_size);
     options.base = options.base / static_cast<off_t>(kPage) * static_cast<off_t>(kPage);
-    options.use_mmap = options.use_mmap && options.paths.size() == 1;
     return options;
 }
 

@@ -10,8 +10,11 @@ namespace lumeofs::metad {
 Errc check_bounds(const wire::MutationT& mutation) {
     const auto* caller = mutation.caller.get();
     if (caller && caller->groups.size() > kMaxGroupsPerCaller) return Errc::toobig;
+    const auto* touch = mutation.op.AsTouch();
+    if (touch && touch->inodes.size() > kMaxTouchedPerRequest) return Errc::toobig;
     const auto* commit = mutation.op.AsCommitWrite();
-    const bool long_list = commit && commit->written.size() > kMaxWrittenPerCommit;
+    const bool long_list =
+        commit && std::max(commit->written.size(), commit->blocks.size()) > kMaxWrittenPerCommit;
     return long_list && !planted_bug("ns.commands_unbounded") ? Errc::toobig : Errc::ok;
 }
 

@@ -72,6 +72,9 @@ Reply commit_write(OpContext& ctx, const wire::CommitWriteT& op) {
     }
     for (const auto& [chunk, by_client] : written) {
         note_reached(ctx, chunk, from_wire(&by_client->reached()));
+        const auto at = static_cast<size_t>(by_client - op.written.data());
+        const uint32_t said = at < op.blocks.size() ? op.blocks[at] : UINT32_MAX;
+        set_blocks(ctx.t, row, chunk.index, chunk.id, std::min<uint32_t>(said, kBlocksPerChunk));
     }
     set_size(ctx.t, row, std::max(row.size, op.size));
     if (op.cut && mine != nullptr && !row.is_inline) {
@@ -89,6 +92,7 @@ Reply commit_write(OpContext& ctx, const wire::CommitWriteT& op) {
         ctx.t.growers.save({row.ino, ctx.session, false});
     }
     if (op.mtime != 0) row.mtime = std::min(FileTime(op.mtime), FileTime::of(ctx.now_ns));
+    if (op.mtime != 0) drop_capability(ctx, row);
     if (op.clear_suid) row.mode = without_set_id(row.mode);
     set_gathered(ctx, op.attrs.get(), row);
     touch_since(row, op.ctime_ns, ctx.now_ns);

@@ -17,9 +17,10 @@ Reply link(OpContext& ctx, const wire::LinkT& op) {
     if (!row) return reply_error(Errc::noent);
     if (!may(ctx.caller, parent, kMayExecute)) return reply_error(Errc::acces);
     if (ctx.t.dentries.load(parent.ino, op.new_name)) return reply_error(Errc::exist);
-    // An inode without names is on its way out; it does not come back.
-    if (parent.nlink == 0 || row->nlink == 0) return reply_error(Errc::noent);
-    if (row->is_dir()) return reply_error(Errc::perm);
+    // An inode that has lost its names is on its way out; it does not come back.
+    const bool first_name = row->has(InodeFlags::kLinkable);
+    if (parent.nlink == 0 || (row->nlink == 0 && !first_name)) return reply_error(Errc::noent);
+    if (row->is_dir() || row->has(InodeFlags::kProtected)) return reply_error(Errc::perm);
     if (row->nlink >= kMaxLinks) return reply_error(Errc::mlink);
     if (Errc e = may_add(ctx.caller, parent); e != Errc::ok) return reply_error(e);
 
@@ -27,6 +28,8 @@ Reply link(OpContext& ctx, const wire::LinkT& op) {
         {parent.ino, op.new_name, row->ino, dentry_type(*row), ++parent.last_cookie});
     touch_dir(parent, ctx.now_ns);
     ctx.t.inodes.update(parent);
+    if (first_name) ctx.t.orphans.remove(row->ino);
+    row->flags &= ~InodeFlags::kLinkable;
     ++row->nlink;
     row->parent = parent.ino;
     touch(*row, ctx.now_ns);

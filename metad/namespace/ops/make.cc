@@ -69,7 +69,30 @@ InodeRow new_inode(OpContext& ctx, const wire::MakeT& op, const InodeRow& parent
     row.version = 1;
     row.taken = ctx.index;  // nobody had it before
     row.parent = parent.ino;
+    if (row.is_dir() || row.is_regular()) row.flags = parent.flags & InodeFlags::kInherited;
+    if (!row.is_symlink()) inherit_acl(ctx, parent, row);
+    ++ctx.t.state.totals.inodes;
     return row;
+}
+
+InodeRow add_named(OpContext& ctx, const wire::MakeT& op, InodeRow& parent) {
+    const InodeRow row = new_inode(ctx, op, parent);
+    ctx.t.inodes.insert(row);
+    if (row.is_symlink()) set_inline(ctx.t, row, 0, as_view(op.target));
+    ctx.t.dentries.insert({parent.ino, op.name, row.ino, dentry_type(row), ++parent.last_cookie});
+    if (row.is_dir()) ++parent.nlink;
+    return row;
+}
+
+Reply make_nameless(OpContext& ctx, const wire::MakeT& op, const InodeRow& parent) {
+    if (!S_ISREG(op.mode)) return reply_error(Errc::inval);
+    if (Errc e = may_add(ctx.caller, parent); e != Errc::ok) return reply_error(e);
+    InodeRow row = new_inode(ctx, op, parent);
+    row.nlink = 0;
+    if (!op.exclusive) row.flags |= InodeFlags::kLinkable;
+    ctx.t.inodes.insert(row);
+    ctx.t.orphans.insert(row.ino);
+    return reply_attr(row);
 }
 
 }  // namespace
@@ -77,6 +100,7 @@ InodeRow new_inode(OpContext& ctx, const wire::MakeT& op, const InodeRow& parent
 Reply make(OpContext& ctx, const wire::MakeT& op) {
     InodeRow parent;
     if (Errc e = load_dir(ctx.t, InodeId{op.parent}, &parent); e != Errc::ok) return reply_error(e);
+    if (op.nameless) return make_nameless(ctx, op, parent);
     if (Errc e = check_new_name(op.name, Errc::exist); e != Errc::ok) return reply_error(e);
     if (!may(ctx.caller, parent, kMayExecute)) return reply_error(Errc::acces);
     if (std::optional<DentryRow> old = ctx.t.dentries.load(parent.ino, op.name)) {
@@ -87,15 +111,17 @@ Reply make(OpContext& ctx, const wire::MakeT& op) {
     if (Errc e = may_add(ctx.caller, parent); e != Errc::ok) return reply_error(e);
     if (S_ISDIR(op.mode) && parent.nlink >= kMaxLinks) return reply_error(Errc::mlink);
 
-    const InodeRow row = new_inode(ctx, op, parent);
-    ctx.t.inodes.insert(row);
-    ++ctx.t.state.totals.inodes;
-    if (row.is_symlink()) set_inline(ctx.t, row, 0, as_view(op.target));
-    ctx.t.dentries.insert({parent.ino, op.name, row.ino, dentry_type(row), ++parent.last_cookie});
-    if (row.is_dir()) ++parent.nlink;
+    const InodeRow row = add_named(ctx, op, parent);
     touch_dir(parent, ctx.now_ns);
     ctx.t.inodes.update(parent);
     return reply_attr(row);
+}
+
+void make_whiteout(OpContext& ctx, InodeRow& parent, const std::string& name) {
+    wire::MakeT op;
+    op.name = name;
+    op.mode = S_IFCHR;
+    add_named(ctx, op, parent);
 }
 
 }  // namespace lumeofs::metad

@@ -47,6 +47,15 @@ Reply write_inline(OpContext& ctx, const wire::WriteInlineT& op);
 Reply allocate(OpContext& ctx, const wire::AllocateT& op);
 Reply commit_write(OpContext& ctx, const wire::CommitWriteT& op);
 Reply punch_chunks(OpContext& ctx, const wire::PunchChunksT& op);
+Reply touch_atimes(OpContext& ctx, const wire::TouchT& op);
+
+// The device 0:0 that a rename leaves at the old name. The caller saves `parent`.
+void make_whiteout(OpContext& ctx, InodeRow& parent, const std::string& name);
+// A new inode gets the default ACL of its directory; without one the umask counts [58 umask against
+// a default ACL].
+void inherit_acl(OpContext& ctx, const InodeRow& parent, InodeRow& row);
+// A program that is changed, or given away, loses its file capabilities.
+void drop_capability(OpContext& ctx, InodeRow& row);
 
 // Attributes that the holder of the write lease has gathered and commits with its data: its kernel
 // has checked them, and nobody else could change them meanwhile. Only mode, owner and times.
@@ -77,7 +86,7 @@ Reply get_attr(Tables& t, const wire::GetAttrT& op);
 Reply read_link(Tables& t, const wire::ReadLinkT& op);
 Reply read_dir(Tables& t, const wire::CallerT& caller, const wire::ReadDirT& op);
 Reply get_xattr(Tables& t, const wire::CallerT& caller, const wire::GetXattrT& op);
-Reply list_xattr(Tables& t, const wire::ListXattrT& op);
+Reply list_xattr(Tables& t, const wire::CallerT& caller, const wire::ListXattrT& op);
 Reply stat_fs(Tables& t);
 Reply get_path(Tables& t, const wire::GetPathT& op);
 Reply get_nodes(Tables& t, const wire::GetNodesT& op);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// rename(2) with NOREPLACE and EXCHANGE.
+// rename(2) with NOREPLACE, EXCHANGE and WHITEOUT.
 //
 // The name that stays where it was keeps its cookie: a target that is replaced keeps the target's,
 // a rename inside one directory the source's, so that a directory read along the way neither misses
@@ -155,6 +155,7 @@ Reply move_name(OpContext& ctx, const wire::RenameT& op, Move& m) {
         ++m.new_dir().nlink;
     }
     if (m.target && m.target->is_dir()) --m.new_dir().nlink;
+    if ((op.flags & wire::kRenameWhiteout) != 0) make_whiteout(ctx, m.from_dir, op.name);
     save_dirs(ctx, m);
     if (m.target) drop_name(ctx, *m.target);
     m.inode.parent = m.new_dir().ino;
@@ -166,10 +167,7 @@ Reply move_name(OpContext& ctx, const wire::RenameT& op, Move& m) {
 }  // namespace
 
 Reply rename(OpContext& ctx, const wire::RenameT& op) {
-    constexpr uint32_t kKnown = wire::kRenameNoReplace | wire::kRenameExchange;
-    if ((op.flags & ~kKnown) != 0 || op.flags == kKnown) {
-        return reply_error(Errc::inval);
-    }
+    if (!wire::are_rename_flags(op.flags)) return reply_error(Errc::inval);
     Move m;
     if (Errc e = load_move(ctx, op, &m); e != Errc::ok) return reply_error(e);
     if (Errc e = check_flags(op, m); e != Errc::ok) return reply_error(e);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// chmod, chown, truncate, utimensat. One commit sets the size, raises the epoch of the chunk that
-// is cut and appends its mark; whole chunks behind it are gone from the same moment on.
+// chmod, chown, truncate, utimensat, chattr. One commit sets the size, raises the epoch of the
+// chunk that is cut and appends its mark; whole chunks behind it are gone from the same moment on.
 #include <sys/stat.h>
 
 #include "metad/namespace/file_data.h"
@@ -31,6 +31,19 @@ Errc check_owner_changes(const wire::CallerT& caller,
         if (op.gid != row.gid && !in_group(caller, op.gid)) return Errc::perm;
     }
     return Errc::ok;
+}
+
+// Of an inode that is append-only, the times may be set to now.
+Errc check_protection(const wire::CallerT& caller, const wire::SetAttrT& op, const InodeRow& row) {
+    if (has(op, Bits::flags)) {
+        if ((op.flags & ~InodeFlags::kOfChattr) != 0) return Errc::opnotsupp;
+        if (caller.check && caller.uid != 0) return Errc::perm;
+    }
+    Bits allowed = Bits::flags;
+    if (!row.has(InodeFlags::kImmutable))
+        allowed |= Bits::atime_now | Bits::mtime_now | Bits::kill_suid;
+    const bool more = (op.valid & ~static_cast<uint32_t>(allowed)) != 0;
+    return more && row.has(InodeFlags::kProtected) ? Errc::perm : Errc::ok;
 }
 
 Errc check_times(const wire::CallerT& caller, const wire::SetAttrT& op, const InodeRow& row) {
@@ -81,6 +94,7 @@ void resize(OpContext& ctx, InodeRow& row, uint64_t size) {
     }
     if (row.is_inline) resize_inline(ctx, row, size);
     set_size(ctx.t, row, size);
+    drop_capability(ctx, row);
     row.mtime = FileTime::of(ctx.now_ns);
     if (ctx.caller.uid != 0) row.mode = without_set_id(row.mode);
 }
@@ -88,6 +102,7 @@ void resize(OpContext& ctx, InodeRow& row, uint64_t size) {
 void change_owner(OpContext& ctx, const wire::SetAttrT& op, InodeRow& row) {
     if (has(op, Bits::uid)) row.uid = op.uid;
     if (has(op, Bits::gid)) row.gid = op.gid;
+    if (!row.is_dir()) drop_capability(ctx, row);
     if (!row.is_dir() && ctx.caller.uid != 0) row.mode = without_set_id(row.mode);
 }
 
@@ -124,6 +139,7 @@ Reply setattr(OpContext& ctx, const wire::SetAttrT& op) {
     std::optional<InodeRow> found = ctx.t.inodes.load(InodeId{op.ino});
     if (!found) return reply_error(Errc::noent);
     InodeRow row = *found;
+    if (Errc e = check_protection(ctx.caller, op, row); e != Errc::ok) return reply_error(e);
     if (Errc e = check_owner_changes(ctx.caller, op, row); e != Errc::ok) return reply_error(e);
     if (Errc e = check_times(ctx.caller, op, row); e != Errc::ok) return reply_error(e);
     if (Errc e = check_size(ctx, op, row); e != Errc::ok) return reply_error(e);
@@ -132,6 +148,7 @@ Reply setattr(OpContext& ctx, const wire::SetAttrT& op) {
     set_plain(ctx, op, row);
     if (has(op, Bits::atime_now)) row.atime = FileTime::of(ctx.now_ns);
     if (has(op, Bits::mtime_now)) row.mtime = FileTime::of(ctx.now_ns);
+    if (has(op, Bits::flags)) row.flags = (row.flags & ~InodeFlags::kOfChattr) | op.flags;
     touch(row, ctx.now_ns);
     ctx.t.inodes.update(row);
     return reply_attr(row);

@@ -50,6 +50,7 @@ Reply write_inline(OpContext& ctx, const wire::WriteInlineT& op) {
     const uint64_t end = op.data.empty() ? 0 : op.offset + op.data.size();
     set_size(ctx.t, row, std::max(row.size, end));
     if (op.mtime != 0) row.mtime = std::min(FileTime(op.mtime), FileTime::of(ctx.now_ns));
+    drop_capability(ctx, row);
     if (op.clear_suid) row.mode = without_set_id(row.mode);
     set_gathered(ctx, op.attrs.get(), row);
     touch_since(row, op.ctime_ns, ctx.now_ns);

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-// Extended attributes: set, remove, get, list.
+// Extended attributes: set, remove, get, list. ACLs are among them (common/base/acl.h).
 #include <string_view>
 
+#include <sys/stat.h>
 #include "metad/namespace/names.h"
 #include "metad/namespace/ops/op.h"
 #include "metad/namespace/permission.h"
@@ -15,9 +16,7 @@ constexpr uint32_t kCreate = 1;
 constexpr uint32_t kReplace = 2;
 constexpr uint32_t kNamesMax = kMaxXattrListBytes;
 
-bool starts_with(std::string_view name, std::string_view prefix) {
-    return name.substr(0, prefix.size()) == prefix;
-}
+bool is_acl(std::string_view name) { return name == kAclName || name == kDefaultAclName; }
 
 // The name has one of the namespaces that we keep, and the caller may use it on this inode.
 Errc check_access(const wire::CallerT& caller,
@@ -26,8 +25,13 @@ Errc check_access(const wire::CallerT& caller,
                   uint32_t wanted) {
     if (name.empty() || name.size() > kMaxXattrNameBytes) return Errc::range;
     if (name.find('\0') != std::string_view::npos) return Errc::inval;
-    const bool user = starts_with(name, "user.");
-    if (!user && !starts_with(name, "trusted.") && !starts_with(name, "security.")) {
+    if (wanted == kMayWrite && row.has(InodeFlags::kProtected)) return Errc::perm;
+    if (is_acl(name)) {
+        if (row.is_symlink()) return Errc::opnotsupp;
+        return wanted == kMayRead || owns(caller, row) ? Errc::ok : Errc::perm;
+    }
+    const bool user = name.starts_with("user.");
+    if (!user && !name.starts_with("trusted.") && !name.starts_with("security.")) {
         return Errc::opnotsupp;
     }
     const size_t prefix = name.find('.') + 1;
@@ -39,13 +43,60 @@ Errc check_access(const wire::CallerT& caller,
         return may(caller, row, wanted) ? Errc::ok : Errc::acces;
     }
     const bool privileged = !caller.check || caller.uid == 0;
-    if (!privileged && (wanted == kMayWrite || starts_with(name, "trusted."))) {
+    if (!privileged && (wanted == kMayWrite || name.starts_with("trusted."))) {
         return wanted == kMayRead ? Errc::nodata : Errc::perm;
     }
     return Errc::ok;
 }
 
+// Sets it, or without a value removes it. The flags of the inode follow.
+void put_xattr(OpContext& ctx, InodeRow& row, std::string_view name, std::optional<View> value) {
+    if (value) {
+        ctx.t.xattrs.save(row.ino, name, *value);
+        row.flags |= InodeFlags::of_xattr(name);
+    } else {
+        ctx.t.xattrs.remove(row.ino, name);
+        row.flags &= ~InodeFlags::of_xattr(name);
+    }
+}
+
+Reply change_xattr(OpContext& ctx,
+                   InodeRow& row,
+                   std::string_view name,
+                   std::optional<View> value) {
+    put_xattr(ctx, row, name, value);
+    touch(row, ctx.now_ns);
+    ctx.t.inodes.update(row);
+    return reply_attr(row);
+}
+
+Reply set_acl(OpContext& ctx, const wire::SetXattrT& op, InodeRow& row) {
+    const std::optional<Acl> acl = Acl::parse(op.value);
+    if (!acl) return reply_error(Errc::inval);
+    if (op.value.size() > Acl::kBytesMax) return reply_error(Errc::nospc);
+    if (op.name == kDefaultAclName && !row.is_dir()) return reply_error(Errc::acces);
+    if (op.name == kAclName) {
+        row.mode = (row.mode & ~0777u) | acl->mode();
+        if (ctx.caller.uid != 0 && !in_group(ctx.caller, row.gid)) row.mode &= ~uint32_t{S_ISGID};
+        if (acl->is_only_mode()) return change_xattr(ctx, row, op.name, std::nullopt);
+    }
+    return change_xattr(ctx, row, op.name, View(acl->bytes()));
+}
+
 }  // namespace
+
+void inherit_acl(OpContext& ctx, const InodeRow& parent, InodeRow& row) {
+    std::optional<Bytes> value;
+    if (parent.has(InodeFlags::kDefaultAcl)) value = ctx.t.xattrs.load(parent.ino, kDefaultAclName);
+    const std::optional<Acl> acl = value ? Acl::parse(*value) : std::nullopt;
+    row.mode &= ~0777u | (acl ? acl->mode() : ~ctx.caller.umask);
+    if (acl && row.is_dir()) put_xattr(ctx, row, kDefaultAclName, View(*value));
+    if (acl && !acl->is_only_mode()) put_xattr(ctx, row, kAclName, View(*value));
+}
+
+void drop_capability(OpContext& ctx, InodeRow& row) {
+    if (row.has(InodeFlags::kCapability)) put_xattr(ctx, row, kCapabilityName, std::nullopt);
+}
 
 Reply set_xattr(OpContext& ctx, const wire::SetXattrT& op) {
     std::optional<InodeRow> row = ctx.t.inodes.load(InodeId{op.ino});
@@ -55,6 +106,7 @@ Reply set_xattr(OpContext& ctx, const wire::SetXattrT& op) {
     }
     if (op.value.size() > kMaxXattrValueBytes) return reply_error(Errc::toobig);
     if ((op.flags & ~(kCreate | kReplace)) != 0) return reply_error(Errc::inval);
+    if (is_acl(op.name)) return set_acl(ctx, op, *row);
     const std::optional<Bytes> old = ctx.t.xattrs.load(row->ino, op.name);
     if (old && (op.flags & kCreate) != 0) return reply_error(Errc::exist);
     if (!old && (op.flags & kReplace) != 0) return reply_error(Errc::nodata);
@@ -62,11 +114,7 @@ Reply set_xattr(OpContext& ctx, const wire::SetXattrT& op) {
     if (old) total -= old->size() + op.name.size();
     // One value of full size fits with its name; apart from that the list bounds all of them.
     if (total > kMaxXattrListBytes + kMaxXattrNameBytes) return reply_error(Errc::nospc);
-
-    ctx.t.xattrs.save(row->ino, op.name, op.value);
-    touch(*row, ctx.now_ns);
-    ctx.t.inodes.update(*row);
-    return reply_attr(*row);
+    return change_xattr(ctx, *row, op.name, View(op.value));
 }
 
 Reply remove_xattr(OpContext& ctx, const wire::RemoveXattrT& op) {
@@ -75,11 +123,8 @@ Reply remove_xattr(OpContext& ctx, const wire::RemoveXattrT& op) {
     if (Errc e = check_access(ctx.caller, *row, op.name, kMayWrite); e != Errc::ok) {
         return reply_error(e);
     }
-    if (!ctx.t.xattrs.load(row->ino, op.name)) return reply_error(Errc::nodata);
-    ctx.t.xattrs.remove(row->ino, op.name);
-    touch(*row, ctx.now_ns);
-    ctx.t.inodes.update(*row);
-    return reply_attr(*row);
+    if (!is_acl(op.name) && !ctx.t.xattrs.load(row->ino, op.name)) return reply_error(Errc::nodata);
+    return change_xattr(ctx, *row, op.name, std::nullopt);
 }
 
 Reply get_xattr(Tables& t, const wire::CallerT& caller, const wire::GetXattrT& op) {
@@ -90,15 +135,17 @@ Reply get_xattr(Tables& t, const wire::CallerT& caller, const wire::GetXattrT& o
     }
     std::optional<Bytes> value = t.xattrs.load(row->ino, op.name);
     if (!value) return reply_error(Errc::nodata);
-    Reply reply;
-    reply.data = std::move(*value);
+    Reply reply = reply_attr(*row);
+    reply.data = op.name == kAclName && row->acl ? row->acl->with_mode(row->mode).bytes()
+                                                 : std::move(*value);
     return reply;
 }
 
-Reply list_xattr(Tables& t, const wire::ListXattrT& op) {
+Reply list_xattr(Tables& t, const wire::CallerT& caller, const wire::ListXattrT& op) {
     if (!t.inodes.load(InodeId{op.ino})) return reply_error(Errc::noent);
     Reply reply;
     for (const std::string& name : t.xattrs.names(InodeId{op.ino}, kNamesMax)) {
+        if (caller.uid != 0 && name.starts_with("trusted.")) continue;
         reply.data.insert(reply.data.end(), name.begin(), name.end());
         reply.data.push_back(0);
     }

@@ -654,7 +654,7 @@ TEST_CASE("paths, links and what is not allowed") {
     CHECK(client.create("d", 2 | OpenMode::kExclusive).code() == Errc::exist);
     CHECK(client
               .status([&](StatusDone done) {
-                  client.vfs->setxattr({}, kRootInode, "trusted.x", {}, 0, done);
+                  client.vfs->setxattr({}, kRootInode, "system.x", {}, 0, done);
               })
               .code() == Errc::opnotsupp);
     ClientOptions options;

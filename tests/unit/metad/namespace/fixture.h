@@ -181,6 +181,17 @@ public:
         op.moved_out = moved_out;
         return mutate(op);
     }
+    // A commit says that these chunks are full.
+    void fill(uint64_t ino, const std::vector<uint32_t>& indexes) {
+        wire::CommitWriteT op;
+        op.ino = ino;
+        op.truncate_generation = attr(ino).truncate_generation;
+        for (uint32_t index : indexes) {
+            op.written.emplace_back(sm->chunk_at(InodeId{ino}, index)->id.value, 1, wire::WriteName());
+            op.blocks.push_back(kBlocksPerChunk);
+        }
+        REQUIRE(mutate(op).errc == 0);
+    }
     // A file with all its chunks, committed and released.
     uint64_t big_file(uint64_t parent, const std::string& name, uint64_t size) {
         const uint64_t ino = file(parent, name);

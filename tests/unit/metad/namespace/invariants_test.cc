@@ -75,7 +75,7 @@ TEST_CASE("invariants: every kind of damage is named") {
         "UPDATE inline_data SET data=zeroblob(5000)",
         "INSERT INTO xattr VALUES(999, x'61', x'62')",
         "DELETE FROM map",
-        "INSERT INTO map VALUES(999, 0, 1, 0, 0)",
+        "INSERT INTO map VALUES(999, 0, 1, 0, 0, 0)",
         "DELETE FROM chunk WHERE id=1",
         "UPDATE chunk SET refs=2 WHERE id=1",
         "DELETE FROM chunk_node WHERE node=12",

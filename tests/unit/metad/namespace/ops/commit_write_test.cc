@@ -388,6 +388,7 @@ TEST_CASE("commit: it names a bounded number of chunks, and more change nothing 
 TEST_CASE("punch: whole chunks become garbage and holes") {
     TwoSessions fs;
     const uint64_t big = fs.big_file(kRoot, "big", 4 * kChunkSize);
+    fs.fill(big, {0, 1, 2, 3});
     wire::PunchChunksT op;
     op.ino = big;
     op.first = 1;

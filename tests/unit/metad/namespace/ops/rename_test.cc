@@ -46,7 +46,7 @@ TEST_CASE("rename: errors") {
     CHECK_ERRC(fs.rename(kRoot, "f", kRoot, "a", 1), exist);
     CHECK_ERRC(fs.rename(kRoot, "f", kRoot, "none", 2), noent);
     CHECK_ERRC(fs.rename(kRoot, "f", kRoot, "g", 3), inval);
-    CHECK_ERRC(fs.rename(kRoot, "f", kRoot, "g", 4), inval);
+    CHECK_ERRC(fs.rename(kRoot, "f", kRoot, "g", 8), inval);
     CHECK_ERRC(fs.rename(kRoot, "a", c, "deep", 1), inval);
     fs.file(c, "y");
     CHECK_ERRC(fs.rename(kRoot, "a", c, "y", 2), inval);

@@ -173,6 +173,7 @@ TEST_CASE("truncate: a 100 TB sparse file, up, down and gone, is one row each ti
     CHECK(fs.truncate(f, size).errc == 0);
     CHECK(fs.allocate(f, static_cast<uint32_t>(size / kChunkSize) - 1, 1).errc == 0);
     CHECK(fs.commit(f, size, true).errc == 0);
+    fs.fill(f, {0, static_cast<uint32_t>(size / kChunkSize) - 1});
     CHECK(fs.attr(f).allocated == 2 * kChunkSize);
     CHECK(fs.truncate(f, size / 2 + 5).errc == 0);
     CHECK(fs.sm->totals().chunks == 1);

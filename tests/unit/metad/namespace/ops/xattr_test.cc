@@ -56,7 +56,8 @@ TEST_CASE("xattr: names, sizes and namespaces that are refused") {
     CHECK_ERRC(fs.set(""), range);
     CHECK_ERRC(fs.set("user." + std::string(251, 'x')), range);
     CHECK_ERRC(fs.set("user."), inval);
-    CHECK_ERRC(fs.set("system.posix_acl_access"), opnotsupp);
+    CHECK_ERRC(fs.set("system.x"), opnotsupp);
+    CHECK_ERRC(fs.set("system.posix_acl_access"), inval);
     CHECK_ERRC(fs.set("user.x", kMaxXattrValueBytes + 1), toobig);
     CHECK_ERRC(fs.set("user.x", 1, 4), inval);
     CHECK(fs.set("user.x", kMaxXattrValueBytes).errc == 0);

@@ -1,0 +1,274 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/locks.h"
+
+#include "common/base/log.h"
+#include "common/wire/bounds.h"
+#include "common/wire/lock_row.h"
+
+namespace lumeofs::client {
+namespace {
+constexpr Nanos kUnlockPatience = 2 * kSecond;
+}  // namespace
+
+// --- for programs
+
+void Locks::ask(const Caller& caller, InodeId ino, Lock lock, LockWish wish, Done<Lock> done) {
+    File& file = files_[ino];
+    if (file.held.size() + file.asked.size() >= kMaxLocksPerFile) return done(Errc::nolck);
+    lock.since_ns = meta_.cluster_now();
+    if (lock.flock) {
+        // As Linux: the shared lock goes first, or two who both want more would wait for ever.
+        std::erase_if(file.held, [&](const Lock& one) {
+            return one.same_owner(lock) && one.type < lock.type;
+        });
+        if (waits(wish)) wish = LockWish::wait_blindly;
+    } else if (const Lock* obstacle = find_obstacle(file.held, lock); obstacle && !waits(wish)) {
+        return wish == LockWish::test ? done(*obstacle) : done(Errc::again);
+    }
+    if (waits(wish) && caller.op != 0) waiting_[caller.op] = ino;
+    file.asked[++last_number_] = {caller, lock, wish, std::move(done)};
+    changed(ino);
+}
+
+void Locks::unlock(InodeId ino, const Lock& range, const StatusDone& done) {
+    const auto file = files_.find(ino);
+    if (file == files_.end() || !weakens(file->second.held, range)) return done(Status());
+    std::vector<Lock> left = file->second.held;
+    set_lock(left, range);
+    // One is cut in two.
+    if (left.size() > std::max<size_t>(kMaxLocksPerFile, file->second.held.size()))
+        return done(Status(Errc::nolck));
+    file->second.held = std::move(left);
+    changed(ino, [done] { done(Status()); });
+}
+
+void Locks::descriptor_closed(InodeId ino, HandleId handle, uint64_t owner, const Task& done) {
+    const auto found = files_.find(ino);
+    if (found == files_.end()) return done();
+    File& file = found->second;
+    const size_t gone = std::erase_if(
+        file.held, [owner](const Lock& one) { return !one.flock && one.owner == owner; });
+    const bool may_go = std::ranges::count(file.held, handle, &Lock::handle) > 0;
+    if (may_go) file.closing_until = loop_.now() + kLastCloseLate;
+    gone > 0 || may_go ? changed(ino, done) : done();
+}
+
+void Locks::handle_closed(InodeId ino, HandleId handle) {
+    lost_.closed(handle);
+    const auto file = files_.find(ino);
+    if (file == files_.end()) return;
+    if (std::erase_if(file->second.held,
+                      [handle](const Lock& one) { return one.handle == handle; }) > 0)
+        changed(ino);
+}
+
+void Locks::interrupt(OpId op) {
+    if (!waiting_.contains(op)) return;
+    const InodeId ino = waiting_.at(op);
+    const auto& asked = files_.at(ino).asked;
+    settle(ino,
+           std::ranges::find_if(asked, [op](const auto& one) { return one.second.caller.op == op; })
+               ->first,
+           Errc::intr);
+    changed(ino);
+}
+
+// --- the lease
+
+void Locks::take_lease(InodeId ino, uint64_t grant) {
+    if (grant <= void_grants_) return;
+    files_[ino].lease = grant;
+    advance(ino);
+}
+
+void Locks::end_lease(File& file) {
+    void_grants_ = std::max(void_grants_, std::exchange(file.lease, 0));
+    file.changed = true;
+}
+
+void Locks::decide_here(InodeId ino, File& file) {
+    file.changed = false;
+    confirm(file, UINT64_MAX);
+    while (!file.asked.empty() && meta_.lease_valid()) {
+        const auto& [number, asked] = *file.asked.begin();
+        const Lock* obstacle = find_obstacle(file.held, asked.lock);
+        if (obstacle && waits(asked.wish)) return end_lease(file);
+        settle(ino, number, obstacle ? Errc::again : Errc::ok, obstacle ? *obstacle : Lock());
+    }
+}
+
+// --- declarations
+
+void Locks::changed(InodeId ino, const Task& told) {
+    File& file = files_[ino];
+    file.changed = true;
+    if (told) when_told(file, told);
+    advance(ino);
+}
+
+void Locks::advance(InodeId ino) {
+    File& file = files_.at(ino);
+    if (file.lease != 0) decide_here(ino, file);
+    if (file.lease != 0 || file.declaring != 0) return;
+    if (!std::exchange(file.changed, false)) {
+        if (file.held.empty() && file.asked.empty()) closed(ino);
+        return;
+    }
+    file.declaring = ++last_number_;
+    meta_.session_request(declaration(ino, file),
+                          [this, ino, serial = file.declaring](const MetaAnswer& answer) {
+                              on_answer(ino, serial, answer);
+                          });
+}
+
+wire::LocksT Locks::declaration(InodeId ino, const File& file) const {
+    wire::LocksT said;
+    said.ino = ino.value;
+    said.serial = file.declaring;
+    said.void_grants = void_grants_;
+    said.closing = loop_.now() < file.closing_until;
+    for (const Lock& one : file.held) said.held.push_back(row_of(one));
+    for (const auto& [number, one] : file.asked)
+        said.asked.emplace_back(number, row_of(one.lock), static_cast<uint8_t>(one.wish));
+    return said;
+}
+
+void Locks::on_answer(InodeId ino, uint64_t serial, const MetaAnswer& answer) {
+    const auto found = files_.find(ino);
+    if (found == files_.end() || found->second.declaring != serial) return;
+    File& file = found->second;
+    file.declaring = 0;
+    const uint64_t grant = answer.reply.lock_lease;
+    if (serial <= attached_at_ || answer.status.code() == Errc::conflict ||
+        (grant != 0 && grant <= void_grants_)) {
+        return changed(ino);
+    }
+    if (grant != 0) return take_lease(ino, grant);
+    confirm(file, serial);
+    if (!answer.status.is_ok()) {
+        while (!file.asked.empty() && file.asked.begin()->first < serial)
+            settle(ino, file.asked.begin()->first, Errc::nolck);
+    }
+    for (const wire::LockVerdict& one : answer.reply.verdicts) {
+        // An old answer may be read after a long pause. The leader calls again.
+        if (file.lease != 0 || !meta_.lease_valid()) break;
+        settle(ino, one.number(), static_cast<Errc>(one.errc()), lock_of(one.obstacle()));
+    }
+    advance(ino);
+}
+
+// Programs are answered in later tasks: none of them comes back into the middle of a change.
+void Locks::settle(InodeId ino, uint64_t number, Errc verdict, const Lock& obstacle) {
+    File& file = files_.at(ino);
+    auto node = file.asked.extract(number);
+    if (!node) return;
+    Asked& asked = node.mapped();
+    if (verdict == Errc::deadlk && options_.waits_as_process &&
+        !options_.waits_as_process(asked.caller.pid)) {
+        asked.wish = LockWish::wait_blindly;
+        file.asked[++last_number_] = std::move(asked);
+        file.changed = true;
+        return;
+    }
+    waiting_.erase(asked.caller.op);
+    const bool test = asked.wish == LockWish::test;
+    const bool fine = verdict == Errc::ok || (test && verdict == Errc::again);
+    const Task answer = [=, done = std::move(asked.done)] {
+        fine ? done(obstacle) : done(verdict);
+    };
+    file.changed |= !asked.caller.waits();
+    if (!fine || test || !asked.caller.waits()) return loop_.post(answer);
+    has_begun(asked.caller.fate);
+    const bool less = weakens(file.held, asked.lock);
+    set_lock(file.held, asked.lock);
+    file.changed |= less;
+    less ? when_told(file, answer) : loop_.post(answer);
+}
+
+void Locks::when_told(File& file, const Task& done) {
+    if (file.lease != 0) return loop_.post(done);
+    const Task once = [done, called = std::make_shared<bool>()] {
+        if (!std::exchange(*called, true)) done();
+    };
+    const TimerId timer = loop_.after(kUnlockPatience, once);
+    file.told.emplace_back(last_number_, [this, timer, once] {
+        loop_.cancel(timer);
+        once();
+    });
+}
+
+void Locks::confirm(File& file, uint64_t serial) {
+    std::erase_if(file.told, [&](const auto& one) {
+        if (one.first < serial) loop_.post(one.second);
+        return one.first < serial;
+    });
+}
+
+// --- what the session tells
+
+std::vector<InodeId> Locks::in_use() const {
+    std::vector<InodeId> found;
+    for (const auto& [ino, file] : files_) {
+        if (!file.held.empty() || !file.asked.empty()) found.push_back(ino);
+    }
+    return found;
+}
+
+void Locks::on_recall(const wire::RecallT& recall) {
+    void_grants_ = std::max(void_grants_, recall.last_grant);
+    for (InodeId ino : recall.ino == 0 ? in_use() : std::vector{InodeId{recall.ino}}) {
+        if (recall.kind == wire::RecallKind::break_locks) drop_held(ino);
+        end_lease(files_[ino]);
+        advance(ino);
+    }
+}
+
+void Locks::on_time() {
+    for (InodeId ino : in_use()) {
+        if (!files_.at(ino).asked.empty()) changed(ino);
+    }
+}
+
+uint64_t Locks::declare(std::vector<wire::OpenRecordT>& opens) {
+    for (wire::OpenRecordT& open : opens) {
+        const auto file = files_.find(InodeId{open.ino});
+        if (file == files_.end()) continue;
+        open.lock_lease = file->second.lease != 0;
+        if (!open.lock_lease)
+            open.locks = std::make_unique<wire::LocksT>(declaration(file->first, file->second));
+    }
+    return attached_at_ = last_number_;
+}
+
+void Locks::drop_held(InodeId ino) {
+    for (const Lock& one : std::exchange(files_[ino].held, {})) {
+        if (!lost_.add(one)) continue;
+        LFS_LOG(error,
+                "process {} has lost its lock on inode {}: it gets EIO for all changes until it "
+                "closes that file",
+                one.pid,
+                ino.value);
+    }
+}
+
+void Locks::closed(InodeId ino) {
+    const auto found = files_.find(ino);
+    if (found == files_.end()) return;
+    File& file = found->second;
+    drop_held(ino);
+    while (!file.asked.empty()) settle(ino, file.asked.begin()->first, Errc::io);
+    confirm(file, UINT64_MAX);
+    files_.erase(found);
+}
+
+void Locks::lose(InodeId ino) {
+    closed(ino);
+    changed(ino);
+}
+
+void Locks::lose_all() {
+    while (!files_.empty()) closed(files_.begin()->first);
+    void_grants_ = 0;
+}
+
+}  // namespace lumeofs::client

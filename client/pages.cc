@@ -1,0 +1,194 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/pages.h"
+
+#include <algorithm>
+
+namespace lumeofs::client {
+namespace {
+
+using Under = KernelPages::Lease;
+using Phase = KernelPages::Phase;
+
+constexpr Nanos kPagesKept = 2 * kMillisecond;
+constexpr Nanos kLastUse = kMillisecond / 2;  // from the answer to a read until its pages go
+constexpr Nanos kSweepPatience = 10 * kMillisecond;
+constexpr Nanos kCleanPatience = kSecond;
+
+void serve_held(KernelPages& pages, const Status& status = {}) {
+    for (const KernelPages::Request& one : std::exchange(pages.held, {})) one.go(status);
+}
+
+void tell_gone(KernelPages& pages) {
+    for (const Task& gone : std::exchange(pages.gone, {})) gone();
+}
+
+std::vector<DataRange> all_but_held(const KernelPages& pages) {
+    std::vector<DataRange> held = {{kFileSizeLimit, 0}}, ranges;
+    for (const KernelPages::Request& one : pages.held) held.push_back(one.locked);
+    std::ranges::sort(held, {}, &DataRange::offset);
+    uint64_t from = 0;
+    for (const DataRange& one : held) {
+        if (from < one.offset) ranges.push_back({from, one.offset - from});
+        from = std::max(from, one.end());
+    }
+    return ranges;
+}
+
+}  // namespace
+
+// --- getting them
+
+void Pages::begin_read(const InodePtr& inode, DataRange range, StatusDone go) {
+    inode->pages.held.push_back({range, [inode, go = std::move(go)](const Status& status) {
+                                     ++inode->pages.reading;
+                                     go(status);
+                                 }});
+    advance(inode);
+}
+
+// A write is never held for a sweep: its last page may be locked, or not.
+void Pages::begin_write(const InodePtr& inode, StatusDone go) {
+    if (inode->pages.lease != Under::none) return go(Status());
+    inode->pages.held.push_back({{}, std::move(go)});
+    advance(inode);
+}
+
+// Whole pages of it stay in the kernel, and a sweep may have passed them.
+void Pages::end_write(const Inode& inode, DataRange range) {
+    const bool kept = inode.has_pages_alone() && inode.pages.phase != Phase::sweeping;
+    if (!kept && range.length >= kBlockSize) forget_(inode.ino, {range}, [] {});
+}
+
+void Pages::opened(const InodePtr& inode, bool still_right, const std::function<void(bool)>& go) {
+    if (!forget_) return go(still_right);
+    if (inode->pages.lease != Under::none) {
+        if (inode->opens.mappers == 0 || inode->may_store()) return go(still_right);
+        return take_back(inode, [go] { go(false); });
+    }
+    const bool keeps = still_right && is_alone(*inode);
+    if (keeps) granted(inode, Under::alone, {});
+    go(keeps);
+}
+
+// We have a lease of our own that lasts, and is strong enough.
+bool Pages::is_alone(const Inode& inode) const {
+    return leases_.counts(inode) && !inode.lease.busy() && !inode.lease.transient() &&
+           (inode.opens.mappers == 0 || inode.lease.writes());
+}
+
+void Pages::advance(const InodePtr& inode) {
+    KernelPages& pages = inode->pages;
+    if (pages.held.empty() || pages.phase > Phase::due) return;
+    if (pages.lease != Under::none || inode->lost) return serve_held(pages);
+    if (is_alone(*inode)) return granted(inode, Under::alone, {});
+    if (std::exchange(pages.asking, true)) return;
+    if (inode->opens.mappers == 0) return ask_shared(inode);
+    leases_.need_write(inode, [this, inode](const Status& status) {
+        inode->pages.asking = false;
+        granted(inode, Under::alone, status);
+    });
+}
+
+void Pages::ask_shared(const InodePtr& inode) {
+    wire::SharePagesT op;
+    op.ino = inode->ino.value;
+    meta_.session_request(op, [this, inode](const MetaAnswer& answer) {
+        inode->pages.asking = false;
+        const bool is_void =
+            answer.status.is_ok() && answer.reply.grant_number <= inode->pages.void_grants;  // [27]
+        if (is_void || inode->opens.mappers > 0) return advance(inode);
+        granted(inode, Under::shared, answer.status);
+    });
+}
+
+void Pages::granted(const InodePtr& inode, Under lease, const Status& status) {
+    KernelPages& pages = inode->pages;
+    if (pages.lease != Under::none) return;
+    if (status.is_ok()) pages.lease = lease;
+    pages.since = loop_.now();
+    serve_held(pages, status);
+}
+
+// --- giving them back
+
+void Pages::on_recall(const wire::RecallT& recall) {
+    const InodePtr inode = inodes_.find(InodeId{recall.ino});
+    if (!inode) return leases_.on_recall(recall);
+    KernelPages& pages = inode->pages;
+    const bool drop = recall.kind == wire::RecallKind::drop;
+    if (drop) pages.void_grants = std::max(pages.void_grants, recall.last_grant);
+    const bool in_the_way = (drop && pages.lease == Under::shared) ||
+                            (recall.kind == wire::RecallKind::revoke && inode->has_pages_alone()) ||
+                            (recall.kind == wire::RecallKind::flush && inode->may_store());
+    if (!in_the_way) return leases_.on_recall(recall);
+    take_back(inode, [this, inode, recall] {
+        if (!inode->lost) leases_.on_recall(recall);
+    });
+}
+
+void Pages::on_read_leases_gone() {
+    for (const auto& [ino, inode] : inodes_.all()) {
+        if (inode->pages.lease == Under::shared) take_back(inode);
+    }
+}
+
+void Pages::on_lease_gone(const InodePtr& inode) {
+    if (inode && inode->has_pages_alone() && inode->opens.mappers > 0) take_back(inode);
+}
+
+void Pages::tick() {
+    for (const auto& [ino, inode] : inodes_.all()) {
+        if (inode->has_pages_alone() && !inode->lease.held()) take_back(inode);
+    }
+}
+
+void Pages::take_back(const InodePtr& inode, Task gone) {
+    KernelPages& pages = inode->pages;
+    if (gone) pages.gone.push_back(std::move(gone));
+    if (pages.phase != Phase::open) return;
+    pages.phase = Phase::due;
+    ++inode->opens.pending;
+    const Nanos kept = std::max<Nanos>(0, pages.since + kPagesKept - loop_.now());
+    loop_.after(kept, [this, inode] {
+        inode->pages.since = loop_.now();
+        close(inode, kSweepPatience);
+    });
+}
+
+void Pages::close(const InodePtr& inode, Nanos patience) {
+    KernelPages& pages = inode->pages;
+    pages.phase = Phase::closing;
+    if (pages.reading == 0)
+        return loop_.at(loop_.now() + kLastUse, [=, this] { sweep(inode, patience); });
+    // A read may wait long for its chunkds. Clean pages do not keep others waiting with it.
+    const Nanos waited = loop_.now() - pages.since;
+    if (waited > kCleanPatience && inode->opens.mappers == 0) tell_gone(pages);
+    loop_.after(std::clamp(waited / 8, kLastUse, kSweepPatience),
+                [=, this] { close(inode, patience); });
+}
+
+void Pages::sweep(const InodePtr& inode, Nanos patience) {
+    inode->pages.phase = Phase::sweeping;
+    const auto state = std::make_shared<Sweep>();
+    watch(inode, state, patience);
+    forget_(inode->ino, all_but_held(inode->pages), [=, this] {
+        loop_.cancel(state->timer);
+        if (state->spoiled) return close(inode, std::min(2 * patience, kCleanPatience));
+        inode->pages.lease = Under::none;
+        inode->pages.phase = Phase::open;
+        tell_gone(inode->pages);
+        --inode->opens.pending;
+        leases_.advance(inode);
+        advance(inode);
+    });
+}
+
+void Pages::watch(const InodePtr& inode, const std::shared_ptr<Sweep>& state, Nanos patience) {
+    state->timer = loop_.after(patience, [=, this] {
+        state->spoiled |= !inode->pages.held.empty();
+        watch(inode, state, patience);
+        serve_held(inode->pages);
+    });
+}
+
+}  // namespace lumeofs::client

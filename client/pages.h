@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+// Pages: the kernel has pages of a file only under a lease, and they go before the lease does. So
+// reads and mappings follow the writes of other mounts, and stores into a mapping overwrite none.
+//
+//   I13  Two kernels never have a page that one of them may store into.
+//
+// A store sends nothing. So where a handle is open for reading and writing, pages need the write
+// lease, which is then kept until it is recalled. Else any lease of the file will do: that of the
+// only opener, or the read lease that many sessions share.
+//
+// Taking them back is a *sweep*, which writes dirty pages back and waits for locked ones:
+//   open      requests for pages are served, when there is a lease
+//   due       the same for a moment: a page that goes at once is never stored into [59 one page,
+//   two hosts] closing   reads are held; those under way end
+//   sweeping  all but the pages of held reads, which are locked and empty. A read that comes now
+//   may
+//             stop the sweep [57 the recall waits for a read]. If that does not end soon the reads
+//             are served, and the sweep is repeated.
+// single-thread: the loop.
+#pragma once
+
+#include "client/leases.h"
+
+namespace lumeofs::client {
+
+class Pages {
+public:
+    Pages(OwnLoop& loop, MetaClient& meta, Inodes& inodes, Leases& leases)
+        : loop_(loop), meta_(meta), inodes_(inodes), leases_(leases) {}
+
+    void set_kernel(ForgetPages forget) { forget_ = std::move(forget); }
+
+    // Around a read into pages, and a write through them. An error says why there is no lease.
+    void begin_read(const InodePtr& inode, DataRange range, StatusDone go);
+    void end_read(Inode& inode) { --inode.pages.reading; }
+    void begin_write(const InodePtr& inode, StatusDone go);
+    void end_write(const Inode& inode, DataRange range);
+
+    // A handle was opened. `go` is told whether pages from before may stay.
+    void opened(const InodePtr& inode, bool still_right, const std::function<void(bool)>& go);
+
+    void on_recall(const wire::RecallT& recall);  // of any lease: it is passed on
+    // Leases that end without a recall. Nobody waits for these sweeps.
+    void on_read_leases_gone();
+    void on_lease_gone(const InodePtr& inode);
+    void tick();
+
+private:
+    struct Sweep {
+        TimerId timer = 0;
+        bool spoiled = false;  // reads were served meanwhile
+    };
+
+    bool is_alone(const Inode& inode) const;
+    void advance(const InodePtr& inode);
+    void ask_shared(const InodePtr& inode);
+    void granted(const InodePtr& inode, KernelPages::Lease lease, const Status& status);
+    void take_back(const InodePtr& inode, Task gone = {});
+    void close(const InodePtr& inode, Nanos patience);
+    void sweep(const InodePtr& inode, Nanos patience);
+    void watch(const InodePtr& inode, const std::shared_ptr<Sweep>& state, Nanos patience);
+
+    OwnLoop& loop_;
+    MetaClient& meta_;
+    Inodes& inodes_;
+    Leases& leases_;
+    ForgetPages forget_;
+};
+
+}  // namespace lumeofs::client

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+// The flags of an inode: those of chattr(1), with the numbers of Linux, and ours. Ours say which
+// extended attributes it has of those that the kernel asks for all the time. They are stored, and
+// never change. Pure.
+#pragma once
+
+#include <cstdint>
+#include <string_view>
+
+namespace lumeofs {
+
+inline constexpr std::string_view kAclName = "system.posix_acl_access";
+inline constexpr std::string_view kDefaultAclName = "system.posix_acl_default";
+inline constexpr std::string_view kCapabilityName = "security.capability";
+
+struct InodeFlags {
+    static constexpr uint32_t kImmutable = 0x10;
+    static constexpr uint32_t kAppendOnly = 0x20;
+    static constexpr uint32_t kNoDump = 0x40;
+    static constexpr uint32_t kNoAtime = 0x80;
+    static constexpr uint32_t kProtected = kImmutable | kAppendOnly;
+    static constexpr uint32_t kInherited = kNoDump | kNoAtime;
+    static constexpr uint32_t kOfChattr = kProtected | kInherited;
+
+    static constexpr uint32_t kAcl = 1;
+    static constexpr uint32_t kDefaultAcl = 2;
+    static constexpr uint32_t kCapability = 4;
+    static constexpr uint32_t kLinkable = 8;  // it was made without a name, and may get one
+
+    // The flag that says whether an inode has this extended attribute; 0: none does.
+    static constexpr uint32_t of_xattr(std::string_view name) {
+        return name == kAclName          ? kAcl
+               : name == kDefaultAclName ? kDefaultAcl
+               : name == kCapabilityName ? kCapability
+                                         : 0;
+    }
+};
+
+}  // namespace lumeofs

@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "common/base/lock.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace lumeofs {
+
+// The lowest one, as Linux names it.
+const Lock* find_obstacle(const std::vector<Lock>& locks, const Lock& wanted) {
+    const Lock* found = nullptr;
+    for (const Lock& one : locks) {
+        if (one.conflicts(wanted) && (!found || one.from < found->from)) found = &one;
+    }
+    return found;
+}
+
+bool weakens(const std::vector<Lock>& locks, const Lock& wanted) {
+    return std::ranges::any_of(locks, [&](const Lock& one) {
+        return one.same_owner(wanted) && one.overlaps(wanted) && one.type > wanted.type;
+    });
+}
+
+void set_lock(std::vector<Lock>& locks, Lock wanted) {
+    const Lock asked = wanted;
+    for (const Lock& one : std::exchange(locks, {})) {
+        const bool touches = one.from <= asked.to + 1 && asked.from <= one.to + 1;
+        if (!one.same_owner(asked) || !touches) {
+            locks.push_back(one);
+        } else if (one.type == asked.type && one.handle == asked.handle) {
+            wanted.from = std::min(wanted.from, one.from);
+            wanted.to = std::max(wanted.to, one.to);
+        } else {
+            if (one.from < asked.from) locks.emplace_back(one).to = asked.from - 1;
+            if (one.to > asked.to) locks.emplace_back(one).from = asked.to + 1;
+        }
+    }
+    if (wanted.type != LockType::none) locks.push_back(wanted);
+}
+
+}  // namespace lumeofs

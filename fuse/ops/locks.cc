@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+// Handlers: locks of fcntl(2) and flock(2). The kernel keeps none of them, but those on
+// directories.
+#include <sys/file.h>
+
+#include "fuse/ops/ops.h"
+
+namespace lumeofs::fusefs {
+namespace {
+
+Lock lock_from(const struct flock& range) {
+    Lock lock;
+    if (range.l_type != F_UNLCK)
+        lock.type = range.l_type == F_WRLCK ? LockType::write : LockType::read;
+    lock.from = static_cast<uint64_t>(range.l_start);
+    if (range.l_len != 0) lock.to = lock.from + static_cast<uint64_t>(range.l_len) - 1;
+    return lock;
+}
+
+void ask_for_lock(fuse_req_t req, const fuse_file_info& info, Lock lock, LockWish wish) {
+    Session& s = session_of(req);
+    lock.owner = info.lock_owner;
+    lock.pid = s.raw().lock_pid;
+    s.run(req, "lock", [&](RequestPtr r) {
+        s.vfs().lock(r->caller(),
+                     info.fh,
+                     lock,
+                     wish,
+                     done_with<Lock>(r, [wish](Request& q, const Lock& found) {
+                         wish == LockWish::test ? q.lock(found) : q.ok();
+                     }));
+    });
+}
+
+void test_range(fuse_req_t req, fuse_ino_t /*ino*/, fuse_file_info* info, struct flock* range) {
+    ask_for_lock(req, *info, lock_from(*range), LockWish::test);
+}
+
+void lock_range(
+    fuse_req_t req, fuse_ino_t /*ino*/, fuse_file_info* info, struct flock* range, int wait) {
+    ask_for_lock(req, *info, lock_from(*range), wait != 0 ? LockWish::wait : LockWish::once);
+}
+
+void lock_file(fuse_req_t req, fuse_ino_t /*ino*/, fuse_file_info* info, int how) {
+    Lock lock;
+    lock.flock = true;
+    if ((how & LOCK_UN) == 0) lock.type = (how & LOCK_EX) != 0 ? LockType::write : LockType::read;
+    ask_for_lock(req, *info, lock, (how & LOCK_NB) != 0 ? LockWish::once : LockWish::wait);
+}
+
+}  // namespace
+
+void add_lock_operations(fuse_lowlevel_ops* table) {
+    table->getlk = test_range;
+    table->setlk = lock_range;
+    table->flock = lock_file;
+}
+
+}  // namespace lumeofs::fusefs

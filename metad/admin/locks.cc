@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+// The locks of programs: who holds, who waits; and the end of those that are in the way.
+#include "common/base/words.h"
+#include "metad/admin/paths.h"
+#include "metad/admin/routes.h"
+#include "metad/service/session_service.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr uint64_t kLocksPerAnswer = 900;  // a row each, and a thousand for their paths
+
+// A mount with the lock lease tells of its locks only when it is asked. Inode 0: of all files.
+void with_all_locks(Office& at, InodeId ino, const Task& then) {
+    for (const auto& [id, session] : at.leader.sessions) {
+        if (!ino || at.leader.leases.has_open(id, ino)) at.parts.sessions.locks().call(id, ino);
+    }
+    at.leader.loop.after(kLookAgain, at.leader.guarded(then));
+}
+
+Json lock_json(Leader& leader, const Lock& lock, const std::string& file, const char* state) {
+    const SessionRow session = leader.state.session(lock.session).value_or(SessionRow());
+    return {
+        {"file", file},
+        {"state", state},
+        {"session", lock.session.to_string()},
+        {"host", session.host},
+        {"mount", session.mount},
+        {"pid", lock.pid},
+        {"kind", lock.flock ? "flock" : "fcntl"},
+        {"type", lock.type == LockType::write ? "write" : "read"},
+        {"range",
+         fmt::format("{}-{}", lock.from, lock.to == Lock::kEnd ? "end" : std::to_string(lock.to))},
+        {"since_at", lock.since_ns == 0 ? Json() : Json(date_text(lock.since_ns))}};
+}
+
+// A silent lessee may hold anything.
+std::vector<Lock> holders_of(const LockService::File& file, const Leader& leader) {
+    std::vector<Lock> locks = file.in_force();
+    const auto lessee = leader.sessions.find(file.lessee);
+    if (lessee != leader.sessions.end() &&
+        (!lessee->second.peer || leader.loop.now() - lessee->second.last_renewed > 2 * kBeat)) {
+        locks.push_back({.type = LockType::write, .session = file.lessee});
+    }
+    return locks;
+}
+
+std::vector<Lock> holders_of(Office& at, InodeId ino) {
+    const auto& files = at.parts.sessions.locks().files();
+    return files.contains(ino) ? holders_of(files.at(ino), at.leader) : std::vector<Lock>();
+}
+
+// A mount that does not obey is evicted.
+void await_broken(Office& at, InodeId ino, std::vector<Lock> left, Nanos until, const Task& then) {
+    const std::vector<Lock> held = holders_of(at, ino);
+    std::erase_if(left, [&](const Lock& old) {
+        return std::ranges::none_of(held, [&](const Lock& one) {
+            return one.same_owner(old) && one.since_ns == old.since_ns;
+        });
+    });
+    if (left.empty()) return then();
+    for (const Lock& one : left) {
+        const LiveSession* session = at.leader.session(one.session);
+        if (at.leader.loop.now() < until || !session || session->evicted) continue;
+        at.parts.sessions.evict(one.session, [] {});
+    }
+    at.leader.loop.after(kLookAgain,
+                         at.leader.guarded([=, &at] { await_broken(at, ino, left, until, then); }));
+}
+
+}  // namespace
+
+void list_locks(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const uint64_t limit, request.limit());
+    const std::string path = request.arguments["path"].text();
+    LFS_OR_ANSWER(const InodeId only,
+                  path.empty() ? Result(InodeId{}) : inode_at(at.leader.state, path));
+    with_all_locks(at, only, [=, &at] {
+        Paths paths(at.leader.state);
+        std::vector<Json> items;
+        uint64_t count = 0;
+        const auto add = [&](InodeId ino, const Lock& lock, const char* state) {
+            if (++count > std::min(limit, kLocksPerAnswer)) return;
+            items.push_back(lock_json(at.leader, lock, only ? path : paths.called(ino), state));
+        };
+        for (const auto& [ino, file] : at.parts.sessions.locks().files()) {
+            if (only && ino != only) continue;
+            for (const Lock& one : holders_of(file, at.leader))
+                add(ino, one, file.lessee ? "silent" : "holds");
+            for (const LockService::Request& one : file.queue) {
+                if (!one.verdict) add(ino, one.lock, "waits");
+            }
+        }
+        done({200, {{"items", items}, {"count", count}}});
+    });
+}
+
+void break_locks(Office& at, const ApiRequest& request, const ApiDone& done) {
+    const std::string path = request.arguments["path"].text(),
+                      host = request.arguments["host"].text();
+    LFS_OR_ANSWER(const InodeId ino, inode_at(at.leader.state, path));
+    with_all_locks(at, ino, [=, &at] {
+        std::vector<Lock> broken;
+        std::vector<Json> items;
+        std::set<SessionId> seen;
+        for (const Lock& one : holders_of(at, ino)) {
+            if (!seen.insert(one.session).second) continue;
+            const Json item = lock_json(at.leader, one, path, "broken");
+            if (!host.empty() && item["host"].text() != host) continue;
+            broken.push_back(one);
+            items.push_back(item);
+            at.parts.sessions.locks().call(one.session, ino, wire::RecallKind::break_locks);
+        }
+        await_broken(at, ino, broken, at.leader.loop.now() + kRecallLimit, [=] {
+            done({200, {{"items", items}, {"count", items.size()}}});
+        });
+    });
+}
+
+}  // namespace lumeofs::metad

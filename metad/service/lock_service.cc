@@ -1,0 +1,217 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/service/lock_service.h"
+
+#include <algorithm>
+
+#include "common/wire/codec.h"
+#include "common/wire/method.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr Nanos kCourtesy = kSecond;
+constexpr Nanos kNoLockLeaseFor = 2 * kSecond;
+
+void add_offer(std::vector<Lock>& locks, const Lock& offer) {
+    if (weakens(locks, offer)) return locks.push_back(offer);
+    set_lock(locks, offer);
+}
+
+}  // namespace
+
+std::vector<Lock> LockService::File::in_force() const {
+    std::vector<Lock> locks = held;
+    for (const Request& one : queue) {
+        if (one.is_offer()) add_offer(locks, one.lock);
+    }
+    return locks;
+}
+
+bool LockService::knows_all(InodeId ino) {
+    all_attached_ = all_attached_ || std::ranges::all_of(leader_.sessions, [](const auto& one) {
+                        return one.second.known;
+                    });
+    return all_attached_ || ino > last_inherited_;
+}
+
+// --- what sessions say
+
+uint64_t LockService::opened(LiveSession& session, InodeId ino) {
+    if (files_.contains(ino) || !leader_.leases.only_opener(session.id, ino) || !knows_all(ino))
+        return 0;
+    File& file = files_[ino];
+    file.lessee = session.id;
+    return file.lease = ++session.grants;
+}
+
+void LockService::attached(LiveSession& session, const wire::OpenRecordT& open) {
+    const InodeId ino{open.ino};
+    if (!open.lock_lease && !open.locks) return closed(session.id, ino);
+    File& file = files_[ino];
+    take_over(file, session.id, open.locks ? *open.locks : wire::LocksT());
+    if (open.lock_lease) {
+        file.lessee = session.id;
+        file.lease = ++session.grants;
+    }
+    asked_.insert(ino);
+}
+
+wire::MetaReplyT LockService::declare(LiveSession& session, const wire::LocksT& said) {
+    const InodeId ino{said.ino};
+    wire::MetaReplyT reply;
+    const bool late = said.serial <= session.locks_serial;
+    if (late || !leader_.leases.has_open(session.id, ino) ||
+        said.held.size() + said.asked.size() > 2 * kMaxLocksPerFile) {
+        reply.errc = static_cast<uint16_t>(late ? Errc::conflict : Errc::nolck);
+        return reply;
+    }
+    session.locks_serial = said.serial;
+    File& file = files_[ino];
+    if (file.lessee == session.id && said.void_grants < file.lease) {  // they have crossed
+        reply.lock_lease = file.lease;
+        return reply;
+    }
+    take_over(file, session.id, said);
+    decide(ino, session.id);
+    for (const Request& one : file.queue) {
+        if (one.lock.session != session.id || !one.verdict) continue;
+        reply.verdicts.emplace_back(
+            one.number, row_of(one.obstacle), static_cast<uint16_t>(*one.verdict));
+    }
+    const bool calm = !file.queue.empty() && reply.verdicts.size() == file.queue.size() &&
+                      leader_.loop.now() >= file.contended_until;
+    if (calm && leader_.leases.only_opener(session.id, ino) && knows_all(ino)) {
+        files_.erase(ino);
+        reply.verdicts.clear();
+        reply.lock_lease = opened(session, ino);
+    }
+    return reply;
+}
+
+// Requests that are still wanted keep their places and their verdicts.
+void LockService::take_over(File& file, SessionId session, const wire::LocksT& said) {
+    const Nanos now = leader_.loop.now();
+    if (file.lessee == session) {
+        file.lessee = {};
+        file.contended_until = now + kNoLockLeaseFor;
+    }
+    if (said.closing) file.closing_until = now + kLastCloseLate;
+    std::erase_if(file.held, [&](const Lock& one) { return one.session == session; });
+    for (const wire::LockRow& row : said.held) file.held.push_back(lock_of(row, session));
+    std::map<uint64_t, const wire::LockAsked*> fresh;
+    for (const wire::LockAsked& one : said.asked) fresh[one.number()] = &one;
+    std::erase_if(file.queue, [&](const Request& one) {
+        return one.lock.session == session && fresh.erase(one.number) == 0;
+    });
+    for (const auto& [number, one] : fresh) {
+        file.queue.push_back(
+            {number, lock_of(one->row(), session), static_cast<LockWish>(one->wish()), now});
+    }
+}
+
+void LockService::closed(SessionId session, InodeId ino) {
+    const auto found = files_.find(ino);
+    if (found == files_.end()) return;
+    File& file = found->second;
+    take_over(file, session, {});
+    decide(ino);
+    if (!file.lessee && file.held.empty() && file.queue.empty()) files_.erase(found);
+}
+
+// --- verdicts
+
+void LockService::decide(InodeId ino, SessionId asker) {
+    File& file = files_.at(ino);
+    if (file.queue.empty()) return;
+    asked_.insert(ino);
+    // Whoever has a verdict is called until he has declared what became of it.
+    const bool again = leader_.loop.now() - file.called_at >= kBeat;
+    if (again) file.called_at = leader_.loop.now();
+    if (file.lessee) {
+        if (again || asker) call(file.lessee, ino);
+        return;
+    }
+    if (!knows_all(ino)) return;
+    std::vector<Lock> in_force = file.in_force();
+    std::set<SessionId> called;
+    for (Request& one : file.queue) {
+        const bool is_new = !one.verdict && (one.verdict = judge(file, in_force, one));
+        if (is_new && one.is_offer()) add_offer(in_force, one.lock);
+        if (is_new || (again && one.verdict)) called.insert(one.lock.session);
+    }
+    called.erase(asker);
+    for (SessionId session : called) call(session, ino);
+}
+
+std::optional<Errc> LockService::judge(const File& file,
+                                       const std::vector<Lock>& in_force,
+                                       Request& request) {
+    const Nanos now = leader_.loop.now();
+    const Lock* obstacle = find_obstacle(in_force, request.lock);
+    if (obstacle == nullptr) {
+        const auto is_own = [&](const Lock& one) { return one.same_owner(request.lock); };
+        const auto goes_first = [&](const Request& one) {
+            return &one < &request && !one.verdict && one.lock.conflicts(request.lock);
+        };
+        const bool yields = waits(request.wish) && now - request.since < kCourtesy &&
+                            std::ranges::any_of(file.queue, goes_first) &&
+                            std::ranges::none_of(in_force, is_own);
+        return yields ? std::nullopt : std::optional(Errc::ok);
+    }
+    if (!waits(request.wish)) {
+        if (now < std::min(file.closing_until, request.since + kLastCloseLate)) return std::nullopt;
+        request.obstacle = *obstacle;
+        if (obstacle->session != request.lock.session) request.obstacle.pid = 0;
+        return Errc::again;
+    }
+    const bool look =
+        request.wish == LockWish::wait && !std::exchange(request.looked_for_circle, true);
+    return look && closes_circle(request.lock) ? std::optional(Errc::deadlk) : std::nullopt;
+}
+
+// All who wait do so here: a client gives up its lock lease for that.
+bool LockService::closes_circle(const Lock& wanted) const {
+    using Owner = std::pair<SessionId, uint64_t>;
+    std::multimap<Owner, std::pair<const File*, const Lock*>> waiting;
+    for (InodeId ino : asked_) {
+        const auto file = files_.find(ino);
+        if (file == files_.end()) continue;
+        for (const Request& one : file->second.queue) {
+            if (one.verdict || one.wish != LockWish::wait) continue;
+            waiting.insert({{one.lock.session, one.lock.owner}, {&file->second, &one.lock}});
+        }
+    }
+    for (std::vector<Owner> reached = {{wanted.session, wanted.owner}}; !reached.empty();) {
+        const auto wait = waiting.extract(reached.back());
+        if (!wait) {
+            reached.pop_back();
+            continue;
+        }
+        for (const Lock& held : wait.mapped().first->in_force()) {
+            if (!held.conflicts(*wait.mapped().second)) continue;
+            if (held.same_owner(wanted)) return true;
+            reached.emplace_back(held.session, held.owner);
+        }
+    }
+    return false;
+}
+
+void LockService::tick() {
+    std::erase_if(asked_, [this](InodeId ino) {
+        return !files_.contains(ino) || files_.at(ino).queue.empty();
+    });
+    for (InodeId ino : asked_) decide(ino);
+}
+
+void LockService::call(SessionId id, InodeId ino, wire::RecallKind kind) {
+    const LiveSession* session = leader_.session(id);
+    if (!session || !session->peer) return;
+    wire::RecallT message;
+    message.session = id.value;
+    message.ino = ino.value;
+    message.kind = kind;
+    message.last_grant = session->grants;
+    session->peer->push(static_cast<uint16_t>(Method::recall), wire::encode<wire::Recall>(message));
+}
+
+}  // namespace lumeofs::metad
