@@ -7,16 +7,20 @@
 
 namespace lumeofs::client {
 
-void Atimes::read(Attr attr) {
-    const Atime rule = S_ISDIR(attr.mode) ? options_.directory_atime : options_.file_atime;
-    if (rule == Atime::never || (attr.flags & InodeFlags::kNoAtime) != 0) return;
-    const FileTime seen = attr.atime;
+bool Atimes::is_due(Attr attr) const {
+    const Atime rule = options_.atime(S_ISDIR(attr.mode));
+    if (rule == Atime::never || (attr.flags & InodeFlags::kNoAtime) != 0) return false;
     lay_over(&attr);
-    const int64_t now = std::max(meta_.cluster_now(), attr.ctime_ns + 1);
-    const FileTime due =
-        std::max({attr.mtime, FileTime::of(attr.ctime_ns), FileTime::of(now - kDay)});
-    if (rule == Atime::relative && attr.atime > due) return;
-    touched_[attr.ino] = {seen, FileTime::of(now)};
+    return rule != Atime::relative ||
+           attr.atime <= std::max({attr.mtime,
+                                   FileTime::of(attr.ctime_ns),
+                                   FileTime::of(meta_.cluster_now() - kDay)});
+}
+
+void Atimes::read(const Attr& attr) {
+    if (!is_due(attr)) return;
+    touched_[attr.ino] = {attr.atime,
+                          FileTime::of(std::max(meta_.cluster_now(), attr.ctime_ns + 1))};
     if (touched_.size() >= kMaxTouchedPerRequest) tell();
     if (!timer_.running()) timer_.start(kDirtyAgeMax, [this] { tell(); });
 }

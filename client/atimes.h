@@ -18,7 +18,9 @@ public:
            const ClientOptions& options)
         : meta_(meta), names_(names), inodes_(inodes), options_(options), timer_(loop) {}
 
-    void read(Attr attr);
+    bool is_due(Attr attr) const;
+    bool is_strict() const { return options_.atime(false) == Atime::strict; }
+    void read(const Attr& attr);
     void forget(InodeId ino) { touched_.erase(ino); }  // a program sets it
     void lay_over(Attr* attr) const;
     void tell();

@@ -169,13 +169,13 @@ void ChunkClient::write(
 }
 
 void ChunkClient::zero(
-    InodeId ino, ChunkPtr chunk, uint64_t offset, uint64_t length, Done<WriteName> done) {
+    InodeId ino, ChunkPtr chunk, DataRange range, wire::WriteKind kind, Done<WriteName> done) {
     Write write;
     write.ino = ino;
     write.chunk = std::move(chunk);
-    write.kind = wire::WriteKind::zero;
-    write.offset = offset;
-    write.length = length;
+    write.kind = kind;
+    write.offset = range.offset;
+    write.length = range.length;
     write.done = std::move(done);
     start_write(std::move(write));
 }

@@ -70,7 +70,8 @@ public:
     // Writes `data` at `offset` of the chunk. Requires: no other write of ours overlaps (asserted).
     // The result is how far the chunk has got with it: every member has all writes up to there.
     void write(InodeId ino, ChunkPtr chunk, uint64_t offset, Buffer data, Done<WriteName> done);
-    void zero(InodeId ino, ChunkPtr chunk, uint64_t offset, uint64_t length, Done<WriteName> done);
+    void zero(
+        InodeId ino, ChunkPtr chunk, DataRange range, wire::WriteKind kind, Done<WriteName> done);
     // When all members have failed they are asked once more, as long as it is `wanted`.
     void read(InodeId ino,
               ChunkPtr chunk,
@@ -78,11 +79,11 @@ public:
               uint64_t length,
               Done<Buffer> done,
               std::function<bool()> wanted = {});
-    void extents(InodeId ino,
-                 ChunkPtr chunk,
-                 uint64_t offset,
-                 uint64_t length,
-                 Done<std::vector<DataRange>> done);
+    struct ExtentsOf {
+        DataRange range;
+        bool reserved_too = false;
+    };
+    void extents(InodeId ino, ChunkPtr chunk, ExtentsOf what, Done<std::vector<DataRange>> done);
     // The session has lost the inode (none: everything): its writes end with no_session and are
     // never sent again [9].
     void fail_writes(InodeId ino = {});
@@ -152,7 +153,7 @@ private:
                      ChunkPtr chunk,
                      uint64_t node,
                      bool redirected,
-                     DataRange range,
+                     ExtentsOf what,
                      Done<std::vector<DataRange>> done);
 
     // `next` gets the status of the report; the chunk has the newest configuration by then.

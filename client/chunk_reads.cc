@@ -198,31 +198,31 @@ void ChunkClient::next_round(const ReadPtr& read, Errc why) {
 
 void ChunkClient::extents(InodeId ino,
                           ChunkPtr chunk,
-                          uint64_t offset,
-                          uint64_t length,
+                          ExtentsOf what,
                           Done<std::vector<DataRange>> done) {
     const auto& members = chunk->grant.members;
     const uint64_t node = members[++last_try_ % members.size()];
-    ask_extents(ino, std::move(chunk), node, false, {offset, length}, std::move(done));
+    ask_extents(ino, std::move(chunk), node, false, what, std::move(done));
 }
 
 void ChunkClient::ask_extents(InodeId ino,
                               ChunkPtr chunk,
                               uint64_t node,
                               bool redirected,
-                              DataRange range,
+                              ExtentsOf what,
                               Done<std::vector<DataRange>> done) {
     wire::ChunkExtentsT request;
     request.grant = std::make_unique<wire::ChunkGrantT>(chunk->to_read());
     request.session = events_.writer();
-    request.offset = range.offset;
-    request.length = range.length;
+    request.offset = what.range.offset;
+    request.length = what.range.length;
+    request.reserved_too = what.reserved_too;
     call(node,
          static_cast<uint16_t>(Method::chunk_extents),
          wire::encode<wire::ChunkExtents>(request),
          {},
          kRpcTimeout,
-         [this, ino, chunk, range, node, redirected, done = std::move(done)](
+         [this, ino, chunk, what, node, redirected, done = std::move(done)](
              const Status& status, wire::ChunkReplyT reply, const Buffer&) mutable {
              if (status.is_ok()) {
                  std::vector<DataRange> ranges;
@@ -234,16 +234,15 @@ void ChunkClient::ask_extents(InodeId ino,
              if (status.code() == Errc::nodata) return done(every_copy_lost(chunk->grant.chunk));
              // Only the primary may tell of undecided writes.
              if (reply.redirect != 0 && !redirected) {
-                 return ask_extents(ino, chunk, reply.redirect, true, range, std::move(done));
+                 return ask_extents(ino, chunk, reply.redirect, true, what, std::move(done));
              }
              auto again =
-                 [this, ino, chunk, range, done = std::move(done)](const Status& told) mutable {
+                 [this, ino, chunk, what, done = std::move(done)](const Status& told) mutable {
                      if (told.code() == Errc::noent || told.code() == Errc::stale) {
                          return done(told);
                      }
-                     later(50 * kMillisecond, [=, this]() mutable {
-                         extents(ino, chunk, range.offset, range.length, std::move(done));
-                     });
+                     later(50 * kMillisecond,
+                           [=, this]() mutable { extents(ino, chunk, what, std::move(done)); });
                  };
              if (reply.grant && adopt_configuration(chunk->grant, *reply.grant)) {
                  return again(ok_status());

@@ -53,6 +53,8 @@ wire::SetAttrT to_wire(InodeId ino, const SetAttrs& attrs) {
     if (attrs.size) {
         add(Bits::size);
         op.size = *attrs.size;
+        op.blocks_before = attrs.blocks_before;
+        op.blocks_left = attrs.blocks_left;
     }
     if (attrs.atime_now) add(Bits::atime_now);
     if (attrs.mtime_now) add(Bits::mtime_now);

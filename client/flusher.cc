@@ -269,7 +269,6 @@ Flusher::Commit Flusher::begin_commit(Inode& inode, uint64_t covered, bool relea
     commit.said.ino = inode.ino.value;
     commit.said.mtime = held.mtime.bits();
     commit.said.truncate_generation = held.truncate_generation;
-    commit.said.clear_suid = held.clear_suid;
     commit.said.ctime_ns = held.ctime_ns();
     commit.said.release = release;
     if (held.gathered != SetAttrs{}) {
@@ -321,7 +320,6 @@ void Flusher::send_inline(const InodePtr& inode, uint64_t covered) {
                    bytes + static_cast<ptrdiff_t>(commit.inline_change.to));
     op.mtime = commit.said.mtime;
     op.truncate_generation = commit.said.truncate_generation;
-    op.clear_suid = commit.said.clear_suid;
     op.ctime_ns = commit.said.ctime_ns;
     op.release = release;
     op.attrs = std::move(commit.said.attrs);
@@ -363,7 +361,6 @@ void Flusher::on_committed(const InodePtr& inode, const Commit& commit, const Me
             held.inline_data.clear();
         }
         if (commit.said.mtime == held.mtime.bits()) held.mtime_changed = false;
-        if (commit.said.clear_suid) held.clear_suid = false;
         if (released) held.grower = false;
         if (commit.said.cut) {  // with what we know of the chunks at the end
             held.tail_failed = false;
@@ -462,8 +459,8 @@ void Flusher::touch(Inode& inode) {
 
 void Flusher::account(const InodePtr& inode) {
     Unwritten& changes = inode->unwritten;
-    dirty_bytes_ += changes.buffer.bytes() - changes.accounted;
-    changes.accounted = changes.buffer.bytes();
+    dirty_bytes_ += changes.buffer.memory() - changes.accounted;
+    changes.accounted = changes.buffer.memory();
     if (inode->dirty() && changes.dirty_since == 0) changes.dirty_since = loop_.now();
     while (!room_waiters_.empty() && !full()) {
         Task task = std::move(room_waiters_.front());

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "client/held.h"
 
+#include <sys/stat.h>
 #include <algorithm>
 
 namespace lumeofs::client {
@@ -46,6 +47,7 @@ void Layout::told(const std::vector<wire::ChunkWritten>& written) {
 void Held::adopt_layout(const wire::MetaReplyT& reply) {
     layout = {};
     layout.complete = reply.whole_layout || attr.size <= 16 * kChunkSize;
+    layout.complete &= (attr.flags & InodeFlags::kReservesTail) == 0;
     layout.adopt(reply.grants);
 }
 
@@ -54,6 +56,14 @@ void Held::zero_inline(uint64_t from, uint64_t to) {
     if (from >= to) return;
     std::fill_n(inline_data.begin() + static_cast<ptrdiff_t>(from), to - from, uint8_t{0});
     inline_change = {from, to};
+}
+
+void Held::written_by(const Caller& caller) {
+    if (caller.uid == 0 || (attr.mode & (S_ISUID | S_ISGID)) == 0) return;
+    const bool member =
+        caller.gid == attr.gid || (caller.has_group && caller.has_group(caller.pid, attr.gid));
+    const bool keeps_group = member && (attr.mode & S_IXGRP) == 0;
+    gathered.mode = gathered.mode.value_or(attr.mode) & (keeps_group ? 03777 : 01777);
 }
 
 void Held::resized(const wire::MetaReplyT& reply) {
@@ -73,7 +83,6 @@ int64_t Held::ctime_ns() const {
 void Held::lay_over(uint64_t unwritten_bytes, Attr* shown) const {
     shown->size = size;
     if (mtime_changed) shown->mtime = mtime;
-    if (clear_suid) shown->mode &= ~06000u;
     if (gathered.mode) shown->mode = (shown->mode & ~07777u) | *gathered.mode;
     shown->uid = gathered.uid.value_or(shown->uid);
     shown->gid = gathered.gid.value_or(shown->gid);

@@ -72,7 +72,6 @@ struct Held {
     uint64_t size = 0;
     FileTime mtime;
     bool mtime_changed = false;
-    bool clear_suid = false;
     // Mode, owner and times that were set and go with the next commit; later ones replace earlier.
     // `gathered_at`: when the last of them was set.
     SetAttrs gathered;
@@ -103,6 +102,7 @@ struct Held {
     // The leader has changed the size; the reply shows the file as it is now.
     void resized(const wire::MetaReplyT& reply);
     void zero_inline(uint64_t from, uint64_t to);
+    void written_by(const Caller& caller);  // set-id bits go
     void cut_inline() { inline_data.resize(std::min(inline_data.size(), attr.size)); }
     int64_t ctime_ns() const;
     void lay_over(uint64_t unwritten_bytes, Attr* attr) const;

@@ -31,6 +31,7 @@ struct Opens {
     uint32_t pending = 0;     // operations that keep it in the table
     bool registered = false;  // the leader knows us as an opener
     bool registered_writer = false;
+    bool keeps_locks = false;  // of handles from before the file was taken from us
     // Closed here, but the leader is told only after a while: it may be opened again, and many are
     // told of at once. Not while another session wants it.
     bool lingering = false;
@@ -40,7 +41,7 @@ struct Opens {
     bool asking = false;
     std::deque<Task> waiting;
 
-    bool wanted() const { return handles > 0 || pending > 0; }
+    bool wanted() const { return handles > 0 || pending > 0 || keeps_locks; }
     // Requests to the leader go one at a time, in order: a Release must not overtake an Open.
     void ask(Task request);
     void answered();
@@ -68,7 +69,8 @@ struct KernelPages {
     uint64_t void_grants = 0;
     uint32_t reading = 0;
     std::vector<Request> held;
-    std::vector<Task> gone;  // wait until the kernel has none
+    std::vector<Task> gone;    // wait until the kernel has none
+    std::optional<Attr> told;  // when its size was raised last
 };
 
 struct Inode {

@@ -2,6 +2,7 @@
 #include "client/locks.h"
 
 #include "common/base/log.h"
+#include "common/base/planted_bug.h"
 #include "common/wire/bounds.h"
 #include "common/wire/lock_row.h"
 
@@ -42,6 +43,11 @@ void Locks::unlock(InodeId ino, const Lock& range, const StatusDone& done) {
     changed(ino, [done] { done(Status()); });
 }
 
+bool Locks::ends_writing(InodeId ino, Lock range) const {
+    range.type = std::max(range.type, LockType::read);
+    return files_.contains(ino) && weakens(files_.at(ino).held, range);
+}
+
 void Locks::descriptor_closed(InodeId ino, HandleId handle, uint64_t owner, const Task& done) {
     const auto found = files_.find(ino);
     if (found == files_.end()) return done();
@@ -57,9 +63,12 @@ void Locks::handle_closed(InodeId ino, HandleId handle) {
     lost_.closed(handle);
     const auto file = files_.find(ino);
     if (file == files_.end()) return;
-    if (std::erase_if(file->second.held,
-                      [handle](const Lock& one) { return one.handle == handle; }) > 0)
-        changed(ino);
+    const auto goes = [handle](const Lock& one) {
+        return one.handle == handle
+                   ? !planted_bug("client.release_keeps_locks")
+                   : one.handle == handle + 1 && planted_bug("client.release_drops_next_lock");
+    };
+    if (std::erase_if(file->second.held, goes) > 0) changed(ino);
 }
 
 void Locks::interrupt(OpId op) {
@@ -139,8 +148,8 @@ void Locks::on_answer(InodeId ino, uint64_t serial, const MetaAnswer& answer) {
     File& file = found->second;
     file.declaring = 0;
     const uint64_t grant = answer.reply.lock_lease;
-    if (serial <= attached_at_ || answer.status.code() == Errc::conflict ||
-        (grant != 0 && grant <= void_grants_)) {
+    if ((serial <= attached_at_ && !planted_bug("client.old_verdict_counts")) ||
+        answer.status.code() == Errc::conflict || (grant != 0 && grant <= void_grants_)) {
         return changed(ino);
     }
     if (grant != 0) return take_lease(ino, grant);
@@ -206,10 +215,15 @@ void Locks::confirm(File& file, uint64_t serial) {
 
 // --- what the session tells
 
+bool Locks::has_any(InodeId ino) const {
+    const auto file = files_.find(ino);
+    return file != files_.end() && !(file->second.held.empty() && file->second.asked.empty());
+}
+
 std::vector<InodeId> Locks::in_use() const {
     std::vector<InodeId> found;
     for (const auto& [ino, file] : files_) {
-        if (!file.held.empty() || !file.asked.empty()) found.push_back(ino);
+        if (has_any(ino)) found.push_back(ino);
     }
     return found;
 }
@@ -230,19 +244,24 @@ void Locks::on_time() {
 }
 
 uint64_t Locks::declare(std::vector<wire::OpenRecordT>& opens) {
+    std::set<InodeId> named;
     for (wire::OpenRecordT& open : opens) {
         const auto file = files_.find(InodeId{open.ino});
-        if (file == files_.end()) continue;
+        if (file == files_.end() || planted_bug("client.locks_not_declared")) continue;
+        named.insert(file->first);
         open.lock_lease = file->second.lease != 0;
         if (!open.lock_lease)
             open.locks = std::make_unique<wire::LocksT>(declaration(file->first, file->second));
+    }
+    for (auto& [ino, file] : files_) {
+        if (!named.contains(ino)) file.lease = 0;
     }
     return attached_at_ = last_number_;
 }
 
 void Locks::drop_held(InodeId ino) {
     for (const Lock& one : std::exchange(files_[ino].held, {})) {
-        if (!lost_.add(one)) continue;
+        if (planted_bug("client.lost_lock_forgotten") || !lost_.add(one)) continue;
         LFS_LOG(error,
                 "process {} has lost its lock on inode {}: it gets EIO for all changes until it "
                 "closes that file",
@@ -259,11 +278,6 @@ void Locks::closed(InodeId ino) {
     while (!file.asked.empty()) settle(ino, file.asked.begin()->first, Errc::io);
     confirm(file, UINT64_MAX);
     files_.erase(found);
-}
-
-void Locks::lose(InodeId ino) {
-    closed(ino);
-    changed(ino);
 }
 
 void Locks::lose_all() {

@@ -31,6 +31,9 @@ public:
     void descriptor_closed(InodeId ino, HandleId handle, uint64_t owner, const Task& done);
     void handle_closed(InodeId ino, HandleId handle);
     void interrupt(OpId op);  // one that waits ends at once, whatever the network does
+    bool ends_writing(InodeId ino, Lock range) const;
+    bool has_any(InodeId ino) const;  // held, or asked for
+    const LostLocks& lost() const { return lost_; }
 
     // --- the leader knows that the file is open here; not any more
     void opened(InodeId ino, const wire::MetaReplyT& reply) { take_lease(ino, reply.lock_lease); }
@@ -41,7 +44,6 @@ public:
     void on_time();  // leases count again
     // For an Attach. Answers to all earlier declarations are void; the result says which these are.
     uint64_t declare(std::vector<wire::OpenRecordT>& opens);
-    void lose(InodeId ino);
     void lose_all();
 
 private:

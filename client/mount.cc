@@ -46,14 +46,15 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
               {options_.interrupt_patience, options_.soft ? options_.timeo : 0, options_.is_dying}),
       lost_locks(options_),
       locks(loop_, meta_, lost_locks, options_),
-      pages(loop_, meta_, inodes_, leases_),
+      pages(loop_, meta_, inodes_, leases_, flusher_),
       attributes(meta_, known_names_, inodes_, leases_, flusher_, atimes_),
       xattrs(meta_, known_names_, inodes_, flusher_, attributes),
       files(loop, meta_, known_names_, inodes_, leases_, attributes, locks, pages),
       names(meta_, known_names_, inodes_, attributes, files),
       reader(meta_, chunks_, options_),
       writer(meta_, leases_, flusher_, reader, lost_locks),
-      space(meta_, known_names_, chunks_, leases_, flusher_, attributes, reader) {}
+      space(known_names_, chunks_, leases_, flusher_, attributes, reader, lost_locks),
+      holes(loop_, meta_, chunks_, inodes_, flusher_, attributes) {}
 
 MetaEvents Mount::meta_events() {
     MetaEvents on;
@@ -72,7 +73,9 @@ MetaEvents Mount::meta_events() {
         const InodePtr inode = inodes_.find(ino);
         pages.on_lease_gone(inode);
         leases_.on_lost(ino);
-        if (inode && inode->lost) locks.lose(ino);
+        pages.tick();
+        if (const InodePtr next = inodes_.find(ino); next && next != inode)
+            next->opens.keeps_locks = locks.has_any(ino);
     };
     on.may_change = [this](int32_t pid) { return lost_locks.check(pid); };
     on.on_beat = [this] { leases_.say_obeying(); };

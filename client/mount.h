@@ -15,6 +15,7 @@
 
 #include "client/op_tracker.h"
 #include "client/ops/attributes.h"
+#include "client/ops/holes.h"
 #include "client/ops/names.h"
 #include "client/ops/open_files.h"
 #include "client/ops/reader.h"
@@ -67,6 +68,7 @@ public:
     Reader reader;
     Writer writer;
     Space space;
+    Holes holes;
 };
 
 }  // namespace lumeofs::client

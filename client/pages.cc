@@ -2,6 +2,7 @@
 #include "client/pages.h"
 
 #include <algorithm>
+#include "common/base/planted_bug.h"
 
 namespace lumeofs::client {
 namespace {
@@ -92,11 +93,11 @@ void Pages::advance(const InodePtr& inode) {
 void Pages::ask_shared(const InodePtr& inode) {
     wire::SharePagesT op;
     op.ino = inode->ino.value;
-    meta_.session_request(op, [this, inode](const MetaAnswer& answer) {
+    meta_.session_request(op, [this, inode, ends = read_lease_ends_](const MetaAnswer& answer) {
         inode->pages.asking = false;
         const bool is_void =
             answer.status.is_ok() && answer.reply.grant_number <= inode->pages.void_grants;  // [27]
-        if (is_void || inode->opens.mappers > 0) return advance(inode);
+        if (is_void || ends != read_lease_ends_ || inode->opens.mappers > 0) return advance(inode);
         granted(inode, Under::shared, answer.status);
     });
 }
@@ -107,6 +108,19 @@ void Pages::granted(const InodePtr& inode, Under lease, const Status& status) {
     if (status.is_ok()) pages.lease = lease;
     pages.since = loop_.now();
     serve_held(pages, status);
+}
+
+uint64_t Pages::size_to_raise(const Attr& attr) {
+    const InodePtr inode = inodes_.find(attr.ino);
+    if (!inode || inode->opens.handles == 0 || (inode->held && !inode->lease.transient())) return 0;
+    const std::optional<Attr> before = std::exchange(inode->pages.told, attr);
+    if (before && before->version == attr.version && before->size == attr.size) return 0;
+    // A raise makes it drop `attr`: it would keep old rights, and pages whose lease is gone.
+    const auto rights = [](const Attr& one) { return std::tuple(one.mode, one.uid, one.gid); };
+    if (rights(before.value_or(inode->opens.attr)) != rights(attr) || stale_.contains(inode.get()))
+        return 0;
+    // Our own writes tell of their ends when they are answered.
+    return inode->held ? std::min(attr.size, inode->held->attr.size) : attr.size;
 }
 
 // --- giving them back
@@ -120,26 +134,45 @@ void Pages::on_recall(const wire::RecallT& recall) {
     const bool in_the_way = (drop && pages.lease == Under::shared) ||
                             (recall.kind == wire::RecallKind::revoke && inode->has_pages_alone()) ||
                             (recall.kind == wire::RecallKind::flush && inode->may_store());
-    if (!in_the_way) return leases_.on_recall(recall);
+    if (!in_the_way || planted_bug("client.pages_stay")) return leases_.on_recall(recall);
     take_back(inode, [this, inode, recall] {
         if (!inode->lost) leases_.on_recall(recall);
     });
 }
 
+void Pages::write_back(const InodePtr& inode, const Task& done) {
+    if (!inode->lease.transient()) return done();
+    const Task flush = [=, this] { flusher_.flush(inode, [done](const Status&) { done(); }); };
+    inode->may_store() ? take_back(inode, flush) : flush();
+}
+
 void Pages::on_read_leases_gone() {
+    ++read_lease_ends_;
     for (const auto& [ino, inode] : inodes_.all()) {
-        if (inode->pages.lease == Under::shared) take_back(inode);
+        if (inode->pages.lease == Under::shared) drop_stale(inode);
     }
+    tick();
 }
 
 void Pages::on_lease_gone(const InodePtr& inode) {
-    if (inode && inode->has_pages_alone() && inode->opens.mappers > 0) take_back(inode);
+    if (inode && inode->has_pages_alone() && inode->opens.mappers > 0) drop_stale(inode);
 }
 
 void Pages::tick() {
     for (const auto& [ino, inode] : inodes_.all()) {
-        if (inode->has_pages_alone() && !inode->lease.held()) take_back(inode);
+        if (inode->has_pages_alone() && !inode->lease.held()) drop_stale(inode);
     }
+}
+
+void Pages::drop_stale(const InodePtr& inode) {
+    stale_.insert(inode.get());
+    take_back(inode);
+}
+
+void Pages::when_fresh(Task go) {
+    stale_.empty() || planted_bug("client.lock_before_sweep")
+        ? go()
+        : wait_for_fresh_.push_back(std::move(go));
 }
 
 void Pages::take_back(const InodePtr& inode, Task gone) {
@@ -162,7 +195,10 @@ void Pages::close(const InodePtr& inode, Nanos patience) {
         return loop_.at(loop_.now() + kLastUse, [=, this] { sweep(inode, patience); });
     // A read may wait long for its chunkds. Clean pages do not keep others waiting with it.
     const Nanos waited = loop_.now() - pages.since;
-    if (waited > kCleanPatience && inode->opens.mappers == 0) tell_gone(pages);
+    if (waited > kCleanPatience && inode->opens.mappers == 0) {
+        stale_.insert(inode.get());
+        tell_gone(pages);
+    }
     loop_.after(std::clamp(waited / 8, kLastUse, kSweepPatience),
                 [=, this] { close(inode, patience); });
 }
@@ -177,6 +213,9 @@ void Pages::sweep(const InodePtr& inode, Nanos patience) {
         inode->pages.lease = Under::none;
         inode->pages.phase = Phase::open;
         tell_gone(inode->pages);
+        if (stale_.erase(inode.get()) > 0 && stale_.empty()) {
+            for (const Task& go : std::exchange(wait_for_fresh_, {})) go();
+        }
         --inode->opens.pending;
         leases_.advance(inode);
         advance(inode);
@@ -185,7 +224,8 @@ void Pages::sweep(const InodePtr& inode, Nanos patience) {
 
 void Pages::watch(const InodePtr& inode, const std::shared_ptr<Sweep>& state, Nanos patience) {
     state->timer = loop_.after(patience, [=, this] {
-        state->spoiled |= !inode->pages.held.empty();
+        if (planted_bug("client.sweep_holds_reads")) return;
+        state->spoiled |= !inode->pages.held.empty() && !planted_bug("client.sweep_not_repeated");
         watch(inode, state, patience);
         serve_held(inode->pages);
     });

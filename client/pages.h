@@ -10,12 +10,12 @@
 //
 // Taking them back is a *sweep*, which writes dirty pages back and waits for locked ones:
 //   open      requests for pages are served, when there is a lease
-//   due       the same for a moment: a page that goes at once is never stored into [59 one page,
-//   two hosts] closing   reads are held; those under way end
-//   sweeping  all but the pages of held reads, which are locked and empty. A read that comes now
-//   may
-//             stop the sweep [57 the recall waits for a read]. If that does not end soon the reads
-//             are served, and the sweep is repeated.
+//   due       the same for a moment, or a page is gone before its store [59 one page, two hosts]
+//   closing   reads are held; those under way end
+//   sweeping  all but the pages of held reads, which are locked and empty
+//
+// A read that comes during a sweep may stop it [57 the recall waits for a read]. If the sweep does
+// not end soon the reads are served, and it is repeated.
 // single-thread: the loop.
 #pragma once
 
@@ -25,8 +25,8 @@ namespace lumeofs::client {
 
 class Pages {
 public:
-    Pages(OwnLoop& loop, MetaClient& meta, Inodes& inodes, Leases& leases)
-        : loop_(loop), meta_(meta), inodes_(inodes), leases_(leases) {}
+    Pages(OwnLoop& loop, MetaClient& meta, Inodes& inodes, Leases& leases, Flusher& flusher)
+        : loop_(loop), meta_(meta), inodes_(inodes), leases_(leases), flusher_(flusher) {}
 
     void set_kernel(ForgetPages forget) { forget_ = std::move(forget); }
 
@@ -39,11 +39,22 @@ public:
     // A handle was opened. `go` is told whether pages from before may stay.
     void opened(const InodePtr& inode, bool still_right, const std::function<void(bool)>& go);
 
+    // Before a write lock ends. Other mounts that have the file open count on its stores as on
+    // shared memory, also if this one dies.
+    void write_back(const InodePtr& inode, const Task& done);
+
+    // The kernel drops an answer with attributes if anything else has touched its inode meanwhile.
+    // So a size that other mounts have made is told apart from them [61 the kernel drops a size].
+    // Returns the size that the kernel must have before it gets `attr`, or 0.
+    uint64_t size_to_raise(const Attr& attr);
+
     void on_recall(const wire::RecallT& recall);  // of any lease: it is passed on
-    // Leases that end without a recall. Nobody waits for these sweeps.
+    // Leases that end without a recall. Other mounts do not wait for these sweeps; a program here
+    // that gets a lock does.
     void on_read_leases_gone();
     void on_lease_gone(const InodePtr& inode);
     void tick();
+    void when_fresh(Task go);
 
 private:
     struct Sweep {
@@ -56,6 +67,7 @@ private:
     void ask_shared(const InodePtr& inode);
     void granted(const InodePtr& inode, KernelPages::Lease lease, const Status& status);
     void take_back(const InodePtr& inode, Task gone = {});
+    void drop_stale(const InodePtr& inode);
     void close(const InodePtr& inode, Nanos patience);
     void sweep(const InodePtr& inode, Nanos patience);
     void watch(const InodePtr& inode, const std::shared_ptr<Sweep>& state, Nanos patience);
@@ -64,7 +76,11 @@ private:
     MetaClient& meta_;
     Inodes& inodes_;
     Leases& leases_;
+    Flusher& flusher_;
     ForgetPages forget_;
+    uint64_t read_lease_ends_ = 0;
+    std::set<const Inode*> stale_;  // until their sweeps end
+    std::vector<Task> wait_for_fresh_;
 };
 
 }  // namespace lumeofs::client

@@ -51,10 +51,11 @@ struct Caller {
     uint32_t gid = 0;
     uint32_t umask = 0;
     int32_t pid = 0;               // of the program, or of its thread
-    std::vector<uint32_t> groups;  // with `check`, and to set an ACL
+    std::vector<uint32_t> groups;  // with `check`, and where setgid may go
     bool check = false;
     OpId op = 0;
-    FatePtr fate;  // set by Vfs
+    FatePtr fate;                                            // set by Vfs
+    bool (*has_group)(int32_t pid, uint32_t gid) = nullptr;  // beside `gid`; it is slow
 
     bool waits() const { return is_waited_for(fate); }
 };
@@ -93,6 +94,7 @@ struct SetAttrs {
     bool atime_now = false;
     bool mtime_now = false;
     bool kill_suid = false;  // clear setuid, and setgid if group execute is set
+    uint32_t blocks_before = 0, blocks_left = 0;  // of the chunk that is cut: set by Vfs
     bool operator==(const SetAttrs&) const = default;
 };
 
@@ -210,7 +212,7 @@ struct ClientOptions {
     std::function<bool(int32_t pid, int32_t process)> belongs_to;
     // Does he wait for a lock of his process, not of an open file? Unset: yes.
     std::function<bool(int32_t pid)> waits_as_process;
-    Atime file_atime = Atime::never, directory_atime = Atime::never;
+    std::function<Atime(bool directory)> atime = [](bool) { return Atime::never; };
     Nanos link_silence = kLinkSilence;  // then the link to a chunkd is closed
     uint64_t cluster_id_high = 0;       // 0,0 = whichever answers
     uint64_t cluster_id_low = 0;

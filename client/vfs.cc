@@ -48,6 +48,19 @@ void list(Mount& mount, Caller caller, HandleId handle, Page page, Done<DirPage>
                         mount.tracker.track<DirPage>(caller, name, dir->ino, std::move(done)));
 }
 
+void change_lock(
+    Mount& mount, Caller caller, InodeId ino, const Lock& lock, LockWish wish, Done<Lock> done) {
+    if (lock.type == LockType::none && wish != LockWish::test) {
+        return mount.locks.unlock(ino, lock, [done](const Status& status) {
+            status.is_ok() ? done(Lock()) : done(status);
+        });
+    }
+    if (!waits(wish)) done = mount.tracker.track<Lock>(caller, "lock", ino, std::move(done));
+    mount.locks.ask(caller, ino, lock, wish, [&mount, done](const Result<Lock>& told) {
+        told ? mount.pages.when_fresh([=] { done(told); }) : done(told);
+    });
+}
+
 wire::MakeT make_of(InodeId parent, std::string name, uint32_t mode) {
     wire::MakeT op;
     op.parent = parent.value;
@@ -196,8 +209,10 @@ void Vfs::setattr(
     Caller caller, InodeId ino, HandleId handle, const SetAttrs& attrs, Done<Attr> done) {
     done = mount_->tracker.track<Attr>(caller, "setattr", ino, std::move(done));
     const HandlePtr file = mount_->handle(handle);
-    if (file && file->inode && file->inode->lost) return done(Errc::io);
-    mount_->attributes.setattr(caller, ino, attrs, std::move(done));
+    mount_->holes.count_left(caller, ino, attrs, [=, this](const SetAttrs& counted) {
+        if (file && file->inode && file->inode->lost) return done(Errc::io);
+        if (caller.waits()) mount_->attributes.setattr(caller, ino, counted, done);
+    });
 }
 
 void Vfs::statfs(Caller caller, InodeId ino, Done<StatFs> done) {
@@ -345,7 +360,6 @@ void Vfs::fallocate(Caller caller,
                     StatusDone done) {
     const HandlePtr file = mount_->handle(handle);
     if (!file || file->is_dir() || !file->writer) return done(Status(Errc::badf));
-    if (Status may = mount_->lost_locks.check(caller.pid, handle); !may.is_ok()) return done(may);
     mount_->space.fallocate(
         caller,
         file,
@@ -357,7 +371,7 @@ void Vfs::fallocate(Caller caller,
 void Vfs::lseek(Caller caller, HandleId handle, uint64_t offset, Seek what, Done<uint64_t> done) {
     const HandlePtr file = mount_->handle(handle);
     if (!file || file->is_dir()) return done(Errc::badf);
-    mount_->space.lseek(
+    mount_->holes.lseek(
         caller,
         file,
         offset,
@@ -387,11 +401,16 @@ void Vfs::copy_file_range(Caller caller,
 
 void Vfs::set_kernel(ForgetPages forget) { mount_->pages.set_kernel(std::move(forget)); }
 
+uint64_t Vfs::size_to_raise(const Attr& attr) { return mount_->pages.size_to_raise(attr); }
+
 void Vfs::read_pages(Caller caller, HandleId handle, DataRange range, Done<ReadData> done) {
     const HandlePtr file = mount_->handle(handle);
     if (!file || file->is_dir()) return done(Errc::badf);
     done = mount_->tracker.track<ReadData>(caller, "read", file->ino, std::move(done));
     if ((file->flags & OpenMode::kNoAtime) == 0) mount_->attributes.was_read(file->ino);
+    if (file->writer && !file->cached &&
+        (file->inode->shown().flags & InodeFlags::kAppendOnly) != 0)
+        return done(Errc::acces);
     auto ended = [this, file, done = std::move(done)](Result<ReadData> data) {
         mount_->pages.end_read(*file->inode);
         done(std::move(data));
@@ -407,16 +426,18 @@ void Vfs::lock(Caller caller, HandleId handle, Lock lock, LockWish wish, Done<Lo
     const HandlePtr file = mount_->handle(handle);
     if (!file || file->is_dir()) return done(Errc::badf);
     if (lock.from > lock.to || lock.to > Lock::kEnd) return done(Errc::inval);
-    if (file->inode->lost || !mount_->lost_locks.check(0, handle).is_ok()) return done(Errc::io);
+    if (!mount_->lost_locks.check(0, handle).is_ok()) return done(Errc::io);
     lock.handle = handle;
-    if (lock.type == LockType::none && wish != LockWish::test) {
-        return mount_->locks.unlock(file->ino, lock, [done](const Status& status) {
-            status.is_ok() ? done(Lock()) : done(status);
-        });
-    }
-    if (!waits(wish))
-        done = mount_->tracker.track<Lock>(caller, "lock", file->ino, std::move(done));
-    mount_->locks.ask(caller, file->ino, lock, wish, std::move(done));
+    StatusDone go = [=, this](const Status& waited) {
+        if (!waited.is_ok()) return done(waited);
+        file->inode->lost&& lock.type != LockType::none
+            ? done(Errc::io)
+            : change_lock(*mount_, caller, file->ino, lock, wish, done);
+    };
+    if (wish == LockWish::test || !mount_->locks.ends_writing(file->ino, lock)) return go(Status());
+    go = mount_->tracker.track_status(caller, "unlock", file->ino, go);
+    has_begun(caller.fate);
+    mount_->pages.write_back(file->inode, [go] { go(Status()); });
 }
 
 void Vfs::unlock_process(HandleId handle, uint64_t owner, const std::function<void()>& done) {

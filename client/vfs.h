@@ -163,6 +163,7 @@ public:
     // --- the kernel's pages (pages.h) -------------------------------------------------------
     void set_kernel(ForgetPages forget);  // before any request is about pages
     void read_pages(Caller caller, HandleId handle, DataRange range, Done<ReadData> done);
+    uint64_t size_to_raise(const Attr& attr);
 
     // --- locks, against the programs of all mounts (locks.h) --------------------------------
     // Type none unlocks. A test answers the lock that is in the way, or one of type none. A wait

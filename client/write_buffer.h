@@ -57,6 +57,7 @@ public:
     bool clean_up_to(uint64_t target) const;
     uint64_t last_write() const { return last_write_; }  // number of the newest write, from 1
     uint64_t bytes() const { return bytes_; }
+    uint64_t memory() const { return std::max(bytes_, waiting_.size() * Buffer::kAlignment); }
 
 private:
     struct Extent {

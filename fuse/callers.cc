@@ -79,4 +79,14 @@ bool waits_as_process(pid_t pid) {
     return !number.empty() && command != F_OFD_SETLKW;
 }
 
+bool has_group(pid_t pid, gid_t group) {
+    std::ifstream status = about(pid, "status");
+    for (std::string line; std::getline(status, line);) {
+        if (line.starts_with("Groups:\t"))
+            return (" " + line.substr(8)).find(" " + std::to_string(group) + " ") !=
+                   std::string::npos;
+    }
+    return false;
+}
+
 }  // namespace lumeofs::fusefs

@@ -18,5 +18,6 @@ bool is_dying(pid_t pid);
 bool belongs_to(pid_t pid, pid_t process);
 // Does it wait in F_SETLKW? FUSE does not tell that from F_OFD_SETLKW. False if it cannot be known.
 bool waits_as_process(pid_t pid);
+bool has_group(pid_t pid, gid_t group);  // among its supplementary ones
 
 }  // namespace lumeofs::fusefs

@@ -77,6 +77,16 @@ void InitFlags::add_to(fuse_init_out* reply, size_t size) const {
     reply->flags2 |= kMapsDirect;
 }
 
+// FUSE has no notification for a size. A STORE raises it before it copies; this one has no byte to
+// copy, so it ends with EFAULT and changes no page.
+void raise_size(int fd, uint64_t node, uint64_t size) {
+    fuse_notify_store_out store = {node, size - 1, 1, 0};
+    fuse_out_header header = {sizeof header + sizeof store + 1, FUSE_NOTIFY_STORE, 0};
+    const iovec parts[] = {{&header, sizeof header}, {&store, sizeof store}, {nullptr, 1}};
+    if (writev(fd, parts, std::size(parts)) < 0 && errno != EFAULT)
+        LFS_LOG(debug, "the kernel takes no size of node {}: {}", node, std::strerror(errno));
+}
+
 ssize_t send_reply(int fd, const iovec* parts, int count) {
     const ssize_t written = writev(fd, parts, count);
     if (written >= 0 || errno == ENOENT || errno == ENODEV) return written;

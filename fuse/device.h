@@ -36,6 +36,9 @@ struct RawFacts {
 RawFacts read_raw(fuse_in_header& request, size_t size);
 Bytes statx_reply(const client::Attr& attr);
 
+// Makes the kernel's size of a file at least `size`. It may wait for the lock of the last page.
+void raise_size(int fd, uint64_t node, uint64_t size);
+
 // As writev(2). The program whose reply is refused would wait for ever, and could not be killed:
 // its request ends with EIO instead. One that is gone (ENOENT, ENODEV) waits for nothing.
 ssize_t send_reply(int fd, const iovec* parts, int count);

@@ -49,19 +49,18 @@ std::unique_ptr<Guard> Guard::start(const std::string& mount_point) {
     const std::string name = std::to_string(root.stx_dev_minor) + "/abort";
     const int abort_file = openat(connections, name.c_str(), O_WRONLY | O_CLOEXEC);
     close(connections);
-    return abort_file < 0 ? nullptr : std::make_unique<Guard>(abort_file);
-}
-
-Guard::Guard(int abort_file) : abort_file_(abort_file) {
-    const pid_t parent = getpid();
-    child_ = fork();
-    if (child_ == 0) outlive(parent, abort_file);
+    if (abort_file < 0) return nullptr;
+    const pid_t parent = getpid(), child = fork();
+    if (child == 0) outlive(parent, abort_file);
+    if (child > 0) return std::make_unique<Guard>(abort_file, child);
+    close(abort_file);
+    return nullptr;
 }
 
 Guard::~Guard() {
     [[maybe_unused]] const ssize_t aborted = write(abort_file_, "1", 1);
     close(abort_file_);
-    if (child_ > 0 && kill(child_, SIGKILL) == 0) waitpid(child_, nullptr, 0);
+    if (kill(child_, SIGKILL) == 0) waitpid(child_, nullptr, 0);
 }
 
 }  // namespace lumeofs::fusefs

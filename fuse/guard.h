@@ -18,14 +18,14 @@ class Guard {
 public:
     // Null: the connection cannot be aborted. Users need /sys/fs/fuse/connections mounted for it.
     static std::unique_ptr<Guard> start(const std::string& mount_point);
-    explicit Guard(int abort_file);
+    Guard(int abort_file, pid_t child) : abort_file_(abort_file), child_(child) {}
     ~Guard();  // aborts
     Guard(const Guard&) = delete;
     Guard& operator=(const Guard&) = delete;
 
 private:
     const int abort_file_;
-    pid_t child_ = -1;
+    const pid_t child_;
 };
 
 }  // namespace lumeofs::fusefs

@@ -10,6 +10,7 @@
 #include <cerrno>
 #include <cstring>
 
+#include <mntent.h>
 #include "common/base/log.h"
 
 namespace lumeofs::fusefs {
@@ -62,6 +63,33 @@ Status remount_kernel(const MountOptions& options) {
         return ok_status();
     }
     return refused(options, "remount");
+}
+
+MountFlags::MountFlags(const MountOptions& options)
+    : mount_point_(options.mount_point),
+      table_(setmntent("/proc/self/mounts", "re"), endmntent),
+      flags_(options.mount_flags) {}
+
+unsigned long MountFlags::now() {
+    pollfd changed = {table_ ? fileno(table_.get()) : -1, POLLPRI, 0};
+    if (poll(&changed, 1, 0) != 1) return flags_;
+    std::rewind(table_.get());
+    while (const mntent* line = getmntent(table_.get())) {
+        if (line->mnt_dir != mount_point_ || std::strcmp(line->mnt_type, kType) != 0) continue;
+        const auto flag = [line](const char* name, unsigned long bit) {
+            return hasmntopt(line, name) ? bit : 0;
+        };
+        flags_ =
+            flag("ro", MS_RDONLY) | flag("noatime", MS_NOATIME) | flag("nodiratime", MS_NODIRATIME);
+        if (!hasmntopt(line, "relatime")) flags_ |= MS_STRICTATIME;
+    }
+    return flags_;
+}
+
+client::Atime atime_rule(unsigned long flags, bool directory) {
+    if ((flags & (MS_NOATIME | MS_RDONLY)) != 0 || (directory && (flags & MS_NODIRATIME) != 0))
+        return client::Atime::never;
+    return (flags & MS_STRICTATIME) != 0 ? client::Atime::strict : client::Atime::relative;
 }
 
 }  // namespace lumeofs::fusefs

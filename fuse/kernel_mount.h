@@ -18,4 +18,18 @@ void unmount_kernel(const MountOptions& options);
 // `mount -o remount`: gives the mount that is there the flags of the options; nothing else changes.
 Status remount_kernel(const MountOptions& options);
 
+// The flags that concern the atime, as a remount has left them. Nobody tells a FUSE file system of
+// one.
+class MountFlags {
+public:
+    explicit MountFlags(const MountOptions& options);
+    unsigned long now();
+
+private:
+    const std::string mount_point_;
+    const std::unique_ptr<FILE, int (*)(FILE*)> table_;
+    unsigned long flags_;
+};
+client::Atime atime_rule(unsigned long flags, bool directory);
+
 }  // namespace lumeofs::fusefs

@@ -68,7 +68,6 @@ bool go_to_background() {
     }
     close(ends[0]);
     g_parent = ends[1];
-    setsid();
     if (chdir("/") != 0) return false;
     return true;
 }
@@ -246,6 +245,8 @@ int run(const MountOptions& options) {
     client_options.is_dying = is_dying;
     client_options.belongs_to = belongs_to;
     client_options.waits_as_process = waits_as_process;
+    MountFlags flags(options);
+    client_options.atime = [&flags](bool directory) { return atime_rule(flags.now(), directory); };
     std::unique_ptr<client::Vfs> vfs;
     loop.run_and_wait(
         [&] { vfs = std::make_unique<client::Vfs>(loop, transport, Prng(seed), client_options); });
@@ -259,6 +260,8 @@ int run(const MountOptions& options) {
         loop.stop();
         return fail(started);
     }
+    // Not before: an automounter lets only its own process group through to the mount point.
+    if (!options.foreground) setsid();
     tell_parent(0);
     if (!options.foreground) leave_terminal(options.log);
     LFS_LOG(info, "{} is mounted on {}", options.source, options.mount_point);
@@ -302,10 +305,11 @@ int main(int argc, char** argv) {
     }
     if (options->remount) {
         // mount(8) repeats those of fstab, so that they are no error.
-        std::fputs(
-            "lumeofs-fuse: remount changes the flags of mount(8) only; all other options "
-            "stay as they were\n",
-            stderr);
+        if (isatty(STDERR_FILENO) == 1)
+            std::fputs(
+                "lumeofs-fuse: remount changes the flags of mount(8) only; all other options "
+                "stay as they were\n",
+                stderr);
         const lumeofs::Status done = remount_kernel(*options);
         return done.is_ok() ? 0 : fail(done);
     }

@@ -56,6 +56,10 @@ bool apply_flag(const std::string& name, unsigned long* flags) {
         {"norelatime", MS_RELATIME, 0},
         {"strictatime", kAtime, MS_STRICTATIME},
         {"nostrictatime", MS_STRICTATIME, 0},
+        {"symfollow", MS_NOSYMFOLLOW, 0},
+        {"nosymfollow", 0, MS_NOSYMFOLLOW},
+        {"lazytime", 0, MS_LAZYTIME},
+        {"nolazytime", MS_LAZYTIME, 0},
     };
     for (const Row& row : kRows) {
         if (name != row.name) continue;
@@ -65,15 +69,14 @@ bool apply_flag(const std::string& name, unsigned long* flags) {
     return false;
 }
 
-void follow_atime_flags(unsigned long flags, client::ClientOptions* options) {
-    if ((flags & (MS_NOATIME | MS_RDONLY)) != 0) return;
-    options->file_atime =
-        (flags & MS_STRICTATIME) != 0 ? client::Atime::strict : client::Atime::relative;
-    if ((flags & MS_NODIRATIME) == 0) options->directory_atime = options->file_atime;
-}
-
 bool meaningless(const std::string& name) {
     static const std::set<std::string> names = {"",
+                                                "iversion",
+                                                "noiversion",
+                                                "mand",
+                                                "nomand",
+                                                "silent",
+                                                "loud",
                                                 "_netdev",
                                                 "auto",
                                                 "noauto",
@@ -110,6 +113,9 @@ constexpr Word kWords[] = {
     {"acl", "POSIX ACLs count (the default)", [](MountOptions& to) { to.acl = true; }},
     {"noacl", "only the mode counts; fewer requests", [](MountOptions& to) { to.acl = false; }},
     {"remount", "change the flags of mount(8)", [](MountOptions& to) { to.remount = true; }},
+    {"sloppy",
+     "unknown options behind it are passed over",
+     [](MountOptions& to) { to.sloppy = true; }},
 };
 
 struct Number {
@@ -208,6 +214,7 @@ Status apply_option(const std::string& option, MountOptions* options) {
         number->set(*options, n);
         return ok_status();
     }
+    if (options->sloppy) return ok_status();
     return wrong("unknown mount option '" + option + "' (see lumeofs-fuse --help)");
 }
 
@@ -275,7 +282,6 @@ Result<MountOptions> parse_mount_options(const std::vector<std::string>& args) {
     LFS_TRY(parse_source(options.source, &options.client));
     if (!subdir.empty()) options.client.subdir = subdir;
     options.client.mount_path = options.mount_point;
-    follow_atime_flags(options.mount_flags, &options.client);
     return options;
 }
 

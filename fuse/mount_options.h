@@ -30,6 +30,7 @@ struct MountOptions {
     bool auto_unmount = false;
     bool acl = true;
     bool remount = false;  // only give the mount that is there these flags
+    bool sloppy = false;
     bool foreground = false;
     bool help = false;
     bool version = false;

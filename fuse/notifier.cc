@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "fuse/device.h"
 
 namespace lumeofs::fusefs {
 
@@ -46,8 +47,30 @@ void Notifier::forget_pages(fuse_ino_t ino,
                             off_t offset,
                             off_t length,
                             std::function<void()> done) {
-    order({ino, "", {{static_cast<uint64_t>(offset), static_cast<uint64_t>(length)}}},
-          {[] { return true; }, std::move(done)});
+    const client::DataRange range{static_cast<uint64_t>(offset), static_cast<uint64_t>(length)};
+    in_turn(ino, {Order{ino, "", {range}}, std::move(done)});
+}
+
+void Notifier::raise_size(fuse_ino_t ino, uint64_t size, std::function<void()> done) {
+    if (size > 0) return in_turn(ino, {Order{ino, "", {}, false, size}, std::move(done)});
+    turns_.contains(ino) ? in_turn(ino, {std::nullopt, std::move(done)}) : done();
+}
+
+void Notifier::in_turn(fuse_ino_t ino, Turn turn) {
+    turns_[ino].push_back(std::move(turn));
+    if (turns_[ino].size() == 1) next_turn(ino);
+}
+
+void Notifier::next_turn(fuse_ino_t ino) {
+    const auto end = [this, ino] {
+        std::deque<Turn>& turns = turns_.at(ino);
+        do {
+            turns.front().done();
+            turns.pop_front();
+        } while (!turns.empty() && !turns.front().order);
+        turns.empty() ? void(turns_.erase(ino)) : next_turn(ino);
+    };
+    order(*turns_.at(ino).front().order, {[] { return true; }, end});
 }
 
 void Notifier::sweep(fuse_ino_t ino,
@@ -94,6 +117,7 @@ void Notifier::run() {
                                                   static_cast<off_t>(range.offset),
                                                   static_cast<off_t>(range.length));
         }
+        if (order.size > 0) fusefs::raise_size(fuse_session_fd(session_), order.ino, order.size);
         if (!order.name.empty())
             rc = fuse_lowlevel_notify_inval_entry(
                 session_, order.ino, order.name.c_str(), order.name.size());

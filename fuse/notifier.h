@@ -23,6 +23,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 #include <thread>
 
@@ -52,6 +53,9 @@ public:
     void forget_pages(fuse_ino_t ino, off_t offset, off_t length, std::function<void()> done);
     // For the lease of pages (client/pages.h): `done` comes only when the kernel has obeyed.
     void sweep(fuse_ino_t ino, std::vector<client::DataRange> ranges, std::function<void()> done);
+    // Before attributes are told (Pages::size_to_raise). It waits for earlier raises of the file,
+    // and for forget_pages(). Size 0 only waits.
+    void raise_size(fuse_ino_t ino, uint64_t size, std::function<void()> done);
     // From now on nothing is waited for.
     void end();
 
@@ -72,15 +76,23 @@ private:
         std::string name;  // empty: its pages
         std::vector<client::DataRange> ranges;
         bool patient = false;
+        uint64_t size = 0;  // to raise
         uint64_t number = 0;
     };
     void order(Order order, Call call);
+    struct Turn {
+        std::optional<Order> order;
+        std::function<void()> done;
+    };
+    void in_turn(fuse_ino_t ino, Turn turn);
+    void next_turn(fuse_ino_t ino);
     void run();
 
     RealLoop& loop_;
     fuse_session* session_;
     std::shared_ptr<Waiting> waiting_ = std::make_shared<Waiting>();
-    std::mutex mutex_;  // guards the next four
+    std::map<fuse_ino_t, std::deque<Turn>> turns_;  // the first of each file is under way
+    std::mutex mutex_;                              // guards the next four
     std::condition_variable changed_;
     std::deque<Order> orders_;
     bool ended_ = false;

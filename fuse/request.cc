@@ -6,6 +6,7 @@
 #include <sys/uio.h>
 
 #include "common/base/log.h"
+#include "fuse/callers.h"
 #include "fuse/session.h"
 
 namespace lumeofs::fusefs {
@@ -17,6 +18,7 @@ Request::Request(Session& session, fuse_req_t req, const char* name)
     caller_.gid = context->gid;
     caller_.pid = context->pid;
     caller_.umask = context->umask;
+    caller_.has_group = has_group;
     caller_.op = session.vfs().new_op();
 }
 

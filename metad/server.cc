@@ -195,6 +195,12 @@ Status MetadServer::start() {
     LFS_TRY(keep_last_state());
     service_ = std::make_unique<MetadService>(
         env_.loop, *raft_, *state_, settings_of(config_), prng_.fork("service"));
+    service_->set_cold(true);
+    cold_timer_.repeat(kRaftTick, [this] {
+        if (!raft_->leader() || raft_->leader() == config_.node_id) return;
+        service_->set_cold(false);
+        cold_timer_.stop();
+    });
     std::vector<std::string> peers;
     for (const PeerConfig& peer : config_.peers) peers.push_back(peer.address);
     admin_ = std::make_unique<AdminService>(AdminService::Parts{env_.loop,
@@ -292,6 +298,7 @@ void MetadServer::step_aside(std::function<void()> done) {
 // service.
 void MetadServer::stop() {
     aside_timer_.stop();
+    cold_timer_.stop();
     checkpoint_timer_.stop();
     if (server_) server_->stop();
     if (raft_) raft_->stop();

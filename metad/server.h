@@ -96,6 +96,7 @@ private:
     std::unique_ptr<RpcServer> server_;
     Timer checkpoint_timer_;
     Timer aside_timer_;
+    Timer cold_timer_{env_.loop};
     DiskRoom disk_;
     bool was_low_ = false;
 };

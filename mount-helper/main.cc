@@ -41,6 +41,7 @@ int main(int argc, char** argv) {
             for (char flag : arg.substr(1)) {
                 if (flag == 'f') fake = true;
                 if (flag == 'r') options += ",ro";
+                if (flag == 's') options = "sloppy," + options;
                 if (std::strchr("fnrsvw", flag) == nullptr) {
                     std::fprintf(
                         stderr, "mount.fuse.lumeofs: unknown argument '%s'\n", arg.c_str());

@@ -108,6 +108,7 @@ void BlockRepair::fetched(
     blocks.data = std::move(rpc.payload);
     blocks.plain = std::move(reply->checksums);
     for (uint32_t i = 0; i < count; ++i) blocks.hole.push_back(reply->holes[i] != 0);
+    blocks.reserved = reply->reserved;
     const Status status =
         host_.store().rewrite_blocks(chunk,
                                      blocks,
@@ -187,6 +188,7 @@ void answer_repair(ReplicaHost& host,
     if (!blocks.is_ok()) return refuse(blocks.status());
     reply.checksums = std::move(blocks->plain);
     for (bool hole : blocks->hole) reply.holes.push_back(hole);
+    reply.reserved = blocks->reserved;
     if (auto meta = host.store().meta(copy.chunk()); meta.is_ok()) reply.length = meta->length;
     answer(std::move(reply), std::move(blocks->data));
 }

@@ -217,7 +217,8 @@ void ClientRequests::serve(const ClientRead& read) const {
     wire::ChunkReplyT reply = ok_reply();
     if (read.extents) {
         if (copy_.has()) {
-            auto extents = host_.store().extents(copy_.chunk(), read.offset, read.length);
+            auto extents =
+                host_.store().extents(copy_.chunk(), read.offset, read.length, read.reserved_too);
             if (!extents.is_ok()) return answer(read.answer, extents.code());
             for (const store::Extent& one : *extents) {
                 reply.extents.emplace_back(one.offset, one.length);

@@ -38,7 +38,8 @@ struct ClientRead {
     uint64_t offset = 0;
     uint64_t length = 0;
     bool extents = false;  // ranges instead of bytes
-    WriteName reached;     // the asker knows that the chunk has got so far
+    bool reserved_too = false;
+    WriteName reached;  // the asker knows that the chunk has got so far
     Nanos deadline = 0;
     ChunkAnswer answer;
     std::optional<Epoch> asked;

@@ -122,15 +122,15 @@ std::shared_ptr<void> Driver::waiting_place() {
 }
 
 void Driver::read(const wire::ReadChunkT& request, Nanos deadline, ChunkAnswer answer) {
-    read_as(request, false, deadline, std::move(answer));
+    read_as(request, deadline, std::move(answer));
 }
 
 void Driver::extents(const wire::ChunkExtentsT& request, Nanos deadline, ChunkAnswer answer) {
-    read_as(request, true, deadline, std::move(answer));
+    read_as(request, deadline, std::move(answer));
 }
 
 template <typename Request>
-void Driver::read_as(const Request& request, bool extents, Nanos deadline, ChunkAnswer answer) {
+void Driver::read_as(const Request& request, Nanos deadline, ChunkAnswer answer) {
     if (!request.grant) return refuse(answer, Errc::corrupt);
     auto grant = from_wire(*request.grant);
     if (!grant.is_ok()) return refuse(answer, Errc::corrupt);
@@ -142,7 +142,10 @@ void Driver::read_as(const Request& request, bool extents, Nanos deadline, Chunk
     read->reached = from_wire(request.grant->reached.get());
     read->offset = request.offset;
     read->length = request.length;
-    read->extents = extents;
+    if constexpr (std::is_same_v<Request, wire::ChunkExtentsT>) {
+        read->extents = true;
+        read->reserved_too = request.reserved_too;
+    }
     read->deadline = deadline;
     read->answer = std::move(answer);
     (*found)->requests().handle(read);

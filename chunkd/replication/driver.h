@@ -105,7 +105,7 @@ private:
     using Replica = ReplicaTable::Replica;
 
     template <typename Request>
-    void read_as(const Request& request, bool extents, Nanos deadline, ChunkAnswer answer);
+    void read_as(const Request& request, Nanos deadline, ChunkAnswer answer);
     void adopt(const wire::ChunkGrantT& grant, bool from_metad, StatusDone done);
     void open_outbox();
     void link_failed(NodeId node);

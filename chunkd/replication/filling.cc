@@ -198,6 +198,7 @@ void Filling::send(const Run& run, store::BlockData blocks) {
     message.checksums = std::move(blocks.plain);
     for (bool hole : blocks.hole) message.holes.push_back(hole);
     message.lost = blocks.lost;
+    message.reserved = std::move(blocks.reserved);
     const auto meta = host_.store().meta(copy_.chunk());
     if (meta.is_ok()) message.length = meta->length;
     ++copies_;

@@ -109,6 +109,7 @@ Status Following::apply(const wire::ReplicateT& message, Buffer payload) {
     }
     store::WriteRecord record;
     record.kind = data ? store::RecordKind::data : store::RecordKind::zero;
+    record.reserves = message.kind == wire::WriteKind::reserve;
     record.name = from_wire(message.name.get());
     record.session = SessionId{message.session};
     record.write_no = message.write_no;
@@ -300,6 +301,7 @@ void Following::on_copy(NodeId sender,
     blocks.data = std::move(payload);
     blocks.plain = message.checksums;
     blocks.lost = message.lost;
+    blocks.reserved = message.reserved;
     for (size_t i = 0; i < count; ++i) blocks.hole.push_back(message.holes[i] != 0);
     WriteName as_of = from_wire(message.as_of.get());
     if (planted_bug("chunkd.copy_over_newer")) {

@@ -194,6 +194,7 @@ Status Primaryship::submit(NamedWrite write, std::vector<uint32_t>* bad_blocks) 
     store::WriteRecord record;
     record.kind =
         write.kind == wire::WriteKind::data ? store::RecordKind::data : store::RecordKind::zero;
+    record.reserves = write.kind == wire::WriteKind::reserve;
     record.name = write.name;
     record.session = write.session;
     record.write_no = write.write_no;

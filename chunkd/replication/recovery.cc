@@ -294,6 +294,7 @@ Status Recovery::write_piece(const Range& range, uint64_t length) {
         host_.store().read(copy_.chunk(), range.offset, length, store::ReadView::newest, &bad);
     Status status = blocks.status();
     if (status.is_ok()) {
+        if (!blocks->reserved.empty()) write.kind = wire::WriteKind::reserve;
         if (std::find(blocks->hole.begin(), blocks->hole.end(), false) != blocks->hole.end()) {
             write.kind = wire::WriteKind::data;
             write.checksums = slice_checksums(*blocks, range.offset, length, &write.data);

@@ -24,15 +24,15 @@ uint64_t Room::least() const {
     return room;
 }
 
-// Overwritten bytes have their place already.
+// Overwritten and reserved bytes have their place already.
 uint64_t Room::new_bytes(const ClientWrite& write) const {
     const wire::WriteChunkT& request = write.request;
-    if (request.kind != wire::WriteKind::data || least() >= request.length) return 0;
+    if (request.kind == wire::WriteKind::zero || least() >= request.length) return 0;
     if (!copy_.has() || request.offset >= kChunkSize ||
         request.length > kChunkSize - request.offset) {
         return request.length;
     }
-    auto extents = host_.store().extents(copy_.chunk(), request.offset, request.length);
+    auto extents = host_.store().extents(copy_.chunk(), request.offset, request.length, true);
     if (!extents.is_ok()) return request.length;
     const uint64_t end = request.offset + request.length;
     uint64_t there = 0;

@@ -152,12 +152,13 @@ Status Admission::plan_zero(const WriteRecord& record, std::vector<uint32_t>* ba
     if (head != 0 || (first == last && tail != 0)) {
         const auto count = static_cast<uint32_t>(std::min<uint64_t>(kBlock - head, record.length));
         if (!chunk_.is_hole(first)) LFS_TRY(merge(first, head, {}, count, bad));
-        ++from;
+        if (!chunk_.is_hole(first) || !record.reserves) ++from;
     }
     if (tail != 0 && last >= from) {
         if (!chunk_.is_hole(last)) LFS_TRY(merge(last, 0, {}, tail, bad));
-        --to;
+        if (!chunk_.is_hole(last) || !record.reserves) --to;
     }
+    if (record.reserves) return add_reserved(from, to);
     add_hole(from, to);
     return ok_status();
 }
@@ -183,13 +184,19 @@ Status Admission::plan_copy(const BlockData& blocks, const WriteName& as_of) {
         auto it = chunk_.touched.find(block);
         return it != chunk_.touched.end() && it->second > as_of;
     };
-    // Images come before holes: a unit is given back when its last block goes.
-    for (const bool holes : {false, true}) {
+    auto kind_of = [&](uint32_t at) {
+        if (!blocks.hole[at]) return RunKind::image;
+        return at < blocks.reserved.size() && blocks.reserved[at] ? RunKind::reserved
+                                                                  : RunKind::hole;
+    };
+    // Holes come last: a unit is given back when its last block goes.
+    for (const RunKind kind : {RunKind::image, RunKind::reserved, RunKind::hole}) {
         for (uint32_t from = first, to = first; from < end; from = std::max(to, from + 1)) {
             to = from;
-            while (to < end && blocks.hole[to - first] == holes && !newer_here(to)) ++to;
-            if (holes) add_hole(from, to);
-            if (holes || from == to) continue;
+            while (to < end && kind_of(to - first) == kind && !newer_here(to)) ++to;
+            if (kind == RunKind::hole) add_hole(from, to);
+            if (kind == RunKind::reserved) LFS_TRY(add_reserved(from, to));
+            if (is_hole(kind) || from == to) continue;
             const uint64_t at = from - first;
             const Buffer part = blocks.data.slice(at * kBlock, uint64_t{to - from} * kBlock);
             const uint64_t* sums = &blocks.plain[at];
@@ -202,6 +209,12 @@ Status Admission::plan_copy(const BlockData& blocks, const WriteName& as_of) {
 
 void Admission::add_hole(uint32_t first, uint32_t end) {
     if (first < end) record_.runs.push_back({first, end - first, RunKind::hole, {}});
+}
+
+Status Admission::add_reserved(uint32_t first, uint32_t end) {
+    if (first >= end) return ok_status();
+    record_.runs.push_back({first, end - first, RunKind::reserved, {}});
+    return take_units(first, end, false);
 }
 
 // A block of which `bytes` (or, if none, `zeros` zeros) from byte `from` on change.
@@ -217,6 +230,14 @@ Status Admission::merge(
 
 bool Admission::homeless(uint32_t chunk_unit) const {
     return !taken_.contains(chunk_unit) && chunk_.unit_of(chunk_unit) == kNoUnit;
+}
+
+// The index on disk may still name old data in a reserved unit. So a direct write takes another.
+bool Admission::may_move(uint32_t chunk_unit) const {
+    for (uint32_t block = 0; block < kUnitBlocks; ++block) {
+        if (!chunk_.is_hole(chunk_unit * kUnitBlocks + block)) return false;
+    }
+    return !taken_.contains(chunk_unit);
 }
 
 // `data`: whole blocks from `first` on, aligned in memory. Cuts them into direct runs and images.
@@ -236,7 +257,13 @@ Status Admission::add_blocks(uint32_t first, const Buffer& data, const uint64_t*
     uint32_t at = (first + kUnitBlocks - 1) / kUnitBlocks * kUnitBlocks;
     while (at + kUnitBlocks <= last) {
         uint32_t end = at;
-        while (end + kUnitBlocks <= last && homeless(end / kUnitBlocks)) end += kUnitBlocks;
+        for (; end + kUnitBlocks <= last; end += kUnitBlocks) {
+            if (homeless(end / kUnitBlocks)) continue;
+            if (!may_move(end / kUnitBlocks) || data.size() < direct_min_) break;
+            const Result<bool> spare = home_.can_spare((last - first) / kUnitBlocks);
+            LFS_TRY(health_.check(spare.status()));
+            if (!*spare) break;
+        }
         if (end > at && uint64_t{end - at} * kBlock >= direct_min_) {
             if (at > done) LFS_TRY(add_part(done, at));
             LFS_TRY(add_direct(at, part(at, end), plain + (at - first)));
@@ -247,11 +274,11 @@ Status Admission::add_blocks(uint32_t first, const Buffer& data, const uint64_t*
     return done == last ? ok_status() : add_part(done, last);
 }
 
-// Home space for those units of the range that have none.
+// Home space for those units of the range that have none; new space for a direct write.
 Status Admission::take_units(uint32_t first_block, uint32_t end_block, bool direct) {
     std::vector<uint32_t> wanted;
     for (uint32_t unit = first_block / kUnitBlocks; unit * kUnitBlocks < end_block; ++unit) {
-        if (homeless(unit)) wanted.push_back(unit);
+        if (direct || homeless(unit)) wanted.push_back(unit);
     }
     if (wanted.empty()) return ok_status();
     uint32_t hint = kNoUnit;

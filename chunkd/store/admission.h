@@ -2,7 +2,7 @@
 // Admission: one change to the blocks of a chunk, from its first check until it goes into the log.
 // All that can be refused is refused here, before anything happened.
 //
-// Whole blocks of units that have no home yet go straight there if enough of them follow each other
+// Whole blocks of units that hold no data yet go straight there if enough of them follow each other
 // (direct); all other blocks go into the log as images, built from a verified old block where only
 // a part of it changes [15]. Home space for all of them is taken now [20]; a change that comes to
 // nothing gives it back. Crash argument: direct writes go only to units that no index on disk, no
@@ -74,6 +74,8 @@ private:
     Status add_direct(uint32_t first, const Buffer& data, const uint64_t* plain);
     void add_run(RunKind kind, uint32_t first, const Buffer& data, const uint64_t* plain);
     void add_hole(uint32_t first, uint32_t end);
+    Status add_reserved(uint32_t first, uint32_t end);
+    bool may_move(uint32_t chunk_unit) const;
     bool homeless(uint32_t chunk_unit) const;
     Status take_units(uint32_t first_block, uint32_t end_block, bool direct);
 

@@ -132,6 +132,10 @@ Status Blocks::read(const Chunk& chunk,
         const uint64_t sum = hole ? zero_block_sum() : checksum(block);
         if (facts) facts->plain.push_back(sum);
         if (facts) facts->hole.push_back(hole);
+        if (facts && versions[i].sum == kReserved) {
+            facts->reserved.resize(i);
+            facts->reserved.push_back(true);
+        }
         const bool lost = versions[i].kind == Version::Kind::lost;
         if (hole || (!lost && stored_sum(sum, id, first + i) == versions[i].sum)) continue;
         bad_here.push_back(first + i);

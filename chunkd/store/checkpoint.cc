@@ -52,7 +52,7 @@ void Checkpoint::gather(const Chunk& chunk, uint64_t upto, size_t most, std::vec
             const uint32_t block = unit * kUnitBlocks + i;
             auto image = chunk.overlay.find(block);
             const bool carried = image != chunk.overlay.end() && image->second.batch <= upto;
-            if (!carried && chunk.home_sum(block) != kHole) continue;
+            if (!carried && !is_hole_sum(chunk.home_sum(block))) continue;
             items.push_back({uint64_t{home_unit} * kUnitBlocks + i, chunk.key(), block, carried});
         }
         next_block_ = (unit + 1) * kUnitBlocks;

@@ -81,7 +81,7 @@ Version Chunk::newest(uint32_t block) const {
     if (auto it = overlay.find(block); it != overlay.end()) return it->second;
     Version version;
     version.sum = home_sum(block);
-    if (version.sum == kHole) return version;
+    if (is_hole_sum(version.sum)) return version;
     const uint32_t unit = unit_of(block / kUnitBlocks);
     if (unit == kNoUnit) {
         version.kind = Version::Kind::lost;
@@ -98,7 +98,20 @@ Version Chunk::committed(uint32_t block) const {
 }
 
 bool Chunk::is_hole(uint32_t block) const {
-    return overlay.count(block) == 0 && home_sum(block) == kHole;
+    return overlay.count(block) == 0 && is_hole_sum(home_sum(block));
+}
+
+bool Chunk::takes_space(uint32_t block) const {
+    return home_sum(block) != kHole || overlay.contains(block);
+}
+
+uint16_t Chunk::count_blocks(uint32_t page) const {
+    auto count = std::count_if(overlay.lower_bound(page * kBlocksPerPage),
+                               overlay.lower_bound((page + 1) * kBlocksPerPage),
+                               [this](const auto& one) { return home_sum(one.first) == kHole; });
+    if (pages[page])
+        count += std::ssize(pages[page]->sums()) - std::ranges::count(pages[page]->sums(), kHole);
+    return static_cast<uint16_t>(count);
 }
 
 uint32_t Chunk::end_block() const {

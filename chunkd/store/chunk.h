@@ -26,12 +26,15 @@
 namespace lumeofs::store {
 
 inline constexpr uint64_t kHole = 0;                 // as a stored checksum
+inline constexpr uint64_t kReserved = 2;             // a hole that has home space
 inline constexpr uint64_t kUnknownSum = UINT64_MAX;  // its table was lost
 
-// The checksum stored for a block; never kHole.
+inline bool is_hole_sum(uint64_t sum) { return sum == kHole || sum == kReserved; }
+
+// The checksum stored for a block; never that of a hole.
 inline uint64_t stored_sum(uint64_t plain, ChunkId chunk, uint32_t block) {
     const uint64_t sum = salted(plain, chunk, block);
-    return sum == kHole ? 1 : sum;
+    return is_hole_sum(sum) ? 1 : sum;
 }
 
 // A chunk of one disk. An id may live again after its removal, so what is in the trash has a
@@ -103,6 +106,8 @@ struct Chunk {
 
     std::array<std::unique_ptr<Page>, kPagesPerChunk> pages;
     std::array<IndexPlace, kPagesPerChunk> page_at{};
+    // Blocks of each page that take space, if they were counted since that changed.
+    std::array<std::optional<uint16_t>, kPagesPerChunk> counted{};
     uint32_t dirty_pages = 0;  // bit per page; set bits are loaded
     bool meta_dirty = false;
     std::map<uint32_t, Version> overlay;
@@ -130,6 +135,8 @@ struct Chunk {
     Version newest(uint32_t block) const;
     Version committed(uint32_t block) const;
     bool is_hole(uint32_t block) const;
+    bool takes_space(uint32_t block) const;      // data, or a reserved hole
+    uint16_t count_blocks(uint32_t page) const;  // that do
     // Number of blocks after the last page that can hold anything.
     uint32_t end_block() const;
 

@@ -16,7 +16,7 @@ void free_empty_units(Chunk& chunk, uint32_t first, uint32_t last, std::vector<u
         if (home_unit == kNoUnit) continue;
         bool empty = true;
         for (uint32_t block = 0; block < kUnitBlocks && empty; ++block) {
-            empty = chunk.is_hole(unit * kUnitBlocks + block);
+            empty = !chunk.takes_space(unit * kUnitBlocks + block);
         }
         if (!empty) continue;
         chunk.set_unit(unit, kNoUnit);
@@ -40,13 +40,17 @@ void apply_runs(Chunk& chunk,
         // Behind the last page everything is a hole already.
         const uint32_t last = hole ? std::min(run.first + run.count, end) : run.first + run.count;
         for (uint32_t block = run.first; block < last; ++block) {
-            if (hole && chunk.is_hole(block) && !chunk.undo.contains(block)) continue;
-            if (undoable) {
-                chunk.remember_undo(block, name, replaced);
-            } else {
+            const bool took_space = chunk.takes_space(block);
+            if (hole && !took_space && !chunk.undo.contains(block)) continue;
+            if (hole == took_space) chunk.counted[block / kBlocksPerPage].reset();
+            if (!undoable) {
                 chunk.forget_undo(block);
+            } else if (run.kind != RunKind::reserved || !chunk.is_hole(block)) {
+                chunk.remember_undo(block, name, replaced);
             }
-            const uint64_t sum = hole ? kHole : run.sums[block - run.first];
+            const uint64_t sum = hole                ? kHole
+                                 : is_hole(run.kind) ? kReserved
+                                                     : run.sums[block - run.first];
             if (has_images(run.kind)) {
                 image->sum = sum;
                 chunk.overlay[block] = std::move(*image++);
@@ -97,6 +101,8 @@ void apply_facts(Chunk& chunk, const LogRecord& record) {
             meta.shrink_epoch = std::max(meta.shrink_epoch, change.shrink_epoch);
             break;
         case RecordKind::zero:
+            if (change.reserves) meta.length = std::max(meta.length, change.offset + change.length);
+            break;
         case RecordKind::commit_point:
         case RecordKind::remove:
         case RecordKind::purge: break;
@@ -112,7 +118,12 @@ std::vector<uint32_t> Chunk::apply(const LogRecord& record,
                                    std::vector<Version> images,
                                    bool redo) {
     std::vector<uint32_t> freed;
-    for (const UnitAssign& unit : record.units) set_unit(unit.chunk_unit, unit.home_unit);
+    if (redo) counted = {};
+    for (const UnitAssign& unit : record.units) {
+        const uint32_t reserved = unit_of(unit.chunk_unit);
+        if (reserved != kNoUnit && !redo) freed.push_back(reserved);
+        set_unit(unit.chunk_unit, unit.home_unit);
+    }
     apply_runs(*this, record, images, redo, freed);
     apply_facts(*this, record);
     meta_dirty = true;

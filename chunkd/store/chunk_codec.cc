@@ -10,8 +10,9 @@
 //   then commit point: u64 * 3; u64 shrink epoch; u32 whole after so many losses of the disk; u32
 //   used units; u16 version vector bytes; u16 blob bytes; both; in-doubt entries (u64 * 3 name, u8
 //   kind, u64 session, write_no, lowest_outstanding, offset, length); u32 sessions, each u64
-//   session, u64 lowest_outstanding, u32 count, u64 * count; u32 pages, each u32 number and the
-//   place of its record (u32 file, u32 bytes, u64 offset).
+//   session, u64 lowest_outstanding, u32 count, u64 * count; u32 pages, each u16 number, u16 one
+//   more than its blocks that take space (0: not counted), and the place of its record (u32 file,
+//   u32 bytes, u64 offset).
 #include "chunkd/store/byte_codec.h"
 #include "chunkd/store/chunk.h"
 
@@ -87,8 +88,9 @@ void get_sessions(ByteReader& in, Chunk& chunk) {
 void get_pages(ByteReader& in, Chunk& chunk) {
     const auto count = in.get<uint32_t>();
     for (uint32_t i = 0; i < count && in.ok(); ++i) {
-        const auto number = in.get<uint32_t>();
+        const auto number = in.get<uint16_t>();
         if (number >= kPagesPerChunk) return in.fail();
+        if (const auto blocks = in.get<uint16_t>()) chunk.counted[number] = blocks - 1;
         chunk.page_at[number] = get_place(in);
     }
 }
@@ -155,7 +157,8 @@ Bytes encode_meta(const Chunk& chunk) {
     for (uint32_t number = 0; number < kPagesPerChunk; ++number) {
         const IndexPlace& place = chunk.page_at[number];
         if (place.bytes == 0) continue;
-        out.put<uint32_t>(number);
+        out.put<uint16_t>(static_cast<uint16_t>(number));
+        out.put<uint16_t>(chunk.counted[number] ? *chunk.counted[number] + 1 : 0);
         put_place(out, place);
     }
     return out.take();

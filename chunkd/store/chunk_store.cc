@@ -254,16 +254,12 @@ Result<BlockData> ChunkStore::read(ChunkId chunk,
     return disk->read(chunk, offset, length, view, bad_blocks);
 }
 
-Result<std::vector<Extent>> ChunkStore::extents(ChunkId chunk, uint64_t offset, uint64_t length) {
+Result<std::vector<Extent>> ChunkStore::extents(ChunkId chunk,
+                                                uint64_t offset,
+                                                uint64_t length,
+                                                bool reserved_too) {
     LFS_ASSIGN(Disk * disk, usable_disk_of(chunk));
-    return disk->extents(chunk, offset, length);
-}
-
-Result<uint64_t> ChunkStore::allocated_bytes(ChunkId chunk) {
-    LFS_ASSIGN(auto list, extents(chunk, 0, kChunkSize));
-    uint64_t bytes = 0;
-    for (const Extent& extent : list) bytes += extent.length;
-    return bytes;
+    return disk->extents(chunk, offset, length, reserved_too);
 }
 
 bool ChunkStore::has(ChunkId chunk) const { return find(chunk) != nullptr; }
@@ -288,8 +284,7 @@ Result<ChunkMeta> ChunkStore::meta(ChunkId chunk) {
 
 Result<uint32_t> ChunkStore::used_blocks(ChunkId chunk) {
     LFS_ASSIGN(Disk * disk, usable_disk_of(chunk));
-    LFS_ASSIGN(Chunk * loaded, disk->chunks().load({0, chunk}));
-    return loaded->used_units * kUnitBlocks;
+    return disk->chunks().used_blocks(chunk);
 }
 
 Result<std::vector<InDoubt>> ChunkStore::in_doubt(ChunkId chunk) {

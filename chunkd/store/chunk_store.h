@@ -143,8 +143,11 @@ public:
                                      uint64_t offset,
                                      uint64_t length,
                                      std::vector<uint32_t>* bad_blocks);
-    Result<std::vector<Extent>> extents(ChunkId chunk, uint64_t offset, uint64_t length);
-    Result<uint64_t> allocated_bytes(ChunkId chunk);  // of blocks that are not holes
+    Result<std::vector<Extent>> extents(ChunkId chunk,
+                                        uint64_t offset,
+                                        uint64_t length,
+                                        bool reserved_too = false);
+    Result<uint32_t> used_blocks(ChunkId chunk);  // with data, or reserved
 
     // --- what is here ---------------------------------------------------------------------------
     bool has(ChunkId chunk) const;     // on a disk that is in use
@@ -154,7 +157,6 @@ public:
     // was put back to an earlier state, and all copies on it are in doubt from now on (Doubt::all).
     Status expect_log(const std::string& disk_uuid, uint64_t log);
     Result<ChunkMeta> meta(ChunkId chunk);
-    Result<uint32_t> used_blocks(ChunkId chunk);  // of home space, which is taken in units
     // Named records after the durable or noted commit point, in order of application.
     Result<std::vector<InDoubt>> in_doubt(ChunkId chunk);
     // True if a record after the commit point touches the range.

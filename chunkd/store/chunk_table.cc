@@ -72,6 +72,7 @@ Status ChunkTable::load_pages(Chunk& chunk, uint32_t first_block, uint32_t end_b
             const auto end = static_cast<uint32_t>((chunk.meta.length + kBlock - 1) / kBlock);
             chunk.pages[number] = Page::lost(end - std::min(end, number * kBlocksPerPage));
             lost_pages_ = true;
+            chunk.counted[number].reset();
             chunk.dirty_pages |= uint32_t{1} << number;
             mark_dirty(chunk);
             continue;
@@ -80,6 +81,19 @@ Status ChunkTable::load_pages(Chunk& chunk, uint32_t first_block, uint32_t end_b
         LFS_ASSIGN(chunk.pages[number], Page::decode(*body, number));
     }
     return ok_status();
+}
+
+Result<uint32_t> ChunkTable::used_blocks(ChunkId id) {
+    LFS_ASSIGN(Chunk* const chunk, load({0, id}));
+    uint32_t blocks = 0;
+    for (uint32_t page = 0; page < kPagesPerChunk; ++page) {
+        if (!chunk->counted[page]) {
+            LFS_TRY(load_pages(*chunk, page * kBlocksPerPage, (page + 1) * kBlocksPerPage));
+            chunk->counted[page] = chunk->count_blocks(page);
+        }
+        blocks += *chunk->counted[page];
+    }
+    return blocks;
 }
 
 Chunk* ChunkTable::create(ChunkId id, Epoch epoch) {

@@ -28,6 +28,7 @@ public:
     // not_found: also if a living chunk's metadata does not verify. corrupt: the same in the trash.
     Result<Chunk*> load(const ChunkKey& key);
     Status load_pages(Chunk& chunk, uint32_t first_block, uint32_t end_block);
+    Result<uint32_t> used_blocks(ChunkId id);
     Chunk* in_memory(const ChunkKey& key);  // or null
     Chunk* create(ChunkId id, Epoch epoch);
     void mark_dirty(const Chunk& chunk) { dirty_.insert(chunk.key()); }

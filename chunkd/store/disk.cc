@@ -94,6 +94,7 @@ Status Disk::open() {
                         "start again: its chunks are then copied from the other chunkds",
                         identity.dir));
     }
+    if (std::exchange(identity.older, false)) LFS_TRY(write_identity(fs_, identity));
     if (found.code() == Errc::not_found) {
         LFS_TRY(wal_.start(WalHead{}, {}, 0));
         LFS_TRY(index_writer_.write(wal_.head(), wal_.last_synced()));
@@ -158,7 +159,9 @@ Status Disk::make_log_room(uint64_t bytes, bool may_use_reserve) {
 Status Disk::write(WriteRecord record, Payload payload, Done done, std::vector<uint32_t>* bad) {
     if (!health_.ok()) return health_.error();
     LFS_TRY(check_record(record, payload));
-    LFS_TRY(make_log_room(payload.data.size() + 4 * kBlock, record.kind != RecordKind::data));
+    const uint64_t units = record.reserves ? record.length / kUnitBytes * sizeof(UnitAssign) : 0;
+    const bool takes_space = record.kind == RecordKind::data || record.reserves;
+    LFS_TRY(make_log_room(payload.data.size() + units + 4 * kBlock, !takes_space));
     const ChunkKey key{0, record.chunk};
     const bool create = record.kind == RecordKind::create;
     if (create && chunks_.has(key)) return Status(Errc::exist, "chunk " + key.id.to_string());
@@ -328,7 +331,10 @@ Result<Buffer> Disk::read_block_raw(ChunkId id, uint32_t block) {
     return out;
 }
 
-Result<std::vector<Extent>> Disk::extents(ChunkId id, uint64_t offset, uint64_t length) {
+Result<std::vector<Extent>> Disk::extents(ChunkId id,
+                                          uint64_t offset,
+                                          uint64_t length,
+                                          bool reserved_too) {
     LFS_TRY(check_range(offset, length, kChunkSize));
     LFS_ASSIGN(Chunk * chunk, chunks_.load({0, id}));
     const auto first = static_cast<uint32_t>(offset / kBlock);
@@ -337,7 +343,7 @@ Result<std::vector<Extent>> Disk::extents(ChunkId id, uint64_t offset, uint64_t 
     LFS_TRY(chunks_.load_pages(*chunk, first, end));
     std::vector<Extent> out;
     for (uint32_t block = first; block < end; ++block) {
-        if (chunk->is_hole(block)) continue;
+        if (reserved_too ? !chunk->takes_space(block) : chunk->is_hole(block)) continue;
         const uint64_t at = uint64_t{block} * kBlock;
         if (!out.empty() && out.back().offset + out.back().length == at) {
             out.back().length += kBlock;

@@ -53,7 +53,10 @@ public:
         ChunkId chunk, uint64_t offset, uint64_t length, ReadView view, std::vector<uint32_t>* bad);
     Result<std::vector<uint64_t>> block_checksums(ChunkId chunk, uint32_t first, uint32_t count);
     Result<Buffer> read_block_raw(ChunkId chunk, uint32_t block);
-    Result<std::vector<Extent>> extents(ChunkId chunk, uint64_t offset, uint64_t length);
+    Result<std::vector<Extent>> extents(ChunkId chunk,
+                                        uint64_t offset,
+                                        uint64_t length,
+                                        bool reserved_too);
 
     ChunkTable& chunks() { return chunks_; }
     Blocks& blocks() { return blocks_; }

@@ -198,6 +198,12 @@ Result<std::vector<uint32_t>> Home::allocate(uint32_t count, uint32_t hint, bool
     return units;
 }
 
+Result<bool> Home::can_spare(uint32_t count) {
+    if (4 * (limbo_.size() + count) > free_units() + options_.room() / kUnitBytes) return false;
+    if (free_units() < count) LFS_TRY(grow(count));
+    return free_units() >= count;
+}
+
 void Home::give_back(uint32_t unit) { set_used(unit, false); }
 
 void Home::free_to_limbo(uint32_t unit, ChunkId chunk, const WriteName& by) {

@@ -46,6 +46,8 @@ public:
     // extent waits for the journal of the host's file system). Large ones rather pay that than
     // write twice. nospc: not even by growing; nothing was taken then. io: growing failed.
     Result<std::vector<uint32_t>> allocate(uint32_t count, uint32_t hint, bool direct);
+    // So many units are free now, and nobody will miss as many more in limbo.
+    Result<bool> can_spare(uint32_t count);
     // True if files were missing or short where the index has units in use: they are there again,
     // with zeros, and what was in them does not verify.
     bool lost_space() const { return lost_space_; }

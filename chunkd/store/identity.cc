@@ -75,7 +75,8 @@ Result<Identity> read_identity(FileSystem& fs, const std::string& dir) {
     Identity identity;
     identity.dir = dir;
     const std::string format = value_of(lines, "format");
-    if (format != std::to_string(kDiskRevision)) {
+    identity.older = format == std::to_string(kOlderDiskRevision);
+    if (format != std::to_string(kDiskRevision) && !identity.older) {
         return Status(Errc::config,
                       fmt::format("{}: format revision {}, this program knows {}: start the "
                                   "release of lumeofs-chunkd that has written it",

@@ -32,6 +32,7 @@ struct Identity {
     uint64_t cluster_low = 0;
     NodeId node;
     bool ready = false;
+    bool older = false;  // in its revision
 
     std::string uuid_text() const;
 };

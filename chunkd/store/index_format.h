@@ -39,7 +39,9 @@ namespace lumeofs::store {
 inline constexpr uint32_t kIndexMagic = 0x3158494C;  // "LIX1"
 inline constexpr uint32_t kIndexHeaderBytes = 40;
 // Of all files on a disk: DIR/identity says it, and a start looks at that one first.
-inline constexpr uint32_t kDiskRevision = 3;
+inline constexpr uint32_t kDiskRevision = 4;
+inline constexpr uint32_t kOlderDiskRevision =
+    3;  // read as it is: nothing reserved, nothing counted
 inline constexpr uint32_t kMaxIndexBody = 16u << 20;
 inline constexpr uint32_t kDirectoryEntriesPerRecord = 4096;
 

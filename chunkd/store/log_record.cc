@@ -8,6 +8,7 @@ namespace {
 
 constexpr uint8_t kHasVector = 1;
 constexpr uint8_t kHasBlob = 2;
+constexpr uint8_t kReserves = 4;
 
 void put_name(ByteWriter& out, const WriteName& name) {
     out.put<uint64_t>(name.epoch.value);
@@ -33,12 +34,12 @@ Status get_runs(ByteReader& in, uint32_t count, LogRecord& record) {
         run.count = in.get<uint32_t>();
         const auto kind = in.get<uint8_t>();
         in.bytes(3);
-        if (kind < 1 || kind > 4) return bad("log record: run kind");
+        if (kind < 1 || kind > 5) return bad("log record: run kind");
         run.kind = static_cast<RunKind>(kind);
         if (run.first >= kChunkBlocks || run.count > kChunkBlocks - run.first) {
             return bad("log record: blocks outside the chunk");
         }
-        if (run.kind != RunKind::hole) {
+        if (!is_hole(run.kind)) {
             if (!in.fits(run.count, 8)) return bad("log record: checksums");
             run.sums.reserve(run.count);
             for (uint32_t k = 0; k < run.count; ++k) run.sums.push_back(in.get<uint64_t>());
@@ -78,7 +79,8 @@ void encode_record(const LogRecord& record, ByteWriter& out) {
     out.put<uint32_t>(0);
     out.put<uint8_t>(static_cast<uint8_t>(record.change.kind));
     out.put<uint8_t>(static_cast<uint8_t>((change.version_vector ? kHasVector : 0) |
-                                          (change.blob ? kHasBlob : 0)));
+                                          (change.blob ? kHasBlob : 0) |
+                                          (change.reserves ? kReserves : 0)));
     out.put<uint16_t>(0);
     out.put<uint64_t>(change.chunk.value);
     put_name(out, change.name);
@@ -101,7 +103,7 @@ void encode_record(const LogRecord& record, ByteWriter& out) {
         out.put<uint32_t>(run.first);
         out.put<uint32_t>(run.count);
         out.put<uint32_t>(static_cast<uint32_t>(run.kind));
-        if (run.kind != RunKind::hole) {
+        if (!is_hole(run.kind)) {
             out.bytes({reinterpret_cast<const uint8_t*>(run.sums.data()), run.sums.size() * 8});
         }
     }
@@ -124,6 +126,7 @@ Result<LogRecord> decode_record(ByteReader& in) {
     in.get<uint16_t>();
     if (kind < 1 || kind > static_cast<uint8_t>(RecordKind::purge)) return bad("log record: kind");
     change.kind = static_cast<RecordKind>(kind);
+    change.reserves = (flags & kReserves) != 0;
     change.chunk = ChunkId{in.get<uint64_t>()};
     change.name = get_name(in);
     change.session = SessionId{in.get<uint64_t>()};

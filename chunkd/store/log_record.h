@@ -14,7 +14,7 @@
 //            (not for holes)
 //     units: u32 unit of the chunk, u32 unit of the home space
 //     version vector, blob
-// flags: 1 = version vector present, 2 = blob present.
+// flags: 1 = version vector present, 2 = blob present, 4 = it reserves.
 // Immutable values; thread-compatible.
 #pragma once
 
@@ -30,8 +30,10 @@ enum class RunKind : uint8_t {
     image = 1,   // the next `count` images of the batch
     direct = 2,  // written home before the batch
     hole = 3,
-    lost = 4,  // no copy of them verifies: images of zeros, under the checksums that they had
+    lost = 4,      // no copy of them verifies: images of zeros, under the checksums that they had
+    reserved = 5,  // holes with home space
 };
+inline bool is_hole(RunKind kind) { return kind == RunKind::hole || kind == RunKind::reserved; }
 inline bool has_images(RunKind kind) { return kind == RunKind::image || kind == RunKind::lost; }
 
 struct Run {

@@ -27,7 +27,8 @@ Status Recovery::visit_index(const IndexLog::Record& record) {
             ByteReader in(record.body);
             const auto revision = in.get<uint32_t>();
             in.get<uint32_t>();
-            if (revision != kDiskRevision || in.get<uint64_t>() != identity_.uuid_high ||
+            if ((revision != kDiskRevision && revision != kOlderDiskRevision) ||
+                in.get<uint64_t>() != identity_.uuid_high ||
                 in.get<uint64_t>() != identity_.uuid_low) {
                 return Status(Errc::corrupt,
                               identity_.dir + ": the index is of another disk or version");
@@ -120,7 +121,7 @@ Result<bool> Recovery::verifies(const LogRecord& record, const Run& run, WalPlac
         return true;
     }
     Buffer block = Buffer::allocate(kBlock);
-    for (uint32_t i = 0; i < run.count && run.kind != RunKind::hole; ++i) {
+    for (uint32_t i = 0; i < run.count && !is_hole(run.kind); ++i) {
         const uint32_t number = run.first + i;
         Status status;
         if (run.kind == RunKind::image) {
@@ -242,7 +243,7 @@ Status Recovery::settle_unit(Chunk& chunk, uint32_t unit) {
     bool empty = true;
     bool images = false;
     for (uint32_t block = unit * kUnitBlocks; block < (unit + 1) * kUnitBlocks; ++block) {
-        empty = empty && chunk.is_hole(block);
+        empty = empty && !chunk.takes_space(block);
         images = images || chunk.overlay.contains(block);
     }
     if (empty) {

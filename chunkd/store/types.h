@@ -81,6 +81,8 @@ struct WriteRecord {
     bool whole = false;
     // The chunk's primary has admitted it, and others may have it: it may take half of the reserve.
     bool admitted = false;
+    // zero: all blocks of the range get home space, or keep it. A write there needs no more.
+    bool reserves = false;
 };
 
 // Data of a record and how it was checked. plain[i] = checksum() of those bytes of the payload that
@@ -97,7 +99,7 @@ struct ChunkMeta {
     Epoch epoch;
     WriteName applied;       // last named record applied here
     WriteName commit_point;  // durable; everything up to here is on every member
-    uint64_t length = 0;     // highest byte written + 1, cut by truncate
+    uint64_t length = 0;     // highest byte written or reserved + 1, cut by truncate
     Epoch shrink_epoch;      // newest mark carried out
     Bytes version_vector;    // opaque
     Bytes blob;              // opaque, the replication room's own
@@ -135,6 +137,7 @@ struct BlockData {
     Buffer data;                  // count * kBlockSize bytes; the caller slices what was asked for
     std::vector<uint64_t> plain;  // checksum() of each whole block, to travel end to end
     std::vector<bool> hole;       // never written, or zeroed: the bytes are zeros
+    std::vector<bool> reserved;   // holes with home space; it may end early
     // No copy of these blocks verifies. The bytes are zeros, and `plain` is what block_checksums()
     // says elsewhere: reading them is an error here, too.
     bool lost = false;

@@ -44,8 +44,10 @@ int can_stop(Call& call) {
 int set_maintenance(Call& call) {
     return call.tell(
         call["end"].flag() ? "DELETE /nodes/*/maintenance" : "POST /nodes/*/maintenance hours",
-        [](const Json& node) {
+        [ends = call["end"].flag()](const Json& node) {
             const std::string name = node["id"].text(), until = node["until_at"].text();
+            if (ends && node["state"].text() == "maintenance")
+                return format("the maintenance of {} ends as soon as it answers\n", name);
             if (until.empty()) return format("{} has the state {}\n", name, node["state"].text());
             return format("{} is in maintenance until {}\n{}", name, until, may_stop_text(node)) +
                    (node["safe_to_stop"].flag()

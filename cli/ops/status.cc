@@ -25,6 +25,9 @@ std::string coloured(const std::string& health) {
 
 std::string service_text(const Json& status) {
     if (status["raft"].is_null()) return "all programs wait";
+    for (const Json& problem : status["problems"].items()) {
+        if (problem["code"].text() == "METADATA_OLD") return "all programs wait";
+    }
     if (!status["can_read"].flag()) return "some files cannot be read";
     if (!status["can_write"].flag()) return "files can be read; some writes wait or fail";
     const Json spare = status["tolerates"];

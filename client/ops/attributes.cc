@@ -71,7 +71,7 @@ void Attributes::setattr(const Caller& caller,
     const bool in_use =
         inode && (inode->lease.writes() || inode->lease.forgotten() || inode->opens.wanted());
     if (attrs.size && in_use) {
-        return resize(caller, inode, attrs, Resize::exactly, std::move(done));
+        return resize(caller, inode, attrs, std::move(done));
     }
     if (attrs.size) {
         inodes_.begin_cut(ino);
@@ -109,7 +109,7 @@ bool Attributes::may_gather(const Caller& caller, const Inode& inode, const SetA
     if ((inode.held->attr.flags & kRules) != 0) return false;
     const bool only_times = !attrs.mode && !attrs.uid && !attrs.gid;
     if (!only_times && (inode.held->attr.size > 0 || inode.unwritten.committing)) return false;
-    return ((inode.shown().mode | attrs.mode.value_or(0)) & 06000) == 0 && !inode.held->clear_suid;
+    return ((inode.held->attr.mode | attrs.mode.value_or(0)) & 06000) == 0;
 }
 
 void Attributes::gather(const InodePtr& inode, const SetAttrs& attrs) {
@@ -151,20 +151,16 @@ void Attributes::set(const Caller& caller, InodeId ino, const SetAttrs& attrs, D
 void Attributes::resize(const Caller& caller,
                         const InodePtr& inode,
                         const SetAttrs& attrs,
-                        Resize how,
                         Done<Attr> done) {
     leases_.need_alone(inode, done, [=, this](const Status&, const Task& end) {
         auto finish = [end, done](Result<Attr> attr) {
             end();
             done(std::move(attr));
         };
-        // Only now does nobody else make it longer.
-        const bool large_enough = how == Resize::at_least && inode->shown().size >= *attrs.size;
-        if (large_enough) return finish(inode->shown());
         auto on_answer = [=, this](const MetaAnswer& answer) {
             if (answer.status.code() == Errc::recall && !inode->lost) {  // it has forgotten it
                 inode->lease.forget();
-                resize(caller, inode, attrs, how, done);
+                resize(caller, inode, attrs, done);
                 return end();
             }
             Result<Attr> attr = attr_of(answer);
@@ -179,15 +175,6 @@ void Attributes::resize(const Caller& caller,
         wire::SetAttrT op = to_wire(inode->ino, attrs);
         op.leased = true;
         names_.change_leased(caller, std::move(op), on_answer);
-    });
-}
-
-void Attributes::grow(const Caller& caller, const InodePtr& inode, uint64_t size, StatusDone done) {
-    if (leases_.knows_attr(*inode) && inode->shown().size >= size) return done(ok_status());
-    SetAttrs longer;
-    longer.size = size;
-    resize(caller, inode, longer, Resize::at_least, [done](const Result<Attr>& attr) {
-        done(attr.status());
     });
 }
 

@@ -34,10 +34,9 @@ public:
 
     void getattr(const Caller& caller, InodeId ino, Done<Attr> done);
     void setattr(const Caller& caller, InodeId ino, const SetAttrs& attrs, Done<Attr> done);
-    // Makes an open file `size` bytes long unless it is longer already.
-    void grow(const Caller& caller, const InodePtr& inode, uint64_t size, StatusDone done);
     void statfs(const Caller& caller, InodeId ino, Done<StatFs> done);
     void was_read(InodeId ino);
+    const Atimes& atimes() const { return atimes_; }
 
     // Without asking the leader; nullopt: not known here.
     std::optional<Attr> known(const Caller& caller, InodeId ino) const;
@@ -53,11 +52,9 @@ public:
 
 private:
     void set(const Caller& caller, InodeId ino, const SetAttrs& attrs, Done<Attr> done);
-    enum class Resize { exactly, at_least };
     void resize(const Caller& caller,
                 const InodePtr& inode,
                 const SetAttrs& attrs,
-                Resize how,
                 Done<Attr> done);
     bool may_gather(const Caller& caller, const Inode& inode, const SetAttrs& attrs) const;
     void gather(const InodePtr& inode, const SetAttrs& attrs);

@@ -100,7 +100,12 @@ void OpenFiles::add_handle(const InodePtr& inode,
     if (file->writer) ++inode->opens.writers;
     if (file->may_map()) ++inode->opens.mappers;
     const bool alone = inode->lease.writes() && !inode->lease.transient();
-    const bool written_past = file->writer ? file->may_map() && !alone : inode->opens.past > 0;
+    // Each read must come here: for the atime; or as the kernel lets programs store into the pages
+    // of an append-only file.
+    const bool no_pages =
+        attributes_.atimes().is_strict() || (inode->shown().flags & InodeFlags::kAppendOnly) != 0;
+    const bool written_past =
+        no_pages || (file->writer ? file->may_map() && !alone : inode->opens.past > 0);
     file->cached = !opens_direct(flags) && !written_past;
     if (file->cached) ++inode->opens.cached;
     if (file->writer && !file->cached) ++inode->opens.past;
@@ -126,6 +131,9 @@ void OpenFiles::add_handle(const InodePtr& inode,
 
 // O_TRUNC, and the flags of chattr(1), of which the kernel knows nothing.
 void OpenFiles::prepare(const HandlePtr& file, const Caller& caller, StatusDone done) {
+    // A store into a mapping cannot be refused. The lock may have gone while the open waited [56].
+    if (Status may = locks_.lost().check(caller.pid); file->writer && !may.is_ok())
+        return done(may);
     if ((file->flags & OpenMode::kTruncate) != 0) {
         SetAttrs cut;
         cut.size = 0;
@@ -145,10 +153,11 @@ void OpenFiles::prepare(const HandlePtr& file, const Caller& caller, StatusDone 
 // The kernel has pages of the file as it is now: they were read under leases that ended with no
 // other version than they had begun with, and nobody has changed the file since. Every change has a
 // new version, our own too, so that it does not matter what happened to the file in between.
+// A read that is to move the atime must come here.
 bool OpenFiles::kernel_pages_hold(const Inode& inode) const {
     auto it = kernel_pages_.find(inode.ino);
     return it != kernel_pages_.end() && leases_.knows_attr(inode) && !inode.dirty() &&
-           it->second == inode.held->attr.version;
+           it->second == inode.held->attr.version && !attributes_.atimes().is_due(inode.held->attr);
 }
 
 // At the end of a handle whose reads went through the kernel's pages.
@@ -224,7 +233,10 @@ void OpenFiles::release(HandleId id) {
     if (file->inode->opens.handles == 0 && pages.phase == KernelPages::Phase::open)
         pages.lease = KernelPages::Lease::none;
     locks_.handle_closed(file->ino, id);
-    close_if_unused(file->inode);
+    const InodePtr inode = inodes_.find(file->ino);  // another one, if ours was lost
+    if (!inode) return;
+    inode->opens.keeps_locks &= locks_.has_any(file->ino);
+    close_if_unused(inode);
 }
 
 void OpenFiles::close_if_unused(const InodePtr& inode) {

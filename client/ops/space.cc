@@ -2,12 +2,50 @@
 #include "client/ops/space.h"
 
 #include <algorithm>
-#include <map>
+#include <deque>
 #include <utility>
 
 #include "client/layout.h"
 
 namespace lumeofs::client {
+namespace {
+
+// A primary hears how much room its members have with their answers to a write.
+constexpr uint64_t kFirstReserved = uint64_t{1} << 20;
+
+uint64_t next_border(uint64_t offset, uint64_t unit) { return (offset + unit - 1) / unit * unit; }
+
+std::deque<DataRange> all_but(const std::vector<DataRange>& taken, DataRange range) {
+    std::deque<DataRange> rest;
+    uint64_t from = range.offset;
+    for (const DataRange& one : taken) {
+        if (from < one.offset) rest.push_back({from, one.offset - from});
+        from = one.end();
+    }
+    if (from < range.end()) rest.push_back({from, range.end() - from});
+    return rest;
+}
+
+}  // namespace
+
+struct Space::Job {
+    bool has(uint32_t flags) const { return (mode & flags) != 0; }
+    Held& held() const { return *inode->held; }
+    DataRange in_chunk() const { return {from % kChunkSize, step_end - from}; }
+
+    Caller caller;
+    InodePtr inode;
+    HandleId handle = 0;
+    uint32_t mode = 0;
+    uint64_t from = 0, end = 0;  // what is left
+    StatusDone done;
+
+    // Of the step under way.
+    uint64_t step_end = 0;
+    std::deque<DataRange> ranges = {};
+    uint32_t errors_before = 0;
+    Task leave = {};
+};
 
 void Space::fallocate(
     const Caller& caller, const HandlePtr& file, uint32_t mode, DataRange range, StatusDone done) {
@@ -16,197 +54,199 @@ void Space::fallocate(
     if (range.offset >= kFileSizeLimit || range.length > kFileSizeLimit - range.offset) {
         return done(Status(Errc::fbig));
     }
-    const bool keep = (mode & kFallocateKeepSize) != 0;
-    const bool hole = (mode & kFallocatePunchHole) != 0;
-    const bool zero = (mode & kFallocateZeroRange) != 0;
-    const uint32_t known = kFallocateKeepSize | kFallocatePunchHole | kFallocateZeroRange;
-    if ((mode & ~known) != 0 || (hole && (!keep || zero))) return done(Status(Errc::opnotsupp));
-    auto then = [=, this](const Status& status) {
-        if (!status.is_ok() || keep) return done(status);
-        // Space is not set aside: what matters to programs is that the file has the size.
-        attributes_.grow(caller, file->inode, range.end(), done);
-    };
-    if (!hole && !zero) return then(ok_status());
-    punch(caller, file->inode, range, then);
+    const bool hole = mode == (kFallocatePunchHole | kFallocateKeepSize);
+    if (!hole && (mode & ~(kFallocateKeepSize | kFallocateZeroRange)) != 0)
+        return done(Status(Errc::opnotsupp));
+    const auto job = std::make_shared<Job>(
+        Job{caller, file->inode, file->id, mode, range.offset, range.end(), std::move(done)});
+    hole || range.length <= kChunkSize ? begin_step(job) : check_room(job);
 }
 
-void Space::punch(const Caller& caller, const InodePtr& inode, DataRange range, StatusDone done) {
-    leases_.need_alone(inode, done, [=, this](const Status& flushed, const Task& leave) {
-        auto finish = [leave, done](const Status& status) {
-            leave();
-            done(status);
-        };
-        if (!flushed.is_ok()) return finish(flushed);
-        if (!caller.waits()) return finish(Status(Errc::canceled));
-        has_begun(caller.fate);
-        Held& held = *inode->held;
-        const uint64_t stop = std::min(range.end(), held.size);
-        if ((held.attr.flags & InodeFlags::kProtected) != 0) return finish(Status(Errc::perm));
-        auto commit = [this, inode, finish](const Status& punched) {
-            if (!punched.is_ok() || inode->lost) return finish(punched);
-            inode->held->cache.clear();
-            flusher_.touch(*inode);
-            flusher_.flush(inode, finish);
-        };
-        if (range.offset >= stop) return finish(ok_status());
-        if (held.small()) {
-            held.zero_inline(range.offset, stop);
-            return commit(ok_status());
-        }
-        held.cache.clear();
-        punch_next(caller, inode, range.offset, stop, commit);
+// What cannot fit does not fill the cluster first.
+void Space::check_room(const JobPtr& job) {
+    attributes_.statfs(job->caller, kRootInode, [=, this](const Result<StatFs>& room) {
+        const bool known = room && room->total_bytes > 0;
+        if (known && job->end - job->from > room->free_bytes + job->inode->shown().allocated)
+            return job->done(Status(Errc::nospc));
+        if (job->caller.waits()) begin_step(job);
     });
 }
 
-// Requires: exclusive use, nothing dirty. One chunk, or one run of whole chunks, per step.
-void Space::punch_next(const Caller& caller,
-                       const InodePtr& inode,
-                       uint64_t offset,
-                       uint64_t end,
-                       const StatusDone& done) {
-    if (inode->lost) return done(Status(Errc::io, "the session was ended"));
-    if (offset >= end) return done(ok_status());
-    auto go_on = [=, this](uint64_t from) {
-        return [=, this](const Status& status) {
-            if (!status.is_ok()) return done(status);
-            punch_next(caller, inode, from, end, done);
-        };
+// --- steps
+
+// The answer to a request of a step.
+template <typename Next>
+auto Space::then(const JobPtr& job, Next next) {
+    return [=, this](const Status& status) {
+        status.is_ok() && !job->inode->lost ? next() : end_step(job, status);
     };
-    const Held& held = *inode->held;
-    const uint32_t first = chunk_index(offset);
-    const uint64_t in_chunk = offset % kChunkSize;
-    const uint32_t stop = end >= held.size ? chunk_count(end) : chunk_index(end);
-    if (in_chunk == 0 && first < stop) {
-        return punch_whole(inode, first, stop - first, go_on(uint64_t{stop} * kChunkSize));
-    }
-    const uint64_t length = std::min(kChunkSize - in_chunk, end - offset);
-    if (!held.layout.knows(first, first)) {
-        return reader_.need_layout(caller, inode, {offset, length}, go_on(offset));
-    }
-    auto chunk = held.layout.chunks.find(first);
-    if (chunk == held.layout.chunks.end()) {
-        return punch_next(caller, inode, offset + length, end, done);
-    }
-    if (!flusher_.writable_chunk(*inode, offset, length)) {
-        return make_writable(inode, first, go_on(offset));
-    }
-    chunks_.zero(inode->ino,
-                 chunk->second,
-                 in_chunk,
-                 length,
-                 [inode, zeroed = chunk->second, next = go_on(offset + length)](
-                     const Result<WriteName>& reached) {
-                     if (reached.is_ok()) inode->unwritten.reached(*zeroed, *reached);
-                     next(reached.status());
-                 });
 }
 
-void Space::punch_whole(const InodePtr& inode, uint32_t first, uint32_t count, StatusDone done) {
+void Space::begin_step(const JobPtr& job) {
+    leases_.need_alone(job->inode, job->done, [=, this](const Status& flushed, const Task& leave) {
+        job->leave = leave;
+        job->errors_before = job->inode->unwritten.error_count;
+        if (!flushed.is_ok()) return end_step(job, flushed);
+        if (!job->caller.waits()) return end_step(job, Status(Errc::canceled));
+        if (Status may = lost_locks_.check(job->caller.pid, job->handle); !may.is_ok())
+            return end_step(job, may);
+        const bool zeros = job->has(kFallocatePunchHole | kFallocateZeroRange);
+        if ((job->held().attr.flags & (zeros ? InodeFlags::kProtected : InodeFlags::kImmutable)) !=
+            0)
+            return end_step(job, Status(Errc::perm));
+        has_begun(job->caller.fate);
+        job->step_end = std::min(job->end, next_border(job->from + 1, kChunkSize));
+        job->has(kFallocatePunchHole) ? punch(job) : reserve(job);
+    });
+}
+
+void Space::end_step(const JobPtr& job, const Status& status) {
+    const InodePtr inode = job->inode;
+    const auto go_on = [=, this](const Status& flushed) {
+        const Task leave = job->leave;
+        const Errc code = status.code();
+        if (code == Errc::recall && !inode->lost) inode->lease.forget();
+        if (code == Errc::ok) job->from = job->step_end;
+        Status result = code == Errc::recall || code == Errc::conflict ? Status() : status;
+        if (inode->unwritten.error_count != job->errors_before) result = inode->unwritten.error;
+        if (!flushed.is_ok()) result = flushed;
+        const bool more = result.is_ok() && job->from < job->end;
+        if (more) begin_step(job);
+        leave();
+        if (!more) job->done(result);
+    };
+    if (inode->lost) return go_on(Status(Errc::io, "the session was ended"));
+    Held& held = job->held();
+    held.cache.clear();
+    if (status.is_ok()) {
+        if (!job->has(kFallocateKeepSize) && job->step_end > held.size)
+            held.size = held.written_end = job->step_end;
+        held.written_by(job->caller);
+        flusher_.touch(*inode);
+    } else if (!inode->unwritten.chunks.empty()) {
+        held.tail_failed |=
+            job->step_end > held.size && (held.attr.flags & InodeFlags::kReservesTail) == 0;
+        inode->unwritten.touch();
+    }
+    flusher_.flush(inode, go_on);
+}
+
+// --- giving back
+
+void Space::punch(const JobPtr& job) {
+    Held& held = job->held();
+    const bool tail = (held.attr.flags & InodeFlags::kReservesTail) != 0;
+    if (held.small()) held.zero_inline(job->from, job->end);
+    if (held.small() || (job->from >= held.size && !tail)) {
+        job->step_end = job->end;
+        return end_step(job, Status());
+    }
+    const uint64_t whole_end = job->end >= held.size && !tail ? next_border(held.size, kChunkSize)
+                                                              : job->end / kChunkSize * kChunkSize;
+    if (job->from % kChunkSize == 0 && job->from < whole_end) {
+        job->step_end = whole_end;
+        return punch_whole(job);
+    }
+    const uint32_t index = chunk_index(job->from);
+    const DataRange range{job->from, job->step_end - job->from};
+    const Task again = [=, this] { punch(job); };
+    if (!held.layout.knows(index, index))
+        return reader_.need_layout(job->caller, job->inode, range, then(job, again));
+    if (!held.layout.chunks.contains(index)) return end_step(job, Status());
+    const ChunkPtr chunk = flusher_.writable_chunk(*job->inode, range.offset, range.length);
+    if (!chunk) return make_writable(job, false, again);
+    job->ranges = {job->in_chunk()};
+    zero_ranges(job, chunk);
+}
+
+void Space::punch_whole(const JobPtr& job) {
     wire::PunchChunksT op;
-    op.ino = inode->ino.value;
-    op.first = first;
-    op.count = count;
-    op.truncate_generation = inode->held->truncate_generation;
-    names_.write_back(op, [=](const MetaAnswer& answer) {
-        if (!answer.status.is_ok() || inode->lost) return done(answer.status);
-        // What is not noted as a hole here is asked for when it matters.
-        auto& chunks = inode->held->layout.chunks;
-        chunks.erase(chunks.lower_bound(first), chunks.lower_bound(first + count));
-        if (answer.reply.attr) inode->learn(*answer.reply.attr);
-        done(ok_status());
-    });
-}
-
-void Space::make_writable(const InodePtr& inode, uint32_t index, StatusDone done) {
-    wire::AllocateT op;
-    op.ino = inode->ino.value;
-    op.first = index;
-    op.count = 1;
-    op.truncate_generation = inode->held->truncate_generation;
+    op.ino = job->inode->ino.value;
+    op.first = chunk_index(job->from);
+    op.count = chunk_count(job->step_end - job->from);
+    op.truncate_generation = job->held().truncate_generation;
     names_.write_back(op, [=, this](const MetaAnswer& answer) {
-        if (!answer.status.is_ok() || inode->lost) return done(answer.status);
-        inode->held->grower = true;
-        if (answer.reply.attr) inode->learn(*answer.reply.attr);
-        inode->held->layout.adopt(answer.reply.grants);
-        const bool granted =
-            flusher_.writable_chunk(*inode, uint64_t{index} * kChunkSize, 1) != nullptr;
-        done(granted ? ok_status() : Status(Errc::io, "no grant for what was allocated"));
+        if (answer.reply.attr) job->inode->learn(*answer.reply.attr);
+        if (answer.status.is_ok() && !job->inode->lost) {
+            // What is not noted as a hole here is asked for when it matters.
+            auto& chunks = job->held().layout.chunks;
+            chunks.erase(chunks.lower_bound(op.first), chunks.lower_bound(op.first + op.count));
+        }
+        end_step(job, answer.status);
     });
 }
 
-// --- lseek
+// --- reserving
 
-// As much of the layout as one answer holds.
-struct Space::Window {
-    uint64_t size = 0;  // of the file
-    uint64_t end = 0;   // file offset up to which `layout` is complete
-    Layout layout;
-};
+void Space::reserve(const JobPtr& job) {
+    const Held& held = job->held();
+    if (held.small() && (job->end <= kInlineMax || !held.inline_data.empty()))
+        return reserve_inline(job);
+    const bool tail = job->has(kFallocateKeepSize) && job->step_end > held.size &&
+                      (held.attr.flags & InodeFlags::kReservesTail) == 0;
+    const ChunkPtr chunk =
+        flusher_.writable_chunk(*job->inode, job->from, job->step_end - job->from);
+    if (!chunk || tail) return make_writable(job, tail, [=, this] { reserve(job); });
+    const auto leave_out = [=, this](const Result<std::vector<DataRange>>& taken) {
+        if (!taken || job->inode->lost) return end_step(job, taken.status());
+        job->ranges = all_but(*taken, job->in_chunk());
+        if (!job->ranges.empty() && job->ranges[0].length > kMaxIoBytes) {
+            const DataRange all = job->ranges[0];
+            const uint64_t border = next_border(all.offset + 1, kFirstReserved);
+            job->ranges[0] = {border, all.end() - border};
+            job->ranges.push_front({all.offset, border - all.offset});
+        }
+        zero_ranges(job, chunk);
+    };
+    if (job->has(kFallocateZeroRange)) return leave_out(std::vector<DataRange>());
+    chunks_.extents(job->inode->ino, chunk, {job->in_chunk(), true}, leave_out);
+}
 
-void Space::lseek(
-    const Caller& caller, const HandlePtr& file, uint64_t offset, Seek what, Done<uint64_t> done) {
-    const InodePtr inode = file->inode;
-    if (inode->lost) return done(Status(Errc::io, "the session was ended"));
-    if (offset >= kFileSizeLimit) return done(Errc::nxio);
-    ++inode->opens.pending;
-    flusher_.flush(inode, [=, this](const Status& flushed) {
-        --inode->opens.pending;
-        if (!flushed.is_ok()) return done(flushed);
-        wire::GetLayoutT op;
-        op.ino = inode->ino.value;
-        op.first = chunk_index(offset);
-        op.count = UINT32_MAX - op.first;
-        meta_.query(caller, op, [=, this](const MetaAnswer& answer) {
-            if (!answer.status.is_ok()) return done(answer.status);
-            if (!answer.reply.attr) return done(Errc::corrupt);
-            const uint64_t size = answer.reply.attr->size;
-            if (offset >= size) return done(Errc::nxio);
-            if (answer.reply.attr->is_inline) return done(what == Seek::data ? offset : size);
-            auto window = std::make_shared<Window>();
-            const uint64_t next = answer.reply.next_index;
-            window->size = size;
-            window->end = next == 0 ? kFileSizeLimit : next * kChunkSize;
-            window->layout.adopt(answer.reply.grants);
-            seek_in(caller, file, offset, what, window, done);
-        });
+// A small file takes its space in metad, or its bytes move to a chunk first.
+void Space::reserve_inline(const JobPtr& job) {
+    Held& held = job->held();
+    if (job->end > kInlineMax) {
+        job->inode->move_out();
+        flusher_.account(job->inode);
+        return end_step(job, Status(Errc::conflict));
+    }
+    if (job->has(kFallocateZeroRange)) held.zero_inline(job->from, job->end);
+    if (!job->has(kFallocateKeepSize) && held.inline_data.size() < job->end) {
+        held.inline_change.add({held.inline_data.size(), job->end});
+        held.inline_data.resize(job->end);
+    }
+    end_step(job, Status());
+}
+
+// --- both
+
+void Space::make_writable(const JobPtr& job, bool tail, const Task& next) {
+    wire::AllocateT op;
+    op.ino = job->inode->ino.value;
+    op.first = chunk_index(job->from);
+    op.count = 1;
+    op.truncate_generation = job->held().truncate_generation;
+    op.reserves_tail = tail;
+    names_.write_back(op, [=, this](const MetaAnswer& answer) {
+        if (answer.reply.attr) job->inode->learn(*answer.reply.attr);
+        if (!answer.status.is_ok() || job->inode->lost) return end_step(job, answer.status);
+        job->held().grower = true;
+        job->held().layout.adopt(answer.reply.grants);
+        job->caller.waits() ? next() : end_step(job, Status(Errc::canceled));
     });
 }
 
-void Space::seek_in(const Caller& caller,
-                    const HandlePtr& file,
-                    uint64_t offset,
-                    Seek what,
-                    const std::shared_ptr<const Window>& window,
-                    Done<uint64_t> done) {
-    if (offset >= window->size) {
-        return what == Seek::hole ? done(window->size) : done(Errc::nxio);
-    }
-    if (offset >= window->end) return lseek(caller, file, offset, what, std::move(done));
-    const std::map<uint32_t, ChunkPtr>& chunks = window->layout.chunks;
-    const uint32_t index = chunk_index(offset);
-    const uint64_t base = uint64_t{index} * kChunkSize;
-    auto at = chunks.find(index);
-    if (at == chunks.end()) {
-        if (what == Seek::hole) return done(offset);
-        auto next = chunks.upper_bound(index);
-        const uint64_t from =
-            next == chunks.end() ? window->end : uint64_t{next->first} * kChunkSize;
-        return seek_in(caller, file, from, what, window, std::move(done));
-    }
-    const uint64_t from = offset - base;
-    const uint64_t to = std::min(kChunkSize, window->size - base);
-    chunks_.extents(
-        file->ino, at->second, from, to - from, [=, this](Result<std::vector<DataRange>> found) {
-            if (!found.is_ok()) return done(found.status());
-            uint64_t position = from;
-            for (const DataRange& range : *found) {
-                if (what == Seek::data) return done(base + std::max(range.offset, from));
-                if (range.offset > position) break;
-                position = std::max(position, range.offset + range.length);
-            }
-            if (what == Seek::hole && position < to) return done(base + position);
-            seek_in(caller, file, base + to, what, window, done);
-        });
+void Space::zero_ranges(const JobPtr& job, const ChunkPtr& chunk) {
+    if (job->ranges.empty()) return end_step(job, Status());
+    const DataRange range = job->ranges.front();
+    job->ranges.pop_front();
+    const auto kind =
+        job->has(kFallocatePunchHole) ? wire::WriteKind::zero : wire::WriteKind::reserve;
+    const auto next = then(job, [=, this] { zero_ranges(job, chunk); });
+    chunks_.zero(job->inode->ino, chunk, range, kind, [=](const Result<WriteName>& reached) {
+        if (reached.is_ok()) job->inode->unwritten.reached(*chunk, *reached);
+        next(reached.status());
+    });
 }
 
 }  // namespace lumeofs::client

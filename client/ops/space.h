@@ -1,16 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
-// Space: fallocate makes holes, lseek finds them.
+// Space: fallocate reserves it, and gives it back.
 //
-// Holes are made with the file to ourselves: everything is flushed, whole chunks lose their rows,
-// parts are zeroed at the chunkds, and the new mtime is committed.
-// single-thread: the loop.
+//   I14  A write into a reserved range needs no room at any chunkd.
+//
+// It goes in *steps* of one chunk, or of one run of chunks that go as a whole. A step has the file
+// to itself, with nothing dirty, and ends with a commit. Others have their turn between the steps.
+// What is reserved before the room ends stays so, as on ext4.
+//
+// At the chunkds a reservation is a write of zeros that takes space. It sets its blocks outright,
+// and is settled and copied as any write is [60 reserved on some members]. So the holes of a range
+// are asked for first. single-thread: the loop.
 #pragma once
 
 #include "client/chunk_client.h"
 #include "client/flusher.h"
 #include "client/known_names.h"
 #include "client/leases.h"
-#include "client/meta_client.h"
+#include "client/lost_locks.h"
 #include "client/ops/attributes.h"
 #include "client/ops/reader.h"
 
@@ -18,57 +24,50 @@ namespace lumeofs::client {
 
 class Space {
 public:
-    Space(MetaClient& meta,
-          KnownNames& names,
+    Space(KnownNames& names,
           ChunkClient& chunks,
           Leases& leases,
           Flusher& flusher,
           Attributes& attributes,
-          Reader& reader)
-        : meta_(meta),
-          names_(names),
+          Reader& reader,
+          const LostLocks& lost_locks)
+        : names_(names),
           chunks_(chunks),
           leases_(leases),
           flusher_(flusher),
           attributes_(attributes),
-          reader_(reader) {}
+          reader_(reader),
+          lost_locks_(lost_locks) {}
 
     void fallocate(const Caller& caller,
                    const HandlePtr& file,
                    uint32_t mode,
                    DataRange range,
                    StatusDone done);
-    void lseek(const Caller& caller,
-               const HandlePtr& file,
-               uint64_t offset,
-               Seek what,
-               Done<uint64_t> done);
 
 private:
-    struct Window;
+    struct Job;
+    using JobPtr = std::shared_ptr<Job>;
 
-    void punch(const Caller& caller, const InodePtr& inode, DataRange range, StatusDone done);
-    void punch_next(const Caller& caller,
-                    const InodePtr& inode,
-                    uint64_t offset,
-                    uint64_t end,
-                    const StatusDone& done);
-    void punch_whole(const InodePtr& inode, uint32_t first, uint32_t count, StatusDone done);
-    void make_writable(const InodePtr& inode, uint32_t index, StatusDone done);
-    void seek_in(const Caller& caller,
-                 const HandlePtr& file,
-                 uint64_t offset,
-                 Seek what,
-                 const std::shared_ptr<const Window>& window,
-                 Done<uint64_t> done);
+    void check_room(const JobPtr& job);
+    void begin_step(const JobPtr& job);
+    void end_step(const JobPtr& job, const Status& status);
+    template <typename Next>
+    auto then(const JobPtr& job, Next next);
+    void punch(const JobPtr& job);
+    void punch_whole(const JobPtr& job);
+    void reserve(const JobPtr& job);
+    void reserve_inline(const JobPtr& job);
+    void make_writable(const JobPtr& job, bool tail, const Task& next);
+    void zero_ranges(const JobPtr& job, const ChunkPtr& chunk);
 
-    MetaClient& meta_;
     KnownNames& names_;
     ChunkClient& chunks_;
     Leases& leases_;
     Flusher& flusher_;
     Attributes& attributes_;
     Reader& reader_;
+    const LostLocks& lost_locks_;
 };
 
 }  // namespace lumeofs::client

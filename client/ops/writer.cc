@@ -9,7 +9,6 @@
 namespace lumeofs::client {
 namespace {
 
-constexpr uint32_t kSetIdBits = 06000;
 constexpr uint64_t kCopyBytes = uint64_t{1} << 20;
 
 // A failure of write-back is told by each handle's next fsync. Writes and closes say it too, but
@@ -70,14 +69,12 @@ void Writer::admit(const Caller& caller,
     const uint32_t forbids = offset < held.size ? InodeFlags::kProtected : InodeFlags::kImmutable;
     if ((held.attr.flags & forbids) != 0) return done(Errc::perm);
     has_begun(caller.fate);
-    if (caller.uid != 0 && (held.attr.mode & kSetIdBits) != 0) {
-        held.clear_suid = true;
-        held.attr.mode &= ~kSetIdBits;
-    }
+    held.written_by(caller);
     apply(*inode, offset, data);
     flusher_.account(inode);
     const uint64_t size = data.size();
-    if (inode->lease.transient()) {
+    // The pages of one sweep go together.
+    if (inode->lease.transient() && (caller.pid != 0 || !inode->may_store())) {
         return flusher_.flush(inode, [file, size, done](const Status& status) {
             const Status written = status.is_ok() ? error_for_write(*file) : status;
             if (!written.is_ok()) return done(written);

@@ -81,7 +81,8 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "All programs wait. Nothing is changed or deleted on the chunkds.",
      "Stop all metads, bring their newer data_dirs back, and start them: nothing is lost. If those "
      "are gone, `lumeofs raft adopt --lost` goes on from this state. Names and sizes are then as "
-     "they were; files that were deleted or cut since have lost that data, and open files give "
+     "they were: files made since are gone, those deleted or cut since may have lost that data, "
+     "and open files give "
      "EIO."},
     {"METAD_DOWN",
      Severity::warning,

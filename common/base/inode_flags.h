@@ -25,7 +25,8 @@ struct InodeFlags {
     static constexpr uint32_t kAcl = 1;
     static constexpr uint32_t kDefaultAcl = 2;
     static constexpr uint32_t kCapability = 4;
-    static constexpr uint32_t kLinkable = 8;  // it was made without a name, and may get one
+    static constexpr uint32_t kLinkable = 8;          // it was made without a name, and may get one
+    static constexpr uint32_t kReservesTail = 0x100;  // it may have space behind its end
 
     // The flag that says whether an inode has this extended attribute; 0: none does.
     static constexpr uint32_t of_xattr(std::string_view name) {

@@ -269,11 +269,16 @@ void RealLoop::expect(int times) { looks_.store(times, std::memory_order_relaxed
 
 // Until there is something to do: wide awake for a moment if that is likely to be enough. Looks are
 // counted, not timed, and whoever waits for this processor goes first: it may be the program
-// itself.
+// itself. If he keeps it for a whole time slice, sleep is better for a while: who wakes up goes
+// first.
 void RealLoop::wait(bool* rang) {
+    constexpr Nanos kTimeSlice = kMillisecond;
     for (int looks = looks_.exchange(0, std::memory_order_relaxed); looks > 0; --looks) {
+        const Nanos began = now();
+        if (began < crowded_until_) break;
         if (look(0, rang)) return;
         sched_yield();
+        if (now() - began > kTimeSlice) crowded_until_ = began + 50 * kTimeSlice;
     }
     look(-1, rang);
 }

@@ -112,6 +112,7 @@ private:
     bool quit_ = false;
 
     std::atomic<int> looks_{0};  // before sleeping
+    Nanos crowded_until_ = 0;
 
     std::atomic<bool> stopped_{false};          // set under mutex_
     std::atomic<const void*> runner_{nullptr};  // address of a thread-local of the runner

@@ -7,11 +7,19 @@
 namespace lumeofs::fusefs {
 namespace {
 
+void tell_attr(const RequestPtr& request, const client::Attr& attr, bool asked) {
+    Session& s = request->session();
+    if (!s.notifier() || !S_ISREG(attr.mode)) return request->attr(attr);
+    // The kernel never drops the answer to a change. No earlier raise may come after it.
+    const uint64_t size = asked ? s.vfs().size_to_raise(attr) : 0;
+    s.notifier()->raise_size(s.number(attr.ino), size, [=] { request->attr(attr); });
+}
+
 // The attributes of `ino`, also of a directory that is gone but that somebody here stands in. A
 // file that is gone was looked up too late: see done_with_inode().
-client::Done<client::Attr> done_with_attr(const RequestPtr& request, InodeId ino) {
-    return [request, ino](const Result<client::Attr>& attr) {
-        if (attr.is_ok()) return request->attr(*attr);
+client::Done<client::Attr> done_with_attr(const RequestPtr& request, InodeId ino, bool asked) {
+    return [=](const Result<client::Attr>& attr) {
+        if (attr.is_ok()) return tell_attr(request, *attr, asked);
         const bool gone = attr.code() == Errc::noent || attr.code() == Errc::stale;
         const auto removed = request->session().known_dirs().removed(ino);
         if (gone && removed) return request->attr(*removed);
@@ -24,8 +32,20 @@ void get_attributes(fuse_req_t req, fuse_ino_t ino, fuse_file_info* info) {
     const client::HandleId handle = info ? info->fh : 0;
     s.run(req, "getattr", [=, &s](RequestPtr r) {
         const auto& caller = r->caller();
-        s.vfs().getattr(caller, s.inode(ino), handle, done_with_attr(r, s.inode(ino)));
+        s.vfs().getattr(caller, s.inode(ino), handle, done_with_attr(r, s.inode(ino), true));
     });
+}
+
+// Whoever sets an ACL, the size or the group, and is not in the group of the file, clears its
+// setgid bit.
+client::Caller with_groups(Request& request) {
+    client::Caller caller = request.caller();
+    if (caller.uid == 0) return caller;
+    constexpr int kGroupsMax = 1'024;
+    caller.groups.resize(kGroupsMax);
+    const int count = fuse_req_getgroups(request.raw(), kGroupsMax, caller.groups.data());
+    caller.groups.resize(static_cast<size_t>(std::clamp(count, 0, kGroupsMax)));
+    return caller;
 }
 
 void set_attributes(
@@ -35,8 +55,9 @@ void set_attributes(
     client::SetAttrs attrs = to_set_attrs(*attr, to_set);
     attrs.kill_suid = s.raw().clear_suid;
     s.run(req, "setattr", [=, &s](RequestPtr r) {
-        const auto& caller = r->caller();
-        s.vfs().setattr(caller, s.inode(ino), handle, attrs, done_with_attr(r, s.inode(ino)));
+        const auto caller = attrs.size || attrs.uid || attrs.gid ? with_groups(*r) : r->caller();
+        s.vfs().setattr(
+            caller, s.inode(ino), handle, attrs, done_with_attr(r, s.inode(ino), false));
     });
 }
 
@@ -51,16 +72,26 @@ void file_system_info(fuse_req_t req, fuse_ino_t ino) {
     });
 }
 
+constexpr std::pair<uint32_t, uint32_t> kXflags[] = {{InodeFlags::kImmutable, FS_XFLAG_IMMUTABLE},
+                                                     {InodeFlags::kAppendOnly, FS_XFLAG_APPEND},
+                                                     {InodeFlags::kNoDump, FS_XFLAG_NODUMP},
+                                                     {InodeFlags::kNoAtime, FS_XFLAG_NOATIME}};
+
 uint32_t as_xflags(uint32_t flags) {
-    const auto as = [flags](uint32_t ours, uint32_t theirs) {
-        return (flags & ours) != 0 ? theirs : 0;
-    };
-    return as(InodeFlags::kImmutable, FS_XFLAG_IMMUTABLE) |
-           as(InodeFlags::kAppendOnly, FS_XFLAG_APPEND) | as(InodeFlags::kNoDump, FS_XFLAG_NODUMP) |
-           as(InodeFlags::kNoAtime, FS_XFLAG_NOATIME);
+    uint32_t xflags = 0;
+    for (const auto& [ours, theirs] : kXflags) xflags |= (flags & ours) != 0 ? theirs : 0;
+    return xflags;
 }
 
-// The kernel has checked who may set which. It reads them in the form of XFS, too.
+std::optional<uint32_t> flags_of(const fsxattr& wanted) {
+    uint32_t flags = 0;
+    for (const auto& [ours, theirs] : kXflags)
+        flags |= (wanted.fsx_xflags & theirs) != 0 ? ours : 0;
+    if (as_xflags(flags) != wanted.fsx_xflags || wanted.fsx_projid != 0) return std::nullopt;
+    return flags;
+}
+
+// The kernel has checked who may set which. It has them in the form of XFS, too.
 void file_flags(fuse_req_t req,
                 fuse_ino_t ino,
                 unsigned command,
@@ -81,26 +112,21 @@ void file_flags(fuse_req_t req,
         });
         if (command == FS_IOC_GETFLAGS || command == FS_IOC_FSGETXATTR)
             return s.vfs().getattr(r->caller(), s.inode(ino), 0, answer);
-        if (command != FS_IOC_SETFLAGS || in_bytes < 4) return r->error(Status(Errc::notty));
         client::SetAttrs attrs;
-        attrs.flags = get_le<uint32_t>(static_cast<const uint8_t*>(in));
+        if (command == FS_IOC_SETFLAGS && in_bytes >= 4) {
+            attrs.flags = get_le<uint32_t>(static_cast<const uint8_t*>(in));
+        } else if (command == FS_IOC_FSSETXATTR && in_bytes >= sizeof(fsxattr)) {
+            attrs.flags = flags_of(*static_cast<const fsxattr*>(in));
+        } else {
+            return r->error(Status(Errc::notty));
+        }
+        if (!attrs.flags) return r->error(Status(Errc::opnotsupp));
         s.vfs().setattr(r->caller(), s.inode(ino), 0, attrs, answer);
     });
 }
 
 bool is_refused_acl(const Session& s, std::string_view name) {
     return !s.has_acls() && (name == kAclName || name == kDefaultAclName);
-}
-
-// Whoever sets an ACL, and is not in the group of the file, clears its setgid bit.
-client::Caller with_groups(Request& request) {
-    client::Caller caller = request.caller();
-    if (caller.uid == 0) return caller;
-    constexpr int kGroupsMax = 1'024;
-    caller.groups.resize(kGroupsMax);
-    const int count = fuse_req_getgroups(request.raw(), kGroupsMax, caller.groups.data());
-    caller.groups.resize(static_cast<size_t>(std::clamp(count, 0, kGroupsMax)));
-    return caller;
 }
 
 void set_xattr(

@@ -202,7 +202,8 @@ void adopt_metadata(Office& at, const ApiRequest& request, const ApiDone& done) 
         if (!status.is_ok()) return done(api_error(status));
         done({200,
               {{"message",
-                "the cluster goes on from this state; `lumeofs status` says when it serves"},
+                "the cluster goes on from this state, and what was newer is lost; `lumeofs status` "
+                "says when it serves"},
                {"members", group_json(at.here)["members"]}}});
     });
 }

@@ -131,6 +131,7 @@ Errc can_cut(Tables& t, const InodeRow& row, uint64_t size) {
 void cut_data(OpContext& ctx, InodeRow& row, uint64_t size) {
     const uint64_t offset = size % kChunkSize;
     const uint64_t index = size / kChunkSize;
+    row.flags &= ~InodeFlags::kReservesTail;
     if (row.chunks == 0 || index > kLastChunkIndex) return;
     if (offset != 0) {
         const std::optional<MapRow> map = live_map(ctx.t, row, static_cast<uint32_t>(index));
@@ -164,6 +165,15 @@ bool tail_uncut(Tables& t, InodeId ino) {
     if (!grower) return false;
     const uint32_t state = t.sessions.state(grower->session);
     return state != kSessionLive && state != kSessionFenced;
+}
+
+void cut_behind_end(OpContext& ctx, const ChunkRow& chunk) {
+    const std::optional<InodeRow> owner = ctx.t.inodes.load(chunk.owner);
+    const std::optional<MapRow> map = owner ? live_map(ctx.t, *owner, chunk.index) : std::nullopt;
+    if (!map || map->chunk != chunk.id) return;
+    const uint64_t length = bytes_below(owner->size, chunk.index);
+    if (length < kChunkSize && marks_before(chunk, length).size() < kMaxShrinkMarks)
+        mark_chunk(ctx, *map, length);
 }
 
 void set_size(Tables& t, InodeRow& row, uint64_t size) {

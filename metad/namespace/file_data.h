@@ -55,6 +55,9 @@ void cut_tail(OpContext& ctx, InodeRow& row);
 // A grower of a session that is gone, not cut yet: no grants.
 bool tail_uncut(Tables& t, InodeId ino);
 
+// Old metadata is adopted: the chunk may have bytes that were appended since.
+void cut_behind_end(OpContext& ctx, const ChunkRow& chunk);
+
 // Sets the size and the totals with it.
 void set_size(Tables& t, InodeRow& row, uint64_t size);
 // Of the piece `index`, if that is still this chunk.

@@ -11,6 +11,7 @@ uint64_t allocated_bytes(const InodeRow& row) {
     if (row.is_dir()) return kBlockSize;
     if (!row.is_regular()) return 0;
     if (row.is_inline) return std::min(row.size, kInlineMax);
+    if (row.has(InodeFlags::kReservesTail)) return row.blocks * kBlockSize;
     return std::min(row.blocks, (row.size + kBlockSize - 1) / kBlockSize) * kBlockSize;
 }
 

@@ -101,7 +101,9 @@ bool FileReads::needs_room(const wire::MutationT& mutation) {
         }
         case wire::MutationOp::Allocate: {
             const auto* op = mutation.op.AsAllocate();
-            return !missing_chunks(InodeId{op->ino}, op->first, op->count).empty();
+            return !missing_chunks(
+                        InodeId{op->ino}, op->first, op->count, SessionId{mutation.session})
+                        .empty();
         }
         case wire::MutationOp::WriteInline: {
             const auto* op = mutation.op.AsWriteInline();
@@ -131,13 +133,16 @@ std::vector<InodeId> FileReads::victims(const wire::MutationT& mutation) {
     return victims;
 }
 
-std::vector<uint32_t> FileReads::missing_chunks(InodeId ino, uint32_t first, uint32_t count) {
+std::vector<uint32_t> FileReads::missing_chunks(InodeId ino,
+                                                uint32_t first,
+                                                uint32_t count,
+                                                SessionId asker) {
     std::vector<uint32_t> missing;
     const std::optional<InodeRow> row = tables().inodes.load(ino);
     if (!row || !row->is_regular()) return missing;
     count = std::min(count, kMaxChunksPerAllocate);
     // If a grower of another session must be cut first, its pieces beyond the size go: be ready.
-    const bool may_cut = tables().growers.load(ino).has_value();
+    const bool may_cut = foreign_grower(tables(), ino, asker).has_value();
     for (uint64_t i = first; i < uint64_t{first} + count && i <= kLastChunkIndex; ++i) {
         const auto index = static_cast<uint32_t>(i);
         const bool cut = may_cut && (row->is_inline || bytes_below(row->size, index) == 0);

@@ -68,7 +68,10 @@ public:
     std::vector<InodeId> victims(const wire::MutationT& mutation);
     // Indices in [first, first+count) without a chunk: the leader puts placements for them into the
     // ApplyMutation of an Allocate. If apply misses one it answers Errc::recall.
-    std::vector<uint32_t> missing_chunks(InodeId ino, uint32_t first, uint32_t count);
+    std::vector<uint32_t> missing_chunks(InodeId ino,
+                                         uint32_t first,
+                                         uint32_t count,
+                                         SessionId asker = {});
 
     // ---- inodes
     std::optional<InodeId> resolve(InodeId parent, std::string_view name);

@@ -3,26 +3,38 @@
 
 #include <algorithm>
 
+#include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
+#include "metad/service/lock_index.h"
 
 namespace lumeofs::metad {
 namespace {
 
 constexpr Nanos kCourtesy = kSecond;
 constexpr Nanos kNoLockLeaseFor = 2 * kSecond;
-
-void add_offer(std::vector<Lock>& locks, const Lock& offer) {
-    if (weakens(locks, offer)) return locks.push_back(offer);
-    set_lock(locks, offer);
-}
+// The loop must go on, whatever programs ask for [40]. The rest has its turn with the next round.
+constexpr size_t kVerdictsPerRound = 64;
+constexpr int64_t kCircleSteps = 200'000;  // of a round; Linux gives up on long circles, too
 
 }  // namespace
 
+struct LockService::Round {
+    const std::vector<Lock> in_force;
+    const LockIndex index{in_force};
+    std::vector<Lock> offered = {};
+    size_t unhindered = 0;
+    int64_t circle_steps = 0;
+};
+
+// An offer is merged with what its owner has only so that F_GETLK names the range as Linux does.
 std::vector<Lock> LockService::File::in_force() const {
     std::vector<Lock> locks = held;
     for (const Request& one : queue) {
-        if (one.is_offer()) add_offer(locks, one.lock);
+        if (!one.is_offer()) continue;
+        const bool merged = queue.size() <= kVerdictsPerRound &&
+                            (!weakens(locks, one.lock) || planted_bug("metad.offer_weakens"));
+        merged ? set_lock(locks, one.lock) : locks.push_back(one.lock);
     }
     return locks;
 }
@@ -31,7 +43,7 @@ bool LockService::knows_all(InodeId ino) {
     all_attached_ = all_attached_ || std::ranges::all_of(leader_.sessions, [](const auto& one) {
                         return one.second.known;
                     });
-    return all_attached_ || ino > last_inherited_;
+    return all_attached_ || ino > last_inherited_ || planted_bug("metad.locks_before_attach");
 }
 
 // --- what sessions say
@@ -101,7 +113,8 @@ void LockService::take_over(File& file, SessionId session, const wire::LocksT& s
     std::map<uint64_t, const wire::LockAsked*> fresh;
     for (const wire::LockAsked& one : said.asked) fresh[one.number()] = &one;
     std::erase_if(file.queue, [&](const Request& one) {
-        return one.lock.session == session && fresh.erase(one.number) == 0;
+        const bool unwanted = one.lock.session == session && fresh.erase(one.number) == 0;
+        return unwanted && !(one.is_offer() && planted_bug("metad.offer_stays"));
     });
     for (const auto& [number, one] : fresh) {
         file.queue.push_back(
@@ -132,30 +145,30 @@ void LockService::decide(InodeId ino, SessionId asker) {
         return;
     }
     if (!knows_all(ino)) return;
-    std::vector<Lock> in_force = file.in_force();
+    Round round{file.in_force()};
     std::set<SessionId> called;
     for (Request& one : file.queue) {
-        const bool is_new = !one.verdict && (one.verdict = judge(file, in_force, one));
-        if (is_new && one.is_offer()) add_offer(in_force, one.lock);
+        const bool is_new = !one.verdict && (one.verdict = judge(file, round, one));
+        if (is_new && one.is_offer()) round.offered.push_back(one.lock);
         if (is_new || (again && one.verdict)) called.insert(one.lock.session);
     }
     called.erase(asker);
     for (SessionId session : called) call(session, ino);
 }
 
-std::optional<Errc> LockService::judge(const File& file,
-                                       const std::vector<Lock>& in_force,
-                                       Request& request) {
+std::optional<Errc> LockService::judge(const File& file, Round& round, Request& request) {
     const Nanos now = leader_.loop.now();
-    const Lock* obstacle = find_obstacle(in_force, request.lock);
+    const Lock* obstacle = round.index.find_obstacle(request.lock);
+    if (obstacle == nullptr) obstacle = find_obstacle(round.offered, request.lock);
     if (obstacle == nullptr) {
+        if (++round.unhindered > kVerdictsPerRound) return std::nullopt;
         const auto is_own = [&](const Lock& one) { return one.same_owner(request.lock); };
         const auto goes_first = [&](const Request& one) {
             return &one < &request && !one.verdict && one.lock.conflicts(request.lock);
         };
         const bool yields = waits(request.wish) && now - request.since < kCourtesy &&
                             std::ranges::any_of(file.queue, goes_first) &&
-                            std::ranges::none_of(in_force, is_own);
+                            std::ranges::none_of(round.in_force, is_own);
         return yields ? std::nullopt : std::optional(Errc::ok);
     }
     if (!waits(request.wish)) {
@@ -164,33 +177,37 @@ std::optional<Errc> LockService::judge(const File& file,
         if (obstacle->session != request.lock.session) request.obstacle.pid = 0;
         return Errc::again;
     }
-    const bool look =
-        request.wish == LockWish::wait && !std::exchange(request.looked_for_circle, true);
-    return look && closes_circle(request.lock) ? std::optional(Errc::deadlk) : std::nullopt;
+    const bool look = request.wish == LockWish::wait && round.circle_steps < kCircleSteps &&
+                      !std::exchange(request.looked_for_circle, true);
+    return look && closes_circle(request, &round.circle_steps) ? std::optional(Errc::deadlk)
+                                                               : std::nullopt;
 }
 
 // All who wait do so here: a client gives up its lock lease for that.
-bool LockService::closes_circle(const Lock& wanted) const {
+bool LockService::closes_circle(const Request& newest, int64_t* steps) const {
     using Owner = std::pair<SessionId, uint64_t>;
-    std::multimap<Owner, std::pair<const File*, const Lock*>> waiting;
+    using Wait = std::pair<const File*, const Lock*>;
+    const int64_t last_step = *steps + kCircleSteps;
+    std::map<Owner, std::vector<Wait>> waiting;
+    std::vector<Wait> reached;
     for (InodeId ino : asked_) {
         const auto file = files_.find(ino);
         if (file == files_.end()) continue;
+        *steps += 4 * std::ssize(file->second.queue);
         for (const Request& one : file->second.queue) {
             if (one.verdict || one.wish != LockWish::wait) continue;
-            waiting.insert({{one.lock.session, one.lock.owner}, {&file->second, &one.lock}});
+            (&one == &newest ? reached : waiting[{one.lock.session, one.lock.owner}])
+                .emplace_back(&file->second, &one.lock);
         }
     }
-    for (std::vector<Owner> reached = {{wanted.session, wanted.owner}}; !reached.empty();) {
-        const auto wait = waiting.extract(reached.back());
-        if (!wait) {
-            reached.pop_back();
-            continue;
-        }
-        for (const Lock& held : wait.mapped().first->in_force()) {
-            if (!held.conflicts(*wait.mapped().second)) continue;
-            if (held.same_owner(wanted)) return true;
-            reached.emplace_back(held.session, held.owner);
+    for (size_t next = 0; next < reached.size() && *steps < last_step; ++next) {
+        const auto [file, wanted] = reached[next];
+        *steps += std::ssize(file->held) + std::ssize(file->queue);
+        for (const Lock& held : file->in_force()) {
+            if (!held.conflicts(*wanted)) continue;
+            if (held.same_owner(newest.lock)) return true;
+            if (const auto his = waiting.extract({held.session, held.owner}))
+                reached.insert(reached.end(), his.mapped().begin(), his.mapped().end());
         }
     }
     return false;

@@ -64,13 +64,13 @@ public:
     void call(SessionId session, InodeId ino, wire::RecallKind kind = wire::RecallKind::locks);
 
 private:
+    struct Round;  // one pass over the queue of a file
+
     bool knows_all(InodeId ino);
     void take_over(File& file, SessionId session, const wire::LocksT& said);
     void decide(InodeId ino, SessionId asker = {});
-    std::optional<Errc> judge(const File& file,
-                              const std::vector<Lock>& in_force,
-                              Request& request);
-    bool closes_circle(const Lock& wanted) const;
+    std::optional<Errc> judge(const File& file, Round& round, Request& request);
+    bool closes_circle(const Request& newest, int64_t* steps) const;
 
     Leader& leader_;
     const InodeId last_inherited_;  // from earlier leaders

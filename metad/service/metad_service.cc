@@ -72,6 +72,8 @@ struct MetadService::Leadership {
     Housekeeper housekeeper;
     Timer quick;
     Timer slow;
+    std::vector<std::pair<std::shared_ptr<RpcPeer>, RpcRequest>>
+        early;  // before any chunkd has spoken
     std::shared_ptr<void> kept;
 };
 
@@ -218,6 +220,10 @@ void MetadService::on_request(RpcPeer& peer, RpcRequest request) {
         method == Method::query || method == Method::mutation || method == Method::session;
     if (of_client && leadership->old.stops_service()) {
         request.responder.reply_ok(error_reply(Errc::unavailable, OldMetadata::kRefusal));
+    } else if (of_client &&
+               (!leadership->early.empty() || (cold_ && leadership->old.awaits_witness()))) {
+        if (leadership->early.empty()) serve_early();
+        leadership->early.emplace_back(peer.shared_from_this(), std::move(request));
     } else if (method == Method::query) {
         leadership->names.handle_query(request);
     } else if (method == Method::mutation) {
@@ -231,8 +237,18 @@ void MetadService::on_request(RpcPeer& peer, RpcRequest request) {
     }
 }
 
+void MetadService::serve_early() {
+    loop_.after(kQuickTick / 5, leadership_->leader->guarded([this] {
+        if (!leadership_) return;
+        for (auto& [peer, request] : std::exchange(leadership_->early, {}))
+            on_request(*peer, std::move(request));
+    }));
+}
+
 void MetadService::on_gone(RpcPeer& peer) {
     if (!leadership_) return;
+    std::erase_if(leadership_->early,
+                  [&peer](const auto& one) { return one.first.get() == &peer; });
     leadership_->sessions.peer_closed(&peer);
     leadership_->nodes.peer_closed(&peer);
 }

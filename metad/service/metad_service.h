@@ -42,6 +42,8 @@ public:
     void set_disk(const DiskRoom& disk);
     // The group goes on from one disk, which may lack the last changes: see old_metadata.h.
     void adopt_when_leading() { adopts_next_ = true; }
+    // It has seen no other leader since its start: all may have been put back meanwhile.
+    void set_cold(bool cold) { cold_ = cold; }
 
     const RequestStats& requests() const { return *requests_; }
     const ServiceSettings& settings() const { return settings_; }
@@ -59,6 +61,7 @@ private:
     void leadership_changed(bool ready);
     void bootstrap();
     void greet();
+    void serve_early();
     void refuse(const RpcRequest& request) const;
 
     Loop& loop_;
@@ -71,6 +74,7 @@ private:
     std::shared_ptr<Leadership> leadership_;
     DiskRoom disk_;
     bool adopts_next_ = false;
+    bool cold_ = false;
 };
 
 }  // namespace lumeofs::metad

@@ -206,7 +206,7 @@ Status NamespaceService::place_chunks(const RunningPtr& run, wire::ApplyMutation
     const auto* allocate = run->mutation.op.AsAllocate();
     if (!allocate) return Status();
     const auto missing = leader_.state.missing_chunks(
-        InodeId{allocate->ino}, allocate->first, std::min(allocate->count, kMaxChunksPerAllocate));
+        InodeId{allocate->ino}, allocate->first, allocate->count, SessionId{run->mutation.session});
     if (missing.empty()) return Status();
     const ClusterRow cluster = leader_.state.cluster();
     const size_t least = std::max(1u, cluster.min_write_replicas);

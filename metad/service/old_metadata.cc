@@ -8,6 +8,8 @@
 namespace lumeofs::metad {
 namespace {
 constexpr uint32_t kRaisedAtOnce = 200;
+constexpr Nanos kWitnessPatience = 2 * kSecond;
+constexpr uint64_t kLastGeneration = (1u << kGenerationBits) - 1;
 }  // namespace
 
 bool OldMetadata::stops_service() const {
@@ -15,11 +17,17 @@ bool OldMetadata::stops_service() const {
            leader_.directive(Directive::adoption);
 }
 
+bool OldMetadata::awaits_witness() const {
+    return !has_witness_ && !leader_.nodes.empty() &&
+           leader_.loop.now() - leader_.since < kWitnessPatience;
+}
+
 wire::Standing OldMetadata::standing() const {
     return {leader_.state.cluster().generation, leader_.term.value, leader_.state.applied().value};
 }
 
 void OldMetadata::compare(NodeId node, const wire::Standing* obeyed) {
+    has_witness_ = true;
     const wire::Standing own = standing();
     if (obeyed == nullptr || obeyed->generation() < own.generation()) return;
     const uint64_t known = obeyed->term() == own.term() ? own.index() : first_index_;
@@ -47,7 +55,7 @@ void OldMetadata::adopt(std::function<void(Status)> done) {
     if (leader_.directive(Directive::adoption)) return done(Status());
     const DirectiveRow* found = leader_.directive(Directive::outdated);
     const uint64_t last = std::max(standing().generation(), found ? found->amount : 0);
-    if (last >= (1u << kGenerationBits) - 1) {
+    if (last >= kLastGeneration) {
         return done(Status(Errc::conflict, "all 64 generations of this cluster are used up"));
     }
     decide(Directive::adoption, last + 1, std::move(done));
@@ -64,6 +72,10 @@ void OldMetadata::decide(Directive kind, uint64_t generation, std::function<void
 void OldMetadata::tick() {
     const DirectiveRow* adoption = leader_.directive(Directive::adoption);
     if (adoption == nullptr || proposed_ > 0) return;
+    // A chunkd has said since that this generation was begun once before.
+    const DirectiveRow* found = leader_.directive(Directive::outdated);
+    if (found && found->amount >= adoption->amount && found->amount < kLastGeneration)
+        return decide(Directive::adoption, found->amount + 1, {});
     if (adoption->amount > standing().generation()) return begin_generation(adoption->amount);
     // Also sessions that this metadata does not know have leases.
     if (leader_.loop.now() - leader_.since < leader_.settings.client_lease) return;

@@ -29,6 +29,7 @@ public:
 
     // Neither clients nor chunkds are served.
     bool stops_service() const;
+    bool awaits_witness() const;  // for a moment: names are served whatever the chunkds do
     wire::Standing standing() const;
     // Requires: a read barrier since the chunkd has said it; a deposed leader lacks it, too.
     void compare(NodeId node, const wire::Standing* obeyed);
@@ -46,6 +47,7 @@ private:
     const uint64_t first_index_;  // of this term: earlier leaders have applied no more
     int proposed_ = 0;            // commands without an answer
     ChunkId raised_to_;
+    bool has_witness_ = false;
 };
 
 }  // namespace lumeofs::metad

@@ -121,6 +121,12 @@ Tester::Outcome Tester::do_fallocate(int mode) {
     return Outcome::done;
 }
 
+// The kernel checks copies and page faults against the size that it knows, without asking. Another
+// mount may have grown the file.
+void Tester::learn_size() {
+    if (mounts_.size() > 1) check_size(mounts_[now_.mount]);
+}
+
 Tester::Outcome Tester::do_copy() {
     // Source and target must not overlap and the source must lie inside the file.
     if (now_.offset >= size_) {
@@ -129,10 +135,7 @@ Tester::Outcome Tester::do_copy() {
     now_.length = std::min({now_.length, size_ - now_.offset, options_.max_size - now_.target});
     size_t gap = now_.target > now_.offset ? now_.target - now_.offset : now_.offset - now_.target;
     now_.length = std::min(now_.length, gap);
-    // The kernel checks the range against the size that it knows, without asking: another mount may
-    // have grown the file.
-    struct stat known = {};
-    if (mounts_.size() > 1) fstat(mounts_[now_.mount].fd, &known);
+    learn_size();
     size_t have = 0;
     while (have < now_.length) {
         off_t from = at(now_.offset + have);
@@ -157,6 +160,7 @@ Tester::Outcome Tester::do_copy() {
 }
 
 Tester::Outcome Tester::do_map_read() {
+    learn_size();
     if (now_.offset >= size_) {
         return Outcome::done;
     }
@@ -176,6 +180,7 @@ Tester::Outcome Tester::do_map_read() {
 }
 
 Tester::Outcome Tester::do_map_write() {
+    learn_size();
     Mount& mount = mounts_[now_.mount];
     if (now_.offset + now_.length > size_) {
         if (ftruncate(mount.fd, at(now_.offset + now_.length)) != 0) {

@@ -155,6 +155,7 @@ private:
     void plant_damage();
     void compare_all(Mount& mount);
     void check_size(Mount& mount);
+    void learn_size();
     void check_bytes(const uint8_t* found, size_t offset, size_t length, const char* what);
     void check_zero(size_t from, size_t to, const char* what);
     void fill(size_t offset, size_t length);

@@ -6,7 +6,7 @@
 #pragma once
 
 #include <cstdint>
-#include <vector>
+#include <span>
 
 namespace lumeofs::sim {
 
@@ -17,6 +17,6 @@ struct PlantedBug {
     const char* faults;  // as for --faults
 };
 
-const std::vector<PlantedBug>& planted_bugs();
+std::span<const PlantedBug> planted_bugs();
 
 }  // namespace lumeofs::sim

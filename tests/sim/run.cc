@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "tests/sim/checkers.h"
+#include "tests/sim/lockers.h"
 #include "tests/sim/promises.h"
 #include "tests/sim/workload.h"
 #include "tests/world/cluster.h"
@@ -29,6 +30,7 @@ public:
           cluster_(seed, {.chunkds = Trouble::chunkds(seed, wishes)}),
           checkers_(cluster_),
           promises_(cluster_),
+          lockers_(cluster_, seed),
           trouble_(cluster_, checkers_, seed, wishes, shared_, [this](Process& process) {
               client_died(process);
           }) {
@@ -83,6 +85,7 @@ private:
         cluster_.world.run_until(cluster_.world.now() + kStep);
         checkers_.tick();
         promises_.tick();
+        if (shared_.lockers) lockers_.tick();
         if (++steps_ % kStepsOfOperator == 0) trouble_.operate();
         for (size_t client = 0; client < kClients; ++client) {
             const bool started = cluster_.client(client).started;
@@ -125,6 +128,7 @@ private:
     void wind_up() {
         trouble_.heal();
         for (auto& actor : actors_) actor->finish();
+        lockers_.finish();
         const Nanos finish_by = cluster_.world.now() + kFinishBound;
         while (good() && !all_finished()) {
             if (cluster_.world.now() > finish_by) return cluster_.fail("not live: " + unfinished());
@@ -146,16 +150,18 @@ private:
         if (std::string wrong = shared_.history.check(epochs); !wrong.empty()) {
             return cluster_.fail(wrong);
         }
+        lockers_.check_end();
         checkers_.quiet();
     }
 
     bool all_finished() const {
-        return std::all_of(
-            actors_.begin(), actors_.end(), [](const auto& a) { return a->finished(); });
+        return lockers_.unfinished().empty() &&
+               std::all_of(
+                   actors_.begin(), actors_.end(), [](const auto& a) { return a->finished(); });
     }
 
     std::string unfinished() {
-        std::string text;
+        std::string text = lockers_.unfinished();
         for (const auto& actor : actors_) {
             if (!actor->finished()) text += actor->state() + "; ";
         }
@@ -176,6 +182,7 @@ private:
     Cluster cluster_;
     Checkers checkers_;
     Promises promises_;
+    Lockers lockers_;
     Shared shared_;
     Trouble trouble_;
     std::vector<std::unique_ptr<Actor>> actors_;

@@ -97,6 +97,9 @@ private:
     void one_chunkd_away();
     void forged_read();
     void sparse_file();
+    void client_sleeps();
+    void lockers();
+    void only_lockers();
     void sessions_must_live() { cluster_.sessions_must_live = true; }
     void removals_must_be_known() { cluster_.removals_must_be_known = true; }
 

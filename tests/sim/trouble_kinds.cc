@@ -65,6 +65,10 @@ const std::vector<Trouble::Row>& Trouble::kinds() {
         {"only-moves", kAlone, true, &Trouble::only_moves, 0},
         {"no-room", 10, false, &Trouble::no_room, kNoRoom | kEnds},
         {"long-life", 60, true, &Trouble::long_life, 0},
+        {"client-sleeps", 15, false, &Trouble::client_sleeps, kSilence},
+        // Other programs beside the actors, or in their place.
+        {"lockers", 4, true, &Trouble::lockers, 0},
+        {"only-lockers", kAlone, true, &Trouble::only_lockers, 0},
     };
     return all;
 }
@@ -97,6 +101,13 @@ void Trouble::pause_leader() {
     const Nanos time =
         static_cast<Nanos>(random_.between(100, random_.chance(1, 3) ? 40'000 : 5'000));
     if (Process* leader = leading()) hold(*leader, time * kMillisecond);
+}
+
+// For longer than its leases last, or its session. Always the same one: the other goes on.
+void Trouble::client_sleeps() {
+    Process& process = cluster_.client(0);
+    if (!process.vfs || !process.loop || !process.vfs->status().lease_valid) return;
+    hold(process, static_cast<Nanos>(random_.between(6, 8) + 30 * random_.below(2)) * kSecond);
 }
 
 // Sizes wait for a leader while bytes go on to the chunkds; then their client dies.
@@ -217,6 +228,17 @@ void Trouble::one_chunkd_away() {
         case 3: return part({away.id}, others, time, true);
         default: return part(others, {away.id}, time, true);
     }
+}
+
+// They know nothing of ENOSPC.
+void Trouble::lockers() {
+    shared_.lockers = std::ranges::none_of(
+        chosen_, [](const Row* kind) { return (kind->excuses & kNoRoom) != 0; });
+}
+
+void Trouble::only_lockers() {
+    lockers();
+    shared_.actors_rest = true;
 }
 
 void Trouble::sparse_file() {

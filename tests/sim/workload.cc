@@ -173,6 +173,7 @@ void Actor::setup_private() {
 
 void Actor::next() {
     if (!home_) return setup();
+    if (shared_.actors_rest && !finishing_) return done();
     const bool may_private = cluster_.world.now() >= private_from_;
     if (epoch() != op_epoch_) recovering_needed_ = true;
     if (recovering_needed_ && may_private) return recover();
@@ -202,6 +203,7 @@ void Actor::next() {
     const uint64_t pick = random_.between(36, 99);
     const auto name = any_file();
     if (name && aside_.chance(1, 16)) return set_modes(*name);
+    if (name && aside_.chance(1, 16)) return allocate_file(*name);
     if (aside_.chance(1, 10)) return see_mode();
     if (pick < 42 || !name) return create_file();
     if (pick < 62) return write_file(*name);
@@ -379,6 +381,28 @@ void Actor::truncate_file(const std::string& name) {
                     done();
                 }));
         }));
+}
+
+void Actor::allocate_file(const std::string& name) {
+    begin("fallocate");
+    constexpr uint32_t kKeep = client::kFallocateKeepSize, kZero = client::kFallocateZeroRange;
+    constexpr uint32_t kModes[] = {
+        0, kKeep, kZero, kZero | kKeep, client::kFallocatePunchHole | kKeep};
+    const uint32_t mode = kModes[aside_.below(std::size(kModes))];
+    const FilePtr file = names_[name];
+    const uint64_t offset = aside_.below(std::min(kPrivateMax, file->size() + 20'000));
+    const uint64_t end = std::min(kPrivateMax, offset + aside_.between(1, 200'000));
+    const auto opened = want<client::Opened>([=, this](const client::Opened& open) {
+        const uint64_t from = mode > kKeep ? offset : file->size();
+        const uint64_t to = (mode & kKeep) != 0 ? std::min(end, file->size()) : end;
+        if (from < to) file->write(from, Bytes(to - from));
+        vfs().fallocate({}, open.handle, mode, offset + shift_, end - offset, want_ok([=, this] {
+                            close(open.handle, [this] { done(); });
+                        }));
+    });
+    vfs().lookup({}, home_, name, want<client::Attr>([=, this](const client::Attr& attr) {
+                     vfs().open({}, attr.ino, kReadWrite, opened);
+                 }));
 }
 
 void Actor::rename_name(const std::string& name) {

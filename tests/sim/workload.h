@@ -62,6 +62,7 @@ struct Shared {
     uint64_t keep_open = 0;  // of 100 leave their file open
     uint64_t appends = 0;    // of 100 go to the log
     bool behind_hole = false;
+    bool lockers = false, actors_rest = false;
     uint64_t sparse_chunks = 0;  // somebody writes a byte into each of so many, then syncs once
 };
 
@@ -116,6 +117,7 @@ private:
     void write_file(const std::string& name);
     void read_file(const std::string& name);
     void truncate_file(const std::string& name);
+    void allocate_file(const std::string& name);
     void rename_name(const std::string& name);
     void unlink_name(const std::string& name);
     void stat_name(const std::string& name);

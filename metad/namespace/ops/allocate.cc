@@ -108,7 +108,9 @@ Reply allocate(OpContext& ctx, const wire::AllocateT& op) {
     if (Errc e = make_plan(ctx, op, row, &plan); e != Errc::ok) return refuse(ctx, e, row);
 
     if (plan.cut_first) cut_tail(ctx, row);
-    bool changed = plan.cut_first || plan.becomes_chunked || plan.begins_move_out;
+    bool changed =
+        plan.cut_first || plan.becomes_chunked || plan.begins_move_out || op.reserves_tail;
+    if (op.reserves_tail) row.flags |= InodeFlags::kReservesTail;
     if (plan.becomes_chunked) row.is_inline = false;
     for (uint32_t i = 0; i < op.count; ++i) {
         if (live_map(ctx.t, row, op.first + i)) continue;

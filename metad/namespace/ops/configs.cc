@@ -81,6 +81,7 @@ void apply_change(OpContext& ctx, const wire::ConfigChangeT& change, const Chunk
     after.absent = absent;
     if (after.joiner) ctx.t.garbage.remove(after.joiner, after.id);
     ctx.t.chunks.update(before, after);
+    if (generation_of(after.epoch) != generation_of(before.epoch)) cut_behind_end(ctx, after);
 }
 
 }  // namespace

@@ -33,14 +33,14 @@ Errc check_owner_changes(const wire::CallerT& caller,
     return Errc::ok;
 }
 
-// Of an inode that is append-only, the times may be set to now.
+// Of an inode that is append-only, both times together may be set to now.
 Errc check_protection(const wire::CallerT& caller, const wire::SetAttrT& op, const InodeRow& row) {
     if (has(op, Bits::flags)) {
         if ((op.flags & ~InodeFlags::kOfChattr) != 0) return Errc::opnotsupp;
         if (caller.check && caller.uid != 0) return Errc::perm;
     }
     Bits allowed = Bits::flags;
-    if (!row.has(InodeFlags::kImmutable))
+    if (!row.has(InodeFlags::kImmutable) && has(op, Bits::atime_now) == has(op, Bits::mtime_now))
         allowed |= Bits::atime_now | Bits::mtime_now | Bits::kill_suid;
     const bool more = (op.valid & ~static_cast<uint32_t>(allowed)) != 0;
     return more && row.has(InodeFlags::kProtected) ? Errc::perm : Errc::ok;
@@ -54,6 +54,11 @@ Errc check_times(const wire::CallerT& caller, const wire::SetAttrT& op, const In
     return may(caller, row, kMayWrite) ? Errc::ok : Errc::acces;
 }
 
+// Programs give back what they have reserved by a truncate to the size that the file has.
+bool cuts(const InodeRow& row, uint64_t size) {
+    return size < row.size || (size == row.size && row.has(InodeFlags::kReservesTail));
+}
+
 Errc check_size(OpContext& ctx, const wire::SetAttrT& op, const InodeRow& row) {
     if (!has(op, Bits::size)) return Errc::ok;
     if (row.is_dir()) return Errc::isdir;
@@ -64,7 +69,13 @@ Errc check_size(OpContext& ctx, const wire::SetAttrT& op, const InodeRow& row) {
     if (foreign_grower(ctx.t, row.ino, ctx.session)) {
         if (Errc e = can_cut_tail(ctx.t, row); e != Errc::ok) return e;
     }
-    return op.size < row.size ? can_cut(ctx.t, row, op.size) : Errc::ok;
+    return cuts(row, op.size) ? can_cut(ctx.t, row, op.size) : Errc::ok;
+}
+
+void drop_set_id(const wire::CallerT& caller, InodeRow& row) {
+    if (caller.uid == 0 || row.is_dir()) return;
+    row.mode = without_set_id(row.mode);
+    if (!in_group(caller, row.gid)) row.mode &= ~static_cast<uint32_t>(S_ISGID);
 }
 
 void resize_inline(OpContext& ctx, InodeRow& row, uint64_t size) {
@@ -78,8 +89,14 @@ void resize_inline(OpContext& ctx, InodeRow& row, uint64_t size) {
     if (data.empty() && size > kInlineMax && !ctx.t.growers.load(row.ino)) row.is_inline = false;
 }
 
-void resize(OpContext& ctx, InodeRow& row, uint64_t size) {
-    const bool shrinks = size < row.size;
+void resize(OpContext& ctx, InodeRow& row, const wire::SetAttrT& op) {
+    const uint64_t size = op.size;
+    const bool shrinks = cuts(row, size);
+    if (shrinks && op.blocks_left < op.blocks_before) {
+        const auto map = live_map(ctx.t, row, static_cast<uint32_t>(size / kChunkSize));
+        if (map && map->blocks == op.blocks_before)
+            set_blocks(ctx.t, row, map->index, map->chunk, op.blocks_left);
+    }
     if (foreign_grower(ctx.t, row.ino, ctx.session)) {
         // A shrink cuts all that the tail's cut would, unless the file was moving out.
         if (shrinks && !row.is_inline) {
@@ -96,14 +113,14 @@ void resize(OpContext& ctx, InodeRow& row, uint64_t size) {
     set_size(ctx.t, row, size);
     drop_capability(ctx, row);
     row.mtime = FileTime::of(ctx.now_ns);
-    if (ctx.caller.uid != 0) row.mode = without_set_id(row.mode);
+    drop_set_id(ctx.caller, row);
 }
 
 void change_owner(OpContext& ctx, const wire::SetAttrT& op, InodeRow& row) {
+    drop_set_id(ctx.caller, row);
     if (has(op, Bits::uid)) row.uid = op.uid;
     if (has(op, Bits::gid)) row.gid = op.gid;
     if (!row.is_dir()) drop_capability(ctx, row);
-    if (!row.is_dir() && ctx.caller.uid != 0) row.mode = without_set_id(row.mode);
 }
 
 void change_mode(OpContext& ctx, const wire::SetAttrT& op, InodeRow& row) {
@@ -144,7 +161,7 @@ Reply setattr(OpContext& ctx, const wire::SetAttrT& op) {
     if (Errc e = check_times(ctx.caller, op, row); e != Errc::ok) return reply_error(e);
     if (Errc e = check_size(ctx, op, row); e != Errc::ok) return reply_error(e);
 
-    if (has(op, Bits::size)) resize(ctx, row, op.size);
+    if (has(op, Bits::size)) resize(ctx, row, op);
     set_plain(ctx, op, row);
     if (has(op, Bits::atime_now)) row.atime = FileTime::of(ctx.now_ns);
     if (has(op, Bits::mtime_now)) row.mtime = FileTime::of(ctx.now_ns);

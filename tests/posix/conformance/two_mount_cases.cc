@@ -2,6 +2,7 @@
 // Two mounts of one file system (--second DIR): what one has completed, the other sees.
 // On a local file system a bind mount, or the same directory by another path, is the reference.
 #include <fcntl.h>
+#include <sys/mman.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -227,6 +228,35 @@ void append_from_both(int open_flags, int set_flags) {
 void appends_from_both() { append_from_both(O_WRONLY | O_APPEND, O_APPEND); }
 void appends_after_fcntl() { append_from_both(O_RDWR, O_APPEND); }
 
+// Both mounts count in one page, so it moves to and fro. No store is lost, none starves, and the
+// end of the file is true meanwhile.
+void end_is_seen_while_pages_move() {
+    const int fds[2] = {open_or_fail("f", O_RDWR | O_CREAT), open_or_fail(there("f"), O_RDWR)};
+    constexpr off_t kPage = 4096, kEnds = 2;  // the byte that tells them to end
+    expect_ok(ftruncate(fds[0], 2 * kPage), "ftruncate");
+    std::vector<pid_t> pids;
+    for (int side = 0; side < 2; ++side) {
+        pids.push_back(spawn([&] {
+            fstat_of(fds[side]);
+            void* map = mmap(nullptr, kPage, PROT_READ | PROT_WRITE, MAP_SHARED, fds[side], 0);
+            expect(map != MAP_FAILED, "mmap");
+            auto* bytes = static_cast<volatile uint8_t*>(map);
+            for (uint8_t count = 0; bytes[kEnds] == 0;) {
+                expect_eq(count, bytes[side], "what this side has stored last");
+                bytes[side] = ++count;
+                usleep(300);
+            }
+        }));
+    }
+    for (off_t end = 3 * kPage; end < 500 * kPage; end += kPage) {
+        expect_ok(ftruncate(fds[0], end), "ftruncate");
+        usleep(static_cast<useconds_t>(end * 7919 % 6007));  // to any moment of a move
+        expect_eq(end, lseek(fds[1], 0, SEEK_END), "the end there");
+    }
+    pwrite_all(fds[0], "!", kEnds);
+    join_all(pids);
+}
+
 void exclusive_create_from_both() {
     for (int round = 0; round < 100; ++round) {
         std::string name = "n" + std::to_string(round);
@@ -262,6 +292,7 @@ void add_two_mount_cases(Cases& cases) {
                      {"two_mounts/moved_beside_us", moved_beside_us},
                      {"two_mounts/appends_from_both", appends_from_both},
                      {"two_mounts/appends_after_fcntl", appends_after_fcntl},
+                     {"two_mounts/end_is_seen_while_pages_move", end_is_seen_while_pages_move},
                      {"two_mounts/exclusive_create_from_both", exclusive_create_from_both},
                  });
 }

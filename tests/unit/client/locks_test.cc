@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Locks of programs on several mounts.
+#include <ctime>
+
 #include "tests/unit/client/fixture.h"
 
 namespace lumeofs::client_test {
@@ -16,8 +18,11 @@ struct Program {
         const Lock lock{static_cast<uint64_t>(pid), type, from, to, false, pid};
         return begin<Lock>([&](auto done) { mount.vfs->lock(caller, handle, lock, wish, done); });
     }
-    Errc set(LockType type, LockWish wish = LockWish::once) {
-        const Answer answer = ask(type, wish);
+    Errc set(LockType type,
+             LockWish wish = LockWish::once,
+             uint64_t from = 0,
+             uint64_t to = Lock::kEnd) {
+        const Answer answer = ask(type, wish, from, to);
         REQUIRE(mount.turn([&] { return answer->has_value(); }));
         return answer->value().code();
     }
@@ -105,6 +110,132 @@ TEST_CASE("a program that has lost its lock changes nothing until it closes the 
     CHECK(t.a.write(other->handle, 0, {1}).code() == Errc::io);
     ignore(t.a.close(p.handle), "it may say so once more");
     CHECK(t.a.create("guarded").is_ok());
+}
+
+TEST_CASE("an offer that was not taken leaves what the program had [53]") {
+    TwoMounts t;
+    Program p(t.a, t.ino, 1), q(t.b, t.ino, 2);
+    REQUIRE(p.set(LockType::write, LockWish::once, 0, 10) == Errc::ok);
+    REQUIRE(q.set(LockType::read) == Errc::again);  // the lock lease ends
+    t.cluster.traffic.meta.delay_once = kSecond;
+    const Answer weaker = p.ask(LockType::read, LockWish::wait, 5, 20);
+    t.cluster.run_for(10 * kMillisecond);
+    CHECK(q.set(LockType::read, LockWish::once, 5, 10) == Errc::again);
+    t.a.vfs->interrupt(p.op);
+    t.cluster.run_for(2 * kSecond);
+    CHECK(weaker->value().code() == Errc::intr);
+    CHECK(q.set(LockType::read, LockWish::once, 5, 10) == Errc::again);
+    CHECK(q.set(LockType::write, LockWish::once, 11, 20) == Errc::ok);
+}
+
+TEST_CASE("an unlock returns when the leader knows it [54]") {
+    TwoMounts t;
+    Program p(t.a, t.ino, 1), q(t.b, t.ino, 2);
+    REQUIRE(p.set(LockType::write) == Errc::ok);
+    REQUIRE(q.set(LockType::write) == Errc::again);
+    const size_t leader = t.cluster.leader();
+    t.cluster.pause_metad(leader);
+    const Answer unlock = p.ask(LockType::none, LockWish::once);
+    t.cluster.run_for(300 * kMillisecond);
+    REQUIRE(!unlock->has_value());
+    t.cluster.resume_metad(leader);
+    REQUIRE(t.a.turn([&] { return unlock->has_value(); }));
+    CHECK(q.set(LockType::write) == Errc::ok);
+}
+
+TEST_CASE("a yes of the old leader that comes after the Attach does not count") {
+    TwoMounts t;
+    Program q(t.b, t.ino, 2), p(t.a, t.ino, 1);
+    REQUIRE(q.set(LockType::write) == Errc::ok);
+    REQUIRE(p.set(LockType::write) == Errc::again);  // the lock lease ends
+    REQUIRE(q.set(LockType::none) == Errc::ok);
+    t.cluster.traffic.meta.delay_once = 8 * kSecond;
+    const Answer first = p.ask(LockType::write, LockWish::wait);
+    t.cluster.run_for(10 * kMillisecond);
+    t.cluster.pause_metad(t.cluster.leader());
+    REQUIRE(!first->has_value());
+    const Answer second = q.ask(LockType::write, LockWish::wait);
+    t.cluster.run_for(20 * kSecond);
+    CHECK(first->has_value() != second->has_value());
+}
+
+TEST_CASE("a wait ends with its interrupt while no leader answers") {
+    TwoMounts t;
+    Program p(t.a, t.ino, 1), q(t.b, t.ino, 2);
+    t.cluster.kill_metads();
+    const Answer wait = q.ask(LockType::write, LockWish::wait);
+    t.b.vfs->interrupt(q.op);
+    t.cluster.run_for(kMillisecond);
+    CHECK(wait->value().code() == Errc::intr);
+}
+
+TEST_CASE("a circle is seen also if a part of it lies in a file of one mount") {
+    TwoMounts t;
+    const InodeId local = t.a.written("local", {1});
+    Program p(t.a, t.ino, 1), q(t.a, t.ino, 2), elsewhere(t.b, t.ino, 3);
+    Program p_local(t.a, local, 1), q_local(t.a, local, 2);
+    REQUIRE(elsewhere.set(LockType::write, LockWish::once, 1, 1) == Errc::ok);
+    REQUIRE(p.set(LockType::write, LockWish::once, 0, 0) == Errc::ok);
+    REQUIRE(q_local.set(LockType::write) == Errc::ok);
+    p_local.ask(LockType::write, LockWish::wait);
+    q.ask(LockType::write, LockWish::wait, 1, 1);
+    t.cluster.run_for(10 * kMillisecond);
+    CHECK(elsewhere.set(LockType::write, LockWish::wait, 0, 0) == Errc::deadlk);
+}
+
+TEST_CASE("waiters have their turns in order, and courtesy closes no circle") {
+    TwoMounts t;
+    Program p(t.a, t.ino, 1), q(t.b, t.ino, 2), r(t.a, t.ino, 3);
+    REQUIRE(p.set(LockType::read) == Errc::ok);
+    const Answer writer = q.ask(LockType::write, LockWish::wait);
+    t.cluster.run_for(10 * kMillisecond);
+    const Answer reader = r.ask(LockType::read, LockWish::wait);
+    t.cluster.run_for(100 * kMillisecond);
+    REQUIRE(!reader->has_value());
+    bool waits_for_reader = false;
+    SUBCASE("the holder lets go") { REQUIRE(p.set(LockType::none) == Errc::ok); }
+    SUBCASE("the holder waits for the reader") { waits_for_reader = true; }
+    t.cluster.run_for(2 * kSecond);
+    CHECK(reader->has_value() == waits_for_reader);
+    CHECK(writer->has_value() != waits_for_reader);
+}
+
+TEST_CASE("thousands of waiters have their turns [40]") {
+    constexpr uint64_t kWaiters = 3'000;  // their cube would take minutes
+    TwoMounts t;
+    Program p(t.a, t.ino, 1);
+    for (uint64_t i = 0; i < kWaiters; ++i)
+        REQUIRE(p.set(LockType::write, LockWish::once, 2 * i, 2 * i) == Errc::ok);
+    Program q(t.b, t.ino, 2);
+    std::vector<Answer> waits;
+    const std::clock_t began = std::clock();
+    for (uint64_t i = 0; i < kWaiters; ++i)
+        waits.push_back(q.ask(LockType::write, LockWish::wait, 2 * i, 2 * i));
+    t.cluster.run_for(kSecond);
+    t.cluster.change_leader();
+    REQUIRE(p.set(LockType::none) == Errc::ok);
+    t.cluster.run_for(10 * kSecond);
+    for (const Answer& one : waits) REQUIRE(one->value().is_ok());
+    CHECK(std::clock() - began < 30 * CLOCKS_PER_SEC);
+}
+
+TEST_CASE("a lock stays when its file is taken from a mount that was away") {
+    TwoMounts t;
+    Program p(t.a, t.ino, 1);
+    REQUIRE(p.set(LockType::write) == Errc::ok);
+    REQUIRE(t.a.write(p.handle, 0, {2}).is_ok());
+    t.a.cut_off();
+    t.cluster.change_leader();
+    Program q(t.b, t.ino, 2);
+    const Answer wait = q.ask(LockType::write, LockWish::wait);
+    t.a.join_again();
+    t.cluster.run_for(10 * kSecond);
+    REQUIRE(t.a.write(p.handle, 0, {3}).code() == Errc::io);
+    REQUIRE(!wait->has_value());
+    SUBCASE("until its unlock") { CHECK(p.set(LockType::none) == Errc::ok); }
+    SUBCASE("until its close") { ignore(t.a.close(p.handle), "EIO"); }
+    t.cluster.run_for(kSecond);
+    CHECK(wait->value().is_ok());
 }
 
 TEST_CASE("no two programs are told yes, and nobody waits for ever") {

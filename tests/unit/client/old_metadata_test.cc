@@ -89,4 +89,30 @@ TEST_CASE("a group that goes on from its last disk begins a new generation") {
     CHECK(t.contents(t.later) == t.bytes);
 }
 
+TEST_CASE("what was appended after the adopted state does not show in a hole") {
+    PutBack t;
+    const HandleId file = t.a.open(t.kept)->handle;
+    REQUIRE(t.a.write(file, t.bytes.size(), t.bytes).is_ok());
+    REQUIRE(t.a.close(file).is_ok());
+    t.back();
+    REQUIRE(t.is_old());
+    REQUIRE(t.cluster.admin({"POST", "/raft/adopt", {{"lost", true}}}).is_ok());
+    REQUIRE(!t.is_old());
+    REQUIRE(t.a.truncate(t.kept, 2 * t.bytes.size()).is_ok());
+    CHECK(*t.a.read(t.a.open(t.kept)->handle, t.bytes.size(), 100) == Bytes(100));
+}
+
+TEST_CASE("a mount that is quicker than the chunkds is not served by old metadata") {
+    PutBack t;
+    t.cluster.kill_chunkds();
+    t.back();
+    const auto made =
+        begin<Attr>([&](auto done) { t.a.vfs->mkdir({}, kRootInode, "d", 0755, done); });
+    t.cluster.leader();
+    t.cluster.run_for(1'200 * kMillisecond);
+    t.cluster.start_chunkd(0);
+    CHECK(t.is_old());
+    CHECK(!made->has_value());
+}
+
 }  // namespace lumeofs::client_test

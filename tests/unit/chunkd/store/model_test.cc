@@ -7,12 +7,20 @@
 namespace lumeofs::store {
 namespace {
 
+void check_count(StoreFixture& f, ChunkId id) {
+    uint64_t bytes = *f.store->used_blocks(id) * kBlockSize;
+    const auto extents = f.store->extents(id, 0, kChunkSize, true);
+    for (const Extent& one : *extents) bytes -= one.length;
+    REQUIRE(bytes == 0);
+}
+
 void check_all(StoreFixture& f, const std::map<ChunkId, ChunkModel>& model) {
     for (const auto& [id, chunk] : model) {
         auto found = f.get(id, 0, kEnd);
         REQUIRE_MESSAGE(found.is_ok(), found.status().to_string());
         REQUIRE(*found == chunk.bytes);
         REQUIRE(f.store->meta(id)->length == chunk.length);
+        check_count(f, id);
     }
     REQUIRE(f.store->chunk_count() == model.size());
 }
@@ -39,6 +47,7 @@ void run_model(uint64_t seed, int steps) {
             const Status status = f.apply(change.record, change.data);
             REQUIRE_MESSAGE(status.is_ok(), status.to_string());
             model.at(id).apply(change.record, change.data);
+            check_count(f, id);
         } else if (what < 90) {
             const uint64_t offset = random.below(kEnd);
             const uint64_t length = random.below(kEnd - offset);
@@ -66,7 +75,7 @@ void run_model(uint64_t seed, int steps) {
     }
     check_all(f, model);
     uint64_t used = 0;
-    for (const auto& [id, chunk] : model) used += *f.store->allocated_bytes(id);
+    for (const auto& [id, chunk] : model) used += *f.store->used_blocks(id) * kBlockSize;
     REQUIRE(f.store->checkpoint_now().is_ok());
     while (*f.store->purge_trash(INT64_MAX, 100, {}) > 0) f.loop.run();
     f.loop.run();

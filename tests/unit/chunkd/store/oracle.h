@@ -23,6 +23,7 @@ struct ChunkModel {
             length = std::max(length, record.offset + record.length);
         } else if (record.kind == RecordKind::zero) {
             std::fill(at(record.offset), at(record.offset + record.length), uint8_t{0});
+            if (record.reserves) length = std::max(length, record.offset + record.length);
         } else if (record.kind == RecordKind::truncate) {
             if (record.length < bytes.size()) std::fill(at(record.length), bytes.end(), uint8_t{0});
             length = std::min(length, record.length);
@@ -39,10 +40,11 @@ struct Change {
 inline Change random_change(Prng& random, uint64_t end, StoreFixture& f, ChunkId chunk) {
     Change change;
     const uint64_t what = random.below(20);
-    const RecordKind kind = what < 15   ? RecordKind::data
+    const RecordKind kind = what < 12   ? RecordKind::data
                             : what < 18 ? RecordKind::zero
                                         : RecordKind::truncate;
     change.record = f.named(chunk, kind);
+    change.record.reserves = kind == RecordKind::zero && what < 15;
     if (kind == RecordKind::truncate) {
         change.record.length = random.below(end);
         return change;

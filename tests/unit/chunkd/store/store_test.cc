@@ -65,7 +65,7 @@ TEST_CASE_FIXTURE(Opened, "one batch of the loop costs one sync") {
 
 TEST_CASE_FIXTURE(Opened, "holes read as zeros and say so; zero and truncate make them") {
     REQUIRE(put(kA, 0, pattern(64 << 10, 1)).is_ok());
-    CHECK(*store->allocated_bytes(kA) == 64 << 10);
+    CHECK(*store->used_blocks(kA) == 16);
     REQUIRE(zero(kA, 4096, 8192).is_ok());
     auto data = store->read(kA, 0, 16 << 10);
     CHECK(data->hole == std::vector<bool>{false, true, true, false});

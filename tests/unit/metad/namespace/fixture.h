@@ -187,7 +187,8 @@ public:
         op.ino = ino;
         op.truncate_generation = attr(ino).truncate_generation;
         for (uint32_t index : indexes) {
-            op.written.emplace_back(sm->chunk_at(InodeId{ino}, index)->id.value, 1, wire::WriteName());
+            op.written.emplace_back(
+                sm->chunk_at(InodeId{ino}, index)->id.value, 1, wire::WriteName());
             op.blocks.push_back(kBlocksPerChunk);
         }
         REQUIRE(mutate(op).errc == 0);

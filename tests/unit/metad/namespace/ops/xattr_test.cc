@@ -1,4 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
+#include "common/base/acl.h"
 #include "tests/unit/metad/namespace/fixture.h"
 
 namespace lumeofs::metad {
@@ -70,6 +71,28 @@ TEST_CASE("xattr: names, sizes and namespaces that are refused") {
     CHECK_ERRC(fs.set("trusted.t"), perm);
     CHECK_ERRC(fs.get("trusted.t"), nodata);
     CHECK_ERRC(fs.set("user.z"), acces);
+}
+
+TEST_CASE("acl: a default that is there when a file is made beats the umask [58]; modes agree") {
+    WithFile fs;
+    fs.caller.umask = 077;
+    CHECK(fs.make(kRoot, "before", S_IFREG | 0666).attr->mode == (S_IFREG | 0600));
+    wire::SetXattrT set;
+    set.ino = kRoot;
+    set.name = kDefaultAclName;
+    set.value = {2, 0, 0, 0};
+    for (uint8_t tag : Bytes{1, 2, 4, 16, 32})  // all rights for owner, user 9, group, mask, others
+        set.value.insert(set.value.end(), {tag, 0, 7, 0, 9, 0, 0, 0});
+    REQUIRE(fs.mutate(set).errc == 0);
+    fs.f = fs.make(kRoot, "after", S_IFREG | 0666).attr->ino;
+    CHECK(fs.attr(fs.f).mode == (S_IFREG | 0666));
+    wire::SetAttrT chmod;
+    chmod.ino = fs.f;
+    chmod.valid = static_cast<uint32_t>(wire::SetAttrBits::mode);
+    for (chmod.mode = 0; chmod.mode <= 0777; ++chmod.mode) {
+        REQUIRE(fs.mutate(chmod).errc == 0);
+        REQUIRE(Acl::parse(fs.get(std::string(kAclName)).data)->mode() == chmod.mode);
+    }
 }
 
 TEST_CASE("xattr: very many of a freed file go in steps [40]") {

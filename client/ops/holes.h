@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+// Holes: where a file has none of its data. Only the chunkds know that to the block: lseek asks
+// them, and so does a truncate that cuts a chunk with holes, for st_blocks.
+// single-thread: the loop.
+#pragma once
+
+#include "client/chunk_client.h"
+#include "client/flusher.h"
+#include "client/meta_client.h"
+#include "client/ops/attributes.h"
+
+namespace lumeofs::client {
+
+class Holes {
+public:
+    Holes(OwnLoop& loop,
+          MetaClient& meta,
+          ChunkClient& chunks,
+          Inodes& inodes,
+          Flusher& flusher,
+          Attributes& attributes)
+        : loop_(loop),
+          meta_(meta),
+          chunks_(chunks),
+          inodes_(inodes),
+          flusher_(flusher),
+          attributes_(attributes) {}
+
+    void lseek(const Caller& caller,
+               const HandlePtr& file,
+               uint64_t offset,
+               Seek what,
+               Done<uint64_t> done);
+    // Adds to `cut` how many blocks it leaves. If the chunkds do not say so soon, metad takes the
+    // most that can be left.
+    using Counted = std::function<void(const SetAttrs&)>;
+    void count_left(const Caller& caller, InodeId ino, const SetAttrs& cut, const Counted& done);
+
+private:
+    struct Window;
+
+    void seek_in(const Caller& caller,
+                 const HandlePtr& file,
+                 uint64_t offset,
+                 Seek what,
+                 const std::shared_ptr<const Window>& window,
+                 Done<uint64_t> done);
+    void count_in(const wire::ChunkGrantT& grant, const SetAttrs& cut, const Counted& done);
+
+    OwnLoop& loop_;
+    MetaClient& meta_;
+    ChunkClient& chunks_;
+    Inodes& inodes_;
+    Flusher& flusher_;
+    Attributes& attributes_;
+};
+
+}  // namespace lumeofs::client
