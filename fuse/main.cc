@@ -229,6 +229,9 @@ Status stop_client(RealLoop& loop, client::Vfs& vfs, Nanos patience) {
 
 int run(const MountOptions& options) {
     init_log(options.log);
+    // As for every file system, mount(8) says nothing when all goes well.
+    if (!options.foreground && options.log.file.empty() && options.log.level == LogLevel::info)
+        set_log_level(LogLevel::warn);
     raise_file_limit();
     sigset_t signals;
     sigemptyset(&signals);
