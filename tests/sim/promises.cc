@@ -7,6 +7,8 @@
 #include <utility>
 
 #include "metad/consensus/driver.h"
+#include "metad/service/leader.h"
+#include "metad/service/metad_service.h"
 
 namespace lumeofs::sim {
 
@@ -23,6 +25,12 @@ constexpr Nanos kLearnsOfIt = 120 * kSecond;  // until it knows that its session
 constexpr Nanos kAnswer = 60 * kSecond;       // a new leader may wait for sessions that are silent
 constexpr Nanos kData = 20 * kSecond;
 constexpr Nanos kBetween = kSecond / 2;
+
+bool is_disconnected(metad::MetadServer* server, SessionId id) {
+    metad::Leader* leader = server ? server->service().leader() : nullptr;
+    const metad::LiveSession* session = leader ? leader->session(id) : nullptr;
+    return session != nullptr && !session->peer;
+}
 
 }  // namespace
 
@@ -84,7 +92,10 @@ void Promises::touch(Watched& watched, const Process& client, Nanos now) {
     // The session goes on, without the files that others wanted meanwhile [GUARANTEES].
     const bool missed = (cut || client.loop->paused()) && now - leads_since_ < kNewLeader &&
                         now - std::max(watched.out_since, leads_since_) > kMissed;
-    if (missed) watched.may_lose_until = now + kLearnsOfIt;
+    // So it does when a client is out of touch and its connection ends: it looks like a dead one.
+    const bool seems_dead = watched.out_since != 0 && now - watched.out_since > kMissed &&
+                            is_disconnected(cluster_.leader(), SessionId{watched.session});
+    if (missed || seems_dead) watched.may_lose_until = now + kLearnsOfIt;
     if (watched.out_since != 0 && now - watched.out_since > kSilent) {
         watched.may_end_until = now + kLearnsOfIt;
     }
