@@ -18,8 +18,8 @@ namespace lumeofs::chunkd {
 namespace {
 
 std::unique_ptr<wire::Standing> obeyed_by(const NodeIdentity& node) {
-    const auto [generation, term, index] = node.obeyed();
-    return std::make_unique<wire::Standing>(generation, term, index);
+    const auto [generation, term, index, reign] = node.obeyed();
+    return std::make_unique<wire::Standing>(generation, term, index, reign);
 }
 
 }  // namespace
@@ -96,7 +96,8 @@ Status ChunkdServer::start() {
     };
     on.on_beat = [this](const wire::HeartbeatReplyT& reply) {
         if (const auto& told = reply.standing)
-            identity_->obey({told->generation(), told->term(), told->index()}, env_.loop.now());
+            identity_->obey({told->generation(), told->term(), told->index(), told->reign()},
+                            env_.loop.now());
         duties_->on_beat(reply);
     };
     on.on_beat_lost = [this] { duties_->on_beat_lost(); };

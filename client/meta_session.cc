@@ -227,7 +227,12 @@ void MetaClient::on_probe(size_t at, uint64_t number, bool attach, Nanos sent, R
     if (code == Errc::not_leader) {
         search_.hint = metads_.learn(answer.reply.leader, answer.reply.leader_address);
     }
-    if (code == Errc::unavailable || code == Errc::busy) search_.hint = at;
+    if (code == Errc::unavailable || code == Errc::busy) {
+        search_.hint = at;
+        const std::string why(answer.status.text());
+        if (why != std::exchange(search_.refusal, why))
+            LFS_LOG(info, "{} is not ready: {}", metads_.address(at), why);
+    }
     // Two that send us to each other (an election is under way) must not keep us running in a
     // circle.
     const bool elsewhere = search_.hint && *search_.hint != at;

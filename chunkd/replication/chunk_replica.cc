@@ -173,7 +173,9 @@ void ChunkReplica::told_reached(const WriteName& reached, Epoch goes_on) {
         return lead->recovery().settle();
     }
     const bool confirms = role() == Role::member && copy_.whole() && !copy_.confirmed();
-    if (confirms && copy_.applied() >= confirmation_.reached()) confirmed();
+    // Adopted metadata does not know how far the chunk had got [18].
+    const bool knows = generation_of(reached.epoch) == generation_of(config().epoch);
+    if (confirms && knows && copy_.applied() >= confirmation_.reached()) confirmed();
 }
 
 void ChunkReplica::told_full() {

@@ -77,6 +77,8 @@ Status LocalCopy::adopt(const Configuration& config, StatusDone done) {
         }
         LFS_TRY(status);
     }
+    // Adopted metadata may name a member that had been taken out since [18].
+    if (generation_of(config.epoch) != generation_of(config_.epoch)) confirmed_ = false;
     Configuration before = std::exchange(config_, config);
     const bool was_complete = complete_;
     if (before.joiner == host_.self() && config.is_member(host_.self())) complete_ = true;

@@ -115,7 +115,8 @@ Status NodeIdentity::join_cluster(uint64_t high, uint64_t low) {
 
 void NodeIdentity::obey(const Standing& standing, Nanos now) {
     obeyed_ = std::max(obeyed_, standing);
-    const bool same_leader = obeyed_[0] == saved_[0] && obeyed_[1] == saved_[1];
+    const bool same_leader =
+        obeyed_[0] == saved_[0] && obeyed_[1] == saved_[1] && obeyed_[3] == saved_[3];
     if (same_leader && now - saved_at_ < kMinute) return;
     saved_at_ = now;
     save_obeyed();
@@ -135,7 +136,7 @@ Result<NodeId> NodeIdentity::parse(const Result<Bytes>& file) {
     const int fields = std::sscanf(text.c_str(),
                                    "format %" SCNu32 "\nnode %" SCNu64 "\nuuid %" SCNu64 " %" SCNu64
                                    "\ncluster %" SCNu64 " %" SCNu64 "\nobeyed %" SCNu64 " %" SCNu64
-                                   " %" SCNu64 "\n",
+                                   " %" SCNu64 " %" SCNu64 "\n",
                                    &revision,
                                    &owner,
                                    &uuid_high,
@@ -144,7 +145,8 @@ Result<NodeId> NodeIdentity::parse(const Result<Bytes>& file) {
                                    &cluster_low,
                                    &obeyed_[0],
                                    &obeyed_[1],
-                                   &obeyed_[2]);
+                                   &obeyed_[2],
+                                   &obeyed_[3]);
     const size_t end = std::min(text.rfind("sum "), text.size());
     if (std::sscanf(text.c_str() + end, "sum %" SCNu64 "\n", &sum) != 1 ||
         checksum(as_view(std::string_view(text).substr(0, end))) != sum) {

@@ -4,7 +4,7 @@
 // subdirectory `store` of each data directory to itself.)
 //
 // File `chunkd.identity`, text: "format" with kRevision, "node N", "uuid HIGH LOW", "cluster HIGH
-// LOW" (0 0 until the first registration), "obeyed GENERATION TERM INDEX" (not before the first
+// LOW" (0 0 until the first registration), "obeyed" and a Standing (not before the first
 // heartbeat), "sum" with the XXH3-64 of the lines before, one per
 // line, decimal.
 // There is a second one, `chunkd.identity.copy`: if one is lost or damaged the other one counts.
@@ -40,7 +40,7 @@ public:
     Status join_cluster(uint64_t high, uint64_t low);
     // The newest standing of the metadata that a leader has told: metad/service/old_metadata.h.
     // That of a new leader is written at once, a later one of the same leader now and then.
-    using Standing = std::array<uint64_t, 3>;  // generation, term, index
+    using Standing = std::array<uint64_t, 4>;  // generation, term, index, reign
     const Standing& obeyed() const { return obeyed_; }
     void obey(const Standing& standing, Nanos now);
     void save_obeyed();

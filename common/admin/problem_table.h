@@ -45,7 +45,7 @@ inline constexpr ProblemKind kProblemKinds[] = {
      Severity::critical,
      Concern::service,
      "The chunkds are here, but no copy has all that was written: disks were emptied, or put "
-     "back to an earlier state.",
+     "back to an earlier state. Or `raft adopt` has brought back the names of deleted files.",
      "Reading and writing these files waits, and then gives EIO.",
      "Bring back a disk that had them: they serve again by themselves. Else delete the files "
      "(`lumeofs chunks --state lost`) and restore them."},
@@ -81,9 +81,8 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "All programs wait. Nothing is changed or deleted on the chunkds.",
      "Stop all metads, bring their newer data_dirs back, and start them: nothing is lost. If those "
      "are gone, `lumeofs raft adopt --lost` goes on from this state. Names and sizes are then as "
-     "they were: files made since are gone, those deleted or cut since may have lost that data, "
-     "and open files give "
-     "EIO."},
+     "they were: files made since are gone, those deleted since are CHUNKS_LOST, what was cut "
+     "off since reads as zeros, and open files give EIO."},
     {"METAD_DOWN",
      Severity::warning,
      Concern::service,

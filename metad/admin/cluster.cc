@@ -164,9 +164,13 @@ void cluster_config(Office& at, const ApiRequest&, const ApiDone& done) {
 }
 
 void own_health(Here& here, const ApiRequest&, const ApiDone& done) {
-    const bool serving = static_cast<bool>(here.consensus.leader());
+    const bool led = static_cast<bool>(here.consensus.leader());
+    const bool serving = led && !here.state.has_directive(Directive::outdated, {});
     done({serving ? 200 : 503,
-          {{"status", serving ? "ok" : "no_leader"},
+          {{"status",
+            serving ? "ok"
+            : led   ? "metadata_old"
+                    : "no_leader"},
            {"node_id", metad_name(here.self())},
            {"serving", serving},
            {"release", LUMEO_VERSION}}});

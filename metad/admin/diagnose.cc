@@ -37,7 +37,7 @@ size_t count_zones(const Facts& facts, NodeId without) {
 // --- chunkds -------------------------------------------------------------------------------------
 
 std::string impact_of_absence(const Facts& facts, const ChunkdFacts& node) {
-    std::string text = format("in all {} of {} with too few copies",
+    std::string text = format("the cluster has {} of {} with too few copies",
                               chunks_text(facts, facts.count.all_short()),
                               facts.chunks);
     if (node.waited_for > 0 && facts.chunkds_online() >= facts.wanted)
@@ -193,7 +193,8 @@ void look_at_chunks(const Facts& facts, Problems& found) {
             {"CHUNKS_LOST",
              "",
              count_text(facts.lost_chunks, "chunk") + " of which no node has all that was written",
-             {{"bring back a disk that had them; the files", "lumeofs chunks --state lost"}},
+             {{"bring back a disk that had them; the files", "lumeofs chunks --state lost"},
+              {"if no such disk is left, delete and restore", "lumeofs rm FILE"}},
              "",
              facts.lost_chunks,
              facts.lost_files});

@@ -5,6 +5,7 @@
 #include "metad/admin/paths.h"
 #include "metad/service/copy_checks.h"
 #include "metad/service/mover.h"
+#include "metad/service/old_metadata.h"
 #include "metad/service/session_service.h"
 
 namespace lumeofs::metad {
@@ -216,7 +217,7 @@ Facts gather(const LeaderParts& at,
     facts.group.leader = leader.consensus.leader();
     facts.leader_disk = leader.disk;
     facts.metadata_old = leader.directive(Directive::outdated) != nullptr;
-    facts.adopting = leader.directive(Directive::adoption) != nullptr;
+    facts.adopting = at.old.is_adopting();
     facts.group_has_room = leader.consensus.has_room();
     const auto& silences = leader.consensus.figures().silences;
     facts.leaders_fall_silent =

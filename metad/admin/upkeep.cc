@@ -139,9 +139,7 @@ void ask_about_garbage(Office& at, const ApiRequest& request, const ApiDone& don
                           at.leader.guarded([=, &at](const std::vector<ApiAnswer>& answers) {
                               Json out = garbage_json(at, answers);
                               if (request.arguments["now"].flag()) {
-                                  out.set("message",
-                                          "metadata that is put back to an earlier state will not "
-                                          "find the data of deleted files");
+                                  out.set("message", "the data of deleted files is gone for good");
                               }
                               done({request.is_order() ? 202 : 200, out});
                           }));

@@ -128,6 +128,13 @@ struct GarbageRow {
     Epoch epoch;
 };
 
+// The commands of one leadership. Metads that were put back count terms and entries a second time,
+// but they never draw the same id [18].
+struct Reign {
+    uint64_t id = 0;
+    uint64_t last_command = 0;  // its log index
+};
+
 struct ClusterRow {
     uint64_t cluster_id_high = 0;
     uint64_t cluster_id_low = 0;

@@ -264,6 +264,12 @@ std::vector<NodeRow> ClusterReads::nodes() { return tables().nodes.all(); }
 std::optional<NodeRow> ClusterReads::node(NodeId node) { return tables().nodes.load(node); }
 uint64_t ClusterReads::nodes_version() const { return tables().state.nodes_version; }
 std::vector<DirectiveRow> ClusterReads::directives() { return tables().directives.all(); }
+Reign ClusterReads::reign() const { return tables().state.reign; }
+bool ClusterReads::has_applied(const Reign& so_far) {
+    return so_far.last_command <= (so_far.id == reign().id
+                                       ? reign().last_command
+                                       : tables().state_row.last_command_of(so_far.id));
+}
 bool ClusterReads::has_directive(wire::DirectiveKind kind, NodeId node) {
     return tables().directives.has(kind, node);
 }

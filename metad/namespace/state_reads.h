@@ -151,7 +151,9 @@ public:
     bool is_bootstrapped() const;
     ClusterRow cluster() const;
     Totals totals() const;
-    Nanos last_now_ns() const;  // of the last command
+    Nanos last_now_ns() const;              // of the last command
+    Reign reign() const;                    // likewise
+    bool has_applied(const Reign& so_far);  // this very history has these commands
 
 protected:
     ~ClusterReads() = default;

@@ -7,12 +7,16 @@ StateTable::StateTable(Db& db)
     : select_(db, "SELECT * FROM state WHERE id=1"),
       replace_(db,
                "INSERT INTO state VALUES(1,?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11,?12,?13,?14,?15,?16,"
-               "?17,?18,?19,?20,?21,?22,?23) ON CONFLICT(id) DO UPDATE SET applied=?1, now_ns=?2,"
+               "?17,?18,?19,?20,?21,?22,?23,?24,?25) ON CONFLICT(id) DO UPDATE SET applied=?1, "
+               "now_ns=?2,"
                " history=?3, inode_counter=?4, chunk_counter=?5, session_counter=?6,"
                " cleanup_counter=?7, incarnation=?8, last_fence=?9, nodes_version=?10,"
                " bootstrapped=?11, cluster_high=?12, cluster_low=?13, generation=?14,"
                " default_replicas=?15, min_write_replicas=?16, inodes=?17, chunks=?18, bytes=?19,"
-               " inline_bytes=?20, garbage=?21, under_replicated=?22, sessions=?23") {}
+               " inline_bytes=?20, garbage=?21, under_replicated=?22, sessions=?23,"
+               " reign=?24, last_command=?25"),
+      select_reign_(db, "SELECT last_command FROM reign WHERE id=?1"),
+      insert_reign_(db, "INSERT OR REPLACE INTO reign VALUES(?1,?2)") {}
 
 bool StateTable::load(State* state) {
     Statement::Cursor row = select_.start();
@@ -41,6 +45,8 @@ bool StateTable::load(State* state) {
     state->totals.garbage = row.u64(++column);
     state->totals.under_replicated = row.u64(++column);
     state->totals.sessions = row.u64(++column);
+    state->reign.id = row.u64(++column);
+    state->reign.last_command = row.u64(++column);
     return true;
 }
 
@@ -67,7 +73,16 @@ void StateTable::save(const State& state) {
                  state.totals.inline_bytes,
                  state.totals.garbage,
                  state.totals.under_replicated,
-                 state.totals.sessions);
+                 state.totals.sessions,
+                 state.reign.id,
+                 state.reign.last_command);
+}
+
+void StateTable::save_ended(const Reign& reign) { insert_reign_.run(reign.id, reign.last_command); }
+
+uint64_t StateTable::last_command_of(uint64_t ended_reign) {
+    Statement::Cursor row = select_reign_.start(ended_reign);
+    return row.next() ? row.u64(0) : 0;
 }
 
 }  // namespace lumeofs::metad

@@ -3,6 +3,7 @@
 //
 // It is kept in memory as `State` and saved once per batch, in the batch's transaction. After a
 // failed commit memory and disk differ; nothing is answered any more then (see db.h).
+// Reigns that have ended are kept beside it for ever: a row for each election.
 // single-thread: the metad loop.
 #pragma once
 
@@ -15,6 +16,7 @@ struct State {
     uint64_t applied = 0;
     Nanos now_ns = 0;
     uint64_t history = 0;
+    Reign reign;                 // of the last command
     uint64_t inode_counter = 0;  // last ones given
     uint64_t chunk_counter = 0;
     uint64_t session_counter = 0;
@@ -59,15 +61,21 @@ public:
         " default_replicas INTEGER,"
         " min_write_replicas INTEGER, inodes INTEGER, chunks INTEGER, bytes INTEGER,"
         " inline_bytes INTEGER, garbage INTEGER, under_replicated INTEGER,"
-        " sessions INTEGER)";
+        " sessions INTEGER, reign INTEGER, last_command INTEGER)";
+    static constexpr const char* kCreateReigns =
+        "CREATE TABLE reign(id INTEGER PRIMARY KEY, last_command INTEGER)";
     explicit StateTable(Db& db);
     // False if there is no row.
     bool load(State* state);
     void save(const State& state);
+    void save_ended(const Reign& reign);
+    uint64_t last_command_of(uint64_t ended_reign);  // 0: there was no such reign
 
 private:
     Statement select_;
     Statement replace_;
+    Statement select_reign_;
+    Statement insert_reign_;
 };
 
 }  // namespace lumeofs::metad

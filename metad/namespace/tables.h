@@ -35,6 +35,7 @@ inline constexpr const char* kCreateStatements[] = {
     NodeTable::kCreate,
     DirectiveTable::kCreate,
     ChunkTable::kCreateOverfull,
+    StateTable::kCreateReigns,
 };
 // An older database is brought up to date when it is opened.
 struct Upgrade {
@@ -49,6 +50,9 @@ inline constexpr Upgrade kUpgrades[] = {
     // A chunk counts as full until it is written to.
     {8, "ALTER TABLE map ADD blocks INTEGER DEFAULT 16384"},
     {8, "UPDATE inode SET blocks=(" LFS_BLOCKS_OF_LIVE_ROWS " AND m.ino=inode.ino) WHERE chunks>0"},
+    {8, "ALTER TABLE state ADD reign INTEGER DEFAULT 0"},
+    {8, "ALTER TABLE state ADD last_command INTEGER DEFAULT 0"},
+    {8, StateTable::kCreateReigns},
 };
 
 // Table and what its rows are ordered by.
@@ -74,6 +78,7 @@ inline constexpr TableOrder kDigestOrder[] = {
     {"fence", "number"},
     {"node", "id"},
     {"directive", "kind, node, word"},
+    {"reign", "id"},
 };
 
 // Indexes over all rows of a table, with what makes their order unique.

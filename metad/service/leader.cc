@@ -95,6 +95,7 @@ int64_t Leader::cluster_time() {
 void Leader::propose_raw(wire::CommandOpUnion op, std::function<void(Result<Bytes>)> done) {
     wire::CommandT command;
     command.now_ns = cluster_time();
+    if (state.reign().id != reign) command.reign = reign;
     command.op = std::move(op);
     consensus.propose(wire::encode<wire::Command>(command), guarded(std::move(done)));
 }

@@ -137,6 +137,7 @@ public:
     Prng prng;
     const Nanos since;  // when this leadership began
     const Term term;
+    const uint64_t reign = prng.fork("reign").next() | 1;
     Nanos listens_since = since;  // to chunkds: their silence counts from here
 
     Complaints complaints;

@@ -9,6 +9,7 @@ namespace lumeofs::metad {
 namespace {
 constexpr uint32_t kRaisedAtOnce = 200;
 constexpr Nanos kWitnessPatience = 2 * kSecond;
+constexpr Nanos kComeBack = 3 * kBeat;
 constexpr uint64_t kLastGeneration = (1u << kGenerationBits) - 1;
 }  // namespace
 
@@ -22,31 +23,35 @@ bool OldMetadata::awaits_witness() const {
            leader_.loop.now() - leader_.since < kWitnessPatience;
 }
 
+bool OldMetadata::is_adopting() const {
+    return leader_.directive(Directive::adoption) || leader_.loop.now() < adopting_until_;
+}
+
 wire::Standing OldMetadata::standing() const {
-    return {leader_.state.cluster().generation, leader_.term.value, leader_.state.applied().value};
+    const Reign last = leader_.state.reign();
+    return {leader_.state.cluster().generation, leader_.term.value, last.last_command, last.id};
 }
 
 void OldMetadata::compare(NodeId node, const wire::Standing* obeyed) {
     has_witness_ = true;
     const wire::Standing own = standing();
     if (obeyed == nullptr || obeyed->generation() < own.generation()) return;
-    const uint64_t known = obeyed->term() == own.term() ? own.index() : first_index_;
+    // A chunkd takes no orders of a lower term either.
     if (obeyed->generation() == own.generation() && obeyed->term() <= own.term() &&
-        obeyed->index() <= known) {
+        leader_.state.has_applied({obeyed->reign(), obeyed->index()})) {
         return;
     }
     const DirectiveRow* found = leader_.directive(Directive::outdated);
     if (proposed_ > 0 || (found && found->amount >= obeyed->generation())) return;
     LFS_LOG(error,
-            "{} has obeyed generation {}, term {}, entry {}; this leader began with generation {}, "
-            "term {}, entry {}: {}",
+            "{} has obeyed generation {}, term {}, entry {}, which this leader (generation {}, "
+            "term {}) does not have: {}",
             chunkd_name(node),
             obeyed->generation(),
             obeyed->term(),
             obeyed->index(),
             own.generation(),
             own.term(),
-            first_index_,
             kRefusal);
     decide(Directive::outdated, obeyed->generation(), {});
 }
@@ -128,6 +133,7 @@ void OldMetadata::raise_epochs() {
 void OldMetadata::step(wire::CommandOpUnion op) {
     // The chunkds were kept out. They are not dead, and their chunks are not to be moved.
     leader_.listens_since = leader_.loop.now();
+    adopting_until_ = leader_.loop.now() + kComeBack;
     ++proposed_;
     leader_.propose(std::move(op), [this](const Result<wire::MetaReplyT>& reply) {
         --proposed_;

@@ -3,8 +3,8 @@
 //
 // Such metads would give the ids of chunks again, and name epochs that the chunkds have left
 // behind. So each chunkd keeps the newest Standing that it has obeyed on its disks, and says it
-// with each beat. A leader that lacks it is *outdated*, and serves nobody. That is a directive:
-// later elections raise the term and the index, and would hide it.
+// with each beat. A leader that lacks its command is *outdated*, however far it has got since, and
+// serves nobody. That is a directive: the next leader may not hear that chunkd.
 //
 // People bring the right disks back, or they order the *adoption* of what there is:
 //   1. a new generation begins, in front of all ids, epochs and incarnations;
@@ -24,12 +24,12 @@ public:
     static constexpr const char* kRefusal =
         "the metads have an earlier state than the cluster had: `lumeofs status` says what helps";
 
-    OldMetadata(Leader& leader, SessionService& sessions)
-        : leader_(leader), sessions_(sessions), first_index_(leader.state.applied().value) {}
+    OldMetadata(Leader& leader, SessionService& sessions) : leader_(leader), sessions_(sessions) {}
 
     // Neither clients nor chunkds are served.
     bool stops_service() const;
     bool awaits_witness() const;  // for a moment: names are served whatever the chunkds do
+    bool is_adopting() const;     // and until the chunkds have had the time to come back
     wire::Standing standing() const;
     // Requires: a read barrier since the chunkd has said it; a deposed leader lacks it, too.
     void compare(NodeId node, const wire::Standing* obeyed);
@@ -44,10 +44,10 @@ private:
 
     Leader& leader_;
     SessionService& sessions_;
-    const uint64_t first_index_;  // of this term: earlier leaders have applied no more
-    int proposed_ = 0;            // commands without an answer
+    int proposed_ = 0;  // commands without an answer
     ChunkId raised_to_;
     bool has_witness_ = false;
+    Nanos adopting_until_ = 0;
 };
 
 }  // namespace lumeofs::metad

@@ -102,6 +102,39 @@ TEST_CASE("what was appended after the adopted state does not show in a hole") {
     CHECK(*t.a.read(t.a.open(t.kept)->handle, t.bytes.size(), 100) == Bytes(100));
 }
 
+TEST_CASE("old metadata is found out however far it has got without the chunkds") {
+    PutBack t;
+    t.cluster.kill_chunkds();
+    t.back();
+    for (int i = 0; i < 200; ++i) t.a.written("small" + std::to_string(i), {1});
+    for (int i = 0; i < 5; ++i) t.cluster.change_leader();
+    for (size_t i = 0; i < Cluster::kChunkds; ++i) t.cluster.start_chunkd(i);
+    CHECK(t.is_old());
+    CHECK(t.cluster.admin({"GET", "/health"}).status == 503);
+}
+
+TEST_CASE("a member that had been taken out shows nothing old under adopted metadata") {
+    for (size_t stale = 0; stale < Cluster::kChunkds; ++stale) {
+        CAPTURE(stale);
+        PutBack t;
+        t.cluster.kill_chunkd(stale);
+        const Bytes newer = pattern(2, t.bytes.size());
+        const HandleId file = t.a.open(t.kept)->handle;
+        REQUIRE(t.a.write(file, 0, newer).is_ok());
+        REQUIRE(t.a.close(file).is_ok());
+        t.back();
+        t.cluster.start_chunkd(stale);
+        REQUIRE(t.is_old());
+        REQUIRE(t.cluster.admin({"POST", "/raft/adopt", {{"lost", true}}}).is_ok());
+        REQUIRE(!t.is_old());
+        for (uint64_t seed = 20; seed < 28; ++seed) {  // each asks a member of its choice
+            TestClient reader(t.cluster, seed);
+            reader.start();
+            REQUIRE(*reader.read(reader.open(t.kept, 0)->handle, 0, newer.size()) == newer);
+        }
+    }
+}
+
 TEST_CASE("a mount that is quicker than the chunkds is not served by old metadata") {
     PutBack t;
     t.cluster.kill_chunkds();
