@@ -148,9 +148,15 @@ private:
         existed_ = old.is_ok();
         if (path_.ends_with('/') || (old && S_ISDIR(old->mode))) return Status(Errc::isdir);
         if (old && !may_replace_) return Status(Errc::exist);
-        const std::string hidden = fmt::format(
-            "{}/.lumeofs-upload-{:016x}", path_.substr(0, path_.rfind('/')), system_random());
-        LFS_ASSIGN(handle_, use_.fs->create(hidden, old ? old->mode & 0777 : 0644));
+        const std::string directory = path_.substr(0, path_.rfind('/'));
+        LFS_ASSIGN(const client::Attr above, use_.fs->find(directory));
+        // The hidden file could be neither renamed nor removed.
+        if ((above.flags & InodeFlags::kProtected) != 0) return Status(Errc::perm);
+        const std::string hidden =
+            fmt::format("{}/.lumeofs-upload-{:016x}", directory, system_random());
+        // The mode of a file with an ACL has the mask where its group's rights would be.
+        const uint32_t kept = old && (old->flags & InodeFlags::kAcl) != 0 ? 0700 : 0777;
+        LFS_ASSIGN(handle_, use_.fs->create(hidden, old ? old->mode & kept : 0644));
         hidden_ = hidden;
         return ok_status();
     }
