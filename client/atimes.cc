@@ -27,8 +27,8 @@ void Atimes::read(const Attr& attr) {
 
 void Atimes::lay_over(Attr* attr) const {
     const auto found = attr ? touched_.find(attr->ino) : touched_.end();
-    if (found == touched_.end() || attr->atime < found->second.seen) return;
-    attr->atime = std::max(attr->atime, found->second.atime);
+    if (found != touched_.end() && found->second.counts(attr->atime, attr->ctime_ns))
+        attr->atime = found->second.atime;
 }
 
 void Atimes::tell() {

@@ -26,16 +26,13 @@ public:
     void tell();
 
 private:
-    struct Touch {
-        FileTime seen, atime;
-    };
     void told(const wire::TouchT& op);
 
     MetaClient& meta_;
     KnownNames& names_;
     Inodes& inodes_;
     const ClientOptions& options_;
-    std::map<InodeId, Touch> touched_;  // until the leader has it
+    std::map<InodeId, AtimeMove> touched_;  // until the leader has it
     bool telling_ = false;
     Timer timer_;
 };

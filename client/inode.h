@@ -7,6 +7,7 @@
 #pragma once
 
 #include <deque>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -62,12 +63,17 @@ struct KernelPages {
         DataRange locked;  // pages that are empty until it is answered
         StatusDone go;
     };
+    struct Passing {
+        uint64_t offset = 0;
+        Buffer data;
+    };
     Lease lease = Lease::none;
     Phase phase = Phase::open;
     Nanos since = 0;
     bool asking = false;
     uint64_t void_grants = 0;
-    uint32_t reading = 0;
+    std::map<uint64_t, Task> reading;  // each can be begun anew
+    std::map<uint64_t, Passing> passing;
     std::vector<Request> held;
     std::vector<Task> gone;    // wait until the kernel has none
     std::optional<Attr> told;  // when its size was raised last
@@ -153,6 +159,7 @@ struct Handle {
     InodeId ino;
     uint32_t flags = 0;  // OpenMode
     HandleId id = 0;
+    int32_t opener = 0;  // pid
     bool writer = false;
     bool cached = false;  // reads go through the kernel's pages
     // How many failures of write-back an fsync has told, and how many a write has shown.

@@ -43,7 +43,7 @@ public:
     HandleId open_handle(HandlePtr handle);
     HandlePtr handle(HandleId id) const;  // null if unknown
     void close_handle(HandleId id) { handles_.erase(id); }
-    size_t handles() const { return handles_.size(); }
+    const std::map<HandleId, HandlePtr>& handles() const { return handles_; }
 
     // --- requests that cross
     void begin_create() { ++creates_; }

@@ -8,14 +8,25 @@
 
 namespace lumeofs::client {
 namespace {
+
 constexpr Nanos kUnlockPatience = 2 * kSecond;
+
+// A lock may also take the place of others, or cut one in two.
+bool fits(const std::vector<Lock>& held, size_t asked, const Lock& lock) {
+    if (held.size() + asked + 2 <= kMaxLocksPerFile) return true;
+    std::vector<Lock> after = held;
+    set_lock(after, lock);
+    return after.size() + asked <= std::max<size_t>(kMaxLocksPerFile, held.size());
+}
+
 }  // namespace
 
 // --- for programs
 
 void Locks::ask(const Caller& caller, InodeId ino, Lock lock, LockWish wish, Done<Lock> done) {
     File& file = files_[ino];
-    if (file.held.size() + file.asked.size() >= kMaxLocksPerFile) return done(Errc::nolck);
+    const bool takes_room = wish != LockWish::test && !fits(file.held, file.asked.size(), lock);
+    if (takes_room || file.asked.size() >= kMaxLocksPerFile) return done(Errc::nolck);
     lock.since_ns = meta_.cluster_now();
     if (lock.flock) {
         // As Linux: the shared lock goes first, or two who both want more would wait for ever.
@@ -24,7 +35,8 @@ void Locks::ask(const Caller& caller, InodeId ino, Lock lock, LockWish wish, Don
         });
         if (waits(wish)) wish = LockWish::wait_blindly;
     } else if (const Lock* obstacle = find_obstacle(file.held, lock); obstacle && !waits(wish)) {
-        return wish == LockWish::test ? done(*obstacle) : done(Errc::again);
+        return wish == LockWish::test ? done(*find_obstacle(merged(file.held), lock))
+                                      : done(Errc::again);
     }
     if (waits(wish) && caller.op != 0) waiting_[caller.op] = ino;
     file.asked[++last_number_] = {caller, lock, wish, std::move(done)};
@@ -34,12 +46,8 @@ void Locks::ask(const Caller& caller, InodeId ino, Lock lock, LockWish wish, Don
 void Locks::unlock(InodeId ino, const Lock& range, const StatusDone& done) {
     const auto file = files_.find(ino);
     if (file == files_.end() || !weakens(file->second.held, range)) return done(Status());
-    std::vector<Lock> left = file->second.held;
-    set_lock(left, range);
-    // One is cut in two.
-    if (left.size() > std::max<size_t>(kMaxLocksPerFile, file->second.held.size()))
-        return done(Status(Errc::nolck));
-    file->second.held = std::move(left);
+    if (!fits(file->second.held, 0, range)) return done(Status(Errc::nolck));
+    set_lock(file->second.held, range);
     changed(ino, [done] { done(Status()); });
 }
 
@@ -136,7 +144,7 @@ wire::LocksT Locks::declaration(InodeId ino, const File& file) const {
     said.serial = file.declaring;
     said.void_grants = void_grants_;
     said.closing = loop_.now() < file.closing_until;
-    for (const Lock& one : file.held) said.held.push_back(row_of(one));
+    for (const Lock& one : merged(file.held)) said.held.push_back(row_of(one));
     for (const auto& [number, one] : file.asked)
         said.asked.emplace_back(number, row_of(one.lock), static_cast<uint8_t>(one.wish));
     return said;
@@ -261,7 +269,7 @@ uint64_t Locks::declare(std::vector<wire::OpenRecordT>& opens) {
 
 void Locks::drop_held(InodeId ino) {
     for (const Lock& one : std::exchange(files_[ino].held, {})) {
-        if (planted_bug("client.lost_lock_forgotten") || !lost_.add(one)) continue;
+        if (planted_bug("client.lost_lock_forgotten") || !lost_.add(ino, one)) continue;
         LFS_LOG(error,
                 "process {} has lost its lock on inode {}: it gets EIO for all changes until it "
                 "closes that file",

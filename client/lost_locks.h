@@ -3,37 +3,43 @@
 //
 // No signal can tell them, and the data that a lock guards is often in another file. So such a
 // process, and its descendants, change nothing on this mount until the locked file is closed: they
-// get Errc::io [56 paused under a lock]. single-thread: the loop.
+// get Errc::io [56 paused under a lock].
+//
+// A lock of an open file outlives the process that took it: flock(1) ends at once, and its shell
+// goes on. Then its heirs count: the opener of that file, and whoever has the file open without
+// having opened it. single-thread: the loop.
 #pragma once
 
-#include <algorithm>
 #include <set>
 
-#include "client/types.h"
+#include "client/inodes.h"
 
 namespace lumeofs::client {
 
 class LostLocks {
 public:
-    explicit LostLocks(const ClientOptions& options) : options_(options) {}
+    LostLocks(const ClientOptions& options, const Inodes& inodes)
+        : options_(options), inodes_(inodes) {}
 
-    bool add(const Lock& lock) { return lost_.emplace(lock.handle, lock.pid).second; }
-    void closed(HandleId handle) {
-        std::erase_if(lost_, [handle](const auto& one) { return one.first == handle; });
+    bool add(InodeId ino, const Lock& lock) {
+        return lost_.insert({lock.handle, lock.pid, ino}).second;
     }
-    Status check(int32_t pid, HandleId through = 0) const {
-        const bool lost = std::ranges::any_of(lost_, [&](const auto& one) {
-            if (one.first == through) return true;
-            if (pid == 0) return false;
-            return pid == one.second ||
-                   (options_.belongs_to && options_.belongs_to(pid, one.second));
-        });
-        return lost ? Status(Errc::io, "this program has lost a lock") : Status();
-    }
+    void closed(HandleId handle);
+    Status check(int32_t pid, HandleId through = 0) const;
 
 private:
+    struct Lost {
+        HandleId handle;
+        int32_t pid;
+        InodeId ino;
+        auto operator<=>(const Lost&) const = default;
+    };
+    bool belongs_to(int32_t pid, int32_t process) const;
+    bool inherits(int32_t pid, const Lost& lock) const;
+
     const ClientOptions& options_;
-    std::set<std::pair<HandleId, int32_t>> lost_;
+    const Inodes& inodes_;
+    std::set<Lost> lost_;
 };
 
 }  // namespace lumeofs::client

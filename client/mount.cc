@@ -44,7 +44,7 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
       stop_timer_(loop),
       tracker(loop,
               {options_.interrupt_patience, options_.soft ? options_.timeo : 0, options_.is_dying}),
-      lost_locks(options_),
+      lost_locks(options_, inodes_),
       locks(loop_, meta_, lost_locks, options_),
       pages(loop_, meta_, inodes_, leases_, flusher_),
       attributes(meta_, known_names_, inodes_, leases_, flusher_, atimes_),
@@ -52,7 +52,7 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
       files(loop, meta_, known_names_, inodes_, leases_, attributes, locks, pages),
       names(meta_, known_names_, inodes_, attributes, files),
       reader(meta_, chunks_, options_),
-      writer(meta_, leases_, flusher_, reader, lost_locks),
+      writer(meta_, leases_, flusher_, reader, pages, lost_locks),
       space(known_names_, chunks_, leases_, flusher_, attributes, reader, lost_locks),
       holes(loop_, meta_, chunks_, inodes_, flusher_, attributes) {}
 
@@ -199,7 +199,7 @@ ClientStatus Mount::status() const {
     status.leader = meta_.leader_address();
     status.lease_valid = meta_.lease_valid();
     status.open_inodes = inodes_.all().size();
-    status.open_handles = inodes_.handles();
+    status.open_handles = inodes_.handles().size();
     status.dirty_bytes = flusher_.dirty_bytes();
     status.cached_bytes = cache_budget_->bytes();
     for (const auto& [ino, inode] : inodes_.all()) {

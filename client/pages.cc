@@ -13,37 +13,35 @@ using Phase = KernelPages::Phase;
 constexpr Nanos kPagesKept = 2 * kMillisecond;
 constexpr Nanos kLastUse = kMillisecond / 2;  // from the answer to a read until its pages go
 constexpr Nanos kSweepPatience = 10 * kMillisecond;
-constexpr Nanos kCleanPatience = kSecond;
+constexpr Nanos kReadPatience = kSecond;
 
 void serve_held(KernelPages& pages, const Status& status = {}) {
     for (const KernelPages::Request& one : std::exchange(pages.held, {})) one.go(status);
 }
 
-void tell_gone(KernelPages& pages) {
-    for (const Task& gone : std::exchange(pages.gone, {})) gone();
-}
-
 std::vector<DataRange> all_but_held(const KernelPages& pages) {
-    std::vector<DataRange> held = {{kFileSizeLimit, 0}}, ranges;
+    std::vector<DataRange> held;
     for (const KernelPages::Request& one : pages.held) held.push_back(one.locked);
-    std::ranges::sort(held, {}, &DataRange::offset);
-    uint64_t from = 0;
-    for (const DataRange& one : held) {
-        if (from < one.offset) ranges.push_back({from, one.offset - from});
-        from = std::max(from, one.end());
-    }
-    return ranges;
+    return all_but(std::move(held), {0, kFileSizeLimit});
 }
 
 }  // namespace
 
 // --- getting them
 
-void Pages::begin_read(const InodePtr& inode, DataRange range, StatusDone go) {
-    inode->pages.held.push_back({range, [inode, go = std::move(go)](const Status& status) {
-                                     ++inode->pages.reading;
-                                     go(status);
-                                 }});
+void Pages::read(const InodePtr& inode,
+                 DataRange range,
+                 const Fetch& fetch,
+                 const Done<ReadData>& done) {
+    const auto go = [=, this](const Status& status) {
+        if (!status.is_ok()) return done(status);
+        const uint64_t number = ++last_number_;
+        inode->pages.reading[number] = [=, this] { read(inode, range, fetch, done); };
+        fetch([=](Result<ReadData> data) {
+            if (inode->pages.reading.erase(number) > 0) done(std::move(data));
+        });
+    };
+    inode->pages.held.push_back({range, go});
     advance(inode);
 }
 
@@ -58,6 +56,21 @@ void Pages::begin_write(const InodePtr& inode, StatusDone go) {
 void Pages::end_write(const Inode& inode, DataRange range) {
     const bool kept = inode.has_pages_alone() && inode.pages.phase != Phase::sweeping;
     if (!kept && range.length >= kBlockSize) forget_(inode.ino, {range}, [] {});
+}
+
+Done<uint64_t> Pages::pass(const InodePtr& inode,
+                           KernelPages::Passing write,
+                           DataRange old,
+                           Done<uint64_t> done) {
+    if (inode->pages.lease == Under::none) return done;
+    const uint64_t number = ++last_number_;
+    inode->pages.passing[number] = std::move(write);
+    return [=, this](const Result<uint64_t>& written) {
+        drop_(inode->ino, {old}, [=] {
+            inode->pages.passing.erase(number);
+            done(written);
+        });
+    };
 }
 
 void Pages::opened(const InodePtr& inode, bool still_right, const std::function<void(bool)>& go) {
@@ -140,10 +153,15 @@ void Pages::on_recall(const wire::RecallT& recall) {
     });
 }
 
+void Pages::collect_stores(InodeId ino, const Task& done) {
+    const InodePtr inode = inodes_.find(ino);
+    inode && inode->may_store() ? take_back(inode, done) : done();
+}
+
 void Pages::write_back(const InodePtr& inode, const Task& done) {
     if (!inode->lease.transient()) return done();
-    const Task flush = [=, this] { flusher_.flush(inode, [done](const Status&) { done(); }); };
-    inode->may_store() ? take_back(inode, flush) : flush();
+    collect_stores(inode->ino,
+                   [=, this] { flusher_.flush(inode, [done](const Status&) { done(); }); });
 }
 
 void Pages::on_read_leases_gone() {
@@ -191,14 +209,13 @@ void Pages::take_back(const InodePtr& inode, Task gone) {
 void Pages::close(const InodePtr& inode, Nanos patience) {
     KernelPages& pages = inode->pages;
     pages.phase = Phase::closing;
-    if (pages.reading == 0)
-        return loop_.at(loop_.now() + kLastUse, [=, this] { sweep(inode, patience); });
-    // A read may wait long for its chunkds. Clean pages do not keep others waiting with it.
+    // A read may wait long for its chunkds. Nobody waits with it: it begins anew, and is held.
     const Nanos waited = loop_.now() - pages.since;
-    if (waited > kCleanPatience && inode->opens.mappers == 0) {
-        stale_.insert(inode.get());
-        tell_gone(pages);
+    if (waited > kReadPatience) {
+        for (const auto& [number, again] : std::exchange(pages.reading, {})) again();
     }
+    if (pages.reading.empty())
+        return loop_.at(loop_.now() + kLastUse, [=, this] { sweep(inode, patience); });
     loop_.after(std::clamp(waited / 8, kLastUse, kSweepPatience),
                 [=, this] { close(inode, patience); });
 }
@@ -209,10 +226,11 @@ void Pages::sweep(const InodePtr& inode, Nanos patience) {
     watch(inode, state, patience);
     forget_(inode->ino, all_but_held(inode->pages), [=, this] {
         loop_.cancel(state->timer);
-        if (state->spoiled) return close(inode, std::min(2 * patience, kCleanPatience));
+        if (state->spoiled) return close(inode, std::min(2 * patience, kReadPatience));
         inode->pages.lease = Under::none;
         inode->pages.phase = Phase::open;
-        tell_gone(inode->pages);
+        inode->pages.passing.clear();
+        for (const Task& gone : std::exchange(inode->pages.gone, {})) gone();
         if (stale_.erase(inode.get()) > 0 && stale_.empty()) {
             for (const Task& go : std::exchange(wait_for_fresh_, {})) go();
         }

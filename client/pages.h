@@ -16,6 +16,10 @@
 //
 // A read that comes during a sweep may stop it [57 the recall waits for a read]. If the sweep does
 // not end soon the reads are served, and it is repeated.
+//
+// A write *passes* the pages if its handle is direct. The kernel may read the page just before, a
+// program store beside those bytes, and the page go back over them [62 an old page goes back]. So
+// until its old pages are gone the write is unanswered, and lies over each page that goes back.
 // single-thread: the loop.
 #pragma once
 
@@ -28,17 +32,31 @@ public:
     Pages(OwnLoop& loop, MetaClient& meta, Inodes& inodes, Leases& leases, Flusher& flusher)
         : loop_(loop), meta_(meta), inodes_(inodes), leases_(leases), flusher_(flusher) {}
 
-    void set_kernel(ForgetPages forget) { forget_ = std::move(forget); }
+    void set_kernel(ForgetPages sweep, ForgetPages drop) {
+        forget_ = std::move(sweep);
+        drop_ = std::move(drop);
+    }
 
-    // Around a read into pages, and a write through them. An error says why there is no lease.
-    void begin_read(const InodePtr& inode, DataRange range, StatusDone go);
-    void end_read(Inode& inode) { --inode.pages.reading; }
+    // A read into pages. It may be fetched more than once. An error may say why there is no lease.
+    using Fetch = std::function<void(Done<ReadData>)>;
+    void read(const InodePtr& inode,
+              DataRange range,
+              const Fetch& fetch,
+              const Done<ReadData>& done);
+    // Around a write through them.
     void begin_write(const InodePtr& inode, StatusDone go);
     void end_write(const Inode& inode, DataRange range);
+    // A write past them is taken in. Its answer goes through the result, and so after `old` pages.
+    Done<uint64_t> pass(const InodePtr& inode,
+                        KernelPages::Passing write,
+                        DataRange old,
+                        Done<uint64_t> done);
 
     // A handle was opened. `go` is told whether pages from before may stay.
     void opened(const InodePtr& inode, bool still_right, const std::function<void(bool)>& go);
 
+    // What programs have stored so far comes here as writes.
+    void collect_stores(InodeId ino, const Task& done);
     // Before a write lock ends. Other mounts that have the file open count on its stores as on
     // shared memory, also if this one dies.
     void write_back(const InodePtr& inode, const Task& done);
@@ -77,7 +95,8 @@ private:
     Inodes& inodes_;
     Leases& leases_;
     Flusher& flusher_;
-    ForgetPages forget_;
+    ForgetPages forget_, drop_;
+    uint64_t last_number_ = 0;  // of reads, and of writes that pass
     uint64_t read_lease_ends_ = 0;
     std::set<const Inode*> stale_;  // until their sweeps end
     std::vector<Task> wait_for_fresh_;

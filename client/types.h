@@ -50,11 +50,11 @@ struct Caller {
     uint32_t uid = 0;
     uint32_t gid = 0;
     uint32_t umask = 0;
-    int32_t pid = 0;               // of the program, or of its thread
-    std::vector<uint32_t> groups;  // with `check`, and where setgid may go
+    int32_t pid = 0;                    // of the program, or of its thread
+    std::vector<uint32_t> groups = {};  // with `check`, and where setgid may go
     bool check = false;
     OpId op = 0;
-    FatePtr fate;                                            // set by Vfs
+    FatePtr fate = {};                                       // set by Vfs
     bool (*has_group)(int32_t pid, uint32_t gid) = nullptr;  // beside `gid`; it is slow
 
     bool waits() const { return is_waited_for(fate); }
@@ -172,12 +172,16 @@ enum class Seek : uint8_t { data, hole };
 enum class Append : uint8_t { as_opened, no, yes };
 // What is durable before a write is answered: O_DSYNC, O_SYNC.
 enum class Sync : uint8_t { none, data, all };
+// A program writes past the kernel's pages or through them; or the kernel writes a page back.
+enum class Way : uint8_t { past_pages, through_pages, of_page };
 
 struct DataRange {
     uint64_t offset = 0;
     uint64_t length = 0;
     uint64_t end() const { return offset + length; }
 };
+// The parts of `whole` that are not taken. Those that are taken lie in it, and may overlap.
+std::vector<DataRange> all_but(std::vector<DataRange> taken, DataRange whole);
 
 // The kernel is to write back and forget its pages in these ranges; `done` comes on the loop.
 using ForgetPages =
@@ -210,6 +214,8 @@ struct ClientOptions {
     std::function<bool(int32_t pid)> is_dying;  // unset: whoever is signalled dies
     // Is the caller a thread of this process, or of a descendant? Unset: if the numbers are equal.
     std::function<bool(int32_t pid, int32_t process)> belongs_to;
+    // Has the caller, or one of his ancestors, a descriptor of the file? Unset: no.
+    std::function<bool(int32_t pid, InodeId ino)> has_open;
     // Does he wait for a lock of his process, not of an open file? Unset: yes.
     std::function<bool(int32_t pid)> waits_as_process;
     std::function<Atime(bool directory)> atime = [](bool) { return Atime::never; };

@@ -56,8 +56,11 @@ void change_lock(
         });
     }
     if (!waits(wish)) done = mount.tracker.track<Lock>(caller, "lock", ino, std::move(done));
-    mount.locks.ask(caller, ino, lock, wish, [&mount, done](const Result<Lock>& told) {
-        told ? mount.pages.when_fresh([=] { done(told); }) : done(told);
+    mount.locks.ask(caller, ino, lock, wish, [=, &mount](const Result<Lock>& told) mutable {
+        if (!told || wish == LockWish::test) return done(told);
+        if (waits(wish)) done = mount.tracker.track<Lock>(caller, "lock", ino, std::move(done));
+        has_begun(caller.fate);  // only its death ends this wait: the program has the lock
+        mount.pages.when_fresh([=] { done(told); });
     });
 }
 
@@ -209,10 +212,14 @@ void Vfs::setattr(
     Caller caller, InodeId ino, HandleId handle, const SetAttrs& attrs, Done<Attr> done) {
     done = mount_->tracker.track<Attr>(caller, "setattr", ino, std::move(done));
     const HandlePtr file = mount_->handle(handle);
-    mount_->holes.count_left(caller, ino, attrs, [=, this](const SetAttrs& counted) {
+    const auto set = [=, this](const SetAttrs& counted) {
         if (file && file->inode && file->inode->lost) return done(Errc::io);
+        if (Status may = mount_->lost_locks.check(caller.pid); !may.is_ok()) return done(may);
         if (caller.waits()) mount_->attributes.setattr(caller, ino, counted, done);
-    });
+    };
+    // A flag of chattr(1) would refuse the stores that were made before it.
+    if (attrs.flags) return mount_->pages.collect_stores(ino, [=] { set(attrs); });
+    mount_->holes.count_left(caller, ino, attrs, set);
 }
 
 void Vfs::statfs(Caller caller, InodeId ino, Done<StatFs> done) {
@@ -289,14 +296,15 @@ void Vfs::write(Caller caller,
                 Done<uint64_t> done,
                 Append append,
                 Sync sync,
-                bool through_pages) {
+                Way way) {
     const HandlePtr file = mount_->handle(handle);
     if (!file || file->is_dir() || !file->writer) return done(Errc::badf);
+    // The kernel may name a bystander, who only closes or syncs the file.
+    if (way == Way::of_page) caller = {.op = caller.op};
     done = mount_->tracker.track<uint64_t>(caller, "write", file->ino, std::move(done));
-    const DataRange pages{offset, data.size()};
     const bool opened_so = (file->flags & OpenMode::kAppend) != 0;
     const bool as_opened = append == Append::as_opened || planted_bug("client.append_as_opened");
-    if (as_opened ? opened_so : append == Append::yes) offset = kAtEnd;
+    const WriteJob job{offset, std::move(data), way, as_opened ? opened_so : append == Append::yes};
     if (sync != Sync::none) {
         done = [=, this, done = std::move(done)](Result<uint64_t> written) {
             if (!written.is_ok()) return done(std::move(written));
@@ -306,20 +314,14 @@ void Vfs::write(Caller caller,
             mount_->writer.fsync(caller, file, sync == Sync::data, std::move(synced));
         };
     }
-    if (!through_pages)
-        return mount_->writer.write(caller, file, offset, std::move(data), std::move(done));
+    if (way != Way::through_pages) return mount_->writer.write(caller, file, job, std::move(done));
     auto ended = [=, this](const Result<uint64_t>& written) {
         done(written);
-        mount_->pages.end_write(*file->inode, pages);
+        mount_->pages.end_write(*file->inode, {offset, job.data.size()});
     };
     mount_->pages.begin_write(file->inode, [=, this](const Status& status) {
-        status.is_ok() ? mount_->writer.write(caller, file, offset, data, ended) : ended(status);
+        status.is_ok() ? mount_->writer.write(caller, file, job, ended) : ended(status);
     });
-}
-
-bool Vfs::writes_past_pages(HandleId handle) const {
-    const HandlePtr file = mount_->handle(handle);
-    return file && file->writer && !file->cached && file->inode->opens.cached > 0;
 }
 
 void Vfs::reads_through_pages(HandleId handle) {
@@ -399,7 +401,9 @@ void Vfs::copy_file_range(Caller caller,
 
 // --- the kernel's pages
 
-void Vfs::set_kernel(ForgetPages forget) { mount_->pages.set_kernel(std::move(forget)); }
+void Vfs::set_kernel(ForgetPages sweep, ForgetPages drop) {
+    mount_->pages.set_kernel(std::move(sweep), std::move(drop));
+}
 
 uint64_t Vfs::size_to_raise(const Attr& attr) { return mount_->pages.size_to_raise(attr); }
 
@@ -411,13 +415,10 @@ void Vfs::read_pages(Caller caller, HandleId handle, DataRange range, Done<ReadD
     if (file->writer && !file->cached &&
         (file->inode->shown().flags & InodeFlags::kAppendOnly) != 0)
         return done(Errc::acces);
-    auto ended = [this, file, done = std::move(done)](Result<ReadData> data) {
-        mount_->pages.end_read(*file->inode);
-        done(std::move(data));
+    const auto fetch = [=, this](Done<ReadData> fetched) {
+        mount_->reader.read(caller, file, range, std::move(fetched));
     };
-    mount_->pages.begin_read(file->inode, range, [=, this](const Status& status) {
-        status.is_ok() ? mount_->reader.read(caller, file, range, ended) : ended(status);
-    });
+    mount_->pages.read(file->inode, range, fetch, done);
 }
 
 // --- locks
@@ -440,9 +441,12 @@ void Vfs::lock(Caller caller, HandleId handle, Lock lock, LockWish wish, Done<Lo
     mount_->pages.write_back(file->inode, [go] { go(Status()); });
 }
 
-void Vfs::unlock_process(HandleId handle, uint64_t owner, const std::function<void()>& done) {
+void Vfs::close_descriptor(const Caller& caller, HandleId handle, uint64_t owner, StatusDone done) {
     const HandlePtr file = mount_->handle(handle);
-    file ? mount_->locks.descriptor_closed(file->ino, handle, owner, done) : done();
+    if (!file) return done(Status(Errc::badf));
+    flush(caller, handle, [=, this](const Status& flushed) {
+        mount_->locks.descriptor_closed(file->ino, handle, owner, [=] { done(flushed); });
+    });
 }
 
 // --- directories

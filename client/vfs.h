@@ -131,10 +131,8 @@ public:
                Done<uint64_t> done,
                Append append = Append::as_opened,
                Sync sync = Sync::none,
-               bool through_pages = false);
-    // The kernel may have pages of the file, for other handles, that this one does not change.
-    bool writes_past_pages(HandleId handle) const;
-    // The kernel does so in spite of Opened::written_past.
+               Way way = Way::past_pages);
+    // The kernel reads through its pages in spite of Opened::written_past.
     void reads_through_pages(HandleId handle);
     // close(2): everything dirty is written and committed, so that the next open elsewhere sees it.
     void flush(Caller caller, HandleId handle, StatusDone done);
@@ -161,7 +159,9 @@ public:
                          Done<uint64_t> done);
 
     // --- the kernel's pages (pages.h) -------------------------------------------------------
-    void set_kernel(ForgetPages forget);  // before any request is about pages
+    // Before any request is about pages. `sweep` ends when the kernel has obeyed; `drop` is for
+    // the answer to a write, and may give up.
+    void set_kernel(ForgetPages sweep, ForgetPages drop);
     void read_pages(Caller caller, HandleId handle, DataRange range, Done<ReadData> done);
     uint64_t size_to_raise(const Attr& attr);
 
@@ -169,8 +169,9 @@ public:
     // Type none unlocks. A test answers the lock that is in the way, or one of type none. A wait
     // has no time-out, and ends at once with an interrupt.
     void lock(Caller caller, HandleId handle, Lock lock, LockWish wish, Done<Lock> done);
-    // A process closes one descriptor of the handle: its locks of fcntl(2) on the file end.
-    void unlock_process(HandleId handle, uint64_t owner, const std::function<void()>& done);
+    // A process closes one descriptor of the handle: flush(), and then its locks of fcntl(2) on the
+    // file end.
+    void close_descriptor(const Caller& caller, HandleId handle, uint64_t owner, StatusDone done);
 
     // --- directories ------------------------------------------------------------------------
     void opendir(const Caller& caller, InodeId ino, Done<HandleId> done);

@@ -2,10 +2,13 @@
 #include "fuse/callers.h"
 
 #include <fcntl.h>
+#include <algorithm>
 #include <csignal>
-#include <cstdint>
+#include <filesystem>
 #include <fstream>
+#include <set>
 #include <sstream>
+#include <vector>
 
 namespace lumeofs::fusefs {
 namespace {
@@ -35,6 +38,40 @@ bool has_ended(pid_t pid) {
     return (flags & kExiting) != 0;
 }
 
+// The process of a thread, its parent, and so on; but for init.
+std::vector<pid_t> line_of(pid_t pid) {
+    std::vector<pid_t> processes;
+    while (pid > 1 && processes.size() < 64) {
+        std::ifstream status = about(pid, "status");
+        pid = 0;
+        for (std::string line; std::getline(status, line);) {
+            if (line.starts_with("Tgid:")) processes.push_back(std::stoi(line.substr(5)));
+            if (line.starts_with("PPid:")) pid = std::stoi(line.substr(5));
+        }
+    }
+    return processes;
+}
+
+// By /proc alone: a look at the file itself would ask this very thread.
+bool has_descriptor(pid_t pid, uint64_t ino) {
+    std::set<std::string> ours;  // numbers of mounts
+    std::ifstream mounts = about(pid, "mountinfo");
+    for (std::string line; std::getline(mounts, line);) {
+        if (line.find(" - fuse.lumeofs ") != std::string::npos)
+            ours.insert(line.substr(0, line.find(' ')));
+    }
+    std::error_code gone;
+    std::filesystem::directory_iterator at("/proc/" + std::to_string(pid) + "/fdinfo", gone);
+    for (; at != std::filesystem::directory_iterator(); at.increment(gone)) {
+        std::ifstream info(at->path());
+        std::string skipped, mount, number;  // "pos: N flags: N mnt_id: N ino: N"
+        for (int i = 0; i < 5; ++i) info >> skipped;
+        info >> mount >> skipped >> number;
+        if (ours.contains(mount) && number == std::to_string(ino)) return true;
+    }
+    return false;
+}
+
 }  // namespace
 
 std::string command_of(pid_t pid) {
@@ -59,16 +96,10 @@ bool is_dying(pid_t pid) {
     return (pending & ~handled & ~kHarmless) != 0 || has_ended(pid);
 }
 
-bool belongs_to(pid_t pid, pid_t process) {
-    for (int depth = 0; pid > 1 && depth < 64; ++depth) {
-        std::ifstream status = about(pid, "status");
-        pid = 0;
-        for (std::string line; std::getline(status, line);) {
-            if (line.starts_with("Tgid:") && std::stoi(line.substr(5)) == process) return true;
-            if (line.starts_with("PPid:")) pid = std::stoi(line.substr(5));
-        }
-    }
-    return false;
+bool belongs_to(pid_t pid, pid_t process) { return std::ranges::count(line_of(pid), process) > 0; }
+
+bool has_open(pid_t pid, uint64_t ino) {
+    return std::ranges::any_of(line_of(pid), [ino](pid_t one) { return has_descriptor(one, ino); });
 }
 
 // "NUMBER DESCRIPTOR COMMAND …", or "running" if it has not fallen asleep yet.

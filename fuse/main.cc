@@ -247,6 +247,7 @@ int run(const MountOptions& options) {
     client_options.host = host_name();
     client_options.is_dying = is_dying;
     client_options.belongs_to = belongs_to;
+    client_options.has_open = [](pid_t pid, InodeId ino) { return has_open(pid, ino.value); };
     client_options.waits_as_process = waits_as_process;
     MountFlags flags(options);
     client_options.atime = [&flags](bool directory) { return atime_rule(flags.now(), directory); };

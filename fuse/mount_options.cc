@@ -71,6 +71,7 @@ bool apply_flag(const std::string& name, unsigned long* flags) {
 
 bool meaningless(const std::string& name) {
     static const std::set<std::string> names = {"",
+                                                "user_xattr",
                                                 "iversion",
                                                 "noiversion",
                                                 "mand",

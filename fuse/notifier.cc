@@ -44,11 +44,9 @@ void Notifier::forget(fuse_ino_t parent,
 }
 
 void Notifier::forget_pages(fuse_ino_t ino,
-                            off_t offset,
-                            off_t length,
+                            std::vector<client::DataRange> ranges,
                             std::function<void()> done) {
-    const client::DataRange range{static_cast<uint64_t>(offset), static_cast<uint64_t>(length)};
-    in_turn(ino, {Order{ino, "", {range}}, std::move(done)});
+    in_turn(ino, {Order{ino, "", std::move(ranges)}, std::move(done)});
 }
 
 void Notifier::raise_size(fuse_ino_t ino, uint64_t size, std::function<void()> done) {

@@ -49,8 +49,9 @@ public:
                 std::string name,
                 std::function<bool()> forgotten,
                 std::function<void()> done);
-    // From `offset` on; length 0: to the end.
-    void forget_pages(fuse_ino_t ino, off_t offset, off_t length, std::function<void()> done);
+    void forget_pages(fuse_ino_t ino,
+                      std::vector<client::DataRange> ranges,
+                      std::function<void()> done);
     // For the lease of pages (client/pages.h): `done` comes only when the kernel has obeyed.
     void sweep(fuse_ino_t ino, std::vector<client::DataRange> ranges, std::function<void()> done);
     // Before attributes are told (Pages::size_to_raise). It waits for earlier raises of the file,

@@ -114,9 +114,13 @@ void Session::start_notifier() {
     }
     notifier_ = std::make_unique<Notifier>(loop_, session_);
     loop_.run_and_wait([this] {
-        vfs_.set_kernel([this](InodeId ino, auto ranges, auto done) {
-            notifier_->sweep(number(ino), std::move(ranges), std::move(done));
-        });
+        vfs_.set_kernel(
+            [this](InodeId ino, auto ranges, auto done) {
+                notifier_->sweep(number(ino), std::move(ranges), std::move(done));
+            },
+            [this](InodeId ino, auto ranges, auto done) {
+                notifier_->forget_pages(number(ino), std::move(ranges), std::move(done));
+            });
     });
 }
 

@@ -93,6 +93,7 @@ void OpenFiles::add_handle(const InodePtr& inode,
     file->inode = inode;
     file->ino = inode->ino;
     file->flags = flags;
+    file->opener = caller.pid;
     file->writer = wants_write(flags);
     file->errors_told = file->errors_shown = inode->unwritten.error_count;
     ++inode->opens.handles;

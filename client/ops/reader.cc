@@ -33,17 +33,6 @@ ReadData slice_inline(View bytes, uint64_t offset, uint64_t size) {
 
 }  // namespace
 
-void ReadData::join() {
-    if (parts.size() < 2) return;
-    Buffer all = Buffer::allocate(size);
-    uint8_t* to = all.mutable_data();
-    for (const Buffer& part : parts) {
-        std::memcpy(to, part.data(), part.size());
-        to += part.size();
-    }
-    parts.assign(1, std::move(all));
-}
-
 struct Reader::Read {
     Caller caller;
     HandlePtr file;

@@ -15,17 +15,6 @@ constexpr uint64_t kFirstReserved = uint64_t{1} << 20;
 
 uint64_t next_border(uint64_t offset, uint64_t unit) { return (offset + unit - 1) / unit * unit; }
 
-std::deque<DataRange> all_but(const std::vector<DataRange>& taken, DataRange range) {
-    std::deque<DataRange> rest;
-    uint64_t from = range.offset;
-    for (const DataRange& one : taken) {
-        if (from < one.offset) rest.push_back({from, one.offset - from});
-        from = one.end();
-    }
-    if (from < range.end()) rest.push_back({from, range.end() - from});
-    return rest;
-}
-
 }  // namespace
 
 struct Space::Job {
@@ -95,6 +84,9 @@ void Space::begin_step(const JobPtr& job) {
             0)
             return end_step(job, Status(Errc::perm));
         has_begun(job->caller.fate);
+        // The last block goes with the last of its bytes.
+        if (job->has(kFallocatePunchHole) && job->end >= job->held().size)
+            job->end = next_border(job->end, kBlockSize);
         job->step_end = std::min(job->end, next_border(job->from + 1, kChunkSize));
         job->has(kFallocatePunchHole) ? punch(job) : reserve(job);
     });
@@ -189,7 +181,8 @@ void Space::reserve(const JobPtr& job) {
     if (!chunk || tail) return make_writable(job, tail, [=, this] { reserve(job); });
     const auto leave_out = [=, this](const Result<std::vector<DataRange>>& taken) {
         if (!taken || job->inode->lost) return end_step(job, taken.status());
-        job->ranges = all_but(*taken, job->in_chunk());
+        const std::vector<DataRange> free = all_but(*taken, job->in_chunk());
+        job->ranges.assign(free.begin(), free.end());
         if (!job->ranges.empty() && job->ranges[0].length > kMaxIoBytes) {
             const DataRange all = job->ranges[0];
             const uint64_t border = next_border(all.offset + 1, kFirstReserved);

@@ -35,46 +35,49 @@ bool too_large(uint64_t offset, const Buffer& data) {
 
 void Writer::write(const Caller& caller,
                    const HandlePtr& file,
-                   uint64_t offset,
-                   const Buffer& data,
+                   const WriteJob& job,
                    Done<uint64_t> done) {
     const InodePtr inode = file->inode;
     if (!caller.waits()) return;  // interrupted while it waited: it must not happen any more
     if (auto error = error_for_write(*file); !error.is_ok()) return done(error);
-    if (data.empty()) return done(uint64_t{0});
-    if (offset != kAtEnd && too_large(offset, data)) return done(Errc::fbig);
+    if (job.data.empty()) return done(uint64_t{0});
+    if (!job.at_end && too_large(job.offset, job.data)) return done(Errc::fbig);
     if (flusher_.full()) {
-        return flusher_.wait_for_room([=, this] { write(caller, file, offset, data, done); });
+        return flusher_.wait_for_room([=, this] { write(caller, file, job, done); });
     }
-    if (leases_.may_write_now(*inode)) return admit(caller, file, offset, data, done);
+    if (leases_.may_write_now(*inode)) return admit(caller, file, job, std::move(done));
     ++inode->opens.pending;
     leases_.need_write(inode, [=, this](const Status& status) {
         --inode->opens.pending;
         if (!status.is_ok()) return done(status);
-        if (caller.waits()) admit(caller, file, offset, data, done);
+        if (caller.waits()) admit(caller, file, job, done);
     });
 }
 
 // Requires: the write lease is held and counts, nobody has exclusive use.
 void Writer::admit(const Caller& caller,
                    const HandlePtr& file,
-                   uint64_t offset,
-                   const Buffer& data,
-                   const Done<uint64_t>& done) {
+                   const WriteJob& job,
+                   Done<uint64_t> done) {
     const InodePtr inode = file->inode;
     Held& held = *inode->held;
-    if (offset == kAtEnd) offset = held.size;
-    if (too_large(offset, data)) return done(Errc::fbig);
+    const uint64_t offset = job.at_end ? held.size : job.offset, size = job.data.size();
+    if (too_large(offset, job.data)) return done(Errc::fbig);
     if (Status may = lost_locks_.check(caller.pid, file->id); !may.is_ok()) return done(may);
-    const uint32_t forbids = offset < held.size ? InodeFlags::kProtected : InodeFlags::kImmutable;
+    const uint32_t forbids = offset == held.size ? InodeFlags::kImmutable : InodeFlags::kProtected;
     if ((held.attr.flags & forbids) != 0) return done(Errc::perm);
     has_begun(caller.fate);
     held.written_by(caller);
-    apply(*inode, offset, data);
+    apply(*inode, offset, job.data);
+    if (job.way == Way::of_page) lay_passing_over(*inode, {offset, size});
+    if (job.way == Way::past_pages) {
+        const uint64_t from = std::min(offset, job.offset);
+        const DataRange old{from, job.at_end ? kFileSizeLimit - from : size};
+        done = pages_.pass(inode, {offset, job.data}, old, std::move(done));
+    }
     flusher_.account(inode);
-    const uint64_t size = data.size();
     // The pages of one sweep go together.
-    if (inode->lease.transient() && (caller.pid != 0 || !inode->may_store())) {
+    if (inode->lease.transient() && (job.way != Way::of_page || !inode->may_store())) {
         return flusher_.flush(inode, [file, size, done](const Status& status) {
             const Status written = status.is_ok() ? error_for_write(*file) : status;
             if (!written.is_ok()) return done(written);
@@ -83,6 +86,15 @@ void Writer::admit(const Caller& caller,
     }
     done(size);
     flusher_.pump(inode);  // full pieces go out at once
+}
+
+// [62]
+void Writer::lay_passing_over(Inode& inode, DataRange page) {
+    for (const auto& [number, one] : inode.pages.passing) {
+        const uint64_t from = std::max(page.offset, one.offset);
+        const uint64_t to = std::min(page.end(), one.offset + one.data.size());
+        if (from < to) apply(inode, from, one.data.slice(from - one.offset, to - from));
+    }
 }
 
 void Writer::apply(Inode& inode, uint64_t offset, const Buffer& data) {
@@ -144,8 +156,7 @@ void Writer::copy(const Caller& caller, const CopyJob& job, Done<uint64_t> done)
         rest.copied += data->size;
         write(caller,
               job.to,
-              job.to_offset,
-              data->parts.front(),
+              {job.to_offset, data->parts.front()},
               [this, caller, rest, fail, done](const Result<uint64_t>& written) {
                   if (!written.is_ok()) return fail(written.status());
                   copy(caller, rest, done);

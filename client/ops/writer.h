@@ -11,12 +11,18 @@
 #include "client/lost_locks.h"
 #include "client/meta_client.h"
 #include "client/ops/reader.h"
+#include "client/pages.h"
 
 namespace lumeofs::client {
 
-// Instead of the offset of a write: the end of the file. It is chosen once, when the write is taken
-// in, under the lease [30 append at an old end].
-inline constexpr uint64_t kAtEnd = UINT64_MAX;
+struct WriteJob {
+    uint64_t offset = 0;
+    Buffer data;
+    Way way = Way::past_pages;
+    // The end of the file is chosen once, when the write is taken in, under the lease [30 append at
+    // an old end]. `offset` is then where the kernel has it.
+    bool at_end = false;
+};
 
 struct CopyJob {
     HandlePtr from;
@@ -33,17 +39,18 @@ public:
            Leases& leases,
            Flusher& flusher,
            Reader& reader,
+           Pages& pages,
            const LostLocks& lost_locks)
         : meta_(meta),
           leases_(leases),
           flusher_(flusher),
           reader_(reader),
+          pages_(pages),
           lost_locks_(lost_locks) {}
 
     void write(const Caller& caller,
                const HandlePtr& file,
-               uint64_t offset,  // or kAtEnd
-               const Buffer& data,
+               const WriteJob& job,
                Done<uint64_t> done);
     // close(2). The last handle's commit gives the lease back, so that the next open elsewhere need
     // not recall it.
@@ -55,15 +62,16 @@ public:
 private:
     void admit(const Caller& caller,
                const HandlePtr& file,
-               uint64_t offset,
-               const Buffer& data,
-               const Done<uint64_t>& done);
+               const WriteJob& job,
+               Done<uint64_t> done);
+    void lay_passing_over(Inode& inode, DataRange page);
     void apply(Inode& inode, uint64_t offset, const Buffer& data);
 
     MetaClient& meta_;
     Leases& leases_;
     Flusher& flusher_;
     Reader& reader_;
+    Pages& pages_;
     const LostLocks& lost_locks_;
 };
 

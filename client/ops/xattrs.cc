@@ -56,7 +56,10 @@ void Xattrs::get(const Caller& caller, InodeId ino, const std::string& name, Don
 void Xattrs::list(const Caller& caller, InodeId ino, Done<Bytes> done) {
     wire::ListXattrT op;
     op.ino = ino.value;
-    meta_.query(caller, op, [done](const MetaAnswer& answer) { done(data_of(answer)); });
+    const std::optional<Attr> attr = attributes_.known(caller, ino);
+    after_own_changes(ino, attr && (attr->flags & InodeFlags::kCapability) != 0, [=, this] {
+        meta_.query(caller, op, [done](const MetaAnswer& answer) { done(data_of(answer)); });
+    });
 }
 
 void Xattrs::set(const Caller& caller, const wire::SetXattrT& op, StatusDone done) {

@@ -51,4 +51,14 @@ private:
     uint64_t bits_ = 0;
 };
 
+// A read has moved the atime from `seen` on, and others hear of it later.
+struct AtimeMove {
+    FileTime seen, atime;
+
+    // Other reads may have moved it meanwhile. A program that has set it has changed the ctime.
+    bool counts(FileTime found, int64_t ctime_ns) const {
+        return found == seen || (seen < found && found < atime && FileTime::of(ctime_ns) < atime);
+    }
+};
+
 }  // namespace lumeofs

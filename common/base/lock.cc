@@ -2,6 +2,7 @@
 #include "common/base/lock.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 namespace lumeofs {
@@ -13,6 +14,19 @@ const Lock* find_obstacle(const std::vector<Lock>& locks, const Lock& wanted) {
         if (one.conflicts(wanted) && (!found || one.from < found->from)) found = &one;
     }
     return found;
+}
+
+std::vector<Lock> merged(std::vector<Lock> locks) {
+    std::ranges::sort(locks, {}, [](const Lock& one) {
+        return std::tuple(one.session, one.flock, one.owner, one.from);
+    });
+    std::vector<Lock> whole;
+    for (const Lock& one : locks) {
+        const bool goes_on = !whole.empty() && whole.back().same_owner(one) &&
+                             whole.back().type == one.type && whole.back().to + 1 == one.from;
+        (goes_on ? whole.back() : whole.emplace_back(one)).to = one.to;
+    }
+    return whole;
 }
 
 bool weakens(const std::vector<Lock>& locks, const Lock& wanted) {

@@ -47,6 +47,8 @@ struct Lock {
 };
 
 const Lock* find_obstacle(const std::vector<Lock>& locks, const Lock& wanted);  // or null
+// Neighbours of one owner and type as one lock, through whichever handles they were taken.
+std::vector<Lock> merged(std::vector<Lock> locks);
 // Its owner would have less of some byte than he has.
 bool weakens(const std::vector<Lock>& locks, const Lock& wanted);
 // It takes the place of what its owner has in its range; type none unlocks.

@@ -53,7 +53,7 @@ void set_attributes(
     Session& s = session_of(req);
     const client::HandleId handle = info ? info->fh : 0;
     client::SetAttrs attrs = to_set_attrs(*attr, to_set);
-    attrs.kill_suid = s.raw().clear_suid;
+    attrs.kill_suid = s.raw().clear_suid || to_set == 0;  // so comes chown(2) with -1, -1
     s.run(req, "setattr", [=, &s](RequestPtr r) {
         const auto caller = attrs.size || attrs.uid || attrs.gid ? with_groups(*r) : r->caller();
         s.vfs().setattr(

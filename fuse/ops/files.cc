@@ -41,8 +41,10 @@ void open_file(fuse_req_t req, fuse_ino_t ino, fuse_file_info* info) {
 }
 
 // Only a request that goes past the kernel's pages names a process.
-bool is_of_pages(Session& s, const fuse_file_info& info) {
-    return s.notifier() != nullptr && info.lock_owner == 0 && info.writepage == 0;
+client::Way way_of(Session& s, const fuse_file_info& info) {
+    if (info.writepage != 0) return client::Way::of_page;
+    const bool through = s.notifier() != nullptr && info.lock_owner == 0;
+    return through ? client::Way::through_pages : client::Way::past_pages;
 }
 
 void read_file_data(
@@ -51,7 +53,8 @@ void read_file_data(
     s.run(req, "read", [&](RequestPtr r) {
         const client::DataRange range{static_cast<uint64_t>(offset), size};
         auto answer = done_with<client::ReadData>(r, [](Request& q, auto& data) { q.data(data); });
-        if (is_of_pages(s, *info)) return s.vfs().read_pages(r->caller(), info->fh, range, answer);
+        if (way_of(s, *info) == client::Way::through_pages)
+            return s.vfs().read_pages(r->caller(), info->fh, range, answer);
         s.vfs().read(r->caller(), info->fh, range.offset, size, answer);
     });
 }
@@ -62,51 +65,27 @@ client::Sync sync_of(int flags) {
     return (flags & O_DSYNC) != 0 ? client::Sync::data : client::Sync::none;
 }
 
-// Pages that another program may have read before the write go before the kernel hears of the new
-// size (notifier.h). An append may begin behind `offset`, where the kernel has the end of the file.
-void answer_write(const RequestPtr& r,
-                  fuse_ino_t ino,
-                  client::HandleId handle,
-                  off_t offset,
-                  uint64_t count,
-                  bool append) {
-    Session& s = r->session();
-    if (!s.notifier() || !s.vfs().writes_past_pages(handle)) return r->written(count);
-    s.notifier()->forget_pages(
-        ino, offset, append ? 0 : static_cast<off_t>(count), [r, count] { r->written(count); });
-}
-
 void write_file_data(
-    fuse_req_t req, fuse_ino_t ino, fuse_bufvec* data, off_t offset, fuse_file_info* info) {
+    fuse_req_t req, fuse_ino_t /*ino*/, fuse_bufvec* data, off_t offset, fuse_file_info* info) {
     Session& s = session_of(req);
-    s.run(req, "write", [=, &s, info = *info, buffer = s.take_write_data(*data)](RequestPtr r) {
+    s.run(req, "write", [&](RequestPtr r) {
         // The file's flags as of now; none of them stand in the write of a mapped page.
-        const bool appends = (info.flags & O_APPEND) != 0;
-        const auto append = appends ? client::Append::yes : client::Append::no;
-        // A write through the pages holds them until it is answered.
-        const bool past =
-            info.writepage == 0 && (s.maps_direct() || (info.flags & O_ACCMODE) == O_WRONLY);
-        auto answer = done_with<uint64_t>(r, [=](Request& q, auto& count) {
-            if (!past) return q.written(count);
-            answer_write(r, ino, info.fh, offset, count, appends);
-        });
+        const bool appends = (info->flags & O_APPEND) != 0;
         s.vfs().write(r->caller(),
-                      info.fh,
+                      info->fh,
                       static_cast<uint64_t>(offset),
-                      buffer,
-                      answer,
-                      append,
-                      sync_of(info.flags),
-                      is_of_pages(s, info));
+                      s.take_write_data(*data),
+                      done_with<uint64_t>(r, [](Request& q, auto& count) { q.written(count); }),
+                      appends ? client::Append::yes : client::Append::no,
+                      sync_of(info->flags),
+                      way_of(s, *info));
     });
 }
 
 void flush_file(fuse_req_t req, fuse_ino_t /*ino*/, fuse_file_info* info) {
     Session& s = session_of(req);
     s.run(req, "flush", [&](RequestPtr r) {
-        s.vfs().unlock_process(info->fh, info->lock_owner, [&s, r, handle = info->fh] {
-            s.vfs().flush(r->caller(), handle, done_status(r));
-        });
+        s.vfs().close_descriptor(r->caller(), info->fh, info->lock_owner, done_status(r));
     });
 }
 

@@ -50,22 +50,30 @@ std::vector<Lock> holders_of(Office& at, InodeId ino) {
     return files.contains(ino) ? holders_of(files.at(ino), at.leader) : std::vector<Lock>();
 }
 
-// A mount that does not obey is evicted.
-void await_broken(Office& at, InodeId ino, std::vector<Lock> left, Nanos until, const Task& then) {
+// The order may be lost with a connection, so it is given again. A mount that does not obey is
+// evicted. One that keeps its lock lease has not obeyed.
+void await_broken(Office& at, InodeId ino, std::vector<Lock> left, Nanos waited, const Task& then) {
+    LockService& locks = at.parts.sessions.locks();
     const std::vector<Lock> held = holders_of(at, ino);
+    const SessionId lessee =
+        locks.files().contains(ino) ? locks.files().at(ino).lessee : SessionId{};
     std::erase_if(left, [&](const Lock& old) {
+        if (old.since_ns == 0) return old.session != lessee;
         return std::ranges::none_of(held, [&](const Lock& one) {
             return one.same_owner(old) && one.since_ns == old.since_ns;
         });
     });
     if (left.empty()) return then();
     for (const Lock& one : left) {
+        if (waited % kBeat == 0) locks.call(one.session, ino, wire::RecallKind::break_locks);
         const LiveSession* session = at.leader.session(one.session);
-        if (at.leader.loop.now() < until || !session || session->evicted) continue;
+        if (waited < kRecallLimit || !session || session->evicted) continue;
         at.parts.sessions.evict(one.session, [] {});
     }
-    at.leader.loop.after(kLookAgain,
-                         at.leader.guarded([=, &at] { await_broken(at, ino, left, until, then); }));
+    static_assert(kBeat % kLookAgain == 0);
+    at.leader.loop.after(kLookAgain, at.leader.guarded([=, &at] {
+        await_broken(at, ino, left, waited + kLookAgain, then);
+    }));
 }
 
 }  // namespace
@@ -109,9 +117,8 @@ void break_locks(Office& at, const ApiRequest& request, const ApiDone& done) {
             if (!host.empty() && item["host"].text() != host) continue;
             broken.push_back(one);
             items.push_back(item);
-            at.parts.sessions.locks().call(one.session, ino, wire::RecallKind::break_locks);
         }
-        await_broken(at, ino, broken, at.leader.loop.now() + kRecallLimit, [=] {
+        await_broken(at, ino, broken, 0, [=] {
             done({200, {{"items", items}, {"count", items.size()}}});
         });
     });

@@ -75,7 +75,9 @@ XattrTable::XattrTable(Db& db)
                " SET value=?3"),
       delete_(db, "DELETE FROM xattr WHERE ino=?1 AND name=?2"),
       names_(db, "SELECT name FROM xattr WHERE ino=?1 ORDER BY name LIMIT ?2"),
-      total_(db, "SELECT coalesce(sum(length(name) + length(value)), 0) FROM xattr WHERE ino=?1") {}
+      total_(db,
+             "SELECT sum(length(name) + length(value)), sum(length(name) + 1) FROM xattr WHERE "
+             "ino=?1") {}
 
 std::optional<Bytes> XattrTable::load(InodeId ino, std::string_view name) {
     Statement::Cursor cursor = select_.start(ino, name);
@@ -95,9 +97,9 @@ std::vector<std::string> XattrTable::names(InodeId ino, uint32_t limit) {
     return found;
 }
 
-uint64_t XattrTable::total_bytes(InodeId ino) {
+XattrTable::Size XattrTable::size(InodeId ino) {
     Statement::Cursor cursor = total_.start(ino);
-    return cursor.next() ? cursor.u64(0) : 0;
+    return cursor.next() ? Size{cursor.u64(0), cursor.u64(1)} : Size();
 }
 
 }  // namespace lumeofs::metad

@@ -68,7 +68,11 @@ public:
     void save(InodeId ino, std::string_view name, View value);
     void remove(InodeId ino, std::string_view name);
     std::vector<std::string> names(InodeId ino, uint32_t limit);
-    uint64_t total_bytes(InodeId ino);  // of names and values
+    struct Size {
+        uint64_t bytes = 0;   // of names and values
+        uint64_t listed = 0;  // by listxattr(2)
+    };
+    Size size(InodeId ino);
 
 private:
     Statement select_;

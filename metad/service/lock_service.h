@@ -16,7 +16,7 @@
 //   files that are younger than this leadership [55 a new leader gives a lock].
 // - Locks end with the session, after its fence is in force [9].
 //
-// Waiters are served in order. A new one lets earlier ones go first for a second at most: so
+// Waiters are served in order. A new one lets earlier ones go first for a second at most: so short
 // readers do not starve a writer, and courtesy closes no circle. single-thread: the metad loop.
 #pragma once
 

@@ -21,12 +21,13 @@ uint64_t value_of(client::ReadData data) {
 
 Kernel::Kernel(Process& client, Prng random)
     : loop_(*client.loop), vfs_(*client.vfs), random_(random) {
-    vfs_.set_kernel([this](InodeId ino, const auto& ranges, const Task& done) {
+    const auto forget = [this](InodeId ino, const auto& ranges, const Task& done) {
         const Nanos late = random_.chance(1, 5) ? 100 * kMillisecond : 0;  // its thread
         loop_.after(late, [=, this] {
             write_back({ino, 0}, ranges, true, [=, this] { loop_.after(late, done); });
         });
-    });
+    };
+    vfs_.set_kernel(forget, forget);
 }
 
 void Kernel::soon(Task task) {
@@ -53,8 +54,7 @@ void Kernel::close(const File& file, uint64_t process, const Task& done) {
         soon(done);
     };
     write_back({file.ino, 0}, {kAllPages}, false, [=, this] {
-        vfs_.unlock_process(
-            file.handle, process, [=, this] { vfs_.flush({}, file.handle, flushed); });
+        vfs_.close_descriptor({}, file.handle, process, flushed);
     });
 }
 
@@ -105,7 +105,14 @@ void Kernel::write_back(Place from,
     };
     if (page.dirty == 0) return written(uint64_t{0});
     soon([=, this, handle = std::exchange(page.dirty, 0), data = page_of(page.value)] {
-        vfs_.write({}, handle, place.second, data, written, client::Append::no);
+        vfs_.write({},
+                   handle,
+                   place.second,
+                   data,
+                   written,
+                   client::Append::no,
+                   client::Sync::none,
+                   client::Way::of_page);
     });
 }
 

@@ -136,7 +136,7 @@ const uint32_t kGatherable =
 
 void set_plain(OpContext& ctx, const wire::SetAttrT& op, InodeRow& row) {
     if (has(op, Bits::uid) || has(op, Bits::gid)) change_owner(ctx, op, row);
-    if (has(op, Bits::kill_suid)) row.mode = without_set_id(row.mode);
+    if (has(op, Bits::kill_suid) && !row.is_dir()) row.mode = without_set_id(row.mode);
     if (has(op, Bits::mode)) change_mode(ctx, op, row);
     if (has(op, Bits::atime)) row.atime = FileTime(op.atime);
     if (has(op, Bits::mtime)) row.mtime = FileTime(op.mtime);

@@ -7,8 +7,9 @@ namespace lumeofs::metad {
 Reply touch_atimes(OpContext& ctx, const wire::TouchT& op) {
     for (const wire::Touched& one : op.inodes) {
         std::optional<InodeRow> row = ctx.t.inodes.load(InodeId{one.ino()});
-        if (!row || row->atime.bits() < one.seen() || row->atime.bits() >= one.atime()) continue;
-        row->atime = FileTime(one.atime());
+        const AtimeMove move{FileTime(one.seen()), FileTime(one.atime())};
+        if (!row || !move.counts(row->atime, row->ctime_ns)) continue;
+        row->atime = move.atime;
         ctx.t.inodes.update(*row);
     }
     return Reply();

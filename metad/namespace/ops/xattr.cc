@@ -110,10 +110,15 @@ Reply set_xattr(OpContext& ctx, const wire::SetXattrT& op) {
     const std::optional<Bytes> old = ctx.t.xattrs.load(row->ino, op.name);
     if (old && (op.flags & kCreate) != 0) return reply_error(Errc::exist);
     if (!old && (op.flags & kReplace) != 0) return reply_error(Errc::nodata);
-    uint64_t total = ctx.t.xattrs.total_bytes(row->ino) + op.value.size() + op.name.size();
+    const XattrTable::Size size = ctx.t.xattrs.size(row->ino);
+    uint64_t total = size.bytes + op.value.size() + op.name.size();
     if (old) total -= old->size() + op.name.size();
     // One value of full size fits with its name; apart from that the list bounds all of them.
     if (total > kMaxXattrListBytes + kMaxXattrNameBytes) return reply_error(Errc::nospc);
+    // The kernel takes no longer answer to listxattr(2). Both ACLs may still come.
+    const uint64_t listed = size.listed + op.name.size() + 1;
+    if (!old && listed + 2 * (kDefaultAclName.size() + 1) > kMaxXattrListBytes)
+        return reply_error(Errc::nospc);
     return change_xattr(ctx, *row, op.name, View(op.value));
 }
 

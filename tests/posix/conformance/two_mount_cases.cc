@@ -257,6 +257,33 @@ void end_is_seen_while_pages_move() {
     join_all(pids);
 }
 
+// Programs on both mounts store into one page and sync it. Another one writes beside their bytes.
+void written_beside_stores() {
+    constexpr off_t kPage = 4096, kEnds = 8, kWritten = 16;
+    const int here = open_or_fail("f", O_RDWR | O_CREAT);
+    expect_ok(ftruncate(here, 2 * kPage), "ftruncate");
+    std::vector<pid_t> pids;
+    for (int storer = 0; storer < 3; ++storer) {
+        pids.push_back(spawn([&] {
+            const int fd = open_or_fail(storer == 0 ? "f" : there("f"), O_RDWR);
+            void* map = mmap(nullptr, kPage, PROT_READ | PROT_WRITE, MAP_SHARED, fd, 0);
+            expect(map != MAP_FAILED, "mmap");
+            auto* bytes = static_cast<volatile uint8_t*>(map);
+            for (uint8_t count = 0; bytes[kEnds] == 0;) {
+                bytes[storer] = ++count;
+                expect_ok(msync(map, kPage, MS_SYNC), "msync");
+            }
+        }));
+    }
+    const int fd = open_or_fail(there("f"), O_RDWR);
+    for (unsigned i = 0; i < 500; ++i) {
+        pwrite_all(fd, pattern(8, i), kWritten);
+        expect_text(pattern(8, i), pread_some(fd, 8, kWritten), "what was just written");
+    }
+    pwrite_all(here, "!", kEnds);
+    join_all(pids);
+}
+
 void exclusive_create_from_both() {
     for (int round = 0; round < 100; ++round) {
         std::string name = "n" + std::to_string(round);
@@ -293,6 +320,7 @@ void add_two_mount_cases(Cases& cases) {
                      {"two_mounts/appends_from_both", appends_from_both},
                      {"two_mounts/appends_after_fcntl", appends_after_fcntl},
                      {"two_mounts/end_is_seen_while_pages_move", end_is_seen_while_pages_move},
+                     {"two_mounts/written_beside_stores", written_beside_stores},
                      {"two_mounts/exclusive_create_from_both", exclusive_create_from_both},
                  });
 }

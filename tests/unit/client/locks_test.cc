@@ -2,6 +2,7 @@
 // Locks of programs on several mounts.
 #include <ctime>
 
+#include "common/wire/bounds.h"
 #include "tests/unit/client/fixture.h"
 
 namespace lumeofs::client_test {
@@ -108,8 +109,51 @@ TEST_CASE("a program that has lost its lock changes nothing until it closes the 
     const auto other = t.a.create("other");
     t.a.caller.pid = 7;
     CHECK(t.a.write(other->handle, 0, {1}).code() == Errc::io);
+    SetAttrs dated;
+    dated.mtime = FileTime::of(kSecond);  // would go with the data
+    CHECK(t.a.wait<Attr>(
+                 [&](auto done) { t.a.vfs->setattr(t.a.caller, other->attr.ino, 0, dated, done); })
+              .code() == Errc::io);
     ignore(t.a.close(p.handle), "it may say so once more");
     CHECK(t.a.create("guarded").is_ok());
+}
+
+TEST_CASE("an order to break a lock outlives a connection") {
+    TwoMounts t;
+    Program p(t.a, t.ino, 1);
+    REQUIRE(p.set(LockType::write) == Errc::ok);
+    const uint64_t session = t.a.vfs->status().session;
+    t.a.cut_off();
+    t.cluster.network.reset_links(t.cluster.leader() + 1, t.a.id);
+    t.cluster.world.at(t.cluster.now() + 3 * kBeat / 2, [&] { t.a.join_again(); });
+    t.cluster.run_for(kBeat / 2);
+    CHECK(t.cluster.admin({"DELETE", "/locks", {{"path", "/f"}}}).json["count"].number() == 1);
+    CHECK(Program(t.b, t.ino, 2).set(LockType::write) == Errc::ok);
+    CHECK(t.a.vfs->status().session == session);
+}
+
+TEST_CASE("at the limit of locks, those that take no room are given") {
+    TwoMounts t;
+    Program p(t.a, t.ino, 1);
+    for (uint64_t at = 0; at < 2 * kMaxLocksPerFile; at += 2)
+        REQUIRE(p.set(LockType::write, LockWish::once, at, at) == Errc::ok);
+    constexpr uint64_t kBehind = 4 * kMaxLocksPerFile;
+    CHECK(p.set(LockType::write, LockWish::once, kBehind) == Errc::nolck);
+    CHECK(p.set(LockType::write, LockWish::test, kBehind) == Errc::ok);
+    CHECK(p.set(LockType::read, LockWish::once, 0, 0) == Errc::ok);
+    CHECK(p.set(LockType::write) == Errc::ok);
+}
+
+TEST_CASE("a test names the whole range, through whichever handles it was locked") {
+    TwoMounts t;
+    Program first(t.a, t.ino, 1), second(t.a, t.ino, 1), here(t.a, t.ino, 2), there(t.b, t.ino, 3);
+    REQUIRE(second.set(LockType::write, LockWish::once, 10, 19) == Errc::ok);
+    REQUIRE(first.set(LockType::write, LockWish::once, 0, 9) == Errc::ok);
+    for (Program* asker : {&here, &there}) {
+        const Answer found = asker->ask(LockType::read, LockWish::test);
+        t.cluster.run_for(kSecond);
+        CHECK(found->value()->to == 19);
+    }
 }
 
 TEST_CASE("an offer that was not taken leaves what the program had [53]") {

@@ -334,16 +334,37 @@ TEST_CASE("who reads a file that is written past the kernel's pages does not rea
     TestClient client(cluster, 1);
     client.start();
     auto log = client.create("log", 1 | OpenMode::kAppend);
-    CHECK(client.vfs->writes_past_pages(log->handle) == false);  // nobody reads
     const auto reader = client.open(log->attr.ino, 0);
     CHECK(reader->written_past);
-    CHECK(client.vfs->writes_past_pages(log->handle) == false);
     const auto both = client.open(log->attr.ino, 2);
     CHECK(!both->written_past);
-    CHECK(client.vfs->writes_past_pages(log->handle));
     client.vfs->release(both->handle, [](const Status&) {});
     client.vfs->release(log->handle, [](const Status&) {});
     CHECK(!client.open(log->attr.ino, 0)->written_past);
+}
+
+TEST_CASE("an atime that is told late gives way to one that was set since") {
+    Cluster cluster;
+    ClientOptions options;
+    options.atime = [](bool) { return Atime::relative; };
+    TestClient reader(cluster, 1, options), other(cluster, 2);
+    reader.start();
+    other.start();
+    const InodeId ino = other.written("f", {1});
+    const auto set_atime = [&](Nanos time) {
+        SetAttrs attrs;
+        attrs.atime = FileTime::of(time);
+        REQUIRE(other.wait<Attr>([&](auto done) { other.vfs->setattr({}, ino, 0, attrs, done); })
+                    .is_ok());
+    };
+    set_atime(kDay);
+    REQUIRE(reader.read(reader.open(ino, 0)->handle, 0, 1).is_ok());
+    REQUIRE(reader.getattr(ino)->atime > FileTime::of(2 * kDay));
+    cluster.run_for(kSecond);
+    set_atime(2 * kDay);
+    CHECK(reader.getattr(ino)->atime == FileTime::of(2 * kDay));
+    cluster.run_for(2 * kDirtyAgeMax);
+    CHECK(cluster.committed(ino).atime == FileTime::of(2 * kDay).bits());
 }
 
 TEST_CASE("appends take the end of the file, whoever moved it") {

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/lost_locks.h"
+
+#include <algorithm>
+
+namespace lumeofs::client {
+
+void LostLocks::closed(HandleId handle) {
+    std::erase_if(lost_, [handle](const Lost& one) { return one.handle == handle; });
+}
+
+Status LostLocks::check(int32_t pid, HandleId through) const {
+    const bool lost = std::ranges::any_of(lost_, [&](const Lost& one) {
+        if (one.handle == through) return true;
+        return pid != 0 && (belongs_to(pid, one.pid) || inherits(pid, one));
+    });
+    return lost ? Status(Errc::io, "this program has lost a lock") : Status();
+}
+
+bool LostLocks::belongs_to(int32_t pid, int32_t process) const {
+    return pid == process || (options_.belongs_to && options_.belongs_to(pid, process));
+}
+
+bool LostLocks::inherits(int32_t pid, const Lost& lock) const {
+    if (!options_.has_open || !options_.is_dying(lock.pid)) return false;
+    bool opened_another = false;
+    for (const auto& [id, file] : inodes_.handles()) {
+        if (file->ino != lock.ino || !belongs_to(pid, file->opener)) continue;
+        if (id == lock.handle) return true;
+        opened_another = true;
+    }
+    return !opened_another && options_.has_open(pid, lock.ino);
+}
+
+}  // namespace lumeofs::client

@@ -1,0 +1,26 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Whoever counts on a lock that was taken away changes nothing. Bystanders go on."""
+import os
+import subprocess
+
+from lab import sh
+
+# Each says a line when it has the lock, and tries to write when it is given one.
+THEN = "echo; read go; echo lost > data"
+FORKS = """import fcntl, os
+fcntl.flock(os.dup2(os.open("lock", os.O_RDONLY), 9), fcntl.LOCK_EX)
+os.fork() or os.execlp("sh", "sh", "-c", os.environ["THEN"])"""
+HOLDERS = ('flock lock sh -c "$THEN"', f"exec 9>lock; flock 9; {THEN}", f"(flock 9; {THEN}) 9>lock",
+           f"exec 9>lock 3<&0; flock 9; ({THEN}) <&3 &", f"python3 -c '{FORKS}'")
+
+
+def lost_locks():
+    for command in HOLDERS:
+        with subprocess.Popen(["bash", "-c", command], cwd="host0", text=True,
+                              env={**os.environ, "THEN": THEN}, stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE, stderr=subprocess.STDOUT) as holder:
+            holder.stdout.readline()
+            sh("lumeofs client break /lock; cd host0; (flock 9; echo next > data) 9>lock")
+            assert "Input/output error" in holder.communicate("\n")[0], command
+        sh("cat host1/data", "^next$")
+    print(f"ok lost locks: {len(HOLDERS)} kinds of holders")

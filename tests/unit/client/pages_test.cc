@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+// The kernel's pages of a file. The test is the kernel: it reads them, and writes them back.
+#include "tests/unit/client/fixture.h"
+
+namespace lumeofs::client_test {
+namespace {
+
+struct Mapped {
+    Mapped() {
+        a.start();
+        b.start();
+        ino = a.written("f", pattern(1, 1 << 20));
+        a.vfs->set_kernel(
+            [this](InodeId, const auto& ranges, const Task& done) {
+                swept = ranges;
+                if (!dirty.empty()) (void)write_back({});
+                a.loop.post(done);
+            },
+            [this](InodeId, const auto& ranges, const Task& done) {
+                dropped = ranges;
+                end_drop = done;
+            });
+        handle = a.open(ino)->handle;
+    }
+    auto fault(uint64_t offset) {
+        return begin<ReadData>([&](auto done) {
+            a.vfs->read_pages({}, handle, {offset, kBlockSize}, done);
+        });
+    }
+    // A program stores `value` into the first byte of the file.
+    void store(uint8_t value) {
+        const auto page = fault(0);
+        REQUIRE(a.turn([&] { return page->has_value(); }));
+        const Buffer& bytes = page->value()->parts.at(0);
+        dirty.assign(bytes.data(), bytes.data() + kBlockSize);
+        dirty[0] = value;
+    }
+    std::shared_ptr<std::optional<Result<uint64_t>>> write_back(const Caller& trigger) {
+        const Buffer page = Buffer::copy_of(View(std::exchange(dirty, {})));
+        return begin<uint64_t>([&](auto done) {
+            a.vfs->write(trigger, handle, 0, page, done, Append::no, Sync::none, Way::of_page);
+        });
+    }
+    Bytes elsewhere(uint64_t offset, uint64_t size) {
+        return *b.read(b.open(ino, 0)->handle, offset, size);
+    }
+
+    Cluster cluster;
+    TestClient a{cluster, 1}, b{cluster, 2};
+    InodeId ino;
+    HandleId handle = 0;
+    Bytes dirty;  // the first page
+    std::vector<DataRange> swept, dropped;
+    Task end_drop;
+};
+
+}  // namespace
+
+TEST_CASE("an old page that goes back leaves a write that has passed it [62]") {
+    Mapped t;
+    t.store(7);
+    const auto written = begin<uint64_t>([&](auto done) {
+        t.a.vfs->write({}, t.handle, 1, Buffer::copy_of(View(Bytes{8, 9})), done);
+    });
+    t.cluster.run_for(kMillisecond);
+    REQUIRE(!written->has_value());
+    REQUIRE(t.dropped.size() == 1);
+    CHECK(t.dropped[0].offset == 1);
+    CHECK(t.dropped[0].length == 2);
+    REQUIRE(t.write_back({})->value().is_ok());
+    t.end_drop();
+    CHECK(*written->value() == 2);
+    Bytes expected = {7, 8, 9};
+    SUBCASE("and no more than that") {}
+    SUBCASE("but later stores count") {
+        t.store(7);
+        t.dirty[1] = expected[1] = 5;
+    }
+    CHECK(t.elsewhere(0, 3) == expected);
+}
+
+TEST_CASE("a page goes back whoever has set that off") {
+    Mapped t;
+    const HandleId locked = t.a.create("locked")->handle;
+    const Lock lock{.owner = 1, .type = LockType::write, .pid = 7};
+    REQUIRE(
+        t.a.wait<Lock>([&](auto done) { t.a.vfs->lock({}, locked, lock, LockWish::once, done); })
+            .is_ok());
+    REQUIRE(t.cluster.admin({"DELETE", "/locks", {{"path", "/locked"}}}).is_ok());
+    t.store(7);
+    CHECK(t.write_back({.pid = 7})->value().is_ok());
+    CHECK(t.elsewhere(0, 1) == Bytes{7});
+}
+
+TEST_CASE("what was stored before a file became immutable stays") {
+    Mapped t;
+    t.store(7);
+    SetAttrs immutable;
+    immutable.flags = InodeFlags::kImmutable;
+    REQUIRE(t.a.wait<Attr>([&](auto done) { t.a.vfs->setattr({}, t.ino, 0, immutable, done); })
+                .is_ok());
+    CHECK(t.elsewhere(0, 1) == Bytes{7});
+}
+
+TEST_CASE("a read that waits for its chunkds keeps no other mount waiting") {
+    constexpr uint64_t kFar = 900 * 1024;
+    Mapped t;
+    for (size_t i = 0; i < Cluster::kChunkds; ++i)
+        t.cluster.traffic.mute.insert(Cluster::chunkd_id(i));
+    const auto page = t.fault(kFar);
+    const auto opened = begin<Opened>([&](auto done) { t.b.vfs->open({}, t.ino, 2, done); });
+    t.cluster.run_for(2 * kSecond);
+    REQUIRE(opened->has_value());
+    REQUIRE(!page->has_value());
+    REQUIRE(t.swept.size() == 2);  // all but its page, which is locked
+    CHECK(t.swept[0].end() == kFar);
+    t.cluster.traffic.mute.clear();
+    REQUIRE(t.a.turn([&] { return page->has_value(); }));
+    CHECK(page->value()->parts.at(0).data()[0] == pattern(1, 1 << 20)[kFar]);
+}
+
+}  // namespace lumeofs::client_test
