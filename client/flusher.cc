@@ -480,7 +480,10 @@ void Flusher::wait_for_room(Task task) {
     room_waiters_.push_back(std::move(task));
     const Inodes::Table all = inodes_.all();
     for (const auto& [ino, inode] : all) {
-        if (!inode->unwritten.buffer.empty()) flush(inode, true, [](const Status&) {});
+        const auto& jobs = inode->unwritten.jobs;
+        const bool under_way = !jobs.empty() && jobs.back().target == inode->last_change();
+        if (!inode->unwritten.buffer.empty() && !under_way)
+            flush(inode, true, [](const Status&) {});
     }
 }
 

@@ -26,10 +26,19 @@ WriteBuffer::Extent WriteBuffer::part(const Extent& extent, uint64_t skip, uint6
 
 void WriteBuffer::put(uint64_t offset, Extent extent) {
     bytes_ += extent.used;
+    numbers_.insert(extent.number);
     waiting_.emplace(offset, std::move(extent));
 }
 
-void WriteBuffer::discard(uint64_t offset, uint64_t length) {
+WriteBuffer::Extents::iterator WriteBuffer::remove(Extents::iterator waiting) {
+    numbers_.erase(numbers_.find(waiting->second.number));
+    full_.erase(waiting->first);
+    if (waiting_.size() == 1) taken_to_ = 0;
+    return waiting_.erase(waiting);
+}
+
+uint64_t WriteBuffer::discard(uint64_t offset, uint64_t length) {
+    uint64_t oldest = last_write_;
     const uint64_t end = offset + length;
     auto it = waiting_.upper_bound(offset);
     if (it != waiting_.begin()) --it;
@@ -42,21 +51,23 @@ void WriteBuffer::discard(uint64_t offset, uint64_t length) {
         }
         const Extent old = std::move(it->second);
         bytes_ -= old.used;
-        full_.erase(from);
-        it = waiting_.erase(it);
+        oldest = std::min(oldest, old.number);
+        it = remove(it);
         if (from < offset) put(from, part(old, 0, offset - from));
         if (to > end) put(end, part(old, end - from, to - end));
     }
+    return oldest;
 }
 
 void WriteBuffer::discard_all() {
     for (const auto& [offset, extent] : waiting_) bytes_ -= extent.used;
     waiting_.clear();
+    numbers_.clear();
     full_.clear();
 }
 
 // Adds to the extent that ends where the write starts, if it is one that grows.
-bool WriteBuffer::append(uint64_t offset, const Buffer& data) {
+bool WriteBuffer::append(uint64_t offset, const Buffer& data, uint64_t number) {
     auto it = waiting_.lower_bound(offset);
     if (it == waiting_.begin()) return false;
     --it;
@@ -72,6 +83,10 @@ bool WriteBuffer::append(uint64_t offset, const Buffer& data) {
     }
     std::memcpy(extent.block.mutable_data() + extent.used, data.data(), data.size());
     extent.used = need;
+    if (number < extent.number) {
+        numbers_.erase(numbers_.find(extent.number));
+        numbers_.insert(extent.number = number);
+    }
     bytes_ += data.size();
     return true;
 }
@@ -79,9 +94,10 @@ bool WriteBuffer::append(uint64_t offset, const Buffer& data) {
 void WriteBuffer::write(uint64_t offset, const Buffer& data) {
     ++last_write_;
     if (data.empty()) return;
-    discard(offset, data.size());
+    // A flush that waits for replaced bytes waits for these instead.
+    const uint64_t number = discard(offset, data.size());
     if (data.size() >= kKeepAsItIs) {
-        put(offset, {data, data.size(), last_write_});
+        put(offset, {data, data.size(), number});
         full_.insert(offset);
         return;
     }
@@ -89,7 +105,7 @@ void WriteBuffer::write(uint64_t offset, const Buffer& data) {
         const uint64_t at = offset + done;
         const uint64_t take = std::min(data.size() - done, next_boundary(at) - at);
         const Buffer slice = data.slice(done, take);
-        if (!append(at, slice)) put(at, {Buffer::copy_of(slice.view()), take, last_write_});
+        if (!append(at, slice, number)) put(at, {Buffer::copy_of(slice.view()), take, number});
         done += take;
         auto it = std::prev(waiting_.upper_bound(at));
         if (is_full(it)) full_.insert(it->first);
@@ -125,12 +141,16 @@ std::optional<WriteBuffer::Piece> WriteBuffer::take_full() {
 }
 
 std::optional<WriteBuffer::Piece> WriteBuffer::take_any(uint64_t target) {
-    for (auto it = waiting_.begin(); it != waiting_.end(); ++it) {
+    if (numbers_.empty() || *numbers_.begin() > target) return std::nullopt;
+    auto it = waiting_.lower_bound(taken_to_);
+    for (size_t left = waiting_.size(); left > 0; --left, ++it) {
+        if (it == waiting_.end()) it = waiting_.begin();
         if (it->second.number > target) continue;
         if (in_flight_overlaps(it->first, it->second.used) &&
             !planted_bug("client.overlapping_writes")) {
             continue;
         }
+        taken_to_ = it->first;
         return take_from(it);
     }
     return std::nullopt;
@@ -162,8 +182,7 @@ WriteBuffer::Piece WriteBuffer::take_from(Extents::iterator first) {
             put(end, std::move(rest));
             full_.insert(end);
         }
-        full_.erase(offset);
-        waiting_.erase(first);
+        remove(first);
     } else {
         taken.block = Buffer::allocate(taken.used);
         uint8_t* to = taken.block.mutable_data();
@@ -171,8 +190,7 @@ WriteBuffer::Piece WriteBuffer::take_from(Extents::iterator first) {
             std::memcpy(to, first->second.block.data(), first->second.used);
             to += first->second.used;
             taken.number = std::min(taken.number, first->second.number);
-            full_.erase(first->first);
-            first = waiting_.erase(first);
+            first = remove(first);
         }
     }
     Piece piece{offset, taken.block};
@@ -222,7 +240,7 @@ std::vector<WriteBuffer::Piece> WriteBuffer::overlay(uint64_t offset, uint64_t l
 
 bool WriteBuffer::clean_up_to(uint64_t target) const {
     auto newer = [&](const auto& entry) { return entry.second.number > target; };
-    return std::all_of(waiting_.begin(), waiting_.end(), newer) &&
+    return (numbers_.empty() || *numbers_.begin() > target) &&
            std::all_of(in_flight_.begin(), in_flight_.end(), newer);
 }
 

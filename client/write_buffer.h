@@ -63,21 +63,24 @@ private:
     struct Extent {
         Buffer block;  // capacity
         uint64_t used = 0;
-        uint64_t number = 0;  // of the oldest write in it
+        uint64_t number = 0;  // of the oldest write in it, or that it has replaced
     };
     using Extents = std::map<uint64_t, Extent>;
 
-    void discard(uint64_t offset, uint64_t length);  // of what waits
+    uint64_t discard(uint64_t offset, uint64_t length);  // of what waits; the oldest number there
     bool in_flight_overlaps(uint64_t offset, uint64_t length) const;
-    bool append(uint64_t offset, const Buffer& data);
+    bool append(uint64_t offset, const Buffer& data, uint64_t number);
     Piece take_from(Extents::iterator first);
     bool is_full(Extents::const_iterator at) const;
     void put(uint64_t offset, Extent extent);
+    Extents::iterator remove(Extents::iterator waiting);
     static Extent part(const Extent& extent, uint64_t skip, uint64_t length);
 
     Extents waiting_;
     Extents in_flight_;
     std::set<uint64_t> full_;  // offsets of waiting extents that were full when last looked at
+    std::multiset<uint64_t> numbers_;  // of the waiting extents: no answer searches them all
+    uint64_t taken_to_ = 0;            // take_any() goes on from there
     uint64_t last_write_ = 0;
     uint64_t bytes_ = 0;
 };

@@ -3,6 +3,8 @@
 // must not show: lost answers, changes of leader, dead and corrupt chunkds, recalls at any moment.
 #include <doctest/doctest.h>
 
+#include <ctime>
+
 #include <cstdlib>
 
 #include "client/write_buffer.h"
@@ -15,6 +17,33 @@ namespace {
 uint64_t rounds(uint64_t usual) {
     const char* factor = std::getenv("LUMEO_TEST_FACTOR");
     return factor == nullptr ? usual : usual * std::strtoull(factor, nullptr, 10);
+}
+
+TEST_CASE("a flush waits for the bytes that have replaced its own") {
+    for (const bool joins_neighbour : {false, true}) {
+        WriteBuffer buffer;
+        const Buffer bytes = Buffer::copy_of(View(pattern(1, 100)));
+        buffer.write(100, bytes);
+        const uint64_t target = buffer.last_write();
+        if (joins_neighbour) buffer.write(0, bytes);
+        buffer.write(100, bytes);
+        CHECK(!buffer.clean_up_to(target));
+        buffer.finish(buffer.take_any(target).value().offset);
+        CHECK(buffer.clean_up_to(target));
+    }
+}
+
+TEST_CASE("a flush of many small writes does not search them all for each") {
+    constexpr uint64_t kWrites = 30'000;  // their square takes ten seconds
+    WriteBuffer buffer;
+    const Buffer byte = Buffer::copy_of(View(Bytes{1}));
+    for (uint64_t i = 0; i < 2 * kWrites; ++i) buffer.write(4 * kWrites - 2 * i, byte);
+    const std::clock_t began = std::clock();
+    uint64_t pieces = 0;
+    for (; !buffer.clean_up_to(kWrites); ++pieces)
+        buffer.finish(buffer.take_any(kWrites).value().offset);
+    CHECK(pieces == kWrites);
+    CHECK(std::clock() - began < CLOCKS_PER_SEC);
 }
 
 TEST_CASE("the write buffer shows the newest bytes and never sends overlapping pieces") {
