@@ -62,6 +62,7 @@ struct KernelPages {
     struct Request {
         DataRange locked;  // pages that are empty until it is answered
         StatusDone go;
+        FatePtr fate = {};  // its pages are not locked any more once it is given up
     };
     struct Passing {
         uint64_t offset = 0;

@@ -2,6 +2,8 @@
 #include "client/pages.h"
 
 #include <algorithm>
+#include <cstring>
+
 #include "common/base/planted_bug.h"
 
 namespace lumeofs::client {
@@ -21,7 +23,9 @@ void serve_held(KernelPages& pages, const Status& status = {}) {
 
 std::vector<DataRange> all_but_held(const KernelPages& pages) {
     std::vector<DataRange> held;
-    for (const KernelPages::Request& one : pages.held) held.push_back(one.locked);
+    for (const KernelPages::Request& one : pages.held) {
+        if (is_waited_for(one.fate)) held.push_back(one.locked);
+    }
     return all_but(std::move(held), {0, kFileSizeLimit});
 }
 
@@ -31,17 +35,18 @@ std::vector<DataRange> all_but_held(const KernelPages& pages) {
 
 void Pages::read(const InodePtr& inode,
                  DataRange range,
+                 const FatePtr& fate,
                  const Fetch& fetch,
                  const Done<ReadData>& done) {
     const auto go = [=, this](const Status& status) {
         if (!status.is_ok()) return done(status);
         const uint64_t number = ++last_number_;
-        inode->pages.reading[number] = [=, this] { read(inode, range, fetch, done); };
+        inode->pages.reading[number] = [=, this] { read(inode, range, fate, fetch, done); };
         fetch([=](Result<ReadData> data) {
             if (inode->pages.reading.erase(number) > 0) done(std::move(data));
         });
     };
-    inode->pages.held.push_back({range, go});
+    inode->pages.held.push_back({range, go, fate});
     advance(inode);
 }
 
@@ -71,6 +76,19 @@ Done<uint64_t> Pages::pass(const InodePtr& inode,
             done(written);
         });
     };
+}
+
+Buffer Pages::under_passing(const Inode& inode, uint64_t offset, Buffer page) {
+    for (const auto& [number, one] : inode.pages.passing) {
+        const uint64_t from = std::max(offset, one.offset);
+        const uint64_t to = std::min(offset + page.size(), one.offset + one.data.size());
+        if (from >= to) continue;
+        page = Buffer::copy_of(page.view());
+        std::memcpy(page.mutable_data() + (from - offset),
+                    one.data.data() + (from - one.offset),
+                    to - from);
+    }
+    return page;
 }
 
 void Pages::opened(const InodePtr& inode, bool still_right, const std::function<void(bool)>& go) {
@@ -209,7 +227,7 @@ void Pages::take_back(const InodePtr& inode, Task gone) {
 void Pages::close(const InodePtr& inode, Nanos patience) {
     KernelPages& pages = inode->pages;
     pages.phase = Phase::closing;
-    // A read may wait long for its chunkds. Nobody waits with it: it begins anew, and is held.
+    // A read may wait long for its chunkds. The sweep does not: the read begins anew, and is held.
     const Nanos waited = loop_.now() - pages.since;
     if (waited > kReadPatience) {
         for (const auto& [number, again] : std::exchange(pages.reading, {})) again();

@@ -41,6 +41,7 @@ public:
     using Fetch = std::function<void(Done<ReadData>)>;
     void read(const InodePtr& inode,
               DataRange range,
+              const FatePtr& fate,
               const Fetch& fetch,
               const Done<ReadData>& done);
     // Around a write through them.
@@ -51,6 +52,8 @@ public:
                         KernelPages::Passing write,
                         DataRange old,
                         Done<uint64_t> done);
+    // A page goes back: with those writes laid over it.
+    static Buffer under_passing(const Inode& inode, uint64_t offset, Buffer page);
 
     // A handle was opened. `go` is told whether pages from before may stay.
     void opened(const InodePtr& inode, bool still_right, const std::function<void(bool)>& go);

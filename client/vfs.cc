@@ -59,7 +59,7 @@ void change_lock(
     mount.locks.ask(caller, ino, lock, wish, [=, &mount](const Result<Lock>& told) mutable {
         if (!told || wish == LockWish::test) return done(told);
         if (waits(wish)) done = mount.tracker.track<Lock>(caller, "lock", ino, std::move(done));
-        has_begun(caller.fate);  // only its death ends this wait: the program has the lock
+        has_begun(caller.fate);  // the program has the lock: no signal that it outlives ends this
         mount.pages.when_fresh([=] { done(told); });
     });
 }
@@ -304,6 +304,8 @@ void Vfs::write(Caller caller,
     done = mount_->tracker.track<uint64_t>(caller, "write", file->ino, std::move(done));
     const bool opened_so = (file->flags & OpenMode::kAppend) != 0;
     const bool as_opened = append == Append::as_opened || planted_bug("client.append_as_opened");
+    // Now, as it may wait for longer than those writes are known; and again when it is taken in.
+    if (way == Way::of_page) data = Pages::under_passing(*file->inode, offset, std::move(data));
     const WriteJob job{offset, std::move(data), way, as_opened ? opened_so : append == Append::yes};
     if (sync != Sync::none) {
         done = [=, this, done = std::move(done)](Result<uint64_t> written) {
@@ -418,7 +420,7 @@ void Vfs::read_pages(Caller caller, HandleId handle, DataRange range, Done<ReadD
     const auto fetch = [=, this](Done<ReadData> fetched) {
         mount_->reader.read(caller, file, range, std::move(fetched));
     };
-    mount_->pages.read(file->inode, range, fetch, done);
+    mount_->pages.read(file->inode, range, caller.fate, fetch, done);
 }
 
 // --- locks

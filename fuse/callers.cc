@@ -96,7 +96,10 @@ bool is_dying(pid_t pid) {
     return (pending & ~handled & ~kHarmless) != 0 || has_ended(pid);
 }
 
-bool belongs_to(pid_t pid, pid_t process) { return std::ranges::count(line_of(pid), process) > 0; }
+bool belongs_to(pid_t pid, pid_t process) {
+    const std::vector<pid_t> its = line_of(process);
+    return !its.empty() && std::ranges::count(line_of(pid), its.front()) > 0;
+}
 
 bool has_open(pid_t pid, uint64_t ino) {
     return std::ranges::any_of(line_of(pid), [ino](pid_t one) { return has_descriptor(one, ino); });

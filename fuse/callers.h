@@ -15,7 +15,7 @@ std::string command_of(pid_t pid);
 // cannot be known: what nobody can kill is worse than a call that is ended too early.
 bool is_dying(pid_t pid);
 
-// Is it a thread of this process, or of one of its descendants?
+// Is it a thread of this process, or of one of its descendants? Any thread names the process.
 bool belongs_to(pid_t pid, pid_t process);
 // Has it, or one of its ancestors, a descriptor of this inode of a LumeoFS?
 bool has_open(pid_t pid, uint64_t ino);

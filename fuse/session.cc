@@ -119,7 +119,12 @@ void Session::start_notifier() {
                 notifier_->sweep(number(ino), std::move(ranges), std::move(done));
             },
             [this](InodeId ino, auto ranges, auto done) {
-                notifier_->forget_pages(number(ino), std::move(ranges), std::move(done));
+                notifier_->forget_pages(number(ino), std::move(ranges), [this, done] {
+                    loop_.post([this, done] {
+                        receive_earlier();
+                        done();
+                    });
+                });
             });
     });
 }
@@ -168,6 +173,13 @@ void Session::receive() {
         if (!receive_one()) return;
     }
     loop_.post([this] { receive(); });
+}
+
+// Before 6.16 the kernel forgets a page while a copy of it is still on its way here [62].
+void Session::receive_earlier() {
+    for (int i = 0; i < kBackgroundRequests; ++i) {
+        if (!receive_one()) return;
+    }
 }
 
 // False: nothing is there, or the session has ended.

@@ -34,6 +34,9 @@ namespace lumeofs::fusefs {
 
 class Session {
 public:
+    // Reads that wait for a lease must leave room for the dirty pages of other files.
+    static constexpr int kBackgroundRequests = 1'024;
+
     Session(RealLoop& loop, client::Vfs& vfs, const MountOptions& options);
     ~Session();  // unmounts if still mounted
 
@@ -73,6 +76,7 @@ public:
 
 private:
     void receive();
+    void receive_earlier();
     bool receive_one();
     void end();
     void let_unmount();

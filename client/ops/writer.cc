@@ -68,8 +68,9 @@ void Writer::admit(const Caller& caller,
     if ((held.attr.flags & forbids) != 0) return done(Errc::perm);
     has_begun(caller.fate);
     held.written_by(caller);
-    apply(*inode, offset, job.data);
-    if (job.way == Way::of_page) lay_passing_over(*inode, {offset, size});
+    apply(*inode,
+          offset,
+          job.way == Way::of_page ? Pages::under_passing(*inode, offset, job.data) : job.data);
     if (job.way == Way::past_pages) {
         const uint64_t from = std::min(offset, job.offset);
         const DataRange old{from, job.at_end ? kFileSizeLimit - from : size};
@@ -86,15 +87,6 @@ void Writer::admit(const Caller& caller,
     }
     done(size);
     flusher_.pump(inode);  // full pieces go out at once
-}
-
-// [62]
-void Writer::lay_passing_over(Inode& inode, DataRange page) {
-    for (const auto& [number, one] : inode.pages.passing) {
-        const uint64_t from = std::max(page.offset, one.offset);
-        const uint64_t to = std::min(page.end(), one.offset + one.data.size());
-        if (from < to) apply(inode, from, one.data.slice(from - one.offset, to - from));
-    }
 }
 
 void Writer::apply(Inode& inode, uint64_t offset, const Buffer& data) {

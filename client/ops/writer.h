@@ -64,7 +64,6 @@ private:
                const HandlePtr& file,
                const WriteJob& job,
                Done<uint64_t> done);
-    void lay_passing_over(Inode& inode, DataRange page);
     void apply(Inode& inode, uint64_t offset, const Buffer& data);
 
     MetaClient& meta_;

@@ -109,8 +109,7 @@ void init(void* session, fuse_conn_info* connection) {
     // Everything else that libfuse switches on by itself is off: splice costs more than it gains,
     // and the kernel's write-back cache would ignore sizes that other clients commit.
     connection->want = connection->capable & wanted;
-    // Reads that wait for a lease must leave room for the dirty pages of other files.
-    connection->max_background = 1'024;
+    connection->max_background = Session::kBackgroundRequests;
     connection->congestion_threshold = 48;
 }
 

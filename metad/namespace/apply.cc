@@ -110,10 +110,11 @@ Reply apply_command(Tables& t, uint64_t index, const wire::CommandT& command) {
     State& state = t.state;
     state.now_ns = next_time(state.now_ns, command.now_ns);
     if (command.reign != 0 && command.reign != state.reign.id) {
-        t.state_row.save_ended(state.reign);
+        if (state.reign.id != 0) t.state_row.save_ended(state.reign);
         state.reign.id = command.reign;
     }
-    state.reign.last_command = index;
+    // Commands of revision 7 have no reign. Some metads apply them before the upgrade, some after.
+    if (state.reign.id != 0) state.reign.last_command = index;
     if (const auto* mutation = command.op.AsApplyMutation()) {
         return apply_mutation(t, index, *mutation);
     }

@@ -266,6 +266,7 @@ uint64_t ClusterReads::nodes_version() const { return tables().state.nodes_versi
 std::vector<DirectiveRow> ClusterReads::directives() { return tables().directives.all(); }
 Reign ClusterReads::reign() const { return tables().state.reign; }
 bool ClusterReads::has_applied(const Reign& so_far) {
+    if (so_far.id == 0) return true;  // of before there were reigns
     return so_far.last_command <= (so_far.id == reign().id
                                        ? reign().last_command
                                        : tables().state_row.last_command_of(so_far.id));

@@ -217,6 +217,21 @@ void foreign_parent() {
 }
 
 // A create that finds the file needs only rights on the file.
+// It names no new owner, and is a chown all the same. A stranger may get EPERM.
+void chown_of_nothing() {
+    need_root();
+    make_owned("f", kUser, kGroup, 06755);
+    expect_ok(chmod(".", 0755), "chmod");
+    const auto none = static_cast<uid_t>(-1);
+    become(kOtherUser, kOtherGroup);
+    expect(chown("f", none, none) == 0 || errno == EPERM, "chown by a stranger");
+    expect_eq(06755, stat_of("f").st_mode & 07777, "mode after that");
+    become_root();
+    become(kUser, kGroup);
+    expect_ok(chown("f", none, none), "chown by the owner");
+    expect_eq(0755, stat_of("f").st_mode & 07777, "mode after that");
+}
+
 void create_of_existing() {
     need_root();
     make_owned("d", 0, 0, 0755, true);
@@ -243,6 +258,7 @@ void add_permission_cases(Cases& cases) {
                      {"permission/truncate_needs_write", truncate_needs_write},
                      {"permission/descriptor_keeps_rights", descriptor_keeps_rights},
                      {"permission/foreign_parent", foreign_parent},
+                     {"permission/chown_of_nothing", chown_of_nothing},
                      {"permission/create_of_existing", create_of_existing},
                  });
 }

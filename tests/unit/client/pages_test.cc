@@ -22,9 +22,9 @@ struct Mapped {
             });
         handle = a.open(ino)->handle;
     }
-    auto fault(uint64_t offset) {
+    auto fault(uint64_t offset, const Caller& caller = {}) {
         return begin<ReadData>([&](auto done) {
-            a.vfs->read_pages({}, handle, {offset, kBlockSize}, done);
+            a.vfs->read_pages(caller, handle, {offset, kBlockSize}, done);
         });
     }
     // A program stores `value` into the first byte of the file.
@@ -117,6 +117,18 @@ TEST_CASE("a read that waits for its chunkds keeps no other mount waiting") {
     t.cluster.traffic.mute.clear();
     REQUIRE(t.a.turn([&] { return page->has_value(); }));
     CHECK(page->value()->parts.at(0).data()[0] == pattern(1, 1 << 20)[kFar]);
+}
+
+TEST_CASE("the pages of a read that was given up are swept") {
+    Mapped t;
+    for (size_t i = 0; i < Cluster::kChunkds; ++i)
+        t.cluster.traffic.mute.insert(Cluster::chunkd_id(i));
+    const Caller dying{.op = t.a.vfs->new_op()};
+    const auto page = t.fault(kBlockSize, dying);
+    t.a.vfs->interrupt(dying.op);
+    REQUIRE(t.a.turn([&] { return page->has_value(); }));
+    REQUIRE(t.b.open(t.ino).is_ok());
+    CHECK(t.swept.size() == 1);
 }
 
 }  // namespace lumeofs::client_test
