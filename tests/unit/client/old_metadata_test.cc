@@ -114,14 +114,15 @@ TEST_CASE("old metadata is found out however far it has got without the chunkds"
 }
 
 TEST_CASE("a member that had been taken out shows nothing old under adopted metadata") {
-    for (size_t stale = 0; stale < Cluster::kChunkds; ++stale) {
-        CAPTURE(stale);
+    for (const auto& [stale, away] :
+         {std::pair<size_t, size_t>{0, 1}, {0, 2}, {1, 0}, {1, 2}, {2, 0}, {2, 1}}) {
         PutBack t;
         t.cluster.kill_chunkd(stale);
         const Bytes newer = pattern(2, t.bytes.size());
         const HandleId file = t.a.open(t.kept)->handle;
         REQUIRE(t.a.write(file, 0, newer).is_ok());
         REQUIRE(t.a.close(file).is_ok());
+        t.cluster.kill_chunkd(away);
         t.back();
         t.cluster.start_chunkd(stale);
         REQUIRE(t.is_old());

@@ -5,6 +5,12 @@
 namespace lumeofs::client_test {
 namespace {
 
+ClientOptions impatient() {
+    ClientOptions options;
+    options.interrupt_patience = 10 * kMillisecond;
+    return options;
+}
+
 struct Mapped {
     Mapped() {
         a.start();
@@ -46,7 +52,7 @@ struct Mapped {
     }
 
     Cluster cluster;
-    TestClient a{cluster, 1}, b{cluster, 2};
+    TestClient a{cluster, 1, impatient()}, b{cluster, 2};
     InodeId ino;
     HandleId handle = 0;
     Bytes dirty;  // the first page
