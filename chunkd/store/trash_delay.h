@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The time for which removed chunks keep their space. It is shorter if little space is left: a
+// The time for which removed chunks keep their space. They keep none if little is left: a
 // full cluster is worse than a restored database that finds fewer of them [18 restored
 // metadata]. Pure functions.
 #pragma once
@@ -12,13 +12,12 @@
 namespace lumeofs::store {
 
 inline constexpr uint64_t kPressedShare = 20;
-inline constexpr Nanos kTrashWhenPressed = 600 * kSecond;
 
 // metad gives no chunk to a node with room for less than one: on a small disk that is more than its
 // share.
 inline Nanos trash_delay(const DiskSpaceInfo& space, Nanos usual) {
     const bool pressed = space.free_bytes < std::max(space.total_bytes / kPressedShare, kChunkSize);
-    return pressed ? std::min(usual, kTrashWhenPressed) : usual;
+    return pressed ? 0 : usual;
 }
 
 }  // namespace lumeofs::store

@@ -122,7 +122,7 @@ TEST_CASE(
     CHECK(*f.get(ChunkId{1 + seed % 4}, 0, 1 << 20) == pattern(1 << 20, seed));
 }
 
-TEST_CASE("removed chunks give their space back early where a new one has no place") {
+TEST_CASE("removed chunks give their space back at once where a new one has no place") {
     const auto delay = [&](uint64_t free, uint64_t total) {
         DiskSpaceInfo space;
         space.free_bytes = free << 20;
@@ -130,9 +130,9 @@ TEST_CASE("removed chunks give their space back early where a new one has no pla
         return trash_delay(space, kDay);
     };
     CHECK(delay(100, 1000) == kDay);
-    CHECK(delay(60, 1000) == kTrashWhenPressed);  // more than a twentieth, less than a chunk
+    CHECK(delay(60, 1000) == 0);  // more than a twentieth, less than a chunk
     CHECK(delay(5001, 100'000) == kDay);
-    CHECK(delay(4999, 100'000) == kTrashWhenPressed);
+    CHECK(delay(4999, 100'000) == 0);
 }
 
 TEST_CASE("a home file that was copied with holes has all its space again") {
