@@ -7,6 +7,7 @@
 
 #include "chunkd/store/admission.h"
 #include "chunkd/store/recovery.h"
+#include "chunkd/store/trash_delay.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
 
@@ -249,6 +250,8 @@ Status Disk::remove(ChunkId id, Done done) {
 Result<uint32_t> Disk::purge_trash(Nanos before, uint32_t max, Done done) {
     if (!health_.ok()) return health_.error();
     const std::vector<ChunkKey> due = chunks_.removed_before(before, loop_.wall_now(), max);
+    // Space that was freed can be used after a checkpoint only.
+    if ((home_.has_limbo() || !due.empty()) && is_pressed(space_.info())) checkpoints_.start();
     if (due.empty()) {
         loop_.post([done = std::move(done)] {
             if (done) done(ok_status());

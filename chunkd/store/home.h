@@ -89,6 +89,7 @@ public:
 
     uint64_t most_bytes() const { return files_max_ * options_.file_size; }
     uint64_t free_units() const { return total_units_ - used_units_; }
+    bool has_limbo() const { return !limbo_.empty(); }
     uint64_t used_units() const { return used_units_ - limbo_.size(); }
     uint64_t grown_bytes() const { return total_units_ * kUnitBytes; }
     uint64_t syncs() const { return syncs_; }

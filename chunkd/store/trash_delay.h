@@ -15,9 +15,12 @@ inline constexpr uint64_t kPressedShare = 20;
 
 // metad gives no chunk to a node with room for less than one: on a small disk that is more than its
 // share.
+inline bool is_pressed(const DiskSpaceInfo& space) {
+    return space.free_bytes < std::max(space.total_bytes / kPressedShare, kChunkSize);
+}
+
 inline Nanos trash_delay(const DiskSpaceInfo& space, Nanos usual) {
-    const bool pressed = space.free_bytes < std::max(space.total_bytes / kPressedShare, kChunkSize);
-    return pressed ? 0 : usual;
+    return is_pressed(space) ? 0 : usual;
 }
 
 }  // namespace lumeofs::store

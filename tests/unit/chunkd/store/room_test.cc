@@ -56,6 +56,17 @@ TEST_CASE("on a disk that others filled overwriting goes on for ever") {
     CHECK(f.store->usable());
 }
 
+TEST_CASE("on a full disk the space of purged chunks can be used at once") {
+    Full f;
+    f.loop.pass(kSecond);  // the file system is asked again
+    const uint64_t before = f.store->space().free_bytes;
+    for (uint64_t id = 1; id <= 4; ++id) REQUIRE(f.store->remove(ChunkId{id}, {}).is_ok());
+    f.loop.run();
+    REQUIRE(*f.store->purge_trash(INT64_MAX, 10, {}) == 4);
+    f.loop.pass(kSecond);
+    CHECK(f.store->space().free_bytes >= before + (4 << 20));
+}
+
 // The index of a terabyte needs 17 MB to say which of it is in use.
 struct Large : StoreFixture {
     Large() : StoreFixture(options_of()) {
