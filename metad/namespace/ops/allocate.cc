@@ -73,6 +73,8 @@ Errc make_plan(OpContext& ctx, const wire::AllocateT& op, const InodeRow& row, P
 }
 
 void add_chunk(OpContext& ctx, InodeRow& row, uint32_t index) {
+    const wire::PlacementT* placement = placement_for(ctx, index);
+    if (placement == nullptr) return ctx.t.complain("a piece is missing that the plan has found");
     // A row that waits for its clean-up is in the way: its turn is now.
     if (const std::optional<MapRow> dead = ctx.t.map.load(row.ino, index)) {
         drop_map_row(ctx, *dead);
@@ -81,9 +83,7 @@ void add_chunk(OpContext& ctx, InodeRow& row, uint32_t index) {
     ChunkRow chunk;
     chunk.id = ctx.t.state.next_chunk();
     chunk.epoch = make_epoch(ctx.t.state.cluster.generation, 1);
-    for (uint64_t member : placement_for(ctx, index)->members) {
-        chunk.members.push_back(NodeId{member});
-    }
+    for (uint64_t member : placement->members) chunk.members.push_back(NodeId{member});
     chunk.wanted = ctx.t.state.cluster.default_replicas;
     chunk.owner = row.ino;
     chunk.index = index;
