@@ -64,7 +64,12 @@ struct KernelPages {
         StatusDone go;
         FatePtr fate = {};  // its pages are not locked any more once it is given up
     };
+    struct Refill {
+        DataRange range;
+        int32_t pid = 0;
+    };
     struct Passing {
+        int32_t pid = 0;
         uint64_t offset = 0;
         Buffer data;
     };
@@ -75,6 +80,7 @@ struct KernelPages {
     uint64_t void_grants = 0;
     std::map<uint64_t, Task> reading;  // each can be begun anew
     std::map<uint64_t, Passing> passing;
+    std::optional<std::vector<Refill>> refilled;  // since a sweep, until a write through them
     std::vector<Request> held;
     std::vector<Task> gone;    // wait until the kernel has none
     std::optional<Attr> told;  // when its size was raised last

@@ -204,13 +204,11 @@ void Locks::settle(InodeId ino, uint64_t number, Errc verdict, const Lock& obsta
 
 void Locks::when_told(File& file, const Task& done) {
     if (file.lease != 0) return loop_.post(done);
-    const Task once = [done, called = std::make_shared<bool>()] {
-        if (!std::exchange(*called, true)) done();
-    };
-    const TimerId timer = loop_.after(kUnlockPatience, once);
-    file.told.emplace_back(last_number_, [this, timer, once] {
+    const Task answer = once(done);
+    const TimerId timer = loop_.after(kUnlockPatience, answer);
+    file.told.emplace_back(last_number_, [this, timer, answer] {
         loop_.cancel(timer);
-        once();
+        answer();
     });
 }
 

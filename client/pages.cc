@@ -16,6 +16,8 @@ constexpr Nanos kPagesKept = 2 * kMillisecond;
 constexpr Nanos kLastUse = kMillisecond / 2;  // from the answer to a read until its pages go
 constexpr Nanos kSweepPatience = 10 * kMillisecond;
 constexpr Nanos kReadPatience = kSecond;
+constexpr Nanos kOwnLockPatience = 50 * kMillisecond;
+constexpr size_t kRefillsNoted = 4'096;  // no write is overtaken by more reads
 
 void serve_held(KernelPages& pages, const Status& status = {}) {
     for (const KernelPages::Request& one : std::exchange(pages.held, {})) one.go(status);
@@ -29,24 +31,38 @@ std::vector<DataRange> all_but_held(const KernelPages& pages) {
     return all_but(std::move(held), {0, kFileSizeLimit});
 }
 
+std::vector<DataRange> take_refilled(KernelPages& pages, DataRange within, int32_t writer) {
+    std::vector<DataRange> found;
+    const auto refilled = std::exchange(pages.refilled, std::nullopt);
+    if (!refilled) return found;
+    for (const auto& [one, reader] : *refilled) {
+        const uint64_t from = std::max(one.offset, within.offset),
+                       to = std::min(one.end(), within.end());
+        if (from < to && reader != writer) found.push_back({from, to - from});
+    }
+    return found;
+}
+
 }  // namespace
 
 // --- getting them
 
 void Pages::read(const InodePtr& inode,
                  DataRange range,
-                 const FatePtr& fate,
+                 const Caller& caller,
                  const Fetch& fetch,
                  const Done<ReadData>& done) {
     const auto go = [=, this](const Status& status) {
         if (!status.is_ok()) return done(status);
+        auto& refilled = inode->pages.refilled;
+        if (refilled && refilled->size() < kRefillsNoted) refilled->push_back({range, caller.pid});
         const uint64_t number = ++last_number_;
-        inode->pages.reading[number] = [=, this] { read(inode, range, fate, fetch, done); };
+        inode->pages.reading[number] = [=, this] { read(inode, range, caller, fetch, done); };
         fetch([=](Result<ReadData> data) {
             if (inode->pages.reading.erase(number) > 0) done(std::move(data));
         });
     };
-    inode->pages.held.push_back({range, go, fate});
+    inode->pages.held.push_back({range, go, caller.fate});
     advance(inode);
 }
 
@@ -64,17 +80,22 @@ void Pages::end_write(const Inode& inode, DataRange range) {
 }
 
 Done<uint64_t> Pages::pass(const InodePtr& inode,
+                           Way way,
                            KernelPages::Passing write,
                            DataRange old,
                            Done<uint64_t> done) {
-    if (inode->pages.lease == Under::none) return done;
+    const std::vector<DataRange> stale =
+        way == Way::past_pages ? std::vector{old} : take_refilled(inode->pages, old, write.pid);
+    if (inode->pages.lease == Under::none || stale.empty()) return done;
     const uint64_t number = ++last_number_;
     inode->pages.passing[number] = std::move(write);
     return [=, this](const Result<uint64_t>& written) {
-        drop_(inode->ino, {old}, [=] {
+        const Task answer = once([=] {
             inode->pages.passing.erase(number);
             done(written);
         });
+        if (way == Way::through_pages) loop_.after(kOwnLockPatience, answer);
+        drop_(inode->ino, stale, answer);
     };
 }
 
@@ -240,6 +261,7 @@ void Pages::close(const InodePtr& inode, Nanos patience) {
 
 void Pages::sweep(const InodePtr& inode, Nanos patience) {
     inode->pages.phase = Phase::sweeping;
+    inode->pages.refilled.emplace();
     const auto state = std::make_shared<Sweep>();
     watch(inode, state, patience);
     forget_(inode->ino, all_but_held(inode->pages), [=, this] {
@@ -248,6 +270,7 @@ void Pages::sweep(const InodePtr& inode, Nanos patience) {
         inode->pages.lease = Under::none;
         inode->pages.phase = Phase::open;
         inode->pages.passing.clear();
+        inode->pages.refilled.emplace();
         for (const Task& gone : std::exchange(inode->pages.gone, {})) gone();
         if (stale_.erase(inode.get()) > 0 && stale_.empty()) {
             for (const Task& go : std::exchange(wait_for_fresh_, {})) go();

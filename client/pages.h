@@ -20,6 +20,9 @@
 // A write *passes* the pages if its handle is direct. The kernel may read the page just before, a
 // program store beside those bytes, and the page go back over them [62 an old page goes back]. So
 // until its old pages are gone the write is unanswered, and lies over each page that goes back.
+// The first write through the pages after a sweep may pass them, too: the sweep may have taken the
+// page that it had changed, and a read brought the old one anew. Only pages that other threads
+// have read are dropped, and not for long: the write may hold the lock of its page.
 // single-thread: the loop.
 #pragma once
 
@@ -41,14 +44,15 @@ public:
     using Fetch = std::function<void(Done<ReadData>)>;
     void read(const InodePtr& inode,
               DataRange range,
-              const FatePtr& fate,
+              const Caller& caller,
               const Fetch& fetch,
               const Done<ReadData>& done);
     // Around a write through them.
     void begin_write(const InodePtr& inode, StatusDone go);
     void end_write(const Inode& inode, DataRange range);
-    // A write past them is taken in. Its answer goes through the result, and so after `old` pages.
+    // A program's write is taken in. Its answer goes through the result, and so after `old` pages.
     Done<uint64_t> pass(const InodePtr& inode,
+                        Way way,
                         KernelPages::Passing write,
                         DataRange old,
                         Done<uint64_t> done);

@@ -28,6 +28,14 @@ template <typename T>
 using Done = std::function<void(Result<T>)>;
 using StatusDone = std::function<void(Status)>;
 
+// For an answer that races with a time-out: of all copies of the result only the first call counts.
+template <typename F>
+auto once(F call) {
+    return [call = std::move(call), called = std::make_shared<bool>()](const auto&... values) {
+        if (!std::exchange(*called, true)) call(values...);
+    };
+}
+
 // What becomes of an operation: shared by whoever waits for it and those who carry it out.
 struct Fate {
     bool gone = false;   // nobody waits any more: what was not begun by then must not be

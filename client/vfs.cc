@@ -420,7 +420,7 @@ void Vfs::read_pages(Caller caller, HandleId handle, DataRange range, Done<ReadD
     const auto fetch = [=, this](Done<ReadData> fetched) {
         mount_->reader.read(caller, file, range, std::move(fetched));
     };
-    mount_->pages.read(file->inode, range, caller.fate, fetch, done);
+    mount_->pages.read(file->inode, range, caller, fetch, done);
 }
 
 // --- locks

@@ -36,18 +36,16 @@ void Holes::count_left(const Caller& caller,
 }
 
 void Holes::count_in(const wire::ChunkGrantT& grant, const SetAttrs& cut, const Counted& done) {
-    const Counted once = [done, called = std::make_shared<bool>()](const SetAttrs& attrs) {
-        if (!std::exchange(*called, true)) done(attrs);
-    };
-    loop_.after(kCountPatience, [=] { once(cut); });
+    const Counted answer = once(done);
+    loop_.after(kCountPatience, [=] { answer(cut); });
     const auto add_up =
-        [once, cut, before = grant.blocks](const Result<std::vector<DataRange>>& found) {
-            if (!found) return once(cut);
+        [answer, cut, before = grant.blocks](const Result<std::vector<DataRange>>& found) {
+            if (!found) return answer(cut);
             SetAttrs counted = cut;
             counted.blocks_before = before;
             for (const DataRange& one : *found)
                 counted.blocks_left += static_cast<uint32_t>(one.length / kBlockSize);
-            once(counted);
+            answer(counted);
         };
     const auto chunk = std::make_shared<ChunkRef>(ChunkRef{grant, {}});
     chunks_.extents(InodeId{grant.ino}, chunk, {{0, *cut.size % kChunkSize}, true}, add_up);

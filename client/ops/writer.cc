@@ -71,10 +71,10 @@ void Writer::admit(const Caller& caller,
     apply(*inode,
           offset,
           job.way == Way::of_page ? Pages::under_passing(*inode, offset, job.data) : job.data);
-    if (job.way == Way::past_pages) {
+    if (job.way != Way::of_page) {
         const uint64_t from = std::min(offset, job.offset);
         const DataRange old{from, job.at_end ? kFileSizeLimit - from : size};
-        done = pages_.pass(inode, {offset, job.data}, old, std::move(done));
+        done = pages_.pass(inode, job.way, {caller.pid, offset, job.data}, old, std::move(done));
     }
     flusher_.account(inode);
     // The pages of one sweep go together.

@@ -257,11 +257,12 @@ void end_is_seen_while_pages_move() {
     join_all(pids);
 }
 
-// Programs on both mounts store into one page and sync it. Another one writes beside their bytes.
-void written_beside_stores() {
+// Programs on both mounts store into one page and sync it. Another one writes beside their bytes:
+// through the kernel's pages if it has opened the file first, else past them.
+void write_beside_stores(bool opens_first) {
     constexpr off_t kPage = 4096, kEnds = 8, kWritten = 16;
-    const int here = open_or_fail("f", O_RDWR | O_CREAT);
-    expect_ok(ftruncate(here, 2 * kPage), "ftruncate");
+    const int first = open_or_fail(opens_first ? there("f") : "f", O_RDWR | O_CREAT);
+    expect_ok(ftruncate(first, 2 * kPage), "ftruncate");
     std::vector<pid_t> pids;
     for (int storer = 0; storer < 3; ++storer) {
         pids.push_back(spawn([&] {
@@ -275,14 +276,17 @@ void written_beside_stores() {
             }
         }));
     }
-    const int fd = open_or_fail(there("f"), O_RDWR);
+    const int fd = opens_first ? first : open_or_fail(there("f"), O_RDWR);
     for (unsigned i = 0; i < 500; ++i) {
         pwrite_all(fd, pattern(8, i), kWritten);
         expect_text(pattern(8, i), pread_some(fd, 8, kWritten), "what was just written");
     }
-    pwrite_all(here, "!", kEnds);
+    pwrite_all(first, "!", kEnds);
     join_all(pids);
 }
+
+void written_beside_stores() { write_beside_stores(false); }
+void written_through_beside_stores() { write_beside_stores(true); }
 
 void exclusive_create_from_both() {
     for (int round = 0; round < 100; ++round) {
@@ -321,6 +325,7 @@ void add_two_mount_cases(Cases& cases) {
                      {"two_mounts/appends_after_fcntl", appends_after_fcntl},
                      {"two_mounts/end_is_seen_while_pages_move", end_is_seen_while_pages_move},
                      {"two_mounts/written_beside_stores", written_beside_stores},
+                     {"two_mounts/written_through_beside_stores", written_through_beside_stores},
                      {"two_mounts/exclusive_create_from_both", exclusive_create_from_both},
                  });
 }

@@ -85,6 +85,41 @@ TEST_CASE("an old page that goes back leaves a write that has passed it [62]") {
     CHECK(t.elsewhere(0, 3) == expected);
 }
 
+TEST_CASE("a write through the pages drops what another thread has read anew since a sweep") {
+    Mapped t;
+    t.store(7);
+    REQUIRE(t.elsewhere(0, 1) == Bytes{7});
+    t.store(7);
+    const auto write = [&](int32_t pid) {
+        const Buffer two_pages = Buffer::copy_of(View(Bytes(kBlockSize, 8)));
+        const auto written = begin<uint64_t>([&](auto done) {
+            t.a.vfs->write({.pid = pid},
+                           t.handle,
+                           1,
+                           two_pages,
+                           done,
+                           Append::no,
+                           Sync::none,
+                           Way::through_pages);
+        });
+        REQUIRE(t.a.turn([&] { return !t.dropped.empty() || written->has_value(); }));
+        return written;
+    };
+    SUBCASE("its own read was before it") {
+        write(0);
+        CHECK(t.dropped.empty());
+    }
+    SUBCASE("the old page goes back") {
+        const auto written = write(1);
+        REQUIRE(t.dropped.size() == 1);
+        CHECK(t.dropped[0].end() == kBlockSize);
+        (void)t.write_back({});
+        t.cluster.run_for(100 * kMillisecond);  // the drop may wait for the write itself
+        CHECK(written->has_value());
+        CHECK(t.elsewhere(0, 2) == Bytes{7, 8});
+    }
+}
+
 TEST_CASE("a page goes back whoever has set that off") {
     Mapped t;
     const HandleId locked = t.a.create("locked")->handle;
