@@ -116,15 +116,11 @@ void Session::start_notifier() {
     loop_.run_and_wait([this] {
         vfs_.set_kernel(
             [this](InodeId ino, auto ranges, auto done) {
-                notifier_->sweep(number(ino), std::move(ranges), std::move(done));
+                notifier_->sweep(number(ino), std::move(ranges), after_earlier(std::move(done)));
             },
             [this](InodeId ino, auto ranges, auto done) {
-                notifier_->forget_pages(number(ino), std::move(ranges), [this, done] {
-                    loop_.post([this, done] {
-                        receive_earlier();
-                        done();
-                    });
-                });
+                notifier_->forget_pages(
+                    number(ino), std::move(ranges), after_earlier(std::move(done)));
             });
     });
 }
@@ -176,10 +172,13 @@ void Session::receive() {
 }
 
 // Before 6.16 the kernel forgets a page while a copy of it is still on its way here [62].
-void Session::receive_earlier() {
-    for (int i = 0; i < kBackgroundRequests; ++i) {
-        if (!receive_one()) return;
-    }
+Task Session::after_earlier(Task done) {
+    const Task drain = [this, done = std::move(done)] {
+        int left = kBackgroundRequests;
+        while (left > 0 && receive_one()) --left;
+        done();
+    };
+    return [this, drain] { loop_.post(drain); };
 }
 
 // False: nothing is there, or the session has ended.

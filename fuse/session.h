@@ -76,7 +76,7 @@ public:
 
 private:
     void receive();
-    void receive_earlier();
+    Task after_earlier(Task done);  // requests that the kernel has made by then go first
     bool receive_one();
     void end();
     void let_unmount();
