@@ -84,6 +84,8 @@ Status Disk::open() {
     LFS_TRY(home_.open());
     LFS_TRY(index_writer_.open());
     Identity& identity = claimed_.identity;
+    // An earlier start may have ended between making a file and syncing its name.
+    for (const char* part : {"/home", "/index", "/wal"}) LFS_TRY(fs_.sync_dir(identity.dir + part));
     const uint64_t witnessed = planted_bug("store.no_witness") ? 0 : witness_.synced_upto();
     Recovery recovery(identity, wal_, home_, index_, chunks_, witnessed);
     const Status found = recovery.read_index();

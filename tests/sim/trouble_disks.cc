@@ -105,6 +105,8 @@ void Trouble::disk_full() {
 void Trouble::chunkd_full() {
     Process& process = chunkd();
     if (full_chunkd_ != nullptr || cluster_.living_chunkds() <= 3 || !process.up) return;
+    // One that has never registered cannot write down its cluster, and says so and ends.
+    if (!process.chunkd->driver()) return;
     full_chunkd_ = &process;
     LFS_LOG(debug, "{}: the disk is full", full_chunkd_->name);
     full_chunkd_->disk->set_capacity(full_chunkd_->disk->used_bytes());

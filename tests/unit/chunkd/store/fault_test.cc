@@ -31,6 +31,23 @@ TEST_CASE("a failed sync takes the disk out for good and says so") {
     CHECK(f.store->has(kA));
 }
 
+TEST_CASE("a home file whose name an earlier start has not synced outlives a power cut") {
+    Quiet quiet;
+    const Bytes bytes = pattern(1 << 20, 1);
+    for (uint64_t seed = 1; seed <= 8; ++seed) {
+        StoreFixture f;
+        REQUIRE(f.open().is_ok());
+        REQUIRE(f.create(kA).is_ok());
+        f.disk.inject({sim::DiskOp::sync_dir, "/home", Errc::io, 0, 1});
+        REQUIRE(!f.put(kA, 0, bytes).is_ok());
+        REQUIRE(f.reopen().is_ok());
+        REQUIRE(f.put(kA, 0, bytes).is_ok());
+        REQUIRE(f.power_cycle(seed).is_ok());
+        const auto found = f.get(kA, 0, bytes.size());
+        REQUIRE((found.is_ok() && *found == bytes));
+    }
+}
+
 TEST_CASE("an error while writing home or checkpointing takes the disk out too") {
     Quiet quiet;
     const std::vector<std::pair<sim::DiskOp, std::string>> faults = {
