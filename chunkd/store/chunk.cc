@@ -97,6 +97,24 @@ Version Chunk::committed(uint32_t block) const {
     return newest(block);
 }
 
+std::vector<uint64_t> Chunk::newest_sums(uint32_t first, uint32_t count) const {
+    std::vector<uint64_t> sums(count, kHole);
+    const uint32_t end = first + count;
+    for (uint32_t block = first; block < end;) {
+        const uint32_t number = block / kBlocksPerPage, start = number * kBlocksPerPage;
+        LFS_ASSERT(pages[number] || page_at[number].bytes == 0);
+        const size_t filled = pages[number] ? pages[number]->sums().size() : 0;
+        for (; block < end && block - start < filled; ++block) {
+            sums[block - first] = pages[number]->sums()[block - start];
+        }
+        block = start + kBlocksPerPage;
+    }
+    for (auto it = overlay.lower_bound(first); it != overlay.end() && it->first < end; ++it) {
+        sums[it->first - first] = it->second.sum;
+    }
+    return sums;
+}
+
 bool Chunk::is_hole(uint32_t block) const {
     return overlay.count(block) == 0 && is_hole_sum(home_sum(block));
 }

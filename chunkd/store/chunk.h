@@ -134,6 +134,7 @@ struct Chunk {
     // State now, without the image's bytes copied.
     Version newest(uint32_t block) const;
     Version committed(uint32_t block) const;
+    std::vector<uint64_t> newest_sums(uint32_t first, uint32_t count) const;
     bool is_hole(uint32_t block) const;
     bool takes_space(uint32_t block) const;      // data, or a reserved hole
     uint16_t count_blocks(uint32_t page) const;  // that do

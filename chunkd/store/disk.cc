@@ -310,18 +310,20 @@ Result<std::vector<uint64_t>> Disk::block_checksums(ChunkId id, uint32_t first, 
     }
     LFS_ASSIGN(Chunk * chunk, chunks_.load({0, id}));
     LFS_TRY(chunks_.load_pages(*chunk, first, first + count));
-    std::vector<uint64_t> sums;
-    sums.reserve(count);
+    std::vector<uint64_t> sums = chunk->newest_sums(first, count);
+    if (chunks_.doubt(id) != Doubt::all) return sums;
+    // What is there may be of another time than the table. Holes need no reading.
     std::vector<uint32_t> bad;
-    if (chunks_.doubt(id) == Doubt::all) {  // what is there may be of another time than the table
-        Buffer blocks = Buffer::allocate(uint64_t{count} * kBlock);
+    for (auto run = sums.begin();;) {
+        run = std::find_if_not(run, sums.end(), is_hole_sum);
+        if (run == sums.end()) break;
+        const auto end = std::find_if(run, sums.end(), is_hole_sum);
+        Buffer blocks = Buffer::allocate(static_cast<uint64_t>(end - run) * kBlock);
+        const uint32_t from = first + static_cast<uint32_t>(run - sums.begin());
         const Status status =
-            blocks_.read(*chunk, first, ReadView::newest, blocks.mutable_view(), &bad);
+            blocks_.read(*chunk, from, ReadView::newest, blocks.mutable_view(), &bad);
         if (status.code() != Errc::corrupt) LFS_TRY(status);
-    }
-    for (uint32_t i = 0; i < count; ++i) {
-        auto it = chunk->overlay.find(first + i);
-        sums.push_back(it != chunk->overlay.end() ? it->second.sum : chunk->home_sum(first + i));
+        run = end;
     }
     for (uint32_t block : bad) sums[block - first] = ~sums[block - first];  // equal to nobody's
     return sums;
