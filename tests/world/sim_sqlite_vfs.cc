@@ -135,8 +135,6 @@ int x_open(sqlite3_vfs* vfs, const char* name, sqlite3_file* file, int flags, in
     OpenOptions options;
     options.create = (flags & SQLITE_OPEN_CREATE) != 0 || temporary;
     options.read_only = (flags & SQLITE_OPEN_READONLY) != 0;
-    auto existed = state.fs.exists(path);
-    if (!existed.is_ok()) return SQLITE_CANTOPEN;
     auto opened = state.fs.open(path, options);
     if (!opened.is_ok()) return SQLITE_CANTOPEN;
     auto* open = new (file) OpenFile{};
@@ -144,7 +142,8 @@ int x_open(sqlite3_vfs* vfs, const char* name, sqlite3_file* file, int flags, in
     open->fs = &state.fs;
     open->file = std::move(*opened);
     open->path = path;
-    open->dir_unsynced = !*existed;
+    // As SQLite's own VFS: the first sync of a journal syncs its name, whoever has made it.
+    open->dir_unsynced = (flags & (SQLITE_OPEN_WAL | SQLITE_OPEN_MAIN_JOURNAL)) != 0;
     open->remove_on_close = temporary || (flags & SQLITE_OPEN_DELETEONCLOSE) != 0;
     if (out_flags != nullptr) *out_flags = flags;
     return SQLITE_OK;
@@ -214,6 +213,10 @@ int count_steps(sqlite3* db, char** /*error*/, const void* /*routines*/) {
     sqlite3_progress_handler(db, SimSqliteVfs::kSteps, after_steps, nullptr);
     return SQLITE_OK;
 }
+
+// One thread uses SQLite here. Its mutexes and its statistics of memory would only cost time.
+[[maybe_unused]] const bool configured = sqlite3_config(SQLITE_CONFIG_SINGLETHREAD) == SQLITE_OK &&
+                                         sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0) == SQLITE_OK;
 
 }  // namespace
 
