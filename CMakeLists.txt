@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # LumeoFS: one static library per room (a wrong include cannot link), programs on top.
 #   -DLUMEO_SANITIZE=address|thread    ASan+UBSan or TSan
+#   -DLUMEO_PROFILE=generate|use       the simulation for long campaigns (scripts/dev seeds)
 #   -DLUMEO_PLANTED_BUGS=ON            builds the planted bugs of tests/sim (never for production)
 cmake_minimum_required(VERSION 3.25)
 project(lumeofs VERSION 0.1.0 LANGUAGES C CXX)
@@ -20,7 +21,7 @@ set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 option(LUMEO_ROOMS_AT_ONCE "Compile the files of a room together" ON)
 
 find_program(CCACHE ccache)
-if(CCACHE)
+if(CCACHE AND NOT LUMEO_PROFILE)
     # Without these words it leaves what uses precompiled headers alone.
     set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_COMMAND} -E env
         CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime ${CCACHE})
@@ -32,12 +33,22 @@ endif()
 
 # -Wno-restrict: g++ 12 sees overlaps in std::string that are not there (GCC bug 105651).
 add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wswitch-enum -Werror -Wno-restrict
-    -fno-omit-frame-pointer -fstack-protector-strong -fPIE -fpch-preprocess)
-add_link_options(-pie)
+    -fpch-preprocess)
+if(LUMEO_PROFILE STREQUAL "generate")
+    add_compile_options(-fno-pie -fprofile-generate)
+    add_link_options(-no-pie -fprofile-generate)
+elseif(LUMEO_PROFILE STREQUAL "use")
+    # A function that has changed since the profile was taken is compiled without it.
+    add_compile_options(-fno-pie -fprofile-use -w)
+    add_link_options(-no-pie)
+else()
+    add_compile_options(-fno-omit-frame-pointer -fstack-protector-strong -fPIE)
+    add_link_options(-pie)
+endif()
 # The compiler collects its garbage from 1 GB on, not from 128 MB on: a tenth of its time.
 add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1000000>)
 add_compile_definitions(_FILE_OFFSET_BITS=64 LUMEO_VERSION="${PROJECT_VERSION}")
-if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT LUMEO_SANITIZE)
+if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT LUMEO_SANITIZE AND NOT LUMEO_PROFILE)
     add_compile_definitions(_FORTIFY_SOURCE=2)
 endif()
 if(LUMEO_SANITIZE STREQUAL "address")
@@ -52,14 +63,19 @@ find_package(Threads REQUIRED)
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(FUSE3 REQUIRED IMPORTED_TARGET fuse3)
 pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
-pkg_check_modules(SQLITE3 REQUIRED IMPORTED_TARGET sqlite3)
 find_package(spdlog REQUIRED)
 find_package(doctest REQUIRED)
 find_library(NNG_LIBRARY nng REQUIRED)
 find_library(PROMETHEUS_LIBRARY prometheus-cpp-core REQUIRED)
 find_library(MICROHTTPD_LIBRARY microhttpd REQUIRED)
-find_library(TCMALLOC_LIBRARY tcmalloc REQUIRED)
 find_program(FLATC flatc REQUIRED)
+if(LUMEO_PROFILE)
+    # Calls inside a static library take no detour.
+    set(CMAKE_FIND_LIBRARY_SUFFIXES .a)
+    find_library(TCMALLOC_LIBRARY tcmalloc_minimal REQUIRED)
+endif()
+find_library(TCMALLOC_LIBRARY tcmalloc REQUIRED)
+pkg_check_modules(SQLITE3 REQUIRED IMPORTED_TARGET sqlite3)
 
 include_directories(${CMAKE_SOURCE_DIR})
 

@@ -314,6 +314,7 @@ void Checkers::compare_chunks(metad::MetadServer& leader) {
                                                  sums.status().to_string()));
             }
             if (m == 0) expected = *sums;
+            if (*sums == expected) continue;
             for (size_t b = 0; b < count; ++b) {
                 if ((*sums)[b] == expected[b]) continue;
                 if (equal_below(row, b, m)) continue;

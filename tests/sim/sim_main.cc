@@ -99,7 +99,7 @@ pid_t spawn(Child* child, const Args& args) {
             const Report report = run_one(seed, args);
             if (write(ends[1], &report, sizeof report) != ssize_t{sizeof report}) _exit(1);
         }
-        _exit(0);
+        std::exit(0);  // writes the profile of a build that takes one
     }
     close(ends[1]);
     child->pipe = ends[0];

@@ -5,12 +5,15 @@
 
 #include <algorithm>
 
+#include "common/base/assert.h"
+
 namespace lumeofs::sim {
 
 namespace {
 
 constexpr Nanos kWallStart = Nanos{1'700'000'000} * kSecond;
 constexpr uint64_t kPostDelayMax = 20'000;  // ns
+constexpr uint64_t kSlots = 1 << 24;
 
 }  // namespace
 
@@ -24,39 +27,52 @@ std::string World::stamp() {
 
 uint64_t World::at(Nanos when, Task task) {
     if (when < now_) when = now_;
-    const uint64_t id = ++last_;
-    queue_.emplace(std::pair(when, id), std::move(task));
-    times_.emplace(id, when);
-    return id;
+    if (free_slots_.empty()) {
+        LFS_ASSERT(slots_.size() < kSlots);
+        free_slots_.push_back(static_cast<uint32_t>(slots_.size()));
+        slots_.emplace_back();
+    }
+    const uint64_t event = ++last_ * kSlots + free_slots_.back();
+    free_slots_.pop_back();
+    slots_[event % kSlots] = {event, std::move(task)};
+    queue_.emplace(when, event);
+    return event;
 }
 
-void World::forget(uint64_t event) {
-    auto found = times_.find(event);
-    if (found == times_.end()) return;
-    auto node = queue_.extract(std::pair(found->second, event));  // dies after the books are right
-    times_.erase(found);
+// The task dies with the caller, after the books are right.
+Task World::take(uint64_t event) {
+    Slot& slot = slots_[event % kSlots];
+    if (slot.event != event) return nullptr;
+    free_slots_.push_back(static_cast<uint32_t>(event % kSlots));
+    return std::exchange(slot, {}).task;
+}
+
+void World::forget(uint64_t event) { take(event); }
+
+bool World::has_next() {
+    while (!queue_.empty() && slots_[queue_.top().second % kSlots].event != queue_.top().second) {
+        queue_.pop();
+    }
+    return !queue_.empty();
 }
 
 bool World::step() {
-    if (queue_.empty()) return false;
-    auto node = queue_.extract(queue_.begin());
-    times_.erase(node.key().second);
-    now_ = node.key().first;
+    if (!has_next()) return false;
+    const auto [when, event] = queue_.top();
+    queue_.pop();
+    now_ = when;
     ++events_;
     note(static_cast<uint64_t>(now_));
-    node.mapped()();
+    take(event)();
     return true;
 }
 
 void World::clear() {
-    while (!queue_.empty()) {  // what is destroyed may forget or add events
-        auto node = queue_.extract(queue_.begin());
-        times_.erase(node.key().second);
-    }
+    while (has_next()) forget(queue_.top().second);  // what is destroyed may forget or add events
 }
 
 void World::run_until(Nanos when) {
-    while (!queue_.empty() && queue_.begin()->first.first <= when) step();
+    while (has_next() && queue_.top().first <= when) step();
     if (now_ < when) now_ = when;
 }
 

@@ -16,8 +16,10 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <queue>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "common/base/prng.h"
 #include "common/env/loop.h"
@@ -54,6 +56,9 @@ public:
 
 private:
     friend class SimLoop;
+    bool has_next();
+    Task take(uint64_t event);
+
     static World* latest_;
     Nanos now_ = 1'000 * kSecond;  // of the event that runs
     Nanos spent_ = 0;              // by the batch that runs
@@ -61,8 +66,16 @@ private:
     uint64_t last_ = 0;
     uint64_t events_ = 0;
     uint64_t hash_ = 0xCBF29CE484222325ULL;
-    std::map<std::pair<Nanos, uint64_t>, Task> queue_;
-    std::map<uint64_t, Nanos> times_;
+    // An event is its number above the index of its slot. One that is forgotten leaves its slot at
+    // once, and the queue when it comes up.
+    struct Slot {
+        uint64_t event = 0;
+        Task task;
+    };
+    using Due = std::pair<Nanos, uint64_t>;
+    std::priority_queue<Due, std::vector<Due>, std::greater<>> queue_;
+    std::vector<Slot> slots_;
+    std::vector<uint32_t> free_slots_;
 };
 
 struct ClockSkew {
