@@ -56,6 +56,8 @@ public:
     std::optional<InodeId> child(InodeId parent, const std::string& name) const {
         return cache_.child(parent, name);
     }
+    void keep_places() { cache_.keep_places(); }
+    bool leads(InodeId top, InodeId ino) const { return counts({}) && cache_.leads(top, ino); }
     // For how long the kernel may keep attributes, or a name, that it is told now; 0: not at all.
     Nanos lend_attr(const Caller& caller, InodeId ino);
     Nanos lend_name(const Caller& caller, InodeId parent, const std::string& name, InodeId child);

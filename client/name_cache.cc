@@ -18,6 +18,7 @@ constexpr size_t kRecalledMax = 64 * 1024;
 
 void NameCache::clear() {
     ++epoch_;
+    if (places_) places_->clear();
     inodes_.clear();
     names_ = 0;
     recalled_.clear();
@@ -58,6 +59,26 @@ std::optional<InodeId> NameCache::child(InodeId parent, const std::string& name)
     return known ? entry->second : InodeId{};
 }
 
+bool NameCache::is_settled(const Place& place) const {
+    return changing_names_.empty() ||
+           !changing_names_.contains({place.parent, std::string(place.name)});
+}
+
+bool NameCache::leads(InodeId top, InodeId ino) const {
+    auto own = places_->lower_bound({ino, {}, {}});
+    for (; own != places_->end() && own->child == ino; ++own) {
+        // A directory has one name. No circle is kept, but nothing may hang if one were.
+        auto up = own;
+        for (size_t steps = 0; steps < places_->size() && is_settled(*up); ++steps) {
+            const InodeId parent = up->parent;
+            if (parent == top) return true;
+            up = places_->lower_bound({parent, {}, {}});
+            if (up == places_->end() || up->child != parent) break;
+        }
+    }
+    return false;
+}
+
 // --- answers
 
 bool NameCache::kept(const wire::MetaReplyT& reply, InodeId ino) const {
@@ -75,7 +96,10 @@ void NameCache::keep_attr(const wire::AttrT& attr) {
 }
 
 void NameCache::keep_name(InodeId parent, const std::string& name, InodeId child) {
-    if (inodes_[parent].names.insert_or_assign(name, child).second) ++names_;
+    if (places_) forget_name(parent, name);
+    const auto [entry, fresh] = inodes_[parent].names.insert_or_assign(name, child);
+    if (fresh) ++names_;
+    if (places_ && child) places_->insert({child, parent, entry->first});
 }
 
 void NameCache::learn(const wire::MetaReplyT& reply, uint64_t epoch) {
@@ -171,12 +195,20 @@ void NameCache::end(NameChange change, const MetaAnswer& answer) {
 
 void NameCache::forget_name(InodeId parent, const std::string& name) {
     auto it = inodes_.find(parent);
-    if (it != inodes_.end()) names_ -= it->second.names.erase(name);
+    if (it == inodes_.end()) return;
+    const auto entry = it->second.names.find(name);
+    if (entry == it->second.names.end()) return;
+    if (places_) places_->erase({entry->second, parent, name});
+    it->second.names.erase(entry);
+    --names_;
 }
 
 void NameCache::forget(InodeId ino) {
     auto it = inodes_.find(ino);
     if (it == inodes_.end()) return;
+    if (places_) {
+        for (const auto& [name, child] : it->second.names) places_->erase({child, ino, name});
+    }
     names_ -= it->second.names.size();
     inodes_.erase(it);
 }

@@ -17,6 +17,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <unordered_map>
 #include <utility>
 #include <vector>
@@ -58,6 +59,11 @@ public:
     // nullopt: not known; InodeId{}: there is no such name.
     std::optional<InodeId> child(InodeId parent, const std::string& name) const;
 
+    // From now on the names of an inode are found from the inode too. Those kept so far are not.
+    void keep_places() { places_.emplace(); }
+    // Known names lead from `top` to `ino`. Requires: keep_places().
+    bool leads(InodeId top, InodeId ino) const;
+
     // A query of `epoch` was answered; what the reply says may be kept as far as it lists it.
     void learn(const wire::MetaReplyT& reply, uint64_t epoch);
     void learn_name(const wire::MetaReplyT& reply,
@@ -89,6 +95,13 @@ private:
         bool complete = false;  // a directory that has no other names than these
     };
 
+    struct Place {
+        InodeId child, parent;
+        std::string_view name;  // a key of Entry::names
+        auto operator<=>(const Place&) const = default;
+    };
+
+    bool is_settled(const Place& place) const;
     bool kept(const wire::MetaReplyT& reply, InodeId ino) const;
     void keep_attr(const wire::AttrT& attr);
     void keep_name(InodeId parent, const std::string& name, InodeId child);
@@ -98,7 +111,8 @@ private:
     bool closed_ = false;
     std::unordered_map<InodeId, Entry> inodes_;
     size_t names_ = 0;
-    std::map<InodeId, int> changing_;  // changes of ours under way
+    std::optional<std::set<Place>> places_;  // of all names that exist
+    std::map<InodeId, int> changing_;        // changes of ours under way
     std::multiset<std::pair<InodeId, std::string>> changing_names_;
     std::map<InodeId, uint64_t> recalled_;  // the last grant that its last recall has named
 };

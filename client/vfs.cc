@@ -102,6 +102,15 @@ std::vector<OpStatus> Vfs::waiting() const { return mount_->waiting(); }
 
 // --- names
 
+bool Vfs::is_inside(InodeId ino) const { return mount_->names.is_inside(ino); }
+
+void Vfs::check_inside(Caller caller, InodeId ino, StatusDone done) {
+    done = mount_->tracker.track_status(caller, "lookup", ino, std::move(done));
+    mount_->names.check_inside(caller, ino, [done = std::move(done)](const Status& status) {
+        done(status.code() == Errc::noent ? ok_status() : status);
+    });
+}
+
 void Vfs::lookup(Caller caller, InodeId parent, std::string name, Done<Attr> done) {
     done = mount_->tracker.track<Attr>(caller, "lookup", parent, std::move(done));
     if (name == "." || name == "..") {

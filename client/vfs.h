@@ -68,6 +68,12 @@ public:
     const RequestStats& requests() const;
 
     // --- names ------------------------------------------------------------------------------
+    // Whoever names inodes that he has not just looked up asks first whether they are still below
+    // root(). is_inside() says what is known here; check_inside() asks the leader if need be, and
+    // answers Errc::stale for what is outside. A file that is open here counts as inside. So does
+    // an inode that is gone: each call has its own answer for that.
+    bool is_inside(InodeId ino) const;
+    void check_inside(Caller caller, InodeId ino, StatusDone done);
     // Name arguments are one component without '/'; Errc::nametoolong beyond kMaxNameBytes.
     // lookup() of "." works for any inode, of ".." for directories: so the kernel comes back to
     // what it has only a handle of (open_by_handle_at, NFS export). They end at root(), and what is

@@ -246,6 +246,13 @@ void Session::begin(Request& request) {
     fuse_req_interrupt_func(request.raw(), interrupted, this);
 }
 
+void Session::check_inside(const RequestPtr& request, Nodes nodes, Task then) {
+    if (nodes[0] == 0) return then();
+    vfs_.check_inside(request->caller(), inode(nodes[0]), [=, this](const Status& status) {
+        status.is_ok() ? check_inside(request, {nodes[1]}, then) : request->error(status);
+    });
+}
+
 void Session::answering(fuse_req_t req) {
     // libfuse's own registration first, so that interrupted() never meets a request that was
     // answered.

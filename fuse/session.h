@@ -13,6 +13,7 @@
 // request.
 #pragma once
 
+#include <array>
 #include <atomic>
 #include <condition_variable>
 #include <map>
@@ -64,6 +65,17 @@ public:
         body(std::move(request));
     }
 
+    // The same for a request that names nodes, and no open file. On the mount of a subdirectory it
+    // is ESTALE if another mount has moved one of them out. `body` may run later.
+    using Nodes = std::array<fuse_ino_t, 2>;  // 0: none
+    template <typename F>
+    void run_at(fuse_req_t req, const char* name, Nodes nodes, F body) {
+        run(req, name, [&](RequestPtr request) {
+            if (is_inside(nodes[0]) && is_inside(nodes[1])) return body(std::move(request));
+            check_inside(request, nodes, [request, body = std::move(body)] { body(request); });
+        });
+    }
+
     // Shared mappings need pages, or a kernel that gives them to files with direct_io too.
     bool maps_direct() const { return init_flags_.maps_direct(); }
     const RawFacts& raw() const { return raw_; }  // of the request that is being dispatched
@@ -75,6 +87,8 @@ public:
     void answering(fuse_req_t req);
 
 private:
+    bool is_inside(fuse_ino_t node) const { return node == 0 || vfs_.is_inside(inode(node)); }
+    void check_inside(const RequestPtr& request, Nodes nodes, Task then);
     void receive();
     Task after_earlier(Task done);  // requests that the kernel has made by then go first
     bool receive_one();

@@ -53,6 +53,7 @@ void Names::start(const std::string& subdir, StatusDone done) {
             if (!attr.is_ok()) return done(attr.status());
             if (!S_ISDIR(attr->mode)) return done(Status(Errc::notdir));
             root_ = attr->ino;
+            if (root_ != kRootInode) known_.keep_places();
             done(ok_status());
         });
 }
@@ -78,8 +79,9 @@ void Names::lookup(const Caller& caller, InodeId parent, const std::string& name
 // The parent is never taken from the cache, which knows names that can be listed.
 void Names::lookup_dots(const Caller& caller, InodeId ino, bool parent, Done<Attr> done) {
     if (ino == root_) return attributes_.getattr(caller, ino, std::move(done));
-    check_below_root(caller, ino, [=, this, done = std::move(done)](const Status& below) {
-        if (!below.is_ok()) return done(below);
+    check_inside(caller, ino, [=, this, done = std::move(done)](const Status& inside) {
+        if (!inside.is_ok())
+            return done(inside.code() == Errc::noent ? Status(Errc::stale) : inside);
         if (!parent) return attributes_.getattr(caller, ino, done);
         wire::LookupT op;
         op.parent = ino.value;
@@ -92,25 +94,29 @@ void Names::lookup_dots(const Caller& caller, InodeId ino, bool parent, Done<Att
     });
 }
 
-// A handle may name any inode of the cluster. On a mount of a subdirectory those count whose
-// path leads through it.
-void Names::check_below_root(const Caller& caller, InodeId ino, StatusDone done) {
-    if (root_ == kRootInode) return done(ok_status());
-    auto ask = [this, caller](InodeId of, MetaDone answer) {
-        wire::GetPathT op;
-        op.ino = of.value;
-        meta_.query(caller, op, std::move(answer));
-    };
-    ask(root_, [=, done = std::move(done)](const MetaAnswer& root) {
-        if (!root.status.is_ok()) return done(root.status);
-        ask(ino, [done, top = root.reply.data](const MetaAnswer& found) {
-            const std::vector<uint8_t>& path = found.reply.data;
-            const bool below = path.size() > top.size() && path[top.size()] == '/' &&
-                               std::equal(top.begin(), top.end(), path.begin());
-            const Errc code = found.status.code();
-            if (code != Errc::ok && code != Errc::noent) return done(found.status);
-            done(below ? ok_status() : Status(Errc::stale));
-        });
+// The kernel may name any inode that it ever had, and a handle any of the cluster.
+bool Names::is_inside(InodeId ino) const {
+    if (root_ == kRootInode || ino == root_) return true;
+    const InodePtr inode = inodes_.find(ino);
+    return (inode && inode->opens.handles > 0) || known_.leads(root_, ino);
+}
+
+void Names::check_inside(const Caller& caller, InodeId ino, StatusDone done) {
+    if (is_inside(ino)) return done(ok_status());
+    wire::GetPathT op;
+    op.ino = ino.value;
+    op.below = root_.value;
+    meta_.query(caller, op, [this, done = std::move(done)](const MetaAnswer& found) {
+        if (found.status.is_ok()) learn_path(found.reply.data);
+        done(found.status);
+    });
+}
+
+// Nobody waits for this. It takes the leases under which the next request needs no question.
+void Names::learn_path(const Bytes& path) {
+    if (std::exchange(learning_path_, true)) return;
+    resolve({}, root_, {path.begin(), path.end()}, false, 0, [this](const Result<Attr>&) {
+        learning_path_ = false;
     });
 }
 

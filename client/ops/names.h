@@ -27,6 +27,10 @@ public:
     void start(const std::string& subdir, StatusDone done);
     InodeId root() const { return root_; }
 
+    // As Vfs::is_inside() and Vfs::check_inside().
+    bool is_inside(InodeId ino) const;
+    void check_inside(const Caller& caller, InodeId ino, StatusDone done);
+
     void lookup(const Caller& caller, InodeId parent, const std::string& name, Done<Attr> done);
     void lookup_dots(const Caller& caller, InodeId ino, bool parent, Done<Attr> done);
     // Directories and other things but regular files that are to be opened.
@@ -53,7 +57,7 @@ public:
                  Done<Attr> done);
 
 private:
-    void check_below_root(const Caller& caller, InodeId ino, StatusDone done);
+    void learn_path(const Bytes& path);
     void end_linger(uint64_t parent, const std::string& name);
 
     MetaClient& meta_;
@@ -62,6 +66,7 @@ private:
     Attributes& attributes_;
     OpenFiles& files_;
     InodeId root_ = kRootInode;
+    bool learning_path_ = false;
 };
 
 }  // namespace lumeofs::client

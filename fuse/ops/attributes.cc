@@ -30,7 +30,7 @@ client::Done<client::Attr> done_with_attr(const RequestPtr& request, InodeId ino
 void get_attributes(fuse_req_t req, fuse_ino_t ino, fuse_file_info* info) {
     Session& s = session_of(req);
     const client::HandleId handle = info ? info->fh : 0;
-    s.run(req, "getattr", [=, &s](RequestPtr r) {
+    s.run_at(req, "getattr", {ino}, [=, &s](RequestPtr r) {
         const auto& caller = r->caller();
         s.vfs().getattr(caller, s.inode(ino), handle, done_with_attr(r, s.inode(ino), true));
     });
@@ -54,7 +54,7 @@ void set_attributes(
     const client::HandleId handle = info ? info->fh : 0;
     client::SetAttrs attrs = to_set_attrs(*attr, to_set);
     attrs.kill_suid = s.raw().clear_suid || to_set == 0;  // so comes chown(2) with -1, -1
-    s.run(req, "setattr", [=, &s](RequestPtr r) {
+    s.run_at(req, "setattr", {ino}, [=, &s](RequestPtr r) {
         const auto caller = attrs.size || attrs.uid || attrs.gid ? with_groups(*r) : r->caller();
         s.vfs().setattr(
             caller, s.inode(ino), handle, attrs, done_with_attr(r, s.inode(ino), false));
@@ -102,7 +102,8 @@ void file_flags(fuse_req_t req,
                 size_t in_bytes,
                 size_t out_bytes) {
     Session& s = session_of(req);
-    s.run(req, "ioctl", [&](RequestPtr r) {
+    const auto* bytes = static_cast<const uint8_t*>(in);
+    s.run_at(req, "ioctl", {ino}, [=, &s, given = Bytes(bytes, bytes + in_bytes)](RequestPtr r) {
         auto answer = done_with<client::Attr>(r, [=](Request& q, const client::Attr& attr) {
             uint32_t flags = attr.flags & InodeFlags::kOfChattr;
             if (command == FS_IOC_FSGETXATTR) flags = as_xflags(flags);
@@ -114,9 +115,9 @@ void file_flags(fuse_req_t req,
             return s.vfs().getattr(r->caller(), s.inode(ino), 0, answer);
         client::SetAttrs attrs;
         if (command == FS_IOC_SETFLAGS && in_bytes >= 4) {
-            attrs.flags = get_le<uint32_t>(static_cast<const uint8_t*>(in));
+            attrs.flags = get_le<uint32_t>(given.data());
         } else if (command == FS_IOC_FSSETXATTR && in_bytes >= sizeof(fsxattr)) {
-            attrs.flags = flags_of(*static_cast<const fsxattr*>(in));
+            attrs.flags = flags_of(*reinterpret_cast<const fsxattr*>(given.data()));
         } else {
             return r->error(Status(Errc::notty));
         }
@@ -133,14 +134,16 @@ void set_xattr(
     fuse_req_t req, fuse_ino_t ino, const char* name, const char* value, size_t size, int flags) {
     Session& s = session_of(req);
     const auto* bytes = reinterpret_cast<const uint8_t*>(value);
-    s.run(req,
-          "setxattr",
-          [=, &s, name = std::string(name), value = Bytes(bytes, bytes + size)](RequestPtr r) {
-              if (is_refused_acl(s, name)) return r->error(Status(Errc::opnotsupp));
-              const auto caller = name == kAclName ? with_groups(*r) : r->caller();
-              s.vfs().setxattr(
-                  caller, s.inode(ino), name, value, static_cast<uint32_t>(flags), done_status(r));
-          });
+    s.run_at(
+        req,
+        "setxattr",
+        {ino},
+        [=, &s, name = std::string(name), value = Bytes(bytes, bytes + size)](RequestPtr r) {
+            if (is_refused_acl(s, name)) return r->error(Status(Errc::opnotsupp));
+            const auto caller = name == kAclName ? with_groups(*r) : r->caller();
+            s.vfs().setxattr(
+                caller, s.inode(ino), name, value, static_cast<uint32_t>(flags), done_status(r));
+        });
 }
 
 // size 0 asks how large the answer would be.
@@ -170,7 +173,7 @@ Bytes figures_of(const client::Vfs& vfs) {
 
 void get_xattr(fuse_req_t req, fuse_ino_t ino, const char* name, size_t size) {
     Session& s = session_of(req);
-    s.run(req, "getxattr", [=, &s, name = std::string(name)](RequestPtr r) {
+    s.run_at(req, "getxattr", {ino}, [=, &s, name = std::string(name)](RequestPtr r) {
         if (name == kStatsAttribute) return sized_answer(size)(*r, figures_of(s.vfs()));
         const auto& caller = r->caller();
         if (is_refused_acl(s, name)) return r->error(Status(Errc::opnotsupp));
@@ -180,7 +183,7 @@ void get_xattr(fuse_req_t req, fuse_ino_t ino, const char* name, size_t size) {
 
 void list_xattr(fuse_req_t req, fuse_ino_t ino, size_t size) {
     Session& s = session_of(req);
-    s.run(req, "listxattr", [=, &s](RequestPtr r) {
+    s.run_at(req, "listxattr", {ino}, [=, &s](RequestPtr r) {
         const auto& caller = r->caller();
         s.vfs().listxattr(caller, s.inode(ino), done_with<Bytes>(r, sized_answer(size)));
     });
@@ -188,7 +191,7 @@ void list_xattr(fuse_req_t req, fuse_ino_t ino, size_t size) {
 
 void remove_xattr(fuse_req_t req, fuse_ino_t ino, const char* name) {
     Session& s = session_of(req);
-    s.run(req, "removexattr", [=, &s, name = std::string(name)](RequestPtr r) {
+    s.run_at(req, "removexattr", {ino}, [=, &s, name = std::string(name)](RequestPtr r) {
         const auto& caller = r->caller();
         if (is_refused_acl(s, name)) return r->error(Status(Errc::opnotsupp));
         s.vfs().removexattr(caller, s.inode(ino), name, done_status(r));

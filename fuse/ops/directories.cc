@@ -7,7 +7,7 @@ namespace {
 
 void open_directory(fuse_req_t req, fuse_ino_t ino, fuse_file_info* info) {
     Session& s = session_of(req);
-    s.run(req, "opendir", [=, &s, info = *info](RequestPtr r) {
+    s.run_at(req, "opendir", {ino}, [=, &s, info = *info](RequestPtr r) {
         const auto& caller = r->caller();
         s.vfs().opendir(
             caller, s.inode(ino), done_with<client::HandleId>(r, [info](Request& q, auto& handle) {
@@ -54,7 +54,7 @@ Bytes packed(fuse_req_t req, InodeId dir, const client::DirPage& page, size_t si
 void read_directory(
     fuse_req_t req, fuse_ino_t ino, size_t size, off_t offset, fuse_file_info* info) {
     Session& s = session_of(req);
-    s.run(req, "readdir", [=, &s, handle = info->fh](RequestPtr r) {
+    s.run_at(req, "readdir", {ino}, [=, &s, handle = info->fh](RequestPtr r) {
         const auto& caller = r->caller();
         s.vfs().readdir(
             caller,
@@ -70,7 +70,7 @@ void read_directory(
 void read_directory_plus(
     fuse_req_t req, fuse_ino_t ino, size_t size, off_t offset, fuse_file_info* info) {
     Session& s = session_of(req);
-    s.run(req, "readdirplus", [=, &s, handle = info->fh](RequestPtr r) {
+    s.run_at(req, "readdirplus", {ino}, [=, &s, handle = info->fh](RequestPtr r) {
         const auto& caller = r->caller();
         s.vfs().readdirplus(
             caller,

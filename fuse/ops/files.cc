@@ -16,21 +16,22 @@ constexpr size_t kCopyMax = size_t{1} << 30;
 void create_file(
     fuse_req_t req, fuse_ino_t parent, const char* name, mode_t mode, fuse_file_info* info) {
     Session& s = session_of(req);
-    s.run(req, "create", [=, &s, name = std::string(name), info = *info](RequestPtr r) {
-        const auto& caller = r->caller();
-        s.vfs().create(caller,
-                       s.inode(parent),
-                       name,
-                       mode,
-                       static_cast<uint32_t>(info.flags),
-                       done_with<client::Opened>(
-                           r, [info](Request& q, auto& opened) { q.created(opened, info); }));
-    });
+    s.run_at(
+        req, "create", {parent}, [=, &s, name = std::string(name), info = *info](RequestPtr r) {
+            const auto& caller = r->caller();
+            s.vfs().create(caller,
+                           s.inode(parent),
+                           name,
+                           mode,
+                           static_cast<uint32_t>(info.flags),
+                           done_with<client::Opened>(
+                               r, [info](Request& q, auto& opened) { q.created(opened, info); }));
+        });
 }
 
 void open_file(fuse_req_t req, fuse_ino_t ino, fuse_file_info* info) {
     Session& s = session_of(req);
-    s.run(req, "open", [=, &s, info = *info](RequestPtr r) {
+    s.run_at(req, "open", {ino}, [=, &s, info = *info](RequestPtr r) {
         const auto& caller = r->caller();
         s.vfs().open(caller,
                      s.inode(ino),

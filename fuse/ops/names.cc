@@ -23,7 +23,7 @@ client::Done<client::Attr> done_with_entry(const RequestPtr& request, Place plac
 
 void lookup(fuse_req_t req, fuse_ino_t parent, const char* name) {
     Session& s = session_of(req);
-    s.run(req, "lookup", [&s, parent, name = std::string(name)](RequestPtr r) {
+    s.run_at(req, "lookup", {parent}, [&s, parent, name = std::string(name)](RequestPtr r) {
         const auto& caller = r->caller();
         s.vfs().lookup(caller, s.inode(parent), name, done_with_entry(r, {s.inode(parent), name}));
     });
@@ -31,7 +31,7 @@ void lookup(fuse_req_t req, fuse_ino_t parent, const char* name) {
 
 void make_node(fuse_req_t req, fuse_ino_t parent, const char* name, mode_t mode, dev_t rdev) {
     Session& s = session_of(req);
-    s.run(req, "mknod", [=, &s, name = std::string(name)](RequestPtr r) {
+    s.run_at(req, "mknod", {parent}, [=, &s, name = std::string(name)](RequestPtr r) {
         const auto& caller = r->caller();
         s.vfs().mknod(caller,
                       s.inode(parent),
@@ -44,7 +44,7 @@ void make_node(fuse_req_t req, fuse_ino_t parent, const char* name, mode_t mode,
 
 void make_directory(fuse_req_t req, fuse_ino_t parent, const char* name, mode_t mode) {
     Session& s = session_of(req);
-    s.run(req, "mkdir", [=, &s, name = std::string(name)](RequestPtr r) {
+    s.run_at(req, "mkdir", {parent}, [=, &s, name = std::string(name)](RequestPtr r) {
         const auto& caller = r->caller();
         s.vfs().mkdir(
             caller, s.inode(parent), name, mode, done_with_entry(r, {s.inode(parent), name}));
@@ -53,9 +53,10 @@ void make_directory(fuse_req_t req, fuse_ino_t parent, const char* name, mode_t 
 
 void make_symlink(fuse_req_t req, const char* target, fuse_ino_t parent, const char* name) {
     Session& s = session_of(req);
-    s.run(
+    s.run_at(
         req,
         "symlink",
+        {parent},
         [=, &s, target = std::string(target), name = std::string(name)](RequestPtr r) {
             const auto& caller = r->caller();
             s.vfs().symlink(
@@ -65,7 +66,7 @@ void make_symlink(fuse_req_t req, const char* target, fuse_ino_t parent, const c
 
 void read_link(fuse_req_t req, fuse_ino_t ino) {
     Session& s = session_of(req);
-    s.run(req, "readlink", [=, &s](RequestPtr r) {
+    s.run_at(req, "readlink", {ino}, [=, &s](RequestPtr r) {
         const auto& caller = r->caller();
         s.vfs().readlink(
             caller, s.inode(ino), done_with<std::string>(r, [](Request& q, auto& target) {
@@ -76,7 +77,7 @@ void read_link(fuse_req_t req, fuse_ino_t ino) {
 
 void hard_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t new_parent, const char* new_name) {
     Session& s = session_of(req);
-    s.run(req, "link", [=, &s, name = std::string(new_name)](RequestPtr r) {
+    s.run_at(req, "link", {ino, new_parent}, [=, &s, name = std::string(new_name)](RequestPtr r) {
         const auto& caller = r->caller();
         s.vfs().link(caller,
                      s.inode(ino),
@@ -88,7 +89,7 @@ void hard_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t new_parent, const char
 
 void unlink_file(fuse_req_t req, fuse_ino_t parent, const char* name) {
     Session& s = session_of(req);
-    s.run(req, "unlink", [=, &s, name = std::string(name)](RequestPtr r) {
+    s.run_at(req, "unlink", {parent}, [=, &s, name = std::string(name)](RequestPtr r) {
         const auto& caller = r->caller();
         s.vfs().unlink(caller, s.inode(parent), name, done_status(r));
     });
@@ -96,7 +97,7 @@ void unlink_file(fuse_req_t req, fuse_ino_t parent, const char* name) {
 
 void remove_directory(fuse_req_t req, fuse_ino_t parent, const char* name) {
     Session& s = session_of(req);
-    s.run(req, "rmdir", [=, &s, name = std::string(name)](RequestPtr r) {
+    s.run_at(req, "rmdir", {parent}, [=, &s, name = std::string(name)](RequestPtr r) {
         const auto& caller = r->caller();
         s.vfs().rmdir(caller, s.inode(parent), name, done_status(r));
     });
@@ -109,24 +110,25 @@ void rename_entry(fuse_req_t req,
                   const char* new_name,
                   unsigned int flags) {
     Session& s = session_of(req);
-    s.run(req,
-          "rename",
-          [=, &s, name = std::string(name), new_name = std::string(new_name)](RequestPtr r) {
-              const auto& caller = r->caller();
-              const Place from{s.inode(parent), name}, to{s.inode(new_parent), new_name};
-              s.vfs().rename(caller,
-                             from.parent,
-                             name,
-                             to.parent,
-                             new_name,
-                             flags,
-                             [r, from, to](const Status& status) {
-                                 // The kernel moves what it has by itself.
-                                 r->session().known_dirs().left(from);
-                                 r->session().known_dirs().left(to);
-                                 r->error(status);
-                             });
-          });
+    s.run_at(req,
+             "rename",
+             {parent, new_parent},
+             [=, &s, name = std::string(name), new_name = std::string(new_name)](RequestPtr r) {
+                 const auto& caller = r->caller();
+                 const Place from{s.inode(parent), name}, to{s.inode(new_parent), new_name};
+                 s.vfs().rename(caller,
+                                from.parent,
+                                name,
+                                to.parent,
+                                new_name,
+                                flags,
+                                [r, from, to](const Status& status) {
+                                    // The kernel moves what it has by itself.
+                                    r->session().known_dirs().left(from);
+                                    r->session().known_dirs().left(to);
+                                    r->error(status);
+                                });
+             });
 }
 
 // Inodes are named by number alone (client/vfs.h): there is nothing to forget.

@@ -9,18 +9,10 @@ std::string Paths::of(InodeId ino) {
     if (const auto known = paths_.find(ino); known != paths_.end()) return known->second;
     if (!ino || rows_left_ == 0) return "";
     --rows_left_;
-    const InodeId parent = files_.parent_of(ino);
-    const std::string above = of(parent);
+    const std::optional<Place> place = files_.place_of(ino);
+    const std::string above = place ? of(place->parent) : "";
     if (above.empty()) return paths_[ino];
-    const auto [directory, fresh] = directories_.try_emplace(parent);
-    if (fresh) {
-        const auto names = files_.first_names(parent, rows_left_ * 3 / 4);
-        rows_left_ -= static_cast<uint32_t>(names.size());
-        directory->second.insert(names.begin(), names.end());
-    }
-    const auto name = directory->second.find(ino);
-    if (name == directory->second.end()) return paths_[ino];
-    return paths_[ino] = (parent == kRootInode ? "" : above) + "/" + name->second;
+    return paths_[ino] = (place->parent == kRootInode ? "" : above) + "/" + place->name;
 }
 
 std::string Paths::called(InodeId ino) {

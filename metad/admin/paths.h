@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Paths: the names of inodes, for one answer. No index leads from an inode to its name, so
-// directories are read, and only so many rows of them: a file in a large one may stay nameless.
+// Paths: the names of inodes, for one answer. Only so many rows are read for them, so the last
+// ones of a long list may stay nameless.
 // single-thread: the metad loop.
 #pragma once
 
@@ -23,7 +23,6 @@ private:
     FileReads& files_;
     uint32_t rows_left_;
     std::map<InodeId, std::string> paths_;
-    std::map<InodeId, std::map<InodeId, std::string>> directories_;
 };
 
 Result<InodeId> inode_at(FileReads& files, const std::string& path);  // the other way

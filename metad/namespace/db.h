@@ -40,7 +40,7 @@ struct DbOptions {
 
 class Db {
 public:
-    static constexpr int kRevision = 8;  // of tables, columns and what stands in them: user_version
+    static constexpr int kRevision = 9;  // of tables, columns and what stands in them: user_version
     static constexpr int kOldestRevision = 6;  // that can be brought up to date
 
     // Errors: config (another application's file, another format), corrupt (damaged), io.

@@ -9,7 +9,9 @@ DentryTable::DentryTable(Db& db)
       update_(db, "UPDATE dentry SET ino=?3, type=?4 WHERE parent=?1 AND name=?2"),
       delete_(db, "DELETE FROM dentry WHERE parent=?1 AND name=?2"),
       any_(db, "SELECT 1 FROM dentry WHERE parent=?1 LIMIT 1"),
-      name_of_(db, "SELECT name FROM dentry WHERE parent=?1 AND ino=?2 ORDER BY name LIMIT 1"),
+      place_(db,
+             "SELECT parent, name FROM dentry INDEXED BY dentry_ino WHERE ino=?1 AND parent>?2"
+             " ORDER BY parent, name LIMIT 1"),
       page_(db,
             "SELECT parent, name, ino, type, cookie FROM dentry WHERE parent=?1 AND cookie>?2"
             " ORDER BY cookie LIMIT ?3"),
@@ -48,10 +50,10 @@ bool DentryTable::empty(InodeId parent) {
     return !cursor.next();
 }
 
-std::optional<std::string> DentryTable::name_of(InodeId parent, InodeId ino) {
-    Statement::Cursor cursor = name_of_.start(parent, ino);
+std::optional<Place> DentryTable::place_of(InodeId ino, InodeId after) {
+    Statement::Cursor cursor = place_.start(ino, after);
     if (!cursor.next()) return std::nullopt;
-    return cursor.text(0);
+    return Place{cursor.id<InodeId>(0), cursor.text(1)};
 }
 
 std::vector<DentryTable::Entry> DentryTable::page(InodeId parent,

@@ -30,6 +30,7 @@ public:
         " cookie INTEGER, PRIMARY KEY(parent, name))"
         " WITHOUT ROWID;"
         "CREATE UNIQUE INDEX dentry_cookie ON dentry(parent, cookie)";
+    static constexpr const char* kCreateByInode = "CREATE INDEX dentry_ino ON dentry(ino)";
     explicit DentryTable(Db& db);
     std::optional<DentryRow> load(InodeId parent, std::string_view name);
     void insert(const DentryRow& row);
@@ -37,8 +38,8 @@ public:
     void update(const DentryRow& row);
     void remove(InodeId parent, std::string_view name);
     bool empty(InodeId parent);
-    // Some name of `ino` in `parent`. Reads the whole directory: for people only.
-    std::optional<std::string> name_of(InodeId parent, InodeId ino);
+    // A name of `ino` in the first directory after `after` that has one.
+    std::optional<Place> place_of(InodeId ino, InodeId after = {});
 
     struct Entry {
         DentryRow dentry;
@@ -53,7 +54,7 @@ private:
     Statement update_;
     Statement delete_;
     Statement any_;
-    Statement name_of_;
+    Statement place_;
     Statement page_;
     Statement page_plus_;
 };

@@ -154,4 +154,10 @@ struct Totals {
     uint64_t sessions = 0;
 };
 
+// A name in a directory.
+struct Place {
+    InodeId parent;
+    std::string name;
+};
+
 }  // namespace lumeofs::metad

@@ -157,19 +157,7 @@ std::optional<InodeId> FileReads::resolve(InodeId parent, std::string_view name)
     return dentry->ino;
 }
 
-InodeId FileReads::parent_of(InodeId ino) {
-    const std::optional<InodeRow> row = tables().inodes.load(ino);
-    return row ? row->parent : InodeId{};
-}
-
-std::vector<std::pair<InodeId, std::string>> FileReads::first_names(InodeId directory,
-                                                                    uint32_t limit) {
-    std::vector<std::pair<InodeId, std::string>> names;
-    for (auto& entry : tables().dentries.page(directory, 0, limit, false)) {
-        names.emplace_back(entry.dentry.ino, std::move(entry.dentry.name));
-    }
-    return names;
-}
+std::optional<Place> FileReads::place_of(InodeId ino) { return tables().dentries.place_of(ino); }
 
 std::optional<uint64_t> FileReads::taken(InodeId ino) {
     const std::optional<InodeRow> row = tables().inodes.load(ino);

@@ -76,9 +76,8 @@ public:
     // ---- inodes
     std::optional<InodeId> resolve(InodeId parent, std::string_view name);
     std::optional<wire::AttrT> inode(InodeId ino);
-    InodeId last_inode() const;      // the newest that was ever given
-    InodeId parent_of(InodeId ino);  // a directory that had a name of it once; 0 = no such inode
-    std::vector<std::pair<InodeId, std::string>> first_names(InodeId directory, uint32_t limit);
+    InodeId last_inode() const;                  // the newest that was ever given
+    std::optional<Place> place_of(InodeId ino);  // one of its names
     // The log index of the last ApplyTake of the file, or of its creation; nothing: no such file.
     std::optional<uint64_t> taken(InodeId ino);
     // The session that may have written beyond the committed size.

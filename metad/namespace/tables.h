@@ -36,6 +36,7 @@ inline constexpr const char* kCreateStatements[] = {
     DirectiveTable::kCreate,
     ChunkTable::kCreateOverfull,
     StateTable::kCreateReigns,
+    DentryTable::kCreateByInode,
 };
 // An older database is brought up to date when it is opened.
 struct Upgrade {
@@ -53,6 +54,7 @@ inline constexpr Upgrade kUpgrades[] = {
     {8, "ALTER TABLE state ADD reign INTEGER DEFAULT 0"},
     {8, "ALTER TABLE state ADD last_command INTEGER DEFAULT 0"},
     {8, StateTable::kCreateReigns},
+    {9, DentryTable::kCreateByInode},
 };
 
 // Table and what its rows are ordered by.
@@ -85,6 +87,7 @@ inline constexpr TableOrder kDigestOrder[] = {
 inline constexpr TableOrder kIndexOrder[] = {
     {"grower INDEXED BY grower_session", "session, ino"},
     {"dentry INDEXED BY dentry_cookie", "parent, cookie, name"},
+    {"dentry INDEXED BY dentry_ino", "ino, parent, name"},
     {"garbage INDEXED BY garbage_chunk", "chunk, node"},
     {"cleanup INDEXED BY cleanup_ino", "ino, number"},
     {"session INDEXED BY session_client", "client_high, client_low, id"},

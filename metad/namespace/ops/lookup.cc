@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The small queries by name or inode: lookup, getattr, readlink, path.
 #include <algorithm>
+#include <set>
 
 #include "metad/namespace/names.h"
 #include "metad/namespace/ops/op.h"
@@ -39,20 +40,26 @@ Reply read_link(Tables& t, const wire::ReadLinkT& op) {
 }
 
 Reply get_path(Tables& t, const wire::GetPathT& op) {
-    std::optional<InodeRow> row = t.inodes.load(InodeId{op.ino});
-    std::string path;
-    while (row && row->ino != kRootInode) {
-        // Of a file with several names, `parent` may be a directory that it has left: then noent.
-        const std::optional<std::string> name = t.dentries.name_of(row->parent, row->ino);
-        if (!name) return reply_error(Errc::noent);
-        path.insert(0, *name).insert(0, 1, '/');
-        row = t.inodes.load(row->parent);
-    }
-    if (!row) return reply_error(Errc::noent);
-    if (path.empty()) path.push_back('/');
+    const InodeId ino{op.ino}, top = op.below != 0 ? InodeId{op.below} : kRootInode;
+    const std::optional<InodeRow> row = t.inodes.load(ino);
+    if (!row || (row->is_dir() && row->nlink == 0)) return reply_error(Errc::noent);
     Reply reply;
-    reply.data.assign(path.begin(), path.end());
-    return reply;
+    reply.data = {'/'};
+    if (ino == top) return reply;
+    std::set<InodeId> passed;  // a directory that is met again has not led to the top
+    for (auto own = t.dentries.place_of(ino); own; own = t.dentries.place_of(ino, own->parent)) {
+        std::string path;
+        for (auto up = own; up; up = t.dentries.place_of(up->parent)) {
+            if (path.size() <= kMaxPathBytes) path.insert(0, "/" + up->name);
+            if (up->parent == top) {
+                if (path.size() > kMaxPathBytes) path.clear();
+                reply.data.assign(path.begin(), path.end());
+                return reply;
+            }
+            if (!passed.insert(up->parent).second) break;
+        }
+    }
+    return reply_error(Errc::stale);
 }
 
 }  // namespace lumeofs::metad

@@ -191,11 +191,26 @@ TEST_CASE("a handle leads to an inode and up from it, but not out of a mounted s
         CHECK(look(part, ino, ".").code() == Errc::stale);
         CHECK(look(part, ino, "..").code() == Errc::stale);
     }
+    auto check = [&](InodeId ino) {
+        return part.status([&](StatusDone done) { part.vfs->check_inside({}, ino, done); }).code();
+    };
+    // One question, and the way there is known under leases.
+    const InodeId deeper = make(deep, "deeper");
+    cluster.run_for(10 * kSecond);  // a directory that was just changed gives none
+    CHECK_FALSE(part.vfs->is_inside(deeper));
+    CHECK(check(deeper) == Errc::ok);
+    cluster.run_for(kSecond);
+    CHECK(part.vfs->is_inside(deeper));
+
     const Status moved = all.status([&](StatusDone done) {
         all.vfs->rename({}, inside, "deep", outside, "deep", 0, std::move(done));
     });
     REQUIRE(moved.is_ok());
     CHECK(look(part, deep, "..").code() == Errc::stale);
+    CHECK(check(deep) == Errc::stale);
+    CHECK(check(deeper) == Errc::stale);
+    CHECK(check(inside) == Errc::ok);
+    CHECK(check(InodeId{deeper.value + 1}) == Errc::ok);  // there is none
 }
 
 TEST_CASE("truncate, punch, seek") {

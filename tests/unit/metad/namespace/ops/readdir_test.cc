@@ -48,7 +48,7 @@ TEST_CASE("readdir: types, attributes, errors, names that are no text") {
     CHECK_ERRC(fs.query(op), noent);
 }
 
-TEST_CASE("path: from the root down; lost for a name that was left") {
+TEST_CASE("path: from the root down") {
     Cluster fs;
     const uint64_t d = fs.dir(fs.dir(kRoot, "a"), "b");
     const uint64_t f = fs.file(d, "f");
@@ -63,6 +63,37 @@ TEST_CASE("path: from the root down; lost for a name that was left") {
     fs.rename(d, "f", kRoot, "g");
     CHECK(path(f) == "/g");
     CHECK(path(999).empty());
+}
+
+TEST_CASE("path: by whichever name is below a directory") {
+    Cluster fs;
+    const uint64_t before = fs.dir(kRoot, "before"), top = fs.dir(kRoot, "top"),
+                   after = fs.dir(kRoot, "after"), deep = fs.dir(top, "deep");
+    const uint64_t f = fs.file(deep, "f");
+    auto ask = [&](uint64_t ino) {
+        wire::GetPathT op;
+        op.ino = ino;
+        op.below = top;
+        return fs.query(op);
+    };
+    auto path = [&](uint64_t ino) {
+        const auto reply = ask(ino);
+        return std::string(reply.data.begin(), reply.data.end());
+    };
+    fs.link(f, before, "b");
+    fs.link(f, after, "a");
+    CHECK(path(f) == "/deep/f");
+    CHECK(path(top) == "/");
+    CHECK_ERRC(ask(after), stale);
+    CHECK_ERRC(ask(kRoot), stale);
+    CHECK_ERRC(ask(999), noent);
+    fs.rename(top, "deep", after, "deep");
+    CHECK_ERRC(ask(f), stale);
+
+    uint64_t far = top;
+    for (int i = 0; i < 20; ++i) far = fs.dir(far, std::string(255, 'x'));
+    CHECK(ask(far).errc == 0);
+    CHECK(path(far).empty());
 }
 
 TEST_CASE("inline: writes beyond the end leave zeros, limits hold") {
