@@ -28,6 +28,7 @@
 #include "tests/sim/planted.h"
 #include "tests/sim/run.h"
 #include "tests/world/sim_loop.h"
+#include "tests/world/sim_sqlite_vfs.h"
 
 using namespace lumeofs;
 using namespace lumeofs::sim;
@@ -330,6 +331,7 @@ int main(int argc, char** argv) {
                      "[--faults WORD,-WORD,-all,…] [--log LEVEL]\n");
         return 64;
     }
+    SimSqliteVfs::one_thread_only();
     LogOptions log;
     log.level = args.log;
     init_log(log);

@@ -41,6 +41,7 @@ uint64_t World::at(Nanos when, Task task) {
 
 // The task dies with the caller, after the books are right.
 Task World::take(uint64_t event) {
+    LFS_ASSERT(event != 0);
     Slot& slot = slots_[event % kSlots];
     if (slot.event != event) return nullptr;
     free_slots_.push_back(static_cast<uint32_t>(event % kSlots));

@@ -214,11 +214,12 @@ int count_steps(sqlite3* db, char** /*error*/, const void* /*routines*/) {
     return SQLITE_OK;
 }
 
-// One thread uses SQLite here. Its mutexes and its statistics of memory would only cost time.
-[[maybe_unused]] const bool configured = sqlite3_config(SQLITE_CONFIG_SINGLETHREAD) == SQLITE_OK &&
-                                         sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0) == SQLITE_OK;
-
 }  // namespace
+
+void SimSqliteVfs::one_thread_only() {
+    sqlite3_config(SQLITE_CONFIG_SINGLETHREAD);
+    sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
+}
 
 void SimSqliteVfs::on_steps(std::function<void()> hook) {
     sqlite3_initialize();

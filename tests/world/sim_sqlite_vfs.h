@@ -30,6 +30,8 @@ public:
     static void on_steps(std::function<void()> hook);
     // SQLite's own random numbers start anew, from the seed: call it at the start of a run.
     static void seed_sqlite(uint64_t seed);
+    // Before any use of SQLite: it does without mutexes and statistics of memory.
+    static void one_thread_only();
 
 private:
     struct State;
