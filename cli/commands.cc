@@ -99,7 +99,7 @@ constexpr Command kCommands[] = {
     {"client evict", "End a session; what it has not written is lost", "SESSION", evict_client},
     {"client locks", "Locks of programs, and who waits for them", "[LOCKED] --limit=N", list_locks},
     {"client break",
-     "Take the locks of a file away; their holders get EIO",
+     "Take the locks of a file away; their holders get EIO for all that they change",
      "LOCKED --host=HOST",
      break_locks},
 
@@ -137,7 +137,7 @@ constexpr Word kWords[] = {
     {"NODE", "master-1, datanode-2 …, a node_id or a host"},
     {"PATH", "Below /api/v1; /routes lists them"},
     {"REMOTE", "A path from the root of the file system"},
-    {"LOCKED", "A path, from the root of the file system"},
+    {"LOCKED", "One file: its path from the root of the file system, or its inode"},
     {"SESSION", "As `lumeofs client list` names it"},
     {"SPEED", "slow, normal or fast"},
     {"WHOSE", "The path of a mount, or a node [the leader]"},

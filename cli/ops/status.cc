@@ -230,7 +230,8 @@ namespace {
 
 int tell_locks(Call& call, const char* route) {
     ApiRequest request = call.request(route);
-    request.arguments.set("path", call["locked"]);
+    const Json file = call["locked"];
+    request.arguments.set(parse_number(file.text()) ? "inode" : "path", file);
     return call.tell(call.ask(request), [](const Json& locks) -> std::string {
         if (locks["count"].number() == 0) return "no locks\n";
         const uint64_t more = locks["count"].number() - locks["items"].items().size();

@@ -146,10 +146,9 @@ void repair_chunk(Office& at, const ApiRequest& request, const ApiDone& done) {
 
 void show_file(Office& at, const ApiRequest& request, const ApiDone& done) {
     StateMachine& state = at.leader.state;
-    LFS_OR_ANSWER(const uint64_t number, request.number("inode", 0, 1, INT64_MAX));
     LFS_OR_ANSWER(const uint64_t after, request.number("after", 0, 0, UINT32_MAX));
     const std::string path = request.arguments["path"].text();
-    LFS_OR_ANSWER(const InodeId ino, number != 0 ? Result(InodeId{number}) : inode_at(state, path));
+    LFS_OR_ANSWER(const InodeId ino, inode_of(state, request));
     const auto attr = state.inode(ino);
     if (!attr) return done(api_error(404, "not_found", "there is no inode " + ino.to_string()));
     const auto first = static_cast<uint32_t>(after);
@@ -171,7 +170,7 @@ void show_file(Office& at, const ApiRequest& request, const ApiDone& done) {
     }
     done({200,
           {{"file_id", ino.to_string()},
-           {"file_name", number != 0 ? Paths(state, 400).called(ino) : path},
+           {"file_name", path.empty() ? Paths(state, 400).called(ino) : path},
            {"file_size", attr->size},
            {"inode", ino.to_string()},
            {"mode", fmt::format("{:06o}", attr->mode)},

@@ -81,15 +81,16 @@ void await_broken(Office& at, InodeId ino, std::vector<Lock> left, Nanos waited,
 void list_locks(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const uint64_t limit, request.limit());
     const std::string path = request.arguments["path"].text();
-    LFS_OR_ANSWER(const InodeId only,
-                  path.empty() ? Result(InodeId{}) : inode_at(at.leader.state, path));
+    const bool all = path.empty() && request.arguments["inode"].is_null();
+    LFS_OR_ANSWER(const InodeId only, all ? Result(InodeId{}) : inode_of(at.leader.state, request));
     with_all_locks(at, only, [=, &at] {
         Paths paths(at.leader.state);
         std::vector<Json> items;
         uint64_t count = 0;
         const auto add = [&](InodeId ino, const Lock& lock, const char* state) {
             if (++count > std::min(limit, kLocksPerAnswer)) return;
-            items.push_back(lock_json(at.leader, lock, only ? path : paths.called(ino), state));
+            items.push_back(
+                lock_json(at.leader, lock, path.empty() ? paths.called(ino) : path, state));
         };
         for (const auto& [ino, file] : at.parts.sessions.locks().files()) {
             if (only && ino != only) continue;
@@ -104,9 +105,10 @@ void list_locks(Office& at, const ApiRequest& request, const ApiDone& done) {
 }
 
 void break_locks(Office& at, const ApiRequest& request, const ApiDone& done) {
-    const std::string path = request.arguments["path"].text(),
+    LFS_OR_ANSWER(const InodeId ino, inode_of(at.leader.state, request));
+    const std::string given = request.arguments["path"].text(),
+                      path = given.empty() ? Paths(at.leader.state).called(ino) : given,
                       host = request.arguments["host"].text();
-    LFS_OR_ANSWER(const InodeId ino, inode_at(at.leader.state, path));
     with_all_locks(at, ino, [=, &at] {
         std::vector<Lock> broken;
         std::vector<Json> items;
@@ -117,6 +119,12 @@ void break_locks(Office& at, const ApiRequest& request, const ApiDone& done) {
             if (!host.empty() && item["host"].text() != host) continue;
             broken.push_back(one);
             items.push_back(item);
+        }
+        if (broken.empty() && !seen.empty()) {
+            return done(api_error(404,
+                                  "not_found",
+                                  fmt::format("{} is locked, but not on the host '{}'", path, host),
+                                  "lumeofs client locks " + ino.to_string()));
         }
         await_broken(at, ino, broken, 0, [=] {
             done({200, {{"items", items}, {"count", items.size()}}});

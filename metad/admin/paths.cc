@@ -20,7 +20,11 @@ std::string Paths::called(InodeId ino) {
     return path.empty() ? "inode " + ino.to_string() : path;
 }
 
-Result<InodeId> inode_at(FileReads& files, const std::string& path) {
+Result<InodeId> inode_of(FileReads& files, const ApiRequest& request) {
+    LFS_ASSIGN(const uint64_t number, request.number("inode", 0, 1, INT64_MAX));
+    if (number != 0 && files.inode(InodeId{number})) return InodeId{number};
+    if (number != 0) return Status(Errc::noent, fmt::format("there is no inode {}", number));
+    const std::string path = request.arguments["path"].text();
     if (path.empty() || path.size() > kMaxPathBytes)
         return Status(Errc::inval, "give a path of up to 4096 bytes, or an inode");
     InodeId ino = kRootInode;

@@ -7,6 +7,7 @@
 #include <map>
 #include <string>
 
+#include "common/admin/api.h"
 #include "common/base/result.h"
 #include "metad/namespace/state_reads.h"
 
@@ -25,6 +26,7 @@ private:
     std::map<InodeId, std::string> paths_;
 };
 
-Result<InodeId> inode_at(FileReads& files, const std::string& path);  // the other way
+// The other way: the inode that a request names by its argument `inode` or `path`.
+Result<InodeId> inode_of(FileReads& files, const ApiRequest& request);
 
 }  // namespace lumeofs::metad

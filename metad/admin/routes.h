@@ -54,8 +54,8 @@ inline constexpr Route kRoutes[] = {
     {"GET /events limit own", list_events},
     {"GET /sessions limit after", list_sessions},
     {"DELETE /sessions/*", evict_session},
-    {"GET /locks path limit", list_locks},
-    {"DELETE /locks path host", break_locks},
+    {"GET /locks path inode limit", list_locks},
+    {"DELETE /locks path inode host", break_locks},
 
     {"GET /nodes role state limit after", list_nodes},
     {"GET /nodes/*", show_node},
