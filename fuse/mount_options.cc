@@ -279,9 +279,17 @@ Result<MountOptions> parse_mount_options(const std::vector<std::string>& args) {
     }
     options.source = places[0];
     options.mount_point = places[1];
-    const std::string subdir = options.client.subdir;  // of -o, wins over the source's
+    const std::string subdir = std::exchange(options.client.subdir, "");  // of -o
     LFS_TRY(parse_source(options.source, &options.client));
-    if (!subdir.empty()) options.client.subdir = subdir;
+    if (!subdir.empty() && subdir != options.client.subdir) {
+        if (options.client.subdir.size() > 1) {
+            return wrong("the source names the directory '" + options.client.subdir +
+                         "' and subdir= names '" + subdir + "': give one of them");
+        }
+        options.client.subdir = subdir.starts_with('/') ? subdir : "/" + subdir;
+        options.source.resize(std::min(options.source.find(":/"), options.source.size()));
+        options.source += ":" + options.client.subdir;
+    }
     options.client.mount_path = options.mount_point;
     return options;
 }

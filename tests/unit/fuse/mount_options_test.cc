@@ -31,6 +31,9 @@ TEST_CASE("hosts, ports and the directory of a source") {
     CHECK(parsed->client.metads[1] == "h2:9200");
     CHECK(parsed->client.subdir == "/home/a");
     CHECK(parsed->mount_point == "/mnt");
+    CHECK(parse("h1:/", "subdir=/a")->source == "h1:/a");
+    CHECK(parse("h1", "subdir=a")->client.subdir == "/a");
+    CHECK(says(refusal("h1:/a", "subdir=/b"), "give one of them"));
     CHECK(says(refusal("h1:http"), "'http' is no port"));
     CHECK(says(refusal("h1:0"), "'0' is no port"));
     CHECK(says(refusal(",h2:/x"), "a host is empty"));
