@@ -22,7 +22,7 @@ bool LostLocks::belongs_to(int32_t pid, int32_t process) const {
 }
 
 bool LostLocks::inherits(int32_t pid, const Lost& lock) const {
-    if (!options_.has_open || !options_.is_dying(lock.pid)) return false;
+    if (!options_.has_open || (!lock.flock && !options_.is_dying(lock.pid))) return false;
     bool opened_another = false;
     for (const auto& [id, file] : inodes_.handles()) {
         if (file->ino != lock.ino || !belongs_to(pid, file->opener)) continue;

@@ -5,9 +5,10 @@
 // process, and its descendants, change nothing on this mount until the locked file is closed: they
 // get Errc::io [56 paused under a lock].
 //
-// A lock of an open file outlives the process that took it: flock(1) ends at once, and its shell
-// goes on. Then its heirs count: the opener of that file, and whoever has the file open without
-// having opened it. single-thread: the loop.
+// A lock of an open file belongs to all who share that, and outlives the process that took it:
+// flock(1) ends at once, and its shell goes on. So its heirs count: the opener of that file, and
+// whoever has the file open without having opened it. FUSE does not tell an OFD lock from that of a
+// process, so its heirs count only when that process has ended. single-thread: the loop.
 #pragma once
 
 #include <set>
@@ -22,7 +23,7 @@ public:
         : options_(options), inodes_(inodes) {}
 
     bool add(InodeId ino, const Lock& lock) {
-        return lost_.insert({lock.handle, lock.pid, ino}).second;
+        return lost_.insert({lock.handle, lock.pid, ino, lock.flock}).second;
     }
     void closed(HandleId handle);
     Status check(int32_t pid, HandleId through = 0) const;
@@ -32,6 +33,7 @@ private:
         HandleId handle;
         int32_t pid;
         InodeId ino;
+        bool flock;
         auto operator<=>(const Lost&) const = default;
     };
     bool belongs_to(int32_t pid, int32_t process) const;

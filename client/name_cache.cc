@@ -13,6 +13,7 @@ namespace {
 
 constexpr size_t kEntriesMax = 256 * 1024;
 constexpr size_t kRecalledMax = 64 * 1024;
+constexpr int kDepthKnown = 10'000;
 
 }  // namespace
 
@@ -64,17 +65,23 @@ bool NameCache::is_settled(const Place& place) const {
            !changing_names_.contains({place.parent, std::string(place.name)});
 }
 
+// By either lease: that of the parent, or its own. So one busy directory on the way costs nothing.
+InodeId NameCache::parent_of(InodeId dir) const {
+    const auto place = places_->lower_bound({dir, {}, {}});
+    if (place != places_->end() && place->child == dir && is_settled(*place)) return place->parent;
+    const auto own = inodes_.find(dir);
+    return own == inodes_.end() || changing_.contains(dir) ? InodeId{} : own->second.parent;
+}
+
 bool NameCache::leads(InodeId top, InodeId ino) const {
-    auto own = places_->lower_bound({ino, {}, {}});
-    for (; own != places_->end() && own->child == ino; ++own) {
-        // A directory has one name. No circle is kept, but nothing may hang if one were.
-        auto up = own;
-        for (size_t steps = 0; steps < places_->size() && is_settled(*up); ++steps) {
-            const InodeId parent = up->parent;
-            if (parent == top) return true;
-            up = places_->lower_bound({parent, {}, {}});
-            if (up == places_->end() || up->child != parent) break;
-        }
+    const auto reaches_top = [&](InodeId dir) {
+        for (int depth = 0; dir && dir != top && depth < kDepthKnown; ++depth) dir = parent_of(dir);
+        return dir == top;
+    };
+    auto place = places_->lower_bound({ino, {}, {}});
+    if (place == places_->end() || place->child != ino) return reaches_top(parent_of(ino));
+    for (; place != places_->end() && place->child == ino; ++place) {
+        if (is_settled(*place) && reaches_top(place->parent)) return true;
     }
     return false;
 }
@@ -91,15 +98,18 @@ bool NameCache::kept(const wire::MetaReplyT& reply, InodeId ino) const {
 }
 
 void NameCache::keep_attr(const wire::AttrT& attr) {
-    std::optional<Attr>& known = inodes_[InodeId{attr.ino}].attr;
-    if (!known || known->version <= attr.version) known = to_attr(attr);
+    Entry& known = inodes_[InodeId{attr.ino}];
+    if (known.attr && known.attr->version > attr.version) return;
+    known.attr = to_attr(attr);
+    known.parent = InodeId{S_ISDIR(attr.mode) ? attr.parent : 0};
 }
 
 void NameCache::keep_name(InodeId parent, const std::string& name, InodeId child) {
     if (places_) forget_name(parent, name);
     const auto [entry, fresh] = inodes_[parent].names.insert_or_assign(name, child);
     if (fresh) ++names_;
-    if (places_ && child) places_->insert({child, parent, entry->first});
+    if (places_ && child && name != "." && name != "..")
+        places_->insert({child, parent, entry->first});
 }
 
 void NameCache::learn(const wire::MetaReplyT& reply, uint64_t epoch) {

@@ -91,6 +91,7 @@ public:
 private:
     struct Entry {
         std::optional<Attr> attr;
+        InodeId parent;  // of a directory, with its attributes
         std::unordered_map<std::string, InodeId> names;
         bool complete = false;  // a directory that has no other names than these
     };
@@ -101,7 +102,8 @@ private:
         auto operator<=>(const Place&) const = default;
     };
 
-    bool is_settled(const Place& place) const;
+    bool is_settled(const Place& place) const;  // no change of ours touches it
+    InodeId parent_of(InodeId dir) const;       // 0: not known
     bool kept(const wire::MetaReplyT& reply, InodeId ino) const;
     void keep_attr(const wire::AttrT& attr);
     void keep_name(InodeId parent, const std::string& name, InodeId child);

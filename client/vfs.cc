@@ -105,7 +105,7 @@ std::vector<OpStatus> Vfs::waiting() const { return mount_->waiting(); }
 bool Vfs::is_inside(InodeId ino) const { return mount_->names.is_inside(ino); }
 
 void Vfs::check_inside(Caller caller, InodeId ino, StatusDone done) {
-    done = mount_->tracker.track_status(caller, "lookup", ino, std::move(done));
+    done = mount_->tracker.track_status(caller, "check_inside", ino, std::move(done));
     mount_->names.check_inside(caller, ino, [done = std::move(done)](const Status& status) {
         done(status.code() == Errc::noent ? ok_status() : status);
     });

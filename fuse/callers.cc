@@ -2,6 +2,7 @@
 #include "fuse/callers.h"
 
 #include <fcntl.h>
+#include <sys/sysmacros.h>
 #include <algorithm>
 #include <csignal>
 #include <filesystem>
@@ -53,12 +54,14 @@ std::vector<pid_t> line_of(pid_t pid) {
 }
 
 // By /proc alone: a look at the file itself would ask this very thread.
-bool has_descriptor(pid_t pid, uint64_t ino) {
+bool has_descriptor(pid_t pid, dev_t device, uint64_t ino) {
+    const std::string our = std::to_string(major(device)) + ":" + std::to_string(minor(device));
     std::set<std::string> ours;  // numbers of mounts
     std::ifstream mounts = about(pid, "mountinfo");
     for (std::string line; std::getline(mounts, line);) {
-        if (line.find(" - fuse.lumeofs ") != std::string::npos)
-            ours.insert(line.substr(0, line.find(' ')));
+        std::string mount, above, its;
+        std::istringstream(line) >> mount >> above >> its;
+        if (its == our) ours.insert(mount);
     }
     std::error_code gone;
     std::filesystem::directory_iterator at("/proc/" + std::to_string(pid) + "/fdinfo", gone);
@@ -101,8 +104,9 @@ bool belongs_to(pid_t pid, pid_t process) {
     return !its.empty() && std::ranges::count(line_of(pid), its.front()) > 0;
 }
 
-bool has_open(pid_t pid, uint64_t ino) {
-    return std::ranges::any_of(line_of(pid), [ino](pid_t one) { return has_descriptor(one, ino); });
+bool has_open(pid_t pid, dev_t device, uint64_t ino) {
+    return std::ranges::any_of(line_of(pid),
+                               [=](pid_t one) { return has_descriptor(one, device, ino); });
 }
 
 // "NUMBER DESCRIPTOR COMMAND …", or "running" if it has not fallen asleep yet.

@@ -17,8 +17,8 @@ bool is_dying(pid_t pid);
 
 // Is it a thread of this process, or of one of its descendants? Any thread names the process.
 bool belongs_to(pid_t pid, pid_t process);
-// Has it, or one of its ancestors, a descriptor of this inode of a LumeoFS?
-bool has_open(pid_t pid, uint64_t ino);
+// Has it, or one of its ancestors, a descriptor of this inode on this mount?
+bool has_open(pid_t pid, dev_t device, uint64_t ino);
 // Does it wait in F_SETLKW? FUSE does not tell that from F_OFD_SETLKW. False if it cannot be known.
 bool waits_as_process(pid_t pid);
 bool has_group(pid_t pid, gid_t group);  // among its supplementary ones

@@ -4,7 +4,7 @@
 #include <fcntl.h>
 #include <sys/mount.h>
 #include <sys/prctl.h>
-#include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -41,12 +41,11 @@ int open_connections() {
 
 }  // namespace
 
-std::unique_ptr<Guard> Guard::start(const std::string& mount_point) {
-    struct statx root = {};  // nothing is asked for, so the kernel answers by itself
-    if (statx(AT_FDCWD, mount_point.c_str(), AT_STATX_DONT_SYNC, 0, &root) != 0) return nullptr;
+std::unique_ptr<Guard> Guard::start(dev_t device) {
+    if (device == 0) return nullptr;
     const int connections = open_connections();
     if (connections < 0) return nullptr;
-    const std::string name = std::to_string(root.stx_dev_minor) + "/abort";
+    const std::string name = std::to_string(minor(device)) + "/abort";
     const int abort_file = openat(connections, name.c_str(), O_WRONLY | O_CLOEXEC);
     close(connections);
     if (abort_file < 0) return nullptr;

@@ -17,7 +17,7 @@ namespace lumeofs::fusefs {
 class Guard {
 public:
     // Null: the connection cannot be aborted. Users need /sys/fs/fuse/connections mounted for it.
-    static std::unique_ptr<Guard> start(const std::string& mount_point);
+    static std::unique_ptr<Guard> start(dev_t device);
     Guard(int abort_file, pid_t child) : abort_file_(abort_file), child_(child) {}
     ~Guard();  // aborts
     Guard(const Guard&) = delete;

@@ -5,6 +5,8 @@
 #include <fmt/format.h>
 #include <poll.h>
 #include <sys/mount.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -45,6 +47,12 @@ Result<int> mount_kernel(const MountOptions& options) {
     const Status status = refused(options, "mount on");
     close(device);
     return status;
+}
+
+dev_t device_number(const std::string& mount_point) {
+    struct statx root = {};  // nothing is asked for, so the kernel answers by itself
+    if (statx(AT_FDCWD, mount_point.c_str(), AT_STATX_DONT_SYNC, 0, &root) != 0) return 0;
+    return makedev(root.stx_dev_major, root.stx_dev_minor);
 }
 
 bool is_unmounted(int device) {

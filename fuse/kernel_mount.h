@@ -13,6 +13,7 @@ bool can_mount(const MountOptions& options);
 // Mounts; answers the descriptor of /dev/fuse that serves the file system.
 Result<int> mount_kernel(const MountOptions& options);
 bool is_unmounted(int device);
+dev_t device_number(const std::string& mount_point);  // st_dev; 0 if it cannot be known
 // By force: requests that nobody will answer any more end with an error.
 void unmount_kernel(const MountOptions& options);
 // `mount -o remount`: gives the mount that is there the flags of the options; nothing else changes.

@@ -247,7 +247,10 @@ int run(const MountOptions& options) {
     client_options.host = host_name();
     client_options.is_dying = is_dying;
     client_options.belongs_to = belongs_to;
-    client_options.has_open = [](pid_t pid, InodeId ino) { return has_open(pid, ino.value); };
+    std::atomic<dev_t> device = 0;
+    client_options.has_open = [&](pid_t pid, InodeId ino) {
+        return has_open(pid, device, ino.value);
+    };
     client_options.waits_as_process = waits_as_process;
     MountFlags flags(options);
     client_options.atime = [&flags](bool directory) { return atime_rule(flags.now(), directory); };
@@ -264,6 +267,7 @@ int run(const MountOptions& options) {
         loop.stop();
         return fail(started);
     }
+    device = device_number(options.mount_point);
     // Not before: an automounter lets only its own process group through to the mount point.
     if (!options.foreground) setsid();
     tell_parent(0);

@@ -48,11 +48,11 @@ void Request::none() { fuse_reply_none(take()); }
 void Request::entry(const client::Attr& attr, const Place& place) {
     fuse_entry_param param = to_entry(attr);
     param.ino = session_.number(attr.ino);
-    if (fuse_reply_entry(take(), &param) == 0) session_.known_dirs().named(attr, place);
+    if (fuse_reply_entry(take(), &param) == 0) session_.known_nodes().named(attr, place);
 }
 
 void Request::attr(const client::Attr& attr) {
-    session_.known_dirs().seen(attr);
+    session_.known_nodes().seen(attr);
     if (statx_) return bytes(statx_reply(attr));
     const struct stat st = to_stat(attr);
     fuse_reply_attr(take(), &st, to_seconds(attr.attr_time));

@@ -11,7 +11,7 @@
 #include "client/vfs.h"
 #include "fuse/convert.h"
 #include "fuse/errno_map.h"
-#include "fuse/known_dirs.h"
+#include "fuse/known_nodes.h"
 
 namespace lumeofs::fusefs {
 

@@ -105,7 +105,7 @@ Status Session::mount() {
 
 // Only if a thread that waits in the kernel can be set free: root has `umount -f` for that, too.
 void Session::start_notifier() {
-    guard_ = Guard::start(options_.mount_point);
+    guard_ = Guard::start(device_number(options_.mount_point));
     if (!guard_ && !can_mount(options_)) {
         LFS_LOG(warn,
                 "mappings do not follow other mounts: as root, mount -t fusectl none "
@@ -249,7 +249,11 @@ void Session::begin(Request& request) {
 void Session::check_inside(const RequestPtr& request, Nodes nodes, Task then) {
     if (nodes[0] == 0) return then();
     vfs_.check_inside(request->caller(), inode(nodes[0]), [=, this](const Status& status) {
-        status.is_ok() ? check_inside(request, {nodes[1]}, then) : request->error(status);
+        if (!status.is_ok()) return request->error(status);
+        // The kernel tells of a signal once. What follows must hear of it too.
+        const bool signalled = fuse_req_interrupted(request->raw()) != 0;
+        check_inside(request, {nodes[1]}, then);
+        if (signalled) vfs_.interrupt(request->caller().op);
     });
 }
 

@@ -26,7 +26,7 @@
 #include "fuse/convert.h"
 #include "fuse/device.h"
 #include "fuse/guard.h"
-#include "fuse/known_dirs.h"
+#include "fuse/known_nodes.h"
 #include "fuse/mount_options.h"
 #include "fuse/notifier.h"
 #include "fuse/request.h"
@@ -49,7 +49,7 @@ public:
     bool stopping() const { return stopping_; }
 
     client::Vfs& vfs() { return vfs_; }
-    KnownDirs& known_dirs() { return known_dirs_; }
+    KnownNodes& known_nodes() { return known_nodes_; }
     Notifier* notifier() { return notifier_.get(); }  // or null
     // Kernel number <-> inode: the root of the mount is number 1 there.
     InodeId inode(fuse_ino_t number) const {
@@ -65,7 +65,7 @@ public:
         body(std::move(request));
     }
 
-    // The same for a request that names nodes, and no open file. On the mount of a subdirectory it
+    // The same for a request that is about nodes, not about data. On the mount of a subdirectory it
     // is ESTALE if another mount has moved one of them out. `body` may run later.
     using Nodes = std::array<fuse_ino_t, 2>;  // 0: none
     template <typename F>
@@ -107,7 +107,7 @@ private:
     bool mounted_ = false;
     bool init_answered_ = false;
     InitFlags init_flags_;
-    KnownDirs known_dirs_;
+    KnownNodes known_nodes_;
     std::unique_ptr<Guard> guard_;
     std::unique_ptr<Notifier> notifier_;
     std::atomic<bool> stopping_{false};

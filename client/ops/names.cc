@@ -12,6 +12,7 @@ namespace lumeofs::client {
 namespace {
 
 constexpr int kMaxLinksFollowed = 40;
+constexpr int kPathsSkipped = 32;
 constexpr uint64_t kDotCookies = 2;         // "." and ".." stand before the leader's cookies
 constexpr uint32_t kEntryBytes = 24;        // struct fuse_dirent
 constexpr uint32_t kPlusBytes = 152;        // struct fuse_direntplus
@@ -106,17 +107,21 @@ void Names::check_inside(const Caller& caller, InodeId ino, StatusDone done) {
     wire::GetPathT op;
     op.ino = ino.value;
     op.below = root_.value;
-    meta_.query(caller, op, [this, done = std::move(done)](const MetaAnswer& found) {
-        if (found.status.is_ok()) learn_path(found.reply.data);
+    meta_.query(caller, op, [=, this, done = std::move(done)](const MetaAnswer& found) {
+        if (found.status.is_ok()) learn_path(ino, found.reply.data);
         done(found.status);
     });
 }
 
-// Nobody waits for this. It takes the leases under which the next request needs no question.
-void Names::learn_path(const Bytes& path) {
-    if (std::exchange(learning_path_, true)) return;
-    resolve({}, root_, {path.begin(), path.end()}, false, 0, [this](const Result<Attr>&) {
+// Nobody waits for this. It takes the leases under which the next request needs no question. Busy
+// directories give none, and then it is not tried each time.
+void Names::learn_path(InodeId ino, const Bytes& path) {
+    if (path.empty() || learning_path_) return;
+    if (paths_to_skip_ > 0) return void(--paths_to_skip_);
+    learning_path_ = true;
+    resolve({}, root_, {path.begin(), path.end()}, false, 0, [=, this](const Result<Attr>&) {
         learning_path_ = false;
+        if (!is_inside(ino)) paths_to_skip_ = kPathsSkipped;
     });
 }
 

@@ -27,7 +27,7 @@ public:
     void start(const std::string& subdir, StatusDone done);
     InodeId root() const { return root_; }
 
-    // As Vfs::is_inside() and Vfs::check_inside().
+    // See Vfs::is_inside(). Here an inode that is gone is Errc::noent.
     bool is_inside(InodeId ino) const;
     void check_inside(const Caller& caller, InodeId ino, StatusDone done);
 
@@ -57,7 +57,7 @@ public:
                  Done<Attr> done);
 
 private:
-    void learn_path(const Bytes& path);
+    void learn_path(InodeId ino, const Bytes& path);
     void end_linger(uint64_t parent, const std::string& name);
 
     MetaClient& meta_;
@@ -67,6 +67,7 @@ private:
     OpenFiles& files_;
     InodeId root_ = kRootInode;
     bool learning_path_ = false;
+    int paths_to_skip_ = 0;
 };
 
 }  // namespace lumeofs::client

@@ -15,13 +15,13 @@ void tell_attr(const RequestPtr& request, const client::Attr& attr, bool asked) 
     s.notifier()->raise_size(s.number(attr.ino), size, [=] { request->attr(attr); });
 }
 
-// The attributes of `ino`, also of a directory that is gone but that somebody here stands in. A
+// The attributes of `ino`, also of a directory or FIFO that is gone but that somebody here has. A
 // file that is gone was looked up too late: see done_with_inode().
 client::Done<client::Attr> done_with_attr(const RequestPtr& request, InodeId ino, bool asked) {
     return [=](const Result<client::Attr>& attr) {
         if (attr.is_ok()) return tell_attr(request, *attr, asked);
         const bool gone = attr.code() == Errc::noent || attr.code() == Errc::stale;
-        const auto removed = request->session().known_dirs().removed(ino);
+        const auto removed = request->session().known_nodes().removed(ino);
         if (gone && removed) return request->attr(*removed);
         request->error(gone ? Status(Errc::stale) : attr.status());
     };

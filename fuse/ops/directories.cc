@@ -20,7 +20,7 @@ void open_directory(fuse_req_t req, fuse_ino_t ino, fuse_file_info* info) {
 
 // Entries as the kernel wants them, as many as fit; the client may have returned a few too many.
 Bytes packed(fuse_req_t req, InodeId dir, const client::DirPage& page, size_t size, bool plus) {
-    KnownDirs& known = session_of(req).known_dirs();
+    KnownNodes& known = session_of(req).known_nodes();
     Bytes out(size);
     size_t used = 0;
     for (const client::DirEntry& entry : page.entries) {

@@ -10,13 +10,13 @@ client::Done<client::Attr> done_with_entry(const RequestPtr& request, Place plac
     return [request, place = std::move(place)](Result<client::Attr> attr) {
         if (!attr.is_ok()) return request->error(attr.status());
         Session& s = request->session();
-        const auto old = s.known_dirs().elsewhere(*attr, place);
+        const auto old = s.known_nodes().elsewhere(*attr, place);
         if (!old || !s.notifier()) return request->entry(*attr, place);
         attr->attr_time = attr->name_time = 0;  // it will be later than what was lent
         s.notifier()->forget(
             s.number(old->parent),
             old->name,
-            [&known = s.known_dirs(), ino = attr->ino] { return !known.removed(ino); },
+            [&known = s.known_nodes(), ino = attr->ino] { return !known.removed(ino); },
             [request, place, attr] { request->entry(*attr, place); });
     };
 }
@@ -124,8 +124,8 @@ void rename_entry(fuse_req_t req,
                                 flags,
                                 [r, from, to](const Status& status) {
                                     // The kernel moves what it has by itself.
-                                    r->session().known_dirs().left(from);
-                                    r->session().known_dirs().left(to);
+                                    r->session().known_nodes().left(from);
+                                    r->session().known_nodes().left(to);
                                     r->error(status);
                                 });
              });
@@ -133,12 +133,12 @@ void rename_entry(fuse_req_t req,
 
 // Inodes are named by number alone (client/vfs.h): there is nothing to forget.
 void forget(fuse_req_t req, fuse_ino_t ino, uint64_t count) {
-    session_of(req).known_dirs().forget(InodeId{ino}, count);
+    session_of(req).known_nodes().forget(InodeId{ino}, count);
     fuse_reply_none(req);
 }
 void forget_many(fuse_req_t req, size_t count, fuse_forget_data* list) {
     for (size_t i = 0; i < count; ++i) {
-        session_of(req).known_dirs().forget(InodeId{list[i].ino}, list[i].nlookup);
+        session_of(req).known_nodes().forget(InodeId{list[i].ino}, list[i].nlookup);
     }
     fuse_reply_none(req);
 }

@@ -9,6 +9,11 @@
 #include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
+namespace {
+
+constexpr size_t kPassedMax = 10'000;  // directories in search of one path, as rename has it [40]
+
+}  // namespace
 
 Reply lookup(Tables& t, const wire::CallerT& caller, const wire::LookupT& op) {
     InodeRow parent;
@@ -44,18 +49,23 @@ Reply get_path(Tables& t, const wire::GetPathT& op) {
     const std::optional<InodeRow> row = t.inodes.load(ino);
     if (!row || (row->is_dir() && row->nlink == 0)) return reply_error(Errc::noent);
     Reply reply;
-    reply.data = {'/'};
-    if (ino == top) return reply;
+    if (ino == top) {
+        reply.data = {'/'};
+        return reply;
+    }
+    // A file that was just replaced must still be opened. It counts as where it had its last name.
+    std::optional<Place> own = row->nlink == 0 ? Place{row->parent, ""} : t.dentries.place_of(ino);
     std::set<InodeId> passed;  // a directory that is met again has not led to the top
-    for (auto own = t.dentries.place_of(ino); own; own = t.dentries.place_of(ino, own->parent)) {
+    for (; own; own = t.dentries.place_of(ino, own->parent)) {
         std::string path;
         for (auto up = own; up; up = t.dentries.place_of(up->parent)) {
             if (path.size() <= kMaxPathBytes) path.insert(0, "/" + up->name);
             if (up->parent == top) {
-                if (path.size() > kMaxPathBytes) path.clear();
-                reply.data.assign(path.begin(), path.end());
+                if (row->nlink > 0 && path.size() <= kMaxPathBytes)
+                    reply.data.assign(path.begin(), path.end());
                 return reply;
             }
+            if (passed.size() == kPassedMax) return reply_error(Errc::stale);
             if (!passed.insert(up->parent).second) break;
         }
     }

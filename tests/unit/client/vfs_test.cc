@@ -202,6 +202,15 @@ TEST_CASE("a handle leads to an inode and up from it, but not out of a mounted s
     cluster.run_for(kSecond);
     CHECK(part.vfs->is_inside(deeper));
 
+    make(top, "busy");  // takes the names of `top` away; `inside` knows its parent by itself
+    CHECK(part.vfs->is_inside(deeper));
+    // A path may lead out by a symbolic link. Its ".." is no name below the top.
+    REQUIRE(
+        all.wait<Attr>([&](auto done) { all.vfs->symlink({}, top, "up", "../outside", done); }));
+    cluster.run_for(10 * kSecond);
+    REQUIRE(part.wait<Attr>([&](auto done) { part.vfs->resolve_path({}, top, "up", true, done); }));
+    CHECK(check(outside) == Errc::stale);
+
     const Status moved = all.status([&](StatusDone done) {
         all.vfs->rename({}, inside, "deep", outside, "deep", 0, std::move(done));
     });

@@ -90,6 +90,14 @@ TEST_CASE("path: by whichever name is below a directory") {
     fs.rename(top, "deep", after, "deep");
     CHECK_ERRC(ask(f), stale);
 
+    wire::MakeT nameless;
+    nameless.mode = S_IFREG | 0600;
+    nameless.nameless = true;
+    nameless.parent = top;
+    CHECK(ask(fs.mutate(nameless).attr->ino).errc == 0);
+    nameless.parent = after;
+    CHECK_ERRC(ask(fs.mutate(nameless).attr->ino), stale);
+
     uint64_t far = top;
     for (int i = 0; i < 20; ++i) far = fs.dir(far, std::string(255, 'x'));
     CHECK(ask(far).errc == 0);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fuse/known_dirs.h"
+#include "fuse/known_nodes.h"
 
 #include <doctest/doctest.h>
 
@@ -17,7 +17,7 @@ client::Attr attr_of(uint64_t ino, uint32_t mode) {
 }  // namespace
 
 TEST_CASE("a removed directory looks as it did last, without links, until the kernel forgets it") {
-    KnownDirs dirs;
+    KnownNodes dirs;
     dirs.seen(attr_of(5, 0040755));  // the kernel has no node of it
     CHECK(!dirs.removed(InodeId{5}));
     dirs.named(attr_of(5, 0040755), {InodeId{1}, "d"});
@@ -35,8 +35,25 @@ TEST_CASE("a removed directory looks as it did last, without links, until the ke
     CHECK(dirs.size() == 0);
 }
 
+TEST_CASE("so does a FIFO") {
+    KnownNodes nodes;
+    nodes.named(attr_of(5, 0010600), {InodeId{1}, "p"});
+    CHECK(!nodes.elsewhere(attr_of(5, 0010600), {InodeId{2}, "link"}));
+    REQUIRE(nodes.removed(InodeId{5}));
+    CHECK(nodes.removed(InodeId{5})->nlink == 0);
+}
+
+TEST_CASE("the way up from a handle moves no directory") {
+    KnownNodes nodes;
+    const auto dir = attr_of(5, 0040755);
+    nodes.named(dir, {InodeId{6}, ".."});
+    CHECK(!nodes.elsewhere(dir, {InodeId{1}, "d"}));
+    nodes.named(dir, {InodeId{1}, "d"});
+    CHECK(!nodes.elsewhere(dir, {InodeId{5}, "."}));
+}
+
 TEST_CASE("a directory that others have moved is where the kernel was told last") {
-    KnownDirs dirs;
+    KnownNodes dirs;
     const auto dir = attr_of(5, 0040755);
     const Place old{InodeId{1}, "d"}, other{InodeId{2}, "d"};
     CHECK(!dirs.elsewhere(dir, other));

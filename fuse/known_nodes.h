@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// KnownDirs: the directories of which the kernel has a node, how each looked last, and where it
-// was.
+// KnownNodes: the directories, FIFOs, sockets and devices of which the kernel has a node, how each
+// looked last, and where a directory was.
 //
-// A program may stand in a directory, or have it open, while another client removes it. The cluster
-// knows nothing of it any more, but fstat(2) has to answer, and the kernel asks for attributes
-// before whatever is to fail with ENOENT. So it is answered from here, without links, as on a local
-// file system. Counted as the kernel counts: one for each answer that named the node, less what it
-// forgets. single-thread: the loop.
+// A program may stand in a directory, or have it open, while another client removes it. Nobody
+// tells us that a FIFO is open. The cluster knows nothing of such an inode, but fstat(2) has to
+// answer, and the kernel asks for attributes before whatever is to fail with ENOENT. So it is
+// answered from here, without links, as on a local file system. Counted as the kernel counts: one
+// for each answer that named the node, less what it forgets. single-thread: the loop.
 #pragma once
 
 #include <optional>
@@ -22,7 +22,7 @@ struct Place {
     std::string name;
 };
 
-class KnownDirs {
+class KnownNodes {
 public:
     // An answer named the inode, and the kernel got it.
     void named(const client::Attr& attr, const Place& place);
@@ -35,10 +35,10 @@ public:
     void seen(const client::Attr& attr);
     // Of one that is gone, if the kernel has it.
     std::optional<client::Attr> removed(InodeId ino) const;
-    size_t size() const { return dirs_.size(); }
+    size_t size() const { return nodes_.size(); }
 
 private:
-    struct Dir {
+    struct Node {
         uint64_t names = 0;
         client::Attr attr;
         Place place;
@@ -46,7 +46,7 @@ private:
     static size_t key(const Place& place);
     void leave(InodeId ino, const Place& place);
 
-    std::unordered_map<InodeId, Dir> dirs_;
+    std::unordered_map<InodeId, Node> nodes_;
     std::unordered_map<size_t, InodeId> at_;  // by key(): what was said last to be there
 };
 

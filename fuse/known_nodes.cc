@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fuse/known_nodes.h"
+
+#include <sys/stat.h>
+
+#include <functional>
+
+namespace lumeofs::fusefs {
+namespace {
+
+bool is_kept(const client::Attr& attr) { return !S_ISREG(attr.mode) && !S_ISLNK(attr.mode); }
+
+// The kernel asks for "." and ".." on its way up from a handle, and keeps no such name.
+bool is_place(const client::Attr& attr, const Place& place) {
+    return S_ISDIR(attr.mode) && place.name != "." && place.name != "..";
+}
+
+}  // namespace
+
+size_t KnownNodes::key(const Place& place) {
+    return std::hash<std::string>()(place.name) ^
+           std::hash<InodeId>()(place.parent) * 0x9e3779b97f4a7c15;
+}
+
+void KnownNodes::leave(InodeId ino, const Place& place) {
+    auto there = at_.find(key(place));
+    if (there != at_.end() && there->second == ino) at_.erase(there);
+}
+
+void KnownNodes::named(const client::Attr& attr, const Place& place) {
+    if (!S_ISDIR(attr.mode)) left(place);
+    if (!is_kept(attr)) return;
+    Node& node = nodes_[attr.ino];
+    ++node.names;
+    node.attr = attr;
+    if (!is_place(attr, place)) return;
+    leave(attr.ino, node.place);
+    node.place = place;
+    at_[key(place)] = attr.ino;
+}
+
+std::optional<Place> KnownNodes::elsewhere(const client::Attr& attr, const Place& place) const {
+    if (!is_place(attr, place)) return std::nullopt;
+    auto it = nodes_.find(attr.ino);
+    if (it == nodes_.end()) return std::nullopt;
+    const Place& known = it->second.place;
+    if (known.parent == place.parent) return std::nullopt;  // needs no other lock
+    auto there = at_.find(key(known));
+    const bool still = there != at_.end() && there->second == attr.ino;
+    return still ? std::optional<Place>(known) : std::nullopt;
+}
+
+void KnownNodes::forget(InodeId ino, uint64_t count) {
+    auto it = nodes_.find(ino);
+    if (it == nodes_.end()) return;
+    if (it->second.names <= count) {
+        leave(ino, it->second.place);
+        nodes_.erase(it);
+    } else {
+        it->second.names -= count;
+    }
+}
+
+void KnownNodes::seen(const client::Attr& attr) {
+    if (!is_kept(attr)) return;
+    if (auto it = nodes_.find(attr.ino); it != nodes_.end()) it->second.attr = attr;
+}
+
+std::optional<client::Attr> KnownNodes::removed(InodeId ino) const {
+    auto it = nodes_.find(ino);
+    if (it == nodes_.end()) return std::nullopt;
+    client::Attr attr = it->second.attr;
+    attr.nlink = 0;
+    attr.attr_time = 0;
+    return attr;
+}
+
+}  // namespace lumeofs::fusefs
