@@ -10,6 +10,7 @@
 #include "common/rpc/detour.h"
 #include "common/rpc/nng_transport.h"
 #include "metad/config.h"
+#include "metad/namespace/db.h"
 #include "metad/server.h"
 
 using namespace lumeofs;
@@ -35,6 +36,7 @@ int main(int argc, char** argv) {
     DaemonProgram program("lumeofs-metad", metad::load_metad_config);
     if (!program.begin(argc, argv)) return program.exit_status();
 
+    metad::Db::tune_library();
     RealLoop loop;
     DetourTransport transport(loop, std::make_unique<NngTransport>(loop), Prng(system_random()));
     SideThreads side(loop);

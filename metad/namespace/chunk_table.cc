@@ -134,6 +134,7 @@ ChunkTable::ChunkTable(Db& db, Totals& totals)
               "UPDATE chunk SET epoch=?2, state=?3, members=?4, member_count=?5, joiner=?6,"
               " absent=?7, marks=?8, wanted=?9, owner=?10, idx=?11, refs=?12,"
               " reached=?13, went_on=?14 WHERE id=?1"),
+      reach_(db, "UPDATE chunk SET reached=?2 WHERE id=?1"),
       delete_(db, "DELETE FROM chunk WHERE id=?1"),
       page_(db, "SELECT " CHUNK_COLUMNS " FROM chunk c WHERE id>?1 ORDER BY id LIMIT ?2"),
       page_of_node_(db,
@@ -241,6 +242,10 @@ void ChunkTable::update(const ChunkRow& before, const ChunkRow& after) {
         }
     }
     totals_.under_replicated += is_short(after) - is_short(before);
+}
+
+void ChunkTable::set_reached(ChunkId id, const WriteName& reached) {
+    reach_.run(id, pack_name(reached));
 }
 
 void ChunkTable::remove(const ChunkRow& row) {

@@ -80,6 +80,7 @@ public:
     std::optional<ChunkRow> load(ChunkId id);
     void insert(const ChunkRow& row);
     void update(const ChunkRow& before, const ChunkRow& after);
+    void set_reached(ChunkId id, const WriteName& reached);  // with each commit: touches no index
     void remove(const ChunkRow& row);
     std::vector<ChunkRow> page(ChunkId after, uint32_t limit);
     std::vector<ChunkRow> page_of_node(NodeId node, ChunkId after, uint32_t limit);
@@ -96,6 +97,7 @@ private:
     Statement select_;
     Statement insert_;
     Statement update_;
+    Statement reach_;
     Statement delete_;
     Statement page_;
     Statement page_of_node_;

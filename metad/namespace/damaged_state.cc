@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/namespace/damaged_state.h"
 
+#include "metad/namespace/copy_witness.h"
+
 namespace lumeofs::metad {
 namespace {
 
-constexpr const char* kFiles[] = {"", "-wal"};  // in this order: a WAL alone is void
+// In this order: the others are void without the first.
+constexpr const char* kFiles[] = {"", "-wal", CopyWitness::kSuffix};
 
 Status remove_files(FileSystem& fs, const std::string& path) {
     for (const char* suffix : kFiles) {

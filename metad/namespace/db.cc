@@ -44,6 +44,8 @@ Errc errc_of(int code) {
 
 }  // namespace
 
+void Db::tune_library() { sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0); }
+
 Result<std::unique_ptr<Db>> Db::open(const DbOptions& options) {
     std::unique_ptr<Db> db(new Db());
     db->in_memory_ = options.path.empty();
@@ -60,7 +62,13 @@ Result<std::unique_ptr<Db>> Db::open(const DbOptions& options) {
     }
     Status status = db->configure(options);
     if (!status.is_ok()) return status.with_context(options.path);
-    return db;
+    if (!db->sums_) return db;
+    const Result<bool> dropped =
+        db->sums_->drop_void_wal(sqlite3_db_filename(db->handle_, "main"), db->is_new_);
+    if (!dropped) return dropped.status().with_context(options.path);
+    if (!*dropped) return db;
+    db.reset();
+    return open(options);
 }
 
 Status Db::configure(const DbOptions& options) {

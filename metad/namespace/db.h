@@ -43,6 +43,8 @@ public:
     static constexpr int kRevision = 9;  // of tables, columns and what stands in them: user_version
     static constexpr int kOldestRevision = 6;  // that can be brought up to date
 
+    // Before any other use of SQLite: it counts no memory, which takes a mutex for each allocation.
+    static void tune_library();
     // Errors: config (another application's file, another format), corrupt (damaged), io.
     static Result<std::unique_ptr<Db>> open(const DbOptions& options);
     ~Db();

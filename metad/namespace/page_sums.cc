@@ -10,13 +10,17 @@
 #include "common/base/checksum.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
-#include "metad/namespace/wal_index.h"
+#include "metad/namespace/copy_witness.h"
 
 namespace lumeofs::metad {
 
 struct PageSums::Shared {
+    Shared(sqlite3_vfs* files, const std::function<bool(uint64_t)>& room)
+        : below(files), witness(files, room), make_room(room) {}
+
     sqlite3_vfs* below;
     WalIndex index;
+    CopyWitness witness;
     std::function<bool(uint64_t)> make_room;
 };
 
@@ -140,10 +144,18 @@ int write_with_room(sqlite3_file* file, const void* from, int amount, sqlite3_in
     return code;
 }
 
+// SQLite writes and syncs the main file in checkpoints only, once it has a WAL. It syncs only
+// when all frames are copied.
+int tell_witness(const SummedFile& file, bool whole) {
+    const WalFrames frames = file.shared->index.being_copied();
+    return frames.count == 0 ? SQLITE_OK : file.shared->witness.note(file.path, frames, whole);
+}
+
 int x_write(sqlite3_file* file, const void* from, int amount, sqlite3_int64 offset) {
     if (of(file).kind != Kind::database || amount != kPage) {
         return write_with_room(file, from, amount, offset);
     }
+    if (const int code = tell_witness(of(file), false); code != SQLITE_OK) return code;
     std::array<uint8_t, kPage> page;
     std::memcpy(page.data(), from, kSummed);
     put_le(page.data() + kSummed, sum_of(page.data(), offset));
@@ -158,7 +170,9 @@ int x_truncate(sqlite3_file* file, sqlite3_int64 size) {
     return below(file)->pMethods->xTruncate(below(file), size);
 }
 int x_sync(sqlite3_file* file, int flags) {
-    return below(file)->pMethods->xSync(below(file), flags);
+    const int code = below(file)->pMethods->xSync(below(file), flags);
+    return code == SQLITE_OK && of(file).kind == Kind::database ? tell_witness(of(file), true)
+                                                                : code;
 }
 int x_file_size(sqlite3_file* file, sqlite3_int64* size) {
     return below(file)->pMethods->xFileSize(below(file), size);
@@ -265,7 +279,7 @@ int x_last_error(sqlite3_vfs* vfs, int size, char* out) {
 }  // namespace
 
 PageSums::PageSums(const std::string& below, std::function<bool(uint64_t)> make_room)
-    : name_(below), shared_(std::make_unique<Shared>()), vfs_(std::make_unique<sqlite3_vfs>()) {
+    : name_(below), vfs_(std::make_unique<sqlite3_vfs>()) {
     sqlite3_vfs* files = sqlite3_vfs_find(below.empty() ? nullptr : below.c_str());
     if (files == nullptr) return;  // the open will say so
     name_ = fmt::format("lumeofs-sums-{}", static_cast<const void*>(this));
@@ -273,8 +287,7 @@ PageSums::PageSums(const std::string& below, std::function<bool(uint64_t)> make_
     vfs_->szOsFile = static_cast<int>(sizeof(SummedFile)) + files->szOsFile;
     vfs_->mxPathname = files->mxPathname;
     vfs_->zName = name_.c_str();
-    shared_->below = files;
-    shared_->make_room = std::move(make_room);
+    shared_ = std::make_unique<Shared>(files, make_room);
     vfs_->pAppData = shared_.get();
     vfs_->xOpen = x_open;
     vfs_->xDelete = x_delete;
@@ -285,6 +298,19 @@ PageSums::PageSums(const std::string& below, std::function<bool(uint64_t)> make_
     vfs_->xCurrentTime = x_current_time;
     vfs_->xGetLastError = x_last_error;
     sqlite3_vfs_register(vfs_.get(), 0);
+}
+
+Result<bool> PageSums::drop_void_wal(const std::string& database, bool is_new) {
+    CopyWitness& witness = shared_->witness;
+    if (is_new) {  // what it says is of a database that is gone
+        LFS_TRY(witness.remove(database + CopyWitness::kSuffix));
+        return false;
+    }
+    LFS_ASSIGN(const bool is_void, witness.is_wal_void(database, shared_->index.committed()));
+    if (!is_void) return false;
+    LFS_LOG(warn, "{}-wal is damaged, and is dropped: the database is whole without it", database);
+    LFS_TRY(witness.remove(database + "-wal"));
+    return true;
 }
 
 PageSums::~PageSums() { sqlite3_vfs_unregister(vfs_.get()); }

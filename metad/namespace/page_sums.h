@@ -20,6 +20,8 @@
 #include <memory>
 #include <string>
 
+#include "common/base/result.h"
+
 struct sqlite3_vfs;
 
 namespace lumeofs::metad {
@@ -38,6 +40,10 @@ public:
     PageSums& operator=(const PageSums&) = delete;
 
     const std::string& name() const { return name_; }
+
+    // After the first read of a database: does its WAL fit it (copy_witness.h)? True: the WAL was
+    // removed, and the database must be opened anew. Errc::corrupt: it is damaged.
+    Result<bool> drop_void_wal(const std::string& database, bool is_new);
 
     struct Shared;
 

@@ -38,6 +38,12 @@ void volatile* WalIndex::map(int number, int bytes, bool extend) {
     return region.get();
 }
 
+WalFrames WalIndex::frames_at(size_t offset) {
+    const auto* head = static_cast<const volatile uint32_t*>(map(0, 0, false));
+    if (head == nullptr) return {};
+    return {uint64_t{head[8]} << 32 | head[9], head[offset / 4]};
+}
+
 bool WalIndex::lock(Held& held, int first, int count, bool exclusive) {
     const Guard guard(mutex_);
     const auto mask = static_cast<uint16_t>(((1 << count) - 1) << first);

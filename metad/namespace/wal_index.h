@@ -13,6 +13,13 @@ struct sqlite3_mutex;
 
 namespace lumeofs::metad {
 
+// The first frames of one WAL. It gets another salt when it begins anew.
+struct WalFrames {
+    uint64_t salt = 0;
+    uint32_t count = 0;
+    bool operator==(const WalFrames&) const = default;
+};
+
 class WalIndex {
 public:
     static constexpr int kLocks = 8;  // SQLITE_SHM_NLOCK
@@ -36,12 +43,17 @@ public:
     // Everything that was written before is seen by whoever comes here later.
     void barrier();
 
+    // What the head of the index says (sqlite.org/walformat.html, 2.1); none if there is no index.
+    WalFrames committed() { return frames_at(16); }      // mxFrame
+    WalFrames being_copied() { return frames_at(128); }  // nBackfillAttempted
+
     // The file below is locked once, for the connection that came first, until that one closes it.
     bool own_file(const void* connection);
     void disown_file(const void* connection);
 
 private:
     class Guard;
+    WalFrames frames_at(size_t offset);
 
     sqlite3_mutex* const mutex_;  // guards all below
     std::vector<std::unique_ptr<uint64_t[]>> regions_;

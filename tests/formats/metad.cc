@@ -158,6 +158,7 @@ Files write_database() {
     }
     Files files = files_of(database.disk);
     files.erase("/state/metad.db-wal");
+    files.erase("/state/metad.db-copied");  // of that WAL
     return files;
 }
 

@@ -13,6 +13,7 @@ constexpr PlantedBug kPlanted[] = {
     {"store.no_witness", 3, 15, "lying-disk,-all"},
     {"chunkd.older_disk_unnoticed", 3, 1, "older-chunkd,-all"},
     {"ns.pages_unchecked", 4, 5, "rot-metad,pause-leader,-all"},
+    {"ns.short_wal_believed", 4, 1, "db-wal,-all"},
     {"chunkd.believe_clients", 5, 1, "forged-read,-all"},
     {"client.append_as_opened", 6, 15, "kill,-all"},
     {"chunkd.went_back_and_wins", 8, 15, "lying-disk,-all"},

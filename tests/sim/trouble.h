@@ -115,6 +115,7 @@ private:
     void older_chunkd();
     void damage_metad();
     void rot_metad();
+    void damage_db_wal();
     void damage_log_end();
     void wrong_row();
     void bad_sector();

@@ -254,6 +254,30 @@ void Trouble::rot_metad() {
     }
 }
 
+// SQLite's WAL has two transactions. A checkpoint copies them, or fails on the way. Then
+// the WAL loses its end [63].
+void Trouble::damage_db_wal() {
+    Process& process = metad();
+    if (process.loop == nullptr || !process.up || process.power_lost) return;
+    ignore(process.metad->state().digest().status(), "it commits");
+    later(2 * kSecond, [this, &process] {
+        if (process.loop == nullptr || !process.up || process.power_lost) return;
+        if (!may_damage(process)) return;
+        excuse(process);
+        const std::string wal = std::string(kDatabase) + "-wal";
+        ignore(process.metad->state().digest().status(), "it commits");
+        const uint64_t used = process.metad->state().bytes_since_checkpoint();
+        if (random_.chance(1, 2)) {
+            process.disk->inject({DiskOp::write, "metad.db", Errc::io, random_.below(12), 1});
+        }
+        ignore(process.metad->state().checkpoint_now().status(), "it may fail");
+        crash(process, true);
+        process.disk->clear_faults();
+        if (used > 0) process.disk->blank(wal, random_.between(used / 2, used));
+        LFS_LOG(debug, "{}: the WAL of its database has lost its end", process.name);
+    });
+}
+
 // One row is another one, and every page is good. The metads compare their databases: this one is
 // set aside and taken from the leader, and at the end all are equal again. They all start anew, at
 // once: they have compared everything, and would do it again in an hour; and who is late might get

@@ -69,6 +69,7 @@ const std::vector<Trouble::Row>& Trouble::kinds() {
         // Other programs beside the actors, or in their place.
         {"lockers", 4, true, &Trouble::lockers, 0},
         {"only-lockers", kAlone, true, &Trouble::only_lockers, 0},
+        {"db-wal", 10, false, &Trouble::damage_db_wal, kRefuses},
     };
     return all;
 }

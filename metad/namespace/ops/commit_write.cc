@@ -43,9 +43,7 @@ std::vector<std::pair<ChunkRow, const wire::ChunkWritten*>> written_chunks(
 // copies that look whole]. (A name from before the chunk went on stands for what is lost.)
 void note_reached(OpContext& ctx, const ChunkRow& row, const WriteName& reached) {
     if (reached <= row.reached || reached.epoch > row.epoch || reached.epoch < row.went_on) return;
-    ChunkRow after = row;
-    after.reached = reached;
-    ctx.t.chunks.update(row, after);
+    ctx.t.chunks.set_reached(row.id, reached);
 }
 
 }  // namespace

@@ -14,6 +14,8 @@
 #include "common/base/log.h"
 #include "common/base/prng.h"
 #include "tests/unit/metad/namespace/fixture.h"
+#include "tests/world/sim_disk.h"
+#include "tests/world/sim_sqlite_vfs.h"
 
 namespace lumeofs::metad {
 
@@ -141,6 +143,51 @@ TEST_CASE("one flipped bit in the WAL of a database in use is never read as data
         met += found.is_ok() ? 0 : 1;
     }
     CHECK(met > 0);
+}
+
+TEST_CASE("a WAL that has lost its end is never laid over newer pages [63]") {
+    int dropped = 0, refused = 0;
+    // The power fails at each step of a checkpoint, and last of all after it.
+    for (uint64_t step = 1, whole = 0; whole == 0; ++step) {
+        for (const uint64_t tenths : {0u, 5u, 8u, 10u}) {
+            CAPTURE(step);
+            CAPTURE(tenths);
+            const Folder quiet;
+            sim::SimDisk disk;
+            sim::SimSqliteVfs sqlite("short-wal", disk, 1);
+            StateMachineOptions options;
+            options.path = "/meta.db";
+            options.vfs = sqlite.name();
+            options.commands_per_commit = 4;
+            Machine fs(options);
+            const uint64_t dir = fill(fs, 200);
+            REQUIRE(fs.sm->checkpoint_now().is_ok());
+            for (int i = 0; i < 200; i += 10) fs.unlink(dir, "file" + std::to_string(i));
+            const uint64_t digest = fs.digest(), size = fs.sm->bytes_since_checkpoint();
+            disk.fail_power_after(step);
+            whole = fs.sm->checkpoint_now().is_ok();
+            disk.power_cut(step);
+            fs.sm.reset();
+            disk.power_on();
+            if (tenths < 10) disk.blank("/meta.db-wal", size * tenths / 10);
+            auto opened = StateMachine::open(options);
+            if (!opened.is_ok()) {
+                CHECK(opened.code() == Errc::corrupt);
+                CHECK(tenths < 10);  // a power cut alone is no damage
+                CHECK(whole == 0);
+                ++refused;
+                continue;
+            }
+            fs.sm = std::move(*opened);
+            dropped += whole != 0 && tenths < 10 && fs.sm->applied().value == fs.log.size() ? 1 : 0;
+            for (uint64_t at = fs.sm->applied().value; at < fs.log.size(); ++at) {
+                REQUIRE(fs.sm->apply(LogIndex{at + 1}, {View(fs.log[at])}).is_ok());
+            }
+            CHECK(fs.digest() == digest);
+        }
+    }
+    CHECK(dropped == 3);
+    CHECK(refused > 10);
 }
 
 // Its checksum is good, and what it says was true once.
