@@ -145,10 +145,11 @@ Bytes apply(Tables& t, LogIndex index, View command) {
 
 SlotCheck check_slot(
     Tables& t, SessionId session, uint32_t slot, uint64_t sequence, wire::MetaReplyT* stored) {
-    const std::optional<SlotRow> row = t.sessions.load_slot(session, slot);
-    if (!row || sequence > row->sequence) return SlotCheck::fresh;
-    if (sequence < row->sequence) return SlotCheck::superseded;
-    Result<wire::MetaReplyT> reply = wire::decode<wire::MetaReply>(row->reply);
+    const std::optional<uint64_t> last = t.sessions.last_sequence(session, slot);
+    if (!last || sequence > *last) return SlotCheck::fresh;
+    if (sequence < *last) return SlotCheck::superseded;
+    const SlotRow row = t.sessions.load_slot(session, slot).value_or(SlotRow());
+    Result<wire::MetaReplyT> reply = wire::decode<wire::MetaReply>(row.reply);
     if (!reply) {
         t.complain("a stored reply does not decode");
         *stored = reply_error(Errc::io);

@@ -103,9 +103,10 @@ MapRow read_map(const Statement::Cursor& cursor) {
 }  // namespace
 
 std::optional<MapRow> MapTable::load(InodeId ino, uint32_t index) {
-    Statement::Cursor cursor = select_.start(ino, index);
-    if (!cursor.next()) return std::nullopt;
-    return read_map(cursor);
+    return recent_.load({ino.value, index}, [&] {
+        Statement::Cursor cursor = select_.start(ino, index);
+        return cursor.next() ? std::optional(read_map(cursor)) : std::nullopt;
+    });
 }
 
 std::vector<MapRow> MapTable::range(
@@ -123,8 +124,13 @@ uint64_t MapTable::live_blocks(InodeId ino, uint32_t first, uint32_t last) {
 
 void MapTable::save(const MapRow& row) {
     replace_.run(row.ino, row.index, row.chunk, row.valid_to, row.born, row.blocks);
+    recent_.put({row.ino.value, row.index}, row);
 }
-void MapTable::remove(InodeId ino, uint32_t index) { delete_.run(ino, index); }
+
+void MapTable::remove(InodeId ino, uint32_t index) {
+    delete_.run(ino, index);
+    recent_.forget({ino.value, index});
+}
 
 ChunkTable::ChunkTable(Db& db, Totals& totals)
     : totals_(totals),
@@ -188,12 +194,14 @@ std::vector<ChunkRow> ChunkTable::collect(Statement::Cursor cursor) {
 }
 
 std::optional<ChunkRow> ChunkTable::load(ChunkId id) {
-    std::vector<ChunkRow> found = collect(select_.start(id));
-    if (found.empty()) return std::nullopt;
-    return std::move(found.front());
+    return recent_.load({id.value}, [&] {
+        std::vector<ChunkRow> found = collect(select_.start(id));
+        return found.empty() ? std::nullopt : std::optional(std::move(found.front()));
+    });
 }
 
 void ChunkTable::insert(const ChunkRow& row) {
+    recent_.forget({row.id.value});
     insert_.run(row.id,
                 row.epoch,
                 uint32_t{row.state},
@@ -214,6 +222,7 @@ void ChunkTable::insert(const ChunkRow& row) {
 }
 
 void ChunkTable::update(const ChunkRow& before, const ChunkRow& after) {
+    recent_.forget({after.id.value});
     update_.run(after.id,
                 after.epoch,
                 uint32_t{after.state},
@@ -246,9 +255,11 @@ void ChunkTable::update(const ChunkRow& before, const ChunkRow& after) {
 
 void ChunkTable::set_reached(ChunkId id, const WriteName& reached) {
     reach_.run(id, pack_name(reached));
+    if (ChunkRow* recent = recent_.find({id.value})) recent->reached = reached;
 }
 
 void ChunkTable::remove(const ChunkRow& row) {
+    recent_.forget({row.id.value});
     delete_.run(row.id);
     for (const auto& [node, role] : roles_of(row)) delete_node_.run(node, row.id);
     --totals_.chunks;

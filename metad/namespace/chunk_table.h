@@ -17,6 +17,7 @@
 
 #include "common/wire/holdings.h"
 #include "metad/namespace/db.h"
+#include "metad/namespace/recent_rows.h"
 #include "metad/namespace/rows.h"
 
 namespace lumeofs::metad {
@@ -57,6 +58,7 @@ private:
     Statement blocks_;
     Statement replace_;
     Statement delete_;
+    RecentRows<MapRow> recent_;
 };
 
 // ChunkRow without `length`, which its owner's size gives.
@@ -108,6 +110,7 @@ private:
     Statement roles_of_node_;
     Statement put_node_;
     Statement delete_node_;
+    RecentRows<ChunkRow> recent_;
 };
 
 class GarbageTable {

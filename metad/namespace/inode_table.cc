@@ -51,16 +51,22 @@ InodeRow InodeTable::read(const Statement::Cursor& cursor, int first) {
 }
 
 std::optional<InodeRow> InodeTable::load(InodeId ino) {
-    Statement::Cursor cursor = select_.start(ino);
-    if (!cursor.next()) return std::nullopt;
-    InodeRow row = read(cursor, 0);
-    if (!row.has(InodeFlags::kAcl)) return row;
+    std::optional<InodeRow> row = recent_.load({ino.value}, [&] {
+        Statement::Cursor cursor = select_.start(ino);
+        return cursor.next() ? std::optional(read(cursor, 0)) : std::nullopt;
+    });
+    if (!row || !row->has(InodeFlags::kAcl)) return row;
     if (Statement::Cursor acl = acl_.start(ino, kAclName); acl.next())
-        row.acl = Acl::parse(acl.blob(0));
+        row->acl = Acl::parse(acl.blob(0));
     return row;
 }
 
 namespace {
+
+InodeRow without_acl(InodeRow row) {
+    row.acl.reset();
+    return row;
+}
 
 void write_inode(Statement& statement, const InodeRow& row) {
     statement.run(row.ino,
@@ -88,12 +94,25 @@ void write_inode(Statement& statement, const InodeRow& row) {
 
 }  // namespace
 
-void InodeTable::insert(const InodeRow& row) { write_inode(insert_, row); }
-void InodeTable::update(const InodeRow& row) { write_inode(update_, row); }
+void InodeTable::insert(const InodeRow& row) {
+    write_inode(insert_, row);
+    recent_.put({row.ino.value}, without_acl(row));
+}
 
-void InodeTable::take(InodeId ino, uint64_t index) { take_.run(ino, index); }
+void InodeTable::update(const InodeRow& row) {
+    write_inode(update_, row);
+    if (InodeRow* recent = recent_.find({row.ino.value})) *recent = without_acl(row);
+}
 
-void InodeTable::remove(InodeId ino) { delete_.run(ino); }
+void InodeTable::take(InodeId ino, uint64_t index) {
+    take_.run(ino, index);
+    recent_.forget({ino.value});
+}
+
+void InodeTable::remove(InodeId ino) {
+    delete_.run(ino);
+    recent_.forget({ino.value});
+}
 
 InlineTable::InlineTable(Db& db)
     : select_(db, "SELECT data FROM inline_data WHERE ino=?1"),
@@ -151,12 +170,21 @@ GrowerRow read_grower(const Statement::Cursor& cursor) {
 }  // namespace
 
 std::optional<GrowerRow> GrowerTable::load(InodeId ino) {
-    Statement::Cursor cursor = select_.start(ino);
-    if (!cursor.next()) return std::nullopt;
-    return read_grower(cursor);
+    return recent_.load({ino.value}, [&] {
+        Statement::Cursor cursor = select_.start(ino);
+        return cursor.next() ? std::optional(read_grower(cursor)) : std::nullopt;
+    });
 }
-void GrowerTable::save(const GrowerRow& row) { replace_.run(row.ino, row.session, row.moving_out); }
-void GrowerTable::remove(InodeId ino) { delete_.run(ino); }
+
+void GrowerTable::save(const GrowerRow& row) {
+    replace_.run(row.ino, row.session, row.moving_out);
+    recent_.put({row.ino.value}, row);
+}
+
+void GrowerTable::remove(InodeId ino) {
+    delete_.run(ino);
+    recent_.put({ino.value}, std::nullopt);
+}
 
 std::vector<GrowerRow> GrowerTable::page(InodeId after, uint32_t limit) {
     std::vector<GrowerRow> found;

@@ -10,6 +10,7 @@
 #include "common/base/file_time.h"
 #include "common/base/inode_flags.h"
 #include "metad/namespace/db.h"
+#include "metad/namespace/recent_rows.h"
 #include "metad/namespace/rows.h"
 
 namespace lumeofs::metad {
@@ -67,6 +68,7 @@ private:
     Statement take_;
     Statement acl_;
     Statement delete_;
+    RecentRows<InodeRow> recent_;  // without their ACLs
 };
 
 // Data of inline files and targets of symlinks. No row: no bytes.
@@ -120,6 +122,7 @@ private:
     Statement delete_;
     Statement page_;
     Statement of_session_;
+    RecentRows<GrowerRow> recent_;
 };
 
 }  // namespace lumeofs::metad

@@ -44,8 +44,10 @@ SessionRow read_session(const Statement::Cursor& cursor) {
 }  // namespace
 
 uint32_t SessionTable::state(SessionId id) {
-    Statement::Cursor cursor = state_.start(id);
-    return cursor.next() ? cursor.u32(0) : 0;
+    return *states_.load({id.value}, [&] {
+        Statement::Cursor cursor = state_.start(id);
+        return cursor.next() ? cursor.u32(0) : 0;
+    });
 }
 
 std::optional<SessionRow> SessionTable::load(SessionId id) {
@@ -74,6 +76,7 @@ std::optional<SessionId> SessionTable::next_ending(SessionId after) {
 }
 
 void SessionTable::insert(const SessionRow& row) {
+    states_.forget({row.id.value});
     insert_.run(row.id,
                 row.client_high,
                 row.client_low,
@@ -86,6 +89,7 @@ void SessionTable::insert(const SessionRow& row) {
 }
 
 void SessionTable::set_fenced(SessionId id, uint64_t fence_number) {
+    states_.forget({id.value});
     set_state_.run(id, kSessionFenced, fence_number);
 }
 
@@ -94,12 +98,24 @@ void SessionTable::set_lapsed(SessionId id, uint64_t fence_number, uint64_t laps
 }
 
 void SessionTable::set_ending(SessionId id) {
+    states_.forget({id.value});
+    sequences_.forget_all();
     delete_slots_.run(id);
     set_state_.run(id, kSessionEnding, uint64_t{0});
     --totals_.sessions;
 }
 
-void SessionTable::remove(SessionId id) { delete_.run(id); }
+void SessionTable::remove(SessionId id) {
+    states_.forget({id.value});
+    delete_.run(id);
+}
+
+std::optional<uint64_t> SessionTable::last_sequence(SessionId session, uint32_t slot) {
+    return sequences_.load({session.value, slot}, [&] {
+        Statement::Cursor cursor = load_slot_.start(session, slot);
+        return cursor.next() ? std::optional(cursor.u64(0)) : std::nullopt;
+    });
+}
 
 std::optional<SlotRow> SessionTable::load_slot(SessionId session, uint32_t slot) {
     Statement::Cursor cursor = load_slot_.start(session, slot);
@@ -110,6 +126,7 @@ std::optional<SlotRow> SessionTable::load_slot(SessionId session, uint32_t slot)
 
 void SessionTable::save_slot(SessionId session, uint32_t slot, uint64_t sequence, View reply) {
     save_slot_.run(session, slot, sequence, reply);
+    sequences_.put({session.value, slot}, sequence);
 }
 
 std::vector<FenceRow> SessionTable::fences_since(uint64_t number, uint32_t limit) {

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "metad/namespace/db.h"
+#include "metad/namespace/recent_rows.h"
 #include "metad/namespace/rows.h"
 
 namespace lumeofs::metad {
@@ -48,6 +49,7 @@ public:
     void set_ending(SessionId id);
     void remove(SessionId id);
 
+    std::optional<uint64_t> last_sequence(SessionId session, uint32_t slot);
     std::optional<SlotRow> load_slot(SessionId session, uint32_t slot);
     void save_slot(SessionId session, uint32_t slot, uint64_t sequence, View reply);
 
@@ -74,6 +76,8 @@ private:
     Statement insert_fence_;
     Statement count_fences_;
     Statement trim_fences_;
+    RecentRows<uint32_t> states_;
+    RecentRows<uint64_t> sequences_;
 };
 
 class NodeTable {

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+// RecentRows: what a table has just read or written, so that SQLite is not asked again. A command
+// reads the same few rows as the one before it, and each statement costs microseconds.
+//
+// It must never say anything but what the database would: metads differ in what they remember, and
+// apply alike (I4). So each statement that changes the table goes with a put() or a forget().
+// single-thread: the metad loop.
+#pragma once
+
+#include <array>
+#include <cstdint>
+#include <optional>
+#include <utility>
+
+namespace lumeofs::metad {
+
+template <typename Row>
+class RecentRows {
+public:
+    struct Key {
+        uint64_t id = 0;
+        uint32_t part = 0;
+        bool operator==(const Key&) const = default;
+    };
+
+    // `read` asks the database. That there is no row is remembered too.
+    template <typename Read>
+    std::optional<Row> load(Key key, Read read) {
+        if (place(key).key != key) put(key, read());
+        return place(key).row;
+    }
+    Row* find(Key key) {  // null: not remembered, or there is none
+        Place& there = place(key);
+        return there.key == key && there.row ? &*there.row : nullptr;
+    }
+    void put(Key key, std::optional<Row> row) { place(key) = {key, std::move(row)}; }
+    void forget(Key key) { place(key) = {}; }
+    void forget_all() { places_ = {}; }
+
+private:
+    struct Place {
+        std::optional<Key> key;
+        std::optional<Row> row;
+    };
+    Place& place(Key key) { return places_[(key.id * 31 + key.part) % places_.size()]; }
+
+    std::array<Place, 128> places_;
+};
+
+}  // namespace lumeofs::metad
