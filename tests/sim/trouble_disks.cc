@@ -263,7 +263,7 @@ void Trouble::damage_db_wal() {
     later(2 * kSecond, [this, &process] {
         if (process.loop == nullptr || !process.up || process.power_lost) return;
         if (!may_damage(process)) return;
-        excuse(process);
+        process.excuses |= kEnds | kRefuses;
         const std::string wal = std::string(kDatabase) + "-wal";
         ignore(process.metad->state().digest().status(), "it commits");
         const uint64_t used = process.metad->state().bytes_since_checkpoint();
