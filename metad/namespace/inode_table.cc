@@ -19,6 +19,7 @@ InodeTable::InodeTable(Db& db)
               " mtime=?9, ctime=?10, btime=?11, version=?12, truncate_generation=?13,"
               " is_inline=?14, parent=?15, last_cookie=?16, chunks=?17, dead_ranges=?18,"
               " taken=?19, flags=?20, blocks=?21 WHERE ino=?1"),
+      touch_(db, "UPDATE inode SET atime=?2 WHERE ino=?1"),
       take_(db, "UPDATE inode SET taken=?2 WHERE ino=?1"),
       acl_(db, "SELECT value FROM xattr WHERE ino=?1 AND name=?2"),
       delete_(db, "DELETE FROM inode WHERE ino=?1") {}
@@ -102,6 +103,11 @@ void InodeTable::insert(const InodeRow& row) {
 void InodeTable::update(const InodeRow& row) {
     write_inode(update_, row);
     if (InodeRow* recent = recent_.find({row.ino.value})) *recent = without_acl(row);
+}
+
+void InodeTable::set_atime(InodeId ino, FileTime atime) {
+    touch_.run(ino, atime.bits());
+    recent_.forget({ino.value});
 }
 
 void InodeTable::take(InodeId ino, uint64_t index) {

@@ -57,6 +57,7 @@ public:
     std::optional<InodeRow> load(InodeId ino);
     void insert(const InodeRow& row);
     void update(const InodeRow& row);
+    void set_atime(InodeId ino, FileTime atime);
     void take(InodeId ino, uint64_t index);
     void remove(InodeId ino);
     static InodeRow read(const Statement::Cursor& cursor, int first);
@@ -65,6 +66,7 @@ private:
     Statement select_;
     Statement insert_;
     Statement update_;
+    Statement touch_;
     Statement take_;
     Statement acl_;
     Statement delete_;

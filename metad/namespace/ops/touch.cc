@@ -6,11 +6,10 @@ namespace lumeofs::metad {
 
 Reply touch_atimes(OpContext& ctx, const wire::TouchT& op) {
     for (const wire::Touched& one : op.inodes) {
-        std::optional<InodeRow> row = ctx.t.inodes.load(InodeId{one.ino()});
+        const std::optional<InodeRow> row = ctx.t.inodes.load(InodeId{one.ino()});
         const AtimeMove move{FileTime(one.seen()), FileTime(one.atime())};
         if (!row || !move.counts(row->atime, row->ctime_ns)) continue;
-        row->atime = move.atime;
-        ctx.t.inodes.update(*row);
+        ctx.t.inodes.set_atime(row->ino, move.atime);
     }
     return Reply();
 }
