@@ -63,6 +63,11 @@ void OpTracker::remove(uint64_t serial, Errc outcome, uint64_t bytes) {
     running_.erase(it);
 }
 
+void OpTracker::count(const char* name, InodeId ino) {
+    const Nanos now = loop_.now();
+    stats_.end({name, {}, ino, now, now}, &TimeParts::peers, true, 0);
+}
+
 void OpTracker::interrupt(OpId op) {
     auto it = by_op_.find(op);
     if (op == 0 || it == by_op_.end()) return;

@@ -76,6 +76,9 @@ public:
     // The same for operations that answer with a status only.
     StatusDone track_status(Caller& caller, const char* name, InodeId ino, StatusDone done);
 
+    // An operation that is answered from memory needs none of this, and is only counted.
+    void count(const char* name, InodeId ino);
+
     void interrupt(OpId op);
     // Answers everything that runs with `code`.
     void give_up_all(Errc code);

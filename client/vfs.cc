@@ -112,6 +112,10 @@ void Vfs::check_inside(Caller caller, InodeId ino, StatusDone done) {
 }
 
 void Vfs::lookup(Caller caller, InodeId parent, std::string name, Done<Attr> done) {
+    if (const auto attr = mount_->names.known(caller, parent, name)) {
+        mount_->tracker.count("lookup", parent);
+        return done(*attr);
+    }
     done = mount_->tracker.track<Attr>(caller, "lookup", parent, std::move(done));
     if (name == "." || name == "..") {
         return mount_->names.lookup_dots(caller, parent, name == "..", std::move(done));
@@ -211,9 +215,14 @@ void Vfs::rename(Caller caller,
 // --- attributes
 
 void Vfs::getattr(Caller caller, InodeId ino, HandleId handle, Done<Attr> done) {
-    done = mount_->tracker.track<Attr>(caller, "getattr", ino, std::move(done));
     const HandlePtr file = mount_->handle(handle);
-    if (file && file->inode && file->inode->lost) return done(Errc::io);
+    const bool lost = file && file->inode && file->inode->lost;
+    if (const auto attr = lost ? std::nullopt : mount_->attributes.known(caller, ino)) {
+        mount_->tracker.count("getattr", ino);
+        return done(mount_->attributes.lent(caller, *attr));
+    }
+    done = mount_->tracker.track<Attr>(caller, "getattr", ino, std::move(done));
+    if (lost) return done(Errc::io);
     mount_->attributes.getattr(caller, ino, std::move(done));
 }
 

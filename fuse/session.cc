@@ -22,7 +22,8 @@ constexpr int kRequestsPerTask = 16;  // then others on the loop have their turn
 // A program that has just been answered often asks again at once (the next name of a
 // path), and waking this process costs more than most requests: 47 us of which 17 are left
 // where this was measured.
-constexpr int kLooks = 100;
+constexpr int kLooks = 70;
+constexpr int kLooksHere = 40;        // before those, at the device alone
 constexpr Nanos kSoon = 100 * 1'000;  // after such a pause it is looked for the next time
 constexpr Nanos kUnmountPatience = 5 * kSecond;
 constexpr Nanos kUnmountLook = 500 * kMillisecond;
@@ -166,7 +167,9 @@ void Session::serve() {
 // As long as there are requests; after some of them it goes to the end of the queue.
 void Session::receive() {
     for (int i = 0; i < kRequestsPerTask; ++i) {
-        if (!receive_one()) return;
+        if (receive_one()) continue;
+        const bool expected = lively_ && alone_ && under_way_.empty() && !stopping_;
+        if (!expected || !loop_.await(kLooksHere, [this] { return receive_one(); })) return;
     }
     loop_.post([this] { receive(); });
 }
@@ -240,8 +243,12 @@ void Session::end() {
     end_changed_.notify_all();
 }
 
-void Session::begin(Request& request) {
+void Session::arrived(pid_t pid) {
     if (under_way_.empty()) lively_ = loop_.now() - idle_since_ < kSoon;
+    if (pid != 0) alone_ = std::exchange(last_pid_, pid) == pid;
+}
+
+void Session::watch(Request& request) {
     under_way_[request.raw()] = request.caller().op;
     fuse_req_interrupt_func(request.raw(), interrupted, this);
 }
@@ -260,8 +267,7 @@ void Session::check_inside(const RequestPtr& request, Nodes nodes, Task then) {
 void Session::answering(fuse_req_t req) {
     // libfuse's own registration first, so that interrupted() never meets a request that was
     // answered.
-    fuse_req_interrupt_func(req, nullptr, nullptr);
-    under_way_.erase(req);
+    if (under_way_.erase(req) != 0) fuse_req_interrupt_func(req, nullptr, nullptr);
     // Nothing is looked for while a request is under way: the daemons may need the processor for
     // it.
     if (!under_way_.empty()) return;

@@ -61,8 +61,9 @@ public:
     template <typename F>
     void run(fuse_req_t req, const char* name, F body) {
         auto request = std::make_shared<Request>(*this, req, name);
-        begin(*request);
-        body(std::move(request));
+        arrived(request->caller().pid);
+        body(request);
+        if (request->raw() != nullptr) watch(*request);
     }
 
     // The same for a request that is about nodes, not about data. On the mount of a subdirectory it
@@ -95,7 +96,8 @@ private:
     void end();
     void let_unmount();
     void start_notifier();
-    void begin(Request& request);
+    void arrived(pid_t pid);
+    void watch(Request& request);  // it was not answered at once, and may be interrupted
     static void interrupted(fuse_req_t req, void* session);
     static ssize_t write_reply(int fd, iovec* parts, int count, void* session);
     static ssize_t read_request(int fd, void* into, size_t size, void* session);
@@ -119,7 +121,9 @@ private:
     Timer unmount_timer_;
     bool quiet_ = false;    // nothing has come since the timer rang
     Nanos idle_since_ = 0;  // when the last one under way was answered
-    bool lively_ = false;   // the last request came soon after the answer to the one before
+    pid_t last_pid_ = 0;
+    bool alone_ = false;   // the last two requests were of one thread
+    bool lively_ = false;  // the last request came soon after the answer to the one before
     Buffer receive_buffer_;
     bool buffer_taken_ = false;
     RawFacts raw_;

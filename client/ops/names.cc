@@ -59,6 +59,13 @@ void Names::start(const std::string& subdir, StatusDone done) {
         });
 }
 
+std::optional<Attr> Names::known(const Caller& caller, InodeId parent, const std::string& name) {
+    if (!known_.counts(caller) || name == "." || name == "..") return std::nullopt;
+    const InodeId child = known_.child(parent, name).value_or(InodeId{});
+    const auto attr = child ? attributes_.known(caller, child) : std::nullopt;
+    return attr ? std::optional(attributes_.lent(caller, *attr, parent, name)) : std::nullopt;
+}
+
 void Names::lookup(const Caller& caller, InodeId parent, const std::string& name, Done<Attr> done) {
     const auto child = known_.counts(caller) ? known_.child(parent, name) : std::nullopt;
     if (child && !*child) return done(Errc::noent);

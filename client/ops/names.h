@@ -31,6 +31,8 @@ public:
     bool is_inside(InodeId ino) const;
     void check_inside(const Caller& caller, InodeId ino, StatusDone done);
 
+    // What lookup() would say without asking the leader; nullopt: not known, or not there.
+    std::optional<Attr> known(const Caller& caller, InodeId parent, const std::string& name);
     void lookup(const Caller& caller, InodeId parent, const std::string& name, Done<Attr> done);
     void lookup_dots(const Caller& caller, InodeId ino, bool parent, Done<Attr> done);
     // Directories and other things but regular files that are to be opened.

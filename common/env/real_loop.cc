@@ -267,18 +267,33 @@ void RealLoop::own_thread() {
 
 void RealLoop::expect(int times) { looks_.store(times, std::memory_order_relaxed); }
 
-// Until there is something to do: wide awake for a moment if that is likely to be enough. Looks are
-// counted, not timed, and whoever waits for this processor goes first: it may be the program
-// itself. If he keeps it for a whole time slice, sleep is better for a while: who wakes up goes
-// first.
-void RealLoop::wait(bool* rang) {
+bool RealLoop::await(int times, const std::function<bool()>& take) {
+    constexpr int kLooksInARow = 8;
+    for (int looks = 0; looks < times; ++looks) {
+        if (looks % kLooksInARow == 0 && !give_way()) break;
+        if (take()) return true;
+    }
+    return false;
+}
+
+// Between looks. Whoever waits for this processor goes first: it may be the program itself. If he
+// keeps it for a whole time slice, sleep is better for a while (false): who wakes up goes first.
+bool RealLoop::give_way() {
     constexpr Nanos kTimeSlice = kMillisecond;
+    const Nanos began = now();
+    if (began < crowded_until_.load(std::memory_order_relaxed)) return false;
+    sched_yield();
+    if (now() - began > kTimeSlice)
+        crowded_until_.store(began + 50 * kTimeSlice, std::memory_order_relaxed);
+    return true;
+}
+
+// Until there is something to do: wide awake for a moment if that is likely to be enough. Looks are
+// counted, not timed.
+void RealLoop::wait(bool* rang) {
     for (int looks = looks_.exchange(0, std::memory_order_relaxed); looks > 0; --looks) {
-        const Nanos began = now();
-        if (began < crowded_until_) break;
         if (look(0, rang)) return;
-        sched_yield();
-        if (now() - began > kTimeSlice) crowded_until_ = began + 50 * kTimeSlice;
+        if (!give_way()) break;
     }
     look(-1, rang);
 }

@@ -68,6 +68,9 @@ public:
     // 0.5 us) before it sleeps, because to be woken costs more. It takes a processor
     // meanwhile. From a task.
     void expect(int times);
+    // The same within the task, for one source that `take` looks at by itself. That is quicker by a
+    // microsecond, but all else waits. False: nothing came.
+    bool await(int times, const std::function<bool()>& take);
 
     // Daemons: main() builds its objects with run_and_wait(), then waits here. Returns after stop()
     // when no task is running; none will start again, so main() may take its objects apart.
@@ -96,6 +99,7 @@ private:
     void own_thread();
     bool look(int timeout, bool* rang);
     void wait(bool* rang);
+    bool give_way();
     void arm(Nanos when);
     void timer_rang();
     void run_timers_if_due();
@@ -112,7 +116,7 @@ private:
     bool quit_ = false;
 
     std::atomic<int> looks_{0};  // before sleeping
-    Nanos crowded_until_ = 0;
+    std::atomic<Nanos> crowded_until_ = 0;
 
     std::atomic<bool> stopped_{false};          // set under mutex_
     std::atomic<const void*> runner_{nullptr};  // address of a thread-local of the runner
