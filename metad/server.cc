@@ -97,11 +97,13 @@ Status MetadServer::keep_last_state() {
         Errc::corrupt,
         fmt::format("the metadata database {} is damaged or lost, and no other metad has it: it is "
                     "left as it is. Put a copy of {} back, all of it. Without one, copy out what "
-                    "can be read: delete {} and start this metad; it serves until somebody reads "
+                    "can be read: delete {} and {}-copied, and start this metad; it serves until "
+                    "somebody reads "
                     "a damaged page, and can be started again",
                     state_file(),
                     config_.data_dir,
-                    suspect_file()));
+                    suspect_file(),
+                    state_file()));
 }
 
 std::string MetadServer::state_file() const { return config_.data_dir + "/state/metad.db"; }

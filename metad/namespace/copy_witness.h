@@ -5,7 +5,7 @@
 // SQLite takes a WAL that is damaged for one that ends there. It lays what is left over a main file
 // that may be newer: each page is good, and together they are no state that ever was [63 a short
 // WAL]. So the witness is durable before the first page is copied, and says that the main file is
-// whole before the WAL begins anew. A witness that is missing or torn says nothing.
+// whole before the WAL begins anew. A witness that cannot be read says nothing.
 //
 // The file: 8 salt of the WAL, 4 frames, 4 whole (0 or 1), 8 XXH3-64 of these.
 // One thread at a time: the one that opens the database or makes a checkpoint.
@@ -33,8 +33,8 @@ public:
     // The main file gets pages of these frames next; or it has them all, and is synced. An SQLite
     // result code.
     int note(const char* database, WalFrames frames, bool whole);
-    // At a start that has `found` so much of a WAL. True: the main file is whole, and the WAL must
-    // go. Errc::corrupt: the main file needs what is lost of it.
+    // At a start that has `found` so much of a WAL. True: the main file is whole, and what is left
+    // of the WAL is older and must go. Errc::corrupt: the main file needs what is lost of it.
     Result<bool> is_wal_void(const std::string& database, WalFrames found);
     Status remove(const std::string& path);  // fine if there is none
 
@@ -44,7 +44,7 @@ private:
         bool whole = false;
         bool operator==(const Record&) const = default;
     };
-    Result<std::optional<Record>> read(const std::string& path);
+    std::optional<Record> read(const std::string& path);
 
     sqlite3_vfs* const files_;
     const std::function<bool(uint64_t)> make_room_;

@@ -4,6 +4,7 @@
 //
 // It must never say anything but what the database would: metads differ in what they remember, and
 // apply alike (I4). So each statement that changes the table goes with a put() or a forget().
+// After an error of the database it may have rows that were never written; no answer rests on them.
 // single-thread: the metad loop.
 #pragma once
 

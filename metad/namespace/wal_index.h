@@ -44,6 +44,7 @@ public:
     void barrier();
 
     // What the head of the index says (sqlite.org/walformat.html, 2.1); none if there is no index.
+    // being_copied() means something during a checkpoint only.
     WalFrames committed() { return frames_at(16); }      // mxFrame
     WalFrames being_copied() { return frames_at(128); }  // nBackfillAttempted
 

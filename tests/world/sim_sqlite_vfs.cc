@@ -144,6 +144,7 @@ int x_open(sqlite3_vfs* vfs, const char* name, sqlite3_file* file, int flags, in
     open->path = path;
     // As SQLite's own VFS: the first sync of a journal syncs its name, whoever has made it.
     open->dir_unsynced =
+        options.create &&
         (flags & (SQLITE_OPEN_WAL | SQLITE_OPEN_MAIN_JOURNAL | SQLITE_OPEN_SUPER_JOURNAL)) != 0;
     open->remove_on_close = temporary || (flags & SQLITE_OPEN_DELETEONCLOSE) != 0;
     if (out_flags != nullptr) *out_flags = flags;

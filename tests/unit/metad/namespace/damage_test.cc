@@ -190,6 +190,22 @@ TEST_CASE("a WAL that has lost its end is never laid over newer pages [63]") {
     CHECK(refused > 10);
 }
 
+TEST_CASE("nor is an older WAL that somebody has put back [63]") {
+    Folder folder;
+    const StateMachineOptions options = small_cache(folder);
+    const std::string wal = options.path + "-wal";
+    Machine fs(options);
+    const uint64_t dir = fill(fs, 200);
+    REQUIRE(fs.sm->checkpoint_now().is_ok());
+    std::filesystem::copy_file(wal, wal + ".old");
+    for (int i = 0; i < 200; i += 10) fs.unlink(dir, "file" + std::to_string(i));
+    const uint64_t digest = fs.digest();
+    close_checkpointed(fs, options);
+    std::filesystem::rename(wal + ".old", wal);
+    fs.open();
+    CHECK(fs.digest() == digest);
+}
+
 // Its checksum is good, and what it says was true once.
 TEST_CASE("a page of the database that was never written is found by comparing") {
     Folder folder;
