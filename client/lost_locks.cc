@@ -22,12 +22,16 @@ bool LostLocks::belongs_to(int32_t pid, int32_t process) const {
 }
 
 bool LostLocks::inherits(int32_t pid, const Lost& lock) const {
-    if (!options_.has_open || (!lock.flock && !options_.is_dying(lock.pid))) return false;
+    if (!options_.has_open) return false;
+    const bool ended = options_.is_dying(lock.pid);
+    if (!lock.flock && !ended) return false;
     bool opened_another = false;
     for (const auto& [id, file] : inodes_.handles()) {
-        if (file->ino != lock.ino || !belongs_to(pid, file->opener)) continue;
-        if (id == lock.handle) return true;
-        opened_another = true;
+        if (file->ino != lock.ino) continue;
+        const bool opened = belongs_to(pid, file->opener);
+        if (id == lock.handle && opened) return true;
+        // While the taker lives, a daemon may as well be the heir of the next holder.
+        if (id != lock.handle && (opened || !ended)) opened_another = true;
     }
     return !opened_another && options_.has_open(pid, lock.ino);
 }

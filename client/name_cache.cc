@@ -69,8 +69,10 @@ bool NameCache::is_settled(const Place& place) const {
 InodeId NameCache::parent_of(InodeId dir) const {
     const auto place = places_->lower_bound({dir, {}, {}});
     if (place != places_->end() && place->child == dir && is_settled(*place)) return place->parent;
+    // A rename of ours may move a directory whose name we do not know.
+    if (dir == kRootInode || renames_ > 0) return {};
     const auto own = inodes_.find(dir);
-    return own == inodes_.end() || changing_.contains(dir) ? InodeId{} : own->second.parent;
+    return own == inodes_.end() ? InodeId{} : own->second.parent;
 }
 
 bool NameCache::leads(InodeId top, InodeId ino) const {
@@ -161,6 +163,8 @@ NameChange NameCache::begin(const wire::MutationOpUnion& op) {
         const auto to = child(change.names[1].parent, change.names[1].name);
         if (from && to && *from != *to) change.move = NameChange::Move{*from, *to};
     }
+    change.renames = rename != nullptr;
+    renames_ += change.renames ? 1 : 0;
     for (InodeId ino : change.inodes) ++changing_[ino];
     for (const auto& one : change.names) changing_names_.insert({one.parent, one.name});
     return change;
@@ -168,6 +172,7 @@ NameChange NameCache::begin(const wire::MutationOpUnion& op) {
 
 // Attributes that the answer does not name are forgotten. A refusal leaves everything as it was.
 void NameCache::end(NameChange change, const MetaAnswer& answer) {
+    renames_ -= change.renames ? 1 : 0;
     for (InodeId ino : change.inodes) {
         if (--changing_.at(ino) == 0) changing_.erase(ino);
     }

@@ -41,6 +41,7 @@ struct NameChange {
     std::vector<InodeId> inodes;
     std::vector<Name> names;
     bool makes_directory = false;
+    bool renames = false;
     // A rename that surely moves its first name to its second, if they still mean these at the end.
     struct Move {
         InodeId from, to;
@@ -115,6 +116,7 @@ private:
     size_t names_ = 0;
     std::optional<std::set<Place>> places_;  // of all names that exist
     std::map<InodeId, int> changing_;        // changes of ours under way
+    int renames_ = 0;                        // among them
     std::multiset<std::pair<InodeId, std::string>> changing_names_;
     std::map<InodeId, uint64_t> recalled_;  // the last grant that its last recall has named
 };

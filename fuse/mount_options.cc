@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <charconv>
+#include <filesystem>
 #include <set>
 
 #include "common/config/addresses.h"
@@ -281,15 +282,15 @@ Result<MountOptions> parse_mount_options(const std::vector<std::string>& args) {
     options.mount_point = places[1];
     const std::string subdir = std::exchange(options.client.subdir, "");  // of -o
     LFS_TRY(parse_source(options.source, &options.client));
-    if (!subdir.empty() && subdir != options.client.subdir) {
-        if (options.client.subdir.size() > 1) {
-            return wrong("the source names the directory '" + options.client.subdir +
-                         "' and subdir= names '" + subdir + "': give one of them");
-        }
-        options.client.subdir = subdir.starts_with('/') ? subdir : "/" + subdir;
-        options.source.resize(std::min(options.source.find(":/"), options.source.size()));
-        options.source += ":" + options.client.subdir;
+    const auto plain = [](const std::string& path) {
+        return (std::filesystem::path("/") / path / "").lexically_normal();
+    };
+    const std::string named = options.client.subdir;
+    if (!subdir.empty() && plain(named) != "/" && plain(named) != plain(subdir)) {
+        return wrong("the source names the directory '" + named + "' and subdir= names '" + subdir +
+                     "': give one of them");
     }
+    if (!subdir.empty()) options.client.subdir = subdir;
     options.client.mount_path = options.mount_point;
     return options;
 }

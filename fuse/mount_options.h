@@ -21,7 +21,7 @@
 namespace lumeofs::fusefs {
 
 struct MountOptions {
-    std::string source;  // hosts and directory, shown by mount(8) and df(1)
+    std::string source;  // as given, shown by mount(8) and df(1)
     std::string mount_point;
     client::ClientOptions client;
     unsigned long mount_flags = MS_NODEV | MS_NOSUID;  // of mount(2)

@@ -23,6 +23,7 @@ constexpr int kRequestsPerTask = 16;  // then others on the loop have their turn
 // path), and waking this process costs more than most requests: 47 us of which 17 are left
 // where this was measured.
 constexpr int kLooks = 70;
+constexpr int kRequestsAwaited = 8;   // in a row; then the loop looks at the network
 constexpr int kLooksHere = 40;        // before those, at the device alone
 constexpr Nanos kSoon = 100 * 1'000;  // after such a pause it is looked for the next time
 constexpr Nanos kUnmountPatience = 5 * kSecond;
@@ -168,7 +169,7 @@ void Session::serve() {
 void Session::receive() {
     for (int i = 0; i < kRequestsPerTask; ++i) {
         if (receive_one()) continue;
-        const bool expected = lively_ && alone_ && under_way_.empty() && !stopping_;
+        const bool expected = i < kRequestsAwaited && lively_ && alone_ && under_way_.empty();
         if (!expected || !loop_.await(kLooksHere, [this] { return receive_one(); })) return;
     }
     loop_.post([this] { receive(); });

@@ -269,6 +269,8 @@ void RealLoop::expect(int times) { looks_.store(times, std::memory_order_relaxed
 
 bool RealLoop::await(int times, const std::function<bool()>& take) {
     constexpr int kLooksInARow = 8;
+    if (std::lock_guard lock(mutex_); !queue_.empty() || !batch_.empty() || !idle_.empty())
+        return false;
     for (int looks = 0; looks < times; ++looks) {
         if (looks % kLooksInARow == 0 && !give_way()) break;
         if (take()) return true;

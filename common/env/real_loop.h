@@ -69,7 +69,7 @@ public:
     // meanwhile. From a task.
     void expect(int times);
     // The same within the task, for one source that `take` looks at by itself. That is quicker by a
-    // microsecond, but all else waits. False: nothing came.
+    // microsecond, but no descriptor is looked at meanwhile. False: nothing came, or tasks wait.
     bool await(int times, const std::function<bool()>& take);
 
     // Daemons: main() builds its objects with run_and_wait(), then waits here. Returns after stop()

@@ -22,7 +22,7 @@ client::Done<client::Attr> done_with_attr(const RequestPtr& request, InodeId ino
         if (attr.is_ok()) return tell_attr(request, *attr, asked);
         const bool gone = attr.code() == Errc::noent || attr.code() == Errc::stale;
         const auto removed = request->session().known_nodes().removed(ino);
-        if (gone && removed) return request->attr(*removed);
+        if (gone && removed && (asked || S_ISDIR(removed->mode))) return request->attr(*removed);
         request->error(gone ? Status(Errc::stale) : attr.status());
     };
 }

@@ -30,7 +30,7 @@ struct InodeRow {
     uint64_t version = 0;
     uint64_t truncate_generation = 0;
     bool is_inline = false;    // regular files: data (if any) is in the inline table
-    InodeId parent;            // directories: ".."; others: a directory that had a name of it once
+    InodeId parent;            // directories: ".."; orphans: where their last name was
     uint64_t last_cookie = 0;  // directories: the last readdir cookie given
     uint64_t chunks = 0;       // map rows, those waiting for a clean-up included
     uint32_t dead_ranges = 0;  // clean-up entries that hide map rows of this inode

@@ -60,12 +60,13 @@ void touch_dir(InodeRow& dir, Nanos now_ns) {
     touch(dir, now_ns);
 }
 
-InodeRow drop_name(OpContext& ctx, InodeRow row) {
+InodeRow drop_name(OpContext& ctx, InodeRow row, InodeId dir) {
     touch(row, ctx.now_ns);
     row.nlink = row.is_dir() ? 0 : row.nlink - 1;
     if (row.nlink > 0) {
         ctx.t.inodes.update(row);
     } else if (listed(ctx.command->openers, row.ino)) {
+        row.parent = dir;
         ctx.t.orphans.insert(row.ino);
         ctx.t.inodes.update(row);
     } else {

@@ -35,7 +35,7 @@ void touch_since(InodeRow& row, int64_t ctime_ns, Nanos now_ns);
 // One name less, the dentry is gone already. Keeps an inode without names as an orphan if the
 // command says that it is open, else frees it. Directories lose all. Returns the row as it is
 // afterwards.
-InodeRow drop_name(OpContext& ctx, InodeRow row);
+InodeRow drop_name(OpContext& ctx, InodeRow row, InodeId dir);
 
 uint32_t dentry_type(const InodeRow& row);
 

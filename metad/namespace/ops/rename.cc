@@ -157,7 +157,7 @@ Reply move_name(OpContext& ctx, const wire::RenameT& op, Move& m) {
     if (m.target && m.target->is_dir()) --m.new_dir().nlink;
     if ((op.flags & wire::kRenameWhiteout) != 0) make_whiteout(ctx, m.from_dir, op.name);
     save_dirs(ctx, m);
-    if (m.target) drop_name(ctx, *m.target);
+    if (m.target) drop_name(ctx, *m.target, m.new_dir().ino);
     m.inode.parent = m.new_dir().ino;
     touch(m.inode, ctx.now_ns);
     ctx.t.inodes.update(m.inode);

@@ -39,7 +39,7 @@ Reply unlink(OpContext& ctx, const wire::UnlinkT& op) {
     if (victim->is_dir()) --parent.nlink;
     touch_dir(parent, ctx.now_ns);
     ctx.t.inodes.update(parent);
-    return reply_attr(drop_name(ctx, *victim));
+    return reply_attr(drop_name(ctx, *victim, parent.ino));
 }
 
 }  // namespace lumeofs::metad
