@@ -16,8 +16,8 @@
 namespace lumeofs::metad {
 namespace {
 
-constexpr size_t kWitnessSummed = 16;
-constexpr int kWitnessBytes = 24;
+constexpr size_t kWitnessSummed = 32;
+constexpr int kWitnessBytes = 40;
 constexpr uint64_t kWitnessRoom = 64 << 10;
 using WitnessBytes = std::array<uint8_t, kWitnessBytes>;
 
@@ -44,13 +44,15 @@ bool is_older(uint64_t salt, uint64_t than) {
 
 }  // namespace
 
-int CopyWitness::note(const char* database, WalFrames frames, bool whole) {
+int CopyWitness::note(const char* database, WalFrames frames, std::optional<Mark> whole) {
     if (durable_ == Record{frames, whole}) return SQLITE_OK;
     const bool first = !std::exchange(durable_, std::nullopt);
     WitnessBytes bytes;
     put_le(bytes.data(), frames.salt);
     put_le(bytes.data() + 8, frames.count);
-    put_le(bytes.data() + 12, uint32_t{whole});
+    put_le(bytes.data() + 12, uint32_t{whole.has_value()});
+    put_le(bytes.data() + 16, whole ? whole->sum : 0);
+    put_le(bytes.data() + 24, whole ? whole->bytes : 0);
     put_le(bytes.data() + kWitnessSummed, checksum({bytes.data(), kWitnessSummed}));
     const auto write = [&](sqlite3_file* file, const sqlite3_io_methods& io) {
         const int code = io.xWrite(file, bytes.data(), kWitnessBytes, 0);
@@ -77,13 +79,17 @@ std::optional<CopyWitness::Record> CopyWitness::read(const std::string& path) {
     if (with_file(files_, path, false, read) != SQLITE_OK) return std::nullopt;
     const uint64_t sum = checksum({bytes.data(), kWitnessSummed});
     if (sum != get_le<uint64_t>(bytes.data() + kWitnessSummed)) return std::nullopt;
+    const Mark mark{get_le<uint64_t>(bytes.data() + 16), get_le<uint64_t>(bytes.data() + 24)};
     return Record{{get_le<uint64_t>(bytes.data()), get_le<uint32_t>(bytes.data() + 8)},
-                  get_le<uint32_t>(bytes.data() + 12) != 0};
+                  get_le<uint32_t>(bytes.data() + 12) != 0 ? std::optional(mark) : std::nullopt};
 }
 
-Result<bool> CopyWitness::is_wal_void(const std::string& database, WalFrames found) {
+Result<bool> CopyWitness::is_wal_void(const std::string& database, Mark main, WalFrames found) {
     const std::optional<Record> said = read(database + kSuffix);
     if (!said || planted_bug("ns.short_wal_believed")) return false;
+    if (said->whole && (main.sum != said->whole->sum || main.bytes < said->whole->bytes)) {
+        return Status(Errc::corrupt, "it is not what its last checkpoint has left: older, or cut");
+    }
     const uint32_t left = found.salt == said->frames.salt ? found.count : 0;
     if (left >= said->frames.count) return false;
     if (said->whole)

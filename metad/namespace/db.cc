@@ -63,8 +63,7 @@ Result<std::unique_ptr<Db>> Db::open(const DbOptions& options) {
     Status status = db->configure(options);
     if (!status.is_ok()) return status.with_context(options.path);
     if (!db->sums_) return db;
-    const Result<bool> dropped =
-        db->sums_->drop_void_wal(sqlite3_db_filename(db->handle_, "main"), db->is_new_);
+    const Result<bool> dropped = db->sums_->drop_void_wal(db->handle_, db->is_new_);
     if (!dropped) return dropped.status().with_context(options.path);
     if (!*dropped) return db;
     db.reset();
@@ -246,6 +245,11 @@ Status Db::check_pages() {
     if (!checkpoint()) return error_;
     LFS_ASSIGN(const uint64_t size, file_bytes());
     for (uint64_t at = 0; at < size; at += kPiece) LFS_TRY(read_file(at, kPiece));
+    // Good pages may not fit together. Else the same damage would end the next start too.
+    if (ask(handle_, "SELECT integrity_check='ok' FROM pragma_integrity_check") != 1) {
+        const int code = sqlite3_extended_errcode(handle_);
+        fail(code == SQLITE_OK ? Errc::corrupt : errc_of(code), "its pages do not fit together");
+    }
     return error_;
 }
 

@@ -144,18 +144,33 @@ int write_with_room(sqlite3_file* file, const void* from, int amount, sqlite3_in
     return code;
 }
 
+// The second page is the first table's: that of the state row.
+int read_mark(sqlite3_file* file, CopyWitness::Mark* mark) {
+    const sqlite3_io_methods& io = *below(file)->pMethods;
+    uint8_t sum[PageSums::kReservedBytes] = {};
+    sqlite3_int64 size = 0;
+    int code = io.xFileSize(below(file), &size);
+    if (code == SQLITE_OK && size >= 2 * kPage)
+        code = io.xRead(below(file), sum, sizeof sum, kPage + kSummed);
+    *mark = {get_le<uint64_t>(sum), static_cast<uint64_t>(size)};
+    return code;
+}
+
 // SQLite writes and syncs the main file in checkpoints only, once it has a WAL. It syncs only
 // when all frames are copied.
-int tell_witness(const SummedFile& file, bool whole) {
-    const WalFrames frames = file.shared->index.being_copied();
-    return frames.count == 0 ? SQLITE_OK : file.shared->witness.note(file.path, frames, whole);
+int tell_witness(sqlite3_file* file, bool whole) {
+    const WalFrames frames = of(file).shared->index.being_copied();
+    if (frames.count == 0) return SQLITE_OK;
+    std::optional<CopyWitness::Mark> mark;
+    const int code = whole ? read_mark(file, &mark.emplace()) : SQLITE_OK;
+    return code == SQLITE_OK ? of(file).shared->witness.note(of(file).path, frames, mark) : code;
 }
 
 int x_write(sqlite3_file* file, const void* from, int amount, sqlite3_int64 offset) {
     if (of(file).kind != Kind::database || amount != kPage) {
         return write_with_room(file, from, amount, offset);
     }
-    if (const int code = tell_witness(of(file), false); code != SQLITE_OK) return code;
+    if (const int code = tell_witness(file, false); code != SQLITE_OK) return code;
     std::array<uint8_t, kPage> page;
     std::memcpy(page.data(), from, kSummed);
     put_le(page.data() + kSummed, sum_of(page.data(), offset));
@@ -171,8 +186,7 @@ int x_truncate(sqlite3_file* file, sqlite3_int64 size) {
 }
 int x_sync(sqlite3_file* file, int flags) {
     const int code = below(file)->pMethods->xSync(below(file), flags);
-    return code == SQLITE_OK && of(file).kind == Kind::database ? tell_witness(of(file), true)
-                                                                : code;
+    return code == SQLITE_OK && of(file).kind == Kind::database ? tell_witness(file, true) : code;
 }
 int x_file_size(sqlite3_file* file, sqlite3_int64* size) {
     return below(file)->pMethods->xFileSize(below(file), size);
@@ -300,13 +314,18 @@ PageSums::PageSums(const std::string& below, std::function<bool(uint64_t)> make_
     sqlite3_vfs_register(vfs_.get(), 0);
 }
 
-Result<bool> PageSums::drop_void_wal(const std::string& database, bool is_new) {
+Result<bool> PageSums::drop_void_wal(sqlite3* connection, bool is_new) {
+    sqlite3_file* file = nullptr;
+    sqlite3_file_control(connection, "main", SQLITE_FCNTL_FILE_POINTER, &file);
+    const std::string database = of(file).path;
     CopyWitness& witness = shared_->witness;
     if (is_new) {  // what it says is of a database that is gone
         LFS_TRY(witness.remove(database + CopyWitness::kSuffix));
         return false;
     }
-    LFS_ASSIGN(const bool is_void, witness.is_wal_void(database, shared_->index.committed()));
+    CopyWitness::Mark mark;
+    if (read_mark(file, &mark) != SQLITE_OK) return Status(Errc::io, "cannot be read");
+    LFS_ASSIGN(const bool is_void, witness.is_wal_void(database, mark, shared_->index.committed()));
     if (!is_void) return false;
     LFS_LOG(warn, "{}-wal is damaged, and is dropped: the database is whole without it", database);
     LFS_TRY(witness.remove(database + "-wal"));

@@ -22,6 +22,7 @@
 
 #include "common/base/result.h"
 
+struct sqlite3;
 struct sqlite3_vfs;
 
 namespace lumeofs::metad {
@@ -43,7 +44,7 @@ public:
 
     // After the first read of a database: does its WAL fit it (copy_witness.h)? True: the WAL was
     // removed, and the database must be opened anew. Errc::corrupt: it is damaged.
-    Result<bool> drop_void_wal(const std::string& database, bool is_new);
+    Result<bool> drop_void_wal(sqlite3* connection, bool is_new);
 
     struct Shared;
 

@@ -8,6 +8,7 @@
 #include "common/env/file_system.h"
 #include "common/env/side_work.h"
 #include "metad/namespace/apply.h"
+#include "metad/namespace/copy_witness.h"
 #include "metad/namespace/digest.h"
 #include "metad/namespace/invariants.h"
 
@@ -262,7 +263,7 @@ Status StateMachine::swap_file(const std::string& path) {
     if (!db_->checkpoint()) return db_->error();
     tables_.reset();
     db_.reset();
-    for (const char* suffix : {"-wal", "-shm"}) {
+    for (const char* suffix : {CopyWitness::kSuffix, "-wal", "-shm"}) {
         LFS_ASSIGN(const bool there, files.exists(options_.path + suffix));
         if (there) LFS_TRY(files.remove(options_.path + suffix));
     }

@@ -255,7 +255,7 @@ void Trouble::rot_metad() {
 }
 
 // SQLite's WAL has two transactions. A checkpoint copies them, or fails on the way. Then
-// the WAL loses its end [63].
+// the WAL loses its end, or the main file is the one from before [63].
 void Trouble::damage_db_wal() {
     Process& process = metad();
     if (process.loop == nullptr || !process.up || process.power_lost) return;
@@ -267,14 +267,21 @@ void Trouble::damage_db_wal() {
         const std::string wal = std::string(kDatabase) + "-wal";
         ignore(process.metad->state().digest().status(), "it commits");
         const uint64_t used = process.metad->state().bytes_since_checkpoint();
-        if (random_.chance(1, 2)) {
+        const Result<Bytes> before = read_file(*process.disk, kDatabase, uint64_t{1} << 30);
+        const uint64_t how = random_.below(3);
+        if (how == 0) {
             process.disk->inject({DiskOp::write, "metad.db", Errc::io, random_.below(12), 1});
         }
         ignore(process.metad->state().checkpoint_now().status(), "it may fail");
         crash(process, true);
         process.disk->clear_faults();
-        if (used > 0) process.disk->blank(wal, random_.between(used / 2, used));
-        LFS_LOG(debug, "{}: the WAL of its database has lost its end", process.name);
+        if (how == 1 && before) {
+            process.disk->power_on();
+            ignore(replace_file(*process.disk, kDatabase, *before), "the disk may be full");
+        } else if (used > 0) {
+            process.disk->blank(wal, random_.between(used / 2, used));
+        }
+        LFS_LOG(debug, "{}: its database is damaged, in way {}", process.name, how);
     });
 }
 

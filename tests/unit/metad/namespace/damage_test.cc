@@ -206,6 +206,34 @@ TEST_CASE("nor is an older WAL that somebody has put back [63]") {
     CHECK(fs.digest() == digest);
 }
 
+TEST_CASE("an older or a shorter main file is refused, and so are pages that do not fit [63]") {
+    Folder folder;
+    StateMachineOptions options = small_cache(folder);
+    const std::string path = options.path;
+    const auto copy = [](const std::string& from, const std::string& to) {
+        std::filesystem::copy_file(from, to, std::filesystem::copy_options::overwrite_existing);
+    };
+    Machine fs(options);
+    const uint64_t dir = fill(fs, 200);
+    REQUIRE(fs.sm->checkpoint_now().is_ok());
+    copy(path, path + ".old");
+    const Pages before = read_pages(path);
+    for (int i = 0; i < 200; i += 2) fs.unlink(dir, "file" + std::to_string(i));
+    close_checkpointed(fs, options);
+    copy(path, path + ".new");
+    copy(path + ".old", path);
+    CHECK(StateMachine::open(options).code() == Errc::corrupt);
+    copy(path + ".new", path);
+    std::filesystem::resize_file(path, std::filesystem::file_size(path) - 4096);
+    CHECK(StateMachine::open(options).code() == Errc::corrupt);
+
+    options.check_pages = true;
+    copy(path + ".new", path);
+    CHECK(StateMachine::open(options).is_ok());
+    for (size_t i = 3; i < before.size(); i += 2) write_page(path, i, before[i]);
+    CHECK(StateMachine::open(options).code() == Errc::corrupt);
+}
+
 // Its checksum is good, and what it says was true once.
 TEST_CASE("a page of the database that was never written is found by comparing") {
     Folder folder;
