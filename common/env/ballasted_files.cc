@@ -13,7 +13,12 @@ constexpr uint64_t kRoomStep = 64 << 10;  // a page at a time would be a sync fo
 template <typename Call>
 auto with_room(BallastedFiles& files, uint64_t bytes, const Call& call) {
     auto outcome = call();
-    while (outcome.code() == Errc::nospc && files.make_room(bytes)) outcome = call();
+    // Others may take what is given back. Each step costs a sync, so the steps grow then.
+    for (int tries = 0; outcome.code() == Errc::nospc; ++tries) {
+        const uint64_t step = kRoomStep << std::min(tries / 4, 20);
+        if (!files.make_room(std::max(bytes, std::min(step, files.held())))) break;
+        outcome = call();
+    }
     return outcome;
 }
 
