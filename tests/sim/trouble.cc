@@ -201,6 +201,10 @@ void Trouble::ended(Process& process) {
     const bool again = process.starts == process.refused_start + 1;
     process.refused_start = at_start ? process.starts : 0;
     if (process.disk && !healing_) process.disk->clear_faults();
+    // A metad that was damaged last is no reason to wait with a chunkd for ever.
+    const bool in_the_end = healing_ && process.kind == Kind::chunkd && damaged_ != nullptr &&
+                            damaged_->kind == Kind::metad;
+    if (in_the_end && at_start && again) damaged_ = nullptr;
     const bool hopeless =
         (process.excuses & kRefuses) != 0 && at_start && again && may_damage(process);
     if (hopeless) LFS_LOG(info, "{} is given up: {}", process.name, process.refusal);
