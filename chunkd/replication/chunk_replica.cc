@@ -173,6 +173,7 @@ void ChunkReplica::told_reached(const WriteName& reached, Epoch goes_on) {
         return lead->recovery().settle();
     }
     const bool confirms = role() == Role::member && copy_.whole() && !copy_.confirmed();
+    if (confirms && confirmation_.ask_if_held_back()) return;
     // Adopted metadata does not know how far the chunk had got [18].
     const bool knows = generation_of(reached.epoch) == generation_of(config().epoch);
     if (confirms && knows && copy_.applied() >= confirmation_.reached()) confirmed();
@@ -191,6 +192,8 @@ void ChunkReplica::on_compare(NodeId sender,
     if (!message.want_data) return following_.on_compare(sender, config, message, answer);
     if (message.count != 0) return answer_repair(host_, copy_, message, answer);
     confirmation_.answer(config, answer);
+    // The order that made us its primary may have gone with a leader, and the copies differ.
+    if (config.epoch > copy_.config().epoch) confirmation_.ask_metad();
     if (const auto lead = primaryship_) lead->ends_with(sender, from_wire(message.applied.get()));
 }
 

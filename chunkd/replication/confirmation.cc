@@ -18,6 +18,9 @@ constexpr Nanos kAskMetadAgain = kSecond;
 // The primary first: it can also judge.
 void Confirmation::ask(Nanos now) {
     if (now < not_before_) return;
+    // Metad may have written this copy off while we were away, and tells no removal then [3].
+    held_back_ = !host_.is_reported(copy_.chunk()) && !has_heard_metad();
+    if (held_back_) return;
     if (tries_ > 0 && copy_.role() == Role::member) ask_metad();  // nobody has answered at once
     if (asking_) return;
     NodeId next;
@@ -46,6 +49,13 @@ void Confirmation::ask(Nanos now) {
         {},
         kRpcTimeout,
         replica_.guarded([this, next](const RpcReply& reply) { answered(next, reply); }));
+}
+
+bool Confirmation::ask_if_held_back() {
+    if (!held_back_) return false;
+    ask_metad_anew();
+    ask(host_.loop().now());
+    return true;
 }
 
 void Confirmation::answered(NodeId node, const RpcReply& rpc) {

@@ -16,7 +16,8 @@
 // primary all others may be unconfirmed, so metad is asked, too. If no other member can be
 // reached the copy is the best there is, and serves; but not a client that knows of a later
 // write, because it made the write or because metad named it. The client is not believed beyond
-// that: only its own read waits.
+// that: only its own read waits. Until metad has answered this start's report of the chunk, it is
+// asked first.
 // single-thread: the chunkd loop.
 #pragma once
 
@@ -34,6 +35,8 @@ public:
 
     // Asks another member whether its copy ends as ours does.
     void ask(Nanos now);
+    // Metad has answered. True if it was only asked whether we are a member: the others are next.
+    bool ask_if_held_back();
     // Another member asks us.
     void answer(const Configuration& config, const PeerAnswer<wire::CompareReplyT>& answer) const;
 
@@ -55,6 +58,7 @@ private:
     ChunkReplica& replica_;
     LocalCopy& copy_;
     bool asking_ = false;
+    bool held_back_ = false;
     uint32_t tries_ = 0;
     Nanos not_before_ = 0;
     WriteName reached_;   // a whole copy ends there or later

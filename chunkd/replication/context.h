@@ -104,6 +104,8 @@ public:
     // Newer than this start of ours, and we have lost no disk since: nobody can have lost a copy
     // here.
     virtual bool is_new(ChunkId chunk) const = 0;
+    // Metad has had this start's report of the chunk, and has said so if we are out of it.
+    virtual bool is_reported(ChunkId chunk) const = 0;
     // Every copy of it is lost, or not any more.
     virtual void note_lost(ChunkId chunk, bool lost) = 0;
     // Fetches these blocks from other members and writes them back; `done` when

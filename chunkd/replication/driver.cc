@@ -59,6 +59,7 @@ void Driver::start(Incarnation incarnation, uint32_t min_write_replicas, ChunkId
     stop();
     last_chunk_ = last_chunk;
     disk_lost_ = false;
+    reported_to_ = {};
     incarnation_ = incarnation;
     min_write_replicas_ = min_write_replicas;
     started_ = true;

@@ -64,6 +64,8 @@ public:
     void on_write_decided(std::function<void()> hook) { write_decided_ = std::move(hook); }
     // A configuration from metad, authoritative also about the joiner. `done` when durable.
     void adopt(const wire::ChunkGrantT& grant, StatusDone done);
+    // It has answered the report of what we hold, up to this chunk.
+    void reported_to(ChunkId end) { reported_to_ = std::max(reported_to_, end); }
     void fill_joiner(const wire::ChunkGrantT& grant, NodeId joiner, StatusDone done);
     // We are the primary: ask the members whether they have their copies. `done` when that is
     // known.
@@ -98,6 +100,7 @@ public:
     void note_lost(ChunkId chunk, bool lost) override;
     bool in_reach(NodeId node) const override;
     bool is_new(ChunkId chunk) const override { return !disk_lost_ && chunk > last_chunk_; }
+    bool is_reported(ChunkId chunk) const override { return chunk <= reported_to_; }
     Outbox& outbox() override { return *outbox_; }
     void repair(ChunkId chunk, const std::vector<uint32_t>& blocks, StatusDone done) override;
 
@@ -125,6 +128,7 @@ private:
     uint64_t last_number_ = 0;
     ChunkId last_chunk_;      // when this start was registered
     bool disk_lost_ = false;  // since then
+    ChunkId reported_to_;     // by this start
     std::set<ChunkId> lost_;  // we are the primary, and nobody has all that was written
     std::set<SessionId> fenced_;
     std::map<NodeId, Incarnation> seen_;  // newest start of other chunkds

@@ -83,6 +83,7 @@ void HoldingsReport::send_ids() {
         for (const auto& grant : reply.grants) {
             if (grant) needs_.adopt(*grant);
         }
+        needs_.answered_to(end);
         went_to(end);
     });
 }

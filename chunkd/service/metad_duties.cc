@@ -25,7 +25,9 @@ MetadDuties::MetadDuties(
       report_(loop,
               store,
               self,
-              {needs_.call, [this](const wire::ChunkGrantT& grant) { driver_.adopt(grant, {}); }}),
+              {needs_.call,
+               [this](const wire::ChunkGrantT& grant) { driver_.adopt(grant, {}); },
+               [this](ChunkId end) { driver_.reported_to(end); }}),
       group_(std::make_unique<GroupDuties>(loop, driver, 0, needs_.beat_soon)) {
     driver_.on_write_decided([this] { group_->on_write_decided(); });
 }

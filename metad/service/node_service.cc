@@ -45,6 +45,10 @@ wire::ApplyNodeT command_of(const wire::RegisterT& op) {
     return command;
 }
 
+bool is_out(NodeId node, const ChunkRow& row) {
+    return row.joiner != node && std::ranges::find(row.members, node) == row.members.end();
+}
+
 }  // namespace
 
 Bytes NodeService::error_for(const wire::NodeRequestT& request,
@@ -444,7 +448,8 @@ wire::ConfigReplyT NodeService::chunk_report(const wire::ChunkReportT& op) {
         if (!row) {
             reply.unknown.push_back(held->chunk);
             unknown.emplace_back(ChunkId{held->chunk}, Epoch{held->epoch});
-        } else if (row->epoch.value > held->epoch && configs_.in_force(*row)) {
+        } else if (row->epoch.value > held->epoch &&
+                   (configs_.in_force(*row) || is_out(NodeId{op.node}, *row))) {
             reply.grants.push_back(
                 std::make_unique<wire::ChunkGrantT>(StateMachine::to_grant(*row)));
         }

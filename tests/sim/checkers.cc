@@ -132,8 +132,11 @@ void Checkers::removals() {
                 continue;
             }
             // It knows that it is out, and its disk cannot write that down yet.
-            const auto* there = process.chunkd->driver()->find(row.id);
+            auto* there = process.chunkd->driver()->find(row.id);
             if (there != nullptr && there->role() == replication::Role::outside) continue;
+            // It has just begun, and asks metad before it is read from.
+            const bool confirmed = there != nullptr && there->copy().confirmed();
+            if (!confirmed && !process.chunkd->driver()->is_reported(row.id)) continue;
             auto meta = process.chunkd->store()->meta(row.id);
             if (!meta.is_ok() || meta->epoch >= acting->config().epoch) continue;
             auto record = replication::decode_record(View(meta->blob));

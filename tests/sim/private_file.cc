@@ -12,6 +12,7 @@ void PrivateFile::change(Bytes content, uint64_t from, uint64_t to) {
     older_.push_back(std::move(now_));
     now_ = std::move(content);
     touched_.emplace_back(from, to);
+    appended_ = false;
 }
 
 void PrivateFile::write(uint64_t offset, View bytes) {
@@ -19,6 +20,24 @@ void PrivateFile::write(uint64_t offset, View bytes) {
     if (content.size() < offset + bytes.size()) content.resize(offset + bytes.size());
     std::memcpy(content.data() + offset, bytes.data(), bytes.size());
     change(std::move(content), offset, offset + bytes.size());
+}
+
+void PrivateFile::append(View bytes) {
+    write(now_.size(), bytes);
+    appended_ = true;
+}
+
+// Writes before an append were lost while it was under way. It went to the end that they left.
+void PrivateFile::allow_earlier_end(const Bytes& found) {
+    if (!appended_ || touched_.size() < 2) return;
+    const Bytes bytes(now_.begin() + static_cast<ptrdiff_t>(touched_.back().first), now_.end());
+    const auto begins = bytes.begin() + std::min<ptrdiff_t>(16, std::ssize(bytes));
+    const auto at = std::find_end(found.begin(), found.end(), bytes.begin(), begins);
+    const auto end = static_cast<size_t>(at - found.begin());
+    const auto is_no_longer = [end](const Bytes& older) { return older.size() <= end; };
+    if (at == found.end() || end >= touched_.back().first) return;
+    if (std::none_of(older_.begin(), older_.end(), is_no_longer)) return;
+    write(end, bytes);
 }
 
 void PrivateFile::truncate(uint64_t size) {
@@ -72,6 +91,7 @@ std::string PrivateFile::read(uint64_t offset, const Bytes& got) {
 }
 
 std::string PrivateFile::settle(const Bytes& found, Nanos when) {
+    allow_earlier_end(found);
     std::vector<const Bytes*> candidates = {&now_};
     if (!touched_.empty()) {
         candidates.push_back(&synced_);

@@ -26,6 +26,7 @@ public:
 
     // A write that begins, a truncate that begins; both count as done until the session is lost.
     void write(uint64_t offset, View bytes);
+    void append(View bytes);
     void truncate(uint64_t size);
     void truncated();  // it was answered
     void synced();
@@ -39,6 +40,7 @@ private:
     bool doubted(uint64_t at, uint8_t byte) const;
     void change(Bytes content, uint64_t from, uint64_t to);
     void end_doubt(uint64_t from, uint64_t to);
+    void allow_earlier_end(const Bytes& found);
 
     Bytes now_;
     Bytes synced_;
@@ -46,6 +48,7 @@ private:
     std::vector<std::pair<uint64_t, uint64_t>> touched_;  // since the last sync
     std::vector<Bytes> doubtful_;                         // contents of lost sessions
     std::vector<bool> in_doubt_;                          // bytes that may still become one of them
+    bool appended_ = false;                               // by the last change
     Nanos settled_at_ = 0;
 };
 

@@ -294,13 +294,14 @@ void Actor::write_file(const std::string& name) {
     if (offset + size > kPrivateMax) return done();
     const Buffer bytes = Buffer::copy_of(View(random_bytes(size)));
     const bool sync = random_.chance(1, 3);
+    LFS_LOG(debug, "{} bytes at {} of {}{}", size, offset, name, append ? ", its end" : "");
     vfs().lookup(
         {}, home_, name, want<client::Attr>([=, this](const client::Attr& attr) {
             vfs().open({},
                        attr.ino,
                        kReadWrite | (append ? client::OpenMode::kAppend : 0),
                        want<client::Opened>([=, this](const client::Opened& open) {
-                           file->write(offset, bytes.view());
+                           append ? file->append(bytes.view()) : file->write(offset, bytes.view());
                            vfs().write(
                                {},
                                open.handle,
@@ -366,6 +367,7 @@ void Actor::truncate_file(const std::string& name) {
     client::SetAttrs attrs;
     attrs.size = random_.below(
         random_.chance(1, 4) ? 6'000 : std::min(kPrivateMax, file->size() + 90'000) + 1);
+    LFS_LOG(debug, "{} to {} bytes", name, *attrs.size);
     vfs().lookup(
         {}, home_, name, want<client::Attr>([=, this](const client::Attr& attr) {
             file->truncate(*attrs.size);

@@ -132,6 +132,7 @@ public:
     bool silent = false;
     bool knows_disks = false;     // tells who comes back with less than it had
     bool hold_joins = false;      // what is said of joiners is carried out, but not answered
+    bool hold_reports = false;    // of what nodes hold
     std::set<uint64_t> changing;  // chunks whose newest configuration is not in force: not told
     uint64_t only = 0;            // not 0: nobody else can register
     int joins = 0;
@@ -172,6 +173,7 @@ private:
             }
         }
         if (const auto* op = message->op.AsChunkReport()) {
+            if (hold_reports) return held_.push_back(request.responder);
             for (const auto& held : op->chunks) reported[op->node].push_back(held->chunk);
         }
         if (const auto* op = message->op.AsChunkDigest()) {
