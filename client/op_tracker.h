@@ -59,7 +59,7 @@ public:
         auto finish = [answer, name, fate](Result<T> result) {
             Done<T> call = std::exchange(*answer, nullptr);
             fate->gone = true;
-            if (!result.is_ok()) result = to_posix(result.status(), name);
+            if (!result.is_ok()) return call(to_posix(result.status(), name));
             call(std::move(result));
         };
         const uint64_t serial = add(caller, name, ino, [finish](Errc code) { finish(code); });

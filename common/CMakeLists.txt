@@ -1,16 +1,22 @@
 # SPDX-License-Identifier: Apache-2.0
 lumeo_room(base common/base LINKS PkgConfig::XXHASH spdlog::spdlog)
+target_compile_options(lumeo_base PRIVATE -fexceptions)  # spdlog catches its own errors
 lumeo_room(env common/env LINKS lumeo_base Threads::Threads)
 lumeo_room(wire common/wire LINKS lumeo_env lumeo_schema)
 
 file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/precompiled.cc CONTENT "// A target needs a source.\n")
-add_library(lumeo_precompiled OBJECT ${CMAKE_BINARY_DIR}/precompiled.cc)
-target_link_libraries(lumeo_precompiled PRIVATE lumeo_wire)
-target_precompile_headers(lumeo_precompiled PRIVATE <algorithm> <deque> <functional> <map> <memory>
-    <optional> <set> <string> <variant> <vector> <common/base/log.h> <common/wire/messages.h>)
+foreach(target lumeo_precompiled lumeo_precompiled_for_doctest)
+    add_library(${target} OBJECT ${CMAKE_BINARY_DIR}/precompiled.cc)
+    target_link_libraries(${target} PRIVATE lumeo_wire)
+    target_precompile_headers(${target} PRIVATE <algorithm> <deque> <functional> <map> <memory>
+        <optional> <set> <string> <variant> <vector> <common/base/log.h> <common/wire/messages.h>)
+endforeach()
+target_compile_options(lumeo_precompiled_for_doctest PRIVATE -fexceptions)
 
 lumeo_room(rpc common/rpc LINKS lumeo_wire ${NNG_LIBRARY})
 lumeo_room(config common/config LINKS lumeo_base lumeo_env)
 lumeo_room(admin common/admin LINKS lumeo_rpc)
 lumeo_room(prometheus common/prometheus LINKS lumeo_admin ${PROMETHEUS_LIBRARY})
 lumeo_speaks_messages(lumeo_admin)
+lumeo_serves_people(lumeo_admin)
+lumeo_seldom_runs(lumeo_config lumeo_prometheus)

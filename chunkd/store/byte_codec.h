@@ -7,6 +7,7 @@
 #include <cstring>
 
 #include "common/base/bytes.h"
+#include "common/base/ids.h"
 
 namespace lumeofs::store {
 
@@ -64,5 +65,19 @@ private:
     size_t at_ = 0;
     bool ok_ = true;
 };
+
+inline void put_name(ByteWriter& out, const WriteName& name) {
+    out.put<uint64_t>(name.epoch.value);
+    out.put<uint64_t>(name.incarnation.value);
+    out.put<uint64_t>(name.sequence);
+}
+
+inline WriteName get_name(ByteReader& in) {
+    WriteName name;
+    name.epoch = Epoch{in.get<uint64_t>()};
+    name.incarnation = Incarnation{in.get<uint64_t>()};
+    name.sequence = in.get<uint64_t>();
+    return name;
+}
 
 }  // namespace lumeofs::store

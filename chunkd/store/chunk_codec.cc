@@ -19,20 +19,6 @@
 namespace lumeofs::store {
 namespace {
 
-void put_name(ByteWriter& out, const WriteName& name) {
-    out.put<uint64_t>(name.epoch.value);
-    out.put<uint64_t>(name.incarnation.value);
-    out.put<uint64_t>(name.sequence);
-}
-
-WriteName get_name(ByteReader& in) {
-    WriteName name;
-    name.epoch = Epoch{in.get<uint64_t>()};
-    name.incarnation = Incarnation{in.get<uint64_t>()};
-    name.sequence = in.get<uint64_t>();
-    return name;
-}
-
 void put_place(ByteWriter& out, const IndexPlace& place) {
     out.put<uint32_t>(place.file);
     out.put<uint32_t>(place.bytes);

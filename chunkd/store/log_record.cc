@@ -10,20 +10,6 @@ constexpr uint8_t kHasVector = 1;
 constexpr uint8_t kHasBlob = 2;
 constexpr uint8_t kReserves = 4;
 
-void put_name(ByteWriter& out, const WriteName& name) {
-    out.put<uint64_t>(name.epoch.value);
-    out.put<uint64_t>(name.incarnation.value);
-    out.put<uint64_t>(name.sequence);
-}
-
-WriteName get_name(ByteReader& in) {
-    WriteName name;
-    name.epoch = Epoch{in.get<uint64_t>()};
-    name.incarnation = Incarnation{in.get<uint64_t>()};
-    name.sequence = in.get<uint64_t>();
-    return name;
-}
-
 Status bad(const char* what) { return Status(Errc::corrupt, what); }
 
 Status get_runs(ByteReader& in, uint32_t count, LogRecord& record) {

@@ -8,9 +8,9 @@
 namespace lumeofs::consensus {
 namespace {
 
-constexpr uint8_t kMagic[8] = {'L', 'F', 'S', 'V', 'O', 'T', 'E', '\n'};
+constexpr uint8_t kVoteMagic[8] = {'L', 'F', 'S', 'V', 'O', 'T', 'E', '\n'};
 constexpr size_t kSlotBytes = 4096;
-constexpr size_t kChecksummed = 64;
+constexpr size_t kVoteChecksummed = 64;
 
 struct Slot {
     uint64_t sequence = 0;
@@ -19,9 +19,10 @@ struct Slot {
 };
 
 bool decode_slot(const uint8_t* at, uint64_t log_id, Slot* slot) {
-    if (std::memcmp(at, kMagic, sizeof kMagic) != 0 ||
+    if (std::memcmp(at, kVoteMagic, sizeof kVoteMagic) != 0 ||
         get_le<uint32_t>(at + 8) != kStorageRevision ||
-        get_le<uint64_t>(at + kChecksummed) != checksum_seeded({at, kChecksummed}, log_id)) {
+        get_le<uint64_t>(at + kVoteChecksummed) !=
+            checksum_seeded({at, kVoteChecksummed}, log_id)) {
         return false;
     }
     slot->sequence = get_le<uint64_t>(at + 16);
@@ -34,7 +35,7 @@ bool decode_slot(const uint8_t* at, uint64_t log_id, Slot* slot) {
 
 void encode_slot(const Slot& slot, uint64_t log_id, uint8_t* at) {
     std::memset(at, 0, kSlotBytes);
-    std::memcpy(at, kMagic, sizeof kMagic);
+    std::memcpy(at, kVoteMagic, sizeof kVoteMagic);
     put_le<uint32_t>(at + 8, kStorageRevision);
     put_le<uint64_t>(at + 16, slot.sequence);
     put_le<uint64_t>(at + 24, slot.state.term.value);
@@ -42,7 +43,7 @@ void encode_slot(const Slot& slot, uint64_t log_id, uint8_t* at) {
     put_le<uint64_t>(at + 40, slot.synced_batch);
     put_le<uint64_t>(at + 48, slot.state.vote_disk.high);
     put_le<uint64_t>(at + 56, slot.state.vote_disk.low);
-    put_le<uint64_t>(at + kChecksummed, checksum_seeded({at, kChecksummed}, log_id));
+    put_le<uint64_t>(at + kVoteChecksummed, checksum_seeded({at, kVoteChecksummed}, log_id));
 }
 
 Status lost(const std::string& how) {

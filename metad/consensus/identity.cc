@@ -12,7 +12,7 @@
 namespace lumeofs::consensus {
 namespace {
 
-constexpr uint64_t kSizeMax = 64 * 1024;
+constexpr uint64_t kIdentityBytesMax = 64 * 1024;
 constexpr std::string_view kTitle = "lumeofs metad identity";
 
 // The text before its last line "checksum HEX16"; corrupt if that does not fit.
@@ -61,7 +61,7 @@ std::map<std::string, std::string> parse_lines(const std::string& text) {
 Result<Identity> load_identity(FileSystem& fs, const std::string& path) {
     LFS_ASSIGN(bool there, fs.exists(path));
     if (!there) return Status(Errc::noent, "no identity in " + path);
-    LFS_ASSIGN(Bytes bytes, read_file(fs, path, kSizeMax));
+    LFS_ASSIGN(Bytes bytes, read_file(fs, path, kIdentityBytesMax));
     LFS_ASSIGN(std::string text, checked_text(bytes, path));
     std::map<std::string, std::string> lines = parse_lines(text);
     uint64_t revision = 0;

@@ -11,7 +11,7 @@
 namespace lumeofs::consensus {
 namespace {
 
-constexpr uint8_t kMagic[8] = {'L', 'F', 'S', 'I', 'N', 'S', 'T', '\n'};
+constexpr uint8_t kInstallMagic[8] = {'L', 'F', 'S', 'I', 'N', 'S', 'T', '\n'};
 constexpr size_t kHeadBytes = 24;  // magic, checksum of the rest, id
 constexpr uint64_t kInstallBytesMax = 1u << 20;
 constexpr uint64_t kPiecesPerTask = 8;
@@ -50,7 +50,8 @@ Result<std::optional<PendingInstall>> SnapshotStore::open() {
     if (there) {
         LFS_ASSIGN(Bytes bytes, read_file(fs_, install_path_, kInstallBytesMax));
         const View view(bytes);
-        if (bytes.size() < kHeadBytes || std::memcmp(bytes.data(), kMagic, sizeof kMagic) != 0 ||
+        if (bytes.size() < kHeadBytes ||
+            std::memcmp(bytes.data(), kInstallMagic, sizeof kInstallMagic) != 0 ||
             get_le<uint64_t>(bytes.data() + 8) != checksum(view.subspan(16))) {
             return Status(Errc::corrupt, install_path_ + " is damaged");
         }
@@ -143,7 +144,7 @@ Status SnapshotStore::remove(uint64_t id) { return fs_.remove(path_of(id)); }
 
 Status SnapshotStore::begin_install(const raft::SnapshotDescriptor& snapshot) {
     Bytes bytes(kHeadBytes);
-    std::memcpy(bytes.data(), kMagic, sizeof kMagic);
+    std::memcpy(bytes.data(), kInstallMagic, sizeof kInstallMagic);
     put_le<uint64_t>(bytes.data() + 16, snapshot.id);
     const Bytes floor = encode_floor({snapshot, snapshot.index});
     bytes.insert(bytes.end(), floor.begin(), floor.end());

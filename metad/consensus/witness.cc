@@ -11,7 +11,7 @@ namespace lumeofs::consensus {
 namespace {
 
 constexpr size_t kNumbers = 7;  // of 8 bytes, for each node; a checksum follows them all
-constexpr uint64_t kSizeMax = 64 * 1024;
+constexpr uint64_t kWitnessBytesMax = 64 * 1024;
 
 void remember(Witness& known, const Witness& now) {
     if (known.disk != now.disk) {
@@ -36,7 +36,7 @@ Witness no_life_after(const Uuid& disk) { return {disk, {UINT64_MAX, 0}, {}, {}}
 Witnesses load_witnesses(FileSystem& fs, const std::string& path) {
     const Result<bool> there = fs.exists(path);
     if (!there || !*there) return {};
-    const Result<Bytes> bytes = read_file(fs, path, kSizeMax);
+    const Result<Bytes> bytes = read_file(fs, path, kWitnessBytesMax);
     const size_t size = bytes ? bytes->size() : 0;
     if (size < 8 || (size - 8) % (kNumbers * 8) != 0 ||
         checksum({bytes->data(), size - 8}) != get_le<uint64_t>(bytes->data() + size - 8)) {

@@ -8,10 +8,9 @@ add_custom_command(OUTPUT ${schemas}.done
     DEPENDS ${sources} VERBATIM)
 add_executable(lumeo_formats main.cc numbers.cc wire.cc metad.cc chunkd.cc ${schemas}.done)
 target_link_libraries(lumeo_formats PRIVATE lumeo_chunkd_service lumeo_consensus lumeo_namespace
-    lumeo_simsqlite doctest::doctest)
+    lumeo_simsqlite)
 target_compile_definitions(lumeo_formats PRIVATE LUMEO_SCHEMAS="${schemas}"
-    LUMEO_FIXTURES="${CMAKE_CURRENT_SOURCE_DIR}/fixtures" DOCTEST_CONFIG_SUPER_FAST_ASSERTS)
-lumeo_speaks_messages(lumeo_formats)
+    LUMEO_FIXTURES="${CMAKE_CURRENT_SOURCE_DIR}/fixtures")
+lumeo_doctest(lumeo_formats MESSAGES)
 set_target_properties(lumeo_formats PROPERTIES UNITY_BUILD ${LUMEO_ROOMS_AT_ONCE})
-lumeo_seldom_runs(lumeo_formats)
 add_test(NAME formats COMMAND lumeo_formats)

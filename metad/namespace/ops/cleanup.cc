@@ -11,7 +11,7 @@ namespace lumeofs::metad {
 
 namespace {
 
-constexpr uint32_t kPage = 256;
+constexpr uint32_t kRowsAtOnce = 256;
 
 uint64_t room(const OpContext& ctx) {
     return kMaxRowsPerCommand - std::min<uint64_t>(ctx.rows_used(), kMaxRowsPerCommand);
@@ -24,7 +24,7 @@ bool clean_map(OpContext& ctx, const CleanupRow& entry) {
     bool done = false;
     while (!done && room(ctx) > 2 * kRowsPerChunkDropMax) {
         const std::vector<MapRow> rows =
-            ctx.t.map.range(entry.ino, entry.first, entry.last, entry.stamp, kPage);
+            ctx.t.map.range(entry.ino, entry.first, entry.last, entry.stamp, kRowsAtOnce);
         for (const MapRow& map : rows) {
             if (room(ctx) <= 2 * kRowsPerChunkDropMax) break;
             drop_map_row(ctx, map);

@@ -12,7 +12,7 @@
 namespace lumeofs::consensus {
 namespace {
 
-constexpr uint64_t kSegment = 1 << 20;
+constexpr uint64_t kLargeSegment = 1 << 20;
 
 struct Full {
     Full() {
@@ -20,7 +20,7 @@ struct Full {
         REQUIRE(disk.make_dirs("/log").is_ok());
         REQUIRE(disk.make_dirs("/snapshot").is_ok());
         REQUIRE(files.open_ballast().is_ok());
-        REQUIRE(files.fill(4 * kSegment).is_ok());
+        REQUIRE(files.fill(4 * kLargeSegment).is_ok());
         log = *LogStore::create(files, options, {});
         fill_up();
     }
@@ -34,13 +34,13 @@ struct Full {
         entry.kind = raft::EntryKind::command;
         entry.payload = std::make_shared<const Bytes>(Bytes(3000, 7));
         LFS_TRY(log->write({}, {entry}));
-        log->prepare_spare(kSegment / 4);
+        log->prepare_spare(kLargeSegment / 4);
         return log->sync();
     }
 
     sim::SimDisk disk;
     BallastedFiles files{disk, "/ballast"};
-    const LogStoreOptions options{.dir = "/log", .log_id = 7, .segment_bytes = kSegment};
+    const LogStoreOptions options{.dir = "/log", .log_id = 7, .segment_bytes = kLargeSegment};
     std::unique_ptr<LogStore> log;
 };
 
@@ -56,7 +56,7 @@ TEST_CASE("on a disk that others filled the log goes on for ever, as long as it 
         }
         f.fill_up();
     }
-    CHECK(f.files.held() >= kSegment);
+    CHECK(f.files.held() >= kLargeSegment);
 }
 
 TEST_CASE("a log without any room left says nospc, and is whole when there is some") {
@@ -80,7 +80,7 @@ TEST_CASE("a snapshot that has no room is refused before a byte of it is written
     consensus_test::VirtualLoop loop;
     SnapshotStore store(loop, f.files, "/snapshot", "/install");
     SnapshotPieceHead head;
-    head.size = 64 * kSegment;
+    head.size = 64 * kLargeSegment;
     const uint64_t used = f.disk.used_bytes();
     const uint64_t held = f.files.held();
     CHECK(store.put(head, Bytes(1000)).code() == Errc::nospc);

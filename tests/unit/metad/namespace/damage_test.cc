@@ -21,18 +21,9 @@ namespace lumeofs::metad {
 
 namespace {
 
-struct Folder {
-    Folder() {
-        char name[] = "/tmp/lumeofs-damage-XXXXXX";
-        path = mkdtemp(name);
-        set_log_level(LogLevel::off);
-    }
-    ~Folder() {
-        set_log_level(LogLevel::info);
-        std::error_code ignored;
-        std::filesystem::remove_all(path, ignored);
-    }
-    std::string path;
+struct QuietFolder : Folder {
+    QuietFolder() { set_log_level(LogLevel::off); }
+    ~QuietFolder() { set_log_level(LogLevel::info); }
 };
 
 void flip_bit(const std::string& path, uint64_t offset, int bit) {
@@ -44,7 +35,7 @@ void flip_bit(const std::string& path, uint64_t offset, int bit) {
     close(fd);
 }
 
-StateMachineOptions small_cache(const Folder& folder) {
+StateMachineOptions small_cache(const QuietFolder& folder) {
     StateMachineOptions options;
     options.path = folder.path + "/meta.db";
     options.page_cache_bytes = 64 << 10;  // as of a database that is larger than memory
@@ -100,7 +91,7 @@ uint64_t fill(Machine& fs, int files) {
 }  // namespace
 
 TEST_CASE("one flipped bit anywhere in the database file is found, and never read as data") {
-    Folder folder;
+    QuietFolder folder;
     const StateMachineOptions options = small_cache(folder);
     Machine fs(options);
     fill(fs, 300);
@@ -129,7 +120,7 @@ TEST_CASE("one flipped bit in the WAL of a database in use is never read as data
     Prng prng(5);
     int met = 0;
     for (int round = 0; round < 30; ++round) {
-        Folder folder;
+        QuietFolder folder;
         const StateMachineOptions options = small_cache(folder);
         Machine fs(options);
         fill(fs, 100);
@@ -152,7 +143,7 @@ TEST_CASE("a WAL that has lost its end is never laid over newer pages [63]") {
         for (const uint64_t tenths : {0u, 5u, 8u, 10u}) {
             CAPTURE(step);
             CAPTURE(tenths);
-            const Folder quiet;
+            const QuietFolder quiet;
             sim::SimDisk disk;
             sim::SimSqliteVfs sqlite("short-wal", disk, 1);
             StateMachineOptions options;
@@ -191,7 +182,7 @@ TEST_CASE("a WAL that has lost its end is never laid over newer pages [63]") {
 }
 
 TEST_CASE("nor is an older WAL that somebody has put back [63]") {
-    Folder folder;
+    QuietFolder folder;
     const StateMachineOptions options = small_cache(folder);
     const std::string wal = options.path + "-wal";
     Machine fs(options);
@@ -207,7 +198,7 @@ TEST_CASE("nor is an older WAL that somebody has put back [63]") {
 }
 
 TEST_CASE("an older or a shorter main file is refused, and so are pages that do not fit [63]") {
-    Folder folder;
+    QuietFolder folder;
     StateMachineOptions options = small_cache(folder);
     const std::string path = options.path;
     const auto copy = [](const std::string& from, const std::string& to) {
@@ -236,7 +227,7 @@ TEST_CASE("an older or a shorter main file is refused, and so are pages that do 
 
 // Its checksum is good, and what it says was true once.
 TEST_CASE("a page of the database that was never written is found by comparing") {
-    Folder folder;
+    QuietFolder folder;
     const StateMachineOptions options = small_cache(folder);
     Machine fs(options);
     const uint64_t dir = fill(fs, 1'500);
@@ -287,7 +278,7 @@ TEST_CASE("a comparison is the same however the commands were batched, and takes
 }
 
 TEST_CASE("whoever reads a damaged row is told before he gets an answer") {
-    Folder folder;
+    QuietFolder folder;
     constexpr int kFiles = 3'000;
     int told = 0;
     int met = 0;

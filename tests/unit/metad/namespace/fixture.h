@@ -5,6 +5,8 @@
 
 #include <sys/stat.h>
 
+#include <cstdlib>
+#include <filesystem>
 #include <memory>
 #include <string>
 #include <vector>
@@ -18,6 +20,18 @@ namespace lumeofs::metad {
 
 constexpr uint64_t kMiB = 1 << 20;
 constexpr uint64_t kRoot = 1;
+
+struct Folder {
+    Folder() {
+        char name[] = "/tmp/lumeofs-namespace-XXXXXX";
+        path = mkdtemp(name);
+    }
+    ~Folder() {
+        std::error_code ignored;
+        std::filesystem::remove_all(path, ignored);
+    }
+    std::string path;
+};
 
 class Machine {
 public:

@@ -14,18 +14,6 @@ namespace lumeofs::metad {
 
 namespace {
 
-struct Folder {
-    Folder() {
-        char name[] = "/tmp/lumeofs-namespace-XXXXXX";
-        path = mkdtemp(name);
-    }
-    ~Folder() {
-        std::error_code ignored;
-        std::filesystem::remove_all(path, ignored);
-    }
-    std::string path;
-};
-
 StateMachineOptions on_file(const Folder& folder, FileSystem* files, const char* name = "meta.db") {
     StateMachineOptions options;
     options.path = folder.path + "/" + name;

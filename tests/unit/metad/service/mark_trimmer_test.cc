@@ -7,8 +7,8 @@
 namespace lumeofs::metad {
 namespace {
 
-struct Fixture : LeaderFixture {
-    Fixture() { ino = fs.big_file(kRoot, "f", 100); }
+struct MarkedChunks : LeaderFixture {
+    MarkedChunks() { ino = fs.big_file(kRoot, "f", 100); }
     ChunkRow row() { return *fs.sm->chunk_at(InodeId{ino}, 0); }
     // The chunkds that are there do what they were ordered.
     void obey() {
@@ -41,7 +41,7 @@ struct Fixture : LeaderFixture {
 }  // namespace
 
 TEST_CASE("forty shrinks of one chunk at rising offsets go on without waiting") {
-    Fixture t;
+    MarkedChunks t;
     for (int i = 0; i < 40; ++i) {
         REQUIRE(t.shrink() == Errc::ok);
         t.obey();
@@ -53,7 +53,7 @@ TEST_CASE("forty shrinks of one chunk at rising offsets go on without waiting") 
 }
 
 TEST_CASE("a mark stays until the last copy has it, also an absent one") {
-    Fixture t;
+    MarkedChunks t;
     wire::ApplyConfigChangesT op;
     op.changes.push_back(std::make_unique<wire::ConfigChangeT>(change_of(t.row())));
     op.changes[0]->members = {11, 12};
@@ -75,7 +75,7 @@ TEST_CASE("a mark stays until the last copy has it, also an absent one") {
 }
 
 TEST_CASE("a chunkd that is away is taken out and its copy written off when marks press") {
-    Fixture t;
+    MarkedChunks t;
     t.kill(13);
     for (int i = 0; i < 40; ++i) {
         REQUIRE(t.shrink() == Errc::ok);
@@ -87,7 +87,7 @@ TEST_CASE("a chunkd that is away is taken out and its copy written off when mark
 }
 
 TEST_CASE("the tail of an ended session is cut when the marks that were in its way are gone") {
-    Fixture t;
+    MarkedChunks t;
     for (uint64_t i = 0; i < kMaxShrinkMarks; ++i) {
         t.fs.truncate(t.ino, 1000);
         REQUIRE(errc(t.fs.truncate(t.ino, ++t.offset)) == Errc::ok);
@@ -110,7 +110,7 @@ TEST_CASE("the tail of an ended session is cut when the marks that were in its w
 }
 
 TEST_CASE("chunks whose marks cannot go do not hold up others") {
-    Fixture t;
+    MarkedChunks t;
     t.kill(13);  // for good; it has a copy of each
     for (int i = 0; i < 200; ++i) {
         const uint64_t old = t.fs.big_file(kRoot, "old" + std::to_string(i), 100);
@@ -127,7 +127,7 @@ TEST_CASE("chunks whose marks cannot go do not hold up others") {
 }
 
 TEST_CASE("a tail that cannot be cut yet does not hold up those of sessions that end later") {
-    Fixture t;
+    MarkedChunks t;
     const std::vector<uint64_t> files{t.ino, t.fs.big_file(kRoot, "other", 100)};
     const std::vector<uint64_t> owners{t.fs.as, t.fs.session(2)};
     for (size_t i : {0, 1}) {

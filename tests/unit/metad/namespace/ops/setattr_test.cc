@@ -17,8 +17,8 @@ uint64_t adopt(const ChunkRow& row, Epoch* epoch, uint64_t length) {
     return length;
 }
 
-struct OneChunk : Cluster {
-    OneChunk() { ino = big_file(kRoot, "f", 100); }
+struct FileOfOneChunk : Cluster {
+    FileOfOneChunk() { ino = big_file(kRoot, "f", 100); }
     ChunkRow row() { return *sm->chunk_at(InodeId{ino}, 0); }
     uint64_t ino = 0;
 };
@@ -26,7 +26,7 @@ struct OneChunk : Cluster {
 }  // namespace
 
 TEST_CASE("truncate: a member that skips epochs takes the smallest mark, not the newest [6a]") {
-    OneChunk fs;
+    FileOfOneChunk fs;
     Epoch member = fs.row().epoch;
     fs.truncate(fs.ino, 50);
     fs.truncate(fs.ino, 80);
@@ -36,7 +36,7 @@ TEST_CASE("truncate: a member that skips epochs takes the smallest mark, not the
 }
 
 TEST_CASE("truncate: a member that knows the older mark does not apply it again [6b]") {
-    OneChunk fs;
+    FileOfOneChunk fs;
     fs.truncate(fs.ino, 50);
     Epoch member = fs.row().epoch;  // adopted, then [50,80) was written
     fs.allocate(fs.ino, 0, 1);
@@ -46,7 +46,7 @@ TEST_CASE("truncate: a member that knows the older mark does not apply it again 
 }
 
 TEST_CASE("truncate: marks stay for absent replicas until they are trimmed [6c]") {
-    OneChunk fs;
+    FileOfOneChunk fs;
     const Epoch old = fs.row().epoch;
     wire::ApplyConfigChangesT op;
     op.changes.push_back(std::make_unique<wire::ConfigChangeT>());
@@ -72,7 +72,7 @@ TEST_CASE("truncate: marks stay for absent replicas until they are trimmed [6c]"
 }
 
 TEST_CASE("truncate: a grant never comes without the marks [6d]") {
-    OneChunk fs;
+    FileOfOneChunk fs;
     fs.truncate(fs.ino, 50);
     auto grant = fs.sm->grant_for(InodeId{fs.ino}, 0, SessionId{fs.as}, true);
     REQUIRE(grant);
@@ -84,7 +84,7 @@ TEST_CASE("truncate: a grant never comes without the marks [6d]") {
 }
 
 TEST_CASE("truncate: marks behind a newer one are dropped; too many that are not make it wait") {
-    OneChunk fs;
+    FileOfOneChunk fs;
     for (int i = 0; i < 40; ++i) {
         CHECK(fs.truncate(fs.ino, 10).errc == 0);
         CHECK(fs.truncate(fs.ino, 1000).errc == 0);
