@@ -13,7 +13,6 @@ namespace {
 
 constexpr size_t kEntriesMax = 256 * 1024;
 constexpr size_t kRecalledMax = 64 * 1024;
-constexpr int kDepthKnown = 10'000;
 
 }  // namespace
 
@@ -77,7 +76,8 @@ InodeId NameCache::parent_of(InodeId dir) const {
 
 bool NameCache::leads(InodeId top, InodeId ino) const {
     const auto reaches_top = [&](InodeId dir) {
-        for (int depth = 0; dir && dir != top && depth < kDepthKnown; ++depth) dir = parent_of(dir);
+        for (uint32_t depth = 0; dir && dir != top && depth < kDirectoriesPassedMax; ++depth)
+            dir = parent_of(dir);
         return dir == top;
     };
     auto place = places_->lower_bound({ino, {}, {}});

@@ -57,6 +57,8 @@ inline constexpr uint64_t kFileSizeLimit = UINT32_MAX * kChunkSize;
 static_assert(kFileSizeLimit <= INT64_MAX);
 inline constexpr uint32_t kMaxNameBytes = 255;
 inline constexpr uint32_t kMaxPathBytes = 4096;
+// On a way up. No path leads so deep, but mkdirat(2) does; each costs a look at the database [40].
+inline constexpr uint32_t kDirectoriesPassedMax = 10'000;
 inline constexpr uint32_t kMaxSymlinkBytes = 4095;
 inline constexpr uint32_t kMaxLinks = 65'000;
 inline constexpr uint32_t kMaxXattrNameBytes = 255;

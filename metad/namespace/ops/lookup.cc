@@ -9,11 +9,6 @@
 #include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
-namespace {
-
-constexpr size_t kPassedMax = 10'000;  // directories in search of one path, as rename has it [40]
-
-}  // namespace
 
 Reply lookup(Tables& t, const wire::CallerT& caller, const wire::LookupT& op) {
     InodeRow parent;
@@ -65,7 +60,7 @@ Reply get_path(Tables& t, const wire::GetPathT& op) {
                     reply.data.assign(path.begin(), path.end());
                 return reply;
             }
-            if (passed.size() == kPassedMax) return reply_error(Errc::stale);
+            if (passed.size() == kDirectoriesPassedMax) return reply_error(Errc::stale);
             if (!passed.insert(up->parent).second) break;
         }
     }

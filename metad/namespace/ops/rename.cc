@@ -30,12 +30,9 @@ struct Move {
     InodeRow& new_dir() { return same_dir ? from_dir : to_dir; }
 };
 
-// No path leads so deep, but mkdirat(2) does; each level costs a look at the database on all nodes.
-constexpr int kDepthMax = 10'000;
-
-// Is `ancestor` the directory `dir` or above it? Of what is deeper than kDepthMax it is [40].
+// Is `ancestor` the directory `dir` or above it? Of what is too deep to find out it is.
 bool is_above(Tables& t, InodeId ancestor, InodeRow dir) {
-    for (int depth = 0; dir.ino != ancestor && depth < kDepthMax; ++depth) {
+    for (uint32_t depth = 0; dir.ino != ancestor && depth < kDirectoriesPassedMax; ++depth) {
         if (dir.ino == kRootInode) return false;
         const std::optional<InodeRow> up = t.inodes.load(dir.parent);
         if (!up || up->ino == dir.ino) return false;
