@@ -111,6 +111,13 @@ void Vfs::check_inside(Caller caller, InodeId ino, StatusDone done) {
     });
 }
 
+void Vfs::path_of(InodeId ino, Done<std::string> done) {
+    mount_->names.path_of({}, ino, [done = std::move(done)](const Result<std::string>& path) {
+        if (path.is_ok() && path->empty()) return done(Errc::nametoolong);
+        done(path);
+    });
+}
+
 void Vfs::lookup(Caller caller, InodeId parent, std::string name, Done<Attr> done) {
     if (const auto attr = mount_->names.known(caller, parent, name)) {
         mount_->tracker.count("lookup", parent);

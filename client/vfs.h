@@ -74,6 +74,8 @@ public:
     // an inode that is gone: each call has its own answer for that.
     bool is_inside(InodeId ino) const;
     void check_inside(Caller caller, InodeId ino, StatusDone done);
+    // From root() on, as the leader has it. Errc::stale outside, Errc::noent if it is gone.
+    void path_of(InodeId ino, Done<std::string> done);
     // Name arguments are one component without '/'; Errc::nametoolong beyond kMaxNameBytes.
     // lookup() of "." works for any inode, of ".." for directories: so the kernel comes back to
     // what it has only a handle of (open_by_handle_at, NFS export). They end at root(), and what is

@@ -2,17 +2,23 @@
 #include "fuse/callers.h"
 
 #include <fcntl.h>
+#include <sched.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <algorithm>
 #include <csignal>
 #include <filesystem>
 #include <fstream>
+#include <optional>
 #include <set>
 #include <sstream>
 #include <vector>
 
 namespace lumeofs::fusefs {
 namespace {
+
+constexpr int kLooksUntilAsleep = 5'000;  // about 10 us each
 
 std::ifstream about(pid_t pid, const char* what) {
     return std::ifstream("/proc/" + std::to_string(pid) + "/" + what);
@@ -75,6 +81,17 @@ bool has_descriptor(pid_t pid, dev_t device, uint64_t ino) {
     return false;
 }
 
+// "NUMBER ARGUMENT …", or "running" if it has not fallen asleep yet.
+std::optional<long> call_of(pid_t pid) {
+    for (int tries = 0; tries < kLooksUntilAsleep; ++tries, sched_yield()) {
+        std::ifstream call = about(pid, "syscall");
+        if (call.peek() == 'r') continue;
+        if (long number = 0; call >> number) return number;
+        break;
+    }
+    return std::nullopt;
+}
+
 }  // namespace
 
 std::string command_of(pid_t pid) {
@@ -115,6 +132,35 @@ bool waits_as_process(pid_t pid) {
     int command = 0;
     about(pid, "syscall") >> number >> descriptor >> std::hex >> command;
     return !number.empty() && command != F_OFD_SETLKW;
+}
+
+bool changes_data(pid_t pid) {
+    constexpr long kCalls[] = {SYS_fallocate,
+                               SYS_write,
+                               SYS_writev,
+                               SYS_pwrite64,
+                               SYS_pwritev,
+                               SYS_pwritev2,
+                               SYS_sendfile,
+                               SYS_splice,
+                               SYS_copy_file_range};
+    return std::ranges::count(kCalls, call_of(pid).value_or(-1)) > 0;
+}
+
+InUse working_directories(dev_t device) {
+    InUse found;
+    std::error_code gone;
+    std::filesystem::directory_iterator at("/proc", gone);
+    for (; at != std::filesystem::directory_iterator(); at.increment(gone)) {
+        if (std::isdigit(at->path().filename().c_str()[0]) == 0) continue;
+        ++found.processes;
+        struct statx its = {};
+        const int flags = AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT;
+        if (statx(AT_FDCWD, (at->path() / "cwd").c_str(), flags, STATX_INO, &its) != 0) continue;
+        if (makedev(its.stx_dev_major, its.stx_dev_minor) == device)
+            found.inodes.insert(its.stx_ino);
+    }
+    return found;
 }
 
 bool has_group(pid_t pid, gid_t group) {

@@ -60,6 +60,18 @@ bool is_unmounted(int device) {
     return poll(&look, 1, 0) == 1 && (look.revents & POLLERR) != 0;
 }
 
+bool is_mounted(const MountOptions& options) {
+    bool on_top = false;
+    FILE* const table = setmntent("/proc/self/mounts", "re");
+    if (table == nullptr) return false;
+    while (const mntent* line = getmntent(table)) {
+        if (line->mnt_dir != options.mount_point) continue;
+        on_top = line->mnt_fsname == options.source && std::strcmp(line->mnt_type, kType) == 0;
+    }
+    endmntent(table);
+    return on_top;
+}
+
 void unmount_kernel(const MountOptions& options) {
     if (umount2(options.mount_point.c_str(), MNT_FORCE | MNT_DETACH) == 0) return;
     LFS_LOG(warn, "cannot unmount {}: {}", options.mount_point, std::strerror(errno));

@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include <functional>
+#include <utility>
 
 namespace lumeofs::fusefs {
 namespace {
@@ -41,13 +42,27 @@ void KnownNodes::named(const client::Attr& attr, const Place& place) {
 
 std::optional<Place> KnownNodes::elsewhere(const client::Attr& attr, const Place& place) const {
     if (!is_place(attr, place)) return std::nullopt;
-    auto it = nodes_.find(attr.ino);
+    const auto known = place_of(attr.ino);
+    return known && known->parent != place.parent ? known : std::nullopt;  // else no other lock
+}
+
+std::optional<Place> KnownNodes::place_of(InodeId ino) const {
+    const auto it = nodes_.find(ino);
     if (it == nodes_.end()) return std::nullopt;
-    const Place& known = it->second.place;
-    if (known.parent == place.parent) return std::nullopt;  // needs no other lock
-    auto there = at_.find(key(known));
-    const bool still = there != at_.end() && there->second == attr.ino;
-    return still ? std::optional<Place>(known) : std::nullopt;
+    const auto there = at_.find(key(it->second.place));
+    const bool still = there != at_.end() && there->second == ino;
+    return still ? std::optional(it->second.place) : std::nullopt;
+}
+
+std::optional<InodeId> KnownNodes::parent_of(InodeId ino) const {
+    const auto it = nodes_.find(ino);
+    const bool has = it != nodes_.end() && it->second.place.parent;
+    return has ? std::optional(it->second.place.parent) : std::nullopt;
+}
+
+void KnownNodes::has_no_name(InodeId ino) {
+    const auto it = nodes_.find(ino);
+    if (it != nodes_.end()) leave(ino, std::exchange(it->second.place, {}));
 }
 
 void KnownNodes::forget(InodeId ino, uint64_t count) {

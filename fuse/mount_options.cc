@@ -290,7 +290,13 @@ Result<MountOptions> parse_mount_options(const std::vector<std::string>& args) {
         return wrong("the source names the directory '" + named + "' and subdir= names '" + subdir +
                      "': give one of them");
     }
-    if (!subdir.empty()) options.client.subdir = subdir;
+    if (!subdir.empty() && plain(named) != plain(subdir)) {
+        // The kernel shows no option of ours, so the source says it.
+        options.client.subdir = subdir;
+        options.source = options.source.substr(0, options.source.find(":/")) + ":" +
+                         (std::filesystem::path("/") / subdir).string();
+        options.source_differs = true;
+    }
     options.client.mount_path = options.mount_point;
     return options;
 }

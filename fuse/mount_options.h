@@ -21,7 +21,8 @@
 namespace lumeofs::fusefs {
 
 struct MountOptions {
-    std::string source;  // as given, shown by mount(8) and df(1)
+    std::string source;           // shown by mount(8) and df(1)
+    bool source_differs = false;  // from the given one: it has got the directory of subdir=
     std::string mount_point;
     client::ClientOptions client;
     unsigned long mount_flags = MS_NODEV | MS_NOSUID;  // of mount(2)

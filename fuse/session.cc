@@ -146,12 +146,17 @@ ssize_t Session::read_request(int fd, void* into, size_t size, void* /*user*/) {
 
 void Session::serve() {
     const int device = fuse_session_fd(session_);
+    const dev_t ours = device_number(options_.mount_point);
     const bool served = loop_.run_and_wait([&] {
         LFS_ASSERT(fcntl(device, F_SETFL, O_RDWR | O_NONBLOCK) == 0);
         loop_.watch(device, [this] { receive(); });
         unmount_timer_.repeat(kUnmountLook, [this] {
             if (std::exchange(quiet_, true)) let_unmount();
         });
+        if (notifier_) {
+            working_directories_ =
+                std::make_unique<WorkingDirectories>(loop_, *this, ours, options_.mount_point);
+        }
         receive();
     });
     if (!served) return;
@@ -161,6 +166,7 @@ void Session::serve() {
     loop_.run_and_wait([&] {
         loop_.unwatch(device);
         unmount_timer_.stop();
+        working_directories_.reset();
         if (notifier_) notifier_->end();
     });
 }
@@ -245,6 +251,7 @@ void Session::end() {
 }
 
 void Session::arrived(pid_t pid) {
+    if (working_directories_) working_directories_->mount_is_used();
     if (under_way_.empty()) lively_ = loop_.now() - idle_since_ < kSoon;
     if (pid != 0) alone_ = std::exchange(last_pid_, pid) == pid;
 }

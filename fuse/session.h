@@ -30,6 +30,7 @@
 #include "fuse/mount_options.h"
 #include "fuse/notifier.h"
 #include "fuse/request.h"
+#include "fuse/working_directories.h"
 
 namespace lumeofs::fusefs {
 
@@ -112,6 +113,7 @@ private:
     KnownNodes known_nodes_;
     std::unique_ptr<Guard> guard_;
     std::unique_ptr<Notifier> notifier_;
+    std::unique_ptr<WorkingDirectories> working_directories_;  // while it serves with a notifier
     std::atomic<bool> stopping_{false};
     std::mutex end_mutex_;  // guards ended_
     std::condition_variable end_changed_;

@@ -111,22 +111,29 @@ bool Names::is_inside(InodeId ino) const {
 
 void Names::check_inside(const Caller& caller, InodeId ino, StatusDone done) {
     if (is_inside(ino)) return done(ok_status());
+    path_of(caller, ino, [=, this, done = std::move(done)](const Result<std::string>& path) {
+        if (path.is_ok()) learn_path(ino, *path);
+        done(path.status());
+    });
+}
+
+void Names::path_of(const Caller& caller, InodeId ino, Done<std::string> done) {
     wire::GetPathT op;
     op.ino = ino.value;
     op.below = root_.value;
-    meta_.query(caller, op, [=, this, done = std::move(done)](const MetaAnswer& found) {
-        if (found.status.is_ok()) learn_path(ino, found.reply.data);
-        done(found.status);
+    meta_.query(caller, op, [done = std::move(done)](const MetaAnswer& found) {
+        if (!found.status.is_ok()) return done(found.status);
+        done(std::string(found.reply.data.begin(), found.reply.data.end()));
     });
 }
 
 // Nobody waits for this. It takes the leases under which the next request needs no question. Busy
 // directories give none, and then it is not tried each time.
-void Names::learn_path(InodeId ino, const Bytes& path) {
+void Names::learn_path(InodeId ino, const std::string& path) {
     if (path.empty() || learning_path_) return;
     if (paths_to_skip_ > 0) return void(--paths_to_skip_);
     learning_path_ = true;
-    resolve({}, root_, {path.begin(), path.end()}, false, 0, [=, this](const Result<Attr>&) {
+    resolve({}, root_, path, false, 0, [=, this](const Result<Attr>&) {
         learning_path_ = false;
         if (!is_inside(ino)) paths_to_skip_ = kPathsSkipped;
     });

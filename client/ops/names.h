@@ -30,6 +30,8 @@ public:
     // See Vfs::is_inside(). Here an inode that is gone is Errc::noent.
     bool is_inside(InodeId ino) const;
     void check_inside(const Caller& caller, InodeId ino, StatusDone done);
+    // Empty if it is too long, or the inode is a file without a name.
+    void path_of(const Caller& caller, InodeId ino, Done<std::string> done);
 
     // What lookup() would say without asking the leader; nullopt: not known, or not there.
     std::optional<Attr> known(const Caller& caller, InodeId parent, const std::string& name);
@@ -59,7 +61,7 @@ public:
                  Done<Attr> done);
 
 private:
-    void learn_path(InodeId ino, const Bytes& path);
+    void learn_path(InodeId ino, const std::string& path);
     void end_linger(uint64_t parent, const std::string& name);
 
     MetaClient& meta_;

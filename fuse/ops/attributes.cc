@@ -2,6 +2,7 @@
 // Handlers: attributes and extended attributes, the flags of chattr(1), and statfs.
 #include <linux/fs.h>
 #include "common/admin/figures.h"
+#include "fuse/callers.h"
 #include "fuse/ops/ops.h"
 
 namespace lumeofs::fusefs {
@@ -53,9 +54,13 @@ void set_attributes(
     Session& s = session_of(req);
     const client::HandleId handle = info ? info->fh : 0;
     client::SetAttrs attrs = to_set_attrs(*attr, to_set);
-    attrs.kill_suid = s.raw().clear_suid || to_set == 0;  // so comes chown(2) with -1, -1
+    // Nothing is set by chown(2) with -1, -1; nor before a write that has taken capabilities away.
+    const fuse_ctx& who = *fuse_req_ctx(req);
+    attrs.kill_suid =
+        s.raw().clear_suid || (to_set == 0 && (who.uid != 0 || !changes_data(who.pid)));
     s.run_at(req, "setattr", {ino}, [=, &s](RequestPtr r) {
-        const auto caller = attrs.size || attrs.uid || attrs.gid ? with_groups(*r) : r->caller();
+        const bool clears = attrs.size || attrs.uid || attrs.gid || attrs.kill_suid;
+        const auto caller = clears ? with_groups(*r) : r->caller();
         s.vfs().setattr(
             caller, s.inode(ino), handle, attrs, done_with_attr(r, s.inode(ino), false));
     });

@@ -8,8 +8,9 @@ namespace {
 // Before the kernel hears of a directory in another place than it has it, it forgets the old one.
 client::Done<client::Attr> done_with_entry(const RequestPtr& request, Place place) {
     return [request, place = std::move(place)](Result<client::Attr> attr) {
-        if (!attr.is_ok()) return request->error(attr.status());
         Session& s = request->session();
+        if (attr.code() == Errc::noent) s.known_nodes().left(place);
+        if (!attr.is_ok()) return request->error(attr.status());
         const auto old = s.known_nodes().elsewhere(*attr, place);
         if (!old || !s.notifier()) return request->entry(*attr, place);
         attr->attr_time = attr->name_time = 0;  // it will be later than what was lent
@@ -99,7 +100,10 @@ void remove_directory(fuse_req_t req, fuse_ino_t parent, const char* name) {
     Session& s = session_of(req);
     s.run_at(req, "rmdir", {parent}, [=, &s, name = std::string(name)](RequestPtr r) {
         const auto& caller = r->caller();
-        s.vfs().rmdir(caller, s.inode(parent), name, done_status(r));
+        s.vfs().rmdir(caller, s.inode(parent), name, [=, &s](const Status& status) {
+            if (status.is_ok()) s.known_nodes().left({s.inode(parent), name});
+            r->error(status);
+        });
     });
 }
 

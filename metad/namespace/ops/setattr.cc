@@ -137,8 +137,9 @@ const uint32_t kGatherable =
 void set_plain(OpContext& ctx, const wire::SetAttrT& op, InodeRow& row) {
     if (has(op, Bits::uid) || has(op, Bits::gid)) change_owner(ctx, op, row);
     // Alone it is a chown(2) with -1, -1, and the kernel has not checked who calls.
-    const bool may_clear = op.valid != static_cast<uint32_t>(Bits::kill_suid) ||
-                           ctx.caller.uid == 0 || ctx.caller.uid == row.uid;
+    const bool alone = op.valid == static_cast<uint32_t>(Bits::kill_suid);
+    const bool may_clear = !alone || ctx.caller.uid == 0 || ctx.caller.uid == row.uid;
+    if (alone && may_clear) drop_set_id(ctx.caller, row);
     if (has(op, Bits::kill_suid) && may_clear && !row.is_dir()) row.mode = without_set_id(row.mode);
     if (has(op, Bits::mode)) change_mode(ctx, op, row);
     if (has(op, Bits::atime)) row.atime = FileTime(op.atime);

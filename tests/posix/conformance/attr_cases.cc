@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // chmod(2), chown(2), what clears setuid and setgid, and what stat(2) says.
 #include <fcntl.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -81,6 +82,24 @@ void owner_changes_group() {
     expect_errno(EPERM, chown("f", static_cast<uid_t>(-1), 77), "chgrp to a foreign group");
     expect_errno(EPERM, chown("f", kOtherUser, static_cast<gid_t>(-1)), "giving a file away");
     expect_ok(chown("f", kUser, kOtherGroup), "chown to what it is already");
+}
+
+// For FUSE both calls are a SETATTR that sets nothing.
+void chown_of_nothing() {
+    need_root();
+    write_file("f", "");
+    expect_ok(chown("f", kUser, kOtherGroup), "chown");
+    expect_ok(chmod("f", 06755), "chmod");
+    const uint32_t capability[] = {0x02000001, 1 << 13, 0, 0, 0};
+    ok_or_skip(setxattr("f", "security.capability", capability, sizeof capability, 0), "setcap");
+    ok_or_skip(fallocate(open_or_fail("f", O_RDWR), 0, 0, 9'000), "fallocate");
+    expect_eq(06755, mode_of("f"), "mode after root's fallocate");
+    expect_ok(chown("f", static_cast<uid_t>(-1), static_cast<gid_t>(-1)), "chown by root");
+    expect_eq(0755, mode_of("f"), "mode after root's chown");
+    expect_ok(chmod("f", 02666), "chmod");
+    become(kUser, kGroup);
+    expect_ok(chown("f", static_cast<uid_t>(-1), static_cast<gid_t>(-1)), "chown by the owner");
+    expect_eq(0666, mode_of("f"), "mode after chown by the owner, who is not in the group");
 }
 
 void chown_clears_set_id() {
@@ -207,6 +226,7 @@ void add_attr_cases(Cases& cases) {
                      {"attr/not_the_owner", not_the_owner},
                      {"attr/owners", owners},
                      {"attr/owner_changes_group", owner_changes_group},
+                     {"attr/chown_of_nothing", chown_of_nothing},
                      {"attr/chown_clears_set_id", chown_clears_set_id},
                      {"attr/write_clears_set_id", write_clears_set_id},
                      {"attr/truncate_clears_set_id", truncate_clears_set_id},

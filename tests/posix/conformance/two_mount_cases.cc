@@ -6,6 +6,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <climits>
 #include <cstdio>
 #include <cstdlib>
 
@@ -164,6 +165,34 @@ void removed_under_us() {
     }
 }
 
+// No name is looked up meanwhile. "" stands for ENOENT.
+void await_working_directory(const std::string& expected) {
+    std::string found;
+    for (int looks = 0; looks < 2'000; ++looks, usleep(10'000)) {
+        char path[PATH_MAX];
+        found = getcwd(path, sizeof path) != nullptr ? path : "";
+        if (found == expected) return;
+    }
+    expect_text(expected, found, "getcwd after 20 s");
+}
+
+void getcwd_follows() {
+    for (const char* name : {"a", "b", "a/d", "a/d/sub"}) make_dir(name);
+    char path[PATH_MAX];
+    const std::string here = getcwd(path, sizeof path), other = there("");
+    const auto move = [&](const char* from, const char* to) {
+        expect_ok(rename((other + from).c_str(), (other + to).c_str()), "rename there");
+    };
+    expect_ok(chdir("a/d/sub"), "chdir");
+    move("a/d", "b/e");
+    make_dir(other + "a/d");
+    await_working_directory(here + "/b/e/sub");
+    move("b/e/sub", "b/e/new");
+    await_working_directory(here + "/b/e/new");
+    expect_ok(rmdir((other + "b/e/new").c_str()), "rmdir there");
+    await_working_directory("");
+}
+
 // The other mount moves a directory to and fro, while names are made and removed beside it here:
 // whoever looks for it finds it or not, and no other error.
 void moved_beside_us() {
@@ -320,6 +349,7 @@ void add_two_mount_cases(Cases& cases) {
                      {"two_mounts/truncated_is_seen", truncated_is_seen},
                      {"two_mounts/unlinked_there_open_here", unlinked_there_open_here},
                      {"two_mounts/removed_under_us", removed_under_us},
+                     {"two_mounts/getcwd_follows", getcwd_follows},
                      {"two_mounts/moved_beside_us", moved_beside_us},
                      {"two_mounts/appends_from_both", appends_from_both},
                      {"two_mounts/appends_after_fcntl", appends_after_fcntl},
