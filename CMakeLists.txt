@@ -46,7 +46,8 @@ else()
     add_compile_options(-fno-omit-frame-pointer -fstack-protector-strong -fPIE)
     add_link_options(-pie)
 endif()
-# Nothing of ours throws or catches. The code for unwinding would take a tenth of the compiler's time.
+# The code for unwinding would take a tenth of the compiler's time. Three libraries need it, and get it:
+# CLI11, spdlog, doctest.
 add_compile_options(-fno-exceptions)
 # The compiler collects its garbage from 1 GB on, not from 128 MB on: a tenth of its time.
 add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1000000>)
@@ -103,7 +104,7 @@ endfunction()
 
 # lumeo_seldom_runs(TARGET…): code whose speed nobody notices is hardly optimised, and compiles in two
 # thirds of the time. lumeo_serves_people(TARGET…): what administrators wait for; three quarters.
-# The linker takes the first copy of a template that it meets, so each daemon names its busy rooms first.
+# mold takes the first copy of a template on its command line, so each daemon names its busy rooms first.
 function(lumeo_optimised level)
     foreach(target ${ARGN})
         target_compile_options(${target} PRIVATE $<$<NOT:$<CONFIG:Debug>>:${level}>)
@@ -162,8 +163,8 @@ if(LUMEO_PLANTED_BUGS)
 endif()
 
 # mount(8) looks for its helper in /sbin and /usr/sbin only: `cmake --install build --prefix /usr`.
-set(programs lumeofs lumeofs-metad lumeofs-chunkd lumeofs-fuse)
-install(TARGETS ${programs} lumeofs-chunkd-verify RUNTIME DESTINATION bin)
+set(programs lumeofs lumeofs-metad lumeofs-chunkd lumeofs-chunkd-verify lumeofs-fuse)
+install(TARGETS ${programs} RUNTIME DESTINATION bin)
 install(TARGETS mount.fuse.lumeofs RUNTIME DESTINATION sbin)
 install(TARGETS lumeofs-http RUNTIME DESTINATION libexec/lumeofs)
 install(DIRECTORY packaging/monitoring packaging/logrotate DESTINATION share/lumeofs)

@@ -2,6 +2,7 @@
 #include "fuse/callers.h"
 
 #include <fcntl.h>
+#include <linux/capability.h>
 #include <sched.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
@@ -134,7 +135,7 @@ bool waits_as_process(pid_t pid) {
     return !number.empty() && command != F_OFD_SETLKW;
 }
 
-bool changes_data(pid_t pid) {
+bool writes_and_keeps_set_id(pid_t pid) {
     constexpr long kCalls[] = {SYS_fallocate,
                                SYS_write,
                                SYS_writev,
@@ -142,9 +143,15 @@ bool changes_data(pid_t pid) {
                                SYS_pwritev,
                                SYS_pwritev2,
                                SYS_sendfile,
-                               SYS_splice,
+                               SYS_splice, SYS_io_submit,
                                SYS_copy_file_range};
-    return std::ranges::count(kCalls, call_of(pid).value_or(-1)) > 0;
+    std::ifstream status = about(pid, "status");
+    for (std::string line; std::getline(status, line);) {
+        if (!line.starts_with("CapEff:")) continue;
+        const bool keeps = (std::stoull(line.substr(7), nullptr, 16) >> CAP_FSETID & 1) != 0;
+        return keeps && std::ranges::count(kCalls, call_of(pid).value_or(-1)) > 0;
+    }
+    return false;
 }
 
 InUse working_directories(dev_t device) {

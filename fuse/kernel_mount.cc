@@ -6,6 +6,7 @@
 #include <poll.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
@@ -66,10 +67,11 @@ bool is_mounted(const MountOptions& options) {
     if (table == nullptr) return false;
     while (const mntent* line = getmntent(table)) {
         if (line->mnt_dir != options.mount_point) continue;
-        on_top = line->mnt_fsname == options.source && std::strcmp(line->mnt_type, kType) == 0;
+        on_top = line->mnt_fsname == options.source && std::strcmp(line->mnt_type, kType) == 0 && (hasmntopt(line, "ro") != nullptr) == ((options.mount_flags & MS_RDONLY) != 0);
     }
     endmntent(table);
-    return on_top;
+    struct statvfs answer;
+    return on_top && statvfs(options.mount_point.c_str(), &answer) == 0;
 }
 
 void unmount_kernel(const MountOptions& options) {

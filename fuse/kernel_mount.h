@@ -12,7 +12,8 @@ namespace lumeofs::fusefs {
 bool can_mount(const MountOptions& options);
 // Mounts; answers the descriptor of /dev/fuse that serves the file system.
 Result<int> mount_kernel(const MountOptions& options);
-bool is_mounted(const MountOptions& options);  // this source is uppermost on the mount point
+// This source is uppermost on the mount point, read-only if that is wanted, and alive.
+bool is_mounted(const MountOptions& options);
 bool is_unmounted(int device);
 dev_t device_number(const std::string& mount_point);  // st_dev; 0 if it cannot be known
 // By force: requests that nobody will answer any more end with an error.

@@ -54,10 +54,19 @@ std::optional<Place> KnownNodes::place_of(InodeId ino) const {
     return still ? std::optional(it->second.place) : std::nullopt;
 }
 
-std::optional<InodeId> KnownNodes::parent_of(InodeId ino) const {
+bool KnownNodes::had_place(InodeId ino) const {
     const auto it = nodes_.find(ino);
-    const bool has = it != nodes_.end() && it->second.place.parent;
-    return has ? std::optional(it->second.place.parent) : std::nullopt;
+    return it != nodes_.end() && it->second.place.parent;
+}
+
+void KnownNodes::renamed(const Place& from, const Place& to, bool exchange) {
+    const auto moved = at_.extract(key(from)), other = at_.extract(key(to));
+    const auto put = [this](InodeId ino, const Place& place) {
+        nodes_.at(ino).place = place;
+        at_[key(place)] = ino;
+    };
+    if (moved) put(moved.mapped(), to);
+    if (other && exchange) put(other.mapped(), from);
 }
 
 void KnownNodes::has_no_name(InodeId ino) {

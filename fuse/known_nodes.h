@@ -28,10 +28,12 @@ public:
     void named(const client::Attr& attr, const Place& place);
     // Under which name the kernel still has a directory that it is about to hear of at `place`.
     std::optional<Place> elsewhere(const client::Attr& attr, const Place& place) const;
-    // Of a directory: the name that the kernel has for it now, and where it had its last one.
+    // Of a directory: the name that the kernel has for it now.
     std::optional<Place> place_of(InodeId ino) const;
-    std::optional<InodeId> parent_of(InodeId ino) const;
+    bool had_place(InodeId ino) const;
     void has_no_name(InodeId ino);  // in this mount
+    // A rename of this mount: the kernel moves what it has by itself.
+    void renamed(const Place& from, const Place& to, bool exchange);
     // The place is empty now, and the kernel knows it.
     void left(const Place& place) { at_.erase(key(place)); }
     void forget(InodeId ino, uint64_t count);

@@ -322,7 +322,7 @@ int main(int argc, char** argv) {
         return done.is_ok() ? 0 : fail(done);
     }
     // `mount -a` looks for the source of fstab, and takes the line for one that is not mounted yet.
-    if (options->source_differs && is_mounted(*options)) return 0;
+    if (options->source_differs && !options->foreground && is_mounted(*options)) return 0;
     if (!options->foreground && !go_to_background()) return kExitFailed;
     return run(*options);
 }

@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fuse/notifier.h"
 
-#include <fcntl.h>
-#include <sys/stat.h>
-
 #include <utility>
 
 #include "common/base/log.h"
@@ -44,12 +41,6 @@ void Notifier::forget(fuse_ino_t parent,
                       std::function<bool()> forgotten,
                       std::function<void()> done) {
     order({parent, std::move(name), {}}, {std::move(forgotten), std::move(done)});
-}
-
-void Notifier::walk(std::string path, std::function<void()> done) {
-    Order walk{0, "", {}, true};
-    walk.path = std::move(path);
-    order(std::move(walk), {[] { return true; }, std::move(done)});
 }
 
 void Notifier::forget_pages(fuse_ino_t ino,
@@ -128,10 +119,6 @@ void Notifier::run() {
         if (!order.name.empty())
             rc = fuse_lowlevel_notify_inval_entry(
                 session_, order.ino, order.name.c_str(), order.name.size());
-        if (struct statx found; !order.path.empty()) {
-            const int flags = AT_SYMLINK_NOFOLLOW | AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT;
-            rc = statx(AT_FDCWD, order.path.c_str(), flags, 0, &found);
-        }
         LFS_LOG(debug, "the kernel was told to forget {}/{}: {}", order.ino, order.name, rc);
         loop_.post([&loop = loop_, waiting = waiting_, number = order.number] {
             waiting->look(loop, number, kLooks);

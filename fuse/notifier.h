@@ -49,8 +49,6 @@ public:
                 std::string name,
                 std::function<bool()> forgotten,
                 std::function<void()> done);
-    // The kernel looks this path up, and moves the directories that it has under other names.
-    void walk(std::string path, std::function<void()> done);
     void forget_pages(fuse_ino_t ino,
                       std::vector<client::DataRange> ranges,
                       std::function<void()> done);
@@ -81,7 +79,6 @@ private:
         bool patient = false;
         uint64_t size = 0;  // to raise
         uint64_t number = 0;
-        std::string path = {};  // to walk
     };
     void order(Order order, Call call);
     struct Turn {

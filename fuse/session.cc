@@ -71,6 +71,7 @@ Session::~Session() {
         unmount_kernel(options_);
     }
     guard_.reset();
+    working_directories_.reset();
     notifier_.reset();
     if (session_) fuse_session_destroy(session_);
 }
@@ -107,7 +108,8 @@ Status Session::mount() {
 
 // Only if a thread that waits in the kernel can be set free: root has `umount -f` for that, too.
 void Session::start_notifier() {
-    guard_ = Guard::start(device_number(options_.mount_point));
+    const dev_t device = device_number(options_.mount_point);
+    guard_ = Guard::start(device);
     if (!guard_ && !can_mount(options_)) {
         LFS_LOG(warn,
                 "mappings do not follow other mounts: as root, mount -t fusectl none "
@@ -115,7 +117,8 @@ void Session::start_notifier() {
         return;
     }
     notifier_ = std::make_unique<Notifier>(loop_, session_);
-    loop_.run_and_wait([this] {
+    loop_.run_and_wait([&] {
+        working_directories_ = std::make_unique<WorkingDirectories>(loop_, *this, device, options_.mount_point);
         vfs_.set_kernel(
             [this](InodeId ino, auto ranges, auto done) {
                 notifier_->sweep(number(ino), std::move(ranges), after_earlier(std::move(done)));
@@ -146,17 +149,12 @@ ssize_t Session::read_request(int fd, void* into, size_t size, void* /*user*/) {
 
 void Session::serve() {
     const int device = fuse_session_fd(session_);
-    const dev_t ours = device_number(options_.mount_point);
     const bool served = loop_.run_and_wait([&] {
         LFS_ASSERT(fcntl(device, F_SETFL, O_RDWR | O_NONBLOCK) == 0);
         loop_.watch(device, [this] { receive(); });
         unmount_timer_.repeat(kUnmountLook, [this] {
             if (std::exchange(quiet_, true)) let_unmount();
         });
-        if (notifier_) {
-            working_directories_ =
-                std::make_unique<WorkingDirectories>(loop_, *this, ours, options_.mount_point);
-        }
         receive();
     });
     if (!served) return;
@@ -166,7 +164,7 @@ void Session::serve() {
     loop_.run_and_wait([&] {
         loop_.unwatch(device);
         unmount_timer_.stop();
-        working_directories_.reset();
+        if (working_directories_) working_directories_->end();
         if (notifier_) notifier_->end();
     });
 }

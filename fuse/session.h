@@ -113,7 +113,7 @@ private:
     KnownNodes known_nodes_;
     std::unique_ptr<Guard> guard_;
     std::unique_ptr<Notifier> notifier_;
-    std::unique_ptr<WorkingDirectories> working_directories_;  // while it serves with a notifier
+    std::unique_ptr<WorkingDirectories> working_directories_;  // with the notifier
     std::atomic<bool> stopping_{false};
     std::mutex end_mutex_;  // guards ended_
     std::condition_variable end_changed_;

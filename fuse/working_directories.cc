@@ -1,6 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fuse/working_directories.h"
 
+#include <fcntl.h>
+#include <linux/openat2.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+
 #include <utility>
 
 #include "fuse/callers.h"
@@ -9,10 +16,29 @@
 namespace lumeofs::fusefs {
 namespace {
 
-constexpr Nanos kRoundPause = kSecond;
-constexpr Nanos kPausePerProcess = kMillisecond;  // a look at one takes 5 us
+constexpr Nanos kPauseLeast = kSecond;
+constexpr Nanos kPausePerLook = kMillisecond;  // at a process or a name, which takes 5 us
+constexpr Nanos kPausePerPath = 20 * kMillisecond;
 
 bool is_gone(Errc code) { return code == Errc::noent || code == Errc::stale; }
+
+int open_path(int from, const std::string& path, uint64_t resolve) {
+    open_how how = {O_PATH | O_CLOEXEC, 0, resolve | RESOLVE_NO_SYMLINKS};
+    return static_cast<int>(syscall(SYS_openat2, from, path.c_str(), &how, sizeof how));
+}
+
+// Users make these paths, and we may be root: the walk follows no link, and stays in our mount.
+bool walk(const std::string& mount_point, dev_t device, const std::string& path) {
+    const int root = open_path(AT_FDCWD, mount_point, 0);
+    if (root < 0) return false;
+    struct statx its = {};
+    const bool ours = statx(root, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &its) == 0 &&
+                      makedev(its.stx_dev_major, its.stx_dev_minor) == device;
+    const int end = ours ? open_path(root, "." + path, RESOLVE_BENEATH | RESOLVE_NO_XDEV) : -1;
+    close(root);
+    if (end >= 0) close(end);
+    return end >= 0;
+}
 
 }  // namespace
 
@@ -20,65 +46,90 @@ WorkingDirectories::WorkingDirectories(RealLoop& loop,
                                        Session& session,
                                        dev_t device,
                                        std::string mount_point)
-    : session_(session),
+    : loop_(loop),
+      session_(session),
       device_(device),
       mount_point_(std::move(mount_point)),
-      threads_(loop),
-      timer_(loop) {
-    begin_round();
+      threads_(loop) {
+    next_directory();
+}
+
+void WorkingDirectories::end() {
+    running_.reset();
+    loop_.forget_tasks();
+}
+
+template <typename F>
+auto WorkingDirectories::unless_ended(F callback) {
+    return [running = std::weak_ptr(running_), callback](const auto&... arguments) {
+        if (!running.expired()) callback(arguments...);
+    };
 }
 
 void WorkingDirectories::begin_round() {
-    if (!round_.expired() || !std::exchange(used_, false))
-        return timer_.start(kRoundPause, [this] { begin_round(); });
+    if (rounds_due_ == 0) return next_directory();
+    --rounds_due_;
     const auto found = std::make_shared<InUse>();
-    reading_ =
-        threads_.start([found, device = device_] { *found = working_directories(device); },
-                       [this, found] {
-                           const Nanos pause = found->processes * kPausePerProcess;
-                           timer_.start(std::max(kRoundPause, pause), [this] { begin_round(); });
-                           check_names(found->inodes);
-                       });
+    const auto read = [found, device = device_] { *found = working_directories(device); };
+    job_ = threads_.start(read, unless_ended([this, found] {
+        pause_ = found->processes * kPausePerLook;
+        for (uint64_t ino : found->inodes) left_.push_back(InodeId{ino});
+        if (!left_.empty()) mount_is_used();
+        next_directory();
+    }));
 }
 
-void WorkingDirectories::check_names(const std::set<uint64_t>& directories) {
-    used_ = used_ || !directories.empty();
-    std::set<InodeId> named;  // those, and all above them
-    for (uint64_t directory : directories) {
-        InodeId at{directory};
-        while (const auto parent = session_.known_nodes().parent_of(at)) {
-            if (!named.insert(at).second) break;
-            at = *parent;
-        }
+void WorkingDirectories::next_directory() {
+    if (left_.empty()) {
+        checked_.clear();
+        loop_.after(std::max(kPauseLeast, std::exchange(pause_, 0)), [this] { begin_round(); });
+        return;
     }
-    const Round round = std::make_shared<char>();
-    round_ = round;
-    for (InodeId directory : named) check(directory, round);
+    directory_ = left_.back();
+    left_.pop_back();
+    loop_.post([this] { check_name(directory_); });
 }
 
-void WorkingDirectories::check(InodeId directory, const Round& round) {
-    const auto place = session_.known_nodes().place_of(directory);
-    if (!place) return find(directory, round);
-    auto compare = [=, this, alive = std::weak_ptr(alive_)](const Result<client::Attr>& attr) {
-        const bool differs = attr.is_ok() ? attr->ino != directory : is_gone(attr.code());
-        if (differs && !alive.expired()) find(directory, round);
+// Upwards, until a name differs from the kernel's.
+void WorkingDirectories::check_name(InodeId at) {
+    const KnownNodes& known = session_.known_nodes();
+    if (!known.had_place(at) || !checked_.insert(at).second) return next_directory();
+    const auto place = known.place_of(at);
+    if (!place) return find();
+    pause_ += kPausePerLook;
+    const auto compare = [=, this](const Result<client::Attr>& attr) {
+        if (attr.is_ok() ? attr->ino != at : is_gone(attr.code())) return find();
+        loop_.post([=, this] { check_name(place->parent); });
     };
-    session_.vfs().lookup({}, place->parent, place->name, compare);
+    session_.vfs().lookup({}, place->parent, place->name, unless_ended(compare));
 }
 
-void WorkingDirectories::find(InodeId directory, const Round& round) {
-    auto tell = [=, this, alive = std::weak_ptr(alive_)](const Result<std::string>& path) {
-        if (alive.expired()) return;
-        Notifier& notifier = *session_.notifier();
-        if (path.is_ok()) return notifier.walk(mount_point_ + *path, [round] {});
-        if (!is_gone(path.code())) return;
-        const auto old = session_.known_nodes().place_of(directory);
-        session_.known_nodes().has_no_name(directory);
-        if (old)
-            notifier.forget(
-                session_.number(old->parent), old->name, [] { return true; }, [] {});
+void WorkingDirectories::find() {
+    pause_ += kPausePerPath;
+    const auto tell = [this](const Result<std::string>& path) {
+        if (path.is_ok()) return lead_kernel_to(*path);
+        KnownNodes& known = session_.known_nodes();
+        const auto old = known.place_of(directory_);
+        if (old && is_gone(path.code())) {
+            known.left(*old);
+            session_.notifier()->forget(session_.number(old->parent), old->name, [] { return true; }, [] {});
+        }
+        // One that was only moved out of this mount may come back.
+        if (path.code() == Errc::noent) known.has_no_name(directory_);
+        next_directory();
     };
-    session_.vfs().path_of(directory, tell);
+    session_.vfs().path_of(directory_, unless_ended(tell));
+}
+
+// The kernel gives a move up when a lock is taken. The next round then tries again.
+void WorkingDirectories::lead_kernel_to(const std::string& path) {
+    const auto reached = std::make_shared<bool>();
+    const auto work = [=, this] { *reached = walk(mount_point_, device_, path); };
+    job_ = threads_.start(work, unless_ended([this, reached] {
+        const auto place = session_.known_nodes().place_of(directory_);
+        if (place && !*reached) session_.known_nodes().left(*place);
+        next_directory();
+    }));
 }
 
 }  // namespace lumeofs::fusefs

@@ -2,17 +2,21 @@
 // WorkingDirectories: keeps getcwd(2) true when another mount renames or removes a directory.
 //
 // The kernel answers getcwd from the names that it has, and asks nobody. It moves a directory when
-// it finds it under another name. So once a second the names above each working directory are
+// it finds it under another name. So in each round the names above each working directory are
 // looked up, mostly in the name cache. The kernel is led along the new path of one that has moved,
-// and told to forget one that is gone. A mount that nobody uses does none of this.
-// single-thread: the loop; /proc is read beside it.
+// and told to forget one that is gone. A mount that nobody uses has no rounds.
+//
+// A round does one thing at a time, and each makes the pause after it longer. So no user can make
+// the mount or the leader busy by standing somewhere.
+// single-thread: the loop, but for the destructor. /proc is read and paths are walked beside it.
 #pragma once
 
 #include <memory>
 #include <set>
 #include <string>
+#include <vector>
 
-#include "client/vfs.h"
+#include "common/env/own_loop.h"
 #include "common/env/side_threads.h"
 #include "fuse/known_nodes.h"
 
@@ -22,28 +26,38 @@ class Session;
 
 class WorkingDirectories {
 public:
+    // The destructor requires: end() was called, and the kernel waits for no answer any more.
     WorkingDirectories(RealLoop& loop, Session& session, dev_t device, std::string mount_point);
 
     // The kernel has asked something: a program may have come in.
-    void mount_is_used() { used_ = true; }
+    void mount_is_used() { rounds_due_ = kRoundsAfterUse; }
+    void end();
 
 private:
-    using Round = std::shared_ptr<char>;  // lives until its last answer has come
+    static constexpr int kRoundsAfterUse = 2;  // a program may come in by the kernel's cache
 
     void begin_round();
-    void check_names(const std::set<uint64_t>& directories);
-    void check(InodeId directory, const Round& round);
-    void find(InodeId directory, const Round& round);
+    void next_directory();
+    void check_name(InodeId at);
+    void find();
+    void lead_kernel_to(const std::string& path);
+    template <typename F>
+    auto unless_ended(F callback);
 
+    OwnLoop loop_;
     Session& session_;
     const dev_t device_;
     const std::string mount_point_;
-    bool used_ = false;
-    std::weak_ptr<char> round_;
-    const std::shared_ptr<char> alive_ = std::make_shared<char>();
+    int rounds_due_ = 0;
+    std::shared_ptr<char> running_ = std::make_shared<char>();
     SideThreads threads_;
-    std::unique_ptr<SideJob> reading_;
-    Timer timer_;
+    std::unique_ptr<SideJob> job_;
+
+    // The round
+    std::vector<InodeId> left_;
+    InodeId directory_;          // the working directory whose turn it is
+    std::set<InodeId> checked_;  // their names
+    Nanos pause_ = 0;            // after it
 };
 
 }  // namespace lumeofs::fusefs

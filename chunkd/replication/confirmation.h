@@ -35,7 +35,8 @@ public:
 
     // Asks another member whether its copy ends as ours does.
     void ask(Nanos now);
-    // Metad has answered. True if it was only asked whether we are a member: the others are next.
+    // Metad has answered. True if it was only asked whether we are a member. The others are asked
+    // then, as ever: they know of writes that no commit has named yet.
     bool ask_if_held_back();
     // Another member asks us.
     void answer(const Configuration& config, const PeerAnswer<wire::CompareReplyT>& answer) const;

@@ -60,6 +60,7 @@ void Driver::start(Incarnation incarnation, uint32_t min_write_replicas, ChunkId
     last_chunk_ = last_chunk;
     disk_lost_ = false;
     reported_to_ = {};
+    behind_.clear();
     incarnation_ = incarnation;
     min_write_replicas_ = min_write_replicas;
     started_ = true;
@@ -392,6 +393,11 @@ void Driver::adopt(const wire::ChunkGrantT& grant, bool from_metad, StatusDone d
         return;
     }
     (*one)->adopt(*config, from_metad, std::move(done));
+    if ((*one)->config().epoch < config->epoch) {
+        behind_.insert(ChunkId{grant.chunk});
+    } else {
+        behind_.erase(ChunkId{grant.chunk});
+    }
 }
 
 void Driver::fill_joiner(const wire::ChunkGrantT& grant, NodeId joiner, StatusDone done) {

@@ -95,7 +95,7 @@ void HoldingsReport::send(wire::NodeOpUnion op,
                 [this, answered = std::move(answered), turn = std::weak_ptr<char>(turn_)](
                     const Result<wire::ConfigReplyT>& reply) {
                     if (turn.expired()) return;  // it was begun anew
-                    if (reply.is_ok()) return answered(*reply);
+                    if (reply.is_ok() && reply->errc == 0) return answered(*reply);
                     timer_.start(kPause, [this] { next(); });
                 });
 }

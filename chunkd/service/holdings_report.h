@@ -24,7 +24,7 @@ public:
     struct Needs {
         std::function<void(wire::NodeOpUnion, Nanos, Answer)> call;  // metad, for so long
         std::function<void(const wire::ChunkGrantT&)> adopt;
-        std::function<void(ChunkId)> answered_to;  // ids were told up to there, and adopt is done
+        std::function<void(ChunkId)> answered_to;  // ids were told up to there; after adopt
     };
     HoldingsReport(Loop& loop, const store::ChunkStore& store, NodeId self, Needs needs)
         : loop_(loop), store_(store), self_(self), needs_(std::move(needs)), timer_(loop) {}

@@ -126,12 +126,15 @@ void rename_entry(fuse_req_t req,
                                 to.parent,
                                 new_name,
                                 flags,
-                                [r, from, to](const Status& status) {
-                                    // The kernel moves what it has by itself.
-                                    r->session().known_nodes().left(from);
-                                    r->session().known_nodes().left(to);
-                                    r->error(status);
-                                });
+                                [=, &known = s.known_nodes()](const Status& status) {
+    if (status.is_ok()) known.renamed(from, to, (flags & RENAME_EXCHANGE) != 0);
+    // After these the kernel drops both names.
+    if (status.code() == Errc::noent || status.code() == Errc::intr) {
+        known.left(from);
+        known.left(to);
+    }
+    r->error(status);
+});
              });
 }
 

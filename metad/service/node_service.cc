@@ -45,10 +45,6 @@ wire::ApplyNodeT command_of(const wire::RegisterT& op) {
     return command;
 }
 
-bool is_out(NodeId node, const ChunkRow& row) {
-    return row.joiner != node && std::ranges::find(row.members, node) == row.members.end();
-}
-
 }  // namespace
 
 Bytes NodeService::error_for(const wire::NodeRequestT& request,
@@ -448,10 +444,15 @@ wire::ConfigReplyT NodeService::chunk_report(const wire::ChunkReportT& op) {
         if (!row) {
             reply.unknown.push_back(held->chunk);
             unknown.emplace_back(ChunkId{held->chunk}, Epoch{held->epoch});
-        } else if (row->epoch.value > held->epoch &&
-                   (configs_.in_force(*row) || is_out(NodeId{op.node}, *row))) {
+        } else if (row->epoch.value <= held->epoch) {
+            continue;
+        } else if (configs_.in_force(*row)) {
             reply.grants.push_back(
                 std::make_unique<wire::ChunkGrantT>(StateMachine::to_grant(*row)));
+        } else if (std::ranges::count(row->members, NodeId{op.node}) == 0) {
+            // It may take itself for a member, and must not hear of this configuration yet [3].
+            reply.errc = static_cast<uint16_t>(Errc::busy);
+            return reply;
         }
     }
     configs_.condemn_deleted(NodeId{op.node}, unknown);
