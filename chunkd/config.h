@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The configuration of lumeofs-chunkd: the keys of the contract, read strictly.
+// ChunkdConfig is large on purpose: it has a field for each key, and no behaviour.
 // Plain value; thread-compatible.
 #pragma once
 

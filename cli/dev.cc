@@ -182,7 +182,7 @@ Status wait_until_online(const Place& place) {
 
 Status write_files(const Place& place) {
     LFS_TRY(make_directories(place.dir));
-    // What a failed start has left does not count.
+    // The remains of a failed start do not count.
     const bool fresh = load_shape(place.dir).code() == Errc::noent;
     for (const DevDaemon& daemon : daemons_of(place.dir, place.shape)) {
         LFS_TRY(make_directories(daemon.data_dir));

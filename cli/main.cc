@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// lumeofs: the command line. What it can do is the table in commands.cc.
+// lumeofs: the command line. Its commands are the table in commands.cc.
 #include <cstdio>
 #include <string>
 #include <vector>

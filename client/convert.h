@@ -11,7 +11,7 @@ namespace lumeofs::client {
 Attr to_attr(const wire::AttrT& wire);
 wire::SetAttrT to_wire(InodeId ino, const SetAttrs& attrs);
 
-// What an operation wants of its answer, or why there is none.
+// The part of an answer that an operation wants, or why there is none.
 Result<Attr> attr_of(const MetaAnswer& answer);
 Result<Bytes> data_of(const MetaAnswer& answer);
 

@@ -134,7 +134,7 @@ void Flusher::piece_done(const InodePtr& inode,
         if (status.is_ok()) {
             held->written_end = std::max(held->written_end, piece.end());
         } else if (moves) {
-            // What was there before must not be lost with it.
+            // The inline bytes from before must not be lost with it.
             held->moving.refused |= piece.offset < held->moving.size;
         } else if (piece.end() > held->attr.size) {
             held->tail_failed = true;
@@ -369,7 +369,7 @@ void Flusher::on_committed(const InodePtr& inode, const Commit& commit, const Me
         if (answer.reply.attr) inode->learn(*answer.reply.attr);
     } else {
         record_error(*inode, answer.status);
-        // What was there before must not be lost with it.
+        // The inline bytes from before must not be lost with it.
         if (refused && commit.said.moved_out && held.is_inline) held.moving.refused = true;
         if (!refused) held.grower = false;
         // Our inline bytes are out of date: they are asked for anew.
@@ -382,7 +382,7 @@ void Flusher::on_committed(const InodePtr& inode, const Commit& commit, const Me
     pump(inode);
 }
 
-// What the leader knows differs from what the commit took for granted.
+// The leader's state differs from what the commit took for granted.
 void Flusher::commit_again(const InodePtr& inode, const Commit& commit, const MetaAnswer& answer) {
     Held& held = *inode->held;
     const bool was_inline = held.is_inline;

@@ -28,7 +28,7 @@ struct Layout {
     bool complete = false;     // all are known
 
     bool knows(uint32_t first, uint32_t last) const;
-    // What was granted to us; a newer configuration that a chunkd has told stays.
+    // Our grants; a newer configuration that a chunkd has told stays.
     void adopt(const Grants& grants);
     // The answer to a question about [first, first + count): it may be older than what is known.
     void learn(uint32_t first, uint32_t count, const Grants& grants);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Inode: one regular file (or other inode) that is open here. What dies together is one part of it:
+// Inode: one regular file (or other inode) that is open here. Each of its parts has one lifetime:
 //   Opens      as long as the leader, or a program here, has it open
 //   Held       as long as the lease: what is known of the file
 //   Unwritten  until the cluster has our changes
@@ -115,8 +115,8 @@ struct Inode {
     uint64_t last_change() const { return unwritten.buffer.last_write(); }
     // Only a commit ends it.
     bool unsaved() const { return dirty() || unwritten.committing || (held && held->grower); }
-    // Its lease is about to change, or an operation counts on it: nobody else may touch it. What
-    // makes it busy ends in Leases::advance().
+    // Its lease is about to change, or an operation counts on it: nobody else may touch it. All
+    // work that makes it busy ends in Leases::advance().
     bool busy() const { return lease.busy() || exclusive || unwritten.committing; }
     bool idle() const {
         return !opens.wanted() && !opens.asking && !lease.held() && !busy() && waiters.empty();
@@ -132,7 +132,7 @@ struct Inode {
     void adopt_grant(const wire::MetaReplyT& reply, bool transient);
     // From here on nothing that was known under the lease counts [8].
     void end_lease();
-    // What is being fetched, or was, is of the file before a cut.
+    // Bytes that are being fetched, or were, are of the file before a cut.
     void void_data();
     // Takes the committed state over, unless we know a later one. Our changes stay on top.
     void learn(const wire::AttrT& attr);

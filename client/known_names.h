@@ -3,8 +3,9 @@
 // leader that they depend on.
 //
 // Answers that may be kept go into the cache (name_cache.h); each change of ours goes past it, as
-// nothing may be said of what it touches until it is answered. What is known may be lent to the
-// kernel for a moment (lent.h), and a read lease is given back only when that time is over.
+// nothing may be said of what it touches until it is answered. A known name or attribute may be
+// lent to the kernel for a moment (lent.h), and a read lease is given back only when that time is
+// over.
 // single-thread: the loop.
 #pragma once
 

@@ -22,7 +22,7 @@
 
 namespace lumeofs::client {
 
-// What else decides about the next step.
+// The other facts that decide about the next step.
 struct LeaseFacts {
     bool lost = false;       // its session has ended
     bool exclusive = false;  // an operation has the file to itself
@@ -61,7 +61,7 @@ public:
     LeaseStep next(const LeaseFacts& facts) const {
         if (facts.lost) return LeaseStep::fail;
         if (releasing()) return LeaseStep::wait;
-        // What has the file to itself may wait for a flush, which needs the lease.
+        // An operation that has the file to itself may wait for a flush, which needs the lease.
         if (facts.exclusive) return forgotten_ ? LeaseStep::take : LeaseStep::wait;
         if (winding() && !facts.unsaved) return LeaseStep::give_back;
         if (forgotten_) return LeaseStep::take;

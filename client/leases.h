@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Leases: takes the leases of inodes, obeys recalls, gives back. What is done when is decided by
-// the states of the lease (lease.h): advance() is called whenever something has changed, and does
-// what can be done now. When nobody needs an inode any more it says so (on_idle).
+// Leases: takes the leases of inodes, obeys recalls, gives back. The order of work follows from the
+// states of the lease (lease.h): advance() is called whenever something has changed, and does what
+// can be done now. When nobody needs an inode any more it says so (on_idle).
 // single-thread: the loop.
 #pragma once
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Locks: those of the programs on this mount. metad/service/lock_service.h tells the protocol.
 //
-// Under the lock lease of a file all is decided here, without a message. Whoever has to wait ends
-// the lease, so that the leader sees every circle. Without it each change is declared, one
+// Under the lock lease of a file all is decided here, without a message. A program that has to wait
+// ends the lease, so that the leader sees every circle. Without it each change is declared, one
 // declaration of a file at a time. Less counts here at once, and more when the leader has said yes.
 //
 // A lock goes with the handle that it was taken through, not only with its owner: the kernel says

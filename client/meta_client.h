@@ -140,7 +140,7 @@ public:
 private:
     enum class Phase { stopped, searching, ready };
     enum class Kind { mutation, query, session };
-    // What ends with a session.
+    // The state that ends with a session.
     struct Session {
         uint64_t number = 0;          // 0 = none
         uint64_t writer = 0;          // its name at the chunkds

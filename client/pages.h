@@ -62,7 +62,7 @@ public:
     // A handle was opened. `go` is told whether pages from before may stay.
     void opened(const InodePtr& inode, bool still_right, const std::function<void(bool)>& go);
 
-    // What programs have stored so far comes here as writes.
+    // The stores of programs so far come here as writes.
     void collect_stores(InodeId ino, const Task& done);
     // Before a write lock ends. Other mounts that have the file open count on its stores as on
     // shared memory, also if this one dies.

@@ -36,7 +36,7 @@ auto once(F call) {
     };
 }
 
-// What becomes of an operation: shared by whoever waits for it and those who carry it out.
+// The fate of an operation: shared by whoever waits for it and those who carry it out.
 struct Fate {
     bool gone = false;   // nobody waits any more: what was not begun by then must not be
     bool begun = false;  // a change was sent, or taken over: it may happen, whatever comes
@@ -178,7 +178,7 @@ enum class Seek : uint8_t { data, hole };
 // fcntl(F_SETFL) has left it since. Pages of a mapping are written back to where they
 // belong, also through a file that appends.
 enum class Append : uint8_t { as_opened, no, yes };
-// What is durable before a write is answered: O_DSYNC, O_SYNC.
+// The part that is durable before a write is answered: O_DSYNC, O_SYNC.
 enum class Sync : uint8_t { none, data, all };
 // A program writes past the kernel's pages or through them; or the kernel writes a page back.
 enum class Way : uint8_t { past_pages, through_pages, of_page };

@@ -143,7 +143,8 @@ bool writes_and_keeps_set_id(pid_t pid) {
                                SYS_pwritev,
                                SYS_pwritev2,
                                SYS_sendfile,
-                               SYS_splice, SYS_io_submit,
+                               SYS_splice,
+                               SYS_io_submit,
                                SYS_copy_file_range};
     std::ifstream status = about(pid, "status");
     for (std::string line; std::getline(status, line);) {

@@ -22,7 +22,8 @@ bool belongs_to(pid_t pid, pid_t process);
 bool has_open(pid_t pid, dev_t device, uint64_t ino);
 // Does it wait in F_SETLKW? FUSE does not tell that from F_OFD_SETLKW. False if it cannot be known.
 bool waits_as_process(pid_t pid);
-// Does it wait in a call that changes the data of a file, and has it CAP_FSETID? False if it cannot be known.
+// Does it wait in a call that changes the data of a file, and has it CAP_FSETID? False if it cannot
+// be known.
 bool writes_and_keeps_set_id(pid_t pid);
 bool has_group(pid_t pid, gid_t group);  // among its supplementary ones
 

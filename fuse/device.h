@@ -26,8 +26,9 @@ private:
     bool maps_direct_ = false;
 };
 
-// What libfuse does not pass on of a request. Two that it does not know are turned into their older
-// kin, whose arguments begin alike: TMPFILE (Linux 6.1) into CREATE, and STATX (6.6) into GETATTR.
+// The parts of a request that libfuse does not pass on. Two that it does not know are turned into
+// their older kin, whose arguments begin alike: TMPFILE (Linux 6.1) into CREATE, and STATX (6.6)
+// into GETATTR.
 struct RawFacts {
     bool clear_suid = false;  // SETATTR; a write clears them by its uid
     bool statx = false;

@@ -67,7 +67,8 @@ bool is_mounted(const MountOptions& options) {
     if (table == nullptr) return false;
     while (const mntent* line = getmntent(table)) {
         if (line->mnt_dir != options.mount_point) continue;
-        on_top = line->mnt_fsname == options.source && std::strcmp(line->mnt_type, kType) == 0 && (hasmntopt(line, "ro") != nullptr) == ((options.mount_flags & MS_RDONLY) != 0);
+        on_top = line->mnt_fsname == options.source && std::strcmp(line->mnt_type, kType) == 0 &&
+                 (hasmntopt(line, "ro") != nullptr) == ((options.mount_flags & MS_RDONLY) != 0);
     }
     endmntent(table);
     struct statvfs answer;

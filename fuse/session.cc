@@ -118,7 +118,8 @@ void Session::start_notifier() {
     }
     notifier_ = std::make_unique<Notifier>(loop_, session_);
     loop_.run_and_wait([&] {
-        working_directories_ = std::make_unique<WorkingDirectories>(loop_, *this, device, options_.mount_point);
+        working_directories_ =
+            std::make_unique<WorkingDirectories>(loop_, *this, device, options_.mount_point);
         vfs_.set_kernel(
             [this](InodeId ino, auto ranges, auto done) {
                 notifier_->sweep(number(ino), std::move(ranges), after_earlier(std::move(done)));
@@ -263,7 +264,7 @@ void Session::check_inside(const RequestPtr& request, Nodes nodes, Task then) {
     if (nodes[0] == 0) return then();
     vfs_.check_inside(request->caller(), inode(nodes[0]), [=, this](const Status& status) {
         if (!status.is_ok()) return request->error(status);
-        // The kernel tells of a signal once. What follows must hear of it too.
+        // The kernel tells of a signal once. The next step must hear of it too.
         const bool signalled = fuse_req_interrupted(request->raw()) != 0;
         check_inside(request, {nodes[1]}, then);
         if (signalled) vfs_.interrupt(request->caller().op);

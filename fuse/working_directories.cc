@@ -72,11 +72,11 @@ void WorkingDirectories::begin_round() {
     const auto found = std::make_shared<InUse>();
     const auto read = [found, device = device_] { *found = working_directories(device); };
     job_ = threads_.start(read, unless_ended([this, found] {
-        pause_ = found->processes * kPausePerLook;
-        for (uint64_t ino : found->inodes) left_.push_back(InodeId{ino});
-        if (!left_.empty()) mount_is_used();
-        next_directory();
-    }));
+                              pause_ = found->processes * kPausePerLook;
+                              for (uint64_t ino : found->inodes) left_.push_back(InodeId{ino});
+                              if (!left_.empty()) mount_is_used();
+                              next_directory();
+                          }));
 }
 
 void WorkingDirectories::next_directory() {
@@ -112,7 +112,8 @@ void WorkingDirectories::find() {
         const auto old = known.place_of(directory_);
         if (old && is_gone(path.code())) {
             known.left(*old);
-            session_.notifier()->forget(session_.number(old->parent), old->name, [] { return true; }, [] {});
+            session_.notifier()->forget(
+                session_.number(old->parent), old->name, [] { return true; }, [] {});
         }
         // One that was only moved out of this mount may come back.
         if (path.code() == Errc::noent) known.has_no_name(directory_);
@@ -126,10 +127,10 @@ void WorkingDirectories::lead_kernel_to(const std::string& path) {
     const auto reached = std::make_shared<bool>();
     const auto work = [=, this] { *reached = walk(mount_point_, device_, path); };
     job_ = threads_.start(work, unless_ended([this, reached] {
-        const auto place = session_.known_nodes().place_of(directory_);
-        if (place && !*reached) session_.known_nodes().left(*place);
-        next_directory();
-    }));
+                              const auto place = session_.known_nodes().place_of(directory_);
+                              if (place && !*reached) session_.known_nodes().left(*place);
+                              next_directory();
+                          }));
 }
 
 }  // namespace lumeofs::fusefs

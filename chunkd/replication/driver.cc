@@ -40,7 +40,7 @@ Driver::Driver(Loop& loop, store::ChunkStore& store, Outside& outside, DriverOpt
 
 Driver::~Driver() { stop(); }
 
-// What an earlier start has asked for is not answered any more.
+// Questions of an earlier start are not answered any more.
 void Driver::open_outbox() {
     Outbox::Events on;
     on.on_configs = [this](const wire::ConfigReplyT& reply) { adopt_all(reply); };
@@ -437,7 +437,7 @@ void Driver::disk_failed() {
 }
 
 // A copy that was written off while we were away goes by the epoch that it had then, although we
-// have heard of later ones. Who was given a copy again since, keeps it: the order is late.
+// have heard of later ones. A node that was given a copy again since keeps it: the order is late.
 void Driver::remove_chunk(ChunkId chunk, Epoch epoch, StatusDone done) {
     table_.note_removed(chunk, epoch);
     if (!store_.has(chunk)) {

@@ -100,7 +100,9 @@ public:
     void note_lost(ChunkId chunk, bool lost) override;
     bool in_reach(NodeId node) const override;
     bool is_new(ChunkId chunk) const override { return !disk_lost_ && chunk > last_chunk_; }
-    bool is_reported(ChunkId chunk) const override { return chunk <= reported_to_ && !behind_.contains(chunk); }
+    bool is_reported(ChunkId chunk) const override {
+        return chunk <= reported_to_ && !behind_.contains(chunk);
+    }
     Outbox& outbox() override { return *outbox_; }
     void repair(ChunkId chunk, const std::vector<uint32_t>& blocks, StatusDone done) override;
 
@@ -126,11 +128,11 @@ private:
     bool started_ = false;
     ReplicationStats stats_;
     uint64_t last_number_ = 0;
-    ChunkId last_chunk_;      // when this start was registered
-    bool disk_lost_ = false;  // since then
-    ChunkId reported_to_;     // by this start
+    ChunkId last_chunk_;        // when this start was registered
+    bool disk_lost_ = false;    // since then
+    ChunkId reported_to_;       // by this start
     std::set<ChunkId> behind_;  // their disk has not taken a configuration of metad
-    std::set<ChunkId> lost_;  // we are the primary, and nobody has all that was written
+    std::set<ChunkId> lost_;    // we are the primary, and nobody has all that was written
     std::set<SessionId> fenced_;
     std::map<NodeId, Incarnation> seen_;  // newest start of other chunkds
     std::set<NodeId> linked_;             // their links are up

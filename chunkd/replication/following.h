@@ -3,7 +3,7 @@
 // chunk's primary.
 //
 // I8: everything is refused that is not from the newest primaryship that we know of, and nothing is
-// applied out of the chain. What is known of that primaryship is one value: a newer one begins with
+// applied out of the chain. Our knowledge of that primaryship is one value: a newer one begins with
 // an empty one, so that no filling goes on under another primary than the one that began it.
 // I9: an answer that a write is here, or a list of those in doubt, leaves when the disk has it.
 // single-thread: the chunkd loop.

@@ -8,7 +8,7 @@
 // decision with the commits, not an answer that is out of date when it arrives.) In the second case
 // nobody gets old bytes, or zeros, for newer ones: it is an error until a node comes back that has
 // all of it, member or not.
-// What was found lasts from primaryship to primaryship, until one serves or another node leads.
+// The findings last from primaryship to primaryship, until one serves or another node leads.
 // single-thread: the chunkd loop. Part of a Primaryship.
 #pragma once
 

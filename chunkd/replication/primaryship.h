@@ -150,7 +150,7 @@ private:
     std::vector<StatusDone> checks_;      // orders of metad that wait for the answers of all
 };
 
-// What the answer to a write or a copy says; `reply` is empty if it cannot be read.
+// The code of the answer to a write or a copy; `reply` is empty if it cannot be read.
 Errc open_reply(const RpcReply& rpc, wire::ReplicaReplyT* reply);
 
 }  // namespace lumeofs::replication

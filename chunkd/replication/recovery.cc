@@ -33,7 +33,7 @@ void Recovery::begin() {
 void Recovery::tick(Nanos now) {
     for (OtherCopy& one : lead_.others()) {
         if (one.gathered || one.asking || now < one.retry_at || lead_.is_joining()) continue;
-        // Who is gone is asked when there is a link again: peer_up().
+        // A member that is gone is asked when there is a link again: peer_up().
         const bool gone = one.trouble == OtherCopy::Trouble::down;
         if (!gone || host_.outside().node_up(one.node)) ask(one);
     }

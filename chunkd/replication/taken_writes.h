@@ -40,7 +40,7 @@ private:
     std::set<std::pair<SessionId, uint64_t>> written_;
 };
 
-// What a serving primary has taken.
+// The writes that a serving primary has taken.
 class TakenWrites {
 public:
     void clear() { sessions_.clear(); }

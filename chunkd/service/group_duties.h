@@ -51,7 +51,7 @@ public:
     bool on_beat(const wire::HeartbeatReplyT& reply);
     void on_beat_lost();
     void on_write_decided() { acknowledge_fence(); }
-    // What is carried out is not told any more.
+    // Orders that are carried out are not told any more.
     void stop() { alive_.reset(); }
 
     uint64_t term() const { return term_; }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // BadBlocks: the quarantine list of one disk: blocks that did not verify and were not written
-// since. Whoever meets one notes it; the store's owner is told, and has it repaired.
+// since. A reader or writer that meets one notes it; the store's owner is told, and has it
+// repaired.
 // single-thread: the chunkd loop.
 #pragma once
 

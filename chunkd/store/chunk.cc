@@ -181,7 +181,7 @@ void Chunk::note_session(SessionId session, uint64_t write_no, uint64_t lowest) 
         auto at = std::lower_bound(writes.done.begin(), writes.done.end(), write_no);
         if (at == writes.done.end() || *at != write_no) writes.done.insert(at, write_no);
     }
-    // What is forgotten counts as answered: carried out again it would replace newer bytes [10].
+    // A forgotten write counts as answered: carried out again it would replace newer bytes [10].
     if (writes.done.size() > kMaxWritesPerSession) {
         writes.lowest_outstanding = std::max(writes.lowest_outstanding, writes.done.front() + 1);
     }

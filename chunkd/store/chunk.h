@@ -82,7 +82,7 @@ private:
     std::vector<uint32_t> units_;
 };
 
-// What the index says of a chunk in its directory.
+// A chunk's entry in the directory of the index.
 struct Summary {
     Epoch epoch;
     WriteName applied;

@@ -33,6 +33,7 @@ namespace lumeofs::store {
 
 class Disk;
 
+// StoreOptions is large on purpose: one flat list of all that can be set, without behaviour.
 struct StoreOptions {
     std::vector<std::string> dirs;  // absolute; each is one disk
     uint64_t cluster_id_high = 0;

@@ -183,7 +183,7 @@ std::vector<ChunkKey> ChunkTable::removed_before(Nanos before, Nanos now, uint32
     return out;
 }
 
-// What does not verify costs the space that it named, until the disk is made anew.
+// An entry that does not verify costs the space that it named, until the disk is made anew.
 Result<std::vector<uint32_t>> ChunkTable::purge(const ChunkKey& key) {
     std::vector<uint32_t> units;
     Gone gone{key, {find(key)->meta_at}};

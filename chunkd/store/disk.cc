@@ -312,7 +312,7 @@ Result<std::vector<uint64_t>> Disk::block_checksums(ChunkId id, uint32_t first, 
     LFS_TRY(chunks_.load_pages(*chunk, first, first + count));
     std::vector<uint64_t> sums = chunk->newest_sums(first, count);
     if (chunks_.doubt(id) != Doubt::all) return sums;
-    // What is there may be of another time than the table. Holes need no reading.
+    // The bytes on disk may be of another time than the table. Holes need no reading.
     std::vector<uint32_t> bad;
     for (auto run = sums.begin();;) {
         run = std::find_if_not(run, sums.end(), is_hole_sum);

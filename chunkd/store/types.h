@@ -173,7 +173,7 @@ struct DiskInfo {
     uint64_t log = 0;    // number of the newest batch that was synced; 0 if it is not ok
 };
 
-// What a disk has done in one direction. The time of writes is that of a batch with its sync.
+// The work of a disk in one direction. The time of writes is that of a batch with its sync.
 struct DiskIo {
     void count(uint64_t more, Nanos now) {
         bytes += more;

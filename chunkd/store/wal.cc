@@ -120,9 +120,9 @@ Status Wal::make_ready(uint64_t free, uint64_t all) {
     return ok_status();
 }
 
-// Reads while batches are searched for. What cannot be read holds none: most of the log is old, and
-// if a batch that counts was there the witnesses tell. But a disk that reads hardly anything has
-// not lost its log.
+// Reads while batches are searched for. A sector that cannot be read holds none: most of the log is
+// old, and if a batch that counts was there the witnesses tell. But a disk that reads hardly
+// anything has not lost its log.
 Result<size_t> Wal::search(WalPlace place, MutableView into) {
     auto got = read_twice(*slots_[place.slot].file, place.offset, into);
     if (got.is_ok()) return got;

@@ -133,7 +133,7 @@ Json judge_group(const std::vector<ApiAnswer>& metads) {
                   "start the metad at " + own["address"].text() + ", or see why it is silent"},
                  {"command", "ssh " + host_of(own["address"].text()) + " pgrep -a lumeofs"}});
         } else if (!own["trouble"].is_null()) {
-            // Who has the data knows what comes first.
+            // A metad that has the data knows what comes first.
             next.insert(has_log ? next.begin() : next.end(),
                         Json{{"text", own["node_id"].text() + ": " + own["trouble"].text()},
                              {"command", Json()}});

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Attributes: getattr, setattr and statfs. What the leader answers is shown
+// Attributes: getattr, setattr and statfs. The leader's answer is shown
 // with our own unwritten changes laid over it.
 // single-thread: the loop.
 #pragma once

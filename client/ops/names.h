@@ -33,7 +33,7 @@ public:
     // Empty if it is too long, or the inode is a file without a name.
     void path_of(const Caller& caller, InodeId ino, Done<std::string> done);
 
-    // What lookup() would say without asking the leader; nullopt: not known, or not there.
+    // The answer of lookup(), without asking the leader; nullopt: not known, or not there.
     std::optional<Attr> known(const Caller& caller, InodeId parent, const std::string& name);
     void lookup(const Caller& caller, InodeId parent, const std::string& name, Done<Attr> done);
     void lookup_dots(const Caller& caller, InodeId ino, bool parent, Done<Attr> done);

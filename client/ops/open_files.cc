@@ -244,7 +244,7 @@ void OpenFiles::close_if_unused(const InodePtr& inode) {
     if (!inode->opens.wanted() && !inode->lost) close(inode, lingers_);
 }
 
-// What is dirty is written back, the lease ends, the leader forgets the open.
+// Changes are written back, the lease ends, the leader forgets the open.
 void OpenFiles::close(const InodePtr& inode, bool may_linger) {
     if (inode->lease.writes() && (inode->dirty() || inode->held->grower)) {
         return leases_.wind_down(inode);

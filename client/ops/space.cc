@@ -51,7 +51,7 @@ void Space::fallocate(
     hole || range.length <= kChunkSize ? begin_step(job) : check_room(job);
 }
 
-// What cannot fit does not fill the cluster first.
+// A reservation that cannot fit does not fill the cluster first.
 void Space::check_room(const JobPtr& job) {
     attributes_.statfs(job->caller, kRootInode, [=, this](const Result<StatFs>& room) {
         const bool known = room && room->total_bytes > 0;
@@ -160,7 +160,7 @@ void Space::punch_whole(const JobPtr& job) {
     names_.write_back(op, [=, this](const MetaAnswer& answer) {
         if (answer.reply.attr) job->inode->learn(*answer.reply.attr);
         if (answer.status.is_ok() && !job->inode->lost) {
-            // What is not noted as a hole here is asked for when it matters.
+            // A range that is not noted as a hole here is asked for when it matters.
             auto& chunks = job->held().layout.chunks;
             chunks.erase(chunks.lower_bound(op.first), chunks.lower_bound(op.first + op.count));
         }

@@ -5,7 +5,7 @@
 //
 // It goes in *steps* of one chunk, or of one run of chunks that go as a whole. A step has the file
 // to itself, with nothing dirty, and ends with a commit. Others have their turn between the steps.
-// What is reserved before the room ends stays so, as on ext4.
+// Space that is reserved before the room ends stays so, as on ext4.
 //
 // At the chunkds a reservation is a write of zeros that takes space. It sets its blocks outright,
 // and is settled and copied as any write is [60 reserved on some members]. So the holes of a range

@@ -46,7 +46,7 @@ void Xattrs::get(const Caller& caller, InodeId ino, const std::string& name, Don
             if (kept_.size() >= kAclsKept) kept_.clear();
             if (flag != 0 && !capability && answer.reply.attr)
                 kept_[{ino, flag}] = {answer.reply.attr->version, answer.reply.data};
-            // Whoever stands in a directory that is gone has no ACL to pass.
+            // A program that stands in a directory that is gone has no ACL to pass.
             if (flag != 0 && answer.status.code() == Errc::noent) return done(Errc::nodata);
             done(data_of(answer));
         });

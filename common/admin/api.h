@@ -67,7 +67,7 @@ inline double as_ms(Nanos time) { return static_cast<double>(time / kMicrosecond
 double as_mbps(double bytes_per_second);
 double percent(uint64_t part, uint64_t all);
 
-// Work that takes time. Whatever pauses says why.
+// Work that takes time. Paused work says why.
 struct Progress {
     std::string_view kind;
     std::string_view state = "idle";  // running, paused, stuck, done

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a program has counted, as answers: the times of its requests, and its metrics.
 //
-// A daemon only copies its numbers. Who asked makes Prometheus' text of them (common/prometheus).
+// A daemon only copies its numbers. The asker makes Prometheus' text of them (common/prometheus).
 // Labels never name a client, a chunk or a path of the file system: they would have no bound.
 // single-thread: the loop.
 #pragma once

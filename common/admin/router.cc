@@ -11,7 +11,7 @@
 namespace lumeofs {
 namespace {
 
-// What stands for the *, or "" if the pattern has none.
+// The word that stands for the *, or "" if the pattern has none.
 std::optional<std::string_view> match(std::string_view pattern, std::string_view path) {
     const size_t star = pattern.find('*');
     if (star == std::string_view::npos) {

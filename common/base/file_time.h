@@ -32,7 +32,7 @@ public:
 
     constexpr uint64_t bits() const { return bits_; }
     constexpr int64_t seconds() const { return static_cast<int64_t>(bits_ >> kNanosBits) + kFirst; }
-    // What a peer sends may be no time at all.
+    // A peer's value may be no time at all.
     constexpr uint32_t nanoseconds() const {
         return static_cast<uint32_t>(
             std::min<uint64_t>(bits_ & ((uint64_t{1} << kNanosBits) - 1), kSecond - 1));

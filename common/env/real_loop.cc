@@ -77,9 +77,9 @@ RealLoop::~RealLoop() {
             queue_.clear();
         }
         {
-            std::lock_guard lock(timer_mutex_);
-            timers.swap(timers_);
-            timer_times_.clear();
+            std::lock_guard lock(timers_.mutex);
+            timers.swap(timers_.tasks);
+            timers_.times.clear();
         }
         if (tasks.empty() && idle.empty() && timers.empty()) break;
     }
@@ -278,8 +278,9 @@ bool RealLoop::await(int times, const std::function<bool()>& take) {
     return false;
 }
 
-// Between looks. Whoever waits for this processor goes first: it may be the program itself. If he
-// keeps it for a whole time slice, sleep is better for a while (false): who wakes up goes first.
+// Between looks. Any thread that waits for this processor goes first: it may be the program itself.
+// If he keeps it for a whole time slice, sleep is better for a while (false): who wakes up goes
+// first.
 bool RealLoop::give_way() {
     constexpr Nanos kTimeSlice = kMillisecond;
     const Nanos began = now();
@@ -330,30 +331,30 @@ bool RealLoop::look(int timeout, bool* rang) {
 
 TimerId RealLoop::after(Nanos delay, Task task) {
     const Nanos when = now() + (delay > 0 ? delay : 0);
-    std::lock_guard lock(timer_mutex_);
-    const TimerId id = ++last_timer_;
-    timers_.emplace(TimerKey{when, id}, std::move(task));
-    timer_times_.emplace(id, when);
-    const Nanos armed = armed_for_.load(std::memory_order_relaxed);
-    if (!firing_ && (armed == 0 || when < armed)) arm(when);
+    std::lock_guard lock(timers_.mutex);
+    const TimerId id = ++timers_.last;
+    timers_.tasks.emplace(TimerKey{when, id}, std::move(task));
+    timers_.times.emplace(id, when);
+    const Nanos armed = timers_.armed_for.load(std::memory_order_relaxed);
+    if (!timers_.firing && (armed == 0 || when < armed)) arm(when);
     return id;
 }
 
 void RealLoop::cancel(TimerId timer) {
     Task dropped;  // destroyed after the lock: what it holds may come back to us
-    std::lock_guard lock(timer_mutex_);
-    auto found = timer_times_.find(timer);
-    if (found == timer_times_.end()) return;
-    auto entry = timers_.find(TimerKey{found->second, timer});
+    std::lock_guard lock(timers_.mutex);
+    auto found = timers_.times.find(timer);
+    if (found == timers_.times.end()) return;
+    auto entry = timers_.tasks.find(TimerKey{found->second, timer});
     dropped = std::move(entry->second);
-    timers_.erase(entry);
-    timer_times_.erase(found);
+    timers_.tasks.erase(entry);
+    timers_.times.erase(found);
     // The timerfd stays as it is: a ring too many is cheaper than a system call per cancel.
 }
 
-// Requires: timer_mutex_.
+// Requires: timers_.mutex.
 void RealLoop::arm(Nanos when) {
-    armed_for_.store(when, std::memory_order_relaxed);
+    timers_.armed_for.store(when, std::memory_order_relaxed);
     itimerspec spec{};
     spec.it_value.tv_sec = when / kSecond;
     spec.it_value.tv_nsec = when % kSecond;
@@ -362,15 +363,15 @@ void RealLoop::arm(Nanos when) {
 
 void RealLoop::timer_rang() {
     {
-        std::lock_guard lock(timer_mutex_);
-        if (firing_) return;
-        armed_for_.store(0, std::memory_order_relaxed);
-        if (timers_.empty()) return;
-        if (timers_.begin()->first.when > now()) {
-            arm(timers_.begin()->first.when);
+        std::lock_guard lock(timers_.mutex);
+        if (timers_.firing) return;
+        timers_.armed_for.store(0, std::memory_order_relaxed);
+        if (timers_.tasks.empty()) return;
+        if (timers_.tasks.begin()->first.when > now()) {
+            arm(timers_.tasks.begin()->first.when);
             return;
         }
-        firing_ = true;
+        timers_.firing = true;
     }
     {
         std::lock_guard lock(mutex_);
@@ -384,12 +385,12 @@ void RealLoop::timer_rang() {
 
 // While the loop's own thread runs tasks nobody waits for the timerfd, so it asks the clock.
 void RealLoop::run_timers_if_due() {
-    const Nanos armed = armed_for_.load(std::memory_order_relaxed);
+    const Nanos armed = timers_.armed_for.load(std::memory_order_relaxed);
     if (armed == 0 || armed > now()) return;
     {
-        std::lock_guard lock(timer_mutex_);
-        if (firing_) return;
-        firing_ = true;
+        std::lock_guard lock(timers_.mutex);
+        if (timers_.firing) return;
+        timers_.firing = true;
     }
     run_due_timers();
 }
@@ -401,18 +402,18 @@ void RealLoop::run_due_timers() {
     for (;;) {
         Task task;
         {
-            std::lock_guard lock(timer_mutex_);
-            auto first = timers_.begin();
-            if (first == timers_.end() || first->first.when > limit ||
+            std::lock_guard lock(timers_.mutex);
+            auto first = timers_.tasks.begin();
+            if (first == timers_.tasks.end() || first->first.when > limit ||
                 stopped_.load(std::memory_order_relaxed)) {
-                firing_ = false;
-                armed_for_.store(0, std::memory_order_relaxed);
-                if (first != timers_.end()) arm(first->first.when);
+                timers_.firing = false;
+                timers_.armed_for.store(0, std::memory_order_relaxed);
+                if (first != timers_.tasks.end()) arm(first->first.when);
                 return;
             }
-            timer_times_.erase(first->first.id);
+            timers_.times.erase(first->first.id);
             task = std::move(first->second);
-            timers_.erase(first);
+            timers_.tasks.erase(first);
         }
         task();
     }

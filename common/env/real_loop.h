@@ -125,12 +125,14 @@ private:
     std::deque<Idle> idle_;                     // the runner's
     Timings turns_;                             // the runner's
 
-    std::mutex timer_mutex_;  // guards down to the end; never held while a task runs
-    std::map<TimerKey, Task> timers_;
-    std::unordered_map<TimerId, Nanos> timer_times_;
-    TimerId last_timer_ = 0;
-    std::atomic<Nanos> armed_for_{0};  // written under timer_mutex_; 0 = the timerfd is off
-    bool firing_ = false;              // run_due_timers() is queued or runs
+    struct Timers {
+        std::mutex mutex;  // guards all of these; never held while a task runs
+        std::map<TimerKey, Task> tasks;
+        std::unordered_map<TimerId, Nanos> times;
+        TimerId last = 0;
+        std::atomic<Nanos> armed_for{0};  // read without the mutex; 0 = the timerfd is off
+        bool firing = false;              // run_due_timers() is queued or runs
+    } timers_;
 
     std::mutex watch_mutex_;  // guards watched_; never held while a task runs
     std::unordered_map<int, std::shared_ptr<Task>> watched_;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// What a mutation touches, as far as the request itself says. Whoever recalls leases, blocks inodes
-// or keeps what he knows asks here, so that a new operation is described once: one that is
-// forgotten does not compile. Pure.
+// What a mutation touches, as far as the request itself says. All code that recalls leases, blocks
+// inodes or caches asks here, so that a new operation is described once: one that is forgotten does
+// not compile. Pure.
 #pragma once
 
 #include <cstdint>

@@ -37,7 +37,7 @@ void get_attributes(fuse_req_t req, fuse_ino_t ino, fuse_file_info* info) {
     });
 }
 
-// Whoever sets an ACL, the size or the group, and is not in the group of the file, clears its
+// A user who sets an ACL, the size or the group, and is not in the group of the file, clears its
 // setgid bit.
 client::Caller with_groups(Request& request) {
     client::Caller caller = request.caller();

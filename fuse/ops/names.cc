@@ -120,21 +120,23 @@ void rename_entry(fuse_req_t req,
              [=, &s, name = std::string(name), new_name = std::string(new_name)](RequestPtr r) {
                  const auto& caller = r->caller();
                  const Place from{s.inode(parent), name}, to{s.inode(new_parent), new_name};
-                 s.vfs().rename(caller,
-                                from.parent,
-                                name,
-                                to.parent,
-                                new_name,
-                                flags,
-                                [=, &known = s.known_nodes()](const Status& status) {
-    if (status.is_ok()) known.renamed(from, to, (flags & RENAME_EXCHANGE) != 0);
-    // After these the kernel drops both names.
-    if (status.code() == Errc::noent || status.code() == Errc::intr) {
-        known.left(from);
-        known.left(to);
-    }
-    r->error(status);
-});
+                 s.vfs().rename(
+                     caller,
+                     from.parent,
+                     name,
+                     to.parent,
+                     new_name,
+                     flags,
+                     [=, &known = s.known_nodes()](const Status& status) {
+                         if (status.is_ok())
+                             known.renamed(from, to, (flags & RENAME_EXCHANGE) != 0);
+                         // After these the kernel drops both names.
+                         if (status.code() == Errc::noent || status.code() == Errc::intr) {
+                             known.left(from);
+                             known.left(to);
+                         }
+                         r->error(status);
+                     });
              });
 }
 

@@ -60,7 +60,7 @@ struct ChunkdFacts {
     double used_percent() const { return percent(used_bytes, used_bytes + free_bytes); }
 };
 
-// What a daemon has said of itself (GET /status).
+// A daemon's account of itself (GET /status).
 struct Seen {
     Json status;
     Nanos clock_ahead = 0;  // of the leader's, at least

@@ -53,7 +53,7 @@ void Office::hear_metads(Nanos since, const std::function<void()>& then) {
     leader.loop.after(kRaftTick, leader.guarded([=, this] { hear_metads(since, then); }));
 }
 
-// Whatever the cause. A pass over many chunks may take long before it finds one to move.
+// The cause does not matter. A pass over many chunks may take long before it finds one to move.
 void Office::find_stuck_moves(Facts& facts) {
     const Nanos now = leader.loop.now();
     const Nanos patience = 2 * kMinute + static_cast<Nanos>(facts.chunks) * kMillisecond;
@@ -130,7 +130,7 @@ std::vector<Daemon> Office::daemons() const {
     return all;
 }
 
-// What only people want to know is asked for, so that heartbeats stay small.
+// Figures that only people want are asked for, so that heartbeats stay small.
 void Office::survey() {
     const Nanos now = leader.loop.now();
     for (const Daemon& daemon : daemons()) {

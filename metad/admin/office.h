@@ -2,9 +2,9 @@
 // Office: what administration keeps for one leadership, and dies with it: the count of the chunks,
 // what the daemons have said of themselves, and since when each problem is there.
 //
-// It makes the report that all answers about trouble come from: census → gather → diagnose. Whoever
-// asks at the same time gets the same one. It also looks by itself, so that log, events and metrics
-// tell of a problem that nobody has asked about.
+// It makes the report that all answers about trouble come from: census → gather → diagnose.
+// Questions at the same time get the same one. It also looks by itself, so that log, events and
+// metrics tell of a problem that nobody has asked about.
 // single-thread: the metad loop.
 #pragma once
 

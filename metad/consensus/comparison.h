@@ -65,7 +65,7 @@ public:
 
     // The state is as it was after this entry.
     void compare(const raft::Entry& entry);
-    // What was found last, and what a majority found then, if this metad knows.
+    // The last finding, and what a majority found then, if this metad knows.
     const Finding& found() const { return found_; }
     const Finding& right() const { return right_; }
     // The leader says what is right, maybe of another entry.

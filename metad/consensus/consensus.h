@@ -40,7 +40,7 @@ struct ConsensusStatus {
     std::string trouble;  // "" or what keeps it from working, for people
 };
 
-// What people ask of the group.
+// People's questions and orders to the group.
 struct GroupOrder {
     enum Kind : uint8_t {
         take_in,      // a new metad, or one with another disk; it votes when it has caught up

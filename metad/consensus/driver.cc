@@ -430,7 +430,7 @@ Status RaftDriver::check_life(const Sender& sender) {
     if (planted_bug("consensus.older_disk_votes")) return Status();
     if (sender.seen.disk == storage_->identity.node_uuid &&
         went_back(storage_->start, sender.seen)) {
-        // Whoever remembers it says it again when it hears this disk.
+        // A metad that remembers it says it again when it hears this disk.
         const Nanos now = env_.loop.now();
         if (now - std::exchange(called_older_at_, now) >= kIntroductionHolds) {
             links_.introduce_to(sender.node);

@@ -143,14 +143,14 @@ private:
     void flush_links();
     void on_tick();
 
-    // Who leads, and who belongs to the group.
+    // The leader and the members of the group.
     void follow_role();
     void note_leader();
     void follow(raft::Membership now);
     void publish_leadership();
     bool read_lease_holds() const;
 
-    // What metads say of themselves with each message.
+    // The facts that metads say of themselves with each message.
     Sender own_sender(NodeId to) const;
     bool is_replaced(NodeId node) const;
     Status check_life(const Sender& sender);

@@ -78,8 +78,8 @@ public:
     bool disk_full(NodeId node) const;
     // The voters whose disks have room are a majority.
     bool has_room() const;
-    // Who should lead in the place of this one: the furthest voter that is there, has a state and,
-    // if asked for, room. 0: nobody.
+    // The metad to lead in the place of this one: the furthest voter that is there, has a state
+    // and, if asked for, room. 0: nobody.
     NodeId successor(const std::vector<raft::FollowerStatus>& followers, bool with_room) const;
 
     // For people: who was not heard for so long; what only they can mend, "" if there is nothing;

@@ -27,7 +27,7 @@ public:
     SnapshotSenders snapshots;
 
     // The boot time at which the newest contact round that a quorum has answered was SENT; -1: no
-    // such round, or the lease was given up. What others may count on starts there [26].
+    // such round, or the lease was given up. Leases of others count from there [26].
     Nanos quorum_contact() const { return quorum_contact_; }
 
     // Sends what waits for the others, first to those that were the fastest (ask_first.h).

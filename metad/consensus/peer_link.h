@@ -79,7 +79,7 @@ public:
     // The frame is from the metad that it names, and for this one.
     Status check(const Hello& from, const Sender& sender, NodeId to) const;
     void heard(const Sender& sender);
-    // Whoever is refused stands in the log once, not with every heartbeat.
+    // A refused peer stands in the log once, not with every heartbeat.
     void refused(NodeId node, const Status& why);
     void accepted(NodeId node) { refused_.erase(node); }
     Sender own_sender(NodeId to) const { return env_.sender(to); }

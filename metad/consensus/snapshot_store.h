@@ -84,7 +84,7 @@ public:
     struct Events {
         // All of it is here and is what was sent. Its sender waits for end().
         std::function<void(const SnapshotPieceHead&, const raft::SnapshotDescriptor&)> arrived;
-        // What is kept for people only may go: the leader has a state.
+        // A file that is kept for people only may go: the leader has a state.
         std::function<void()> no_room;
         std::function<void(const Status&)> failed;  // of this disk
     };

@@ -61,7 +61,7 @@ Status Storage::open_all(const StorageOptions& options, ReplicatedState& state) 
     if (!identity.ready) return first_start(options, state);
     identity.life = {identity.life.high + 1, options.new_life};
     if (!LogStore::told_synced(fs, log_options(options))) {
-        // What it has may be less than what it has promised: as a disk that was put back.
+        // It may have less than it has promised: as a disk that was put back.
         LFS_LOG(error,
                 "{}/log.synced is missing or damaged. Nobody can tell whether the log has lost its "
                 "end, so this disk has no vote any more",

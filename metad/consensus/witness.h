@@ -82,7 +82,7 @@ public:
                LogIndex stable,
                const std::vector<raft::Message>& messages,
                Term term);
-    // What another metad remembers.
+    // The memory of another metad.
     void learn_from(const Witnesses& others, const raft::NodeStatus& core);
     // Committed entries that others have: a leader knows it of those that follow it, these know it
     // of the leader, whose log has all that is committed.

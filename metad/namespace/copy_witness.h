@@ -27,7 +27,7 @@ class CopyWitness {
 public:
     static constexpr const char* kSuffix = "-copied";
 
-    // What tells one state of the main file from another.
+    // The value that tells one state of the main file from another.
     struct Mark {
         uint64_t sum = 0;  // of the page with the state row, which each checkpoint changes
         uint64_t bytes = 0;

@@ -59,7 +59,7 @@ struct NodeRow {
     std::string disk_logs;  // metad/service/disk_logs.h
 };
 
-// What an administrator has decided. It holds under every leader.
+// A decision of an administrator. It holds under every leader.
 //
 //   kind          node    word            until          amount
 //   maintenance   chunkd                  its end

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The replicated state machine: namespace, chunk map, sessions and node table on SQLite.
 //
-// Here: the database as a whole, its transactions, checkpoints, snapshots and checks. What a
-// command does to it: apply.h. What others ask of it: state_reads.h. One batch of commands is one
+// Here: the database as a whole, its transactions, checkpoints, snapshots and checks. Commands
+// change it in apply.h. Others read it through state_reads.h. One batch of commands is one
 // transaction, with the applied index inside it.
 // single-thread: the metad loop.
 #pragma once

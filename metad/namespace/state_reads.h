@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The read half of the state machine, by what is asked about: FileReads, ChunkReads, ClusterReads.
-// Whoever only reads takes the one that he needs.
+// A reader takes the one that it needs.
 //
 // They show applied state, between two calls of apply(). Their answers are plain values: if the
 // database cannot be read, StateMachineOptions::on_failure is called before one is given, and
@@ -103,8 +103,8 @@ public:
     std::vector<ChunkRow> chunks(ChunkId after, uint32_t limit);
     // Chunks that name `node` as member, joiner or absent replica.
     std::vector<ChunkRow> chunks_of_node(NodeId node, ChunkId after, uint32_t limit);
-    // What `node` should hold in (after, end]. Nothing if a copy there is about to come or to go,
-    // or if there are more than `count` (kCopiesPerSum at most).
+    // The copies that `node` should hold in (after, end]. Nothing if a copy there is about to come
+    // or to go, or if there are more than `count` (kCopiesPerSum at most).
     std::optional<wire::Holdings> holdings(NodeId node, ChunkId after, ChunkId end, uint32_t count);
     // Copies that `node` has kept of chunks of which it is no member any more, nor the joiner.
     std::vector<AbsentCopy> absent_chunks(NodeId node, ChunkId after, uint32_t limit);

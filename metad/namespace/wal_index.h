@@ -43,7 +43,7 @@ public:
     // Everything that was written before is seen by whoever comes here later.
     void barrier();
 
-    // What the head of the index says (sqlite.org/walformat.html, 2.1); none if there is no index.
+    // The head of the index (sqlite.org/walformat.html, 2.1); none if there is no index.
     // being_copied() means something during a checkpoint only.
     WalFrames committed() { return frames_at(16); }      // mxFrame
     WalFrames being_copied() { return frames_at(128); }  // nBackfillAttempted

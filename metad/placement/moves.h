@@ -21,8 +21,8 @@ struct Holder {
     uint64_t free_bytes = 0;
 };
 
-// Who goes from a chunk that has more members than `wanted`. A member that is online goes only if
-// `wanted` others are. One that is gone goes if `least` are. Nothing: the chunk waits.
+// The member that leaves a chunk that has more members than `wanted`. A member that is online goes
+// only if `wanted` others are. One that is gone goes if `least` are. Nothing: the chunk waits.
 std::optional<NodeId> surplus_member(const std::vector<Holder>& members,
                                      size_t wanted,
                                      size_t least);

@@ -2,9 +2,9 @@
 // Pace: the copies that are being made, when the next may begin, and how far each task is.
 //
 // Each node has a clock of debt. A copy puts the clocks of its two nodes forward by its size at the
-// allowed rate; the next one begins when both have run out. What a copy did not have to send
-// (holes, blocks that were there) is given back at its end. A node whose disks have become twice as
-// slow for its clients as they were at rest goes at half the rate. PURE.
+// allowed rate; the next one begins when both have run out. Bytes that a copy did not have to send
+// (holes, blocks that were there) are given back at its end. A node whose disks have become twice
+// as slow for its clients as they were at rest goes at half the rate. PURE.
 #pragma once
 
 #include <map>

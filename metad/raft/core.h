@@ -8,7 +8,7 @@
 //   reconfigure.cc  membership one server at a time, leadership transfer
 // A handler changes state and fills update_; messages are routed to "now" or "after persist" only
 // when the step ends, from what they rely on, so no handler can get I1 wrong.
-// The class is larger than others may be: each event and each message has a handler of its own, and
+// Core is large on purpose: each event and each message has a handler of its own, and
 // all of them change the same term, vote and log.
 // Single-thread: core.
 #pragma once

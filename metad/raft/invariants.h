@@ -29,7 +29,7 @@ NodeView look(const RaftNode& node);
 
 class Invariants {
 public:
-    // What `node` holds from the beginning (a new or a restarted node).
+    // The state that `node` holds from the beginning (a new or a restarted node).
     void started(const RaftNode& node);
     // One step: `before` is look(node) from before it, `update` what it returned.
     void check_since(const NodeView& before, const RaftNode& node, const Update& update);

@@ -39,7 +39,8 @@ void Housekeeper::joined() {
 }
 
 // Not at once: who has just looked a name up that a rename has replaced may be about to open it,
-// and must find what it has looked up. Who comes while it is being freed waits, and finds it gone.
+// and must find what it has looked up. A client that comes while it is being freed waits, and finds
+// it gone.
 void Housekeeper::free_orphans() {
     if (orphans_running_) return;
     const Nanos now = leader_.loop.now();

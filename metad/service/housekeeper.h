@@ -3,7 +3,7 @@
 // nobody has open, cuts tails, works through clean-ups, and repairs: promotes where the primary is
 // gone, fills new or returning replicas (first for programs that wait, then fewest copies), gives
 // up on joiners that died, moves replicas away from nodes that stay offline. Garbage is handed out
-// with heartbeats (node_service). What repair leaves of the rate goes to the moves that
+// with heartbeats (node_service). The rate that repair leaves goes to the moves that
 // administrators have asked for (mover.h).
 //
 // A node whose disk is gone (`lumeofs node readmit`) is first taken out of every configuration that

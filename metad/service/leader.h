@@ -84,7 +84,8 @@ struct LiveSession {
     std::map<uint32_t, Answered> answered;
 };
 
-// A chunkd as the leader sees it.
+// A chunkd as the leader sees it. LiveNode is large on purpose: it is the one record of all that
+// ends with the leadership, and half of it repeats the last heartbeat.
 struct LiveNode {
     struct Removal {  // from a chunk's configuration
         Epoch epoch;
@@ -172,7 +173,7 @@ public:
     // The primary is to fill the joiner. Harmless if it was told so.
     void order_fill(const ChunkRow& row);
 
-    // What administrators have decided. Null: nothing, or its time is over.
+    // The decisions of administrators. Null: nothing, or its time is over.
     const DirectiveRow* directive(Directive kind,
                                   NodeId node = {},
                                   std::string_view word = "") const;

@@ -137,7 +137,7 @@ void LockService::decide(InodeId ino, SessionId asker) {
     File& file = files_.at(ino);
     if (file.queue.empty()) return;
     asked_.insert(ino);
-    // Whoever has a verdict is called until he has declared what became of it.
+    // A session with a verdict is called until it has declared what became of it.
     const bool again = leader_.loop.now() - file.called_at >= kBeat;
     if (again) file.called_at = leader_.loop.now();
     if (file.lessee) {

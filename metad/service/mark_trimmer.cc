@@ -17,7 +17,7 @@ std::vector<NodeId> holders(const ChunkRow& row) {
     return nodes;
 }
 
-// Whoever has this epoch has all marks that can go.
+// A copy with this epoch has all marks that can go.
 Epoch all_but_newest(const ChunkRow& row) { return row.marks[row.marks.size() - 2].epoch; }
 
 }  // namespace

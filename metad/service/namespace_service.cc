@@ -183,8 +183,8 @@ void NamespaceService::propose(const RunningPtr& run) {
     for (InodeId victim : leader_.state.victims(run->mutation)) {
         command.recalled.push_back(victim.value);
         // A file that a rename replaces can be opened for a moment longer, by those who have just
-        // looked its name up: open(2) of a name that is always there must not fail. What a Make on
-        // its way finds is open before we hear of it.
+        // looked its name up: open(2) of a name that is always there must not fail. The inode that
+        // a Make on its way finds is open before we hear of it.
         const auto attr = leader_.state.inode(victim);
         const bool file = attr && S_ISREG(attr->mode);
         const bool wanted = file && (run->mutation.op.AsRename() != nullptr || opening_ > 0);

@@ -3,7 +3,7 @@
 // fixtures that the present code or an earlier one has written.
 //
 // The sample of a format never changes, so that every fixture of it, of whichever revision, has the
-// same contents. What a later revision can say besides is a sample of its own.
+// same contents. The additions of a later revision get a sample of their own.
 #pragma once
 
 #include <fmt/format.h>

@@ -6,7 +6,7 @@
 //        The leader knows each lock of an attached session, unless that has the lock lease.
 //   I13  Under its lock a program finds the last number that was stored, also through a mapping.
 //        Only a client that has lost its session may have lost one, and none that was synced.
-//        What was stored under a lost lock is never seen.
+//        A value that was stored under a lost lock is never seen.
 //
 // single-thread: the simulation.
 #pragma once

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Which modes of a file may be seen, by whomever. One client sets them, one after the other:
-// whoever starts to look after a set was answered must see it or a later one. What a lost session
-// had set may be lost with it; since its client may not know of that yet, a wrong mode counts only
-// if the session lives to the end. single-thread: the simulation.
+// whoever starts to look after a set was answered must see it or a later one. A mode that a lost
+// session had set may be lost with it; since its client may not know of that yet, a wrong mode
+// counts only if the session lives to the end. single-thread: the simulation.
 #pragma once
 
 #include <cstdint>

@@ -17,8 +17,8 @@ namespace {
 // Less than kSessionTimeout: its last renewal may have been sent a little before it fell silent.
 constexpr Nanos kSilent = kSessionTimeout - 5 * kSecond;
 constexpr Nanos kTold = 5 * kSecond;  // in touch for so long: it was heard
-// A new leader waits 5 s for the clients of before. Who reaches it late needs time: a dial that
-// began while he was cut off has to end first.
+// A new leader waits 5 s for the clients of before. A client that reaches it late needs time: a
+// dial that began while it was cut off has to end first.
 constexpr Nanos kMissed = 2 * kSecond;
 constexpr Nanos kNewLeader = 10 * kSecond;
 constexpr Nanos kLearnsOfIt = 120 * kSecond;  // until it knows that its session has ended
@@ -52,7 +52,7 @@ void Promises::tick() {
         if (watched.start != client.starts) {
             watched = Watched();
             watched.start = client.starts;
-            // What it lost while it was being mounted was nobody's.
+            // A session that it lost while it was being mounted was nobody's.
             watched.sessions_lost = client.vfs->status().sessions_lost;
             watched.alive = std::make_shared<char>();
         }
@@ -151,7 +151,7 @@ void Promises::ask(Watched& watched, Process& client) {
                 });
             return;
         }
-        // What became of it does not matter here, only that there is an answer.
+        // The outcome does not matter here, only that there is an answer.
         watched.there = !watched.there;
         if (!watched.there) {
             return client.vfs->rmdir(

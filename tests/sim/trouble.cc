@@ -194,8 +194,9 @@ void Trouble::crash(Process& process, bool power) {
     });
 }
 
-// A daemon that is excused ended itself. Errors of its disk pass. Who finds his directory unusable
-// at two starts gets an empty one: a disk is lost with it, so never while another one is missing.
+// A daemon that is excused ended itself. Errors of its disk pass. A daemon that finds its directory
+// unusable at two starts gets an empty one: a disk is lost with it, so never while another one is
+// missing.
 void Trouble::ended(Process& process) {
     const bool at_start = cluster_.world.now() - process.started_at < kStarts;
     const bool again = process.starts == process.refused_start + 1;

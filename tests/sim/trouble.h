@@ -3,6 +3,8 @@
 // row and one function that makes it happen once, at a moment that the seed chooses; it ends by
 // itself or with everything else, in heal().
 //
+// Trouble is large on purpose: each kind is a method, and all share one die and one damaged disk.
+//
 // Each run has a few kinds, by its seed; some come seldom, and some only where they are asked for.
 // One disk at a time is lost or damaged, and the next only after everything was healthy again: that
 // is what the guarantees promise to bear. single-thread: the simulation.

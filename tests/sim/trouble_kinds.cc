@@ -196,7 +196,7 @@ void Trouble::forged_read() {
 // metadata is answered.
 void Trouble::stopped_chunkds() {
     if (!clients_too_ || lasts_until_ != 0) return;
-    // What a disk has lost comes from the others: see may_damage().
+    // The data that a disk has lost comes from the others: see may_damage().
     if (damaged_ != nullptr && !checkers_.unrest().empty()) return;
     const size_t first = random_.below(cluster_.chunkds());
     constexpr Nanos time = 90 * kSecond;

@@ -10,6 +10,7 @@
 // A log to which everybody appends: what was answered is there once (workload_log.cc).
 // A lock file, made with O_EXCL and removed again: two holders at once are a violation.
 // Modes, set while a file is written: what any client sees of them, see modes.h.
+// Actor is large on purpose: each operation is a method, and all recover in the same way.
 // single-thread: the simulation.
 #pragma once
 

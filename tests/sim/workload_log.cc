@@ -32,7 +32,7 @@ Bytes record_of(uint64_t number) {
     return bytes;
 }
 
-// How often each record is there. What is left of lost ones may stand between.
+// How often each record is there. Remains of lost ones may stand between.
 std::map<uint64_t, uint64_t> count_records(const Bytes& bytes, uint64_t last) {
     std::map<uint64_t, uint64_t> found;
     for (uint64_t at = 0; at + kRecord <= bytes.size();) {

@@ -13,8 +13,8 @@ tidy = importlib.util.module_from_spec(importlib.util.spec_from_loader("tidy", L
 LOADER.exec_module(tidy)
 
 LICENCE = "// SPDX-License-Identifier: Apache-2.0\n"
-HEADER = LICENCE + "// What this is.\n#pragma once\n\n"
-SOURCE = LICENCE + "// What this is.\n"
+HEADER = LICENCE + "// A thing.\n#pragma once\n\n"
+SOURCE = LICENCE + "// A thing.\n"
 # Words that may not stand in the tree, this file included.
 TO_DO = "TO" + "DO"
 HOST = "/" + "work/somewhere"
@@ -65,6 +65,29 @@ class TidyTest(unittest.TestCase):
         bad = SOURCE + '\n#include "metad/raft/core.h"\n'
         self.fires({"chunkd/store/bad.cc": bad}, "chunkd/store/bad.cc", 4, "must not include metad")
         self.fires({"common/base/bad.cc": bad}, "common/base/bad.cc", 4, "must not include")
+
+    def test_include_circle(self):
+        self.fires({"common/base/status.h": HEADER + '#include "common/base/a.h"\n',
+                    "common/base/a.h": HEADER + '#include "common/base/status.h"\n'},
+                   "common/base/a.h", 5, "a circle of includes")
+
+    def test_class_size(self):
+        def of(methods, fields, why=""):
+            return {"chunkd/store/big.cc": SOURCE + why + "class Big {\npublic:\n    Big(int a);\n"
+                    + "".join(f"    int m{i}(int a = 1) const {{ a = 2; return a; }}\n"
+                              for i in range(methods))
+                    + "    struct Inner { int a; int b; };\n"
+                    + "".join(f"    std::map<int, F<void(int)>> f{i}_{{}};\n"
+                              for i in range(fields)) + "};\n"}
+        self.silent(of(50, 25))
+        self.fires(of(51, 25), "chunkd/store/big.cc", 3, "51 methods")
+        self.fires(of(50, 26), "chunkd/store/big.cc", 3, "26 fields")
+        self.silent(of(51, 26, "// Big is large on\n// purpose: because.\n"))
+
+    def test_subject_first(self):
+        self.fires({"chunkd/store/x.cc": SOURCE + "// So.\n// Who waits is told.\n"},
+                   "chunkd/store/x.cc", 4, "name the subject first")
+        self.silent({"chunkd/store/x.cc": SOURCE + "// Who waits? Say what waits.\n"})
 
     def test_unknown_room(self):
         self.fires({"utils/x.cc": SOURCE, "utils/README.md": "# x\n"}, "utils/x.cc", 1, "no room")

@@ -37,7 +37,7 @@ struct NetworkFaults {
     uint32_t raft_reordered_per_1k = 0;
 };
 
-// What a test makes of one frame on its way.
+// A test's decision about one frame on its way.
 struct Fate {
     bool lost = false;  // its link goes on all the same, as if the sender had not answered
     Nanos late = 0;     // frames that are sent later overtake it

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // SimPages: the contents of one file on a SimDisk, as they are and as they were at its last sync,
-// in pages of 4 KiB. What a power cut leaves of them is decided here, page by page (sim_disk.h).
+// in pages of 4 KiB. Their fate in a power cut is decided here, page by page (sim_disk.h).
 //
 // Most of what the simulation does is writing here: a page is changed in place as long as nobody
 // else holds it (the state of the last sync, an image of the disk), and zeros take no memory.

@@ -525,8 +525,8 @@ TEST_CASE("a client shows the attributes of what it has written, and keeps its d
     CHECK(cluster.committed(file->attr.ino).size == 0);
 }
 
-// What it only reads was free for others as soon as its time was over, and the new leader does not
-// know.
+// A file that it only reads was free for others as soon as its time was over, and the new leader
+// does not know.
 TEST_CASE("a client that comes back to another leader reads nothing that it kept from before") {
     Cluster cluster;
     TestClient client(cluster, 1), other(cluster, 2);

@@ -307,7 +307,7 @@ TEST_CASE("the largest file works, and nothing goes beyond it") {
     CHECK(*two.seek(again->handle, 21 * kChunkSize, Seek::data) == kFileSizeLimit - page.size());
 }
 
-// Who may not write to files of others; metad is to check it.
+// A user who may not write to files of others; metad is to check it.
 Caller stranger() {
     Caller caller;
     caller.uid = caller.gid = 1000;
@@ -315,7 +315,7 @@ Caller stranger() {
     return caller;
 }
 
-// What was written beyond the new end has never been asked room for: the commit before the cut must
+// No room was ever asked for the bytes beyond the new end: the commit before the cut must
 // not claim a size that only those bytes would have given.
 TEST_CASE("a cut after an unwritten growth commits no size of its own") {
     Cluster cluster;

@@ -99,7 +99,7 @@ TEST_CASE("if all members have lost something, the newest copy serves again") {
         c.run_for(kSecond);
         read = c.read(c.metad.rows[kX].members.front(), kX, 0, 100);
     }
-    // What was carried home is there; what only the logs had is not, and is not made up.
+    // Data that was carried home is there; what only the logs had is not, and is not made up.
     CHECK(read.errc == Errc::ok);
     CHECK((read.bytes == fill('a', 100)));
     CHECK(c.servers[11]->driver()->lost_chunks().empty());

@@ -115,7 +115,7 @@ TEST_CASE_FIXTURE(Filled, "a block that no copy has is an error, and costs nothi
     CHECK(*get(kA, 3 * kBlockSize, 2 * kBlockSize) == pattern(2 * kBlockSize, 5));
 }
 
-// Of a log most is old. What is not was synced, and others know how far.
+// Of a log most is old. The rest was synced, and others know how far.
 TEST_CASE("a sector of the log that cannot be read does not keep the disk from opening") {
     set_log_hook([](LogLevel, std::string_view) {});
     Filled f;

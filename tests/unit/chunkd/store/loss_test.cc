@@ -137,7 +137,7 @@ TEST_CASE("a log that lost what was synced puts every copy in doubt, over restar
         CHECK(f.store->list(ChunkId{}, 100).front().doubt == Doubt::all);
         REQUIRE(f.power_cycle(1).is_ok());
         CHECK(f.check() == kChunks);
-        // What is made anew is not in doubt, nor what was filled from another member.
+        // A copy that is made anew is not in doubt, nor what was filled from another member.
         REQUIRE(f.create(ChunkId{99}).is_ok());
         CHECK(f.store->doubt(ChunkId{99}) == Doubt::none);
         f.write(1, 3);

@@ -102,7 +102,7 @@ TEST_CASE("who only follows remembers how far the others have got") {
         REQUIRE(cluster.propose(leader, "y").is_ok());
         cluster.loop.run_for(kSecond);
     }
-    // What follows is on two disks: the leader's, and one that is put back.
+    // The next changes are on two disks: the leader's, and one that is put back.
     cluster.stop(third);
     REQUIRE(cluster.propose(leader, "z").is_ok());
     cluster.stop(node);

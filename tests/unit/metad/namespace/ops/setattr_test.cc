@@ -7,8 +7,8 @@ namespace lumeofs::metad {
 
 namespace {
 
-// What a member keeps that is at `epoch` with `length` bytes and adopts the grant: the smallest
-// mark above its own epoch applies, once [6].
+// The length that a member keeps if it is at `epoch` with `length` bytes and adopts the grant: the
+// smallest mark above its own epoch applies, once [6].
 uint64_t adopt(const ChunkRow& row, Epoch* epoch, uint64_t length) {
     for (const ShrinkMark& mark : row.marks) {
         if (mark.epoch > *epoch) length = std::min(length, mark.truncate_to);
