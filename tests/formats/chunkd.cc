@@ -62,7 +62,7 @@ Files write_disk() {
     fill(box, kInIndex);
     REQUIRE(box.create(kRemoved).is_ok());
     REQUIRE(box.store->remove(kRemoved, [](const Status&) {}).is_ok());
-    box.loop.run();
+    box.loop.run_ready();
     REQUIRE(box.store->checkpoint_now().is_ok());
     fill(box, kInLog);
     return files_of(box.disk);

@@ -3,6 +3,7 @@
 // single-thread.
 #pragma once
 
+#include <algorithm>
 #include <deque>
 #include <functional>
 #include <map>
@@ -15,39 +16,24 @@ namespace lumeofs {
 class FakeLoop final : public Loop {
 public:
     Nanos now() const override { return now_; }
-    Nanos wall_now() const override { return now_ + 1'700'000'000 * kSecond; }
+    Nanos wall_now() const override { return now_ + wall_ahead; }
     void post(Task task) override { tasks_.push_back(std::move(task)); }
     TimerId after(Nanos delay, Task task) override {
-        const TimerId id = ++last_timer_;
-        const auto key = std::make_pair(now_ + std::max<Nanos>(delay, 0), id);
-        timers_[key] = std::move(task);
-        when_[id] = key.first;
-        return id;
+        const Nanos when = when_[++last_timer_] = now_ + std::max<Nanos>(delay, 0);
+        timers_[{when, last_timer_}] = std::move(task);
+        return last_timer_;
     }
     void cancel(TimerId timer) override {
-        auto it = when_.find(timer);
-        if (it == when_.end()) return;
-        timers_.erase({it->second, timer});
-        when_.erase(it);
+        if (const auto when = when_.extract(timer)) timers_.erase({when.mapped(), timer});
     }
     void at_end_of_batch(Task idle) override { post(std::move(idle)); }
 
-    bool step() {
-        if (!tasks_.empty()) {
-            Task task = std::move(tasks_.front());
-            tasks_.pop_front();
-            task();
-            return true;
+    // All that can run without time passing.
+    void run_ready() {
+        while (run_task()) {
         }
-        if (timers_.empty()) return false;
-        auto it = timers_.begin();
-        now_ = std::max(now_, it->first.first);
-        Task task = std::move(it->second);
-        when_.erase(it->first.second);
-        timers_.erase(it);
-        task();
-        return true;
     }
+    bool step() { return run_task() || fire_timer(INT64_MAX); }
     // Turns until `done` or the virtual time is over; true if `done`.
     bool run_until(const std::function<bool()>& done, Nanos limit = 600 * kSecond) {
         const Nanos end = now_ + limit;
@@ -60,12 +46,43 @@ public:
     void stand_still(Nanos time) { now_ += time; }
     void run_for(Nanos time) {
         const Nanos end = now_ + time;
-        bool over = false;
-        after(time, [&over] { over = true; });
-        while (!over && now_ <= end) step();
+        while (run_task() || fire_timer(end)) {
+        }
+        now_ = std::max(now_, end);
+    }
+    // Timers fire, but the tasks that they bring about wait: the network and the disk are slow.
+    void fire_timers_for(Nanos time) {
+        const Nanos end = now_ + time;
+        while (fire_timer(end)) {
+        }
+        now_ = end;
+    }
+    // The process has died.
+    void drop_all() {
+        tasks_.clear();
+        timers_.clear();
+        when_.clear();
     }
 
+    Nanos wall_ahead = 1'700'000'000 * kSecond;
+
 private:
+    bool run_task() {
+        if (tasks_.empty()) return false;
+        const Task task = std::move(tasks_.front());
+        tasks_.pop_front();
+        task();
+        return true;
+    }
+    bool fire_timer(Nanos until) {
+        if (timers_.empty() || timers_.begin()->first.first > until) return false;
+        const auto timer = timers_.extract(timers_.begin());
+        now_ = std::max(now_, timer.key().first);
+        when_.erase(timer.key().second);
+        timer.mapped()();
+        return true;
+    }
+
     Nanos now_ = 1000 * kSecond;
     TimerId last_timer_ = 0;
     std::deque<Task> tasks_;

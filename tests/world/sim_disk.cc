@@ -263,6 +263,21 @@ void SimDisk::blank(const std::string& path, uint64_t from) {
     inode.durable_size = inode.size;
 }
 
+Bytes SimDisk::content(const std::string& path) const {
+    Inode& inode = *names_.at(path);
+    Bytes bytes(inode.size);
+    inode.pages.read(0, bytes);
+    return bytes;
+}
+
+void SimDisk::put(const std::string& path, View bytes) {
+    Inode& inode = *names_.at(path);
+    inode.pages.cut(0);
+    inode.pages.write(0, bytes, false);
+    inode.pages.sync();
+    inode.durable_size = inode.size = bytes.size();
+}
+
 uint64_t SimDisk::size_of(const std::string& path) const {
     auto it = names_.find(path);
     return it == names_.end() ? 0 : it->second->size;
@@ -289,9 +304,11 @@ void SimDisk::restore(const Image& image) {
     dirs_ = image.dirs;
 }
 
-std::vector<std::string> SimDisk::files() const {
+std::vector<std::string> SimDisk::files(std::string_view part) const {
     std::vector<std::string> out;
-    for (const auto& [path, inode] : names_) out.push_back(path);
+    for (const auto& [path, inode] : names_) {
+        if (path.find(part) != std::string::npos) out.push_back(path);
+    }
     return out;
 }
 

@@ -81,6 +81,10 @@ public:
     void lose_tree(const std::string& dir);
     // Takes one file away, as a repair tool or a hand would.
     void lose_file(const std::string& path);
+    // The bytes of a file, and other ones in their place: no fault or power cut touches these
+    // calls.
+    Bytes content(const std::string& path) const;
+    void put(const std::string& path, View bytes);
     // Zeros from an offset on, of the same size.
     void blank(const std::string& path, uint64_t from);
     // Everything as it is now, and back to it. No process may be running then.
@@ -91,7 +95,7 @@ public:
     // Ends all locks and handles as the death of the process would; what it wrote stays.
     void kill_process();
     uint64_t syncs() const { return syncs_; }
-    std::vector<std::string> files() const;  // paths, sorted
+    std::vector<std::string> files(std::string_view part = "") const;  // paths with it, sorted
     uint64_t used_bytes() const;
 
     // --- FileSystem -----------------------------------------------------------------------------

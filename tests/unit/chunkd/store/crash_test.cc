@@ -72,7 +72,7 @@ Expectation run_trace(StoreFixture& f, uint64_t seed, int steps) {
             next.apply(change.record, change.data);
             after[id].push_back(std::move(next));
         }
-        f.loop.run();
+        f.loop.run_ready();
         const bool ok = answers->size() == submitted &&
                         std::all_of(answers->begin(), answers->end(), [](const Status& s) {
                             return s.is_ok();
@@ -87,7 +87,7 @@ Expectation run_trace(StoreFixture& f, uint64_t seed, int steps) {
         }
         if (!ok) break;
         if (step % 7 == 3 && !f.store->checkpoint_now().is_ok()) break;
-        if (step % 5 == 0) f.loop.pass(kMillisecond);
+        if (step % 5 == 0) f.loop.run_for(kMillisecond);
     }
     return expected;
 }

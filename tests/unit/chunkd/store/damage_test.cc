@@ -62,7 +62,7 @@ TEST_CASE_FIXTURE(Filled, "a flipped bit at home is met, repaired, and leaves th
     CHECK(submit(record, pattern(1, 1), nullptr, &bad).code() == Errc::corrupt);
     CHECK(bad == std::vector<uint32_t>{0});
     REQUIRE(store->rewrite_blocks(kA, *copy, as_of, 0, {}).is_ok());
-    loop.run();
+    loop.run_ready();
     CHECK(check() == 0);
     CHECK(store->quarantine().empty());
 }
@@ -80,7 +80,7 @@ TEST_CASE_FIXTURE(Filled, "a sector that cannot be read is one bad block, and re
     REQUIRE(reopen().is_ok());
     CHECK(check() == 1);
     REQUIRE(store->rewrite_blocks(kA, *copy, as_of, 0, {}).is_ok());
-    loop.run();
+    loop.run_ready();
     REQUIRE(store->checkpoint_now().is_ok());
     REQUIRE(reopen().is_ok());
     CHECK(check() == 0);
@@ -124,7 +124,7 @@ TEST_CASE("a sector of the log that cannot be read does not keep the disk from o
         REQUIRE(f.store->checkpoint_now().is_ok());
     }
     const Bytes data = *f.get(kA, 0, 4 << 20);
-    f.loop.pass(kSecond);
+    f.loop.run_for(kSecond);
     for (const std::string& path : f.disk.files()) {
         if (path.find("/wal/") == std::string::npos) continue;
         for (const uint64_t at : {uint64_t{0}, uint64_t{1} << 20, f.disk.size_of(path) - 1}) {
@@ -238,7 +238,7 @@ TEST_CASE("a removed chunk whose metadata rots costs its space, not the disk") {
     Filled f;
     REQUIRE(f.create(kB).is_ok());
     REQUIRE(f.store->remove(kA, {}).is_ok());
-    f.loop.run();
+    f.loop.run_ready();
     REQUIRE(f.store->checkpoint_now().is_ok());
     const std::string older = f.file("/index/");
     uint64_t size = 0;
@@ -259,7 +259,7 @@ TEST_CASE("a removed chunk whose metadata rots costs its space, not the disk") {
     REQUIRE(f.store->trash(10).size() == 1);
     for (uint64_t at = 0; f.disk.flip_bit(older, at, 1); at += 64) continue;
     CHECK(*f.store->purge_trash(INT64_MAX, 10, {}) == 1);
-    f.loop.run();
+    f.loop.run_ready();
     CHECK(f.store->trash(10).empty());
     REQUIRE(f.reopen().is_ok());  // the log says once more that it was purged
     CHECK(f.store->disks()[0].state == DiskState::ok);

@@ -44,9 +44,9 @@ struct Trace : StoreFixture {
                 change(id, 0, 200'000, round * 10 + id);
                 change(id, 1000 * id, 3000, round * 100 + id);
             }
-            loop.pass(kSecond);
+            loop.run_for(kSecond);
             if (store->usable()) ignore(store->checkpoint_now(), "a disk may fail");
-            loop.run();
+            loop.run_ready();
         }
     }
     void check() {
@@ -115,22 +115,22 @@ TEST_CASE("a file system that does not say how much space it has is not full") {
     StoreFixture f;
     REQUIRE(f.open().is_ok());
     REQUIRE(f.create(ChunkId{1}).is_ok());
-    f.loop.pass(5 * kSecond);
+    f.loop.run_for(5 * kSecond);
     const uint64_t free = f.store->space().free_bytes;
     REQUIRE(free > 0);
-    f.loop.pass(kSecond);
+    f.loop.run_for(kSecond);
     f.disk.inject({sim::DiskOp::space, "/disk", Errc::io, 0, 3});
     CHECK(f.store->space().free_bytes == free);
     CHECK(f.put(ChunkId{1}, 0, pattern(100'000, 1)).is_ok());
     f.disk.clear_faults();
-    f.loop.pass(10 * kSecond);
+    f.loop.run_for(10 * kSecond);
     CHECK(f.store->space().free_bytes > 0);
     CHECK(f.store->usable());
     // One that never answers has failed, and one whose directory is gone.
     f.disk.inject({sim::DiskOp::space, "/disk", Errc::io, 0, UINT64_MAX});
     for (int i = 0; i < 10 && f.store->usable(); ++i) {
         CHECK(f.store->space().free_bytes > 0);
-        f.loop.pass(kSecond);
+        f.loop.run_for(kSecond);
     }
     CHECK(!f.store->usable());
 }

@@ -167,10 +167,10 @@ TEST_CASE("a full disk refuses before anything happens, and deleting makes room 
     REQUIRE(f.truncate(ChunkId{2}, 0).is_ok());
     model.erase(ChunkId{2});
     REQUIRE(f.store->remove(ChunkId{3}, {}).is_ok());
-    f.loop.run();
+    f.loop.run_ready();
     model.erase(ChunkId{3});
     REQUIRE(f.store->purge_trash(INT64_MAX, 10, {}).is_ok());
-    f.loop.run();
+    f.loop.run_ready();
     f.store->note_commit(ChunkId{2}, {Epoch{1}, Incarnation{1}, f.sequence});
     REQUIRE(f.store->checkpoint_now().is_ok());
     REQUIRE(f.put(ChunkId{id}, 0, pattern(1 << 20, 77)).is_ok());
@@ -195,9 +195,9 @@ TEST_CASE("recycled space never shows what was there") {
         std::fill(around.begin() + 5, around.begin() + 8, uint8_t{0});
         CHECK(around == Bytes(64 << 10, 0));
         REQUIRE(f.store->remove(ChunkId{id}, {}).is_ok());
-        f.loop.run();
+        f.loop.run_ready();
         REQUIRE(f.store->purge_trash(INT64_MAX, 10, {}).is_ok());
-        f.loop.run();
+        f.loop.run_ready();
         REQUIRE(f.store->checkpoint_now().is_ok());
     }
     CHECK(f.disk.used_bytes() < uint64_t{60} << 20);
@@ -271,7 +271,7 @@ TEST_CASE("the others go on without a disk that is missing, and its directory is
         CHECK(missing.reason.find("data_dir") != std::string::npos);
         CHECK(f.store->chunk_count() == on_one + start);
         REQUIRE(f.create(ChunkId{10 + start}).is_ok());
-        f.loop.pass(10 * kSecond);
+        f.loop.run_for(10 * kSecond);
         CHECK(f.disk.list("/two")->empty());
         f.store.reset();
     }

@@ -13,61 +13,10 @@
 #include "common/base/checksum.h"
 #include "common/base/log.h"
 #include "common/base/prng.h"
+#include "tests/unit/fake_loop.h"
 #include "tests/world/sim_disk.h"
 
 namespace lumeofs::store {
-
-// Virtual time; tasks, ends of batches and timers run when the test says so.
-class TestLoop final : public Loop {
-public:
-    Nanos now() const override { return now_; }
-    Nanos wall_now() const override { return now_ + wall_ahead; }
-    void post(Task task) override { tasks_.push_back(std::move(task)); }
-    TimerId after(Nanos delay, Task task) override {
-        timers_.emplace(std::pair(now_ + delay, ++last_id_), std::move(task));
-        return last_id_;
-    }
-    void cancel(TimerId timer) override {
-        std::erase_if(timers_, [&](const auto& item) { return item.first.second == timer; });
-    }
-    void at_end_of_batch(Task idle) override { idle_.push_back(std::move(idle)); }
-
-    // Runs what is due now.
-    void run() {
-        while (!tasks_.empty() || !idle_.empty()) {
-            auto& queue = tasks_.empty() ? idle_ : tasks_;
-            Task task = std::move(queue.front());
-            queue.pop_front();
-            task();
-        }
-    }
-    // Lets time pass; timers run in order.
-    void pass(Nanos span) {
-        const Nanos end = now_ + span;
-        run();
-        while (!timers_.empty() && timers_.begin()->first.first <= end) {
-            now_ = std::max(now_, timers_.begin()->first.first);
-            Task task = std::move(timers_.begin()->second);
-            timers_.erase(timers_.begin());
-            task();
-            run();
-        }
-        now_ = end;
-    }
-    void drop_all() {
-        tasks_.clear();
-        idle_.clear();
-        timers_.clear();
-    }
-    Nanos wall_ahead = 1'000 * kSecond;
-
-private:
-    Nanos now_ = kSecond;
-    TimerId last_id_ = 0;
-    std::deque<Task> tasks_;
-    std::deque<Task> idle_;
-    std::map<std::pair<Nanos, TimerId>, Task> timers_;
-};
 
 inline constexpr ChunkId kA{1}, kB{2};
 inline constexpr uint64_t kEnd = 400'000;  // what tests look at of a chunk of 64 MiB
@@ -164,7 +113,7 @@ struct StoreFixture {
     Status apply(WriteRecord record, View bytes = {}, std::vector<uint32_t>* bad = nullptr) {
         Status answer(Errc::unavailable);
         LFS_TRY(submit(std::move(record), bytes, &answer, bad));
-        loop.run();
+        loop.run_ready();
         return answer;
     }
     Status create(ChunkId chunk) {
@@ -212,7 +161,7 @@ struct StoreFixture {
     }
 
     sim::SimDisk disk;
-    TestLoop loop;
+    FakeLoop loop;
     StoreOptions options;
     std::unique_ptr<ChunkStore> store;
     uint64_t sequence = 0;

@@ -39,11 +39,11 @@ struct Written : StoreFixture {
             REQUIRE(create(ChunkId{id}).is_ok());
             write(id, 1);
         }
-        loop.pass(kSecond);
+        loop.run_for(kSecond);
         image = take_image();
         REQUIRE(store->checkpoint_now().is_ok());
         for (uint64_t id = 1; id <= kChunks; id += 2) write(id, 2);
-        loop.pass(2 * kSecond);  // the witness has told of them
+        loop.run_for(2 * kSecond);  // the witness has told of them
         stop();
     }
     void write(uint64_t id, uint64_t version) {
@@ -246,7 +246,7 @@ TEST_CASE(
     const Bytes piece = pattern(1 << 20, 3);
     REQUIRE(f.create(kLarge).is_ok());
     for (uint64_t i = 0; i < 6; ++i) REQUIRE(f.put(kLarge, i << 20, piece).is_ok());
-    f.loop.pass(2 * kSecond);  // the witness has told of them
+    f.loop.run_for(2 * kSecond);  // the witness has told of them
     f.stop();
     Bytes bytes = content(f.disk, home);
     REQUIRE(bytes.size() > before);
@@ -321,7 +321,7 @@ TEST_CASE("power cuts and kills are no loss") {
         REQUIRE(f.open().is_ok());
         for (uint64_t id = 1; id <= 4; ++id) f.write(id, seed);
         if (seed % 4 == 0) REQUIRE(f.store->checkpoint_now().is_ok());
-        f.loop.pass(seed % 3 * 300 * kMillisecond);
+        f.loop.run_for(seed % 3 * 300 * kMillisecond);
         ignore(f.submit(f.named(ChunkId{1}, RecordKind::set_epoch), {}), "may be lost");
         REQUIRE(f.power_cycle(seed).is_ok());
         CHECK(f.check() == 0);

@@ -65,20 +65,20 @@ void run_model(uint64_t seed, int steps) {
             check_all(f, model);
         } else if (what < 98) {
             REQUIRE(f.store->remove(id, {}).is_ok());
-            f.loop.run();
+            f.loop.run_ready();
             model.erase(id);
         } else {
             REQUIRE(f.store->purge_trash(INT64_MAX, 2, {}).is_ok());
-            f.loop.run();
+            f.loop.run_ready();
         }
-        if (random.below(10) == 0) f.loop.pass(kMillisecond);
+        if (random.below(10) == 0) f.loop.run_for(kMillisecond);
     }
     check_all(f, model);
     uint64_t used = 0;
     for (const auto& [id, chunk] : model) used += *f.store->used_blocks(id) * kBlockSize;
     REQUIRE(f.store->checkpoint_now().is_ok());
-    while (*f.store->purge_trash(INT64_MAX, 100, {}) > 0) f.loop.run();
-    f.loop.run();
+    while (*f.store->purge_trash(INT64_MAX, 100, {}) > 0) f.loop.run_ready();
+    f.loop.run_ready();
     REQUIRE(f.store->checkpoint_now().is_ok());
     // No unit leaks: at most three blocks of a unit are unused.
     CHECK(f.store->disks()[0].space.used_bytes >= used);

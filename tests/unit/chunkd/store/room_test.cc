@@ -58,12 +58,12 @@ TEST_CASE("on a disk that others filled overwriting goes on for ever") {
 
 TEST_CASE("on a full disk the space of purged chunks can be used at once") {
     Full f;
-    f.loop.pass(kSecond);  // the file system is asked again
+    f.loop.run_for(kSecond);  // the file system is asked again
     const uint64_t before = f.store->space().free_bytes;
     for (uint64_t id = 1; id <= 4; ++id) REQUIRE(f.store->remove(ChunkId{id}, {}).is_ok());
-    f.loop.run();
+    f.loop.run_ready();
     REQUIRE(*f.store->purge_trash(INT64_MAX, 10, {}) == 4);
-    f.loop.pass(kSecond);
+    f.loop.run_for(kSecond);
     CHECK(f.store->space().free_bytes >= before + (4 << 20));
 }
 

@@ -58,7 +58,7 @@ TEST_CASE_FIXTURE(Opened, "one batch of the loop costs one sync") {
         REQUIRE(store->write(record, payload, [&](const Status&) { ++answered; }).is_ok());
     }
     CHECK(answered == 0);
-    loop.run();
+    loop.run_ready();
     CHECK(answered == 16);
     CHECK(store->stats().log_syncs == before + 1);
 }
@@ -170,7 +170,7 @@ TEST_CASE_FIXTURE(Opened,
     REQUIRE(put(kA, 0, pattern(1 << 20, 1)).is_ok());
     Status answer(Errc::unavailable);
     REQUIRE(store->remove(kA, [&](const Status& status) { answer = status; }).is_ok());
-    loop.run();
+    loop.run_ready();
     CHECK(answer.is_ok());
     CHECK(!store->has(kA));
     REQUIRE(reopen().is_ok());
@@ -181,7 +181,7 @@ TEST_CASE_FIXTURE(Opened,
     REQUIRE(create(kA).is_ok());                               // a second life of the same id
     REQUIRE(put(kA, 0, pattern(5000, 2)).is_ok());
     CHECK(*store->purge_trash(INT64_MAX, 10, {}) == 1);
-    loop.run();
+    loop.run_ready();
     REQUIRE(store->checkpoint_now().is_ok());
     REQUIRE(reopen().is_ok());
     CHECK(store->trash(10).empty());
@@ -198,7 +198,7 @@ TEST_CASE("removed chunks do not stay in memory until they are purged") {
         REQUIRE(f.create(ChunkId{i}).is_ok());
         REQUIRE(f.put(ChunkId{i}, 0, pattern(100, i)).is_ok());
         REQUIRE(f.store->remove(ChunkId{i}, {}).is_ok());
-        f.loop.run();
+        f.loop.run_ready();
     }
     REQUIRE(f.store->checkpoint_now().is_ok());
     CHECK(f.store->stats().cached_bytes <= options.cache_bytes);
@@ -211,7 +211,7 @@ TEST_CASE_FIXTURE(Opened, "a removal from when the clock was ahead holds up no o
     REQUIRE(store->remove(kA, {}).is_ok());
     loop.wall_ahead /= 1000;
     REQUIRE(store->remove(kB, {}).is_ok());
-    loop.pass(10 * kSecond);
+    loop.run_for(10 * kSecond);
     CHECK(*store->purge_trash(loop.wall_now() - 20 * kSecond, 10, {}) == 0);
     CHECK(*store->purge_trash(loop.wall_now() - 5 * kSecond, 10, {}) == 1);
     CHECK(store->trash(10).size() == 1);
@@ -242,7 +242,7 @@ TEST_CASE_FIXTURE(Opened, "the index moves removed chunks too out of a file that
     REQUIRE(reopen().is_ok());
     const uint64_t used = store->disks()[0].space.used_bytes;
     CHECK(*store->purge_trash(INT64_MAX, 10, {}) == 1);
-    loop.run();
+    loop.run_ready();
     CHECK(store->disks()[0].space.used_bytes == used - (4 << 20));
 }
 
@@ -268,7 +268,7 @@ TEST_CASE_FIXTURE(Opened, "the few blocks of a large write that wait in the log 
     payload.data = Buffer::copy_of(data);
     uint8_t* memory = payload.data.mutable_data();
     REQUIRE(store->write(record, payload, {}).is_ok());
-    loop.run();
+    loop.run_ready();
     memory[1 << 20] ^= 1;  // somebody else's by now
     CHECK(*get(kA, 0, data.size()) == data);
 }
@@ -280,9 +280,9 @@ TEST_CASE_FIXTURE(Opened, "a chunk that is removed and purged between two checkp
     REQUIRE(store->checkpoint_now().is_ok());
     for (const bool again : {false, true}) {  // and its second life does not go with it
         REQUIRE(store->remove(first, {}).is_ok());
-        loop.run();
+        loop.run_ready();
         REQUIRE(*store->purge_trash(INT64_MAX, 10, {}) == 1);
-        loop.run();
+        loop.run_ready();
         if (again) REQUIRE(create(first).is_ok());
         REQUIRE(store->checkpoint_now().is_ok());
         REQUIRE(reopen().is_ok());
@@ -306,7 +306,7 @@ TEST_CASE_FIXTURE(Opened, "repair takes whole blocks, and leaves newer ones alon
     record.length = 4096;
     REQUIRE(apply(record, pattern(4096, 7)).is_ok());
     REQUIRE(store->rewrite_blocks(kB, *copy, as_of, 3 * 4096, {}).is_ok());
-    loop.run();
+    loop.run_ready();
     Bytes expected = pattern(3 * 4096, 1);
     const Bytes newer = pattern(4096, 7);
     std::copy(newer.begin(), newer.end(), expected.begin() + 4096);
@@ -326,7 +326,7 @@ TEST_CASE_FIXTURE(Opened, "the log is recycled under load and everything is stil
         std::copy(bytes.begin(), bytes.end(), model.begin() + static_cast<ptrdiff_t>(offset));
         REQUIRE(put(kA, offset, bytes).is_ok());
         store->note_commit(kA, {Epoch{1}, Incarnation{1}, sequence});
-        if (i % 10 == 0) loop.pass(kMillisecond);
+        if (i % 10 == 0) loop.run_for(kMillisecond);
     }
     CHECK(store->stats().checkpoints > 2);
     CHECK(store->stats().log_live_bytes <= options.wal_max_size);
@@ -355,7 +355,7 @@ TEST_CASE("idle time fills home space ahead") {
     StoreFixture f(options);
     REQUIRE(f.open().is_ok());
     REQUIRE(f.create(kA).is_ok());
-    f.loop.pass(10 * kSecond);
+    f.loop.run_for(10 * kSecond);
     const uint64_t before = f.store->stats().home_syncs;
     REQUIRE(f.put(kA, 0, pattern(1 << 20, 1)).is_ok());
     CHECK(f.store->stats().home_syncs == before);  // the log's sync covered it

@@ -109,7 +109,7 @@ TEST_CASE("power cuts of single nodes and of all lose no answered proposal") {
             }
             for (uint64_t id = 1; id <= 3; ++id) {
                 auto& disk = cluster.node(id).disk;
-                if (all || id == only) disk.cut_power_at(disk.operations() + prng.below(4));
+                if (all || id == only) disk.fail_power_after(prng.below(4));
             }
             cluster.loop.post([&] { cluster.driver(leader).propose(Bytes(10, 'u'), [](auto) {}); });
             cluster.loop.run_for(prng.below(3) * 40 * kMillisecond);
@@ -375,11 +375,11 @@ TEST_CASE("a snapshot install is cut short at every disk operation and ends well
         CHECK(cluster.driver(leader).status().first.value > 5);
         auto& disk = cluster.node(laggard).disk;
         REQUIRE(cluster.start(laggard).is_ok());
-        const uint64_t begun = disk.operations();
-        if (at > 0) disk.cut_power_at(begun + at);
+        const uint64_t begun = disk.changes();
+        if (at > 0) disk.fail_power_after(at);
         cluster.loop.run_for(5 * kSecond);
         if (at == 0) {
-            operations = disk.operations() - begun;
+            operations = disk.changes() - begun;
             CHECK(cluster.node(laggard).state->installs == 1);
             CHECK(operations >= 12);
         } else {
@@ -436,7 +436,7 @@ TEST_CASE("quorum contact is when the answered round was sent") {
     }
     // The answers take 300 ms: they prove nothing about these 300 ms.
     cluster.loop.fire_timers_for(kRaftHeartbeat);
-    cluster.loop.pause(300 * kMillisecond);
+    cluster.loop.stand_still(300 * kMillisecond);
     cluster.loop.run_ready();
     REQUIRE(cluster.driver(leader).quorum_contact() >= 0);
     const Nanos age = cluster.loop.now() - cluster.driver(leader).quorum_contact();
@@ -449,7 +449,7 @@ TEST_CASE("a leader that was paused gives up its leadership") {
     cluster.start_all();
     const uint64_t leader = cluster.wait_for_leader();
     const Term term = cluster.driver(leader).term();
-    cluster.loop.pause(5 * kSecond);  // all of them, as a paused host would
+    cluster.loop.stand_still(5 * kSecond);  // all of them, as a paused host would
     cluster.loop.run_for(kRaftTick);
     CHECK_FALSE(cluster.driver(leader).is_ready_leader());
     const uint64_t next = cluster.wait_for_leader();
@@ -462,7 +462,7 @@ TEST_CASE("a failed sync fences the node and the others go on") {
     cluster.start_all();
     const uint64_t leader = cluster.wait_for_leader();
     REQUIRE(cluster.propose(leader, "x").is_ok());
-    cluster.node(leader).disk.fail_syncs("/log/", 1);
+    cluster.node(leader).disk.inject({sim::DiskOp::sync, "/log/", Errc::io, 0, 1});
     CHECK_FALSE(cluster.propose(leader, "lost").is_ok());
     CHECK(cluster.node(leader).failures.size() == 1);
     CHECK(cluster.node(leader).failures[0].code() == Errc::io);
@@ -516,7 +516,7 @@ TEST_CASE("a full disk fences a follower") {
     cluster.start_all();
     const uint64_t leader = cluster.wait_for_leader();
     const uint64_t full = other_than(leader);
-    cluster.node(full).disk.fail_writes("/log/", Errc::nospc);
+    cluster.node(full).disk.inject({sim::DiskOp::write, "/log/", Errc::nospc});
     CHECK(cluster.propose(leader, "x").is_ok());
     cluster.loop.run_for(kSecond);
     REQUIRE(cluster.node(full).failures.size() == 1);
@@ -538,12 +538,12 @@ TEST_CASE("a foreign directory and a damaged log refuse the start") {
     CHECK(status.text().find("expected node_id 2, found 1") != std::string_view::npos);
     node.options.node = NodeId{1};
 
-    const std::string segment = node.disk.paths("/log/")[0];
-    node.disk.raw(segment)[2 * 4096 + 70] ^= 1;
+    const std::string segment = node.disk.files("/log/")[0];
+    node.disk.flip_bit(segment, 2 * 4096 + 70, 0);
     status = cluster.start(1);
     CHECK(status.code() == Errc::corrupt);
     CHECK(status.text().find("damaged") != std::string_view::npos);
-    node.disk.raw(segment)[2 * 4096 + 70] ^= 1;
+    node.disk.flip_bit(segment, 2 * 4096 + 70, 0);
     REQUIRE(cluster.start(1).is_ok());
     cluster.stop(1);
 
@@ -562,7 +562,7 @@ TEST_CASE("a foreign directory and a damaged log refuse the start") {
 }
 
 TEST_CASE("two processes do not share a directory") {
-    consensus_test::FakeDisk disk;
+    sim::SimDisk disk;
     const auto first = lock_data_dir(disk, "/data");
     REQUIRE(first.is_ok());
     const auto second = lock_data_dir(disk, "/data");
@@ -630,7 +630,7 @@ TEST_CASE("the same seed gives the same run") {
         run.push_back(cluster.wait_for_leader());
         for (uint64_t id = 1; id <= 3; ++id) {
             if (id != leader) run.push_back(cluster.driver(id).frames_sent());
-            run.push_back(cluster.node(id).disk.operations());
+            run.push_back(cluster.node(id).disk.changes());
         }
     }
     CHECK(frames[0] == frames[1]);

@@ -14,89 +14,15 @@
 #include "common/rpc/inproc_transport.h"
 #include "common/rpc/server.h"
 #include "metad/consensus/driver.h"
-#include "tests/unit/metad/consensus/fake_disk.h"
+#include "tests/unit/fake_loop.h"
+#include "tests/world/sim_disk.h"
 
 namespace lumeofs::consensus_test {
-
-class VirtualLoop final : public Loop {
-public:
-    Nanos now() const override { return now_; }
-    Nanos wall_now() const override { return now_; }
-    void post(Task task) override {
-        tasks_.push_back(std::move(task));
-        ++posted_;
-    }
-    TimerId after(Nanos delay, Task task) override {
-        timers_[{now_ + delay, ++last_timer_}] = std::move(task);
-        return last_timer_;
-    }
-    void cancel(TimerId timer) override {
-        for (auto at = timers_.begin(); at != timers_.end(); ++at) {
-            if (at->first.second == timer) {
-                timers_.erase(at);
-                return;
-            }
-        }
-    }
-    void at_end_of_batch(Task idle) override { idle_.push_back({posted_, std::move(idle)}); }
-
-    // All that can run without time passing.
-    void run_ready() {
-        while (!tasks_.empty() || !idle_.empty()) {
-            if (!idle_.empty() && idle_.front().first <= executed_) {
-                Task task = std::move(idle_.front().second);
-                idle_.pop_front();
-                task();
-                continue;
-            }
-            Task task = std::move(tasks_.front());
-            tasks_.pop_front();
-            ++executed_;
-            task();
-        }
-    }
-    void run_for(Nanos time) {
-        const Nanos end = now_ + time;
-        run_ready();
-        while (!timers_.empty() && timers_.begin()->first.first <= end) {
-            auto first = timers_.begin();
-            now_ = std::max(now_, first->first.first);
-            Task task = std::move(first->second);
-            timers_.erase(first);
-            task();
-            run_ready();
-        }
-        now_ = end;
-    }
-    // Timers fire, but what they bring about waits: the network and the disk are slow.
-    void fire_timers_for(Nanos time) {
-        const Nanos end = now_ + time;
-        while (!timers_.empty() && timers_.begin()->first.first <= end) {
-            auto first = timers_.begin();
-            now_ = std::max(now_, first->first.first);
-            Task task = std::move(first->second);
-            timers_.erase(first);
-            task();
-        }
-        now_ = end;
-    }
-    // Time passes and nothing runs: the whole program was paused.
-    void pause(Nanos time) { now_ += time; }
-
-private:
-    Nanos now_ = kSecond;
-    std::deque<Task> tasks_;
-    std::deque<std::pair<uint64_t, Task>> idle_;
-    uint64_t posted_ = 0;
-    uint64_t executed_ = 0;
-    std::map<std::pair<Nanos, TimerId>, Task> timers_;
-    TimerId last_timer_ = 0;
-};
 
 // Remembers all commands. Durable in /data/state.db as of the last checkpoint only.
 class FakeState final : public ReplicatedState {
 public:
-    explicit FakeState(FakeDisk& disk) : disk_(disk) {
+    explicit FakeState(sim::SimDisk& disk) : disk_(disk) {
         Result<Bytes> bytes = read_file(disk_, "/data/state.db", uint64_t{1} << 30);
         if (bytes) load(*bytes);
     }
@@ -200,7 +126,7 @@ private:
         }
     }
 
-    FakeDisk& disk_;
+    sim::SimDisk& disk_;
     LogIndex applied_;
 };
 
@@ -215,7 +141,7 @@ inline uint64_t other_than(uint64_t a, uint64_t b = 0) {
 class FakeCluster {
 public:
     struct Node {
-        FakeDisk disk;
+        sim::SimDisk disk;
         std::unique_ptr<InprocTransport> transport;
         std::unique_ptr<FakeState> state;
         std::unique_ptr<consensus::RaftDriver> driver;
@@ -293,7 +219,7 @@ public:
         n.server.reset();
         n.driver.reset();
         n.state.reset();
-        n.disk.forget_locks();
+        n.disk.kill_process();
     }
     // Messages to this one, or to all, arrive late: as after a partition, when TCP waits long
     // before it tries again. New connections are well.
@@ -307,20 +233,19 @@ public:
     // The disk is lost; start() puts in an empty one.
     void wipe(uint64_t id) {
         stop(id);
-        node(id).disk.wipe();
+        node(id).disk.lose_tree("/data");
     }
     // It is started again with an earlier state of its disk.
-    void put_back(uint64_t id, const FakeDisk& older) {
+    void put_back(uint64_t id, const std::shared_ptr<const sim::SimDisk::Image>& older) {
         stop(id);
-        node(id).disk = older;
-        node(id).disk.forget_locks();
+        node(id).disk.restore(*older);
         REQUIRE(start(id).is_ok());
     }
     // The process and the power go.
     void power_cut(uint64_t id, uint64_t fate) {
         stop(id);
-        Prng prng(fate);
-        node(id).disk.restart(prng);
+        node(id).disk.power_cut(fate);
+        node(id).disk.power_on();
     }
 
     // The ready leader, 0 if there is none within `limit`.
@@ -369,7 +294,7 @@ public:
         return *answer;
     }
 
-    VirtualLoop loop;
+    FakeLoop loop;
 
 private:
     uint64_t seed_;

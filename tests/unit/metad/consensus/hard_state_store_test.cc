@@ -3,12 +3,10 @@
 
 #include <doctest/doctest.h>
 
-#include "tests/unit/metad/consensus/fake_disk.h"
+#include "tests/world/sim_disk.h"
 
 namespace lumeofs::consensus {
 namespace {
-
-using consensus_test::FakeDisk;
 
 constexpr uint64_t kId = 5;
 
@@ -20,18 +18,19 @@ TEST_CASE("a power cut at every operation leaves the old or the new vote") {
     uint64_t operations = 0;
     for (uint64_t at = 0; at <= operations; ++at) {
         for (uint64_t seed = 0; seed < 20; ++seed) {
-            FakeDisk disk;
+            sim::SimDisk disk;
             auto store = std::move(*HardStateStore::create(disk, "/hs", kId));
-            const uint64_t begun = disk.operations();
-            if (at > 0) disk.cut_power_at(begun + at);
+            const uint64_t begun = disk.changes();
+            if (at > 0) disk.fail_power_after(at);
             uint64_t saved = 0;
             for (uint64_t term = 1; term <= 4; ++term) {
                 if (!store->save(state(term, term % 3), term * 10).is_ok()) break;
                 saved = term;
             }
-            if (at == 0) operations = disk.operations() - begun;
+            if (at == 0) operations = disk.changes() - begun;
             Prng fate(at * 100 + seed);
-            disk.restart(fate);
+            disk.power_cut(fate.next());
+            disk.power_on();
             Result<std::unique_ptr<HardStateStore>> again = HardStateStore::open(disk, "/hs", kId);
             REQUIRE(again.is_ok());
             const uint64_t term = (*again)->state().term.value;
@@ -44,37 +43,37 @@ TEST_CASE("a power cut at every operation leaves the old or the new vote") {
 
 TEST_CASE("either copy may rot, and the vote stays the newest") {
     for (size_t slot : {0, 1}) {
-        FakeDisk disk;
+        sim::SimDisk disk;
         {
             auto store = std::move(*HardStateStore::create(disk, "/hs", kId));
             REQUIRE(store->save(state(3, 1), 0).is_ok());
             REQUIRE(store->save(state(4, 2), 0).is_ok());
         }
-        disk.raw("/hs")[slot * 4096 + 25] ^= 4;
+        disk.flip_bit("/hs", slot * 4096 + 25, 2);
         {
             auto again = std::move(*HardStateStore::open(disk, "/hs", kId));
             CHECK(again->state() == state(4, 2));
         }
         // It was repaired: now the other one may rot.
-        disk.raw("/hs")[(1 - slot) * 4096 + 25] ^= 4;
+        disk.flip_bit("/hs", (1 - slot) * 4096 + 25, 2);
         CHECK((*HardStateStore::open(disk, "/hs", kId))->state() == state(4, 2));
     }
 }
 
 TEST_CASE("both copies bad, a foreign file, no file: no vote") {
-    FakeDisk disk;
+    sim::SimDisk disk;
     CHECK(HardStateStore::open(disk, "/hs", kId).code() == Errc::corrupt);
     { REQUIRE(HardStateStore::create(disk, "/hs", kId).is_ok()); }
     CHECK(HardStateStore::open(disk, "/hs", kId + 1).code() == Errc::corrupt);
-    disk.raw("/hs")[0] ^= 1;
-    disk.raw("/hs")[4096] ^= 1;
+    disk.flip_bit("/hs", 0, 0);
+    disk.flip_bit("/hs", 4096, 0);
     CHECK(HardStateStore::open(disk, "/hs", kId).code() == Errc::corrupt);
 }
 
 TEST_CASE("a failed sync poisons it") {
-    FakeDisk disk;
+    sim::SimDisk disk;
     auto store = std::move(*HardStateStore::create(disk, "/hs", kId));
-    disk.fail_syncs("/hs", 1);
+    disk.inject({sim::DiskOp::sync, "/hs", Errc::io, 0, 1});
     CHECK(store->save(state(2, 1), 0).code() == Errc::io);
     CHECK(store->save(state(3, 1), 0).code() == Errc::poisoned);
 }

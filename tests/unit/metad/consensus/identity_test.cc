@@ -3,15 +3,13 @@
 
 #include <doctest/doctest.h>
 
-#include "tests/unit/metad/consensus/fake_disk.h"
+#include "tests/world/sim_disk.h"
 
 namespace lumeofs::consensus {
 namespace {
 
-using consensus_test::FakeDisk;
-
 TEST_CASE("an identity comes back, and any changed byte is seen") {
-    FakeDisk disk;
+    sim::SimDisk disk;
     CHECK(load_identity(disk, "/id").code() == Errc::noent);
     Identity identity;
     identity.cluster = {0x0123456789abcdef, 7};
@@ -29,11 +27,11 @@ TEST_CASE("an identity comes back, and any changed byte is seen") {
     CHECK(got->log_id == 10);
     CHECK(got->known == identity.known);
     CHECK(got->ready);
-    const size_t size = disk.raw("/id").size();
+    const size_t size = disk.content("/id").size();
     for (size_t i = 0; i < size; ++i) {
-        disk.raw("/id")[i] ^= 2;
+        disk.flip_bit("/id", i, 1);
         CHECK(load_identity(disk, "/id").code() == Errc::corrupt);
-        disk.raw("/id")[i] ^= 2;
+        disk.flip_bit("/id", i, 1);
     }
 }
 

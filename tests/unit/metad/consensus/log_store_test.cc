@@ -6,12 +6,10 @@
 
 #include <algorithm>
 
-#include "tests/unit/metad/consensus/fake_disk.h"
+#include "tests/world/sim_disk.h"
 
 namespace lumeofs::consensus {
 namespace {
-
-using consensus_test::FakeDisk;
 
 constexpr uint64_t kSegment = 64 * 1024;
 
@@ -68,18 +66,23 @@ Content read_back(LogStore& log) {
     return content;
 }
 
+Result<std::unique_ptr<LogStore>> create_log(sim::SimDisk& disk) {
+    LFS_TRY(disk.make_dirs(options().dir));
+    return LogStore::create(disk, options(), floor_at(0, 0));
+}
+
 // A log and what it may hold after a power cut: one of the states since the last sync.
 struct Workload {
-    FakeDisk& disk;
+    sim::SimDisk& disk;
     Prng prng;
     std::unique_ptr<LogStore> log;
     Content now;
     std::vector<Content> possible;
 
-    Workload(FakeDisk& on, uint64_t seed) : disk(on), prng(seed) {}
+    Workload(sim::SimDisk& on, uint64_t seed) : disk(on), prng(seed) {}
 
     Status create() {
-        Result<std::unique_ptr<LogStore>> made = LogStore::create(disk, options(), floor_at(0, 0));
+        Result<std::unique_ptr<LogStore>> made = create_log(disk);
         if (!made) return made.status();
         log = std::move(*made);
         possible = {now};
@@ -148,7 +151,7 @@ struct Workload {
 };
 
 TEST_CASE("what was written comes back, over many segments") {
-    FakeDisk disk;
+    sim::SimDisk disk;
     Workload work(disk, 1);
     REQUIRE(work.create().is_ok());
     REQUIRE(work.run(300).is_ok());
@@ -163,24 +166,25 @@ TEST_CASE("power cut at every disk operation: synced entries stay, the rest is a
     for (uint64_t seed = 1; seed <= 4; ++seed) {
         uint64_t operations = 0;
         {
-            FakeDisk disk;
+            sim::SimDisk disk;
             Workload work(disk, seed);
             REQUIRE(work.create().is_ok());
             REQUIRE(work.run(60).is_ok());
-            operations = disk.operations();
+            operations = disk.changes();
         }
         for (uint64_t at = 1; at <= operations; ++at) {
             CAPTURE(seed);
             CAPTURE(at);
-            FakeDisk disk;
-            disk.cut_power_at(at);
+            sim::SimDisk disk;
+            disk.fail_power_after(at);
             Workload work(disk, seed);
             if (!work.create().is_ok()) continue;  // a first start that did not end begins again
             // The last one is on the file beside the log, whose trouble counts for nothing.
             REQUIRE((at == operations || !work.run(60).is_ok()));
             Prng fate(seed * 1000 + at);
             work.log.reset();
-            disk.restart(fate);
+            disk.power_cut(fate.next());
+            disk.power_on();
             Result<std::unique_ptr<LogStore>> again = LogStore::open(disk, options(), 0);
             if (!again) FAIL(again.status().to_string());
             const Content found = read_back(**again);
@@ -191,7 +195,8 @@ TEST_CASE("power cut at every disk operation: synced entries stay, the rest is a
             work.possible = {found};
             REQUIRE(work.run(5).is_ok());
             work.log.reset();
-            disk.restart(fate);
+            disk.power_cut(fate.next());
+            disk.power_on();
             Result<std::unique_ptr<LogStore>> third = LogStore::open(disk, options(), 0);
             if (!third) FAIL(third.status().to_string());
             REQUIRE(read_back(**third) == work.now);
@@ -200,10 +205,10 @@ TEST_CASE("power cut at every disk operation: synced entries stay, the rest is a
 }
 
 TEST_CASE("bit rot below the end is damage, never a shorter or another log") {
-    FakeDisk disk;
+    sim::SimDisk disk;
     std::vector<Content> states;  // after each batch
     {
-        auto log = std::move(*LogStore::create(disk, options(), floor_at(0, 0)));
+        auto log = std::move(*create_log(disk));
         Content now;
         for (uint64_t i = 1; i <= 8; ++i) {
             REQUIRE(log->write({}, {entry(i, 1, 700)}).is_ok());
@@ -212,10 +217,10 @@ TEST_CASE("bit rot below the end is damage, never a shorter or another log") {
             states.push_back(now);
         }
     }
-    const std::string path = disk.paths("/log/")[0];
-    const Bytes good = disk.raw(path);
+    const std::string path = disk.files("/log/")[0];
+    const Bytes good = disk.content(path);
     // The very last batch has no witness in the log itself, but beside it …
-    disk.raw(path)[9 * 4096 + 70] ^= 1;
+    disk.flip_bit(path, 9 * 4096 + 70, 0);
     CHECK(LogStore::open(disk, options(), 0).code() == Errc::corrupt);
     REQUIRE(disk.remove("/log.synced").is_ok());  // … where it may be missing after a power cut.
     // Block 0: segment header, 1: floor batch, 2..9: entries 1..8, then zeros.
@@ -225,8 +230,8 @@ TEST_CASE("bit rot below the end is damage, never a shorter or another log") {
             if (block == 0 && byte >= 64) continue;  // only the first 64 bytes mean something
             CAPTURE(block);
             CAPTURE(byte);
-            disk.raw(path) = good;
-            disk.raw(path)[block * 4096 + byte] ^= 0x10;
+            disk.put(path, good);
+            disk.flip_bit(path, block * 4096 + byte, 4);
             ignore(disk.remove("/log.synced"), "made anew by each start");
             Result<std::unique_ptr<LogStore>> log = LogStore::open(disk, options(), 0);
             if (block == 1 && byte >= 300) {  // padding
@@ -244,18 +249,18 @@ TEST_CASE("bit rot below the end is damage, never a shorter or another log") {
     }
     CHECK(refused > 80);
     // Or it is known from elsewhere.
-    disk.raw(path) = good;
-    disk.raw(path)[9 * 4096 + 70] ^= 1;
+    disk.put(path, good);
+    disk.flip_bit(path, 9 * 4096 + 70, 0);
     CHECK(LogStore::open(disk, options(), 9).code() == Errc::corrupt);
     // After one more start the mark is the witness.
-    disk.raw(path) = good;
+    disk.put(path, good);
     CHECK(LogStore::open(disk, options(), 0).is_ok());
-    disk.raw(path)[9 * 4096 + 70] ^= 1;
+    disk.flip_bit(path, 9 * 4096 + 70, 0);
     CHECK(LogStore::open(disk, options(), 0).code() == Errc::corrupt);
 }
 
 TEST_CASE("a missing or foreign segment is refused") {
-    FakeDisk disk;
+    sim::SimDisk disk;
     Workload work(disk, 3);
     REQUIRE(work.create().is_ok());
     for (int i = 0; i < 100; ++i) REQUIRE(work.append().is_ok());
@@ -265,16 +270,16 @@ TEST_CASE("a missing or foreign segment is refused") {
     LogStoreOptions foreign = options();
     foreign.log_id = 78;
     CHECK(LogStore::open(disk, foreign, 0).code() == Errc::corrupt);
-    const std::vector<std::string> segments = disk.paths(".seg");
+    const std::vector<std::string> segments = disk.files(".seg");
     REQUIRE(disk.remove(segments[1]).is_ok());
     CHECK(LogStore::open(disk, options(), 0).code() == Errc::corrupt);
-    for (const std::string& path : disk.paths(".seg")) REQUIRE(disk.remove(path).is_ok());
+    for (const std::string& path : disk.files(".seg")) REQUIRE(disk.remove(path).is_ok());
     Result<std::unique_ptr<LogStore>> gone = LogStore::open(disk, options(), 0);
     CHECK(gone.code() == Errc::corrupt);
 }
 
 TEST_CASE("segments are recycled and one sync covers a batch of writes") {
-    FakeDisk disk;
+    sim::SimDisk disk;
     Workload work(disk, 5);
     REQUIRE(work.create().is_ok());
     for (int round = 0; round < 20; ++round) {
@@ -286,8 +291,8 @@ TEST_CASE("segments are recycled and one sync covers a batch of writes") {
         CHECK(work.log->live_bytes() == 0);
         CHECK(work.log->segment_count() == 1);
     }
-    CHECK(disk.paths(".seg").size() == 1);
-    CHECK(disk.paths("/log/").size() <= 3);
+    CHECK(disk.files(".seg").size() == 1);
+    CHECK(disk.files("/log/").size() <= 3);
     const uint64_t before = disk.syncs();
     for (uint64_t i = 1; i <= 3; ++i) {
         REQUIRE(work.log->write({}, {entry(work.now.last() + i, 3, 10)}).is_ok());
@@ -298,9 +303,9 @@ TEST_CASE("segments are recycled and one sync covers a batch of writes") {
 }
 
 TEST_CASE("a failed write or sync is final") {
-    FakeDisk disk;
-    auto log = std::move(*LogStore::create(disk, options(), floor_at(0, 0)));
-    disk.fail_syncs("/log/", 1);
+    sim::SimDisk disk;
+    auto log = std::move(*create_log(disk));
+    disk.inject({sim::DiskOp::sync, "/log/", Errc::io, 0, 1});
     REQUIRE(log->write({}, {entry(1, 1, 10)}).is_ok());
     CHECK(log->sync().code() == Errc::io);
     CHECK(log->sync().code() == Errc::poisoned);
@@ -309,8 +314,8 @@ TEST_CASE("a failed write or sync is final") {
 }
 
 TEST_CASE("the index before a tail of so many bytes") {
-    FakeDisk disk;
-    auto log = std::move(*LogStore::create(disk, options(), floor_at(0, 0)));
+    sim::SimDisk disk;
+    auto log = std::move(*create_log(disk));
     for (uint64_t i = 1; i <= 10; ++i) REQUIRE(log->write({}, {entry(i, 1, 100)}).is_ok());
     REQUIRE(log->sync().is_ok());
     CHECK(log->live_bytes() == 10 * 4096);

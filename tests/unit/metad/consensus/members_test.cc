@@ -105,7 +105,7 @@ TEST_CASE("the disk that was given up has no vote when it turns up again") {
     REQUIRE(cluster.propose(leader, "x").is_ok());
     cluster.loop.run_for(kSecond);
     cluster.stop(node);
-    const consensus_test::FakeDisk old = cluster.node(node).disk.image();
+    const auto old = cluster.node(node).disk.image();
     cluster.wipe(node);
     REQUIRE(cluster.start(node).is_ok());
     cluster.loop.run_for(kSecond);
@@ -113,7 +113,7 @@ TEST_CASE("the disk that was given up has no vote when it turns up again") {
     REQUIRE(cluster.propose(leader, "y").is_ok());
     cluster.stop(node);
     cluster.stop(leader);
-    cluster.node(node).disk = old;
+    cluster.node(node).disk.restore(*old);
     REQUIRE(cluster.start(node).is_ok());
     CHECK(cluster.wait_for_leader(20 * kSecond) == 0);  // with `third`, which may lack y
     REQUIRE(cluster.start(leader).is_ok());
@@ -136,14 +136,14 @@ TEST_CASE("a disk that is put back to an older state is found out and has no vot
     REQUIRE(cluster.propose(leader, "x").is_ok());
     cluster.loop.run_for(kSecond);
     cluster.stop(node);
-    const consensus_test::FakeDisk older = cluster.node(node).disk.image();
+    const auto older = cluster.node(node).disk.image();
     REQUIRE(cluster.start(node).is_ok());
     REQUIRE(cluster.propose(leader, "y").is_ok());
     cluster.loop.run_for(kSecond);
     CHECK(cluster.node(node).failures.empty());  // a new start is not a step back
 
     cluster.stop(node);
-    cluster.node(node).disk = older;
+    cluster.node(node).disk.restore(*older);
     REQUIRE(cluster.start(node).is_ok());
     cluster.loop.run_for(kSecond / 2);
     CHECK(says(cluster.driver(node), fmt::format("lumeofs raft readmit {}", node)));
@@ -161,27 +161,27 @@ TEST_CASE("a disk that was replaced and comes back is another one, so nobody is 
     const uint64_t leader = cluster.wait_for_leader();
     const uint64_t a = other_than(leader), b = other_than(leader, a);
     REQUIRE(cluster.propose(leader, "x").is_ok());
-    const auto start_anew = [&](uint64_t node, const consensus_test::FakeDisk* disk) {
+    const auto start_anew = [&](uint64_t node, const sim::SimDisk::Image* disk) {
         cluster.stop(node);
-        const consensus_test::FakeDisk before = cluster.node(node).disk.image();
-        if (disk != nullptr) cluster.node(node).disk = *disk;
+        const auto before = cluster.node(node).disk.image();
+        if (disk != nullptr) cluster.node(node).disk.restore(*disk);
         REQUIRE(cluster.start(node).is_ok());
         cluster.loop.run_for(kSecond);
         return before;
     };
-    const consensus_test::FakeDisk older_b = start_anew(b, nullptr);
-    const consensus_test::FakeDisk older_a = start_anew(a, nullptr);  // remembers b as it is now
-    const consensus_test::FakeDisk empty;
+    const auto older_b = start_anew(b, nullptr);
+    const auto older_a = start_anew(a, nullptr);  // remembers b as it is now
+    const auto empty = sim::SimDisk().image();
     const std::string name = cluster.driver(leader).status().members[b - 1].disk;
-    start_anew(b, &empty);
+    start_anew(b, empty.get());
     REQUIRE(cluster.readmit(leader, b).is_ok());
-    start_anew(b, &older_b);
+    start_anew(b, older_b.get());
     REQUIRE(cluster.readmit(leader, b).is_ok());
     CHECK(all_vote(cluster.driver(leader).status()));
     CHECK(cluster.driver(leader).status().members[b - 1].disk != name);
 
     // All is well, and the next disk is put back: two of three are as good as ever.
-    start_anew(a, &older_a);
+    start_anew(a, older_a.get());
     cluster.loop.run_for(5 * kSecond);
     CHECK(cluster.driver(b).failure().is_ok());
     CHECK(cluster.wait_for_leader(kSecond) != 0);
@@ -253,7 +253,7 @@ TEST_CASE("whoever has heard of a cluster founds no other one, and lets nobody")
     Grown cluster;
     const std::string id = cluster.driver(1).cluster().to_string();
     cluster.stop(1);
-    const consensus_test::FakeDisk good = cluster.node(1).disk.image();
+    const auto good = cluster.node(1).disk.image();
     cluster.wipe(1);
     for (uint64_t node : {2, 3}) cluster.power_cut(node, node);
     cluster.start_all();
@@ -264,7 +264,7 @@ TEST_CASE("whoever has heard of a cluster founds no other one, and lets nobody")
     }
     SUBCASE("its disk is put back") {
         cluster.stop(1);
-        cluster.node(1).disk = good;
+        cluster.node(1).disk.restore(*good);
         REQUIRE(cluster.start(1).is_ok());
         REQUIRE(cluster.wait_for_leader() == 1);
         CHECK(cluster.node(1).state->log == std::vector<std::string>{"x"});
@@ -334,14 +334,14 @@ TEST_CASE("a founding that is cut short anywhere ends in one cluster") {
             CAPTURE(at);
             FakeCluster cluster(3, at + 1);
             auto& disk = cluster.node(victim).disk;
-            if (at > 0) disk.cut_power_at(at);
+            if (at > 0) disk.fail_power_after(at);
             for (uint64_t id = 1; id <= 3; ++id) {
                 const Status status = cluster.start(id);
                 REQUIRE((status.is_ok() || id == victim));
             }
             cluster.loop.run_for(2 * kSecond);
             if (at == 0) {
-                operations = disk.operations();
+                operations = disk.changes();
             } else {
                 cluster.power_cut(victim, at);
                 const Status status = cluster.start(victim);
@@ -478,10 +478,14 @@ TEST_CASE("a metad that does not know where its log ended has no vote") {
     cluster.stop(node);
     cluster.stop(leader);
     auto& disk = cluster.node(node).disk;
-    Bytes& log = disk.raw(disk.paths(".seg").front());
+    const std::string segment = disk.files(".seg").front();
+    Bytes log = disk.content(segment);
     size_t end = log.size();
     while (log[end - 1] == 0) --end;
-    const auto lose = [&](size_t bytes) { std::fill_n(log.begin() + end - bytes, bytes, 0); };
+    const auto lose = [&](size_t bytes) {
+        std::fill_n(log.begin() + end - bytes, bytes, 0);
+        disk.put(segment, log);
+    };
     SUBCASE("missing, and the end damaged") {
         REQUIRE(disk.remove("/data/raft/log.synced").is_ok());
         lose(10);
@@ -490,8 +494,8 @@ TEST_CASE("a metad that does not know where its log ended has no vote") {
         REQUIRE(disk.remove("/data/raft/log.synced").is_ok());
         lose(end % 4096);
     }
-    SUBCASE("empty") { disk.raw("/data/raft/log.synced").clear(); }
-    SUBCASE("damaged") { disk.raw("/data/raft/log.synced")[3] ^= 1; }
+    SUBCASE("empty") { disk.put("/data/raft/log.synced", {}); }
+    SUBCASE("damaged") { disk.flip_bit("/data/raft/log.synced", 3, 0); }
     REQUIRE(cluster.start(third).is_ok());
     REQUIRE(cluster.start(node).is_ok());
     CHECK(cluster.wait_for_leader(20 * kSecond) == 0);
@@ -510,7 +514,7 @@ TEST_CASE("where a majority was put back, people go on with the disk that has mo
     cluster.start_all();
     const uint64_t c = cluster.wait_for_leader();
     const uint64_t a = other_than(c), b = other_than(c, a);
-    std::vector<consensus_test::FakeDisk> older(4);
+    std::vector<std::shared_ptr<const sim::SimDisk::Image>> older(4);
     const auto note = [&](uint64_t id, const std::string& command) {
         REQUIRE(cluster.propose(c, command).is_ok());
         cluster.loop.run_for(kSecond);

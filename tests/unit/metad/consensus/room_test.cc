@@ -77,7 +77,7 @@ TEST_CASE("a log without any room left says nospc, and is whole when there is so
 
 TEST_CASE("a snapshot that has no room is refused before a byte of it is written") {
     Full f;
-    consensus_test::VirtualLoop loop;
+    FakeLoop loop;
     SnapshotStore store(loop, f.files, "/snapshot", "/install");
     SnapshotPieceHead head;
     head.size = 64 * kLargeSegment;

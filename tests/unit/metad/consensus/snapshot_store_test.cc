@@ -9,9 +9,6 @@
 namespace lumeofs::consensus {
 namespace {
 
-using consensus_test::FakeDisk;
-using consensus_test::VirtualLoop;
-
 // A snapshot of three and a half pieces, cut as a sender does it.
 struct Source {
     Source() : bytes(kSnapshotPieceBytes * 7 / 2) {
@@ -56,8 +53,9 @@ struct Rig {
         loop.run_ready();
         return *result;
     }
-    VirtualLoop loop;
-    FakeDisk disk;
+    Rig() { REQUIRE(disk.make_dirs("/raft/snapshot").is_ok()); }
+    FakeLoop loop;
+    sim::SimDisk disk;
     SnapshotStore store{loop, disk, "/raft/snapshot", "/raft/install"};
     Source source;
 };
@@ -74,13 +72,14 @@ TEST_CASE("pieces in order, repeats and gaps are answered with what is wanted") 
     Result<raft::SnapshotDescriptor> snapshot = rig.finish();
     REQUIRE(snapshot.is_ok());
     CHECK(snapshot->index == LogIndex{50});
-    CHECK(rig.disk.raw(rig.store.path_of(snapshot->id)) == rig.source.bytes);
+    CHECK(rig.disk.content(rig.store.path_of(snapshot->id)) == rig.source.bytes);
     // Durable: it is still there after a power cut, though a start without `install` removes it.
     Prng fate(1);
-    rig.disk.restart(fate);
-    CHECK(rig.disk.raw(rig.store.path_of(snapshot->id)) == rig.source.bytes);
+    rig.disk.power_cut(fate.next());
+    rig.disk.power_on();
+    CHECK(rig.disk.content(rig.store.path_of(snapshot->id)) == rig.source.bytes);
     REQUIRE(rig.store.open().is_ok());
-    CHECK(rig.disk.paths("/raft/snapshot").empty());
+    CHECK(rig.disk.files("/raft/snapshot").empty());
 }
 
 TEST_CASE("another stream starts over; a chain that does not fit starts over") {
@@ -96,7 +95,7 @@ TEST_CASE("another stream starts over; a chain that does not fit starts over") {
 TEST_CASE("what rots between network and disk is found before it is used") {
     Rig rig;
     for (size_t i = 0; i < 4; ++i) rig.put(i);
-    rig.disk.raw("/raft/snapshot/incoming")[kSnapshotPieceBytes + 17] ^= 1;
+    rig.disk.flip_bit("/raft/snapshot/incoming", kSnapshotPieceBytes + 17, 0);
     CHECK(rig.finish().code() == Errc::corrupt);
     CHECK(rig.put(0).next_offset == kSnapshotPieceBytes);  // again from the start
 }
@@ -107,15 +106,16 @@ TEST_CASE("an install that was decided is found at the next start; a damaged one
     const raft::SnapshotDescriptor snapshot = *rig.finish();
     REQUIRE(rig.store.begin_install(snapshot).is_ok());
     Prng fate(2);
-    rig.disk.restart(fate);
+    rig.disk.power_cut(fate.next());
+    rig.disk.power_on();
     Result<std::optional<PendingInstall>> pending = rig.store.open();
     REQUIRE(pending.is_ok());
     REQUIRE(pending->has_value());
     CHECK((*pending)->snapshot == snapshot);
-    CHECK(rig.disk.raw((*pending)->path) == rig.source.bytes);
-    rig.disk.raw("/raft/install")[20] ^= 1;
+    CHECK(rig.disk.content((*pending)->path) == rig.source.bytes);
+    rig.disk.flip_bit("/raft/install", 20, 0);
     CHECK(rig.store.open().code() == Errc::corrupt);
-    rig.disk.raw("/raft/install")[20] ^= 1;
+    rig.disk.flip_bit("/raft/install", 20, 0);
     REQUIRE(rig.store.end_install().is_ok());
     CHECK_FALSE((*rig.store.open()).has_value());
 }

@@ -26,7 +26,7 @@ TEST_CASE("a disk is older if it lacks a life, a term or an entry that others re
 }
 
 TEST_CASE("the memory is kept, and a damaged one is none") {
-    FakeDisk disk;
+    sim::SimDisk disk;
     const consensus::Witnesses known{
         {NodeId{1}, {{1, 2}, {3, 4}, Term{5}, LogIndex{6}}},
         {NodeId{9}, {{7, 8}, {9, 10}, Term{11}, LogIndex{12}}},
@@ -51,12 +51,12 @@ TEST_CASE("a disk that was put back while all metads were off is found out") {
     SUBCASE("a follower's") { node = follower; }
     SUBCASE("the leader's") { node = leader; }
     cluster.loop.run_for(kSecond);
-    const FakeDisk older = cluster.node(node).disk.image();  // in the middle of this life
+    const auto older = cluster.node(node).disk.image();  // in the middle of this life
     REQUIRE(cluster.propose(leader, "y").is_ok());
     cluster.loop.run_for(consensus::kRememberEvery + kSecond);
     for (uint64_t id : {1, 2, 3}) cluster.stop(id);
-    cluster.node(node).disk = older;
-    cluster.node(node).disk.forget_locks();
+    cluster.node(node).disk.restore(*older);
+    cluster.node(node).disk.kill_process();
     cluster.start_all();
     leader = cluster.wait_for_leader();
     REQUIRE(leader != 0);
@@ -78,7 +78,7 @@ TEST_CASE("who led before remembers what the new leader has never heard of") {
     const uint64_t node = leader % 3 + 1;
     const uint64_t next = node % 3 + 1;
     cluster.loop.run_for(kSecond);
-    const FakeDisk older = cluster.node(node).disk.image();
+    const auto older = cluster.node(node).disk.image();
     REQUIRE(cluster.propose(leader, "y").is_ok());
     cluster.loop.run_for(kSecond);
     cluster.stop(node);
@@ -97,7 +97,7 @@ TEST_CASE("who only follows remembers how far the others have got") {
     const uint64_t node = other_than(leader), third = other_than(leader, node);
     REQUIRE(cluster.propose(leader, "x").is_ok());
     cluster.loop.run_for(kSecond);
-    const FakeDisk older = cluster.node(node).disk.image();
+    const auto older = cluster.node(node).disk.image();
     for (int i = 0; i < 60; ++i) {
         REQUIRE(cluster.propose(leader, "y").is_ok());
         cluster.loop.run_for(kSecond);

@@ -3,7 +3,7 @@
 
 #include <doctest/doctest.h>
 
-#include "tests/unit/metad/consensus/fake_disk.h"
+#include "tests/world/sim_disk.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -20,15 +20,17 @@ size_t size_of(FileSystem& fs, const std::string& path) {
 }  // namespace
 
 TEST_CASE("the last damaged database is kept, and can be put back") {
-    consensus_test::FakeDisk disk;
+    sim::SimDisk disk;
+    REQUIRE(disk.make_dirs("/s").is_ok());
     write(disk, "/s/m.db", 100);
     write(disk, "/s/m.db-wal", 50);
-    disk.free_bytes = 0;
+    disk.set_capacity(0);
     REQUIRE(set_state_aside(disk, "/s/m.db").is_ok());
     CHECK(disk.list("/s")->size() == 2);
     CHECK(size_of(disk, "/s/m.db.damaged") == 100);
     CHECK(size_of(disk, "/s/m.db.damaged-wal") == 50);
 
+    disk.set_capacity(1 << 20);
     write(disk, "/s/m.db", 10);  // an empty one, for nothing
     REQUIRE(put_damaged_state_back(disk, "/s/m.db").is_ok());
     CHECK(disk.list("/s")->size() == 2);
