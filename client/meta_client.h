@@ -151,10 +151,8 @@ private:
         void extend(Nanos sent, const wire::MetaReplyT& reply);
     };
     struct Search {
-        size_t last_asked = 0;
-        std::optional<size_t> hint;  // whom to ask next
-        size_t hint_hops = 0;        // hints followed at once, one after the other
-        std::string refusal;         // the last that the log has
+        size_t hint_hops = 0;  // hints followed at once, one after the other
+        std::string refusal;   // the last that the log has
         bool asking = false;
         uint64_t question = 0;  // the newest: whoever was asked before is not listened to
         uint64_t hello_term = 0;

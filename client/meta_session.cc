@@ -96,7 +96,7 @@ void MetaClient::observe_time(int64_t ctime_ns) {
 
 void MetaClient::on_up(size_t at) {
     if (phase_ == Phase::searching && !search_.asking && !probe_timer_.running()) {
-        search_.hint = search_.hint.value_or(at);
+        metads_.guess(metads_.guess().value_or(at));
         probe_next();
     }
 }
@@ -132,7 +132,7 @@ void MetaClient::search(std::optional<size_t> first) {
     probe_timer_.stop();
     search_.asking = false;
     ++search_.question;
-    search_.hint = first;
+    metads_.guess(first);
     probe_next();
 }
 
@@ -141,9 +141,8 @@ void MetaClient::lost_leader(const wire::MetaReplyT* reply) {
 }
 
 void MetaClient::probe_next() {
-    const std::optional<size_t> first = std::exchange(search_.hint, std::nullopt);
-    if (first && metads_.link(*first) != 0) return probe(*first);
-    const std::optional<size_t> next = metads_.next_up(search_.last_asked + 1);
+    const std::optional<size_t> next = metads_.to_ask();
+    metads_.guess(std::nullopt);
     if (next) return probe(*next);
     // Nobody is there: on_up() goes on.
 }
@@ -152,11 +151,11 @@ void MetaClient::probe(size_t at) {
     if (session_.number != 0) {
         const Nanos wait = events_.before_attach() - loop_.now();
         if (wait > 0) {
-            search_.hint = at;
+            metads_.guess(at);
             return probe_timer_.start(wait, [this] { probe_next(); });
         }
     }
-    search_.last_asked = at;
+    metads_.pass(at);
     search_.asking = true;
     const uint64_t number = ++search_.question;
     if (session_.number != 0) {
@@ -220,22 +219,22 @@ void MetaClient::on_probe(size_t at, uint64_t number, bool attach, Nanos sent, R
         return probe(at);
     }
     if (attach && (code == Errc::no_session || code == Errc::fenced)) {
-        search_.hint = at;
+        metads_.guess(at);
         return session_lost();
     }
     // A leader that is not ready yet is asked again; another one only if it is known who leads.
     if (code == Errc::not_leader) {
-        search_.hint = metads_.learn(answer.reply.leader, answer.reply.leader_address);
+        metads_.guess(metads_.learn(answer.reply.leader, answer.reply.leader_address));
     }
     if (code == Errc::unavailable || code == Errc::busy) {
-        search_.hint = at;
+        metads_.guess(at);
         const std::string why(answer.status.text());
         if (why != std::exchange(search_.refusal, why))
             LFS_LOG(info, "{} is not ready: {}", metads_.address(at), why);
     }
     // Two that send us to each other (an election is under way) must not keep us running in a
     // circle.
-    const bool elsewhere = search_.hint && *search_.hint != at;
+    const bool elsewhere = metads_.guess() && *metads_.guess() != at;
     if (elsewhere && ++search_.hint_hops <= metads_.size()) return probe_next();
     search_.hint_hops = 0;
     probe_timer_.start(kProbePause, [this] { probe_next(); });
@@ -290,7 +289,7 @@ void MetaClient::session_lost() {
             ++it;
         }
     }
-    search(std::exchange(search_.hint, std::nullopt));
+    search(metads_.guess());
     events_.on_session_lost();
     for (MetaDone& done : failed) {
         done({Status(Errc::no_session, "the session was ended while the request was under way"),

@@ -47,7 +47,7 @@ void MetadLink::on_push(size_t at, const RpcPush& push) {
         return;
     }
     if (push.method != static_cast<uint16_t>(Method::leader_hello)) return;
-    known_ = leader_ = at;
+    metads_.guess(known_ = at);
     if (registered_) beat_soon();
 }
 
@@ -96,7 +96,7 @@ void MetadLink::ask(std::shared_ptr<Bytes> body,
             if (!alive.expired()) ask<Reply>(body, deadline, done);
         });
     };
-    const std::optional<size_t> up = metads_.next_up(leader_);
+    const std::optional<size_t> up = metads_.to_ask();
     if (!up) return again();
     const size_t at = *up;
     // A metad that does not lead says so at once. A silent one must not cost the time in which the
@@ -109,7 +109,7 @@ void MetadLink::ask(std::shared_ptr<Bytes> body,
                      [this, at, done, again, alive = std::weak_ptr<char>(alive_)](RpcReply rpc) {
                          if (alive.expired()) return;
                          if (!rpc.status.is_ok()) {
-                             leader_ = at + 1;
+                             metads_.pass(at);
                              return again();
                          }
                          auto reply = wire::decode<Reply>(rpc.body);
@@ -117,11 +117,11 @@ void MetadLink::ask(std::shared_ptr<Bytes> body,
                          const Errc errc = static_cast<Errc>(reply->errc);
                          if (errc == Errc::not_leader || errc == Errc::unavailable) {
                              const auto named = metads_.learn(reply->leader, reply->leader_address);
-                             if (named) known_ = named;
-                             leader_ = named.value_or(at + 1);
+                             metads_.pass(at);
+                             if (named) metads_.guess(known_ = named);
                              return again();
                          }
-                         known_ = leader_ = at;
+                         metads_.guess(known_ = at);
                          done(std::move(reply));
                      });
 }

@@ -85,7 +85,6 @@ private:
     MetadLinkOptions options_;
     MetadLinkEvents events_;
     Metads metads_;
-    size_t leader_ = 0;            // whom to ask next
     std::optional<size_t> known_;  // who led when we heard of it last
     uint64_t attempt_ = 0;
     std::string refusal_;  // as it was said last

@@ -62,9 +62,15 @@ size_t Metads::add(const std::string& address) {
     return at;
 }
 
-std::optional<size_t> Metads::next_up(size_t from) const {
+void Metads::pass(size_t at) {
+    if (guess_ == at) guess_.reset();
+    next_ = at + 1;
+}
+
+std::optional<size_t> Metads::to_ask() const {
+    if (guess_ && link(*guess_) != 0) return guess_;
     for (size_t i = 0; i < metads_.size(); ++i) {
-        const size_t at = (from + i) % metads_.size();
+        const size_t at = (next_ + i) % metads_.size();
         if (metads_[at].link != 0) return at;
     }
     return std::nullopt;

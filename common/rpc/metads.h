@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Metads: the connections of a program to all metads that it has heard of. Clients and chunkds look
-// for the leader among them, each in a way of its own.
+// Metads: the connections of a program to all metads that it has heard of, and the search for
+// the leader among them. Clients and chunkds ask to_ask(), and say here what came of it.
 //
 // A metad has an index here, for good. It may be named otherwise by others than in our
 // configuration, so it is known by its address or by the number that it says itself.
@@ -45,9 +45,17 @@ public:
     Connector& operator[](size_t at) const { return *metads_[at].connector; }
     const std::string& address(size_t at) const { return metads_[at].connector->address(); }
     uint64_t link(size_t at) const { return metads_[at].link; }  // a number; 0 = down
-    std::optional<size_t> next_up(size_t from) const;            // in a circle
     // Whom a refusal or a list of nodes names. Nothing: it said too little, or there are too many.
     std::optional<size_t> learn(uint64_t node, const std::string& address);
+
+    // --- the search
+    // The one that is guessed to lead, if it is up; else the next one in a circle. None: all are
+    // down.
+    std::optional<size_t> to_ask() const;
+    std::optional<size_t> guess() const { return guess_; }
+    void guess(std::optional<size_t> at) { guess_ = at; }
+    // This one has had its turn.
+    void pass(size_t at);
 
 private:
     struct Metad {
@@ -63,6 +71,8 @@ private:
     const MetadsEvents events_;
     std::vector<Metad> metads_;
     uint64_t last_link_ = 0;
+    std::optional<size_t> guess_;
+    size_t next_ = 0;  // in the circle
 };
 
 }  // namespace lumeofs
