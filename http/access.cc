@@ -99,8 +99,7 @@ std::optional<ApiAnswer> refusal(const ApiRequest& request,
         return api_error(
             421, "wrong_host", "ask by an address, by localhost, or by the name of this host");
     }
-    const bool guarded =
-        request.is_order() || is_about_files(request) || request.path.starts_with("/debug/");
+    const bool guarded = request.needs_more_than_view() || is_about_files(request);
     const bool other_origin = !visitor.origin.empty() && visitor.origin != "http://" + visitor.host;
     if (other_origin || (guarded && visitor.fetch_site.ends_with("-site"))) {
         return api_error(403, "forbidden", "pages of other sites may not ask here");

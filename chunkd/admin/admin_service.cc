@@ -229,23 +229,24 @@ void clean_wal(Here& here, const ApiRequest&, const ApiDone& done) {
 
 struct Route {
     std::string_view text;  // method, path, and the arguments that it takes
+    Right right;
     void (*handler)(Here&, const ApiRequest&, const ApiDone&);
     bool before_registration = false;
 };
 
 constexpr Route kRoutes[] = {
-    {"GET /health", health, true},
-    {"GET /metrics", metrics, true},
-    {"GET /status", status},
-    {"GET /stats own", stats},
-    {"GET /stats/slow-requests", slow_requests},
-    {"GET /chunks limit after", list_copies},
-    {"POST /chunks/*/verify length", verify_copy},
-    {"POST /verify/all rate_mbps", verify},
-    {"GET /verify/status", verify},
-    {"POST /gc/run now", garbage},
-    {"GET /gc/status", garbage},
-    {"POST /wal/cleanup", clean_wal},
+    {"GET /health", Right::view, health, true},
+    {"GET /metrics", Right::view, metrics, true},
+    {"GET /status", Right::view, status},
+    {"GET /stats own", Right::view, stats},
+    {"GET /stats/slow-requests", Right::view, slow_requests},
+    {"GET /chunks limit after", Right::view, list_copies},
+    {"POST /chunks/*/verify length", Right::operate, verify_copy},
+    {"POST /verify/all rate_mbps", Right::operate, verify},
+    {"GET /verify/status", Right::view, verify},
+    {"POST /gc/run now", Right::admin, garbage},
+    {"GET /gc/status", Right::view, garbage},
+    {"POST /wal/cleanup", Right::operate, clean_wal},
 };
 
 }  // namespace
@@ -254,13 +255,16 @@ AdminService::AdminService(Loop& loop, Transport& transport, Here here)
     : here_(std::move(here)),
       router_([](const std::string& line) { LFS_LOG(info, "ORDER: {}", line); }) {
     for (const Route& route : kRoutes) {
-        router_.add(route.text, [this, &route](const ApiRequest& request, const ApiDone& done) {
-            if (here_.driver != nullptr || route.before_registration)
-                return route.handler(here_, request, done);
-            done(api_error(503,
-                           "unavailable",
-                           here_.name + " is not registered with a metad: its log says why"));
-        });
+        router_.add(
+            route.text,
+            route.right,
+            [this, &route](const ApiRequest& request, const ApiDone& done) {
+                if (here_.driver != nullptr || route.before_registration)
+                    return route.handler(here_, request, done);
+                done(api_error(503,
+                               "unavailable",
+                               here_.name + " is not registered with a metad: its log says why"));
+            });
     }
     add_process_routes(router_, loop, transport);
 }

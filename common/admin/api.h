@@ -19,6 +19,9 @@ namespace lumeofs {
 
 inline constexpr size_t kMaxArgumentBytes = 16 * 1024;
 
+// The least that a caller must have. Until there is a login, HTTP gives other hosts `view` only.
+enum class Right : uint8_t { view, operate, admin };
+
 struct ApiRequest {
     std::string method;
     std::string path;          // below /api/v1: "/nodes/datanode-1"
@@ -27,6 +30,8 @@ struct ApiRequest {
     std::string subject = {};  // what stands for the * of its route
 
     bool is_order() const { return method != "GET"; }
+    // For a door, which has no table. Router::add() holds each route's right against it.
+    bool needs_more_than_view() const { return is_order() || path.starts_with("/debug/"); }
     // Errc::inval says what was expected.
     Result<uint64_t> number(std::string_view key,
                             uint64_t usual,

@@ -47,16 +47,19 @@ Json process_json(const std::string& name, const Loop& loop, const HttpCompanion
 
 void add_process_routes(Router& router, Loop& loop, Transport& transport) {
     router.add("GET /debug/pprof/profile seconds",
+               Right::operate,
                [&loop](const ApiRequest& request, const ApiDone& done) {
                    take_profile(loop, request, done);
                });
-    router.add("GET /debug/pprof/heap", [](const ApiRequest&, const ApiDone& done) {
+    router.add("GET /debug/pprof/heap", Right::operate, [](const ApiRequest&, const ApiDone& done) {
         const auto profile = heap_profile();
         done(profile ? ApiAnswer{200, {}, *profile} : api_error(profile.status()));
     });
-    router.add("GET /debug/link address", [&](const ApiRequest& request, const ApiDone& done) {
-        try_link(loop, transport, request, done);
-    });
+    router.add("GET /debug/link address",
+               Right::operate,
+               [&](const ApiRequest& request, const ApiDone& done) {
+                   try_link(loop, transport, request, done);
+               });
 }
 
 }  // namespace lumeofs

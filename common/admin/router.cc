@@ -37,18 +37,20 @@ std::string tamed(std::string text) {
 }  // namespace
 
 Router::Router(Note note) : note_(std::move(note)) {
-    add("GET /routes", [this](const ApiRequest&, const ApiDone& done) {
+    add("GET /routes", Right::view, [this](const ApiRequest&, const ApiDone& done) {
         std::vector<Json> items;
         for (const Route& route : routes_) items.emplace_back(route.text);
         done(api_list(items));
     });
 }
 
-void Router::add(std::string_view route, Handler handler) {
+void Router::add(std::string_view route, Right right, Handler handler) {
     std::vector<std::string_view> words;
     for (size_t at = 0; at < route.size(); at += words.back().size() + 1) {
         words.push_back(route.substr(at, route.find(' ', at) - at));
     }
+    const ApiRequest sample{std::string(words[0]), std::string(words[1])};
+    LFS_ASSERT(sample.needs_more_than_view() == (right != Right::view));
     routes_.push_back({route, std::move(words), std::move(handler)});
 }
 

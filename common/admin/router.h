@@ -20,7 +20,7 @@ public:
     Router& operator=(const Router&) = delete;
 
     // `route` is a literal: "METHOD /path/*/more ARGUMENT ARGUMENT…".
-    void add(std::string_view route, Handler handler);
+    void add(std::string_view route, Right right, Handler handler);
     void on_request(const RpcRequest& request, const std::string& peer_address);
     void answer(ApiRequest request, const ApiDone& done);
 

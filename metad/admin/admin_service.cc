@@ -35,9 +35,11 @@ AdminService::AdminService(const Parts& parts)
       router_([this](const std::string& line) { here_.note(LogLevel::info, "ORDER", "", line); }),
       ticker_(parts.loop) {
     for (const Route& route : kRoutes) {
-        router_.add(route.text, [this, &route](const ApiRequest& request, const ApiDone& done) {
-            serve(here_, route, request, done);
-        });
+        router_.add(route.text,
+                    route.right,
+                    [this, &route](const ApiRequest& request, const ApiDone& done) {
+                        serve(here_, route, request, done);
+                    });
     }
     add_process_routes(router_, parts.loop, parts.transport);
     ticker_.repeat(kBeat, [this] { tick(); });

@@ -26,10 +26,12 @@ TEST_CASE("a copy of a value keeps its content when the value is changed") {
 TEST_CASE("a request finds its route, or is told why not; orders are noted") {
     std::vector<std::string> noted;
     Router router([&](const std::string& line) { noted.push_back(line); });
-    router.add("POST /nodes/*/rest hours", [](const ApiRequest& request, const ApiDone& done) {
-        LFS_OR_ANSWER(const uint64_t hours, request.number("hours", 4, 1, 9));
-        done({200, request.subject + std::to_string(hours)});
-    });
+    router.add("POST /nodes/*/rest hours",
+               Right::operate,
+               [](const ApiRequest& request, const ApiDone& done) {
+                   LFS_OR_ANSWER(const uint64_t hours, request.number("hours", 4, 1, 9));
+                   done({200, request.subject + std::to_string(hours)});
+               });
     const auto ask = [&](const ApiRequest& request) {
         ApiAnswer answer{0};
         router.answer(request, [&](const ApiAnswer& given) { answer = given; });
