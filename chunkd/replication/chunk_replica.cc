@@ -105,14 +105,11 @@ void ChunkReplica::become_joiner() {
 // ------------------------------------------------------------------------------------------- roles
 
 void ChunkReplica::enter_role() {
-    const NodeId self = host_.self();
-    const Configuration& config = copy_.config();
+    const Role next = role_in(copy_.config(), host_.self());
     if (copy_.trouble.why != Errc::io) copy_.trouble.why = Errc::ok;
-    if (config.primary() == self) return lead();
+    if (next == Role::recovering) return lead();
     const bool was_joiner = copy_.role() == Role::joiner;
-    step_down(config.is_member(self)  ? Role::member
-              : config.joiner == self ? Role::joiner
-                                      : Role::outside);
+    step_down(next);
     following_.enter();
     if (copy_.role() == Role::joiner) host_.wake(copy_.chunk());
     if (copy_.role() == Role::member && copy_.has() && was_joiner) {

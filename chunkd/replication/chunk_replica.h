@@ -5,33 +5,7 @@
 // under which configuration), Confirmation, Following (messages of the chunk's primary) and
 // ClientRequests. While this node leads there is a Primaryship, too: a new one for each round.
 //
-// THE TRANSITION TABLE: a configuration gives the role in enter_role(); what a primary goes through
-// before it serves is in recovery.h and loss.h
-//   any         adopt(config): we are members[0]        -> recovering   (a new primaryship begins)
-//   any         adopt(config): we are another member    -> member
-//   any         adopt(config): we are the joiner        -> joiner
-//   any         adopt(config): we are not in it         -> outside
-//   (load)      after a restart the stored configuration is "adopted" the same way: every start is
-//               a new primary [5]
-//   recovering  all others answered gather, every copy ends with the same write  -> serving
-//   recovering  all others answered, copies differ: the primary's bytes of every range in doubt
-//               anywhere are written again under new names; when these are committed -> serving
-//   recovering  a member does not answer, and there is a joiner: the same is written again
-//               without it, and the joiner is filled; not committed before the member has
-//               answered or is out
-//   recovering  we have no whole copy but another member has: metad is asked to take us out
-//   recovering  another member's copy ends later than ours: metad is asked to let another one lead
-//   recovering  another member has none, and there is something to have: metad is asked to take it
-//               out
-//   recovering  nobody who is here has all that was committed: LOST. Nothing is served; members
-//               that are away, or were taken out, are waited for, and the one that has it leads
-//               then. Programs get an error when all members have said for kLastCopyPatience that
-//               they lack it (loss.h)
-//   (a copy that ends before what is known to be committed is no whole copy: confirmation.h)
-//   serving     order to check the copies, no joiner being filled  -> recovering
-//   serving     a member's last write is not one that we sent it (gap)  -> recovering
-//   serving     joiner announced: filling begins (filling.h), no change of role
-//
+// role_plan.h has the transitions between its roles.
 // single-thread: the chunkd loop.
 #pragma once
 

@@ -69,10 +69,13 @@ void Recovery::gathered(NodeId node, const Result<wire::GatheredChunkT>& result)
     settle();
 }
 
+OwnEnd Recovery::own_end() const {
+    return {copy_.whole(), copy_.applied(), copy_.commit_point(), confirmation_.reached()};
+}
+
 // True, and known from now on, if a member has seen more committed than we have.
 bool Recovery::we_went_back(const OtherCopy& member) {
-    if (!copy_.whole() || !member.is_whole() || trusts_its_disk()) return false;
-    if (from_wire(member.facts.commit_point.get()) <= copy_.applied()) return false;
+    if (!went_back(own_end(), member) || trusts_its_disk()) return false;
     LFS_LOG(error,
             "chunk {}: this copy ends before what was committed: its disk lost writes that it had "
             "answered for. Another member takes over",
@@ -123,7 +126,7 @@ void Recovery::settle() {
     // "All have it" includes our own disk; the answer of the disk calls us again.
     if (copy_.has() && copy_.durable() < copy_.applied()) return;
     if (copy_.whole() && !confirmation_.measure()) return;
-    if (must_hand_over() || !judge_copies()) return;
+    if (!keeps_lead() || !members_have_all()) return;
     settling_ = true;
     bool equal = all_gathered();
     for (const OtherCopy& one : lead_.others()) equal = equal && one.acked == copy_.applied();
@@ -148,36 +151,21 @@ bool Recovery::may_judge() {
     return host_.is_new(copy_.chunk()) || (!still_awaited() && loss_.nothing_committed());
 }
 
-// Another whole copy ends later than ours. Its last writes may have been answered: by this very
-// primary, before its disk lost them, and members hear of a commit a moment after it. So they are
-// not undone: that copy leads, and gives all others what they lack [5].
-bool Recovery::must_hand_over() {
-    if (!copy_.whole() || trusts_its_disk()) return false;
-    const std::vector<OtherCopy>& others = lead_.others();
-    const bool longer = std::any_of(others.begin(), others.end(), [this](const OtherCopy& one) {
-        return one.gathered && one.has_data(confirmation_.reached()) && one.acked > copy_.applied();
-    });
-    if (!longer) return false;
-    copy_.trouble.unless_known(Errc::gap);
+bool Recovery::keeps_lead() {
+    switch (plan_lead(own_end(), lead_.others())) {
+        case Lead::keep: return true;
+        case Lead::find_rest: return loss_.go_on_from_what_is_left();
+        case Lead::step_out: copy_.trouble.unless_known(Errc::not_found); break;
+        case Lead::hand_over:
+            if (trusts_its_disk()) return true;
+            copy_.trouble.unless_known(Errc::gap);
+    }
     host_.wake(copy_.chunk());
-    return true;
+    return false;
 }
 
 // False if recovery cannot go on: a whole copy is missing where there should be one.
-bool Recovery::judge_copies() {
-    std::vector<OtherCopy>& others = lead_.others();
-    if (!copy_.whole()) {
-        const bool others_have = std::any_of(others.begin(), others.end(), [this](auto& one) {
-            return one.has_data(confirmation_.reached());
-        });
-        if (others_have) {
-            // Our disk lost it, or we were never filled. Another member's copy is the truth.
-            copy_.trouble.unless_known(Errc::not_found);
-            host_.wake(copy_.chunk());
-            return false;
-        }
-        if (!loss_.go_on_from_what_is_left()) return false;
-    }
+bool Recovery::members_have_all() {
     // A member without a copy is fine only while all that was ever written is in doubt (and so will
     // be sent again): otherwise it has lost what it had acknowledged. Nor can it lack anything of a
     // chunk that was never written.
@@ -185,10 +173,8 @@ bool Recovery::judge_copies() {
     const bool nothing_lacks = (copy_.from_start() && (copy_.applied().sequence == 0 ||
                                                        copy_.commit_point().sequence == 0)) ||
                                (copy_.applied().sequence == 0 && own.is_ok() && own->length == 0);
-    for (OtherCopy& one : others) {
-        if (!one.gathered) continue;
-        if (one.is_whole() && one.acked >= copy_.commit_point()) continue;
-        if (nothing_lacks && !one.facts.has) continue;
+    for (OtherCopy& one : lead_.others()) {
+        if (!lacks_committed(own_end(), one, nothing_lacks)) continue;
         one.gathered = false;
         lead_.failed(one, Errc::not_found);
         return false;

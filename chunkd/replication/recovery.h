@@ -15,6 +15,7 @@
 
 #include "chunkd/replication/loss.h"
 #include "chunkd/replication/other_copy.h"
+#include "chunkd/replication/role_plan.h"
 
 namespace lumeofs::replication {
 
@@ -58,8 +59,9 @@ private:
     bool we_went_back(const OtherCopy& member);
     bool still_awaited() const;
     bool may_settle();
-    bool must_hand_over();
-    bool judge_copies();
+    OwnEnd own_end() const;
+    bool keeps_lead();
+    bool members_have_all();
     void list_ranges();
     bool may_write() const;
     void write_ranges();

@@ -33,6 +33,7 @@ TEST_CASE(
     Cluster c;
     c.metad.chunk(kX, {11, 12, 13});
     REQUIRE(c.write(kX, 0, "old") == Errc::ok);
+    REQUIRE(c.write(kX, 2 * kBlockSize, "the first is committed") == Errc::ok);
     c.run_for(5 * kSecond);
     const wire::ChunkGrantT old = c.grant(kX, 100);
     c.kill(13);

@@ -44,4 +44,32 @@ TEST_CASE("a sum differs where a copy is missing, left over, or about to come or
     CHECK(differs({chunks[0], chunks[2]}, {}, all));
 }
 
+TEST_CASE("the report of a copy that is out waits until its chunk's configuration is in force") {
+    MetadBox box;
+    BoxChunkd first(box, 11), second(box, 12), third(box, 13), stranger(box, 14);
+    for (BoxChunkd* node : {&first, &second, &third}) node->beat();
+    box.fs.as = box.fs.session();
+    const ChunkRow row = *box.fs.sm->chunk_at(InodeId{box.fs.big_file(kRoot, "f", 100)}, 0);
+    wire::ReportMembersT lost;
+    lost.node = row.members[0].value;
+    lost.failures.push_back(std::make_unique<wire::MemberFailureT>());
+    lost.failures[0]->chunk = row.id.value;
+    lost.failures[0]->epoch = row.epoch.value;
+    lost.failures[0]->failed = {row.members[2].value};
+    lost.failures[0]->errc = static_cast<uint16_t>(Errc::io);
+    first.ask<wire::ConfigReply>(std::move(lost));
+    box.run(10 * kMillisecond);
+    const auto report = [&] {
+        wire::ChunkReportT held;
+        held.node = 14;
+        held.chunks.push_back(std::make_unique<wire::HeldChunkT>());
+        held.chunks[0]->chunk = row.id.value;
+        held.chunks[0]->epoch = row.epoch.value;
+        return box.wait<wire::ConfigReply>(stranger.ask<wire::ConfigReply>(std::move(held)));
+    };
+    CHECK(report().errc == static_cast<uint16_t>(Errc::busy));
+    box.run(2 * kNodeLease);
+    CHECK(report().grants.size() == 1);
+}
+
 }  // namespace lumeofs::metad
