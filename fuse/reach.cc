@@ -10,6 +10,8 @@
 #include <cstring>
 #include <memory>
 
+#include "common/base/words.h"
+
 namespace lumeofs::fusefs {
 namespace {
 
@@ -34,12 +36,11 @@ int try_connect(const addrinfo& to) {
 }
 
 std::string why_not(const std::string& address) {
-    const size_t colon = address.rfind(':');
-    const std::string host = address.substr(0, colon);
+    const std::string host = host_of(address);
     addrinfo wanted = {};
     wanted.ai_socktype = SOCK_STREAM;
     addrinfo* found = nullptr;
-    const int rc = getaddrinfo(host.c_str(), address.substr(colon + 1).c_str(), &wanted, &found);
+    const int rc = getaddrinfo(host.c_str(), port_of(address).c_str(), &wanted, &found);
     if (rc == EAI_NONAME || rc == EAI_NODATA) return "unknown host " + host;
     if (rc != 0) return "host " + host + " is not found: " + gai_strerror(rc);
     const std::unique_ptr<addrinfo, decltype(&freeaddrinfo)> owner(found, freeaddrinfo);

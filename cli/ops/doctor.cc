@@ -55,7 +55,7 @@ void try_links(Call& call, Visit& visit) {
                    "look at routes, and open the port",
                    format("ssh {} firewall-cmd --add-port={}/tcp",
                           host_of(address),
-                          address.substr(address.rfind(':') + 1)));
+                          lumeofs::port_of(address)));
     }
 }
 

@@ -69,6 +69,10 @@ std::string host_of(std::string_view address) {
     return std::string(address.substr(0, address.rfind(':')));
 }
 
+std::string port_of(std::string_view address) {
+    return std::string(address.substr(std::min(address.size(), host_of(address).size() + 1)));
+}
+
 std::string metad_name(NodeId node) { return "master-" + node.to_string(); }
 
 std::string chunkd_name(NodeId node) {

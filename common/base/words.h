@@ -24,7 +24,9 @@ std::string count_text(uint64_t count, std::string_view noun);  // "1 chunk", "2
 std::optional<uint64_t> parse_number(std::string_view text);
 std::optional<Nanos> parse_time(std::string_view text);  // "90s", "30m", "4h", "7d"
 
-std::string host_of(std::string_view address);  // of HOST:PORT
+// Of HOST:PORT; port_of() is empty without one.
+std::string host_of(std::string_view address);
+std::string port_of(std::string_view address);
 std::string metad_name(NodeId node);
 std::string chunkd_name(NodeId node);
 // A number, a name, metad-N, chunkd-N, or a name of `lumeofs dev` (metad1, chunkd2). 0: none.

@@ -4,6 +4,8 @@
 #include <algorithm>
 #include <charconv>
 
+#include "common/base/words.h"
+
 namespace lumeofs {
 namespace {
 
@@ -13,19 +15,17 @@ std::string_view trimmed(std::string_view text) {
 }
 
 Result<std::string> parse_one(std::string_view text) {
-    const size_t colon = text.rfind(':');
+    const std::string host = host_of(text), number = port_of(text);
     uint32_t port = kMetadPort;
-    if (colon != std::string_view::npos) {
-        const std::string_view number = text.substr(colon + 1);
+    if (host != text) {
         const char* end = number.data() + number.size();
         const auto parsed = std::from_chars(number.data(), end, port);
         if (parsed.ec != std::errc() || parsed.ptr != end || port < 1 || port > 65535) {
-            return Status(Errc::config, "'" + std::string(number) + "' is no port");
+            return Status(Errc::config, "'" + number + "' is no port");
         }
     }
-    const std::string_view host = text.substr(0, colon);
     if (host.empty()) return Status(Errc::config, "a host is empty");
-    return std::string(host) + ":" + std::to_string(port);
+    return host + ":" + std::to_string(port);
 }
 
 }  // namespace

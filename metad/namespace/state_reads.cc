@@ -71,7 +71,7 @@ bool ChunkReads::was_deleted(ChunkId chunk) {
 
 InodeId FileReads::last_inode() const {
     const State& state = tables().state;
-    return InodeId{make_id(0, state.cluster.generation, state.inode_counter)};
+    return InodeId{state.id_of(state.inode_counter)};
 }
 
 ChunkId ChunkReads::last_chunk() const { return tables().state.last_chunk(); }

@@ -28,22 +28,20 @@ struct State {
     ClusterRow cluster;
     Totals totals;
 
-    InodeId next_inode() { return InodeId{make_id(0, cluster.generation, ++inode_counter)}; }
-    ChunkId next_chunk() { return ChunkId{make_id(0, cluster.generation, ++chunk_counter)}; }
+    // An id says in which group it was born. There is one group so far.
+    uint64_t id_of(uint64_t counter) const { return make_id(0, cluster.generation, counter); }
+    InodeId next_inode() { return InodeId{id_of(++inode_counter)}; }
+    ChunkId next_chunk() { return ChunkId{id_of(++chunk_counter)}; }
     ChunkId last_chunk() const {
-        return chunk_counter == 0 ? ChunkId{}
-                                  : ChunkId{make_id(0, cluster.generation, chunk_counter)};
+        return chunk_counter == 0 ? ChunkId{} : ChunkId{id_of(chunk_counter)};
     }
     // The id was given by this very history: a chunk without a row was deleted, and is not one that
     // a restored older database has never heard of [18].
     bool gave(ChunkId chunk) const {
         const uint64_t counter = chunk.value & kCounterMask;
-        return chunk.value == make_id(0, cluster.generation, counter) && counter != 0 &&
-               counter <= chunk_counter;
+        return chunk.value == id_of(counter) && counter != 0 && counter <= chunk_counter;
     }
-    SessionId next_session() {
-        return SessionId{make_id(0, cluster.generation, ++session_counter)};
-    }
+    SessionId next_session() { return SessionId{id_of(++session_counter)}; }
     // The epoch after `epoch`, in the current generation [18].
     Epoch epoch_after(Epoch epoch) const {
         return make_epoch(cluster.generation, (epoch.value & kCounterMask) + 1);
