@@ -155,18 +155,26 @@ bool writes_and_keeps_set_id(pid_t pid) {
     return false;
 }
 
-InUse working_directories(dev_t device) {
+InUse working_directories(dev_t device, const std::set<pid_t>& threads) {
     InUse found;
-    std::error_code gone;
-    std::filesystem::directory_iterator at("/proc", gone);
-    for (; at != std::filesystem::directory_iterator(); at.increment(gone)) {
-        if (std::isdigit(at->path().filename().c_str()[0]) == 0) continue;
+    const auto stands_here = [&](const std::string& pid) {
         ++found.processes;
         struct statx its = {};
         const int flags = AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT;
-        if (statx(AT_FDCWD, (at->path() / "cwd").c_str(), flags, STATX_INO, &its) != 0) continue;
-        if (makedev(its.stx_dev_major, its.stx_dev_minor) == device)
-            found.inodes.insert(its.stx_ino);
+        const bool here =
+            statx(AT_FDCWD, ("/proc/" + pid + "/cwd").c_str(), flags, STATX_INO, &its) == 0 &&
+            makedev(its.stx_dev_major, its.stx_dev_minor) == device;
+        if (here) found.inodes.insert(its.stx_ino);
+        return here;
+    };
+    std::error_code gone;
+    std::filesystem::directory_iterator at("/proc", gone);
+    for (; at != std::filesystem::directory_iterator(); at.increment(gone)) {
+        const std::string name = at->path().filename();
+        if (std::isdigit(name[0]) != 0) stands_here(name);
+    }
+    for (pid_t thread : threads) {
+        if (stands_here(std::to_string(thread))) found.threads.insert(thread);
     }
     return found;
 }

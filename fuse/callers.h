@@ -30,8 +30,10 @@ bool has_group(pid_t pid, gid_t group);  // among its supplementary ones
 // The directories of a mount in which programs stand. Their attributes are not asked for.
 struct InUse {
     std::set<uint64_t> inodes;
-    int64_t processes = 0;  // that were looked at
+    std::set<pid_t> threads;  // those of the given ones that stand there
+    int64_t processes = 0;    // that were looked at
 };
-InUse working_directories(dev_t device);
+// All processes are looked at, and `threads`: a thread may have a working directory of its own.
+InUse working_directories(dev_t device, const std::set<pid_t>& threads);
 
 }  // namespace lumeofs::fusefs

@@ -67,7 +67,10 @@ bool is_mounted(const MountOptions& options) {
     if (table == nullptr) return false;
     while (const mntent* line = getmntent(table)) {
         if (line->mnt_dir != options.mount_point) continue;
-        on_top = line->mnt_fsname == options.source && std::strcmp(line->mnt_type, kType) == 0 &&
+        std::string source = line->mnt_fsname;  // getmntent() decodes all but '#'
+        for (size_t at; (at = source.find("\\043")) != std::string::npos;)
+            source.replace(at, 4, "#");
+        on_top = source == options.source && std::strcmp(line->mnt_type, kType) == 0 &&
                  (hasmntopt(line, "ro") != nullptr) == ((options.mount_flags & MS_RDONLY) != 0);
     }
     endmntent(table);

@@ -11,15 +11,20 @@
 namespace lumeofs::fusefs {
 namespace {
 
-std::vector<std::string> split(const std::string& text, char separator) {
-    std::vector<std::string> parts;
-    size_t at = 0;
-    while (at <= text.size()) {
-        const size_t end = std::min(text.find(separator, at), text.size());
-        parts.push_back(text.substr(at, end - at));
-        at = end + 1;
+// At commas, but for those between double quotes, as mount(8) has it.
+std::vector<std::string> split_options(const std::string& text) {
+    std::vector<std::string> options(1);
+    bool quoted = false;
+    for (char c : text) {
+        if (c == '"') {
+            quoted = !quoted;
+        } else if (c == ',' && !quoted) {
+            options.emplace_back();
+        } else {
+            options.back() += c;
+        }
     }
-    return parts;
+    return options;
 }
 
 bool parse_number(const std::string& text, uint64_t low, uint64_t high, uint64_t* value) {
@@ -264,7 +269,7 @@ Result<MountOptions> parse_mount_options(const std::vector<std::string>& args) {
             options.foreground = true;
         } else if (arg == "-o") {
             if (i + 1 == args.size()) return wrong("-o needs options behind it");
-            for (const std::string& option : split(args[++i], ',')) {
+            for (const std::string& option : split_options(args[++i])) {
                 LFS_TRY(apply_option(option, &options));
             }
         } else if (arg.size() > 1 && arg[0] == '-') {

@@ -250,7 +250,7 @@ void Session::end() {
 }
 
 void Session::arrived(pid_t pid) {
-    if (working_directories_) working_directories_->mount_is_used();
+    if (working_directories_) working_directories_->used_by(pid);
     if (under_way_.empty()) lively_ = loop_.now() - idle_since_ < kSoon;
     if (pid != 0) alone_ = std::exchange(last_pid_, pid) == pid;
 }

@@ -19,6 +19,8 @@ namespace {
 constexpr Nanos kPauseLeast = kSecond;
 constexpr Nanos kPausePerLook = kMillisecond;  // at a process or a name, which takes 5 us
 constexpr Nanos kPausePerPath = 20 * kMillisecond;
+constexpr int kRoundsAfterUse = 2;  // a program may come in by the kernel's cache
+constexpr size_t kCallersMax = 1'000;
 
 bool is_gone(Errc code) { return code == Errc::noent || code == Errc::stale; }
 
@@ -54,6 +56,11 @@ WorkingDirectories::WorkingDirectories(RealLoop& loop,
     next_directory();
 }
 
+void WorkingDirectories::used_by(pid_t thread) {
+    rounds_due_ = kRoundsAfterUse;
+    if (callers_.size() < kCallersMax) callers_.insert(thread);
+}
+
 void WorkingDirectories::end() {
     running_.reset();
     loop_.forget_tasks();
@@ -70,11 +77,14 @@ void WorkingDirectories::begin_round() {
     if (rounds_due_ == 0) return next_directory();
     --rounds_due_;
     const auto found = std::make_shared<InUse>();
-    const auto read = [found, device = device_] { *found = working_directories(device); };
+    const auto read = [found, device = device_, callers = std::exchange(callers_, {})] {
+        *found = working_directories(device, callers);
+    };
     job_ = threads_.start(read, unless_ended([this, found] {
                               pause_ = found->processes * kPausePerLook;
                               for (uint64_t ino : found->inodes) left_.push_back(InodeId{ino});
-                              if (!left_.empty()) mount_is_used();
+                              if (!left_.empty()) rounds_due_ = kRoundsAfterUse;
+                              callers_.merge(found->threads);
                               next_directory();
                           }));
 }

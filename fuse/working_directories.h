@@ -29,13 +29,11 @@ public:
     // The destructor requires: end() was called, and the kernel waits for no answer any more.
     WorkingDirectories(RealLoop& loop, Session& session, dev_t device, std::string mount_point);
 
-    // The kernel has asked something: a program may have come in.
-    void mount_is_used() { rounds_due_ = kRoundsAfterUse; }
+    // A thread has asked something: it may have come in.
+    void used_by(pid_t thread);
     void end();
 
 private:
-    static constexpr int kRoundsAfterUse = 2;  // a program may come in by the kernel's cache
-
     void begin_round();
     void next_directory();
     void check_name(InodeId at);
@@ -49,6 +47,7 @@ private:
     const dev_t device_;
     const std::string mount_point_;
     int rounds_due_ = 0;
+    std::set<pid_t> callers_;  // lately, or they stand here
     std::shared_ptr<char> running_ = std::make_shared<char>();
     SideThreads threads_;
     std::unique_ptr<SideJob> job_;

@@ -138,8 +138,12 @@ void OpenFiles::prepare(const HandlePtr& file, const Caller& caller, StatusDone 
     if ((file->flags & OpenMode::kTruncate) != 0) {
         SetAttrs cut;
         cut.size = 0;
+        Caller cutter = caller;  // a member of the file's group leaves its setgid bit
+        const Attr was = file->inode->shown();
+        if ((was.mode & S_ISGID) != 0 && caller.has_group && caller.has_group(caller.pid, was.gid))
+            cutter.groups.push_back(was.gid);
         return attributes_.setattr(
-            caller, file->ino, cut, [done](const Result<Attr>& attr) { done(attr.status()); });
+            cutter, file->ino, cut, [done](const Result<Attr>& attr) { done(attr.status()); });
     }
     const bool appends = (file->flags & OpenMode::kAppend) != 0;
     const uint32_t forbids = appends ? InodeFlags::kImmutable : InodeFlags::kProtected;

@@ -91,8 +91,8 @@ void chown_of_nothing() {
     expect_ok(chown("f", kUser, kOtherGroup), "chown");
     expect_ok(chmod("f", 06755), "chmod");
     const uint32_t capability[] = {0x02000001, 1 << 13, 0, 0, 0};
-    ok_or_skip(setxattr("f", "security.capability", capability, sizeof capability, 0), "setcap");
-    ok_or_skip(fallocate(open_or_fail("f", O_RDWR), 0, 0, 9'000), "fallocate");
+    expect_ok(setxattr("f", "security.capability", capability, sizeof capability, 0), "setcap");
+    expect_ok(fallocate(open_or_fail("f", O_RDWR), 0, 0, 9'000), "fallocate");
     expect_eq(06755, mode_of("f"), "mode after root's fallocate");
     expect_ok(chown("f", static_cast<uid_t>(-1), static_cast<gid_t>(-1)), "chown by root");
     expect_eq(0755, mode_of("f"), "mode after root's chown");
@@ -100,6 +100,16 @@ void chown_of_nothing() {
     become(kUser, kGroup);
     expect_ok(chown("f", static_cast<uid_t>(-1), static_cast<gid_t>(-1)), "chown by the owner");
     expect_eq(0666, mode_of("f"), "mode after chown by the owner, who is not in the group");
+}
+
+void member_keeps_setgid() {
+    need_root();
+    write_file("f", "x");
+    expect_ok(chown("f", kUser, kOtherGroup), "chown");
+    expect_ok(chmod("f", 02660), "chmod");
+    become(kUser, kGroup, {kOtherGroup});
+    open_or_fail("f", O_WRONLY | O_TRUNC);
+    expect_eq(02660, mode_of("f"), "mode after O_TRUNC by a member of the group");
 }
 
 void chown_clears_set_id() {
@@ -226,6 +236,7 @@ void add_attr_cases(Cases& cases) {
                      {"attr/not_the_owner", not_the_owner},
                      {"attr/owners", owners},
                      {"attr/owner_changes_group", owner_changes_group},
+                     {"attr/member_keeps_setgid", member_keeps_setgid},
                      {"attr/chown_of_nothing", chown_of_nothing},
                      {"attr/chown_clears_set_id", chown_clears_set_id},
                      {"attr/write_clears_set_id", write_clears_set_id},

@@ -189,7 +189,8 @@ void getcwd_follows() {
     await_working_directory(here + "/b/e/sub");
     move("b/e/sub", "b/e/new");
     await_working_directory(here + "/b/e/new");
-    expect_ok(rmdir((other + "b/e/new").c_str()), "rmdir there");
+    expect_ok(rename("../new", "../own"), "rename here");
+    expect_ok(rmdir((other + "b/e/own").c_str()), "rmdir there");
     await_working_directory("");
 }
 

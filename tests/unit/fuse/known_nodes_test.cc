@@ -35,7 +35,20 @@ TEST_CASE("a removed directory looks as it did last, without links, until the ke
     CHECK(dirs.size() == 0);
 }
 
-TEST_CASE("so does a FIFO") {
+TEST_CASE("a rename of this mount takes the place of a directory along") {
+    KnownNodes dirs;
+    const Place a{InodeId{1}, "a"}, b{InodeId{1}, "b"};
+    dirs.named(attr_of(5, 0040755), a);
+    dirs.named(attr_of(6, 0040755), b);
+    dirs.renamed(a, b, true);
+    CHECK(dirs.place_of(InodeId{5}).value().name == "b");
+    CHECK(dirs.place_of(InodeId{6}).value().name == "a");
+    dirs.renamed(a, b, false);
+    CHECK(dirs.place_of(InodeId{6}).value().name == "b");
+    CHECK(!dirs.place_of(InodeId{5}));
+}
+
+TEST_CASE("a removed FIFO looks as it did last") {
     KnownNodes nodes;
     nodes.named(attr_of(5, 0010600), {InodeId{1}, "p"});
     CHECK(!nodes.elsewhere(attr_of(5, 0010600), {InodeId{2}, "link"}));

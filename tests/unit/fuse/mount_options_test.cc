@@ -31,8 +31,8 @@ TEST_CASE("hosts, ports and the directory of a source") {
     CHECK(parsed->client.metads[1] == "h2:9200");
     CHECK(parsed->client.subdir == "/home/a");
     CHECK(parsed->mount_point == "/mnt");
-    CHECK(parse("h1:/", "subdir=/a")->source ==
-          "h1:/a");  // as findmnt shows it  // mount -a compares it with fstab
+    CHECK(parse("h1:/", "subdir=/a")->source == "h1:/a");  // as findmnt shows it
+    CHECK(parse("h1:/", "subdir=\"/a,b\",ro")->client.subdir == "/a,b");
     CHECK(parse("h1:/a", "subdir=a/").is_ok());
     CHECK(says(refusal("h1:/a", "subdir=/b"), "give one of them"));
     CHECK(says(refusal("h1:http"), "'http' is no port"));
