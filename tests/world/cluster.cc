@@ -51,6 +51,7 @@ void Cluster::add(Kind kind, ProcessId id, const std::string& name) {
         process->step_cost = 0;
     }
     if (kind != Kind::client) process->disk = std::make_unique<SimDisk>();
+    if (kind == Kind::chunkd) process->disk->let_syncs_cover();
     if (kind == Kind::metad) {
         process->sqlite =
             std::make_unique<SimSqliteVfs>("sim-" + name, *process->disk, random_.next());

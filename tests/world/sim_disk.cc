@@ -58,7 +58,7 @@ public:
             return page >= offset / SimDisk::kPage && page * SimDisk::kPage < offset + total;
         });
         for (View part : parts) {
-            inode_->pages.write(offset, part, options_.direct);
+            inode_->pages.write(offset, part, durable_with_any_sync());
             offset += part.size();
         }
         inode_->size = std::max(inode_->size, offset);
@@ -94,7 +94,7 @@ public:
         return ok_status();
     }
 
-    bool durable_with_any_sync() const override { return options_.direct; }
+    bool durable_with_any_sync() const override { return options_.direct && disk_.covers_; }
 
     Result<uint64_t> size() override {
         LFS_TRY(check(DiskOp::read, false));

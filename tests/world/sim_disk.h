@@ -6,9 +6,9 @@
 //    byte sectors; a file's new size is kept or not;
 //  - names made, renamed or removed since sync_dir() of their directory are kept or not, each
 //    change on its own or as a prefix (a rename is one change);
-//  - pages of files opened `direct` that had been written and synced before count as kept once any
-//    file was synced after the write (File::durable_with_any_sync); pages in space that was only
-//    allocated do not: their own file must be synced [hazard 16d].
+//  - after let_syncs_cover(), pages of files opened `direct` that had been written and synced
+//    before count as kept once any file was synced after the write (File::durable_with_any_sync);
+//    pages in space that was only allocated do not: their own file must be synced [hazard 16d].
 // While the power is off every call fails with Errc::io and no handle from before works again.
 // single-thread: the test or the simulator.
 #pragma once
@@ -71,6 +71,8 @@ public:
     void set_capacity(uint64_t bytes) { capacity_ = bytes; }
     // Syncs say that they are done and do nothing, as disks do that keep what they have in a cache.
     void set_lying(bool lying) { lying_ = lying; }
+    // Any sync also covers overwrites in `direct` files. Off at first: not every real disk does so.
+    void let_syncs_cover() { covers_ = true; }
     // Called before every call: a slow disk takes its time there.
     void set_delay_hook(std::function<void(DiskOp)> hook) { delay_ = std::move(hook); }
     // Rot: flips one bit of what is stored; false if the file has no such byte.
@@ -140,6 +142,7 @@ private:
     uint64_t changes_ = 0;
     uint64_t power_fails_at_ = 0;
     bool lying_ = false;
+    bool covers_ = false;
     bool failing_now_ = false;  // the call under way is the one during which the power fails
     uint64_t syncs_ = 0;
     std::function<void()> power_lost_;

@@ -64,7 +64,9 @@ inline StoreOptions two_disks() {
 }
 
 struct StoreFixture {
-    explicit StoreFixture(StoreOptions opts = small_options()) : options(std::move(opts)) {}
+    explicit StoreFixture(StoreOptions opts = small_options()) : options(std::move(opts)) {
+        disk.let_syncs_cover();
+    }
 
     Status open() {
         store.reset();

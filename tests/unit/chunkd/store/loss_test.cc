@@ -14,14 +14,6 @@ namespace {
 constexpr uint64_t kChunks = 8;
 constexpr uint64_t kBytes = 60'000;
 
-Bytes content(sim::SimDisk& disk, const std::string& path) {
-    auto file = disk.open(path, {});
-    REQUIRE(file.is_ok());
-    Bytes bytes((*file)->size().value());
-    REQUIRE((*file)->read_at(0, bytes).is_ok());
-    return bytes;
-}
-
 void put_back(sim::SimDisk& disk, const std::string& path, const Bytes& bytes) {
     auto file = disk.open(path, {.create = true, .truncate = true});
     REQUIRE(file.is_ok());
@@ -57,7 +49,7 @@ struct Written : StoreFixture {
     }
     Image take_image() {
         Image taken;
-        for (const std::string& path : disk.files()) taken[path] = content(disk, path);
+        for (const std::string& path : disk.files()) taken[path] = disk.content(path);
         return taken;
     }
     std::vector<std::string> files(const std::string& part) {
@@ -103,13 +95,13 @@ const std::vector<Damage> kLogDamages = {
     {"zeroed",
      [](Written& f) {
          for (const auto& path : f.files("/wal/")) {
-             put_back(f.disk, path, Bytes(content(f.disk, path).size(), 0));
+             put_back(f.disk, path, Bytes(f.disk.content(path).size(), 0));
          }
      }},
     {"cut short",
      [](Written& f) {
          for (const auto& path : f.files("/wal/")) {
-             Bytes bytes = content(f.disk, path);
+             Bytes bytes = f.disk.content(path);
              size_t end = bytes.size();
              while (end > 0 && bytes[end - 1] == 0) --end;
              if (end < 200'000) continue;  // not in use yet
@@ -161,7 +153,7 @@ const std::vector<std::string> kAnyDamage = {
 
 // False: there is no such state.
 bool harm(Written& f, const std::string& path, const std::string& how) {
-    Bytes bytes = content(f.disk, path);
+    Bytes bytes = f.disk.content(path);
     if (how == "older") {
         if (!f.image.contains(path) || f.image[path] == bytes) return false;
         bytes = f.image[path];
@@ -241,14 +233,14 @@ TEST_CASE(
     REQUIRE(f.open().is_ok());
     REQUIRE(f.store->checkpoint_now().is_ok());
     const std::string home = f.files("/home/").back();
-    const size_t before = content(f.disk, home).size();
+    const size_t before = f.disk.content(home).size();
     constexpr ChunkId kLarge{77};
     const Bytes piece = pattern(1 << 20, 3);
     REQUIRE(f.create(kLarge).is_ok());
     for (uint64_t i = 0; i < 6; ++i) REQUIRE(f.put(kLarge, i << 20, piece).is_ok());
     f.loop.run_for(2 * kSecond);  // the witness has told of them
     f.stop();
-    Bytes bytes = content(f.disk, home);
+    Bytes bytes = f.disk.content(home);
     REQUIRE(bytes.size() > before);
     bytes.resize(before);
     put_back(f.disk, home, bytes);
@@ -301,7 +293,7 @@ TEST_CASE("a batch that only a crash could have torn is as if it had never been 
     REQUIRE(f.open().is_ok());
     const Bytes before = f.newest[3];
     f.write(3, 5);  // and dies before the witness knows
-    const Bytes log = content(f.disk, f.files("/wal/").front());
+    const Bytes log = f.disk.content(f.files("/wal/").front());
     f.stop();
     const auto at =
         std::search(log.begin(), log.end(), f.newest[3].begin(), f.newest[3].begin() + 64);

@@ -207,9 +207,9 @@ TEST_CASE("removed chunks do not stay in memory until they are purged") {
 
 TEST_CASE_FIXTURE(Opened, "a removal from when the clock was ahead holds up no other") {
     REQUIRE(create(kB).is_ok());
-    loop.wall_ahead *= 1000;
+    loop.wall_ahead += 12 * kDay;
     REQUIRE(store->remove(kA, {}).is_ok());
-    loop.wall_ahead /= 1000;
+    loop.wall_ahead -= 12 * kDay;
     REQUIRE(store->remove(kB, {}).is_ok());
     loop.run_for(10 * kSecond);
     CHECK(*store->purge_trash(loop.wall_now() - 20 * kSecond, 10, {}) == 0);
