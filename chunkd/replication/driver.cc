@@ -388,16 +388,11 @@ void Driver::adopt(const wire::ChunkGrantT& grant, StatusDone done) {
 void Driver::adopt(const wire::ChunkGrantT& grant, bool from_metad, StatusDone done) {
     auto config = from_wire(grant);
     auto one = config.is_ok() ? table_.get(ChunkId{grant.chunk}) : Result<Replica>(config.status());
-    if (!one.is_ok()) {
-        if (done) done(one.status());
-        return;
-    }
-    (*one)->adopt(*config, from_metad, std::move(done));
-    if ((*one)->config().epoch < config->epoch) {
-        behind_.insert(ChunkId{grant.chunk});
-    } else {
-        behind_.erase(ChunkId{grant.chunk});
-    }
+    if (one.is_ok()) (*one)->adopt(*config, from_metad, done);
+    Epoch& wanted = behind_[ChunkId{grant.chunk}];
+    wanted = std::max(wanted, Epoch{grant.epoch});
+    if (one.is_ok() && (*one)->config().epoch >= wanted) behind_.erase(ChunkId{grant.chunk});
+    if (!one.is_ok() && done) done(one.status());
 }
 
 void Driver::fill_joiner(const wire::ChunkGrantT& grant, NodeId joiner, StatusDone done) {

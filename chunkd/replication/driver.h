@@ -128,11 +128,11 @@ private:
     bool started_ = false;
     ReplicationStats stats_;
     uint64_t last_number_ = 0;
-    ChunkId last_chunk_;        // when this start was registered
-    bool disk_lost_ = false;    // since then
-    ChunkId reported_to_;       // by this start
-    std::set<ChunkId> behind_;  // their disk has not taken a configuration of metad
-    std::set<ChunkId> lost_;    // we are the primary, and nobody has all that was written
+    ChunkId last_chunk_;               // when this start was registered
+    bool disk_lost_ = false;           // since then
+    ChunkId reported_to_;              // by this start
+    std::map<ChunkId, Epoch> behind_;  // their disk has not taken this epoch yet
+    std::set<ChunkId> lost_;           // we are the primary, and nobody has all that was written
     std::set<SessionId> fenced_;
     std::map<NodeId, Incarnation> seen_;  // newest start of other chunkds
     std::set<NodeId> linked_;             // their links are up

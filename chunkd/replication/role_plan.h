@@ -2,13 +2,11 @@
 // THE TRANSITIONS of a chunk on this node. PURE: ChunkReplica and Recovery gather the facts, and do
 // what is decided here.
 //
-//   any         a configuration comes, or is loaded after a start [5]     role_in()
-//   serving     order to check the copies; a member has another history   recovering, anew
-//   recovering  a member has seen more committed than we have             went_back(): no whole
-// copy
-//   recovering  all have answered                                         plan_lead():
-//                 keep        members that lack what was committed are taken out:
-// lacks_committed().
+//   any         a configuration comes, or is loaded after a start [5]: role_in()
+//   serving     order to check the copies, or a member has another history            -> recovering
+//   recovering  a member has seen more committed than we have: went_back(), ours is no whole copy
+//   recovering  all have answered: plan_lead()
+//                 keep        a member that lacks_committed() writes is taken out.
 //                             Ranges in doubt anywhere are written again under new names; when
 //                             these are committed, or if all copies end alike           -> serving
 //                 hand_over   metad is asked to let a copy lead that ends later
