@@ -59,7 +59,7 @@ void Held::zero_inline(uint64_t from, uint64_t to) {
 }
 
 void Held::written_by(const Caller& caller) {
-    if (caller.uid == 0 || (attr.mode & (S_ISUID | S_ISGID)) == 0) return;
+    if ((attr.mode & (S_ISUID | S_ISGID)) == 0 || caller.keeps_set_id()) return;
     const bool member =
         caller.gid == attr.gid || (caller.has_group && caller.has_group(caller.pid, attr.gid));
     const bool keeps_group = member && (attr.mode & S_IXGRP) == 0;

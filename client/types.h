@@ -64,8 +64,11 @@ struct Caller {
     OpId op = 0;
     FatePtr fate = {};                                       // set by Vfs
     bool (*has_group)(int32_t pid, uint32_t gid) = nullptr;  // beside `gid`; it is slow
+    bool (*lacks_fsetid)(int32_t pid) = nullptr;             // the root of a container may
 
     bool waits() const { return is_waited_for(fate); }
+
+    bool keeps_set_id() const { return uid == 0 && !(lacks_fsetid && lacks_fsetid(pid)); }
 };
 
 // An inode as stat(2) shows it. Times in nanoseconds since 1970.

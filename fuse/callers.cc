@@ -135,7 +135,7 @@ bool waits_as_process(pid_t pid) {
     return !number.empty() && command != F_OFD_SETLKW;
 }
 
-bool writes_and_keeps_set_id(pid_t pid) {
+bool changes_data(pid_t pid) {
     constexpr long kCalls[] = {SYS_fallocate,
                                SYS_write,
                                SYS_writev,
@@ -146,11 +146,14 @@ bool writes_and_keeps_set_id(pid_t pid) {
                                SYS_splice,
                                SYS_io_submit,
                                SYS_copy_file_range};
+    return std::ranges::count(kCalls, call_of(pid).value_or(-1)) > 0;
+}
+
+bool lacks_fsetid(pid_t pid) {
     std::ifstream status = about(pid, "status");
     for (std::string line; std::getline(status, line);) {
-        if (!line.starts_with("CapEff:")) continue;
-        const bool keeps = (std::stoull(line.substr(7), nullptr, 16) >> CAP_FSETID & 1) != 0;
-        return keeps && std::ranges::count(kCalls, call_of(pid).value_or(-1)) > 0;
+        if (line.starts_with("CapEff:"))
+            return (std::stoull(line.substr(7), nullptr, 16) >> CAP_FSETID & 1) == 0;
     }
     return false;
 }

@@ -22,9 +22,9 @@ bool belongs_to(pid_t pid, pid_t process);
 bool has_open(pid_t pid, dev_t device, uint64_t ino);
 // Does it wait in F_SETLKW? FUSE does not tell that from F_OFD_SETLKW. False if it cannot be known.
 bool waits_as_process(pid_t pid);
-// Does it wait in a call that changes the data of a file, and has it CAP_FSETID? False if it cannot
-// be known.
-bool writes_and_keeps_set_id(pid_t pid);
+// Does it wait in a call that changes the data of a file? False if it cannot be known.
+bool changes_data(pid_t pid);
+bool lacks_fsetid(pid_t pid);            // the capability; false if it cannot be known
 bool has_group(pid_t pid, gid_t group);  // among its supplementary ones
 
 // The directories of a mount in which programs stand. Their attributes are not asked for.

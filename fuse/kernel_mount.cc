@@ -6,14 +6,15 @@
 #include <poll.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <sys/sysmacros.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <cerrno>
 #include <cstring>
 
 #include <mntent.h>
+#include "common/admin/figures.h"
 #include "common/base/log.h"
 
 namespace lumeofs::fusefs {
@@ -71,11 +72,13 @@ bool is_mounted(const MountOptions& options) {
         for (size_t at; (at = source.find("\\043")) != std::string::npos;)
             source.replace(at, 4, "#");
         on_top = source == options.source && std::strcmp(line->mnt_type, kType) == 0 &&
-                 (hasmntopt(line, "ro") != nullptr) == ((options.mount_flags & MS_RDONLY) != 0);
+                 (hasmntopt(line, "ro") != nullptr || (options.mount_flags & MS_RDONLY) == 0);
     }
     endmntent(table);
-    struct statvfs answer;
-    return on_top && statvfs(options.mount_point.c_str(), &answer) == 0;
+    if (!on_top) return false;
+    // The mount answers this by itself, also without a cluster.
+    return getxattr(options.mount_point.c_str(), kStatsAttribute, nullptr, 0) >= 0 ||
+           errno != ENOTCONN;
 }
 
 void unmount_kernel(const MountOptions& options) {

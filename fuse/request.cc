@@ -19,6 +19,7 @@ Request::Request(Session& session, fuse_req_t req, const char* name)
     caller_.pid = context->pid;
     caller_.umask = context->umask;
     caller_.has_group = has_group;
+    caller_.lacks_fsetid = lacks_fsetid;
     caller_.op = session.vfs().new_op();
 }
 

@@ -8,6 +8,7 @@
 #include <sys/sysmacros.h>
 #include <unistd.h>
 
+#include <cerrno>
 #include <utility>
 
 #include "fuse/callers.h"
@@ -19,6 +20,8 @@ namespace {
 constexpr Nanos kPauseLeast = kSecond;
 constexpr Nanos kPausePerLook = kMillisecond;  // at a process or a name, which takes 5 us
 constexpr Nanos kPausePerPath = 20 * kMillisecond;
+constexpr Nanos kPauseForNamesMax = 3 * kSecond;
+constexpr int kWalks = 20;          // in a row, while the kernel finds a lock taken
 constexpr int kRoundsAfterUse = 2;  // a program may come in by the kernel's cache
 constexpr size_t kCallersMax = 1'000;
 
@@ -36,7 +39,11 @@ bool walk(const std::string& mount_point, dev_t device, const std::string& path)
     struct statx its = {};
     const bool ours = statx(root, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &its) == 0 &&
                       makedev(its.stx_dev_major, its.stx_dev_minor) == device;
-    const int end = ours ? open_path(root, "." + path, RESOLVE_BENEATH | RESOLVE_NO_XDEV) : -1;
+    int end = -1;
+    for (int walks = 0; ours && end < 0 && walks < kWalks; ++walks) {
+        end = open_path(root, "." + path, RESOLVE_BENEATH | RESOLVE_NO_XDEV);
+        if (end < 0 && errno != ESTALE) break;
+    }
     close(root);
     if (end >= 0) close(end);
     return end >= 0;
@@ -80,19 +87,23 @@ void WorkingDirectories::begin_round() {
     const auto read = [found, device = device_, callers = std::exchange(callers_, {})] {
         *found = working_directories(device, callers);
     };
-    job_ = threads_.start(read, unless_ended([this, found] {
-                              pause_ = found->processes * kPausePerLook;
-                              for (uint64_t ino : found->inodes) left_.push_back(InodeId{ino});
-                              if (!left_.empty()) rounds_due_ = kRoundsAfterUse;
-                              callers_.merge(found->threads);
-                              next_directory();
-                          }));
+    const auto begin = [this, found] {
+        pause_for_processes_ = found->processes * kPausePerLook;
+        for (uint64_t ino : found->inodes) left_.push_back(InodeId{ino});
+        if (!left_.empty()) rounds_due_ = kRoundsAfterUse;
+        callers_.merge(found->threads);
+        next_directory();
+    };
+    job_ = threads_.start(read, unless_ended(begin));
 }
 
 void WorkingDirectories::next_directory() {
     if (left_.empty()) {
         checked_.clear();
-        loop_.after(std::max(kPauseLeast, std::exchange(pause_, 0)), [this] { begin_round(); });
+        to_walk_ = std::exchange(not_reached_, {});
+        const Nanos pause =
+            pause_for_processes_ + std::min(std::exchange(pause_for_names_, 0), kPauseForNamesMax);
+        loop_.after(std::max(kPauseLeast, pause), [this] { begin_round(); });
         return;
     }
     directory_ = left_.back();
@@ -105,19 +116,20 @@ void WorkingDirectories::check_name(InodeId at) {
     const KnownNodes& known = session_.known_nodes();
     if (!known.had_place(at) || !checked_.insert(at).second) return next_directory();
     const auto place = known.place_of(at);
-    if (!place) return find();
-    pause_ += kPausePerLook;
+    if (!place || to_walk_.contains(at)) return find(at);
+    pause_for_names_ += kPausePerLook;
     const auto compare = [=, this](const Result<client::Attr>& attr) {
-        if (attr.is_ok() ? attr->ino != at : is_gone(attr.code())) return find();
+        if (attr.is_ok() ? attr->ino != at : is_gone(attr.code())) return find(at);
         loop_.post([=, this] { check_name(place->parent); });
     };
     session_.vfs().lookup({}, place->parent, place->name, unless_ended(compare));
 }
 
-void WorkingDirectories::find() {
-    pause_ += kPausePerPath;
-    const auto tell = [this](const Result<std::string>& path) {
-        if (path.is_ok()) return lead_kernel_to(*path);
+// `moved` is the working directory, or one above it.
+void WorkingDirectories::find(InodeId moved) {
+    pause_for_names_ += kPausePerPath;
+    const auto tell = [=, this](const Result<std::string>& path) {
+        if (path.is_ok()) return lead_kernel_to(moved, *path);
         KnownNodes& known = session_.known_nodes();
         const auto old = known.place_of(directory_);
         if (old && is_gone(path.code())) {
@@ -126,21 +138,21 @@ void WorkingDirectories::find() {
                 session_.number(old->parent), old->name, [] { return true; }, [] {});
         }
         // One that was only moved out of this mount may come back.
-        if (path.code() == Errc::noent) known.has_no_name(directory_);
+        if (path.code() == Errc::noent) known.has_no_name(moved);
         next_directory();
     };
-    session_.vfs().path_of(directory_, unless_ended(tell));
+    session_.vfs().path_of(moved, unless_ended(tell));
 }
 
 // The kernel gives a move up when a lock is taken. The next round then tries again.
-void WorkingDirectories::lead_kernel_to(const std::string& path) {
+void WorkingDirectories::lead_kernel_to(InodeId moved, const std::string& path) {
     const auto reached = std::make_shared<bool>();
     const auto work = [=, this] { *reached = walk(mount_point_, device_, path); };
-    job_ = threads_.start(work, unless_ended([this, reached] {
-                              const auto place = session_.known_nodes().place_of(directory_);
-                              if (place && !*reached) session_.known_nodes().left(*place);
-                              next_directory();
-                          }));
+    const auto walked = [=, this] {
+        if (!*reached) not_reached_.insert(moved);
+        next_directory();
+    };
+    job_ = threads_.start(work, unless_ended(walked));
 }
 
 }  // namespace lumeofs::fusefs

@@ -6,8 +6,8 @@
 // looked up, mostly in the name cache. The kernel is led along the new path of one that has moved,
 // and told to forget one that is gone. A mount that nobody uses has no rounds.
 //
-// A round does one thing at a time, and each makes the pause after it longer. So no user can make
-// the mount or the leader busy by standing somewhere.
+// A round does one thing at a time, and each makes the pause after it longer, up to a bound.
+// So no user keeps the leader busy by standing somewhere.
 // single-thread: the loop, but for the destructor. /proc is read and paths are walked beside it.
 #pragma once
 
@@ -37,8 +37,8 @@ private:
     void begin_round();
     void next_directory();
     void check_name(InodeId at);
-    void find();
-    void lead_kernel_to(const std::string& path);
+    void find(InodeId moved);
+    void lead_kernel_to(InodeId moved, const std::string& path);
     template <typename F>
     auto unless_ended(F callback);
 
@@ -56,7 +56,10 @@ private:
     std::vector<InodeId> left_;
     InodeId directory_;          // the working directory whose turn it is
     std::set<InodeId> checked_;  // their names
-    Nanos pause_ = 0;            // after it
+    std::set<InodeId> to_walk_;  // the round before has not reached them
+    std::set<InodeId> not_reached_;
+    Nanos pause_for_processes_ = 0;
+    Nanos pause_for_names_ = 0;
 };
 
 }  // namespace lumeofs::fusefs

@@ -57,7 +57,7 @@ void set_attributes(
     // Nothing is set by chown(2) with -1, -1; nor before a write that has taken capabilities away.
     const fuse_ctx& who = *fuse_req_ctx(req);
     attrs.kill_suid =
-        s.raw().clear_suid || (to_set == 0 && (who.uid != 0 || !writes_and_keeps_set_id(who.pid)));
+        s.raw().clear_suid || (to_set == 0 && (who.uid != 0 || !changes_data(who.pid)));
     s.run_at(req, "setattr", {ino}, [=, &s](RequestPtr r) {
         const bool clears = attrs.size || attrs.uid || attrs.gid || attrs.kill_suid;
         const auto caller = clears ? with_groups(*r) : r->caller();

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Handlers: names: look-up, making, linking, renaming and removing them.
+#include <unistd.h>
+
+#include "fuse/callers.h"
 #include "fuse/ops/ops.h"
 
 namespace lumeofs::fusefs {
@@ -12,7 +15,9 @@ client::Done<client::Attr> done_with_entry(const RequestPtr& request, Place plac
         if (attr.code() == Errc::noent) s.known_nodes().left(place);
         if (!attr.is_ok()) return request->error(attr.status());
         const auto old = s.known_nodes().elsewhere(*attr, place);
-        if (!old || !s.notifier()) return request->entry(*attr, place);
+        // Our own walk leads to a working directory, whose node would stay all the same.
+        if (!old || !s.notifier() || belongs_to(request->caller().pid, getpid()))
+            return request->entry(*attr, place);
         attr->attr_time = attr->name_time = 0;  // it will be later than what was lent
         s.notifier()->forget(
             s.number(old->parent),

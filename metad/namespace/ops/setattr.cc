@@ -141,6 +141,9 @@ void set_plain(OpContext& ctx, const wire::SetAttrT& op, InodeRow& row) {
     const bool may_clear = !alone || ctx.caller.uid == 0 || ctx.caller.uid == row.uid;
     if (alone && may_clear) drop_set_id(ctx.caller, row);
     if (has(op, Bits::kill_suid) && may_clear && !row.is_dir()) row.mode = without_set_id(row.mode);
+    // With a size it says that the caller lacks CAP_FSETID, be he root.
+    if (has(op, Bits::kill_suid) && has(op, Bits::size) && !in_group(ctx.caller, row.gid))
+        row.mode &= ~static_cast<uint32_t>(S_ISGID);
     if (has(op, Bits::mode)) change_mode(ctx, op, row);
     if (has(op, Bits::atime)) row.atime = FileTime(op.atime);
     if (has(op, Bits::mtime)) row.mtime = FileTime(op.mtime);

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // chmod(2), chown(2), what clears setuid and setgid, and what stat(2) says.
 #include <fcntl.h>
+#include <linux/capability.h>
+#include <sys/syscall.h>
 #include <sys/xattr.h>
 #include <unistd.h>
 
@@ -110,6 +112,19 @@ void member_keeps_setgid() {
     become(kUser, kGroup, {kOtherGroup});
     open_or_fail("f", O_WRONLY | O_TRUNC);
     expect_eq(02660, mode_of("f"), "mode after O_TRUNC by a member of the group");
+}
+
+void root_without_fsetid_clears() {
+    need_root();
+    write_file("f", "x");
+    expect_ok(chmod("f", 04755), "chmod");
+    __user_cap_header_struct header = {_LINUX_CAPABILITY_VERSION_3, 0};
+    __user_cap_data_struct held[2];
+    expect_ok(syscall(SYS_capget, &header, held), "capget");
+    held[0].effective &= ~CAP_TO_MASK(CAP_FSETID);
+    expect_ok(syscall(SYS_capset, &header, held), "capset");
+    write_all(open_or_fail("f", O_WRONLY | O_APPEND), "y");
+    expect_eq(0755, mode_of("f"), "mode after the write");
 }
 
 void chown_clears_set_id() {
@@ -237,6 +252,7 @@ void add_attr_cases(Cases& cases) {
                      {"attr/owners", owners},
                      {"attr/owner_changes_group", owner_changes_group},
                      {"attr/member_keeps_setgid", member_keeps_setgid},
+                     {"attr/root_without_fsetid_clears", root_without_fsetid_clears},
                      {"attr/chown_of_nothing", chown_of_nothing},
                      {"attr/chown_clears_set_id", chown_clears_set_id},
                      {"attr/write_clears_set_id", write_clears_set_id},
