@@ -4,6 +4,22 @@
 #include "common/wire/messages.h"
 
 namespace lumeofs::wire {
+namespace {
+
+// The verifier lets a union pass that has a type and no table. Our switches go by the type.
+template <typename T>
+bool lacks_operation(const T& message) {
+    if constexpr (std::is_same_v<T, Command>) {
+        const ApplyMutation* inner = message.op_as_ApplyMutation();
+        if (inner && inner->mutation() && lacks_operation(*inner->mutation())) return true;
+    }
+    if constexpr (requires { message.op_type(); }) {
+        return message.op_type() != decltype(message.op_type())::NONE && message.op() == nullptr;
+    }
+    return false;
+}
+
+}  // namespace
 
 template <typename T>
 Bytes encode(const typename T::NativeTableType& message) {
@@ -16,7 +32,8 @@ template <typename T>
 Result<typename T::NativeTableType> decode(View bytes) {
     if (bytes.size() > kMaxBodyBytes) return Status(Errc::corrupt, "message is too large");
     flatbuffers::Verifier verifier(bytes.data(), bytes.size(), kMaxVerifyDepth, kMaxVerifyTables);
-    if (!verifier.VerifyBuffer<T>(nullptr)) {
+    if (!verifier.VerifyBuffer<T>(nullptr) ||
+        lacks_operation(*flatbuffers::GetRoot<T>(bytes.data()))) {
         return Status(Errc::corrupt, "message does not have the form of its type");
     }
     typename T::NativeTableType message;

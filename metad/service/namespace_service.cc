@@ -373,13 +373,25 @@ void NamespaceService::handle_query(const RpcRequest& request) {
     }));
 }
 
+// The inode whose writer must be heard before the answer.
 InodeId NamespaceService::target_of(const wire::QueryT& query) {
-    if (const auto* op = query.op.AsLookup()) {
-        auto ino = leader_.state.resolve(InodeId{op->parent}, op->name);
-        return ino ? *ino : InodeId{};
+    switch (query.op.type) {
+        case wire::QueryOp::Lookup: {
+            const wire::LookupT& op = *query.op.AsLookup();
+            const auto ino = leader_.state.resolve(InodeId{op.parent}, op.name);
+            return ino ? *ino : InodeId{};
+        }
+        case wire::QueryOp::GetAttr: return InodeId{query.op.AsGetAttr()->ino};
+        case wire::QueryOp::GetLayout: return InodeId{query.op.AsGetLayout()->ino};
+        case wire::QueryOp::ReadDir:  // leaves the attributes of such inodes out
+        case wire::QueryOp::ReadLink:
+        case wire::QueryOp::GetXattr:
+        case wire::QueryOp::ListXattr:
+        case wire::QueryOp::StatFs:
+        case wire::QueryOp::GetPath:
+        case wire::QueryOp::GetNodes:
+        case wire::QueryOp::NONE: break;
     }
-    if (const auto* op = query.op.AsGetAttr()) return InodeId{op->ino};
-    if (const auto* op = query.op.AsGetLayout()) return InodeId{op->ino};
     return InodeId{};
 }
 

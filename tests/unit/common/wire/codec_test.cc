@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "common/wire/codec.h"
+
+#include <doctest/doctest.h>
+
+#include "common/wire/messages.h"
+
+namespace lumeofs::wire {
+namespace {
+
+template <typename Builder, typename Kind>
+auto kind_without_fields(flatbuffers::FlatBufferBuilder& out, Kind kind) {
+    Builder message(out);
+    message.add_op_type(kind);
+    return message.Finish();
+}
+
+template <typename T>
+Errc decoded(flatbuffers::FlatBufferBuilder& out, flatbuffers::Offset<T> message) {
+    out.Finish(message);
+    const Errc code = decode<T>({out.GetBufferPointer(), out.GetSize()}).code();
+    out.Clear();
+    return code;
+}
+
+}  // namespace
+
+TEST_CASE("a message that names an operation and lacks it is corrupt") {
+    flatbuffers::FlatBufferBuilder out;
+    const auto make = [&] { return kind_without_fields<MutationBuilder>(out, MutationOp::Make); };
+    CHECK(decoded(out, make()) == Errc::corrupt);
+    CHECK(decoded(out, kind_without_fields<QueryBuilder>(out, QueryOp::Lookup)) == Errc::corrupt);
+    CHECK(decoded(out, kind_without_fields<SessionRequestBuilder>(out, SessionOp::Renew)) ==
+          Errc::corrupt);
+    CHECK(decoded(out, kind_without_fields<CommandBuilder>(out, CommandOp::ApplyNode)) ==
+          Errc::corrupt);
+
+    const auto inner = CreateApplyMutation(out, make());
+    CommandBuilder command(out);
+    command.add_op_type(CommandOp::ApplyMutation);
+    command.add_op(inner.Union());
+    CHECK(decoded(out, command.Finish()) == Errc::corrupt);
+}
+
+}  // namespace lumeofs::wire
