@@ -92,6 +92,7 @@ Done<uint64_t> Pages::pass(const InodePtr& inode,
     return [=, this](const Result<uint64_t>& written) {
         const Task answer = once([=] {
             inode->pages.passing.erase(number);
+            if (inode->lost) return done(Status(Errc::io, "the session was ended"));
             done(written);
         });
         if (way == Way::through_pages) loop_.after(kOwnLockPatience, answer);

@@ -85,6 +85,21 @@ TEST_CASE("an old page that goes back leaves a write that has passed it [62]") {
     CHECK(t.elsewhere(0, 3) == expected);
 }
 
+TEST_CASE("a write that is lost while it waits for the old pages to go says so") {
+    Mapped t;
+    t.store(7);
+    const auto written = begin<uint64_t>([&](auto done) {
+        t.a.vfs->write({}, t.handle, 1, Buffer::copy_of(View(Bytes{8, 9})), done);
+    });
+    t.cluster.run_for(kMillisecond);
+    const Task end_drop = t.end_drop;
+    t.dirty.clear();
+    t.a.lose_session();
+    REQUIRE(t.a.turn([&] { return t.a.vfs->status().sessions_lost > 0; }));
+    end_drop();
+    CHECK(written->value().code() == Errc::io);
+}
+
 TEST_CASE("a write through the pages drops what another thread has read anew since a sweep") {
     Mapped t;
     t.store(7);
