@@ -4,6 +4,8 @@
 #include <sys/stat.h>
 #include <algorithm>
 
+#include "common/base/set_id.h"
+
 namespace lumeofs::client {
 
 bool Layout::knows(uint32_t first, uint32_t last) const {
@@ -60,10 +62,8 @@ void Held::zero_inline(uint64_t from, uint64_t to) {
 
 void Held::written_by(const Caller& caller) {
     if ((attr.mode & (S_ISUID | S_ISGID)) == 0 || caller.keeps_set_id()) return;
-    const bool member =
-        caller.gid == attr.gid || (caller.has_group && caller.has_group(caller.pid, attr.gid));
-    const bool keeps_group = member && (attr.mode & S_IXGRP) == 0;
-    gathered.mode = gathered.mode.value_or(attr.mode) & (keeps_group ? 03777 : 01777);
+    gathered.mode =
+        without_set_id(gathered.mode.value_or(attr.mode) & 07777, caller.is_member(attr.gid));
 }
 
 void Held::resized(const wire::MetaReplyT& reply) {

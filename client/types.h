@@ -68,6 +68,9 @@ struct Caller {
 
     bool waits() const { return is_waited_for(fate); }
 
+    bool is_member(uint32_t group) const {
+        return gid == group || (has_group && has_group(pid, group));
+    }
     bool keeps_set_id() const { return uid == 0 && !(lacks_fsetid && lacks_fsetid(pid)); }
 };
 

@@ -141,7 +141,7 @@ void OpenFiles::prepare(const HandlePtr& file, const Caller& caller, StatusDone 
         Caller cutter = caller;  // a member of the file's group leaves its setgid bit
         const Attr was = file->inode->shown();
         cut.kill_suid = (was.mode & (S_ISUID | S_ISGID)) != 0 && !caller.keeps_set_id();
-        if ((was.mode & S_ISGID) != 0 && caller.has_group && caller.has_group(caller.pid, was.gid))
+        if ((was.mode & S_ISGID) != 0 && caller.is_member(was.gid))
             cutter.groups.push_back(was.gid);
         return attributes_.setattr(
             cutter, file->ino, cut, [done](const Result<Attr>& attr) { done(attr.status()); });

@@ -9,7 +9,7 @@
 #include "common/base/cluster_time.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
-#include "metad/namespace/ops/op.h"
+#include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
@@ -23,23 +23,9 @@ bool leaves_no_trace(const Reply& reply) {
     return code == Errc::recall || code == Errc::busy || code == Errc::corrupt;
 }
 
-Reply dispatch(OpContext& ctx, const wire::MutationOpUnion& op) {
-    switch (op.type) {
-        case wire::MutationOp::Make: return make(ctx, *op.AsMake());
-        case wire::MutationOp::Link: return link(ctx, *op.AsLink());
-        case wire::MutationOp::Unlink: return unlink(ctx, *op.AsUnlink());
-        case wire::MutationOp::Rename: return rename(ctx, *op.AsRename());
-        case wire::MutationOp::SetAttr: return setattr(ctx, *op.AsSetAttr());
-        case wire::MutationOp::SetXattr: return set_xattr(ctx, *op.AsSetXattr());
-        case wire::MutationOp::RemoveXattr: return remove_xattr(ctx, *op.AsRemoveXattr());
-        case wire::MutationOp::WriteInline: return write_inline(ctx, *op.AsWriteInline());
-        case wire::MutationOp::Allocate: return allocate(ctx, *op.AsAllocate());
-        case wire::MutationOp::CommitWrite: return commit_write(ctx, *op.AsCommitWrite());
-        case wire::MutationOp::PunchChunks: return punch_chunks(ctx, *op.AsPunchChunks());
-        case wire::MutationOp::Touch: return touch_atimes(ctx, *op.AsTouch());
-        case wire::MutationOp::NONE: break;
-    }
-    return reply_error(Errc::corrupt);
+Reply dispatch(OpContext& ctx, const wire::MutationT& mutation) {
+    const MutationRules* rules = mutation_rules(mutation);
+    return rules ? rules->apply(ctx, mutation.op) : reply_error(Errc::corrupt);
 }
 
 Reply dispatch(OpContext& ctx, const wire::CommandOpUnion& op) {
@@ -83,7 +69,7 @@ Reply apply_mutation(Tables& t, uint64_t index, const wire::ApplyMutationT& comm
     if (session_now == kSessionFenced) return reply_error(Errc::fenced);
     if (session_now != kSessionLive) return reply_error(Errc::no_session);
     if (mutation.slot >= kSlotsPerSession) return reply_error(Errc::inval);
-    if (Errc e = check_bounds(mutation); e != Errc::ok) return reply_error(e);
+    if (Errc e = FileReads::check_bounds(mutation); e != Errc::ok) return reply_error(e);
     wire::MetaReplyT stored;
     const SlotCheck seen = check_slot(t, session, mutation.slot, mutation.sequence, &stored);
     if (seen == SlotCheck::repeat) return stored;
@@ -97,7 +83,7 @@ Reply apply_mutation(Tables& t, uint64_t index, const wire::ApplyMutationT& comm
                   mutation.caller ? *mutation.caller : kNobody,
                   &command};
     ctx.changes_at_start = t.db.changes();
-    Reply reply = dispatch(ctx, mutation.op);
+    Reply reply = dispatch(ctx, mutation);
     check_promises(ctx, reply);
     if (!leaves_no_trace(reply) && !planted_bug("ns.slot_not_stored")) {
         t.sessions.save_slot(

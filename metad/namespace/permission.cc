@@ -45,10 +45,4 @@ Errc may_remove(const wire::CallerT& caller, const InodeRow& dir, const InodeRow
     return Errc::ok;
 }
 
-uint32_t without_set_id(uint32_t mode) {
-    mode &= ~static_cast<uint32_t>(S_ISUID);
-    if ((mode & S_IXGRP) != 0) mode &= ~static_cast<uint32_t>(S_ISGID);
-    return mode;
-}
-
 }  // namespace lumeofs::metad

@@ -26,8 +26,5 @@ bool owns(const wire::CallerT& caller, const InodeRow& inode);
 Errc may_remove(const wire::CallerT& caller, const InodeRow& dir, const InodeRow& victim);
 // Write and search permission on a directory that gets a name.
 Errc may_add(const wire::CallerT& caller, const InodeRow& dir);
-// The mode without setuid, and without setgid if the group may execute (else setgid is a locking
-// mark): what a write or chown by somebody without privilege leaves.
-uint32_t without_set_id(uint32_t mode);
 
 }  // namespace lumeofs::metad

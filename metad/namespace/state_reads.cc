@@ -6,7 +6,7 @@
 #include "common/wire/footprint.h"
 #include "metad/namespace/apply.h"
 #include "metad/namespace/file_data.h"
-#include "metad/namespace/ops/op.h"
+#include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
@@ -89,39 +89,15 @@ std::vector<InodeId> FileReads::lease_targets(const wire::MutationT& mutation) {
 }
 
 Errc FileReads::check_bounds(const wire::MutationT& mutation) {
-    return metad::check_bounds(mutation);
+    if (mutation.caller && mutation.caller->groups.size() > kMaxGroupsPerCaller)
+        return Errc::toobig;
+    const MutationRules* rules = mutation_rules(mutation);
+    return rules && rules->too_long(mutation.op) ? Errc::toobig : Errc::ok;
 }
 
-// Bytes that the file has room for already, and a name that is there, are no growth.
 bool FileReads::needs_room(const wire::MutationT& mutation) {
-    switch (mutation.op.type) {
-        case wire::MutationOp::Make: {
-            const auto* op = mutation.op.AsMake();
-            return !resolve(InodeId{op->parent}, op->name);
-        }
-        case wire::MutationOp::Allocate: {
-            const auto* op = mutation.op.AsAllocate();
-            return !missing_chunks(
-                        InodeId{op->ino}, op->first, op->count, SessionId{mutation.session})
-                        .empty();
-        }
-        case wire::MutationOp::WriteInline: {
-            const auto* op = mutation.op.AsWriteInline();
-            const std::optional<InodeRow> row = tables().inodes.load(InodeId{op->ino});
-            return row && op->offset + op->data.size() > row->size;
-        }
-        case wire::MutationOp::Link:
-        case wire::MutationOp::SetXattr: return true;
-        case wire::MutationOp::Unlink:
-        case wire::MutationOp::Rename:
-        case wire::MutationOp::SetAttr:
-        case wire::MutationOp::RemoveXattr:
-        case wire::MutationOp::CommitWrite:
-        case wire::MutationOp::PunchChunks:
-        case wire::MutationOp::Touch:
-        case wire::MutationOp::NONE: return false;
-    }
-    return false;
+    const MutationRules* rules = mutation_rules(mutation);
+    return rules && rules->grows(*this, mutation);
 }
 
 std::vector<InodeId> FileReads::victims(const wire::MutationT& mutation) {

@@ -4,7 +4,7 @@
 
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/names.h"
-#include "metad/namespace/ops/op.h"
+#include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/replies.h"
 #include "metad/namespace/state_reads.h"
 
@@ -101,7 +101,7 @@ Reply refuse(OpContext& ctx, Errc code, const InodeRow& row) {
 
 }  // namespace
 
-Reply allocate(OpContext& ctx, const wire::AllocateT& op) {
+static Reply allocate(OpContext& ctx, const wire::AllocateT& op) {
     InodeRow row;
     if (Errc e = load_regular(ctx.t, InodeId{op.ino}, &row); e != Errc::ok) return reply_error(e);
     Plan plan;
@@ -128,5 +128,16 @@ Reply allocate(OpContext& ctx, const wire::AllocateT& op) {
     }
     return get_layout(ctx.t, row.ino, op.first, op.count, ctx.session, true);
 }
+
+const MutationRules kAllocate = {
+    .apply = [](OpContext& ctx, const auto& op) { return allocate(ctx, *op.AsAllocate()); },
+    .grows =
+        [](FileReads& files, const wire::MutationT& mutation) {
+            const auto* op = mutation.op.AsAllocate();
+            const SessionId asker{mutation.session};
+            return !files.missing_chunks(InodeId{op->ino}, op->first, op->count, asker).empty();
+        },
+    .too_long = has_no_list,
+};
 
 }  // namespace lumeofs::metad

@@ -3,10 +3,11 @@
 #include <algorithm>
 
 #include "common/base/planted_bug.h"
+#include "common/base/set_id.h"
 #include "common/wire/write_name.h"
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/names.h"
-#include "metad/namespace/ops/op.h"
+#include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/permission.h"
 #include "metad/namespace/replies.h"
 
@@ -48,7 +49,7 @@ void note_reached(OpContext& ctx, const ChunkRow& row, const WriteName& reached)
 
 }  // namespace
 
-Reply commit_write(OpContext& ctx, const wire::CommitWriteT& op) {
+static Reply commit_write(OpContext& ctx, const wire::CommitWriteT& op) {
     InodeRow row;
     if (Errc e = load_regular(ctx.t, InodeId{op.ino}, &row); e != Errc::ok) return reply_error(e);
     std::optional<GrowerRow> grower = ctx.t.growers.load(row.ino);
@@ -91,11 +92,22 @@ Reply commit_write(OpContext& ctx, const wire::CommitWriteT& op) {
     }
     if (op.mtime != 0) row.mtime = std::min(FileTime(op.mtime), FileTime::of(ctx.now_ns));
     if (op.mtime != 0) drop_capability(ctx, row);
-    if (op.clear_suid) row.mode = without_set_id(row.mode);
+    if (op.clear_suid) row.mode = without_set_id(row.mode, true);
     set_gathered(ctx, op.attrs.get(), row);
     touch_since(row, op.ctime_ns, ctx.now_ns);
     ctx.t.inodes.update(row);
     return reply_attr(row);
 }
+
+const MutationRules kCommitWrite = {
+    .apply = [](OpContext& ctx, const auto& op) { return commit_write(ctx, *op.AsCommitWrite()); },
+    .grows = never_grows,
+    .too_long =
+        [](const auto& any) {
+            const wire::CommitWriteT& op = *any.AsCommitWrite();
+            return std::max(op.written.size(), op.blocks.size()) > kMaxWrittenPerCommit &&
+                   !planted_bug("ns.commands_unbounded");
+        },
+};
 
 }  // namespace lumeofs::metad

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // link(2): one more name of an inode that is no directory.
 #include "metad/namespace/names.h"
-#include "metad/namespace/ops/op.h"
+#include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/permission.h"
 #include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
 
-Reply link(OpContext& ctx, const wire::LinkT& op) {
+static Reply link(OpContext& ctx, const wire::LinkT& op) {
     InodeRow parent;
     if (Errc e = load_dir(ctx.t, InodeId{op.new_parent}, &parent); e != Errc::ok) {
         return reply_error(e);
@@ -36,5 +36,11 @@ Reply link(OpContext& ctx, const wire::LinkT& op) {
     ctx.t.inodes.update(*row);
     return reply_attr(*row);
 }
+
+const MutationRules kLink = {
+    .apply = [](OpContext& ctx, const auto& op) { return link(ctx, *op.AsLink()); },
+    .grows = always_grows,
+    .too_long = has_no_list,
+};
 
 }  // namespace lumeofs::metad

@@ -4,7 +4,7 @@
 
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/names.h"
-#include "metad/namespace/ops/op.h"
+#include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/permission.h"
 #include "metad/namespace/replies.h"
 
@@ -97,7 +97,7 @@ Reply make_nameless(OpContext& ctx, const wire::MakeT& op, const InodeRow& paren
 
 }  // namespace
 
-Reply make(OpContext& ctx, const wire::MakeT& op) {
+static Reply make(OpContext& ctx, const wire::MakeT& op) {
     InodeRow parent;
     if (Errc e = load_dir(ctx.t, InodeId{op.parent}, &parent); e != Errc::ok) return reply_error(e);
     if (op.nameless) return make_nameless(ctx, op, parent);
@@ -123,5 +123,16 @@ void make_whiteout(OpContext& ctx, InodeRow& parent, const std::string& name) {
     op.mode = S_IFCHR;
     add_named(ctx, op, parent);
 }
+
+const MutationRules kMake = {
+    .apply = [](OpContext& ctx, const auto& op) { return make(ctx, *op.AsMake()); },
+    // A name that is there is no growth.
+    .grows =
+        [](FileReads& files, const wire::MutationT& mutation) {
+            const auto* op = mutation.op.AsMake();
+            return !files.resolve(InodeId{op->parent}, op->name);
+        },
+    .too_long = has_no_list,
+};
 
 }  // namespace lumeofs::metad

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// The context of an operation, and the list of all operations: one file each in this folder.
+// The context of an operation, and the list of those that are no mutations (mutations.h).
 //
 // An operation decides everything first and changes rows last: once it has changed one, it must end
 // well. Answers recall and busy mean "start over": nothing was changed and nothing is remembered in
 // the slot.
 // Nothing that a command says may end the process: all metads would end, and again at each replay.
-// Lists are bounded by check_bounds(), before the command is proposed and once more when it is
+// Lists are bounded by FileReads::check_bounds(), before the command is proposed and when it is
 // applied; state that cannot be is reported (Tables::complain) and passed over, on all nodes alike.
 // single-thread: the metad loop.
 #pragma once
@@ -32,23 +32,7 @@ struct OpContext {
 
 using Reply = wire::MetaReplyT;
 
-// toobig: a list of the request is longer than any client of ours makes it.
-Errc check_bounds(const wire::MutationT& mutation);
-
-// --- mutations
-Reply make(OpContext& ctx, const wire::MakeT& op);
-Reply link(OpContext& ctx, const wire::LinkT& op);
-Reply unlink(OpContext& ctx, const wire::UnlinkT& op);
-Reply rename(OpContext& ctx, const wire::RenameT& op);
-Reply setattr(OpContext& ctx, const wire::SetAttrT& op);
-Reply set_xattr(OpContext& ctx, const wire::SetXattrT& op);
-Reply remove_xattr(OpContext& ctx, const wire::RemoveXattrT& op);
-Reply write_inline(OpContext& ctx, const wire::WriteInlineT& op);
-Reply allocate(OpContext& ctx, const wire::AllocateT& op);
-Reply commit_write(OpContext& ctx, const wire::CommitWriteT& op);
-Reply punch_chunks(OpContext& ctx, const wire::PunchChunksT& op);
-Reply touch_atimes(OpContext& ctx, const wire::TouchT& op);
-
+// --- parts of mutations that others use
 // The device 0:0 that a rename leaves at the old name. The caller saves `parent`.
 void make_whiteout(OpContext& ctx, InodeRow& parent, const std::string& name);
 // A new inode gets the default ACL of its directory; without one the umask counts [58 umask against

@@ -2,12 +2,12 @@
 // Whole chunks become holes.
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/names.h"
-#include "metad/namespace/ops/op.h"
+#include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
 
-Reply punch_chunks(OpContext& ctx, const wire::PunchChunksT& op) {
+static Reply punch_chunks(OpContext& ctx, const wire::PunchChunksT& op) {
     InodeRow row;
     if (Errc e = load_regular(ctx.t, InodeId{op.ino}, &row); e != Errc::ok) return reply_error(e);
     if (op.truncate_generation < row.truncate_generation) return reply_error(Errc::conflict, row);
@@ -25,5 +25,11 @@ Reply punch_chunks(OpContext& ctx, const wire::PunchChunksT& op) {
     ctx.t.inodes.update(row);
     return reply_attr(row);
 }
+
+const MutationRules kPunchChunks = {
+    .apply = [](OpContext& ctx, const auto& op) { return punch_chunks(ctx, *op.AsPunchChunks()); },
+    .grows = never_grows,
+    .too_long = has_no_list,
+};
 
 }  // namespace lumeofs::metad

@@ -8,7 +8,7 @@
 
 #include "common/wire/footprint.h"
 #include "metad/namespace/names.h"
-#include "metad/namespace/ops/op.h"
+#include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/permission.h"
 #include "metad/namespace/replies.h"
 
@@ -163,7 +163,7 @@ Reply move_name(OpContext& ctx, const wire::RenameT& op, Move& m) {
 
 }  // namespace
 
-Reply rename(OpContext& ctx, const wire::RenameT& op) {
+static Reply rename(OpContext& ctx, const wire::RenameT& op) {
     if (!wire::are_rename_flags(op.flags)) return reply_error(Errc::inval);
     Move m;
     if (Errc e = load_move(ctx, op, &m); e != Errc::ok) return reply_error(e);
@@ -175,5 +175,11 @@ Reply rename(OpContext& ctx, const wire::RenameT& op) {
     if (m.target && !m.exchange && !foreseen(ctx, m.target->ino)) return reply_error(Errc::recall);
     return m.exchange ? exchange(ctx, m) : move_name(ctx, op, m);
 }
+
+const MutationRules kRename = {
+    .apply = [](OpContext& ctx, const auto& op) { return rename(ctx, *op.AsRename()); },
+    .grows = never_grows,
+    .too_long = has_no_list,
+};
 
 }  // namespace lumeofs::metad

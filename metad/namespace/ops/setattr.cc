@@ -3,9 +3,10 @@
 // chunk that is cut and appends its mark; whole chunks behind it are gone from the same moment on.
 #include <sys/stat.h>
 
+#include "common/base/set_id.h"
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/names.h"
-#include "metad/namespace/ops/op.h"
+#include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/permission.h"
 #include "metad/namespace/replies.h"
 
@@ -74,8 +75,7 @@ Errc check_size(OpContext& ctx, const wire::SetAttrT& op, const InodeRow& row) {
 
 void drop_set_id(const wire::CallerT& caller, InodeRow& row) {
     if (caller.uid == 0 || row.is_dir()) return;
-    row.mode = without_set_id(row.mode);
-    if (!in_group(caller, row.gid)) row.mode &= ~static_cast<uint32_t>(S_ISGID);
+    row.mode = without_set_id(row.mode, in_group(caller, row.gid));
 }
 
 void resize_inline(OpContext& ctx, InodeRow& row, uint64_t size) {
@@ -140,10 +140,9 @@ void set_plain(OpContext& ctx, const wire::SetAttrT& op, InodeRow& row) {
     const bool alone = op.valid == static_cast<uint32_t>(Bits::kill_suid);
     const bool may_clear = !alone || ctx.caller.uid == 0 || ctx.caller.uid == row.uid;
     if (alone && may_clear) drop_set_id(ctx.caller, row);
-    if (has(op, Bits::kill_suid) && may_clear && !row.is_dir()) row.mode = without_set_id(row.mode);
     // With a size it says that the caller lacks CAP_FSETID, be he root.
-    if (has(op, Bits::kill_suid) && has(op, Bits::size) && !in_group(ctx.caller, row.gid))
-        row.mode &= ~static_cast<uint32_t>(S_ISGID);
+    if (has(op, Bits::kill_suid) && may_clear && !row.is_dir())
+        row.mode = without_set_id(row.mode, !has(op, Bits::size) || in_group(ctx.caller, row.gid));
     if (has(op, Bits::mode)) change_mode(ctx, op, row);
     if (has(op, Bits::atime)) row.atime = FileTime(op.atime);
     if (has(op, Bits::mtime)) row.mtime = FileTime(op.mtime);
@@ -159,7 +158,7 @@ void set_gathered(OpContext& ctx, const wire::SetAttrT* attrs, InodeRow& row) {
     if (attrs != nullptr) set_plain(ctx, *attrs, row);
 }
 
-Reply setattr(OpContext& ctx, const wire::SetAttrT& op) {
+static Reply setattr(OpContext& ctx, const wire::SetAttrT& op) {
     std::optional<InodeRow> found = ctx.t.inodes.load(InodeId{op.ino});
     if (!found) return reply_error(Errc::noent);
     InodeRow row = *found;
@@ -177,5 +176,11 @@ Reply setattr(OpContext& ctx, const wire::SetAttrT& op) {
     ctx.t.inodes.update(row);
     return reply_attr(row);
 }
+
+const MutationRules kSetAttr = {
+    .apply = [](OpContext& ctx, const auto& op) { return setattr(ctx, *op.AsSetAttr()); },
+    .grows = never_grows,
+    .too_long = has_no_list,
+};
 
 }  // namespace lumeofs::metad

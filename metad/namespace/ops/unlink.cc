@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // unlink(2) and rmdir(2).
 #include "metad/namespace/names.h"
-#include "metad/namespace/ops/op.h"
+#include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/permission.h"
 #include "metad/namespace/replies.h"
 
@@ -17,7 +17,7 @@ Errc check_kind(OpContext& ctx, const wire::UnlinkT& op, const InodeRow& victim)
 
 }  // namespace
 
-Reply unlink(OpContext& ctx, const wire::UnlinkT& op) {
+static Reply unlink(OpContext& ctx, const wire::UnlinkT& op) {
     InodeRow parent;
     if (Errc e = load_dir(ctx.t, InodeId{op.parent}, &parent); e != Errc::ok) return reply_error(e);
     if (op.directory && op.name == "..") return reply_error(Errc::notempty);
@@ -41,5 +41,11 @@ Reply unlink(OpContext& ctx, const wire::UnlinkT& op) {
     ctx.t.inodes.update(parent);
     return reply_attr(drop_name(ctx, *victim, parent.ino));
 }
+
+const MutationRules kUnlink = {
+    .apply = [](OpContext& ctx, const auto& op) { return unlink(ctx, *op.AsUnlink()); },
+    .grows = never_grows,
+    .too_long = has_no_list,
+};
 
 }  // namespace lumeofs::metad

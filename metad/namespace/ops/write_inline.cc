@@ -2,9 +2,10 @@
 // Writes into the data of a small file, which lives in the database.
 #include <algorithm>
 
+#include "common/base/set_id.h"
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/names.h"
-#include "metad/namespace/ops/op.h"
+#include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/permission.h"
 #include "metad/namespace/replies.h"
 
@@ -25,7 +26,7 @@ Bytes merged(Bytes data, const wire::WriteInlineT& op) {
 
 }  // namespace
 
-Reply write_inline(OpContext& ctx, const wire::WriteInlineT& op) {
+static Reply write_inline(OpContext& ctx, const wire::WriteInlineT& op) {
     InodeRow row;
     if (Errc e = load_regular(ctx.t, InodeId{op.ino}, &row); e != Errc::ok) return reply_error(e);
     if (!row.is_inline) {
@@ -51,11 +52,23 @@ Reply write_inline(OpContext& ctx, const wire::WriteInlineT& op) {
     set_size(ctx.t, row, std::max(row.size, end));
     if (op.mtime != 0) row.mtime = std::min(FileTime(op.mtime), FileTime::of(ctx.now_ns));
     drop_capability(ctx, row);
-    if (op.clear_suid) row.mode = without_set_id(row.mode);
+    if (op.clear_suid) row.mode = without_set_id(row.mode, true);
     set_gathered(ctx, op.attrs.get(), row);
     touch_since(row, op.ctime_ns, ctx.now_ns);
     ctx.t.inodes.update(row);
     return reply_attr(row);
 }
+
+const MutationRules kWriteInline = {
+    .apply = [](OpContext& ctx, const auto& op) { return write_inline(ctx, *op.AsWriteInline()); },
+    // Bytes that the file has room for already are no growth.
+    .grows =
+        [](FileReads& files, const wire::MutationT& mutation) {
+            const auto* op = mutation.op.AsWriteInline();
+            const auto attr = files.inode(InodeId{op->ino});
+            return attr && op->offset + op->data.size() > attr->size;
+        },
+    .too_long = has_no_list,
+};
 
 }  // namespace lumeofs::metad

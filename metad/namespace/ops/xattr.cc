@@ -4,7 +4,7 @@
 
 #include <sys/stat.h>
 #include "metad/namespace/names.h"
-#include "metad/namespace/ops/op.h"
+#include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/permission.h"
 #include "metad/namespace/replies.h"
 
@@ -98,7 +98,7 @@ void drop_capability(OpContext& ctx, InodeRow& row) {
     if (row.has(InodeFlags::kCapability)) put_xattr(ctx, row, kCapabilityName, std::nullopt);
 }
 
-Reply set_xattr(OpContext& ctx, const wire::SetXattrT& op) {
+static Reply set_xattr(OpContext& ctx, const wire::SetXattrT& op) {
     std::optional<InodeRow> row = ctx.t.inodes.load(InodeId{op.ino});
     if (!row) return reply_error(Errc::noent);
     if (Errc e = check_access(ctx.caller, *row, op.name, kMayWrite); e != Errc::ok) {
@@ -122,7 +122,7 @@ Reply set_xattr(OpContext& ctx, const wire::SetXattrT& op) {
     return change_xattr(ctx, *row, op.name, View(op.value));
 }
 
-Reply remove_xattr(OpContext& ctx, const wire::RemoveXattrT& op) {
+static Reply remove_xattr(OpContext& ctx, const wire::RemoveXattrT& op) {
     std::optional<InodeRow> row = ctx.t.inodes.load(InodeId{op.ino});
     if (!row) return reply_error(Errc::noent);
     if (Errc e = check_access(ctx.caller, *row, op.name, kMayWrite); e != Errc::ok) {
@@ -156,5 +156,17 @@ Reply list_xattr(Tables& t, const wire::CallerT& caller, const wire::ListXattrT&
     }
     return reply;
 }
+
+const MutationRules kSetXattr = {
+    .apply = [](OpContext& ctx, const auto& op) { return set_xattr(ctx, *op.AsSetXattr()); },
+    .grows = always_grows,
+    .too_long = has_no_list,
+};
+
+const MutationRules kRemoveXattr = {
+    .apply = [](OpContext& ctx, const auto& op) { return remove_xattr(ctx, *op.AsRemoveXattr()); },
+    .grows = never_grows,
+    .too_long = has_no_list,
+};
 
 }  // namespace lumeofs::metad
