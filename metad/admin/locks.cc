@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The locks of programs: who holds, who waits; and the end of those that are in the way.
+#include <sys/stat.h>
+
 #include "common/base/words.h"
 #include "metad/admin/paths.h"
 #include "metad/admin/routes.h"
@@ -76,13 +78,23 @@ void await_broken(Office& at, InodeId ino, std::vector<Lock> left, Nanos waited,
     }));
 }
 
+Result<InodeId> locked_file(Office& at, const ApiRequest& request) {
+    LFS_ASSIGN(const InodeId ino, inode_of(at.leader.state, request));
+    if (!S_ISDIR(at.leader.state.inode(ino).value_or(wire::AttrT()).mode)) return ino;
+    return Status(
+        Errc::inval,
+        fmt::format(
+            "{} is a directory: name one file. `lumeofs client locks` lists all that are locked",
+            Paths(at.leader.state).called(ino)));
+}
+
 }  // namespace
 
 void list_locks(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const uint64_t limit, request.limit());
     const std::string path = request.arguments["path"].text();
     const bool all = path.empty() && request.arguments["inode"].is_null();
-    LFS_OR_ANSWER(const InodeId only, all ? Result(InodeId{}) : inode_of(at.leader.state, request));
+    LFS_OR_ANSWER(const InodeId only, all ? Result(InodeId{}) : locked_file(at, request));
     with_all_locks(at, only, [=, &at] {
         Paths paths(at.leader.state);
         std::vector<Json> items;
@@ -105,7 +117,7 @@ void list_locks(Office& at, const ApiRequest& request, const ApiDone& done) {
 }
 
 void break_locks(Office& at, const ApiRequest& request, const ApiDone& done) {
-    LFS_OR_ANSWER(const InodeId ino, inode_of(at.leader.state, request));
+    LFS_OR_ANSWER(const InodeId ino, locked_file(at, request));
     const std::string given = request.arguments["path"].text(),
                       path = given.empty() ? Paths(at.leader.state).called(ino) : given,
                       host = request.arguments["host"].text();
@@ -121,10 +133,11 @@ void break_locks(Office& at, const ApiRequest& request, const ApiDone& done) {
             items.push_back(item);
         }
         if (broken.empty() && !seen.empty()) {
-            return done(api_error(404,
-                                  "not_found",
-                                  fmt::format("{} is locked, but not on the host '{}'", path, host),
-                                  "lumeofs client locks " + ino.to_string()));
+            return done(
+                api_error(404,
+                          "not_found",
+                          fmt::format("{} is locked, but not on the host '{}'", path, host),
+                          "lumeofs client locks " + (given.empty() ? ino.to_string() : given)));
         }
         await_broken(at, ino, broken, 0, [=] {
             done({200, {{"items", items}, {"count", items.size()}}});

@@ -3,6 +3,33 @@
 #include <fmt/format.h>
 
 namespace lumeofs::metad {
+namespace {
+
+std::optional<InodeId> follow_path(FileReads& files, const std::string& path, std::string* name) {
+    std::optional<InodeId> ino = kRootInode;
+    for (size_t at = 0, end = 0; ino && at < path.size(); at = end + 1) {
+        end = std::min(path.find('/', at), path.size());
+        *name = path.substr(at, end - at);
+        if (!name->empty()) ino = files.resolve(*ino, *name);
+    }
+    return ino;
+}
+
+// People give the path that the file has on their host.
+std::string without_mount_point(FileReads& files, const std::string& path) {
+    constexpr int kDepthMax = 8;  // of a mount point
+    std::string name;
+    size_t at = 0;
+    for (int depth = 0; depth < kDepthMax; ++depth) {
+        at = path.find('/', at + 1);
+        if (at == std::string::npos) break;
+        if (follow_path(files, path.substr(at), &name).value_or(kRootInode) != kRootInode)
+            return fmt::format(". Is it {}?", path.substr(at));
+    }
+    return "";
+}
+
+}  // namespace
 
 std::string Paths::of(InodeId ino) {
     if (ino == kRootInode) return "/";
@@ -27,21 +54,14 @@ Result<InodeId> inode_of(FileReads& files, const ApiRequest& request) {
     const std::string path = request.arguments["path"].text();
     if (path.empty() || path.size() > kMaxPathBytes)
         return Status(Errc::inval, "give a path of up to 4096 bytes, or an inode");
-    InodeId ino = kRootInode;
-    for (size_t at = 0, end = 0; at < path.size(); at = end + 1) {
-        end = std::min(path.find('/', at), path.size());
-        const std::string name = path.substr(at, end - at);
-        const auto next = name.empty() ? ino : files.resolve(ino, name);
-        if (!next) {
-            return Status(
-                Errc::noent,
-                fmt::format("no '{}' in the path {}, which begins at the root of the file system",
-                            name,
-                            path));
-        }
-        ino = *next;
-    }
-    return ino;
+    std::string missing;
+    if (const auto ino = follow_path(files, path, &missing)) return *ino;
+    return Status(
+        Errc::noent,
+        fmt::format("no '{}' in the path {}, which begins at the root of the file system{}",
+                    missing,
+                    path,
+                    without_mount_point(files, path)));
 }
 
 }  // namespace lumeofs::metad

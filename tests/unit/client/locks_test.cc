@@ -118,6 +118,19 @@ TEST_CASE("a program that has lost its lock changes nothing until it closes the 
     CHECK(t.a.create("guarded").is_ok());
 }
 
+TEST_CASE("an administrator who names a locked file wrongly is told how to name it") {
+    TwoMounts t;
+    Program p(t.a, t.ino, 1);
+    REQUIRE(p.set(LockType::write) == Errc::ok);
+    const auto refusal = [&](const ApiRequest& request, const char* words) {
+        const ApiAnswer answer = t.cluster.admin(request);
+        return !answer.is_ok() && answer.json.compact().find(words) != std::string::npos;
+    };
+    CHECK(refusal({"GET", "/locks", {{"path", "/"}}}, "is a directory"));
+    CHECK(refusal({"GET", "/locks", {{"path", "/mnt/lumeo/f"}}}, "Is it /f?"));
+    CHECK(refusal({"DELETE", "/locks", {{"path", "/f"}, {"host", "other"}}}, "client locks /f"));
+}
+
 TEST_CASE("an order to break a lock outlives a connection") {
     TwoMounts t;
     Program p(t.a, t.ino, 1);
