@@ -33,6 +33,7 @@ void KnownNodes::named(const client::Attr& attr, const Place& place) {
     if (!is_kept(attr)) return;
     Node& node = nodes_[attr.ino];
     ++node.names;
+    node.last_named = ++answers_;
     node.attr = attr;
     if (!is_place(attr, place)) return;
     leave(attr.ino, node.place);
@@ -41,9 +42,15 @@ void KnownNodes::named(const client::Attr& attr, const Place& place) {
 }
 
 std::optional<Place> KnownNodes::elsewhere(const client::Attr& attr, const Place& place) const {
-    if (!is_place(attr, place)) return std::nullopt;
-    const auto known = place_of(attr.ino);
-    return known && known->parent != place.parent ? known : std::nullopt;  // else no other lock
+    if (!is_place(attr, place) || !had_place(attr.ino)) return std::nullopt;
+    const InodeId parent = nodes_.at(attr.ino).place.parent;
+    if (parent == place.parent) return std::nullopt;  // the kernel needs no other lock
+    return place_of(attr.ino).value_or(Place{parent, ""});
+}
+
+uint64_t KnownNodes::last_named(InodeId ino) const {
+    const auto it = nodes_.find(ino);
+    return it == nodes_.end() ? 0 : it->second.last_named;
 }
 
 std::optional<Place> KnownNodes::place_of(InodeId ino) const {

@@ -26,8 +26,11 @@ class KnownNodes {
 public:
     // An answer named the inode, and the kernel got it.
     void named(const client::Attr& attr, const Place& place);
-    // Under which name the kernel still has a directory that it is about to hear of at `place`.
+    // In which other parent the kernel may still have a directory that it is about to hear of at
+    // `place`. Without a name if it has lost that: a program may be on its way through it still.
     std::optional<Place> elsewhere(const client::Attr& attr, const Place& place) const;
+    // Which answer has named the node last; they are numbered from 1. 0: the kernel has no node.
+    uint64_t last_named(InodeId ino) const;
     // Of a directory: the name that the kernel has for it now.
     std::optional<Place> place_of(InodeId ino) const;
     bool had_place(InodeId ino) const;
@@ -46,12 +49,14 @@ public:
 private:
     struct Node {
         uint64_t names = 0;
+        uint64_t last_named = 0;
         client::Attr attr;
         Place place;
     };
     static size_t key(const Place& place);
     void leave(InodeId ino, const Place& place);
 
+    uint64_t answers_ = 0;
     std::unordered_map<InodeId, Node> nodes_;
     std::unordered_map<size_t, InodeId> at_;  // by key(): what was said last to be there
 };

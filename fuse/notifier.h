@@ -45,6 +45,7 @@ public:
     Notifier(const Notifier&) = delete;
     Notifier& operator=(const Notifier&) = delete;
 
+    // Without a name it only waits until `forgotten`.
     void forget(fuse_ino_t parent,
                 std::string name,
                 std::function<bool()> forgotten,

@@ -8,30 +8,42 @@
 namespace lumeofs::fusefs {
 namespace {
 
-// Before the kernel hears of a directory in another place than it has it, it forgets the old one.
+constexpr int kLookUpsMax = 20;  // for one request
+
 client::Done<client::Attr> done_with_entry(const RequestPtr& request, Place place) {
-    return [request, place = std::move(place)](Result<client::Attr> attr) {
-        Session& s = request->session();
-        if (attr.code() == Errc::noent) s.known_nodes().left(place);
+    return [request, place = std::move(place)](const Result<client::Attr>& attr) {
+        attr.is_ok() ? request->entry(*attr, place) : request->error(attr.status());
+    };
+}
+
+// Before the kernel hears of a directory in another place than it has it, it forgets the old one.
+// Another answer may name the directory meanwhile. It may have moved on then, so we ask again.
+void look_up(const RequestPtr& request, const Place& place, int times) {
+    Session& s = request->session();
+    KnownNodes& known = s.known_nodes();
+    const auto answer = [=, &s, &known](Result<client::Attr> attr) {
+        if (attr.code() == Errc::noent) known.left(place);
         if (!attr.is_ok()) return request->error(attr.status());
-        const auto old = s.known_nodes().elsewhere(*attr, place);
+        const auto old = known.elsewhere(*attr, place);
         // Our own walk leads to a working directory, whose node would stay all the same.
         if (!old || !s.notifier() || belongs_to(request->caller().pid, getpid()))
             return request->entry(*attr, place);
         attr->attr_time = attr->name_time = 0;  // it will be later than what was lent
-        s.notifier()->forget(
-            s.number(old->parent),
-            old->name,
-            [&known = s.known_nodes(), ino = attr->ino] { return !known.removed(ino); },
-            [request, place, attr] { request->entry(*attr, place); });
+        const auto changed = [&known, ino = attr->ino, before = known.last_named(attr->ino)] {
+            return known.last_named(ino) != before;
+        };
+        s.notifier()->forget(s.number(old->parent), old->name, changed, [=, &known] {
+            const bool again = changed() && known.elsewhere(*attr, place) && times < kLookUpsMax;
+            again ? look_up(request, place, times + 1) : request->entry(*attr, place);
+        });
     };
+    s.vfs().lookup(request->caller(), place.parent, place.name, answer);
 }
 
 void lookup(fuse_req_t req, fuse_ino_t parent, const char* name) {
     Session& s = session_of(req);
-    s.run_at(req, "lookup", {parent}, [&s, parent, name = std::string(name)](RequestPtr r) {
-        const auto& caller = r->caller();
-        s.vfs().lookup(caller, s.inode(parent), name, done_with_entry(r, {s.inode(parent), name}));
+    s.run_at(req, "lookup", {parent}, [place = Place{s.inode(parent), name}](RequestPtr r) {
+        look_up(r, place, 1);
     });
 }
 

@@ -78,9 +78,20 @@ TEST_CASE("a directory that others have moved is where the kernel was told last"
     SUBCASE("the kernel has moved it itself") { dirs.left(old); }
     SUBCASE("something else is there now") { dirs.named(attr_of(7, 0040755), old); }
     SUBCASE("a file is there now") { dirs.named(attr_of(8, 0100644), old); }
-    SUBCASE("the kernel has forgotten it") { dirs.forget(InodeId{5}, 1); }
-    SUBCASE("it was told") { dirs.named(dir, other); }
+    REQUIRE(dirs.elsewhere(dir, other));  // a walk may hold on to it
+    CHECK(dirs.elsewhere(dir, other)->name.empty());
+}
+
+TEST_CASE("a directory is nowhere else once the kernel has forgotten it, or was told") {
+    KnownNodes dirs;
+    const auto dir = attr_of(5, 0040755);
+    const Place other{InodeId{2}, "d"};
+    dirs.named(dir, {InodeId{1}, "d"});
+    const uint64_t named = dirs.last_named(dir.ino);
+    SUBCASE("forgotten") { dirs.forget(dir.ino, 1); }
+    SUBCASE("told") { dirs.named(dir, other); }
     CHECK(!dirs.elsewhere(dir, other));
+    CHECK(dirs.last_named(dir.ino) != named);
 }
 
 }  // namespace lumeofs::fusefs
