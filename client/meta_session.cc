@@ -178,6 +178,7 @@ void MetaClient::attach(size_t at, uint64_t number, const std::shared_ptr<Declar
     wire::AttachT op;
     op.number = number;
     op.locks_serial = left->locks_serial;
+    op.directory_news = options_.follow != nullptr;
     for (size_t rows = 0; !left->opens.empty() && rows < kOpensPerAttach; ++rows) {
         wire::OpenRecordT& open = left->opens.back();
         if (open.locks) rows += 2 * (1 + open.locks->held.size() + open.locks->asked.size());

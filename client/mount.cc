@@ -79,11 +79,7 @@ MetaEvents Mount::meta_events() {
     };
     on.may_change = [this](int32_t pid) { return lost_locks.check(pid); };
     on.on_beat = [this] { leases_.say_obeying(); };
-    on.on_recall = [this](const wire::RecallT& recall) {
-        const bool of_locks =
-            recall.kind == wire::RecallKind::locks || recall.kind == wire::RecallKind::break_locks;
-        of_locks ? locks.on_recall(recall) : pages.on_recall(recall);
-    };
+    on.on_recall = [this](const wire::RecallT& recall) { on_recall(recall); };
     on.on_lease = [this] {
         reader.resume();
         leases_.on_time();
@@ -97,6 +93,20 @@ MetaEvents Mount::meta_events() {
     };
     on.on_node = [this](const wire::NodeAddressT& node) { chunks_.learn_node(node); };
     return on;
+}
+
+void Mount::on_recall(const wire::RecallT& recall) {
+    using Kind = wire::RecallKind;
+    if (recall.kind == Kind::locks || recall.kind == Kind::break_locks)
+        return locks.on_recall(recall);
+    if (recall.kind != Kind::moved && recall.kind != Kind::removed) return pages.on_recall(recall);
+    if (!options_.follow) return;
+    wire::RecallAckT ack;
+    ack.ino = recall.ino;
+    ack.recall = recall.number;
+    ack.kind = recall.kind;
+    options_.follow(
+        InodeId{recall.ino}, recall.kind == Kind::removed, [this, ack] { meta_.tell(ack); });
 }
 
 ChunkEvents Mount::chunk_events() {

@@ -37,6 +37,7 @@ public:
 
 private:
     MetaEvents meta_events();
+    void on_recall(const wire::RecallT& recall);
     ChunkEvents chunk_events();
     void wait_clean(Nanos until, StatusDone done);
     void say_unwritten() const;  // to the log

@@ -232,6 +232,9 @@ struct ClientOptions {
     std::function<bool(int32_t pid, InodeId ino)> has_open;
     // Does he wait for a lock of his process, not of an open file? Unset: yes.
     std::function<bool(int32_t pid)> waits_as_process;
+    // Another mount has moved a directory, or replaced it by one, or `removed` it. That mount waits
+    // a moment for `followed`. Unset: this client is not told.
+    std::function<void(InodeId directory, bool removed, std::function<void()> followed)> follow;
     std::function<Atime(bool directory)> atime = [](bool) { return Atime::never; };
     Nanos link_silence = kLinkSilence;  // then the link to a chunkd is closed
     uint64_t cluster_id_high = 0;       // 0,0 = whichever answers

@@ -51,7 +51,8 @@ public:
 
     client::Vfs& vfs() { return vfs_; }
     KnownNodes& known_nodes() { return known_nodes_; }
-    Notifier* notifier() { return notifier_.get(); }  // or null
+    WorkingDirectories* working_directories() { return working_directories_.get(); }  // or null
+    Notifier* notifier() { return notifier_.get(); }                                  // or null
     // Kernel number <-> inode: the root of the mount is number 1 there.
     InodeId inode(fuse_ino_t number) const {
         return number == kFuseRoot ? vfs_.root() : InodeId{number};

@@ -60,7 +60,7 @@ WorkingDirectories::WorkingDirectories(RealLoop& loop,
       device_(device),
       mount_point_(std::move(mount_point)),
       threads_(loop) {
-    next_directory();
+    go_on();
 }
 
 void WorkingDirectories::used_by(pid_t thread) {
@@ -80,35 +80,88 @@ auto WorkingDirectories::unless_ended(F callback) {
     };
 }
 
+void WorkingDirectories::follow(InodeId directory, bool removed, Task followed) {
+    if (!running_ || !session_.known_nodes().had_place(directory)) return followed();
+    if (removed) {
+        forget_name(directory, followed);
+        return session_.known_nodes().has_no_name(directory);
+    }
+    moved_.emplace(directory, std::move(followed));
+    loop_.post([this] { go_on(); });
+}
+
+void WorkingDirectories::go_on() {
+    if (busy_ || (moved_.empty() && !pause_over_)) return;
+    busy_ = true;
+    begin_round();
+}
+
+// The kernel may have a new directory of that name by then, and forget that one. Its place is
+// given up too, so the next round leads the kernel there again.
+void WorkingDirectories::forget_name(InodeId directory, const Task& then) {
+    const auto place = session_.known_nodes().place_of(directory);
+    if (!place) return loop_.post(then);
+    const auto forgotten = [=, this] {
+        session_.known_nodes().left(*place);
+        then();
+    };
+    session_.notifier()->forget(
+        session_.number(place->parent), place->name, [] { return true; }, unless_ended(forgotten));
+}
+
 void WorkingDirectories::begin_round() {
-    if (rounds_due_ == 0) return next_directory();
-    --rounds_due_;
+    whole_ = std::exchange(pause_over_, false);
+    following_ = std::exchange(moved_, {});
+    if (rounds_due_ == 0 && following_.empty()) return end_round();
+    if (whole_ && rounds_due_ > 0) --rounds_due_;
     const auto found = std::make_shared<InUse>();
     const auto read = [found, device = device_, callers = std::exchange(callers_, {})] {
         *found = working_directories(device, callers);
     };
     const auto begin = [this, found] {
         pause_for_processes_ = found->processes * kPausePerLook;
-        for (uint64_t ino : found->inodes) left_.push_back(InodeId{ino});
-        if (!left_.empty()) rounds_due_ = kRoundsAfterUse;
+        for (uint64_t ino : found->inodes) {
+            if (whole_ || has_moved(InodeId{ino})) left_.push_back(InodeId{ino});
+        }
+        if (!found->inodes.empty()) rounds_due_ = kRoundsAfterUse;
         callers_.merge(found->threads);
         next_directory();
     };
     job_ = threads_.start(read, unless_ended(begin));
 }
 
-void WorkingDirectories::next_directory() {
-    if (left_.empty()) {
-        checked_.clear();
-        to_walk_ = std::exchange(not_reached_, {});
-        const Nanos pause =
-            pause_for_processes_ + std::min(std::exchange(pause_for_names_, 0), kPauseForNamesMax);
-        loop_.after(std::max(kPauseLeast, pause), [this] { begin_round(); });
-        return;
+// By the news of this round: itself, or one above it. Old names may lead in a circle.
+bool WorkingDirectories::has_moved(InodeId directory) const {
+    const KnownNodes& known = session_.known_nodes();
+    for (size_t steps = 0; steps < kMaxPathBytes && !following_.contains(directory); ++steps) {
+        const auto place = known.place_of(directory);
+        if (!place) return known.had_place(directory);
+        directory = place->parent;
     }
+    return true;
+}
+
+void WorkingDirectories::next_directory() {
+    if (left_.empty()) return end_round();
     directory_ = left_.back();
     left_.pop_back();
     loop_.post([this] { check_name(directory_); });
+}
+
+void WorkingDirectories::end_round() {
+    for (const auto& [directory, followed] : std::exchange(following_, {})) followed();
+    if (whole_) {
+        std::erase_if(not_reached_, [this](InodeId ino) { return !checked_.contains(ino); });
+        const Nanos pause =
+            pause_for_processes_ + std::min(std::exchange(pause_for_names_, 0), kPauseForNamesMax);
+        loop_.after(std::max(kPauseLeast, pause), [this] {
+            pause_over_ = true;
+            go_on();
+        });
+    }
+    checked_.clear();
+    busy_ = false;
+    go_on();
 }
 
 // Upwards, until a name differs from the kernel's.
@@ -116,7 +169,7 @@ void WorkingDirectories::check_name(InodeId at) {
     const KnownNodes& known = session_.known_nodes();
     if (!known.had_place(at) || !checked_.insert(at).second) return next_directory();
     const auto place = known.place_of(at);
-    if (!place || to_walk_.contains(at)) return find(at);
+    if (!place || not_reached_.erase(at) > 0) return find(at);
     pause_for_names_ += kPausePerLook;
     const auto compare = [=, this](const Result<client::Attr>& attr) {
         if (attr.is_ok() ? attr->ino != at : is_gone(attr.code())) return find(at);
@@ -130,16 +183,10 @@ void WorkingDirectories::find(InodeId moved) {
     pause_for_names_ += kPausePerPath;
     const auto tell = [=, this](const Result<std::string>& path) {
         if (path.is_ok()) return lead_kernel_to(moved, *path);
-        KnownNodes& known = session_.known_nodes();
-        const auto old = known.place_of(directory_);
-        if (old && is_gone(path.code())) {
-            known.left(*old);
-            session_.notifier()->forget(
-                session_.number(old->parent), old->name, [] { return true; }, [] {});
-        }
+        if (!is_gone(path.code())) return next_directory();
+        forget_name(directory_, [this] { next_directory(); });
         // One that was only moved out of this mount may come back.
-        if (path.code() == Errc::noent) known.has_no_name(moved);
-        next_directory();
+        if (path.code() == Errc::noent) session_.known_nodes().has_no_name(moved);
     };
     session_.vfs().path_of(moved, unless_ended(tell));
 }

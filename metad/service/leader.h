@@ -80,6 +80,12 @@ struct LiveSession {
         uint64_t sequence = 0;
         Bytes reply;
     };
+    struct News {  // directory_news.h
+        bool wanted = false;
+        std::vector<bool> shown;  // directories, by a remainder of their number
+        Nanos excused_until = 0;
+    };
+    News news;
     std::map<uint32_t, InFlight> in_flight;
     std::map<uint32_t, Answered> answered;
 };

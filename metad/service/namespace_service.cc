@@ -19,7 +19,8 @@ struct NamespaceService::Running {
     SessionId session;
     std::vector<InodeId> targets;  // leases to recall; blocked up to `claimed`
     size_t claimed = 0;
-    std::vector<InodeId> touched;  // all inodes that it changes: read leases to recall
+    std::vector<InodeId> touched;      // all inodes that it changes: read leases to recall
+    std::vector<InodeId> directories;  // that it moves or removes: others are told afterwards
     bool readers_blocked = false;
     size_t recalling = 0;  // of `touched`, not answered yet
     int attempts = 0;
@@ -190,6 +191,7 @@ void NamespaceService::propose(const RunningPtr& run) {
         const bool wanted = file && (run->mutation.op.AsRename() != nullptr || opening_ > 0);
         if (wanted || leader_.leases.is_open(victim)) command.openers.push_back(victim.value);
     }
+    run->directories = sessions_.news().concerned(run->mutation);
     command.mutation = std::make_unique<wire::MutationT>(run->mutation);
     wire::CommandOpUnion op;
     op.Set(std::move(command));
@@ -241,7 +243,11 @@ void NamespaceService::applied(const RunningPtr& run, Result<Bytes> reply) {
     if (run->mutation.op.AsAllocate() && code == Errc::ok) announce_chunks(*reply);
     Bytes full = with_volatile_parts(run, std::move(*reply));
     unblock(run);
-    finish(run, with_read_leases(run, std::move(full)));
+    // An answer that waits gives no read leases: others may change the same names meanwhile.
+    const bool waits =
+        code == Errc::ok && !run->directories.empty() &&
+        sessions_.news().tell(run->mutation, run->directories, [=, this] { finish(run, full); });
+    if (!waits) finish(run, with_read_leases(run, std::move(full)));
     if (print.may_cut) cut_();
 }
 
@@ -318,6 +324,7 @@ void NamespaceService::keep(LiveSession& session,
                             InodeId ino,
                             uint32_t mode,
                             wire::MetaReplyT* reply) {
+    if (S_ISDIR(mode)) DirectoryNews::shown(session, ino);
     if (!S_ISDIR(mode) && leader_.leases.written_by_other(session.id, ino)) return;
     if (!leader_.readers.grant(session.id, ino, leader_.loop.now())) return;
     reply->kept.push_back(ino.value);

@@ -122,6 +122,8 @@ void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
     } else if (const auto* ack = request.op.AsRecallAck()) {
         if (ack->kind == wire::RecallKind::drop) {
             leader_.readers.acknowledge(id, InodeId{ack->ino}, ack->recall);
+        } else if (ack->kind == wire::RecallKind::moved || ack->kind == wire::RecallKind::removed) {
+            news_.followed(id, InodeId{ack->ino}, ack->recall);
         } else {
             leader_.leases.acknowledge(id, InodeId{ack->ino}, ack->recall, leader_.loop.now());
         }
@@ -209,6 +211,7 @@ void SessionService::attach(const std::shared_ptr<RpcPeer>& peer,
     }
     if (row->lapsed != 0) session.lapse = Lapse::told;
     session.peer = peer;
+    session.news.wanted = op.directory_news;
     leader_.readers.drop_session(id);  // it has dropped them itself before it asked
     // A lease that was granted in an answer which the client had not got when it sent this is not
     // declared and ends below: a repeat of the request must not be told of it again.

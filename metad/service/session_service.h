@@ -31,6 +31,7 @@
 #include <utility>
 #include <vector>
 
+#include "metad/service/directory_news.h"
 #include "metad/service/leader.h"
 #include "metad/service/lock_service.h"
 
@@ -57,6 +58,7 @@ public:
     // Ends a session as if it had fallen silent: when its leases have run out [9].
     void evict(SessionId id, std::function<void()> fenced);
     LockService& locks() { return locks_; }
+    DirectoryNews& news() { return news_; }
 
 private:
     using Answer = std::function<void(const wire::MetaReplyT&)>;
@@ -114,6 +116,7 @@ private:
     Leader& leader_;
     ConfigService& configs_;
     LockService locks_;
+    DirectoryNews news_{leader_};
     bool recovering_ = true;
     Nanos last_tick_;
     Nanos listens_since_ = 0;  // it stood still before

@@ -165,19 +165,14 @@ void removed_under_us() {
     }
 }
 
-// No name is looked up meanwhile. "" stands for ENOENT.
-void await_working_directory(const std::string& expected) {
-    std::string found;
-    for (int looks = 0; looks < 2'000; ++looks, usleep(10'000)) {
-        char path[PATH_MAX];
-        found = getcwd(path, sizeof path) != nullptr ? path : "";
-        if (found == expected) return;
-    }
-    expect_text(expected, found, "getcwd after 20 s");
+// No name is looked up for it. "" stands for ENOENT.
+void expect_working_directory(const std::string& expected) {
+    char path[PATH_MAX];
+    expect_text(expected, getcwd(path, sizeof path) != nullptr ? path : "", "getcwd");
 }
 
 void getcwd_follows() {
-    for (const char* name : {"a", "b", "a/d", "a/d/sub"}) make_dir(name);
+    for (const char* name : {"a", "b", "a/d", "a/d/sub", "b/empty"}) make_dir(name);
     char path[PATH_MAX];
     const std::string here = getcwd(path, sizeof path), other = there("");
     const auto move = [&](const char* from, const char* to) {
@@ -186,12 +181,14 @@ void getcwd_follows() {
     expect_ok(chdir("a/d/sub"), "chdir");
     move("a/d", "b/e");
     make_dir(other + "a/d");
-    await_working_directory(here + "/b/e/sub");
+    expect_working_directory(here + "/b/e/sub");
     move("b/e/sub", "b/e/new");
-    await_working_directory(here + "/b/e/new");
-    expect_ok(rename("../new", "../own"), "rename here");
-    expect_ok(rmdir((other + "b/e/own").c_str()), "rmdir there");
-    await_working_directory("");
+    expect_working_directory(here + "/b/e/new");
+    move("b/e/new", "b/empty");
+    expect_working_directory(here + "/b/empty");
+    expect_ok(rename("../empty", "../own"), "rename here");
+    expect_ok(rmdir((other + "b/own").c_str()), "rmdir there");
+    expect_working_directory("");
 }
 
 // The other mount moves a directory to and fro, while names are made and removed beside it here:

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+// DirectoryNews: tells other mounts that a directory was renamed or removed, before that is
+// answered [64 an old working directory].
+//
+// A kernel answers getcwd(2) from names that it has, under no lease. It cannot give such a name
+// back, but only be led to the new one. So this comes after the commit, and is no recall.
+// The news goes to the sessions that were shown the directory, and to a few by chance.
+//
+// Nothing else depends on it, so no wait is long and nothing is repeated: a mount also looks by
+// itself, each second. Nobody waits for a session that waits here itself with a change in the same
+// parent. Its kernel holds the lock of that parent, and needs it to follow.
+// single-thread: the metad loop.
+#pragma once
+
+#include <map>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "metad/service/leader.h"
+
+namespace lumeofs::metad {
+
+class DirectoryNews {
+public:
+    static constexpr Nanos kPatience = 500 * kMillisecond;
+    static constexpr Nanos kExcused = 10 * kSecond;  // nobody waits for one that was too late
+
+    explicit DirectoryNews(Leader& leader) : leader_(leader) {}
+
+    // An answer names the directory, so the session's kernel may have it.
+    static void shown(LiveSession& session, InodeId directory);
+    // Before the mutation is proposed: the directories that it may move or remove, if others care.
+    std::vector<InodeId> concerned(const wire::MutationT& mutation);
+    // After it is applied. False: nobody is waited for, and `done` is not called.
+    bool tell(const wire::MutationT& mutation, const std::vector<InodeId>& directories, Task done);
+    void followed(SessionId session, InodeId directory, uint64_t number);
+
+private:
+    struct Wait {
+        SessionId author;
+        std::vector<InodeId> parents;
+        std::set<std::pair<SessionId, InodeId>> left;
+        Task done;
+    };
+    std::vector<LiveSession*> audience(SessionId author, InodeId directory);
+    bool waits_in(SessionId session, const std::vector<InodeId>& parents) const;
+    void end(uint64_t number);
+
+    Leader& leader_;
+    uint64_t last_number_ = first_number(leader_.term);
+    std::map<uint64_t, Wait> waits_;
+};
+
+}  // namespace lumeofs::metad
