@@ -102,11 +102,11 @@ void Mount::on_recall(const wire::RecallT& recall) {
     if (recall.kind != Kind::moved && recall.kind != Kind::removed) return pages.on_recall(recall);
     if (!options_.follow) return;
     wire::RecallAckT ack;
-    ack.ino = recall.ino;
     ack.recall = recall.number;
     ack.kind = recall.kind;
-    options_.follow(
-        InodeId{recall.ino}, recall.kind == Kind::removed, [this, ack] { meta_.tell(ack); });
+    DirectoryNews news{{}, recall.kind == Kind::removed, [this, ack] { meta_.tell(ack); }};
+    for (uint64_t ino : recall.directories) news.directories.push_back(InodeId{ino});
+    options_.follow(std::move(news));
 }
 
 ChunkEvents Mount::chunk_events() {

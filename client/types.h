@@ -208,6 +208,13 @@ enum class Atime : uint8_t { never, relative, strict };
 // enough for whoever has to wait for it.
 inline constexpr Nanos kKernelTime = 50 * kMillisecond;
 
+// Another mount has removed a directory, or its rename has moved or replaced these.
+struct DirectoryNews {
+    std::vector<InodeId> directories;
+    bool removed = false;
+    std::function<void()> followed;  // that mount waits a moment for it
+};
+
 struct ClientOptions {
     std::vector<std::string> metads;  // "host:port", all of them; the first good one leads on
     std::string host;                 // for people: shown by `lumeofs sessions`
@@ -232,9 +239,7 @@ struct ClientOptions {
     std::function<bool(int32_t pid, InodeId ino)> has_open;
     // Does he wait for a lock of his process, not of an open file? Unset: yes.
     std::function<bool(int32_t pid)> waits_as_process;
-    // Another mount has moved a directory, or replaced it by one, or `removed` it. That mount waits
-    // a moment for `followed`. Unset: this client is not told.
-    std::function<void(InodeId directory, bool removed, std::function<void()> followed)> follow;
+    std::function<void(DirectoryNews)> follow;  // unset: this client is not told
     std::function<Atime(bool directory)> atime = [](bool) { return Atime::never; };
     Nanos link_silence = kLinkSilence;  // then the link to a chunkd is closed
     uint64_t cluster_id_high = 0;       // 0,0 = whichever answers

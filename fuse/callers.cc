@@ -149,6 +149,14 @@ bool changes_data(pid_t pid) {
     return std::ranges::count(kCalls, call_of(pid).value_or(-1)) > 0;
 }
 
+bool is_renaming(pid_t pid) {
+    const long call = call_of(pid).value_or(-1);
+#ifdef SYS_rename
+    if (call == SYS_rename) return true;
+#endif
+    return call == SYS_renameat || call == SYS_renameat2;
+}
+
 bool lacks_fsetid(pid_t pid) {
     std::ifstream status = about(pid, "status");
     for (std::string line; std::getline(status, line);) {
@@ -163,11 +171,15 @@ InUse working_directories(dev_t device, const std::set<pid_t>& threads) {
     const auto stands_here = [&](const std::string& pid) {
         ++found.processes;
         struct statx its = {};
+        const std::string link = "/proc/" + pid + "/cwd";
         const int flags = AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT;
-        const bool here =
-            statx(AT_FDCWD, ("/proc/" + pid + "/cwd").c_str(), flags, STATX_INO, &its) == 0 &&
-            makedev(its.stx_dev_major, its.stx_dev_minor) == device;
-        if (here) found.inodes.insert(its.stx_ino);
+        const bool here = statx(AT_FDCWD, link.c_str(), flags, STATX_INO, &its) == 0 &&
+                          makedev(its.stx_dev_major, its.stx_dev_minor) == device;
+        std::error_code unknown;
+        if (here && found.inodes.insert(its.stx_ino).second &&
+            std::filesystem::read_symlink(link, unknown).native().ends_with(" (deleted)")) {
+            found.nameless.insert(its.stx_ino);
+        }
         return here;
     };
     std::error_code gone;

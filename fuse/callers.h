@@ -24,14 +24,16 @@ bool has_open(pid_t pid, dev_t device, uint64_t ino);
 bool waits_as_process(pid_t pid);
 // Does it wait in a call that changes the data of a file? False if it cannot be known.
 bool changes_data(pid_t pid);
+bool is_renaming(pid_t pid);             // likewise
 bool lacks_fsetid(pid_t pid);            // the capability; false if it cannot be known
 bool has_group(pid_t pid, gid_t group);  // among its supplementary ones
 
 // The directories of a mount in which programs stand. Their attributes are not asked for.
 struct InUse {
     std::set<uint64_t> inodes;
-    std::set<pid_t> threads;  // those of the given ones that stand there
-    int64_t processes = 0;    // that were looked at
+    std::set<uint64_t> nameless;  // of these: getcwd fails there
+    std::set<pid_t> threads;      // those of the given ones that stand there
+    int64_t processes = 0;        // that were looked at
 };
 // All processes are looked at, and `threads`: a thread may have a working directory of its own.
 InUse working_directories(dev_t device, const std::set<pid_t>& threads);

@@ -28,17 +28,29 @@ void KnownNodes::leave(InodeId ino, const Place& place) {
     if (there != at_.end() && there->second == ino) at_.erase(there);
 }
 
-void KnownNodes::named(const client::Attr& attr, const Place& place) {
-    if (!S_ISDIR(attr.mode)) left(place);
+void KnownNodes::put(InodeId ino, Node& node, const Place& place) {
+    leave(ino, node.place);
+    node.place = place;
+    at_[key(place)] = ino;
+    node.doubtful.reset();
+    node.last_named = ++answers_;
+}
+
+void KnownNodes::named(const client::Attr& attr, const Place& place, Arrival arrival) {
+    if (!S_ISDIR(attr.mode) || arrival == Arrival::doubtful) left(place);
     if (!is_kept(attr)) return;
     Node& node = nodes_[attr.ino];
     ++node.names;
-    node.last_named = ++answers_;
     node.attr = attr;
     if (!is_place(attr, place)) return;
-    leave(attr.ino, node.place);
-    node.place = place;
-    at_[key(place)] = attr.ino;
+    if (arrival == Arrival::sure || node.names == 1) return put(attr.ino, node, place);
+    node.doubtful = place;
+}
+
+void KnownNodes::arrived(InodeId ino) {
+    const auto it = nodes_.find(ino);
+    if (it != nodes_.end() && it->second.doubtful)
+        put(ino, it->second, Place(*it->second.doubtful));
 }
 
 std::optional<Place> KnownNodes::elsewhere(const client::Attr& attr, const Place& place) const {
@@ -68,12 +80,8 @@ bool KnownNodes::had_place(InodeId ino) const {
 
 void KnownNodes::renamed(const Place& from, const Place& to, bool exchange) {
     const auto moved = at_.extract(key(from)), other = at_.extract(key(to));
-    const auto put = [this](InodeId ino, const Place& place) {
-        nodes_.at(ino).place = place;
-        at_[key(place)] = ino;
-    };
-    if (moved) put(moved.mapped(), to);
-    if (other && exchange) put(other.mapped(), from);
+    if (moved) put(moved.mapped(), nodes_.at(moved.mapped()), to);
+    if (other && exchange) put(other.mapped(), nodes_.at(other.mapped()), from);
 }
 
 void KnownNodes::has_no_name(InodeId ino) {

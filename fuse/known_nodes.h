@@ -20,16 +20,22 @@ namespace lumeofs::fusefs {
 struct Place {
     InodeId parent;
     std::string name;
+    bool operator==(const Place&) const = default;
 };
+
+// Of a directory at a new place. The kernel does not say whether it has moved it (taken_locks.h).
+enum class Arrival { sure, doubtful };
 
 class KnownNodes {
 public:
     // An answer named the inode, and the kernel got it.
-    void named(const client::Attr& attr, const Place& place);
+    void named(const client::Attr& attr, const Place& place, Arrival arrival = Arrival::sure);
+    // The last doubtful one has come about.
+    void arrived(InodeId ino);
     // In which other parent the kernel may still have a directory that it is about to hear of at
     // `place`. Without a name if it has lost that: a program may be on its way through it still.
     std::optional<Place> elsewhere(const client::Attr& attr, const Place& place) const;
-    // Which answer has named the node last; they are numbered from 1. 0: the kernel has no node.
+    // Rises when a directory is surely named. 0: the kernel has no node.
     uint64_t last_named(InodeId ino) const;
     // Of a directory: the name that the kernel has for it now.
     std::optional<Place> place_of(InodeId ino) const;
@@ -52,8 +58,10 @@ private:
         uint64_t last_named = 0;
         client::Attr attr;
         Place place;
+        std::optional<Place> doubtful;
     };
     static size_t key(const Place& place);
+    void put(InodeId ino, Node& node, const Place& place);
     void leave(InodeId ino, const Place& place);
 
     uint64_t answers_ = 0;

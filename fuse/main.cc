@@ -254,9 +254,9 @@ int run(const MountOptions& options) {
     client_options.waits_as_process = waits_as_process;
     MountFlags flags(options);
     client_options.atime = [&flags](bool directory) { return atime_rule(flags.now(), directory); };
-    WorkingDirectories* directories = nullptr;  // the loop's; none before the mount
-    client_options.follow = [&directories](InodeId ino, bool removed, Task followed) {
-        directories ? directories->follow(ino, removed, std::move(followed)) : followed();
+    MovedDirectories* directories = nullptr;  // the loop's; none before the mount
+    client_options.follow = [&directories](client::DirectoryNews news) {
+        directories ? directories->hear(std::move(news)) : news.followed();
     };
     std::unique_ptr<client::Vfs> vfs;
     loop.run_and_wait(
@@ -272,7 +272,7 @@ int run(const MountOptions& options) {
         return fail(started);
     }
     device = device_number(options.mount_point);
-    loop.run_and_wait([&] { directories = session.working_directories(); });
+    loop.run_and_wait([&] { directories = session.moved_directories(); });
     // Not before: an automounter lets only its own process group through to the mount point.
     if (!options.foreground) setsid();
     tell_parent(0);

@@ -39,8 +39,9 @@ void Notifier::Waiting::finish(uint64_t number) {
 void Notifier::forget(fuse_ino_t parent,
                       std::string name,
                       std::function<bool()> forgotten,
-                      std::function<void()> done) {
-    order({parent, std::move(name), {}}, {std::move(forgotten), std::move(done)});
+                      std::function<void()> done,
+                      Nanos patience) {
+    order({parent, std::move(name), {}, patience}, {std::move(forgotten), std::move(done)});
 }
 
 void Notifier::forget_pages(fuse_ino_t ino,
@@ -50,7 +51,7 @@ void Notifier::forget_pages(fuse_ino_t ino,
 }
 
 void Notifier::raise_size(fuse_ino_t ino, uint64_t size, std::function<void()> done) {
-    if (size > 0) return in_turn(ino, {Order{ino, "", {}, false, size}, std::move(done)});
+    if (size > 0) return in_turn(ino, {Order{ino, "", {}, kPatience, size}, std::move(done)});
     turns_.contains(ino) ? in_turn(ino, {std::nullopt, std::move(done)}) : done();
 }
 
@@ -74,14 +75,14 @@ void Notifier::next_turn(fuse_ino_t ino) {
 void Notifier::sweep(fuse_ino_t ino,
                      std::vector<client::DataRange> ranges,
                      std::function<void()> done) {
-    order({ino, "", std::move(ranges), true}, {[] { return true; }, std::move(done)});
+    order({ino, "", std::move(ranges), 0}, {[] { return true; }, std::move(done)});
 }
 
 void Notifier::order(Order order, Call call) {
     if (waiting_->ended) return call.done();
     order.number = ++waiting_->last;
-    if (!order.patient)
-        loop_.after(kPatience,
+    if (order.patience > 0)
+        loop_.after(order.patience,
                     [waiting = waiting_, number = order.number] { waiting->finish(number); });
     waiting_->calls[order.number] = std::move(call);
     {

@@ -8,12 +8,10 @@
 // is; the kernel learns the new size with the answer to the write, and would show them. So the page
 // goes first. (Who opens the file while it is written to does not read through pages at all.)
 //
-// Names: another client has moved a directory of which the kernel here still has the old name.
-// When it hears of the new one, the kernel moves what it has; if just then a lock is taken, it
-// gives up with ESTALE, and so does the program. So the old name goes before the new one is told,
-// and the node with it, once nobody is on the way through it. If a program stands in it the node
-// stays, and the kernel has to try. Nobody counts on the kernel's obedience: after kPatience things
-// go on without. Two look-ups may each hold the lock that the other's order waits for.
+// Names: another client has moved or removed a directory of which the kernel here still has the old
+// name (moved_directories.h, ops/names.cc). The node goes with the name, once nobody is on the way
+// through it or stands in it. Nobody counts on the kernel's obedience: after kPatience things go on
+// without. Two look-ups may each hold the lock that the other's order waits for.
 // single-thread: the loop, but for the threads inside, and the destructor.
 #pragma once
 
@@ -49,7 +47,8 @@ public:
     void forget(fuse_ino_t parent,
                 std::string name,
                 std::function<bool()> forgotten,
-                std::function<void()> done);
+                std::function<void()> done,
+                Nanos patience = kPatience);
     void forget_pages(fuse_ino_t ino,
                       std::vector<client::DataRange> ranges,
                       std::function<void()> done);
@@ -77,8 +76,8 @@ private:
         fuse_ino_t ino;    // of the directory, or the file
         std::string name;  // empty: its pages
         std::vector<client::DataRange> ranges;
-        bool patient = false;
-        uint64_t size = 0;  // to raise
+        Nanos patience = kPatience;  // 0: for ever
+        uint64_t size = 0;           // to raise
         uint64_t number = 0;
     };
     void order(Order order, Call call);

@@ -34,6 +34,7 @@ Request::~Request() {
 fuse_req_t Request::take() {
     LFS_ASSERT(req_ != nullptr);
     session_.answering(req_);
+    locks_.clear();
     return std::exchange(req_, nullptr);
 }
 
@@ -46,10 +47,10 @@ void Request::error(const Status& status) {
 
 void Request::none() { fuse_reply_none(take()); }
 
-void Request::entry(const client::Attr& attr, const Place& place) {
+void Request::entry(const client::Attr& attr, const Place& place, Arrival arrival) {
     fuse_entry_param param = to_entry(attr);
     param.ino = session_.number(attr.ino);
-    if (fuse_reply_entry(take(), &param) == 0) session_.known_nodes().named(attr, place);
+    if (fuse_reply_entry(take(), &param) == 0) session_.known_nodes().named(attr, place, arrival);
 }
 
 void Request::attr(const client::Attr& attr) {

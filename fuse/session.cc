@@ -64,6 +64,11 @@ std::string for_libfuse(const MountOptions& options) {
 Session::Session(RealLoop& loop, client::Vfs& vfs, const MountOptions& options)
     : loop_(loop), vfs_(vfs), options_(options), unmount_timer_(loop) {}
 
+Session::Telling::Telling(RealLoop& loop, Session& session, dev_t device)
+    : notifier(loop, session.session_),
+      moved(loop, session, device, session.options_.mount_point),
+      working(loop, session, device) {}
+
 Session::~Session() {
     if (mounted_ && !can_mount(options_)) {
         fuse_session_unmount(session_);
@@ -71,8 +76,7 @@ Session::~Session() {
         unmount_kernel(options_);
     }
     guard_.reset();
-    working_directories_.reset();
-    notifier_.reset();
+    telling_.reset();
     if (session_) fuse_session_destroy(session_);
 }
 
@@ -116,16 +120,15 @@ void Session::start_notifier() {
                 "/sys/fs/fuse/connections");
         return;
     }
-    notifier_ = std::make_unique<Notifier>(loop_, session_);
     loop_.run_and_wait([&] {
-        working_directories_ =
-            std::make_unique<WorkingDirectories>(loop_, *this, device, options_.mount_point);
+        telling_ = std::make_unique<Telling>(loop_, *this, device);
         vfs_.set_kernel(
             [this](InodeId ino, auto ranges, auto done) {
-                notifier_->sweep(number(ino), std::move(ranges), after_earlier(std::move(done)));
+                telling_->notifier.sweep(
+                    number(ino), std::move(ranges), after_earlier(std::move(done)));
             },
             [this](InodeId ino, auto ranges, auto done) {
-                notifier_->forget_pages(
+                telling_->notifier.forget_pages(
                     number(ino), std::move(ranges), after_earlier(std::move(done)));
             });
     });
@@ -165,8 +168,10 @@ void Session::serve() {
     loop_.run_and_wait([&] {
         loop_.unwatch(device);
         unmount_timer_.stop();
-        if (working_directories_) working_directories_->end();
-        if (notifier_) notifier_->end();
+        if (!telling_) return;
+        telling_->working.end();
+        telling_->moved.end();
+        telling_->notifier.end();
     });
 }
 
@@ -250,7 +255,7 @@ void Session::end() {
 }
 
 void Session::arrived(pid_t pid) {
-    if (working_directories_) working_directories_->used_by(pid);
+    if (telling_) telling_->working.used_by(pid);
     if (under_way_.empty()) lively_ = loop_.now() - idle_since_ < kSoon;
     if (pid != 0) alone_ = std::exchange(last_pid_, pid) == pid;
 }

@@ -28,6 +28,7 @@
 #include "fuse/guard.h"
 #include "fuse/known_nodes.h"
 #include "fuse/mount_options.h"
+#include "fuse/moved_directories.h"
 #include "fuse/notifier.h"
 #include "fuse/request.h"
 #include "fuse/working_directories.h"
@@ -50,9 +51,11 @@ public:
     bool stopping() const { return stopping_; }
 
     client::Vfs& vfs() { return vfs_; }
+    TakenLocks& taken_locks() { return taken_locks_; }
     KnownNodes& known_nodes() { return known_nodes_; }
-    WorkingDirectories* working_directories() { return working_directories_.get(); }  // or null
-    Notifier* notifier() { return notifier_.get(); }                                  // or null
+    // Both null on a mount that cannot tell its kernel anything.
+    Notifier* notifier() { return telling_ ? &telling_->notifier : nullptr; }
+    MovedDirectories* moved_directories() { return telling_ ? &telling_->moved : nullptr; }
     // Kernel number <-> inode: the root of the mount is number 1 there.
     InodeId inode(fuse_ino_t number) const {
         return number == kFuseRoot ? vfs_.root() : InodeId{number};
@@ -79,6 +82,16 @@ public:
         });
     }
 
+    // The same for a change, during which the kernel has locked the nodes.
+    template <typename F>
+    void run_change(fuse_req_t req, const char* name, Nodes nodes, F body) {
+        run_at(req, name, nodes, [this, nodes, body = std::move(body)](RequestPtr request) {
+            request->holds(taken_locks_.by_call(inode(nodes[0])));
+            if (nodes[1] != 0) request->holds(taken_locks_.by_call(inode(nodes[1])));
+            body(std::move(request));
+        });
+    }
+
     // Shared mappings need pages, or a kernel that gives them to files with direct_io too.
     bool maps_direct() const { return init_flags_.maps_direct(); }
     const RawFacts& raw() const { return raw_; }  // of the request that is being dispatched
@@ -90,6 +103,13 @@ public:
     void answering(fuse_req_t req);
 
 private:
+    struct Telling {  // the kernel: these have threads that may wait in it
+        Telling(RealLoop& loop, Session& session, dev_t device);
+        Notifier notifier;
+        MovedDirectories moved;
+        WorkingDirectories working;
+    };
+
     bool is_inside(fuse_ino_t node) const { return node == 0 || vfs_.is_inside(inode(node)); }
     void check_inside(const RequestPtr& request, Nodes nodes, Task then);
     void receive();
@@ -112,9 +132,9 @@ private:
     bool init_answered_ = false;
     InitFlags init_flags_;
     KnownNodes known_nodes_;
+    TakenLocks taken_locks_{loop_};
     std::unique_ptr<Guard> guard_;
-    std::unique_ptr<Notifier> notifier_;
-    std::unique_ptr<WorkingDirectories> working_directories_;  // with the notifier
+    std::unique_ptr<Telling> telling_;
     std::atomic<bool> stopping_{false};
     std::mutex end_mutex_;  // guards ended_
     std::condition_variable end_changed_;

@@ -14,6 +14,15 @@ namespace {
 
 constexpr size_t kShownBits = size_t{1} << 20;  // 128 KiB for each mount
 
+bool was_shown(const LiveSession& session, InodeId directory) {
+    return !session.news.shown.empty() && session.news.shown[directory.value % kShownBits];
+}
+
+bool moves(const wire::MutationT& mutation) {
+    return std::ranges::any_of(wire::footprint_of(mutation.op).names,
+                               &wire::Footprint::Name::moved);
+}
+
 }  // namespace
 
 void DirectoryNews::shown(LiveSession& session, InodeId directory) {
@@ -22,19 +31,10 @@ void DirectoryNews::shown(LiveSession& session, InodeId directory) {
     session.news.shown[directory.value % kShownBits] = true;
 }
 
-std::vector<LiveSession*> DirectoryNews::audience(SessionId author, InodeId directory) {
-    std::vector<LiveSession*> found;
-    for (auto& [id, session] : leader_.sessions) {
-        if (id == author || !session.peer || session.news.shown.empty()) continue;
-        if (session.news.shown[directory.value % kShownBits]) found.push_back(&session);
-    }
-    return found;
-}
-
 // By the time of the commit more sessions may have been shown it, so their bits do not count here.
 std::vector<InodeId> DirectoryNews::concerned(const wire::MutationT& mutation) {
     const auto* unlink = mutation.op.AsUnlink();
-    if (!mutation.op.AsRename() && !(unlink && unlink->directory)) return {};
+    if (!(unlink ? unlink->directory : moves(mutation))) return {};
     const bool others = std::ranges::any_of(leader_.sessions, [&](const auto& entry) {
         return entry.second.news.wanted && entry.first.value != mutation.session;
     });
@@ -55,19 +55,22 @@ bool DirectoryNews::tell(const wire::MutationT& mutation,
         wait.parents.push_back(name.parent);
     wire::RecallT news;
     news.number = ++last_number_;
-    news.kind = mutation.op.AsRename() ? wire::RecallKind::moved : wire::RecallKind::removed;
-    for (InodeId directory : directories) {
-        news.ino = directory.value;
-        for (LiveSession* session : audience(wait.author, directory)) {
-            news.session = session->id.value;
-            session->peer->push(static_cast<uint16_t>(Method::recall),
-                                wire::encode<wire::Recall>(news));
-            if (leader_.loop.now() >= session->news.excused_until &&
-                !waits_in(session->id, wait.parents))
-                wait.left.emplace(session->id, directory);
+    news.kind = moves(mutation) ? wire::RecallKind::moved : wire::RecallKind::removed;
+    for (auto& [id, session] : leader_.sessions) {
+        news.directories.clear();
+        for (InodeId directory : directories) {
+            if (was_shown(session, directory)) news.directories.push_back(directory.value);
         }
+        if (id == wait.author || !session.peer || news.directories.empty()) continue;
+        news.session = id.value;
+        session.peer->push(static_cast<uint16_t>(Method::recall), wire::encode<wire::Recall>(news));
+        if (leader_.loop.now() >= session.news.excused_until && !waits_in(id, wait.parents))
+            wait.left.insert(id);
     }
     if (wait.left.empty()) return false;
+    // The author may not know which ones its names meant, and must not show them as they were (I7).
+    for (InodeId directory : directories)
+        leader_.readers.recall(wait.author, directory, leader_.loop.now());
     waits_.emplace(news.number, std::move(wait));
     leader_.loop.after(kPatience, leader_.guarded([this, number = news.number] { end(number); }));
     return true;
@@ -81,17 +84,17 @@ bool DirectoryNews::waits_in(SessionId session, const std::vector<InodeId>& pare
     });
 }
 
-void DirectoryNews::followed(SessionId session, InodeId directory, uint64_t number) {
+void DirectoryNews::followed(SessionId session, uint64_t number) {
     const auto wait = waits_.find(number);
     if (wait == waits_.end()) return;
-    wait->second.left.erase({session, directory});
+    wait->second.left.erase(session);
     if (wait->second.left.empty()) end(number);
 }
 
 void DirectoryNews::end(uint64_t number) {
     const auto wait = waits_.extract(number);
     if (!wait) return;
-    for (const auto& [late, directory] : wait.mapped().left) {
+    for (SessionId late : wait.mapped().left) {
         if (LiveSession* session = leader_.session(late))
             session->news.excused_until = leader_.loop.now() + kExcused;
     }

@@ -4,7 +4,8 @@
 //
 // A kernel answers getcwd(2) from names that it has, under no lease. It cannot give such a name
 // back, but only be led to the new one. So this comes after the commit, and is no recall.
-// The news goes to the sessions that were shown the directory, and to a few by chance.
+// The news goes to the sessions that were shown the directory. They are noted inexactly: one that
+// has seen a million directories under this leader hears of most others too.
 //
 // Nothing else depends on it, so no wait is long and nothing is repeated: a mount also looks by
 // itself, each second. Nobody waits for a session that waits here itself with a change in the same
@@ -14,7 +15,6 @@
 
 #include <map>
 #include <set>
-#include <utility>
 #include <vector>
 
 #include "metad/service/leader.h"
@@ -34,16 +34,15 @@ public:
     std::vector<InodeId> concerned(const wire::MutationT& mutation);
     // After it is applied. False: nobody is waited for, and `done` is not called.
     bool tell(const wire::MutationT& mutation, const std::vector<InodeId>& directories, Task done);
-    void followed(SessionId session, InodeId directory, uint64_t number);
+    void followed(SessionId session, uint64_t number);
 
 private:
     struct Wait {
         SessionId author;
         std::vector<InodeId> parents;
-        std::set<std::pair<SessionId, InodeId>> left;
+        std::set<SessionId> left;
         Task done;
     };
-    std::vector<LiveSession*> audience(SessionId author, InodeId directory);
     bool waits_in(SessionId session, const std::vector<InodeId>& parents) const;
     void end(uint64_t number);
 

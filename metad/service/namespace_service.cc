@@ -244,10 +244,11 @@ void NamespaceService::applied(const RunningPtr& run, Result<Bytes> reply) {
     Bytes full = with_volatile_parts(run, std::move(*reply));
     unblock(run);
     // An answer that waits gives no read leases: others may change the same names meanwhile.
-    const bool waits =
-        code == Errc::ok && !run->directories.empty() &&
-        sessions_.news().tell(run->mutation, run->directories, [=, this] { finish(run, full); });
-    if (!waits) finish(run, with_read_leases(run, std::move(full)));
+    const bool waits = code == Errc::ok && !run->directories.empty() &&
+                       sessions_.news().tell(run->mutation, run->directories, [=, this] {
+                           finish(run, with_changes(run, full, false));
+                       });
+    if (!waits) finish(run, with_changes(run, std::move(full), true));
     if (print.may_cut) cut_();
 }
 
@@ -295,7 +296,7 @@ Bytes NamespaceService::with_volatile_parts(const RunningPtr& run, Bytes reply) 
 // The answer keeps the session's knowledge of the inodes that it has changed up to date, as they
 // are *now*: entries of the same batch may have changed them once more. An inode that somebody else
 // is changing is not kept.
-Bytes NamespaceService::with_read_leases(const RunningPtr& run, Bytes reply) {
+Bytes NamespaceService::with_changes(const RunningPtr& run, Bytes reply, bool read_leases) {
     LiveSession* session = leader_.session(run->session);
     if (!session || errc_of(reply) != Errc::ok) return reply;
     auto message = wire::decode<wire::MetaReply>(reply);
@@ -303,13 +304,13 @@ Bytes NamespaceService::with_read_leases(const RunningPtr& run, Bytes reply) {
     if (message->attr) {
         if (auto now = leader_.state.inode(InodeId{message->attr->ino})) {
             *message->attr = *now;
-            keep(*session, InodeId{now->ino}, now->mode, &*message);
+            if (read_leases) keep(*session, InodeId{now->ino}, now->mode, &*message);
         }
     }
     for (InodeId ino : run->touched) {
         auto now = leader_.state.inode(ino);
         if (now) {
-            keep(*session, ino, now->mode, &*message);
+            if (read_leases) keep(*session, ino, now->mode, &*message);
         } else {
             now.emplace();
             now->ino = ino.value;

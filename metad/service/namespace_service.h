@@ -43,7 +43,7 @@ private:
     void applied(const RunningPtr& run, Result<Bytes> reply);
     void announce_chunks(const Bytes& reply);
     Bytes with_volatile_parts(const RunningPtr& run, Bytes reply);
-    Bytes with_read_leases(const RunningPtr& run, Bytes reply);
+    Bytes with_changes(const RunningPtr& run, Bytes reply, bool read_leases);
     void keep(LiveSession& session, InodeId ino, uint32_t mode, wire::MetaReplyT* reply);
     void finish(const RunningPtr& run, const Bytes& reply);
     void unblock(const RunningPtr& run);

@@ -78,12 +78,18 @@ void ReadLeases::recall_others(SessionId session,
     if (inode.contended_until == 0) contended_.push_back(ino);
     inode.contended_until = now + kContendedFor;
     inode.waiters.push_back({session, std::move(done)});
-    for (auto& [reader, recall] : inode.readers) {
-        if (reader == session || recall.number != 0) continue;
-        recall = {reader, ino, ++last_number_, 0, RecallWhat::drop, now, now, now};
-        recalled_.insert({ino, reader});
-        send_(recall);
+    for (const auto& [reader, pending] : inode.readers) {
+        if (reader != session) recall(reader, ino, now);
     }
+}
+
+void ReadLeases::recall(SessionId session, InodeId ino, Nanos now) {
+    if (!has(session, ino)) return;
+    PendingRecall& pending = inodes_.at(ino).readers.at(session);
+    if (pending.number != 0) return;
+    pending = {session, ino, ++last_number_, 0, RecallWhat::drop, now, now, now};
+    recalled_.insert({ino, session});
+    send_(pending);
 }
 
 void ReadLeases::acknowledge(SessionId session, InodeId ino, uint64_t number) {

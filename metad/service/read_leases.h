@@ -48,6 +48,8 @@ public:
     // Calls `done` (maybe at once) when no session but `session` has it. Requires:
     // blocked, so that it stays so.
     void recall_others(SessionId session, InodeId ino, Nanos now, std::function<void()> done);
+    // Of one session, if it has it. Requires: somebody waits for it, or it is a directory.
+    void recall(SessionId session, InodeId ino, Nanos now);
     // The recall was obeyed. Other numbers than that of the pending recall are ignored.
     void acknowledge(SessionId session, InodeId ino, uint64_t number);
     // The session has dropped everything, or was fenced and ended.

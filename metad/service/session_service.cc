@@ -123,7 +123,7 @@ void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
         if (ack->kind == wire::RecallKind::drop) {
             leader_.readers.acknowledge(id, InodeId{ack->ino}, ack->recall);
         } else if (ack->kind == wire::RecallKind::moved || ack->kind == wire::RecallKind::removed) {
-            news_.followed(id, InodeId{ack->ino}, ack->recall);
+            news_.followed(id, ack->recall);
         } else {
             leader_.leases.acknowledge(id, InodeId{ack->ino}, ack->recall, leader_.loop.now());
         }

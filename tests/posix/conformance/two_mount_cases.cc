@@ -186,7 +186,18 @@ void getcwd_follows() {
     expect_working_directory(here + "/b/e/new");
     move("b/e/new", "b/empty");
     expect_working_directory(here + "/b/empty");
+    for (const char* place : {"/a/d", "/b/empty"}) {
+        const std::string one = other + "a/d", two = other + "b/empty";
+        expect_ok(renameat2(AT_FDCWD, one.c_str(), AT_FDCWD, two.c_str(), RENAME_EXCHANGE),
+                  "exchange there");
+        expect_working_directory(here + place);
+    }
     expect_ok(rename("../empty", "../own"), "rename here");
+    const int held = open_or_fail(here + "/a/d", O_RDONLY | O_DIRECTORY);
+    move("a/d", "b/own");
+    expect_working_directory("");
+    expect_ok(fchdir(held), "fchdir");
+    expect_working_directory(here + "/b/own");
     expect_ok(rmdir((other + "b/own").c_str()), "rmdir there");
     expect_working_directory("");
 }

@@ -14,9 +14,9 @@ struct Follower {
     }
     ClientOptions options() {
         ClientOptions with;
-        with.follow = [this](InodeId ino, bool removed, Task followed) {
-            heard.emplace_back(ino, removed);
-            client.loop.after(delay, std::move(followed));
+        with.follow = [this](const DirectoryNews& news) {
+            for (InodeId ino : news.directories) heard.emplace_back(ino, news.removed);
+            client.loop.after(delay, news.followed);
         };
         return with;
     }
@@ -86,15 +86,32 @@ TEST_CASE("two mounts that rename directories in one parent do not wait for each
 TEST_CASE("the answer to a rename that has waited does not bring an old name back") {
     TwoFollowers t;
     t.b.delay = kNewsPatience / 2;
-    REQUIRE(t.b.client.lookup("d").is_ok());
+    // The renames recall nothing of the parent and of d. Else these would give no leases anyway.
+    t.b.make("other");
+    REQUIRE(t.b.client.lookup("e").is_ok());
+    t.cluster.run_for(3 * kSecond);
     bool answered = false;
-    t.a.rename("d", "d2", [&](const Status&) { answered = true; });
+    t.a.rename("d", "e", [&](const Status&) { answered = true; });
     t.cluster.run_for(kNewsPatience / 5);
-    t.b.time_to_rename("d2", "d3");
+    t.b.time_to_rename("e", "f");
     REQUIRE(!answered);
     REQUIRE(t.a.client.turn([&] { return answered; }));
-    CHECK(t.a.client.lookup("d2").code() == Errc::noent);
-    CHECK(t.a.client.lookup("d3")->ino == t.d);
+    CHECK(t.a.client.lookup("e").code() == Errc::noent);
+}
+
+TEST_CASE("a mount whose rename waits does not show the directory that it has replaced") {
+    TwoFollowers t;
+    t.b.delay = kNewsPatience / 2;
+    t.b.make("other");  // A keeps the attributes of e, and no name
+    REQUIRE(t.b.client.lookup("d").is_ok());
+    REQUIRE(t.a.client.getattr(t.e).is_ok());
+    bool answered = false;
+    t.a.rename("d", "e", [&](const Status&) { answered = true; });
+    t.cluster.run_for(kNewsPatience / 5);
+    CHECK(!t.a.client.getattr(t.e).is_ok());
+    REQUIRE(!answered);
+    REQUIRE(t.a.client.turn([&] { return answered; }));
+    CHECK(!t.a.client.getattr(t.e).is_ok());
 }
 
 }  // namespace lumeofs::client_test

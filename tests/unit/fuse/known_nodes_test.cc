@@ -82,6 +82,17 @@ TEST_CASE("a directory that others have moved is where the kernel was told last"
     CHECK(dirs.elsewhere(dir, other)->name.empty());
 }
 
+TEST_CASE("a directory keeps its old place while the kernel may have failed to move it") {
+    KnownNodes dirs;
+    const auto dir = attr_of(5, 0040755);
+    const Place old{InodeId{1}, "d"}, other{InodeId{2}, "d"};
+    dirs.named(dir, old);
+    dirs.named(dir, other, Arrival::doubtful);
+    CHECK(dirs.elsewhere(dir, other) == old);
+    dirs.arrived(dir.ino);
+    CHECK(dirs.place_of(dir.ino) == other);
+}
+
 TEST_CASE("a directory is nowhere else once the kernel has forgotten it, or was told") {
     KnownNodes dirs;
     const auto dir = attr_of(5, 0040755);

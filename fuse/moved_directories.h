@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+// MovedDirectories: makes the kernel follow a directory that another mount has renamed or removed.
+//
+// The kernel has names of directories under no lease. getcwd(2) is answered from them, and mounts
+// hang on them. It moves a directory, with all that, when it finds it under another name. So a
+// thread of ours walks along the new path. The kernel is told to forget the name of a directory
+// that is gone, or that it would not move.
+//
+// The leader tells of such a directory before the other mount gets its answer [64].
+// WorkingDirectories finds those of which no news has come.
+// single-thread: the loop, but for the destructor. Paths are walked beside it.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <memory>
+#include <string>
+
+#include "common/env/own_loop.h"
+#include "common/env/side_threads.h"
+#include "fuse/known_nodes.h"
+
+namespace lumeofs::fusefs {
+
+class Session;
+
+class MovedDirectories {
+public:
+    // The destructor requires: end() was called, and the kernel waits for no answer any more.
+    MovedDirectories(RealLoop& loop, Session& session, dev_t device, std::string mount_point);
+
+    void hear(client::DirectoryNews news);
+    // `stale`: the kernel has not got it at its path, as it has none or a lock was taken.
+    void lead_to(InodeId directory, const std::function<void(bool stale)>& done);
+    void forget_name(InodeId directory, const Task& done);
+    void end();
+
+private:
+    void next_news();
+    void follow(client::DirectoryNews news);
+    void walk_to(InodeId directory,
+                 const std::string& path,
+                 const std::function<void(bool stale)>& done);
+
+    OwnLoop loop_;
+    Session& session_;
+    const dev_t device_;
+    const std::string mount_point_;
+    bool ended_ = false;
+    std::deque<client::DirectoryNews> news_;
+    int following_ = 0;  // of the news, at once
+    SideThreads threads_;
+    uint64_t last_walk_ = 0;
+    std::map<uint64_t, std::unique_ptr<SideJob>> walks_;
+};
+
+}  // namespace lumeofs::fusefs
