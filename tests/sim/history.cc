@@ -99,25 +99,48 @@ bool History::stands(const Write& write, const std::vector<uint64_t>& epochs) co
     return write.to != kNever && (write.durable || write.epoch == epochs[write.client]);
 }
 
-size_t History::missed(const Read& read,
-                       const std::vector<size_t>& changes,
-                       Nanos value_to,
-                       const std::vector<uint64_t>& epochs) const {
-    for (size_t i : changes) {
-        const Write& newer = writes_[i];
-        if (newer.to < read.from && newer.from > value_to && stands(newer, epochs)) return i + 1;
+// The changes of one page, in the order in which they began. A long run has 10^5 of them, and as
+// many reads: so each question is a search.
+class History::Page {
+public:
+    void add(const Write& write, size_t id, bool stands) {
+        if (stands) {
+            // Of two that began after some time, the one that ended first is missed first.
+            while (!standing_.empty() && standing_.back().to >= write.to) standing_.pop_back();
+            standing_.push_back({write.from, write.to, id});
+        }
+        if (!write.zeros) return;
+        const Nanos to = std::max(zeros_until(kNever), std::min(write.to, write.over));
+        cuts_.push_back({write.from, to, id});
     }
-    return 0;
-}
+    // A change that a read from `from` on must have seen if its value is as old as `value_to`; or
+    // 0.
+    size_t missed(Nanos from, Nanos value_to) const {
+        const auto newer = std::ranges::upper_bound(standing_, value_to, {}, &Change::from);
+        return newer != standing_.end() && newer->to < from ? newer->id : 0;
+    }
+    // How young zeros can be that are read until `to`: as at the beginning, or of some truncate.
+    Nanos zeros_until(Nanos to) const {
+        const auto later = std::ranges::upper_bound(cuts_, to, {}, &Change::from);
+        return later == cuts_.begin() ? 0 : std::prev(later)->to;
+    }
+
+private:
+    struct Change {
+        Nanos from, to;
+        size_t id;
+    };
+    std::vector<Change> standing_, cuts_;  // both times rise
+};
 
 std::string History::check(const std::vector<uint64_t>& epochs) const {
-    std::map<std::pair<int, uint64_t>, std::vector<size_t>> by_page;
+    std::map<std::pair<int, uint64_t>, Page> by_page;
     uint64_t pages = 0;
     for (const Read& read : reads_) pages = std::max(pages, read.page + 1);
     for (size_t i = 0; i < writes_.size(); ++i) {
         const uint64_t end = std::min(pages, writes_[i].page + writes_[i].count);
         for (uint64_t page = writes_[i].page; page < end; ++page) {
-            by_page[{writes_[i].file, page}].push_back(i);
+            by_page[{writes_[i].file, page}].add(writes_[i], i + 1, stands(writes_[i], epochs));
         }
     }
     for (const Read& read : reads_) {
@@ -127,7 +150,7 @@ std::string History::check(const std::vector<uint64_t>& epochs) const {
                                               seconds(read.from),
                                               seconds(read.to));
         if (read.value == UINT64_MAX) return where + ": a mixture";
-        const std::vector<size_t>& changes = by_page[{read.file, read.page}];
+        const Page& changes = by_page[{read.file, read.page}];
         size_t wrong = 0;
         if (read.value != 0) {
             if (read.value > writes_.size()) return where + ": bytes that nobody wrote";
@@ -136,15 +159,9 @@ std::string History::check(const std::vector<uint64_t>& epochs) const {
                                 read.page < write.page + write.count;
             if (!covers) return where + ": bytes of another page";
             if (write.from > read.to) return where + ": bytes from the future";
-            wrong = missed(read, changes, std::min(write.to, write.over), epochs);
-        } else {  // as at the beginning, or as some truncate left it
-            wrong = missed(read, changes, 0, epochs);
-            for (size_t i : changes) {
-                const Write& cut = writes_[i];
-                if (wrong == 0) break;
-                if (!cut.zeros || cut.from > read.to) continue;
-                wrong = missed(read, changes, std::min(cut.to, cut.over), epochs);
-            }
+            wrong = changes.missed(read.from, std::min(write.to, write.over));
+        } else {
+            wrong = changes.missed(read.from, changes.zeros_until(read.to));
         }
         if (wrong == 0) continue;
         const Write& newer = writes_[wrong - 1];

@@ -63,12 +63,7 @@ private:
         Nanos from = 0, to = 0;
     };
     bool stands(const Write& write, const std::vector<uint64_t>& epochs) const;
-    // A change of the page that the read must have seen if its value is as old as `value_to`; 0 =
-    // none.
-    size_t missed(const Read& read,
-                  const std::vector<size_t>& changes,
-                  Nanos value_to,
-                  const std::vector<uint64_t>& epochs) const;
+    class Page;
 
     std::vector<Write> writes_;  // id - 1
     std::vector<Read> reads_;
