@@ -172,6 +172,7 @@ struct Handle {
     // How many failures of write-back an fsync has told, and how many a write has shown.
     uint32_t errors_told = 0;
     uint32_t errors_shown = 0;
+    Nanos closing_until = 0;  // a descriptor was closed; if it was the last, we hear of it by then
     ReadAhead read_ahead;
     // The versions known at the open: if they still hold at the end, the kernel's pages are of
     // them.

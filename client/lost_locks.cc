@@ -9,11 +9,22 @@ void LostLocks::closed(HandleId handle) {
     std::erase_if(lost_, [handle](const Lost& one) { return one.handle == handle; });
 }
 
+bool LostLocks::binds(const Lost& lock, int32_t pid) const {
+    return pid != 0 && (belongs_to(pid, lock.pid) || inherits(pid, lock));
+}
+
+Nanos LostLocks::closing_until(int32_t pid) const {
+    Nanos until = 0;
+    for (const Lost& one : lost_) {
+        const HandlePtr file = inodes_.handle(one.handle);
+        if (file && file->closing_until > until && binds(one, pid)) until = file->closing_until;
+    }
+    return until;
+}
+
 Status LostLocks::check(int32_t pid, HandleId through) const {
-    const bool lost = std::ranges::any_of(lost_, [&](const Lost& one) {
-        if (one.handle == through) return true;
-        return pid != 0 && (belongs_to(pid, one.pid) || inherits(pid, one));
-    });
+    const bool lost = std::ranges::any_of(
+        lost_, [&](const Lost& one) { return one.handle == through || binds(one, pid); });
     return lost ? Status(Errc::io, "this program has lost a lock") : Status();
 }
 

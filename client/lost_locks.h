@@ -26,6 +26,8 @@ public:
         return lost_.insert({lock.handle, lock.pid, ino, lock.flock}).second;
     }
     void closed(HandleId handle);
+    // Until when the close that would free him may still be on its way.
+    Nanos closing_until(int32_t pid) const;
     Status check(int32_t pid, HandleId through = 0) const;
 
 private:
@@ -36,6 +38,7 @@ private:
         bool flock;
         auto operator<=>(const Lost&) const = default;
     };
+    bool binds(const Lost& lock, int32_t pid) const;
     bool belongs_to(int32_t pid, int32_t process) const;
     bool inherits(int32_t pid, const Lost& lock) const;
 

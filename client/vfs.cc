@@ -294,7 +294,10 @@ void Vfs::create(Caller caller,
             mount_->files.release(opened.handle);
         });
     if ((flags & OpenMode::kNameless) == 0 && !name_fits(name, done)) return;
-    mount_->files.create(caller, parent, std::move(name), mode, flags, std::move(done));
+    mount_->files.after_late_close(
+        caller, [=, this, name = std::move(name), done = std::move(done)]() mutable {
+            mount_->files.create(caller, parent, name, mode, flags, std::move(done));
+        });
 }
 
 void Vfs::open(Caller caller, InodeId ino, uint32_t flags, Done<Opened> done) {
@@ -302,7 +305,11 @@ void Vfs::open(Caller caller, InodeId ino, uint32_t flags, Done<Opened> done) {
         mount_->tracker.track<Opened>(caller, "open", ino, std::move(done), [this](Opened& opened) {
             mount_->files.release(opened.handle);
         });
-    mount_->files.open(caller, ino, flags, std::move(done));
+    auto open = [=, this, done = std::move(done)]() mutable {
+        mount_->files.open(caller, ino, flags, std::move(done));
+    };
+    (flags & OpenMode::kAccess) == 0 ? open()
+                                     : mount_->files.after_late_close(caller, std::move(open));
 }
 
 void Vfs::read(
@@ -472,7 +479,10 @@ void Vfs::close_descriptor(const Caller& caller, HandleId handle, uint64_t owner
     const HandlePtr file = mount_->handle(handle);
     if (!file) return done(Status(Errc::badf));
     flush(caller, handle, [=, this](const Status& flushed) {
-        mount_->locks.descriptor_closed(file->ino, handle, owner, [=] { done(flushed); });
+        mount_->locks.descriptor_closed(file->ino, handle, owner, [=, this] {
+            mount_->files.descriptor_closed(*file);
+            done(flushed);
+        });
     });
 }
 

@@ -37,7 +37,16 @@ public:
                 uint32_t flags,
                 Done<Opened> done);
     void open(const Caller& caller, InodeId ino, uint32_t flags, Done<Opened> done);
+    void descriptor_closed(Handle& file) { file.closing_until = loop_.now() + kLastCloseLate; }
     void release(HandleId id);
+    // A program that has lost a lock closes that file and opens it anew. Its open may overtake the
+    // kernel's word of the last close, and would be refused.
+    template <typename F>
+    void after_late_close(const Caller& caller, F go_on) {
+        const Nanos until = locks_.lost().closing_until(caller.pid);
+        if (until == 0 || until <= loop_.now()) return go_on();
+        loop_.after(until - loop_.now(), std::move(go_on));
+    }
 
     // Is it still needed? If not it is written back and closed at the leader. Called again after
     // each step.

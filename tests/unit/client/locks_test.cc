@@ -118,6 +118,22 @@ TEST_CASE("a program that has lost its lock changes nothing until it closes the 
     CHECK(t.a.create("guarded").is_ok());
 }
 
+TEST_CASE("a program that has lost its lock may open the file again as soon as it has closed it") {
+    TwoMounts t;
+    Program p(t.a, t.ino, 7);
+    REQUIRE(p.set(LockType::write) == Errc::ok);
+    REQUIRE(t.cluster.admin({"DELETE", "/locks", {{"path", "/f"}}}).is_ok());
+    t.a.caller.pid = 7;
+    ignore(t.a.status([&](auto done) { t.a.vfs->close_descriptor({}, p.handle, 7, done); }),
+           "it may say so once more");
+    SUBCASE("the kernel tells late that it was the last descriptor") {
+        t.a.loop.after(kLastCloseLate / 2,
+                       [&] { t.a.vfs->release(p.handle, [](const Status&) {}); });
+        CHECK(t.a.open(t.ino).is_ok());
+    }
+    SUBCASE("it was not") { CHECK(t.a.open(t.ino).code() == Errc::io); }
+}
+
 TEST_CASE("an administrator who names a locked file wrongly is told how to name it") {
     TwoMounts t;
     Program p(t.a, t.ino, 1);
