@@ -59,6 +59,7 @@ struct MetaEvents {
     // The inodes that the session holds, for Attach; and one that it has lost by then to others.
     std::function<Declared()> declare;
     std::function<void(InodeId)> on_lease_gone;
+    std::function<void()> on_attached;
     std::function<void()> on_beat;  // the session was renewed, or is being
     std::function<void(const wire::RecallT&)> on_recall;
     std::function<void()> on_lease;  // leases count again: their time had run out

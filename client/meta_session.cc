@@ -251,6 +251,7 @@ void MetaClient::become_ready(size_t at, Nanos sent, const wire::MetaReplyT& rep
     for (uint64_t ino : reply.lost) events_.on_lease_gone(InodeId{ino});
     renew();  // first: then a session that had lapsed is back for later leaders, too
     resend_all();
+    events_.on_attached();
     if (expired) events_.on_lease();
 }
 

@@ -11,7 +11,8 @@ namespace {
 
 constexpr Nanos kTick = 500 * kMillisecond;
 constexpr Nanos kStopPoll = 5 * kMillisecond;
-constexpr size_t kFilesSaid = 20;  // lines of the log when a stop gives up
+constexpr size_t kDirectoriesTold = 65'536;  // to a new leader
+constexpr size_t kFilesSaid = 20;            // lines of the log when a stop gives up
 
 }  // namespace
 
@@ -49,7 +50,7 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
       pages(loop_, meta_, inodes_, leases_, flusher_),
       attributes(meta_, known_names_, inodes_, leases_, flusher_, atimes_),
       xattrs(meta_, known_names_, inodes_, flusher_, attributes),
-      files(loop, meta_, known_names_, inodes_, leases_, attributes, locks, pages),
+      files(loop_, meta_, known_names_, inodes_, leases_, attributes, locks, pages),
       names(meta_, known_names_, inodes_, attributes, files),
       reader(meta_, chunks_, options_),
       writer(meta_, leases_, flusher_, reader, pages, lost_locks),
@@ -78,6 +79,11 @@ MetaEvents Mount::meta_events() {
             next->opens.keeps_locks = locks.has_any(ino);
     };
     on.may_change = [this](int32_t pid) { return lost_locks.check(pid); };
+    on.on_attached = [this] {
+        wire::ShownT shown;
+        if (options_.directories) shown.directories = options_.directories(kDirectoriesTold);
+        if (!shown.directories.empty()) meta_.tell(std::move(shown));
+    };
     on.on_beat = [this] { leases_.say_obeying(); };
     on.on_recall = [this](const wire::RecallT& recall) { on_recall(recall); };
     on.on_lease = [this] {

@@ -240,6 +240,7 @@ struct ClientOptions {
     // Does he wait for a lock of his process, not of an open file? Unset: yes.
     std::function<bool(int32_t pid)> waits_as_process;
     std::function<void(DirectoryNews)> follow;  // unset: this client is not told
+    std::function<std::vector<uint64_t>(size_t most)> directories;  // that the kernel has
     std::function<Atime(bool directory)> atime = [](bool) { return Atime::never; };
     Nanos link_silence = kLinkSilence;  // then the link to a chunkd is closed
     uint64_t cluster_id_high = 0;       // 0,0 = whichever answers

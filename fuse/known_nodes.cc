@@ -55,9 +55,12 @@ void KnownNodes::arrived(InodeId ino) {
 
 std::optional<Place> KnownNodes::elsewhere(const client::Attr& attr, const Place& place) const {
     if (!is_place(attr, place) || !had_place(attr.ino)) return std::nullopt;
-    const InodeId parent = nodes_.at(attr.ino).place.parent;
-    if (parent == place.parent) return std::nullopt;  // the kernel needs no other lock
-    return place_of(attr.ino).value_or(Place{parent, ""});
+    // In the same parent the kernel needs no other lock.
+    const Node& node = nodes_.at(attr.ino);
+    if (node.place.parent != place.parent)
+        return place_of(attr.ino).value_or(Place{node.place.parent, ""});
+    if (!node.doubtful || node.doubtful->parent == place.parent) return std::nullopt;
+    return at_.contains(key(*node.doubtful)) ? Place{node.doubtful->parent, ""} : node.doubtful;
 }
 
 uint64_t KnownNodes::last_named(InodeId ino) const {
@@ -103,6 +106,13 @@ void KnownNodes::forget(InodeId ino, uint64_t count) {
 void KnownNodes::seen(const client::Attr& attr) {
     if (!is_kept(attr)) return;
     if (auto it = nodes_.find(attr.ino); it != nodes_.end()) it->second.attr = attr;
+}
+
+std::vector<uint64_t> KnownNodes::directories(size_t most) const {
+    std::vector<uint64_t> found;
+    for (auto it = at_.begin(); it != at_.end() && found.size() < most; ++it)
+        found.push_back(it->second.value);
+    return found;
 }
 
 std::optional<client::Attr> KnownNodes::removed(InodeId ino) const {

@@ -12,6 +12,7 @@
 #include <optional>
 #include <string>
 #include <unordered_map>
+#include <vector>
 
 #include "client/types.h"
 
@@ -50,6 +51,7 @@ public:
     void seen(const client::Attr& attr);
     // Of one that is gone, if the kernel has it.
     std::optional<client::Attr> removed(InodeId ino) const;
+    std::vector<uint64_t> directories(size_t most) const;  // that have a place
     size_t size() const { return nodes_.size(); }
 
 private:

@@ -254,9 +254,13 @@ int run(const MountOptions& options) {
     client_options.waits_as_process = waits_as_process;
     MountFlags flags(options);
     client_options.atime = [&flags](bool directory) { return atime_rule(flags.now(), directory); };
-    MovedDirectories* directories = nullptr;  // the loop's; none before the mount
-    client_options.follow = [&directories](client::DirectoryNews news) {
-        directories ? directories->hear(std::move(news)) : news.followed();
+    Session* mounted = nullptr;  // the loop's
+    client_options.follow = [&mounted](client::DirectoryNews news) {
+        MovedDirectories* moved = mounted ? mounted->moved_directories() : nullptr;
+        moved ? moved->hear(std::move(news)) : news.followed();
+    };
+    client_options.directories = [&mounted](size_t most) {
+        return mounted ? mounted->known_nodes().directories(most) : std::vector<uint64_t>();
     };
     std::unique_ptr<client::Vfs> vfs;
     loop.run_and_wait(
@@ -272,7 +276,7 @@ int run(const MountOptions& options) {
         return fail(started);
     }
     device = device_number(options.mount_point);
-    loop.run_and_wait([&] { directories = session.moved_directories(); });
+    loop.run_and_wait([&] { mounted = &session; });
     // Not before: an automounter lets only its own process group through to the mount point.
     if (!options.foreground) setsid();
     tell_parent(0);

@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <thread>
 #include <utility>
 
 #include "fuse/session.h"
@@ -17,7 +18,10 @@
 namespace lumeofs::fusefs {
 namespace {
 
-constexpr int kWalks = 20;          // in a row, while the kernel finds a lock taken
+constexpr int kWalks = 4;  // in a row, while the kernel finds a lock taken
+constexpr int kPaths =
+    5;  // that are asked for and walked, while that lasts or others rename above it
+constexpr Nanos kPathPause = 5 * kMillisecond;
 constexpr int kFollowingMax = 8;    // each may hold a thread that waits for a lock
 constexpr size_t kNewsMax = 1'000;  // that waits; more is dropped
 
@@ -51,6 +55,15 @@ int walk(const std::string& mount_point, dev_t device, const std::string& path) 
     }
     close(root);
     return error;
+}
+
+// The kernel ends a mount when /dev/fuse is closed. After kill -9 a thread that waits for the mount
+// would keep it open for ever, if the Guard was killed too.
+void without_descriptors(const Task& work) {
+    std::thread([&work] {
+        close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_UNSHARE);
+        work();
+    }).join();
 }
 
 }  // namespace
@@ -99,10 +112,10 @@ void MovedDirectories::follow(client::DirectoryNews news) {
     news.removed ? forget_name(directory, go_on) : lead_to(directory, go_on);
 }
 
-void MovedDirectories::lead_to(InodeId directory, const std::function<void(bool stale)>& done) {
+void MovedDirectories::lead_to(InodeId directory, const Led& done, int paths) {
     session_.vfs().path_of(directory, [=, this](const Result<std::string>& path) {
         if (ended_) return;
-        if (path.is_ok()) return walk_to(directory, *path, done);
+        if (path.is_ok()) return walk_to(directory, *path, done, paths);
         if (path.code() != Errc::noent && path.code() != Errc::stale)
             return loop_.post([done] { done(false); });
         // One that was only moved out of this mount may come back.
@@ -115,12 +128,18 @@ void MovedDirectories::lead_to(InodeId directory, const std::function<void(bool 
 
 void MovedDirectories::walk_to(InodeId directory,
                                const std::string& path,
-                               const std::function<void(bool stale)>& done) {
+                               const Led& done,
+                               int paths) {
     const auto error = std::make_shared<int>();
-    const auto work = [=, this] { *error = walk(mount_point_, device_, path); };
+    const auto work = [=, this] {
+        without_descriptors([&] { *error = walk(mount_point_, device_, path); });
+    };
     const auto walked = [=, this, number = ++last_walk_] {
         if (ended_) return;
         walks_.erase(number);
+        if ((*error == ESTALE || *error == ENOENT) && paths < kPaths)
+            return void(
+                loop_.after(kPathPause, [=, this] { lead_to(directory, done, paths + 1); }));
         if (*error == ESTALE) return forget_name(directory, [done] { done(true); });
         // EXDEV: something is mounted on it.
         if (*error == 0 || *error == EXDEV) session_.known_nodes().arrived(directory);
@@ -140,7 +159,11 @@ void MovedDirectories::forget_name(InodeId directory, const Task& done) {
         forget_name(directory, done);
     };
     session_.notifier()->forget(
-        session_.number(place->parent), place->name, [] { return true; }, forgotten);
+        session_.number(place->parent),
+        place->name,
+        [] { return true; },
+        forgotten,
+        Notifier::kForEver);
 }
 
 }  // namespace lumeofs::fusefs

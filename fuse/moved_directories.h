@@ -31,16 +31,15 @@ public:
 
     void hear(client::DirectoryNews news);
     // `stale`: the kernel has not got it at its path, as it has none or a lock was taken.
-    void lead_to(InodeId directory, const std::function<void(bool stale)>& done);
+    using Led = std::function<void(bool stale)>;
+    void lead_to(InodeId directory, const Led& done, int paths = 1);
     void forget_name(InodeId directory, const Task& done);
     void end();
 
 private:
     void next_news();
     void follow(client::DirectoryNews news);
-    void walk_to(InodeId directory,
-                 const std::string& path,
-                 const std::function<void(bool stale)>& done);
+    void walk_to(InodeId directory, const std::string& path, const Led& done, int paths);
 
     OwnLoop loop_;
     Session& session_;

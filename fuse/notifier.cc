@@ -75,13 +75,13 @@ void Notifier::next_turn(fuse_ino_t ino) {
 void Notifier::sweep(fuse_ino_t ino,
                      std::vector<client::DataRange> ranges,
                      std::function<void()> done) {
-    order({ino, "", std::move(ranges), 0}, {[] { return true; }, std::move(done)});
+    order({ino, "", std::move(ranges), kForEver}, {[] { return true; }, std::move(done)});
 }
 
 void Notifier::order(Order order, Call call) {
     if (waiting_->ended) return call.done();
     order.number = ++waiting_->last;
-    if (order.patience > 0)
+    if (order.patience != kForEver)
         loop_.after(order.patience,
                     [waiting = waiting_, number = order.number] { waiting->finish(number); });
     waiting_->calls[order.number] = std::move(call);

@@ -33,6 +33,7 @@ namespace lumeofs::fusefs {
 class Notifier {
 public:
     static constexpr Nanos kPatience = 1 * kSecond;
+    static constexpr Nanos kForEver = 0;
     static constexpr Nanos kLook = 2 * kMillisecond;  // whether the node has gone
     static constexpr int kLooks = 50;
     static constexpr size_t kThreadsMax = 64;
@@ -76,8 +77,8 @@ private:
         fuse_ino_t ino;    // of the directory, or the file
         std::string name;  // empty: its pages
         std::vector<client::DataRange> ranges;
-        Nanos patience = kPatience;  // 0: for ever
-        uint64_t size = 0;           // to raise
+        Nanos patience = kPatience;
+        uint64_t size = 0;  // to raise
         uint64_t number = 0;
     };
     void order(Order order, Call call);

@@ -67,6 +67,7 @@ void WorkingDirectories::begin_round() {
 void WorkingDirectories::next_directory() {
     if (left_.empty()) {
         checked_.clear();
+        stale_.clear();
         const Nanos pause =
             pause_for_processes_ + std::min(std::exchange(pause_for_names_, 0), kPauseForNamesMax);
         loop_.after(std::max(kPauseLeast, pause), [this] { begin_round(); });
@@ -74,13 +75,16 @@ void WorkingDirectories::next_directory() {
     }
     directory_ = left_.back();
     left_.pop_back();
+    climbed_.clear();
     loop_.post([this] { check_name(directory_); });
 }
 
 // Upwards, until a name differs from the kernel's.
 void WorkingDirectories::check_name(InodeId at) {
     const KnownNodes& known = session_.known_nodes();
+    if (stale_.contains(at)) return give_up();
     if (!known.had_place(at) || !checked_.insert(at).second) return next_directory();
+    climbed_.push_back(at);
     const auto place = known.place_of(at);
     if (!place) return find(at);
     pause_for_names_ += kPausePerLook;
@@ -91,15 +95,17 @@ void WorkingDirectories::check_name(InodeId at) {
     session_.vfs().lookup({}, place->parent, place->name, unless_ended(compare));
 }
 
-// `moved` is the working directory, or one above it. If the kernel has not followed, getcwd is to
-// fail: the old path may be another directory by now. The next round tries again.
+// `moved` is the working directory, or one above it.
 void WorkingDirectories::find(InodeId moved) {
     pause_for_names_ += kPausePerPath;
-    MovedDirectories& directories = *session_.moved_directories();
-    directories.lead_to(moved, [this, &directories](bool stale) {
-        stale ? directories.forget_name(directory_, [this] { next_directory(); })
-              : next_directory();
-    });
+    session_.moved_directories()->lead_to(
+        moved, [this](bool stale) { stale ? give_up() : next_directory(); });
+}
+
+// getcwd is to fail: the old path may be another directory by now. The next round tries again.
+void WorkingDirectories::give_up() {
+    stale_.insert(climbed_.begin(), climbed_.end());
+    session_.moved_directories()->forget_name(directory_, [this] { next_directory(); });
 }
 
 }  // namespace lumeofs::fusefs

@@ -36,6 +36,7 @@ private:
     void next_directory();
     void check_name(InodeId at);
     void find(InodeId moved);
+    void give_up();
     template <typename F>
     auto unless_ended(F callback);
 
@@ -50,8 +51,10 @@ private:
 
     // The round
     std::vector<InodeId> left_;
-    InodeId directory_;          // the working directory whose turn it is
-    std::set<InodeId> checked_;  // their names
+    InodeId directory_;             // the working directory whose turn it is
+    std::set<InodeId> checked_;     // their names
+    std::vector<InodeId> climbed_;  // from `directory_` upwards
+    std::set<InodeId> stale_;       // the kernel has an old path of them
     Nanos pause_for_processes_ = 0;
     Nanos pause_for_names_ = 0;
 };

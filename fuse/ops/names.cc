@@ -36,12 +36,14 @@ void answer_moved(
     KnownNodes& known = s.known_nodes();
     const uint64_t before = known.last_named(attr.ino);
     const auto changed = [=, &known] { return known.last_named(attr.ino) != before; };
-    const auto answer = [=, &known, held = s.taken_locks().by_notification(old.parent)] {
+    const auto held = old.name.empty() ? nullptr : s.taken_locks().by_notification(old.parent);
+    const auto answer = [=, &known, held = held] {
         const bool moved_on =
             changed() && known.had_place(attr.ino) && known.place_of(attr.ino) != place;
         if (moved_on && times < kLookUpsMax) return look_up(request, place, times + 1);
-        request->entry(
-            attr, place, known.elsewhere(attr, place) ? Arrival::doubtful : Arrival::sure);
+        // If the node has stayed all that time it is in use, and no later look-up should wait
+        // again.
+        request->entry(attr, place, renames ? Arrival::doubtful : Arrival::sure);
     };
     s.notifier()->forget(s.number(old.parent),
                          old.name,

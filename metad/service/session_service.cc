@@ -128,6 +128,10 @@ void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
             leader_.leases.acknowledge(id, InodeId{ack->ino}, ack->recall, leader_.loop.now());
         }
         answer({});
+    } else if (const auto* known = request.op.AsShown()) {
+        for (uint64_t ino : known->directories)
+            DirectoryNews::shown(*leader_.session(id), InodeId{ino});
+        answer({});
     } else if (const auto* shown = request.op.AsShow()) {
         if (shown->attr) leader_.leases.show(id, shown->look, *shown->attr, leader_.loop.now());
         answer({});

@@ -18,6 +18,7 @@ struct Follower {
             for (InodeId ino : news.directories) heard.emplace_back(ino, news.removed);
             client.loop.after(delay, news.followed);
         };
+        with.directories = [this](size_t) { return in_kernel; };
         return with;
     }
     InodeId make(const std::string& name) {
@@ -33,13 +34,14 @@ struct Follower {
         return client.cluster.now() - began;
     }
 
+    std::vector<uint64_t> in_kernel;
     Nanos delay = 100 * kMillisecond;
     std::vector<std::pair<InodeId, bool>> heard;
     TestClient client;
 };
 
 struct TwoFollowers {
-    Cluster cluster;
+    Cluster cluster{1, 3};
     Follower a{cluster, 1}, b{cluster, 2};
     const InodeId d = a.make("d"), e = a.make("e");
 };
@@ -62,6 +64,15 @@ TEST_CASE("a rename waits for the mounts that were shown the directory, and for 
                 .is_ok());
     CHECK(t.b.heard.back() == std::pair(t.d, true));
     CHECK(t.a.heard.empty());
+}
+
+TEST_CASE("a new leader learns which directories the kernels have") {
+    TwoFollowers t;
+    t.b.in_kernel = {t.d.value};
+    t.cluster.change_leader();
+    t.cluster.run_for(kSecond);
+    t.a.time_to_rename("d", "d2");
+    CHECK(t.b.heard == Heard{{t.d, false}});
 }
 
 TEST_CASE("a mount that does not follow holds up one rename, not each") {

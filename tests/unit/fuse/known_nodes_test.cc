@@ -89,6 +89,7 @@ TEST_CASE("a directory keeps its old place while the kernel may have failed to m
     dirs.named(dir, old);
     dirs.named(dir, other, Arrival::doubtful);
     CHECK(dirs.elsewhere(dir, other) == old);
+    CHECK(dirs.elsewhere(dir, old) == other);  // or it has, and the directory is back
     dirs.arrived(dir.ino);
     CHECK(dirs.place_of(dir.ino) == other);
 }
