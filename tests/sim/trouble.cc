@@ -113,6 +113,7 @@ void Trouble::begin() {
 }
 
 void Trouble::tick() {
+    watch_last_copies();
     if (cluster_.world.now() < next_ || chosen_.empty()) return;
     next_ =
         cluster_.world.now() + static_cast<Nanos>(random_.below(static_cast<uint64_t>(gap_max_)));
@@ -199,8 +200,8 @@ void Trouble::crash(Process& process, bool power) {
 // missing.
 void Trouble::ended(Process& process) {
     const bool at_start = cluster_.world.now() - process.started_at < kStarts;
-    const bool again = process.starts == process.refused_start + 1;
-    process.refused_start = at_start ? process.starts : 0;
+    const bool again = process.starts == process.refusal.start + 1;
+    process.refusal.start = at_start ? process.starts : 0;
     if (process.disk && !healing_) process.disk->clear_faults();
     // A metad that was damaged last is no reason to wait with a chunkd for ever.
     const bool in_the_end = healing_ && process.kind == Kind::chunkd && damaged_ != nullptr &&
@@ -208,7 +209,7 @@ void Trouble::ended(Process& process) {
     if (in_the_end && at_start && again) damaged_ = nullptr;
     const bool hopeless =
         (process.excuses & kRefuses) != 0 && at_start && again && may_damage(process);
-    if (hopeless) LFS_LOG(info, "{} is given up: {}", process.name, process.refusal);
+    if (hopeless) LFS_LOG(info, "{} is given up: {}", process.name, process.refusal.text);
     crash(process, false);
     if (hopeless) process.disk->lose_tree("/data");
 }

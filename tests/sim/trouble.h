@@ -147,6 +147,7 @@ private:
     Nanos downtime();
     Nanos some_seconds();
     bool may_damage(Process& process);
+    void watch_last_copies();
     void empty(Process& process, const std::string& dir);
     void damage_file(Process& process);
     void older_image(Process& process);
@@ -168,6 +169,7 @@ private:
     bool clients_too_ = true;  // else nothing happens to clients and their links
     bool healing_ = false;
     Process* damaged_ = nullptr;  // the one whose disk was lost or damaged last
+    Nanos damaged_at_ = 0;
     // Damage at home is met when somebody reads there, maybe never: one chunkd in a run has it.
     Process* damaged_at_home_ = nullptr;
     Process* full_ = nullptr;  // the metad whose disk has no room

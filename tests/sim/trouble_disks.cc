@@ -50,7 +50,22 @@ bool Trouble::may_damage(Process& process) {
     }
     if (damaged_ != nullptr && damaged_ != &process && !checkers_.unrest().empty()) return false;
     damaged_ = &process;
+    damaged_at_ = cluster_.world.now();
     return true;
+}
+
+// GUARANTEES, "The same before a commit": one chunkd has lost a part, and another one, which has
+// ended before that was repaired, stays away for 30 s.
+void Trouble::watch_last_copies() {
+    constexpr Nanos kAway = 30 * kSecond;
+    if (damaged_ == nullptr || damaged_->kind != Kind::chunkd) return;
+    for (size_t i = 0; i < cluster_.chunkds(); ++i) {
+        const Process& other = cluster_.chunkd(i);
+        if (&other == damaged_ || other.loop != nullptr || other.gone) continue;
+        if (other.crashed_at < damaged_at_ + kAway &&
+            cluster_.world.now() - other.crashed_at >= kAway)
+            cluster_.excuses |= kWentOn;
+    }
 }
 
 // --- calls that fail ----------------------------------------------------------------------------
@@ -311,7 +326,7 @@ void Trouble::wrong_row() {
     constexpr Nanos time = 90 * kSecond;
     lasts_until_ = cluster_.world.now() + time;
     later(time - kSecond, [this, &process] {
-        if (process.refusal.find("differs from that of a majority") == std::string::npos) {
+        if (process.refusal.text.find("differs from that of a majority") == std::string::npos) {
             cluster_.fail(process.name + " has a wrong row, and nobody has found it");
         }
     });

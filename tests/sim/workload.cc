@@ -41,8 +41,9 @@ uint64_t Actor::epoch() {
         const client::ClientStatus status = me.vfs->status();
         const bool no_room = (cluster_.excuses & kNoRoom) != 0;
         const uint64_t lost = status.sessions_lost + (no_room ? status.writes_lost : 0);
-        if (lost != me.lost) {
-            me.lost = lost;
+        const bool failed = std::exchange(me.lost.writes, status.writes_lost) != status.writes_lost;
+        if (lost != me.lost.counted || (failed && (cluster_.excuses & kWentOn) != 0)) {
+            me.lost.counted = lost;
             ++me.epoch;
             shared_.history.session_over(client_, cluster_.world.now());
             shared_.modes.session_over(client_);

@@ -191,7 +191,7 @@ void Cluster::start_client(Process& process) {
     options.read_ahead_max = uint64_t{1} << 20;
     if (seed_ % 3 != 0) options.link_silence = static_cast<Nanos>(seed_ % 5 + 1) * kSecond / 2;
     options.kernel_time = process.id % 2 == 0 ? client::kKernelTime : 0;
-    process.lost = 0;
+    process.lost = {};
     process.vfs = std::make_unique<client::Vfs>(
         *process.loop, *process.transport, Prng(random_.next()), options);
     process.loop->post([this, &process] {
@@ -208,7 +208,7 @@ void Cluster::ended_itself(Process& process, const Status& why) {
     if ((process.excuses & (kEnds | kRefuses)) != 0 && !why.text().empty()) {
         LFS_LOG(info, "{} ended itself: {}", process.name, why.to_string());
         process.up = false;
-        process.refusal = why.to_string();
+        process.refusal.text = why.to_string();
         world.at(world.now(), [this, raw = &process] {
             if (raw->loop != nullptr && !raw->up && ended_) ended_(*raw);
         });
@@ -220,6 +220,7 @@ void Cluster::ended_itself(Process& process, const Status& why) {
 void Cluster::crash(Process& process, bool power) {
     if (process.loop == nullptr) return;
     ++crashes_;
+    process.crashed_at = world.now();
     network.process_died(process.id, power);
     if (process.disk && (power || process.power_lost)) process.disk->power_cut(random_.next());
     if (process.disk && !power) process.disk->kill_process();

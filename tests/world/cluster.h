@@ -41,6 +41,8 @@ enum Excuse : uint8_t {
     kSilence = 4,  // clients may be silent for longer than a session lives, although no way is cut
     kNoRoom = 8,   // programs may get ENOSPC, and lose what they have not synced
     kRots = 16,    // a block that nobody reads may be bad, and is found when it is read
+    kWentOn =
+        32,  // a chunk may have gone on without what no commit had named: that write-back fails
 };
 
 struct Process {
@@ -58,17 +60,22 @@ struct Process {
     std::unique_ptr<metad::MetadServer> metad;
     std::unique_ptr<chunkd::ChunkdServer> chunkd;
     std::unique_ptr<client::Vfs> vfs;
-    bool up = false;             // servers: start() has succeeded
-    bool power_lost = false;     // its disk has failed in the middle of a change
-    bool gone = false;           // for good: it is not started again
-    uint8_t excuses = 0;         // of Excuse
-    std::string refusal;         // what it said when it ended itself last
-    uint64_t refused_start = 0;  // number of that start
-    bool started = false;        // clients: start() was answered
-    uint64_t epoch = 0;          // clients: raised when unsynced data may be lost
-    uint64_t lost = 0;           // clients: sessions and writes, at the last look
+    bool up = false;          // servers: start() has succeeded
+    bool power_lost = false;  // its disk has failed in the middle of a change
+    bool gone = false;        // for good: it is not started again
+    uint8_t excuses = 0;      // of Excuse
+    struct Refusal {          // when it ended itself last
+        std::string text;
+        uint64_t start = 0;  // its number
+    } refusal;
+    bool started = false;      // clients: start() was answered
+    uint64_t epoch = 0;        // clients: raised when unsynced data may be lost
+    struct Lost {              // clients: at the last look
+        uint64_t counted = 0;  // sessions, and writes for want of room
+        uint64_t writes = 0;
+    } lost;
     uint64_t starts = 0;
-    Nanos started_at = 0;
+    Nanos started_at = 0, crashed_at = 0;
 };
 
 class Cluster {
