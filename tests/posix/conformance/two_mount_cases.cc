@@ -202,6 +202,32 @@ void getcwd_follows() {
     expect_working_directory("");
 }
 
+// The other mount exchanges two directories of different parents. Both paths lead somewhere all the
+// time.
+void exchanged_beside_us() {
+    for (const char* name : {"a", "b", "a/d", "b/d"}) make_dir(there(name));
+    for (const char* name : {"a/d/f", "b/d/f"}) write_file(there(name), "x");
+    for (const char* name : {"a/d", "b/d"}) open_or_fail(name, O_RDONLY);  // the kernel keeps them
+    const pid_t mover = spawn([] {
+        const std::string a = there("a/d"), b = there("b/d");
+        while (!exists(there("end"))) {
+            expect_ok(renameat2(AT_FDCWD, a.c_str(), AT_FDCWD, b.c_str(), RENAME_EXCHANGE),
+                      "exchange there");
+        }
+    });
+    std::vector<pid_t> pids;
+    for (const char* name : {"a/d/f", "b/d/f", "a/d/f", "b/d/f"}) {
+        pids.push_back(spawn([name] {
+            struct stat st {};
+            for (int i = 0; i < 500; ++i)
+                expect_ok(stat(name, &st), "stat below an exchanged directory");
+        }));
+    }
+    join_all(pids);
+    write_file(there("end"), "");
+    join(mover);
+}
+
 // The other mount moves a directory to and fro, while names are made and removed beside it here:
 // whoever looks for it finds it or not, and no other error.
 void moved_beside_us() {
@@ -359,6 +385,7 @@ void add_two_mount_cases(Cases& cases) {
                      {"two_mounts/unlinked_there_open_here", unlinked_there_open_here},
                      {"two_mounts/removed_under_us", removed_under_us},
                      {"two_mounts/getcwd_follows", getcwd_follows},
+                     {"two_mounts/exchanged_beside_us", exchanged_beside_us},
                      {"two_mounts/moved_beside_us", moved_beside_us},
                      {"two_mounts/appends_from_both", appends_from_both},
                      {"two_mounts/appends_after_fcntl", appends_after_fcntl},
