@@ -19,8 +19,7 @@ namespace lumeofs::fusefs {
 namespace {
 
 constexpr int kWalks = 4;  // in a row, while the kernel finds a lock taken
-constexpr int kPaths =
-    5;  // that are asked for and walked, while that lasts or others rename above it
+constexpr int kPaths = 5;  // asked for and walked, while that lasts or the path changes
 constexpr Nanos kPathPause = 5 * kMillisecond;
 constexpr int kFollowingMax = 8;    // each may hold a thread that waits for a lock
 constexpr size_t kNewsMax = 1'000;  // that waits; more is dropped

@@ -32,6 +32,7 @@ public:
     void hear(client::DirectoryNews news);
     // `stale`: the kernel has not got it at its path, as it has none or a lock was taken.
     using Led = std::function<void(bool stale)>;
+    // `paths` counts the tries.
     void lead_to(InodeId directory, const Led& done, int paths = 1);
     void forget_name(InodeId directory, const Task& done);
     void end();
