@@ -27,6 +27,28 @@ Status refused(const MountOptions& options, const char* what) {
                   fmt::format("cannot {} {}: {}", what, options.mount_point, std::strerror(errno)));
 }
 
+struct Mounted {
+    std::string source;
+    unsigned long flags;
+};
+
+// If what is uppermost on the mount point is a LumeoFS.
+std::optional<Mounted> mounted_on(const std::string& mount_point) {
+    std::optional<Mounted> top;
+    FILE* const table = setmntent("/proc/self/mounts", "re");
+    if (table == nullptr) return top;
+    while (const mntent* line = getmntent(table)) {
+        if (line->mnt_dir != mount_point) continue;
+        std::string source = line->mnt_fsname;  // getmntent() decodes all but '#'
+        for (size_t at; (at = source.find("\\043")) != std::string::npos;)
+            source.replace(at, 4, "#");
+        top = Mounted{source, flags_of(line->mnt_opts)};
+        if (std::strcmp(line->mnt_type, kType) != 0) top.reset();
+    }
+    endmntent(table);
+    return top;
+}
+
 }  // namespace
 
 bool can_mount(const MountOptions& options) { return geteuid() == 0 && !options.auto_unmount; }
@@ -63,19 +85,9 @@ bool is_unmounted(int device) {
 }
 
 bool is_mounted(const MountOptions& options) {
-    bool on_top = false;
-    FILE* const table = setmntent("/proc/self/mounts", "re");
-    if (table == nullptr) return false;
-    while (const mntent* line = getmntent(table)) {
-        if (line->mnt_dir != options.mount_point) continue;
-        std::string source = line->mnt_fsname;  // getmntent() decodes all but '#'
-        for (size_t at; (at = source.find("\\043")) != std::string::npos;)
-            source.replace(at, 4, "#");
-        on_top = source == options.source && std::strcmp(line->mnt_type, kType) == 0 &&
-                 (hasmntopt(line, "ro") != nullptr || (options.mount_flags & MS_RDONLY) == 0);
-    }
-    endmntent(table);
-    if (!on_top) return false;
+    const auto top = mounted_on(options.mount_point);
+    if (!top || top->source != options.source) return false;
+    if ((options.mount_flags & ~top->flags & MS_RDONLY) != 0) return false;
     // The mount answers this by itself, also without a cluster.
     return getxattr(options.mount_point.c_str(), kStatsAttribute, nullptr, 0) >= 0 ||
            errno != ENOTCONN;
@@ -87,7 +99,16 @@ void unmount_kernel(const MountOptions& options) {
 }
 
 Status remount_kernel(const MountOptions& options) {
-    const unsigned long flags = MS_REMOUNT | options.mount_flags;
+    const auto top = mounted_on(options.mount_point);
+    if (!top) {
+        return Status(Errc::inval,
+                      fmt::format("cannot remount {}: no LumeoFS is mounted there; see findmnt",
+                                  options.mount_point));
+    }
+    unsigned long flags = MS_REMOUNT | (top->flags & ~options.named_flags) |
+                          (options.mount_flags & options.named_flags);
+    // Without any of the three the kernel would keep the old one.
+    if ((flags & (MS_NOATIME | MS_STRICTATIME)) == 0) flags |= MS_RELATIME;
     if (::mount(nullptr, options.mount_point.c_str(), nullptr, flags, nullptr) == 0) {
         return ok_status();
     }
@@ -102,16 +123,7 @@ MountFlags::MountFlags(const MountOptions& options)
 unsigned long MountFlags::now() {
     pollfd changed = {table_ ? fileno(table_.get()) : -1, POLLPRI, 0};
     if (poll(&changed, 1, 0) != 1) return flags_;
-    std::rewind(table_.get());
-    while (const mntent* line = getmntent(table_.get())) {
-        if (line->mnt_dir != mount_point_ || std::strcmp(line->mnt_type, kType) != 0) continue;
-        const auto flag = [line](const char* name, unsigned long bit) {
-            return hasmntopt(line, name) ? bit : 0;
-        };
-        flags_ =
-            flag("ro", MS_RDONLY) | flag("noatime", MS_NOATIME) | flag("nodiratime", MS_NODIRATIME);
-        if (!hasmntopt(line, "relatime")) flags_ |= MS_STRICTATIME;
-    }
+    if (const auto top = mounted_on(mount_point_)) flags_ = top->flags;
     return flags_;
 }
 

@@ -36,7 +36,7 @@ bool parse_number(const std::string& text, uint64_t low, uint64_t high, uint64_t
 Status wrong(const std::string& what) { return Status(Errc::config, what); }
 
 // The flags of mount(8): what each clears and sets.
-bool apply_flag(const std::string& name, unsigned long* flags) {
+bool apply_flag(const std::string& name, MountOptions* options) {
     constexpr unsigned long kAtime = MS_NOATIME | MS_RELATIME | MS_STRICTATIME;
     struct Row {
         const char* name;
@@ -69,7 +69,8 @@ bool apply_flag(const std::string& name, unsigned long* flags) {
     };
     for (const Row& row : kRows) {
         if (name != row.name) continue;
-        *flags = (*flags & ~row.clear) | row.set;
+        options->mount_flags = (options->mount_flags & ~row.clear) | row.set;
+        options->named_flags |= row.clear | row.set;
         return true;
     }
     return false;
@@ -199,7 +200,7 @@ auto find_row(const Rows& rows, const std::string& name) {
 }
 
 Status apply_option(const std::string& option, MountOptions* options) {
-    if (meaningless(option) || apply_flag(option, &options->mount_flags)) return ok_status();
+    if (meaningless(option) || apply_flag(option, options)) return ok_status();
     if (const Word* word = find_row(kWords, option); word != std::end(kWords)) {
         word->set(*options);
         return ok_status();
@@ -241,6 +242,13 @@ Status parse_source(const std::string& source, client::ClientOptions* options) {
     }
     options->metads = std::move(*metads);
     return ok_status();
+}
+
+unsigned long flags_of(const std::string& line) {
+    MountOptions options;
+    options.mount_flags = MS_STRICTATIME;  // the only one without a word there
+    for (const std::string& option : split_options(line)) apply_flag(option, &options);
+    return options.mount_flags;
 }
 
 std::string mount_options_help() {

@@ -26,11 +26,12 @@ struct MountOptions {
     std::string mount_point;
     client::ClientOptions client;
     unsigned long mount_flags = MS_NODEV | MS_NOSUID;  // of mount(2)
+    unsigned long named_flags = 0;                     // those that an option has set or cleared
     bool allow_other = false;
     bool allow_root = false;
     bool auto_unmount = false;
     bool acl = true;
-    bool remount = false;  // only give the mount that is there these flags
+    bool remount = false;  // only change the named flags of the mount that is there
     bool sloppy = false;
     bool foreground = false;
     bool help = false;
@@ -41,7 +42,8 @@ struct MountOptions {
 
 // Errors: Errc::config with one line for people.
 Result<MountOptions> parse_mount_options(const std::vector<std::string>& args);
-std::string mount_options_help();  // a line for each option of ours
+unsigned long flags_of(const std::string& line);  // the options in /proc/self/mounts
+std::string mount_options_help();                 // a line for each option of ours
 // "h1,h2:9200:/sub" -> addresses with ports and the sub-directory.
 Status parse_source(const std::string& source, client::ClientOptions* options);
 

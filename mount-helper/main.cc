@@ -30,7 +30,8 @@ std::string beside_us(const char* place) {
 
 int main(int argc, char** argv) {
     std::vector<std::string> places;
-    std::string options = "dev,suid";  // mount(8) keeps its defaults to itself
+    // mount(8) keeps its defaults to itself. At a remount it names the other flags that stay.
+    std::string options = "rw,dev,suid,exec,async,atime,diratime,symfollow,nolazytime";
     bool fake = false;
     for (int i = 1; i < argc; ++i) {
         const std::string arg = argv[i];
