@@ -228,6 +228,16 @@ int evict_client(Call& call) { return call.tell("DELETE /sessions/*", record_tex
 
 namespace {
 
+constexpr const char* kLockColumns =
+    "FILE=file STATE=state HOST=host MOUNT=mount PID=pid KIND=kind TYPE=type RANGE=range "
+    "SINCE=since_at SESSION=session";
+
+std::string other_locks(const Json& locks) {
+    if (locks.items().empty()) return "";
+    return "\nThe same programs still hold these. `lumeofs client break FILE` takes each away:\n" +
+           table_text(locks, kLockColumns);
+}
+
 int tell_locks(Call& call, const char* route) {
     ApiRequest request = call.request(route);
     const Json file = call["locked"];
@@ -235,10 +245,8 @@ int tell_locks(Call& call, const char* route) {
     return call.tell(call.ask(request), [](const Json& locks) -> std::string {
         if (locks["count"].number() == 0) return "no locks\n";
         const uint64_t more = locks["count"].number() - locks["items"].items().size();
-        return table_text(locks["items"],
-                          "FILE=file STATE=state HOST=host MOUNT=mount PID=pid KIND=kind TYPE=type "
-                          "RANGE=range SINCE=since_at SESSION=session") +
-               (more == 0 ? "" : format("and {} more\n", more));
+        return table_text(locks["items"], kLockColumns) +
+               (more == 0 ? "" : format("and {} more\n", more)) + other_locks(locks["others"]);
     });
 }
 

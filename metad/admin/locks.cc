@@ -78,6 +78,34 @@ void await_broken(Office& at, InodeId ino, std::vector<Lock> left, Nanos waited,
     }));
 }
 
+// The programs of `lost` may hold locks in other files. One is told for each file and program.
+void with_other_locks(Office& at,
+                      InodeId broken,
+                      const std::vector<Lock>& lost,
+                      const std::function<void(std::vector<Json>)>& then) {
+    std::set<std::pair<SessionId, int32_t>> programs;
+    std::set<SessionId> mounts;
+    for (const Lock& one : lost) {
+        programs.emplace(one.session, one.pid);
+        if (mounts.insert(one.session).second) at.parts.sessions.locks().call(one.session, {});
+    }
+    at.leader.loop.after(kLookAgain, at.leader.guarded([=, &at] {
+        Paths paths(at.leader.state);
+        std::vector<Json> items;
+        for (const auto& [ino, file] : at.parts.sessions.locks().files()) {
+            std::set<std::pair<SessionId, int32_t>> told;
+            for (const Lock& one : file.in_force()) {
+                const std::pair program(one.session, one.pid);
+                if (ino == broken || !programs.contains(program) || !told.insert(program).second)
+                    continue;
+                items.push_back(lock_json(at.leader, one, paths.called(ino), "holds"));
+                if (items.size() == kLocksPerAnswer) return then(items);
+            }
+        }
+        then(items);
+    }));
+}
+
 Result<InodeId> locked_file(Office& at, const ApiRequest& request) {
     LFS_ASSIGN(const InodeId ino, inode_of(at.leader.state, request));
     if (!S_ISDIR(at.leader.state.inode(ino).value_or(wire::AttrT()).mode)) return ino;
@@ -122,13 +150,15 @@ void break_locks(Office& at, const ApiRequest& request, const ApiDone& done) {
                       path = given.empty() ? Paths(at.leader.state).called(ino) : given,
                       host = request.arguments["host"].text();
     with_all_locks(at, ino, [=, &at] {
-        std::vector<Lock> broken;
+        std::vector<Lock> broken, lost;  // the first of each mount; all
         std::vector<Json> items;
         std::set<SessionId> seen;
         for (const Lock& one : holders_of(at, ino)) {
-            if (!seen.insert(one.session).second) continue;
+            const bool first = seen.insert(one.session).second;
             const Json item = lock_json(at.leader, one, path, "broken");
             if (!host.empty() && item["host"].text() != host) continue;
+            lost.push_back(one);
+            if (!first) continue;
             broken.push_back(one);
             items.push_back(item);
         }
@@ -139,8 +169,10 @@ void break_locks(Office& at, const ApiRequest& request, const ApiDone& done) {
                           fmt::format("{} is locked, but not on the host '{}'", path, host),
                           "lumeofs client locks " + (given.empty() ? ino.to_string() : given)));
         }
-        await_broken(at, ino, broken, 0, [=] {
-            done({200, {{"items", items}, {"count", items.size()}}});
+        await_broken(at, ino, broken, 0, [=, &at] {
+            with_other_locks(at, ino, lost, [=](const std::vector<Json>& others) {
+                done({200, {{"items", items}, {"count", items.size()}, {"others", others}}});
+            });
         });
     });
 }
