@@ -157,6 +157,11 @@ bool is_renaming(pid_t pid) {
     return call == SYS_renameat || call == SYS_renameat2;
 }
 
+bool comes_to_stay(pid_t pid) {
+    constexpr long kCalls[] = {SYS_chdir, SYS_chroot, SYS_mount, SYS_move_mount};
+    return std::ranges::count(kCalls, call_of(pid).value_or(-1)) > 0;
+}
+
 bool lacks_fsetid(pid_t pid) {
     std::ifstream status = about(pid, "status");
     for (std::string line; std::getline(status, line);) {

@@ -23,57 +23,63 @@ size_t KnownNodes::key(const Place& place) {
            std::hash<InodeId>()(place.parent) * 0x9e3779b97f4a7c15;
 }
 
+bool KnownNodes::is_at(InodeId ino, const Place& place) const {
+    const auto there = at_.find(key(place));
+    return there != at_.end() && there->second == ino;
+}
+
 void KnownNodes::leave(InodeId ino, const Place& place) {
-    auto there = at_.find(key(place));
-    if (there != at_.end() && there->second == ino) at_.erase(there);
+    if (is_at(ino, place)) left(place);
 }
 
-void KnownNodes::put(InodeId ino, Node& node, const Place& place) {
-    leave(ino, node.place);
-    node.place = place;
+void KnownNodes::put(InodeId ino, const Place& place, bool sure) {
+    Node& node = nodes_.at(ino);
+    if (const InodeId last = (node.doubtful ? *node.doubtful : node.place).parent;
+        last && last != place.parent) {
+        const Nanos now = loop_.now();
+        if (now < std::exchange(node.at_rest_from, now + kRest)) node.restless_until = now + kRest;
+    }
+    if (node.doubtful && node.doubtful != node.place) leave(ino, *node.doubtful);
+    if (sure) leave(ino, std::exchange(node.place, place));
+    node.doubtful = sure ? std::nullopt : std::optional(place);
     at_[key(place)] = ino;
-    node.doubtful.reset();
-    node.last_named = ++answers_;
 }
 
-void KnownNodes::named(const client::Attr& attr, const Place& place, Arrival arrival) {
-    if (!S_ISDIR(attr.mode) || arrival == Arrival::doubtful) left(place);
+void KnownNodes::named(const client::Attr& attr, const Place& place) {
+    const bool sure = !is_elsewhere(attr, place);
+    if (!S_ISDIR(attr.mode)) left(place);
     if (!is_kept(attr)) return;
     Node& node = nodes_[attr.ino];
     ++node.names;
     node.attr = attr;
-    if (!is_place(attr, place)) return;
-    if (arrival == Arrival::sure || node.names == 1) return put(attr.ino, node, place);
-    node.doubtful = place;
+    if (is_place(attr, place)) put(attr.ino, place, sure);
 }
 
-void KnownNodes::arrived(InodeId ino) {
-    const auto it = nodes_.find(ino);
-    if (it != nodes_.end() && it->second.doubtful)
-        put(ino, it->second, Place(*it->second.doubtful));
+bool KnownNodes::arrived(InodeId ino, const Place& place) {
+    if (!had_place(ino)) return true;
+    const Node& node = nodes_.at(ino);
+    if (!is_at(ino, place) || node.doubtful.value_or(node.place) != place) return false;
+    const bool sure = !node.doubtful || loop_.now() >= node.restless_until;
+    put(ino, place, true);
+    if (!sure) put(ino, place, false);
+    return true;
 }
 
-std::optional<Place> KnownNodes::elsewhere(const client::Attr& attr, const Place& place) const {
-    if (!is_place(attr, place) || !had_place(attr.ino)) return std::nullopt;
-    // In the same parent the kernel needs no other lock.
+void KnownNodes::may_be_at(InodeId ino, const Place& place) {
+    if (had_place(ino)) put(ino, place, false);
+}
+
+// One that has lost its name may have been in a rename of this mount just then.
+bool KnownNodes::is_elsewhere(const client::Attr& attr, const Place& place) const {
+    if (!is_place(attr, place) || !had_place(attr.ino)) return false;
     const Node& node = nodes_.at(attr.ino);
-    if (node.place.parent != place.parent)
-        return place_of(attr.ino).value_or(Place{node.place.parent, ""});
-    if (!node.doubtful || node.doubtful->parent == place.parent) return std::nullopt;
-    return at_.contains(key(*node.doubtful)) ? Place{node.doubtful->parent, ""} : node.doubtful;
-}
-
-uint64_t KnownNodes::last_named(InodeId ino) const {
-    const auto it = nodes_.find(ino);
-    return it == nodes_.end() ? 0 : it->second.last_named;
+    return node.doubtful || node.place.parent != place.parent || !is_at(attr.ino, node.place);
 }
 
 std::optional<Place> KnownNodes::place_of(InodeId ino) const {
     const auto it = nodes_.find(ino);
-    if (it == nodes_.end()) return std::nullopt;
-    const auto there = at_.find(key(it->second.place));
-    const bool still = there != at_.end() && there->second == ino;
-    return still ? std::optional(it->second.place) : std::nullopt;
+    if (it == nodes_.end() || !is_at(ino, it->second.place)) return std::nullopt;
+    return it->second.place;
 }
 
 bool KnownNodes::had_place(InodeId ino) const {
@@ -83,20 +89,26 @@ bool KnownNodes::had_place(InodeId ino) const {
 
 void KnownNodes::renamed(const Place& from, const Place& to, bool exchange) {
     const auto moved = at_.extract(key(from)), other = at_.extract(key(to));
-    if (moved) put(moved.mapped(), nodes_.at(moved.mapped()), to);
-    if (other && exchange) put(other.mapped(), nodes_.at(other.mapped()), from);
+    const auto move = [this](InodeId ino, const Place& place) {
+        put(ino, place, !nodes_.at(ino).doubtful);
+    };
+    if (moved) move(moved.mapped(), to);
+    if (other && exchange) move(other.mapped(), from);
 }
 
 void KnownNodes::has_no_name(InodeId ino) {
     const auto it = nodes_.find(ino);
-    if (it != nodes_.end()) leave(ino, std::exchange(it->second.place, {}));
+    if (it == nodes_.end()) return;
+    leave(ino, std::exchange(it->second.place, {}));
+    if (const auto doubtful = std::exchange(it->second.doubtful, {})) leave(ino, *doubtful);
 }
 
 void KnownNodes::forget(InodeId ino, uint64_t count) {
+    if (is_stand_in(ino)) return void(stand_ins_.erase(ino));
     auto it = nodes_.find(ino);
     if (it == nodes_.end()) return;
     if (it->second.names <= count) {
-        leave(ino, it->second.place);
+        has_no_name(ino);
         nodes_.erase(it);
     } else {
         it->second.names -= count;
@@ -115,13 +127,29 @@ std::vector<uint64_t> KnownNodes::directories(size_t most) const {
     return found;
 }
 
-std::optional<client::Attr> KnownNodes::removed(InodeId ino) const {
+std::optional<client::Attr> KnownNodes::last_seen(InodeId ino) const {
     auto it = nodes_.find(ino);
     if (it == nodes_.end()) return std::nullopt;
     client::Attr attr = it->second.attr;
-    attr.nlink = 0;
-    attr.attr_time = 0;
+    attr.attr_time = attr.name_time = 0;
     return attr;
+}
+
+std::optional<client::Attr> KnownNodes::removed(InodeId ino) const {
+    std::optional<client::Attr> attr = last_seen(ino);
+    if (attr) attr->nlink = 0;
+    return attr;
+}
+
+InodeId KnownNodes::add_stand_in(InodeId directory, const Place& place) {
+    left(place);
+    return stand_ins_.emplace(InodeId{next_stand_in_++}, directory).first->first;
+}
+
+// A handle may name one that is forgotten. No inode is found by that number.
+InodeId KnownNodes::stood_for(InodeId stand_in) const {
+    const auto it = stand_ins_.find(stand_in);
+    return it == stand_ins_.end() ? stand_in : it->second;
 }
 
 }  // namespace lumeofs::fusefs

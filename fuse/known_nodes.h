@@ -6,7 +6,10 @@
 // tells us that a FIFO is open. The cluster knows nothing of such an inode, but fstat(2) has to
 // answer, and the kernel asks for attributes before whatever is to fail with ENOENT. So it is
 // answered from here, without links, as on a local file system. Counted as the kernel counts: one
-// for each answer that named the node, less what it forgets. single-thread: the loop.
+// for each answer that named the node, less what it forgets.
+//
+// A *stand-in* is a second node of a directory, for one call that cannot get the first one
+// (second_tries.h). Its number is used once, and is no inode's. single-thread: the loop.
 #pragma once
 
 #include <optional>
@@ -15,29 +18,32 @@
 #include <vector>
 
 #include "client/types.h"
+#include "common/env/loop.h"
 
 namespace lumeofs::fusefs {
 
 struct Place {
-    InodeId parent;
+    InodeId parent;  // or a stand-in
     std::string name;
     bool operator==(const Place&) const = default;
 };
 
-// Of a directory at a new place. The kernel does not say whether it has moved it (taken_locks.h).
-enum class Arrival { sure, doubtful };
-
 class KnownNodes {
 public:
-    // An answer named the inode, and the kernel got it.
-    void named(const client::Attr& attr, const Place& place, Arrival arrival = Arrival::sure);
-    // The last doubtful one has come about.
-    void arrived(InodeId ino);
-    // In which other parent the kernel may still have a directory that it is about to hear of at
-    // `place`. Without a name if it has lost that: a program may be on its way through it still.
-    std::optional<Place> elsewhere(const client::Attr& attr, const Place& place) const;
-    // Rises when a directory is surely named. 0: the kernel has no node.
-    uint64_t last_named(InodeId ino) const;
+    // A directory that changes its parent twice in this time is *restless* for as long again.
+    static constexpr Nanos kRest = 250 * kMillisecond;
+
+    explicit KnownNodes(const Loop& loop) : loop_(loop) {}
+
+    // An answer named the inode, and the kernel got it. If it was elsewhere, the kernel may have
+    // failed to move it, and does not say so.
+    void named(const client::Attr& attr, const Place& place);
+    // It has not failed. False if something else was said of the two since. Then doubt remains, and
+    // while the directory is restless: threads obey their answers in any order.
+    bool arrived(InodeId ino, const Place& place);
+    void may_be_at(InodeId ino, const Place& place);
+    // May the kernel have this directory in another parent?
+    bool is_elsewhere(const client::Attr& attr, const Place& place) const;
     // Of a directory: the name that the kernel has for it now.
     std::optional<Place> place_of(InodeId ino) const;
     bool had_place(InodeId ino) const;
@@ -49,26 +55,40 @@ public:
     void forget(InodeId ino, uint64_t count);
     // An answer about attributes.
     void seen(const client::Attr& attr);
-    // Of one that is gone, if the kernel has it.
+    std::optional<client::Attr> last_seen(InodeId ino) const;  // if the kernel has it
+    // The same of one that is gone.
     std::optional<client::Attr> removed(InodeId ino) const;
     std::vector<uint64_t> directories(size_t most) const;  // that have a place
-    size_t size() const { return nodes_.size(); }
+    size_t size() const { return nodes_.size() + stand_ins_.size(); }
+
+    // To be named at `place`. It is there until forget().
+    InodeId add_stand_in(InodeId directory, const Place& place);
+    static bool is_stand_in(InodeId node) { return node.value >= kFirstStandIn; }
+    InodeId inode_of(InodeId node) const { return is_stand_in(node) ? stood_for(node) : node; }
 
 private:
+    // No counter of inodes gets to half of its range.
+    static constexpr uint64_t kFirstStandIn = ~uint64_t{0} << (kCounterBits - 1);
+
     struct Node {
         uint64_t names = 0;
-        uint64_t last_named = 0;
         client::Attr attr;
         Place place;
-        std::optional<Place> doubtful;
+        std::optional<Place> doubtful;  // named last; the kernel may still have an earlier one
+        Nanos at_rest_from = 0;
+        Nanos restless_until = 0;
     };
     static size_t key(const Place& place);
-    void put(InodeId ino, Node& node, const Place& place);
+    bool is_at(InodeId ino, const Place& place) const;
+    void put(InodeId ino, const Place& place, bool sure);
     void leave(InodeId ino, const Place& place);
+    InodeId stood_for(InodeId stand_in) const;
 
-    uint64_t answers_ = 0;
+    const Loop& loop_;
     std::unordered_map<InodeId, Node> nodes_;
     std::unordered_map<size_t, InodeId> at_;  // by key(): what was said last to be there
+    std::unordered_map<InodeId, InodeId> stand_ins_;
+    uint64_t next_stand_in_ = kFirstStandIn;
 };
 
 }  // namespace lumeofs::fusefs

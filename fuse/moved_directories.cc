@@ -1,16 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fuse/moved_directories.h"
 
-#include <fcntl.h>
-#include <linux/openat2.h>
-#include <sys/mount.h>
-#include <sys/stat.h>
-#include <sys/syscall.h>
-#include <sys/sysmacros.h>
-#include <unistd.h>
-
 #include <cerrno>
-#include <thread>
 #include <utility>
 
 #include "fuse/session.h"
@@ -18,52 +9,10 @@
 namespace lumeofs::fusefs {
 namespace {
 
-constexpr int kWalks = 4;  // in a row, while the kernel finds a lock taken
 constexpr int kPaths = 5;  // asked for and walked, while that lasts or the path changes
 constexpr Nanos kPathPause = 5 * kMillisecond;
 constexpr int kFollowingMax = 8;    // each may hold a thread that waits for a lock
 constexpr size_t kNewsMax = 1'000;  // that waits; more is dropped
-
-int open_path(int from, const std::string& path, uint64_t resolve) {
-    open_how how = {O_PATH | O_CLOEXEC, 0, resolve | RESOLVE_NO_SYMLINKS};
-    return static_cast<int>(syscall(SYS_openat2, from, path.c_str(), &how, sizeof how));
-}
-
-// Root walks in a copy of the mount, so that umount(8) does not find it busy.
-int open_root(const std::string& mount_point) {
-    const int root = open_path(AT_FDCWD, mount_point, 0);
-    if (root < 0) return root;
-    const int copy = open_tree(root, "", AT_EMPTY_PATH | OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
-    if (copy >= 0) close(root);
-    return copy >= 0 ? copy : root;
-}
-
-// Users make these paths, and we may be root: the walk follows no link, and stays in our mount.
-// 0, or an errno.
-int walk(const std::string& mount_point, dev_t device, const std::string& path) {
-    const int root = open_root(mount_point);
-    if (root < 0) return ENODEV;
-    struct statx its = {};
-    const bool ours = statx(root, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &its) == 0 &&
-                      makedev(its.stx_dev_major, its.stx_dev_minor) == device;
-    int error = ours ? ESTALE : ENODEV;
-    for (int walks = 0; error == ESTALE && walks < kWalks; ++walks) {
-        const int end = open_path(root, "." + path, RESOLVE_BENEATH | RESOLVE_NO_XDEV);
-        error = end < 0 ? errno : 0;
-        if (end >= 0) close(end);
-    }
-    close(root);
-    return error;
-}
-
-// The kernel ends a mount when /dev/fuse is closed. After kill -9 a thread that waits for the mount
-// would keep it open for ever, if the Guard was killed too.
-void without_descriptors(const Task& work) {
-    std::thread([&work] {
-        close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_UNSHARE);
-        work();
-    }).join();
-}
 
 }  // namespace
 
@@ -80,6 +29,7 @@ MovedDirectories::MovedDirectories(RealLoop& loop,
 void MovedDirectories::end() {
     ended_ = true;
     loop_.forget_tasks();
+    held_.clear();
 }
 
 void MovedDirectories::hear(client::DirectoryNews news) {
@@ -129,22 +79,58 @@ void MovedDirectories::walk_to(InodeId directory,
                                const std::string& path,
                                const Led& done,
                                int paths) {
-    const auto error = std::make_shared<int>();
-    const auto work = [=, this] {
-        without_descriptors([&] { *error = walk(mount_point_, device_, path); });
+    Walking& walking = walks_[++last_walk_];
+    const auto work = [=, this, &walking] {
+        walking.error = walking.walk.run(mount_point_, device_, path);
     };
-    const auto walked = [=, this, number = ++last_walk_] {
+    const auto walked = [=, this, &walking, number = last_walk_] {
         if (ended_) return;
+        const int error = walking.error;
+        const Walk::Step last = walking.walk.last_step();
         walks_.erase(number);
-        if ((*error == ESTALE || *error == ENOENT) && paths < kPaths)
+        // EXDEV: something is mounted on the way.
+        const bool through = error == 0 || error == EXDEV;
+        const bool late = through && !session_.known_nodes().arrived(last.directory, last.place);
+        const bool another = error == 0 && last.directory && last.directory != directory;
+        if ((error == ESTALE || error == ENOENT || late || another) && paths < kPaths)
             return void(
                 loop_.after(kPathPause, [=, this] { lead_to(directory, done, paths + 1); }));
-        if (*error == ESTALE) return forget_name(directory, [done] { done(true); });
-        // EXDEV: something is mounted on it.
-        if (*error == 0 || *error == EXDEV) session_.known_nodes().arrived(directory);
+        if (error == ESTALE) return forget_name(directory, [done] { done(true); });
         done(false);
     };
-    walks_[last_walk_] = threads_.start(work, walked);
+    walking.job = threads_.start(work, walked);
+}
+
+void MovedDirectories::lead_soon(InodeId directory, Task then) {
+    if (ended_) return;
+    const bool under_way = awaited_.contains(directory);
+    awaited_[directory].push_back(std::move(then));
+    if (!under_way) lead_next(directory);
+}
+
+void MovedDirectories::lead_next(InodeId directory) {
+    const std::vector<Task> waiting = std::exchange(awaited_[directory], {});
+    if (waiting.empty()) return void(awaited_.erase(directory));
+    lead_to(directory, [=, this](bool) {
+        for (const Task& then : waiting) then();
+        lead_next(directory);
+    });
+}
+
+void MovedDirectories::wait_for(InodeId directory, Task then) {
+    held_[++last_held_] = std::move(then);
+    const Task go_on = [this, number = last_held_] {
+        if (const auto held = held_.extract(number)) held.mapped()();
+    };
+    loop_.after(kPatience, go_on);
+    lead_soon(directory, go_on);
+}
+
+Walk* MovedDirectories::walk_by(pid_t thread) {
+    for (auto& [number, walking] : walks_) {
+        if (walking.walk.is_made_by(thread)) return &walking.walk;
+    }
+    return nullptr;
 }
 
 // By the time that the kernel obeys, the name may mean a new directory, whose place is given up
@@ -152,17 +138,12 @@ void MovedDirectories::walk_to(InodeId directory,
 void MovedDirectories::forget_name(InodeId directory, const Task& done) {
     const auto place = session_.known_nodes().place_of(directory);
     if (!place) return loop_.post(done);
-    const auto forgotten = [=, this, held = session_.taken_locks().by_notification(place->parent)] {
+    const auto forgotten = [=, this] {
         if (ended_) return;
         session_.known_nodes().left(*place);
         forget_name(directory, done);
     };
-    session_.notifier()->forget(
-        session_.number(place->parent),
-        place->name,
-        [] { return true; },
-        forgotten,
-        Notifier::kForEver);
+    session_.notifier()->forget(session_.number(place->parent), place->name, forgotten);
 }
 
 }  // namespace lumeofs::fusefs

@@ -3,8 +3,8 @@
 //
 // The kernel has names of directories under no lease. getcwd(2) is answered from them, and mounts
 // hang on them. It moves a directory, with all that, when it finds it under another name. So a
-// thread of ours walks along the new path. The kernel is told to forget the name of a directory
-// that is gone, or that it would not move.
+// thread of ours walks along the new path (walk.h). The kernel is told to forget the name of a
+// directory that is gone, or that it would not move.
 //
 // The leader tells of such a directory before the other mount gets its answer [64].
 // WorkingDirectories finds those of which no news has come.
@@ -15,10 +15,12 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "common/env/own_loop.h"
 #include "common/env/side_threads.h"
 #include "fuse/known_nodes.h"
+#include "fuse/walk.h"
 
 namespace lumeofs::fusefs {
 
@@ -35,11 +37,25 @@ public:
     // `paths` counts the tries.
     void lead_to(InodeId directory, const Led& done, int paths = 1);
     void forget_name(InodeId directory, const Task& done);
+    // For programs' calls. Many may meet one directory, and share the next walk to it.
+    void lead_soon(
+        InodeId directory, Task then = [] {});
+    // The call may hold a lock that the walk needs, so `then` comes after kPatience at the latest.
+    static constexpr Nanos kPatience = 50 * kMillisecond;
+    void wait_for(InodeId directory, Task then);
+    Walk* walk_by(pid_t thread);  // null for a program's
     void end();
 
 private:
+    struct Walking {
+        Walk walk;
+        int error = 0;
+        std::unique_ptr<SideJob> job;
+    };
+
     void next_news();
     void follow(client::DirectoryNews news);
+    void lead_next(InodeId directory);
     void walk_to(InodeId directory, const std::string& path, const Led& done, int paths);
 
     OwnLoop loop_;
@@ -48,10 +64,13 @@ private:
     const std::string mount_point_;
     bool ended_ = false;
     std::deque<client::DirectoryNews> news_;
-    int following_ = 0;  // of the news, at once
+    int following_ = 0;                             // of the news, at once
+    std::map<InodeId, std::vector<Task>> awaited_;  // the next walk; one is under way
+    uint64_t last_held_ = 0;
+    std::map<uint64_t, Task> held_;
     SideThreads threads_;
     uint64_t last_walk_ = 0;
-    std::map<uint64_t, std::unique_ptr<SideJob>> walks_;
+    std::map<uint64_t, Walking> walks_;
 };
 
 }  // namespace lumeofs::fusefs

@@ -19,29 +19,12 @@ Notifier::~Notifier() {
     for (std::thread& thread : threads_) thread.join();
 }
 
-void Notifier::Waiting::look(Loop& loop, uint64_t number, int looks) {
-    auto it = calls.find(number);
-    if (it == calls.end()) return;
-    if (looks == 0 || it->second.forgotten()) return finish(number);
-    loop.after(kLook, [self = shared_from_this(), &loop, number, looks] {
-        self->look(loop, number, looks - 1);
-    });
-}
-
 void Notifier::Waiting::finish(uint64_t number) {
-    auto it = calls.find(number);
-    if (it == calls.end()) return;
-    const Call call = std::move(it->second);
-    calls.erase(it);
-    call.done();
+    if (const auto call = calls.extract(number)) call.mapped()();
 }
 
-void Notifier::forget(fuse_ino_t parent,
-                      std::string name,
-                      std::function<bool()> forgotten,
-                      std::function<void()> done,
-                      Nanos patience) {
-    order({parent, std::move(name), {}, patience}, {std::move(forgotten), std::move(done)});
+void Notifier::forget(fuse_ino_t parent, std::string name, std::function<void()> done) {
+    order({parent, std::move(name), {}, kForEver}, std::move(done));
 }
 
 void Notifier::forget_pages(fuse_ino_t ino,
@@ -69,22 +52,22 @@ void Notifier::next_turn(fuse_ino_t ino) {
         } while (!turns.empty() && !turns.front().order);
         turns.empty() ? void(turns_.erase(ino)) : next_turn(ino);
     };
-    order(*turns_.at(ino).front().order, {[] { return true; }, end});
+    order(*turns_.at(ino).front().order, end);
 }
 
 void Notifier::sweep(fuse_ino_t ino,
                      std::vector<client::DataRange> ranges,
                      std::function<void()> done) {
-    order({ino, "", std::move(ranges), kForEver}, {[] { return true; }, std::move(done)});
+    order({ino, "", std::move(ranges), kForEver}, std::move(done));
 }
 
-void Notifier::order(Order order, Call call) {
-    if (waiting_->ended) return call.done();
+void Notifier::order(Order order, std::function<void()> done) {
+    if (waiting_->ended) return done();
     order.number = ++waiting_->last;
     if (order.patience != kForEver)
         loop_.after(order.patience,
                     [waiting = waiting_, number = order.number] { waiting->finish(number); });
-    waiting_->calls[order.number] = std::move(call);
+    waiting_->calls[order.number] = std::move(done);
     {
         std::lock_guard lock(mutex_);
         orders_.push_back(std::move(order));
@@ -121,9 +104,7 @@ void Notifier::run() {
             rc = fuse_lowlevel_notify_inval_entry(
                 session_, order.ino, order.name.c_str(), order.name.size());
         LFS_LOG(debug, "the kernel was told to forget {}/{}: {}", order.ino, order.name, rc);
-        loop_.post([&loop = loop_, waiting = waiting_, number = order.number] {
-            waiting->look(loop, number, kLooks);
-        });
+        loop_.post([waiting = waiting_, number = order.number] { waiting->finish(number); });
         lock.lock();
     }
 }

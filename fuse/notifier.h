@@ -8,10 +8,8 @@
 // is; the kernel learns the new size with the answer to the write, and would show them. So the page
 // goes first. (Who opens the file while it is written to does not read through pages at all.)
 //
-// Names: another client has moved or removed a directory of which the kernel here still has the old
-// name (moved_directories.h, ops/names.cc). The node goes with the name, once nobody is on the way
-// through it or stands in it. Nobody counts on the kernel's obedience: after kPatience things go on
-// without. Two look-ups may each hold the lock that the other's order waits for.
+// Names: another client has removed a directory, or moved it to where the kernel cannot be led
+// (moved_directories.h). The node goes with the name, once nobody stands in it.
 // single-thread: the loop, but for the threads inside, and the destructor.
 #pragma once
 
@@ -32,10 +30,8 @@ namespace lumeofs::fusefs {
 
 class Notifier {
 public:
-    static constexpr Nanos kPatience = 1 * kSecond;
+    static constexpr Nanos kPatience = 1 * kSecond;  // then things go on without the kernel
     static constexpr Nanos kForEver = 0;
-    static constexpr Nanos kLook = 2 * kMillisecond;  // whether the node has gone
-    static constexpr int kLooks = 50;
     static constexpr size_t kThreadsMax = 64;
 
     Notifier(RealLoop& loop, fuse_session* session);
@@ -44,12 +40,7 @@ public:
     Notifier(const Notifier&) = delete;
     Notifier& operator=(const Notifier&) = delete;
 
-    // Without a name it only waits until `forgotten`.
-    void forget(fuse_ino_t parent,
-                std::string name,
-                std::function<bool()> forgotten,
-                std::function<void()> done,
-                Nanos patience = kPatience);
+    void forget(fuse_ino_t parent, std::string name, std::function<void()> done);
     void forget_pages(fuse_ino_t ino,
                       std::vector<client::DataRange> ranges,
                       std::function<void()> done);
@@ -62,15 +53,10 @@ public:
     void end();
 
 private:
-    struct Call {
-        std::function<bool()> forgotten;
-        std::function<void()> done;
-    };
-    struct Waiting : std::enable_shared_from_this<Waiting> {  // the loop's
-        std::map<uint64_t, Call> calls;
+    struct Waiting {  // the loop's
+        std::map<uint64_t, std::function<void()>> calls;
         uint64_t last = 0;
         bool ended = false;
-        void look(Loop& loop, uint64_t number, int looks);
         void finish(uint64_t number);
     };
     struct Order {
@@ -81,7 +67,7 @@ private:
         uint64_t size = 0;  // to raise
         uint64_t number = 0;
     };
-    void order(Order order, Call call);
+    void order(Order order, std::function<void()> done);
     struct Turn {
         std::optional<Order> order;
         std::function<void()> done;

@@ -34,7 +34,6 @@ Request::~Request() {
 fuse_req_t Request::take() {
     LFS_ASSERT(req_ != nullptr);
     session_.answering(req_);
-    locks_.clear();
     return std::exchange(req_, nullptr);
 }
 
@@ -47,10 +46,17 @@ void Request::error(const Status& status) {
 
 void Request::none() { fuse_reply_none(take()); }
 
-void Request::entry(const client::Attr& attr, const Place& place, Arrival arrival) {
+void Request::entry(const client::Attr& attr, const Place& place) {
     fuse_entry_param param = to_entry(attr);
     param.ino = session_.number(attr.ino);
-    if (fuse_reply_entry(take(), &param) == 0) session_.known_nodes().named(attr, place, arrival);
+    if (fuse_reply_entry(take(), &param) == 0) session_.known_nodes().named(attr, place);
+}
+
+void Request::stand_in(const client::Attr& attr, const Place& place) {
+    KnownNodes& known = session_.known_nodes();
+    fuse_entry_param param = to_entry(attr);
+    param.ino = known.add_stand_in(attr.ino, place).value;
+    if (fuse_reply_entry(take(), &param) != 0) known.forget(InodeId{param.ino}, 1);
 }
 
 void Request::attr(const client::Attr& attr) {

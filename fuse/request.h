@@ -12,7 +12,6 @@
 #include "fuse/convert.h"
 #include "fuse/errno_map.h"
 #include "fuse/known_nodes.h"
-#include "fuse/taken_locks.h"
 
 namespace lumeofs::fusefs {
 
@@ -29,12 +28,11 @@ public:
     const client::Caller& caller() const { return caller_; }
     fuse_req_t raw() const { return req_; }
 
-    void holds(TakenLocks::Held lock) { locks_.push_back(std::move(lock)); }  // until the answer
-
     void error(const Status& status);
     void ok() { error(Status()); }
     void none();
-    void entry(const client::Attr& attr, const Place& place, Arrival arrival = Arrival::sure);
+    void entry(const client::Attr& attr, const Place& place);
+    void stand_in(const client::Attr& attr, const Place& place);  // known_nodes.h
     void attr(const client::Attr& attr);
     void opened(const client::Opened& opened, fuse_file_info info);
     void created(const client::Opened& opened, fuse_file_info info);
@@ -57,7 +55,6 @@ private:
     const char* name_;
     client::Caller caller_;
     const bool statx_;
-    std::vector<TakenLocks::Held> locks_;
 };
 
 using RequestPtr = std::shared_ptr<Request>;

@@ -232,6 +232,11 @@ void Session::let_unmount() {
     }
 }
 
+void Session::forget_attributes(InodeId node) {
+    constexpr off_t kNoPages = -1;
+    fuse_lowlevel_notify_inval_inode(session_, number(node), kNoPages, 0);
+}
+
 Buffer Session::take_write_data(const fuse_bufvec& data) {
     const auto* bytes = static_cast<const uint8_t*>(data.buf[0].mem);
     const size_t size = data.buf[0].size;

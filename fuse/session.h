@@ -31,6 +31,7 @@
 #include "fuse/moved_directories.h"
 #include "fuse/notifier.h"
 #include "fuse/request.h"
+#include "fuse/second_tries.h"
 #include "fuse/working_directories.h"
 
 namespace lumeofs::fusefs {
@@ -51,15 +52,16 @@ public:
     bool stopping() const { return stopping_; }
 
     client::Vfs& vfs() { return vfs_; }
-    TakenLocks& taken_locks() { return taken_locks_; }
     KnownNodes& known_nodes() { return known_nodes_; }
+    SecondTries& second_tries() { return second_tries_; }
     // Both null on a mount that cannot tell its kernel anything.
     Notifier* notifier() { return telling_ ? &telling_->notifier : nullptr; }
     MovedDirectories* moved_directories() { return telling_ ? &telling_->moved : nullptr; }
-    // Kernel number <-> inode: the root of the mount is number 1 there.
-    InodeId inode(fuse_ino_t number) const {
+    // Kernel number <-> inode: the root of the mount is number 1 there. A node may be a stand-in.
+    InodeId node(fuse_ino_t number) const {
         return number == kFuseRoot ? vfs_.root() : InodeId{number};
     }
+    InodeId inode(fuse_ino_t number) const { return known_nodes_.inode_of(node(number)); }
     fuse_ino_t number(InodeId ino) const { return ino == vfs_.root() ? kFuseRoot : ino.value; }
 
     // Runs `body` with a Request for `req`. On the loop, as all handlers.
@@ -82,15 +84,8 @@ public:
         });
     }
 
-    // The same for a change, during which the kernel has locked the nodes.
-    template <typename F>
-    void run_change(fuse_req_t req, const char* name, Nodes nodes, F body) {
-        run_at(req, name, nodes, [this, nodes, body = std::move(body)](RequestPtr request) {
-            request->holds(taken_locks_.by_call(inode(nodes[0])));
-            if (nodes[1] != 0) request->holds(taken_locks_.by_call(inode(nodes[1])));
-            body(std::move(request));
-        });
-    }
+    // The kernel is to ask again. It waits for no lock of a directory for this.
+    void forget_attributes(InodeId node);
 
     // Shared mappings need pages, or a kernel that gives them to files with direct_io too.
     bool maps_direct() const { return init_flags_.maps_direct(); }
@@ -131,8 +126,8 @@ private:
     bool mounted_ = false;
     bool init_answered_ = false;
     InitFlags init_flags_;
-    KnownNodes known_nodes_;
-    TakenLocks taken_locks_{loop_};
+    KnownNodes known_nodes_{loop_};
+    SecondTries second_tries_{loop_, known_nodes_};
     std::unique_ptr<Guard> guard_;
     std::unique_ptr<Telling> telling_;
     std::atomic<bool> stopping_{false};

@@ -86,7 +86,7 @@ void WorkingDirectories::check_name(InodeId at) {
     if (!known.had_place(at) || !checked_.insert(at).second) return next_directory();
     climbed_.push_back(at);
     const auto place = known.place_of(at);
-    if (!place) return find(at);
+    if (!place || KnownNodes::is_stand_in(place->parent)) return find(at);
     pause_for_names_ += kPausePerLook;
     const auto compare = [=, this](const Result<client::Attr>& attr) {
         if (attr.is_ok() ? attr->ino != at : is_gone(attr.code())) return find(at);

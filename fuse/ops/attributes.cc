@@ -32,8 +32,16 @@ void get_attributes(fuse_req_t req, fuse_ino_t ino, fuse_file_info* info) {
     Session& s = session_of(req);
     const client::HandleId handle = info ? info->fh : 0;
     s.run_at(req, "getattr", {ino}, [=, &s](RequestPtr r) {
-        const auto& caller = r->caller();
-        s.vfs().getattr(caller, s.inode(ino), handle, done_with_attr(r, s.inode(ino), true));
+        const auto ask = [=, &s] {
+            s.vfs().getattr(
+                r->caller(), s.inode(ino), handle, done_with_attr(r, s.inode(ino), true));
+        };
+        const InodeId missed = s.second_tries().missed(r->caller().pid, s.node(ino));
+        MovedDirectories* moved = s.moved_directories();
+        if (!missed || !moved || moved->walk_by(r->caller().pid)) return ask();
+        if (!is_renaming(r->caller().pid)) return moved->wait_for(missed, ask);
+        moved->lead_soon(missed);
+        ask();
     });
 }
 
@@ -58,7 +66,7 @@ void set_attributes(
     const fuse_ctx& who = *fuse_req_ctx(req);
     attrs.kill_suid =
         s.raw().clear_suid || (to_set == 0 && (who.uid != 0 || !changes_data(who.pid)));
-    s.run_change(req, "setattr", {ino}, [=, &s](RequestPtr r) {
+    s.run_at(req, "setattr", {ino}, [=, &s](RequestPtr r) {
         const bool clears = attrs.size || attrs.uid || attrs.gid || attrs.kill_suid;
         const auto caller = clears ? with_groups(*r) : r->caller();
         s.vfs().setattr(
@@ -139,7 +147,7 @@ void set_xattr(
     fuse_req_t req, fuse_ino_t ino, const char* name, const char* value, size_t size, int flags) {
     Session& s = session_of(req);
     const auto* bytes = reinterpret_cast<const uint8_t*>(value);
-    s.run_change(
+    s.run_at(
         req,
         "setxattr",
         {ino},
@@ -196,7 +204,7 @@ void list_xattr(fuse_req_t req, fuse_ino_t ino, size_t size) {
 
 void remove_xattr(fuse_req_t req, fuse_ino_t ino, const char* name) {
     Session& s = session_of(req);
-    s.run_change(req, "removexattr", {ino}, [=, &s, name = std::string(name)](RequestPtr r) {
+    s.run_at(req, "removexattr", {ino}, [=, &s, name = std::string(name)](RequestPtr r) {
         const auto& caller = r->caller();
         if (is_refused_acl(s, name)) return r->error(Status(Errc::opnotsupp));
         s.vfs().removexattr(caller, s.inode(ino), name, done_status(r));

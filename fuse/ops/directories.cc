@@ -30,7 +30,7 @@ Bytes packed(fuse_req_t req, InodeId dir, const client::DirPage& page, size_t si
         const auto next = static_cast<off_t>(entry.cookie);
         fuse_entry_param param = {};  // ino 0: the kernel learns no attributes from this entry
         if (plus) {
-            if (entry.attr && !known.elsewhere(*entry.attr, {dir, entry.name})) {
+            if (entry.attr && !known.is_elsewhere(*entry.attr, {dir, entry.name})) {
                 param = to_entry(*entry.attr);
             } else {
                 param.attr.st_ino = entry.ino.value;
@@ -61,7 +61,7 @@ void read_directory(
             handle,
             static_cast<uint64_t>(offset),
             static_cast<uint32_t>(size),
-            done_with<client::DirPage>(r, [size, dir = s.inode(ino)](Request& q, auto& page) {
+            done_with<client::DirPage>(r, [size, dir = s.node(ino)](Request& q, auto& page) {
                 q.bytes(packed(q.raw(), dir, page, size, false));
             }));
     });
@@ -77,7 +77,7 @@ void read_directory_plus(
             handle,
             static_cast<uint64_t>(offset),
             static_cast<uint32_t>(size),
-            done_with<client::DirPage>(r, [size, dir = s.inode(ino)](Request& q, auto& page) {
+            done_with<client::DirPage>(r, [size, dir = s.node(ino)](Request& q, auto& page) {
                 q.bytes(packed(q.raw(), dir, page, size, true));
             }));
     });

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Handlers: names: look-up, making, linking, renaming and removing them.
-#include <unistd.h>
+#include <sys/stat.h>
 
 #include "fuse/callers.h"
 #include "fuse/ops/ops.h"
@@ -8,100 +8,91 @@
 namespace lumeofs::fusefs {
 namespace {
 
-constexpr int kLookUpsMax = 20;  // for one request
-constexpr Nanos kRenamePatience = 10 * kMillisecond;
-
 client::Done<client::Attr> done_with_entry(const RequestPtr& request, Place place) {
     return [request, place = std::move(place)](const Result<client::Attr>& attr) {
         attr.is_ok() ? request->entry(*attr, place) : request->error(attr.status());
     };
 }
 
-void look_up(const RequestPtr& request, const Place& place, int times);
-
-// The kernel still has the directory in another parent, and moves it unless a lock is taken
-// (taken_locks.h). If one may be, it is to forget the old name first. Another answer may name the
-// directory meanwhile. It may have moved on then, so we ask again.
-void answer_moved(
-    const RequestPtr& request, client::Attr attr, const Place& old, const Place& place, int times) {
-    Session& s = request->session();
-    const pid_t pid = request->caller().pid;
-    // Our own walk tries again by itself.
-    if (belongs_to(pid, getpid())) return request->entry(attr, place, Arrival::doubtful);
-    // A rename holds the locks itself. It lets go when it fails, and the kernel begins it once
-    // more.
-    const bool renames = is_renaming(pid);
-    if (!renames && !s.taken_locks().hinder_move(old.parent)) return request->entry(attr, place);
-    attr.attr_time = attr.name_time = 0;  // it will be later than what was lent
-    KnownNodes& known = s.known_nodes();
-    const uint64_t before = known.last_named(attr.ino);
-    const auto changed = [=, &known] { return known.last_named(attr.ino) != before; };
-    const auto held = old.name.empty() ? nullptr : s.taken_locks().by_notification(old.parent);
-    const auto answer = [=, &known, held = held] {
-        const bool moved_on =
-            changed() && known.had_place(attr.ino) && known.place_of(attr.ino) != place;
-        if (moved_on && times < kLookUpsMax) return look_up(request, place, times + 1);
-        // If the node has stayed all that time it is in use, and no later look-up should wait
-        // again.
-        request->entry(attr, place, renames ? Arrival::doubtful : Arrival::sure);
-    };
-    s.notifier()->forget(s.number(old.parent),
-                         old.name,
-                         changed,
-                         answer,
-                         renames ? kRenamePatience : Notifier::kPatience);
+Walk* walk_of(Request& request) {
+    MovedDirectories* moved = request.session().moved_directories();
+    return moved ? moved->walk_by(request.caller().pid) : nullptr;
 }
 
-void look_up(const RequestPtr& request, const Place& place, int times) {
-    Session& s = request->session();
-    const auto answer = [=, &s](const Result<client::Attr>& attr) {
-        if (attr.code() == Errc::noent) s.known_nodes().left(place);
-        if (!attr.is_ok()) return request->error(attr.status());
-        const auto old = s.notifier() ? s.known_nodes().elsewhere(*attr, place) : std::nullopt;
-        old ? answer_moved(request, *attr, *old, place, times) : request->entry(*attr, place);
-    };
-    s.vfs().lookup(request->caller(), place.parent, place.name, answer);
+// The kernel may have the directory in another parent (second_tries.h).
+void answer_moved(Request& request, client::Attr attr, const Place& place) {
+    Session& s = request.session();
+    const pid_t pid = request.caller().pid;
+    attr.attr_time = attr.name_time = 0;
+    // A stand-in loses its name soon. A call that would stay in it tries again, or fails.
+    const bool last_try = s.second_tries().is_second(pid) || KnownNodes::is_stand_in(place.parent);
+    if (last_try && !walk_of(request) && !comes_to_stay(pid)) {
+        request.stand_in(attr, place);
+        if (s.moved_directories()) s.moved_directories()->lead_soon(attr.ino);
+        return;
+    }
+    s.second_tries().first(pid, attr.ino, place);
+    s.forget_attributes(place.parent);  // so that a second try begins with a GETATTR
+    request.entry(attr, place);
+}
+
+void answer_look_up(Request& request, const Result<client::Attr>& attr, const Place& place) {
+    Session& s = request.session();
+    if (attr.code() == Errc::noent) s.known_nodes().left(place);
+    if (!attr.is_ok()) return request.error(attr.status());
+    if (Walk* walk = walk_of(request); walk && S_ISDIR(attr->mode)) {
+        if (walk->needs_room_for(attr->ino)) return request.error(Status(Errc::noent));
+        walk->take_step({attr->ino, place, s.number(place.parent)});
+    }
+    if (s.known_nodes().is_elsewhere(*attr, place)) return answer_moved(request, *attr, place);
+    request.entry(*attr, place);
 }
 
 void lookup(fuse_req_t req, fuse_ino_t parent, const char* name) {
     Session& s = session_of(req);
-    s.run_at(req, "lookup", {parent}, [place = Place{s.inode(parent), name}](RequestPtr r) {
-        look_up(r, place, 1);
+    s.run_at(req, "lookup", {parent}, [=, &s, place = Place{s.node(parent), name}](RequestPtr r) {
+        if (const Walk* walk = walk_of(*r); walk && walk->is_old_name(place)) {
+            const auto attr = s.known_nodes().last_seen(walk->last_step().directory);
+            return attr ? r->entry(*attr, place) : r->error(Status(Errc::stale));
+        }
+        s.vfs().lookup(r->caller(), s.inode(parent), place.name, [=](const auto& attr) {
+            answer_look_up(*r, attr, place);
+        });
     });
 }
 
 void make_node(fuse_req_t req, fuse_ino_t parent, const char* name, mode_t mode, dev_t rdev) {
     Session& s = session_of(req);
-    s.run_change(req, "mknod", {parent}, [=, &s, name = std::string(name)](RequestPtr r) {
+    s.run_at(req, "mknod", {parent}, [=, &s, name = std::string(name)](RequestPtr r) {
         const auto& caller = r->caller();
         s.vfs().mknod(caller,
                       s.inode(parent),
                       name,
                       mode,
                       static_cast<uint32_t>(rdev),
-                      done_with_entry(r, {s.inode(parent), name}));
+                      done_with_entry(r, {s.node(parent), name}));
     });
 }
 
 void make_directory(fuse_req_t req, fuse_ino_t parent, const char* name, mode_t mode) {
     Session& s = session_of(req);
-    s.run_change(req, "mkdir", {parent}, [=, &s, name = std::string(name)](RequestPtr r) {
+    s.run_at(req, "mkdir", {parent}, [=, &s, name = std::string(name)](RequestPtr r) {
         const auto& caller = r->caller();
         s.vfs().mkdir(
-            caller, s.inode(parent), name, mode, done_with_entry(r, {s.inode(parent), name}));
+            caller, s.inode(parent), name, mode, done_with_entry(r, {s.node(parent), name}));
     });
 }
 
 void make_symlink(fuse_req_t req, const char* target, fuse_ino_t parent, const char* name) {
     Session& s = session_of(req);
-    s.run_change(
+    s.run_at(
         req,
         "symlink",
         {parent},
         [=, &s, target = std::string(target), name = std::string(name)](RequestPtr r) {
             const auto& caller = r->caller();
             s.vfs().symlink(
-                caller, s.inode(parent), name, target, done_with_entry(r, {s.inode(parent), name}));
+                caller, s.inode(parent), name, target, done_with_entry(r, {s.node(parent), name}));
         });
 }
 
@@ -118,20 +109,19 @@ void read_link(fuse_req_t req, fuse_ino_t ino) {
 
 void hard_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t new_parent, const char* new_name) {
     Session& s = session_of(req);
-    s.run_change(
-        req, "link", {ino, new_parent}, [=, &s, name = std::string(new_name)](RequestPtr r) {
-            const auto& caller = r->caller();
-            s.vfs().link(caller,
-                         s.inode(ino),
-                         s.inode(new_parent),
-                         name,
-                         done_with_entry(r, {s.inode(new_parent), name}));
-        });
+    s.run_at(req, "link", {ino, new_parent}, [=, &s, name = std::string(new_name)](RequestPtr r) {
+        const auto& caller = r->caller();
+        s.vfs().link(caller,
+                     s.inode(ino),
+                     s.inode(new_parent),
+                     name,
+                     done_with_entry(r, {s.node(new_parent), name}));
+    });
 }
 
 void unlink_file(fuse_req_t req, fuse_ino_t parent, const char* name) {
     Session& s = session_of(req);
-    s.run_change(req, "unlink", {parent}, [=, &s, name = std::string(name)](RequestPtr r) {
+    s.run_at(req, "unlink", {parent}, [=, &s, name = std::string(name)](RequestPtr r) {
         const auto& caller = r->caller();
         s.vfs().unlink(caller, s.inode(parent), name, done_status(r));
     });
@@ -139,13 +129,22 @@ void unlink_file(fuse_req_t req, fuse_ino_t parent, const char* name) {
 
 void remove_directory(fuse_req_t req, fuse_ino_t parent, const char* name) {
     Session& s = session_of(req);
-    s.run_change(req, "rmdir", {parent}, [=, &s, name = std::string(name)](RequestPtr r) {
+    s.run_at(req, "rmdir", {parent}, [=, &s, name = std::string(name)](RequestPtr r) {
         const auto& caller = r->caller();
         s.vfs().rmdir(caller, s.inode(parent), name, [=, &s](const Status& status) {
-            if (status.is_ok()) s.known_nodes().left({s.inode(parent), name});
+            if (status.is_ok()) s.known_nodes().left({s.node(parent), name});
             r->error(status);
         });
     });
+}
+
+// After ENOENT and EINTR the kernel drops both names.
+void note_rename(
+    KnownNodes& known, Errc answer, const Place& from, const Place& to, bool exchange) {
+    if (answer == Errc::ok) known.renamed(from, to, exchange);
+    if (answer != Errc::noent && answer != Errc::intr) return;
+    known.left(from);
+    known.left(to);
 }
 
 void rename_entry(fuse_req_t req,
@@ -155,32 +154,19 @@ void rename_entry(fuse_req_t req,
                   const char* new_name,
                   unsigned int flags) {
     Session& s = session_of(req);
-    s.run_change(req,
-                 "rename",
-                 {parent, new_parent},
-                 [=, &s, name = std::string(name), new_name = std::string(new_name)](RequestPtr r) {
-                     const auto& caller = r->caller();
-                     if (parent != new_parent)
-                         r->holds(s.taken_locks().by_call(TakenLocks::kRenames));
-                     const Place from{s.inode(parent), name}, to{s.inode(new_parent), new_name};
-                     s.vfs().rename(
-                         caller,
-                         from.parent,
-                         name,
-                         to.parent,
-                         new_name,
-                         flags,
-                         [=, &known = s.known_nodes()](const Status& status) {
-                             if (status.is_ok())
-                                 known.renamed(from, to, (flags & RENAME_EXCHANGE) != 0);
-                             // After these the kernel drops both names.
-                             if (status.code() == Errc::noent || status.code() == Errc::intr) {
-                                 known.left(from);
-                                 known.left(to);
-                             }
-                             r->error(status);
-                         });
-                 });
+    const Place from{s.node(parent), name}, to{s.node(new_parent), new_name};
+    s.run_at(req, "rename", {parent, new_parent}, [=, &s](RequestPtr r) {
+        const auto answer = [=, &s](const Status& status) {
+            note_rename(s.known_nodes(), status.code(), from, to, (flags & RENAME_EXCHANGE) != 0);
+            r->error(status);
+        };
+        if (const Walk* walk = walk_of(*r)) {  // it only replays one
+            s.known_nodes().may_be_at(walk->last_step().directory, from);
+            return answer(ok_status());
+        }
+        s.vfs().rename(
+            r->caller(), s.inode(parent), from.name, s.inode(new_parent), to.name, flags, answer);
+    });
 }
 
 // Inodes are named by number alone (client/vfs.h): there is nothing to forget.

@@ -63,6 +63,13 @@ void skip(std::string_view why) {
     _exit(kExitSkipped);
 }
 
+std::string there(const std::string& path) {
+    if (second_dir().empty()) {
+        skip("no second mount was given");
+    }
+    return second_dir() + "/" + path;
+}
+
 void expect(bool holds, std::string_view what, Where where) {
     if (!holds) {
         fail(what, "true", "false", where);

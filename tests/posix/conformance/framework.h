@@ -54,10 +54,12 @@ void add_umask_cases(Cases& cases);
 void add_lock_cases(Cases& cases);
 void add_sqlite_like_cases(Cases& cases);
 void add_two_mount_cases(Cases& cases);
+void add_moved_directory_cases(Cases& cases);
 
 // The arguments of a case, from the command line.
 bool full_run();
 const std::string& second_dir();  // the case's directory seen through another mount, or ""
+std::string there(const std::string& path);  // in it; skips the case if there is none
 
 [[noreturn]] void fail(std::string_view what,
                        const std::string& expected,

@@ -26,14 +26,19 @@ using namespace lumeofs::conformance;
 
 Cases all_cases() {
     Cases cases;
-    for (auto* add :
-         {add_open_cases,       add_rename_cases,  add_rename_dir_cases, add_link_cases,
-          add_dir_cases,        add_readdir_cases, add_symlink_cases,    add_attr_cases,
-          add_time_cases,       add_special_cases, add_sparse_cases,     add_append_cases,
-          add_race_cases,       add_sync_cases,    add_mmap_cases,       add_fallocate_cases,
-          add_copy_cases,       add_xattr_cases,   add_name_cases,       add_statfs_cases,
-          add_permission_cases, add_umask_cases,   add_lock_cases,       add_sqlite_like_cases,
-          add_two_mount_cases}) {
+    for (auto* add : {add_open_cases,       add_rename_cases,
+                      add_rename_dir_cases, add_link_cases,
+                      add_dir_cases,        add_readdir_cases,
+                      add_symlink_cases,    add_attr_cases,
+                      add_time_cases,       add_special_cases,
+                      add_sparse_cases,     add_append_cases,
+                      add_race_cases,       add_sync_cases,
+                      add_mmap_cases,       add_fallocate_cases,
+                      add_copy_cases,       add_xattr_cases,
+                      add_name_cases,       add_statfs_cases,
+                      add_permission_cases, add_umask_cases,
+                      add_lock_cases,       add_sqlite_like_cases,
+                      add_two_mount_cases,  add_moved_directory_cases}) {
         add(cases);
     }
     return cases;

@@ -3,6 +3,8 @@
 
 #include <doctest/doctest.h>
 
+#include "tests/unit/fake_loop.h"
+
 namespace lumeofs::fusefs {
 namespace {
 
@@ -17,7 +19,8 @@ client::Attr attr_of(uint64_t ino, uint32_t mode) {
 }  // namespace
 
 TEST_CASE("a removed directory looks as it did last, without links, until the kernel forgets it") {
-    KnownNodes dirs;
+    FakeLoop loop;
+    KnownNodes dirs(loop);
     dirs.seen(attr_of(5, 0040755));  // the kernel has no node of it
     CHECK(!dirs.removed(InodeId{5}));
     dirs.named(attr_of(5, 0040755), {InodeId{1}, "d"});
@@ -36,7 +39,8 @@ TEST_CASE("a removed directory looks as it did last, without links, until the ke
 }
 
 TEST_CASE("a rename of this mount takes the place of a directory along") {
-    KnownNodes dirs;
+    FakeLoop loop;
+    KnownNodes dirs(loop);
     const Place a{InodeId{1}, "a"}, b{InodeId{1}, "b"};
     dirs.named(attr_of(5, 0040755), a);
     dirs.named(attr_of(6, 0040755), b);
@@ -49,61 +53,80 @@ TEST_CASE("a rename of this mount takes the place of a directory along") {
 }
 
 TEST_CASE("a removed FIFO looks as it did last") {
-    KnownNodes nodes;
+    FakeLoop loop;
+    KnownNodes nodes(loop);
     nodes.named(attr_of(5, 0010600), {InodeId{1}, "p"});
-    CHECK(!nodes.elsewhere(attr_of(5, 0010600), {InodeId{2}, "link"}));
+    CHECK(!nodes.is_elsewhere(attr_of(5, 0010600), {InodeId{2}, "link"}));
     REQUIRE(nodes.removed(InodeId{5}));
     CHECK(nodes.removed(InodeId{5})->nlink == 0);
 }
 
 TEST_CASE("the way up from a handle moves no directory") {
-    KnownNodes nodes;
+    FakeLoop loop;
+    KnownNodes nodes(loop);
     const auto dir = attr_of(5, 0040755);
     nodes.named(dir, {InodeId{6}, ".."});
-    CHECK(!nodes.elsewhere(dir, {InodeId{1}, "d"}));
+    CHECK(!nodes.is_elsewhere(dir, {InodeId{1}, "d"}));
     nodes.named(dir, {InodeId{1}, "d"});
-    CHECK(!nodes.elsewhere(dir, {InodeId{5}, "."}));
+    CHECK(!nodes.is_elsewhere(dir, {InodeId{5}, "."}));
 }
 
 TEST_CASE("a directory that others have moved is where the kernel was told last") {
-    KnownNodes dirs;
+    FakeLoop loop;
+    KnownNodes dirs(loop);
     const auto dir = attr_of(5, 0040755);
     const Place old{InodeId{1}, "d"}, other{InodeId{2}, "d"};
-    CHECK(!dirs.elsewhere(dir, other));
+    CHECK(!dirs.is_elsewhere(dir, other));
     dirs.named(dir, old);
-    CHECK(!dirs.elsewhere(dir, old));
-    CHECK(!dirs.elsewhere(dir, {InodeId{1}, "e"}));  // the same parent: no lock that could be taken
-    REQUIRE(dirs.elsewhere(dir, other));
-    CHECK(dirs.elsewhere(dir, other)->name == "d");
-    SUBCASE("the kernel has moved it itself") { dirs.left(old); }
+    CHECK(!dirs.is_elsewhere(dir, old));
+    CHECK(!dirs.is_elsewhere(dir, {InodeId{1}, "e"}));  // the same parent needs no other lock
+    CHECK(dirs.is_elsewhere(dir, other));
+    SUBCASE("the kernel has dropped the name") { dirs.left(old); }
     SUBCASE("something else is there now") { dirs.named(attr_of(7, 0040755), old); }
     SUBCASE("a file is there now") { dirs.named(attr_of(8, 0100644), old); }
-    REQUIRE(dirs.elsewhere(dir, other));  // a walk may hold on to it
-    CHECK(dirs.elsewhere(dir, other)->name.empty());
+    CHECK(!dirs.place_of(dir.ino));
+    CHECK(dirs.is_elsewhere(dir, other));  // a program may stand in it
+    CHECK(dirs.is_elsewhere(dir, old));    // a rename here may have taken it along
+    dirs.forget(dir.ino, 1);
+    CHECK(!dirs.is_elsewhere(dir, other));
 }
 
 TEST_CASE("a directory keeps its old place while the kernel may have failed to move it") {
-    KnownNodes dirs;
+    FakeLoop loop;
+    KnownNodes dirs(loop);
     const auto dir = attr_of(5, 0040755);
-    const Place old{InodeId{1}, "d"}, other{InodeId{2}, "d"};
+    const Place old{InodeId{1}, "d"}, other{InodeId{2}, "d"}, third{InodeId{3}, "d"};
     dirs.named(dir, old);
-    dirs.named(dir, other, Arrival::doubtful);
-    CHECK(dirs.elsewhere(dir, other) == old);
-    CHECK(dirs.elsewhere(dir, old) == other);  // or it has, and the directory is back
-    dirs.arrived(dir.ino);
+    dirs.named(dir, other);
+    CHECK(dirs.place_of(dir.ino) == old);
+    CHECK(dirs.is_elsewhere(dir, other));
+    CHECK(dirs.is_elsewhere(dir, old));  // or it has not failed, and the directory is back
+    CHECK(dirs.arrived(dir.ino, other));
     CHECK(dirs.place_of(dir.ino) == other);
+    CHECK(!dirs.is_elsewhere(dir, other));
+
+    dirs.named(dir, third);  // now it is restless
+    CHECK(!dirs.arrived(dir.ino, other));
+    CHECK(dirs.arrived(dir.ino, third));
+    CHECK(dirs.place_of(dir.ino) == third);
+    CHECK(dirs.is_elsewhere(dir, third));
+    loop.after(KnownNodes::kRest, [] {});
+    loop.step();
+    CHECK(dirs.arrived(dir.ino, third));
+    CHECK(!dirs.is_elsewhere(dir, third));
 }
 
-TEST_CASE("a directory is nowhere else once the kernel has forgotten it, or was told") {
-    KnownNodes dirs;
-    const auto dir = attr_of(5, 0040755);
-    const Place other{InodeId{2}, "d"};
-    dirs.named(dir, {InodeId{1}, "d"});
-    const uint64_t named = dirs.last_named(dir.ino);
-    SUBCASE("forgotten") { dirs.forget(dir.ino, 1); }
-    SUBCASE("told") { dirs.named(dir, other); }
-    CHECK(!dirs.elsewhere(dir, other));
-    CHECK(dirs.last_named(dir.ino) != named);
+TEST_CASE("each stand-in has a number of its own, until the kernel forgets it") {
+    FakeLoop loop;
+    KnownNodes nodes(loop);
+    const InodeId directory{make_id(1'023, 63, 5)};
+    const InodeId one = nodes.add_stand_in(directory, {InodeId{1}, "d"});
+    CHECK(nodes.add_stand_in(directory, {InodeId{1}, "d"}) != one);
+    CHECK(nodes.inode_of(one) == directory);
+    CHECK(!KnownNodes::is_stand_in(directory));
+    nodes.forget(one, 1);
+    CHECK(nodes.inode_of(one) != directory);
+    CHECK(nodes.size() == 1);
 }
 
 }  // namespace lumeofs::fusefs

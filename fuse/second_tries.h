@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+// SecondTries: the calls of programs that meet a directory which the kernel has in another parent.
+//
+// The kernel moves a directory when a look-up finds it in another parent. It only tries the locks
+// for that. If one is taken, the call fails with ESTALE, and the kernel begins it once more. A
+// rename holds such a lock itself. No second try may fail [65: a directory on the move]:
+//
+// 1. The first try is told of the directory's node. The thread's next GETATTR says how that went.
+//    It is about the directory if the kernel has moved it.
+// 2. Else that GETATTR begins the second try. It waits until the kernel was led to the directory
+//    (moved_directories.h). A rename does not wait: it may have found it, and hold its locks.
+// 3. If the second try meets a moved directory all the same, it gets a stand-in (known_nodes.h).
+//
+// single-thread: the loop.
+#pragma once
+
+#include <sys/types.h>
+
+#include <map>
+
+#include "common/env/loop.h"
+#include "fuse/known_nodes.h"
+
+namespace lumeofs::fusefs {
+
+class SecondTries {
+public:
+    static constexpr Nanos kBetweenTriesMax = kSecond;
+
+    SecondTries(const Loop& loop, KnownNodes& known) : loop_(loop), known_(known) {}
+
+    void first(pid_t thread, InodeId directory, const Place& place);
+    // The thread asks for the attributes of `node`. Answers the directory to lead the kernel to.
+    InodeId missed(pid_t thread, InodeId node);
+    bool is_second(pid_t thread) const;
+
+private:
+    struct Try {
+        InodeId directory;
+        Place place;
+        Nanos until = 0;
+        bool failed = false;
+    };
+
+    const Loop& loop_;
+    KnownNodes& known_;
+    std::map<pid_t, Try> tries_;
+};
+
+}  // namespace lumeofs::fusefs

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fuse/second_tries.h"
+
+#include <doctest/doctest.h>
+
+#include "tests/unit/fake_loop.h"
+
+namespace lumeofs::fusefs {
+
+TEST_CASE("a thread's next GETATTR says whether the kernel has moved the directory") {
+    FakeLoop loop;
+    KnownNodes known(loop);
+    SecondTries tries(loop, known);
+    constexpr pid_t kThread = 7, kOther = 8;
+    const InodeId root{1};
+    const Place place{InodeId{2}, "d"};
+    client::Attr dir;
+    dir.ino = InodeId{5};
+    dir.mode = 0040755;
+    known.named(dir, {root, "d"});
+    known.named(dir, place);
+    tries.first(kThread, dir.ino, place);
+    CHECK(!tries.missed(kOther, root));
+    CHECK(!tries.is_second(kThread));  // one try may look a name up twice
+
+    SUBCASE("it has") {
+        CHECK(!tries.missed(kThread, dir.ino));
+        CHECK(known.place_of(dir.ino) == place);
+    }
+    SUBCASE("it has not: the second try waits, once") {
+        CHECK(tries.missed(kThread, root) == dir.ino);
+        CHECK(!tries.missed(kThread, root));
+        CHECK(tries.is_second(kThread));
+        CHECK(!tries.is_second(kOther));
+        SUBCASE("it gets there") { tries.missed(kThread, dir.ino); }
+        SUBCASE("it ends somewhere else") {
+            loop.after(SecondTries::kBetweenTriesMax, [] {});
+            loop.step();
+        }
+        CHECK(known.is_elsewhere(dir, place));
+    }
+    CHECK(!tries.is_second(kThread));
+    CHECK(!tries.missed(kThread, root));
+}
+
+}  // namespace lumeofs::fusefs
