@@ -165,11 +165,14 @@ std::string Checkers::unrest() {
         if (process.gone) continue;
         if (!runs(process)) return process.name + " does not run";
     }
-    const auto members = server->raft().status().members;
-    const auto votes =
-        std::count_if(members.begin(), members.end(), [](const auto& one) { return !one.learner; });
-    if (votes < static_cast<int64_t>(kMetads)) {
-        return fmt::format("{} of {} metads vote", votes, kMetads);
+    // A promotion that only the leader knows of goes with its disk.
+    for (size_t i = 0; i < kMetads; ++i) {
+        const Process& process = cluster_.metad(i);
+        if (process.gone) continue;
+        const auto votes = std::ranges::count(
+            process.metad->raft().status().members, false, &ConsensusStatus::Member::learner);
+        if (votes < static_cast<int64_t>(kMetads))
+            return fmt::format("{} of {} metads vote, says {}", votes, kMetads, process.name);
     }
     for (size_t i = 0; i < cluster_.chunkds(); ++i) {
         Process& process = cluster_.chunkd(i);

@@ -128,6 +128,9 @@ void Trouble::tick() {
 
 void Trouble::heal() {
     healing_ = true;
+    lying_ = nullptr;
+    // A call that has failed may not have returned yet.
+    cluster_.may_end_until = cluster_.world.now() + kSecond;
     cluster_.network.faults = NetworkFaults();
     cluster_.network.heal();
     for (auto& process : cluster_.processes()) {
@@ -138,7 +141,6 @@ void Trouble::heal() {
             process->disk->clear_faults();
             process->disk->set_capacity(kPlenty);
             process->disk->fail_power_after(UINT64_MAX / 2);
-            process->excuses &= kRefuses;
         }
         if (process->power_lost) crash(*process, true);
         cluster_.resume(*process);

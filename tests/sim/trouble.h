@@ -175,6 +175,7 @@ private:
     Process* full_ = nullptr;  // the metad whose disk has no room
     Process* full_chunkd_ = nullptr;
     Process* rotten_ = nullptr;  // the one whose chunks rot, until the end
+    Process* lying_ = nullptr;
     std::map<uint64_t, std::shared_ptr<const SimDisk::Image>> images_;  // by process, taken earlier
     uint64_t fired_ = 0;
     Nanos lasts_until_ = 0;

@@ -40,6 +40,7 @@ void blank_log_end(SimDisk& disk) {
 // looked at when it is read.
 bool Trouble::may_damage(Process& process) {
     if (process.gone || (rotten_ != nullptr && rotten_ != &process)) return false;
+    if (lying_ != nullptr && lying_ != &process) return false;  // its damage does not show yet
     const bool elsewhere = damaged_at_home_ != nullptr && damaged_at_home_ != &process;
     if (process.kind == Kind::chunkd && elsewhere) return false;
     if (full_ != nullptr && process.kind == Kind::metad) return false;
@@ -349,9 +350,11 @@ void Trouble::lying_disk() {
     if (process.loop == nullptr || !may_damage(process)) return;
     excuse(process);
     process.disk->set_lying(true);
+    lying_ = &process;
     later(static_cast<Nanos>(random_.between(1, 500)) * kMillisecond, [this, &process] {
         crash(process, true);
         process.disk->set_lying(false);
+        lying_ = nullptr;
     });
 }
 

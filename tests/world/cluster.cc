@@ -205,7 +205,8 @@ void Cluster::start_client(Process& process) {
 // A daemon ended by itself. It may do that when its disk is gone, or no good and it says so.
 void Cluster::ended_itself(Process& process, const Status& why) {
     if (!process.disk->powered() || process.power_lost || process.loop == nullptr) return;
-    if ((process.excuses & (kEnds | kRefuses)) != 0 && !why.text().empty()) {
+    const int counting = world.now() < may_end_until ? kEnds | kRefuses : kRefuses;
+    if ((process.excuses & counting) != 0 && !why.text().empty()) {
         LFS_LOG(info, "{} ended itself: {}", process.name, why.to_string());
         process.up = false;
         process.refusal.text = why.to_string();
