@@ -53,6 +53,7 @@ bool DirectoryNews::tell(const wire::MutationT& mutation,
     Wait wait{SessionId{mutation.session}, {}, {}, std::move(done)};
     for (const auto& name : wire::footprint_of(mutation.op).names)
         wait.parents.push_back(name.parent);
+    if (wait.parents.front() != wait.parents.back()) wait.parents.emplace_back();
     wire::RecallT news;
     news.number = ++last_number_;
     news.kind = moves(mutation) ? wire::RecallKind::moved : wire::RecallKind::removed;

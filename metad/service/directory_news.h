@@ -8,8 +8,8 @@
 // has seen a million directories under this leader hears of most others too.
 //
 // Nothing else depends on it, so no wait is long and nothing is repeated: a mount also looks by
-// itself, each second. Nobody waits for a session that waits here itself with a change in the same
-// parent. Its kernel holds the lock of that parent, and needs it to follow.
+// itself, each second. Nobody waits for a session that waits here itself, if its kernel holds a
+// lock that it needs to follow: that of a parent, or the one of all renames between directories.
 // single-thread: the metad loop.
 #pragma once
 
@@ -39,7 +39,7 @@ public:
 private:
     struct Wait {
         SessionId author;
-        std::vector<InodeId> parents;
+        std::vector<InodeId> parents;  // and 0, if there are two
         std::set<SessionId> left;
         Task done;
     };

@@ -94,6 +94,23 @@ TEST_CASE("two mounts that rename directories in one parent do not wait for each
     CHECK(t.b.time_to_rename("e", "e2") < kNewsPatience / 5);
 }
 
+TEST_CASE("two mounts that move directories into other parents do not wait for each other") {
+    TwoFollowers t;
+    const InodeId p = t.a.make("p"), q = t.a.make("q");
+    const auto move = [&](Follower& by, InodeId from, const char* name, InodeId to) {
+        return [=, &by](auto done) { by.client.vfs->rename({}, from, name, to, name, 0, done); };
+    };
+    REQUIRE(t.a.client.status(move(t.a, kRootInode, "e", p)).is_ok());
+    REQUIRE(t.b.client.lookup("d").is_ok());
+    const InodeId r = t.a.make("r");
+    t.a.delay = t.b.delay = 3 * kSecond;
+    move(t.a, kRootInode, "d", r)([](const Status&) {});
+    t.cluster.run_for(kNewsPatience / 5);
+    const Nanos began = t.cluster.now();
+    REQUIRE(t.b.client.status(move(t.b, p, "e", q)).is_ok());
+    CHECK(t.cluster.now() - began < kNewsPatience / 5);
+}
+
 TEST_CASE("the answer to a rename that has waited does not bring an old name back") {
     TwoFollowers t;
     t.b.delay = kNewsPatience / 2;
