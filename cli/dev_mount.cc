@@ -142,6 +142,12 @@ Status unmount_cluster(const std::string& dir, const DevShape& shape, bool clust
                           "cannot unmount " + shape.mount + ": " + tail_of(dir + "/umount.log", 1));
         }
     }
+    if (pid != 0 && cluster_runs && !wait_for_end(pid, 2 * kSecond)) {
+        std::fprintf(stderr,
+                     "waiting for the mount (pid %d): it writes data back, or is still mounted in "
+                     "another mount namespace\n",
+                     pid);
+    }
     Status status;
     if (pid != 0 && !wait_for_end(pid, cluster_runs ? kWriteBackPatience : 0)) {
         if (cluster_runs) {

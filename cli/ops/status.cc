@@ -240,7 +240,8 @@ std::string other_locks(const Json& locks) {
 
 int tell_locks(Call& call, const char* route) {
     ApiRequest request = call.request(route);
-    const Json file = call["locked"];
+    Json file = call["locked"];
+    if (file.text().starts_with("inode ")) file = file.text().substr(6);  // as the list shows it
     request.arguments.set(parse_number(file.text()) ? "inode" : "path", file);
     return call.tell(call.ask(request), [](const Json& locks) -> std::string {
         if (locks["count"].number() == 0) return "no locks\n";

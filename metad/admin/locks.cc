@@ -78,7 +78,7 @@ void await_broken(Office& at, InodeId ino, std::vector<Lock> left, Nanos waited,
     }));
 }
 
-// The programs of `lost` may hold locks in other files. One is told for each file and program.
+// The programs of `lost` may hold locks in other files.
 void with_other_locks(Office& at,
                       InodeId broken,
                       const std::vector<Lock>& lost,
@@ -93,11 +93,8 @@ void with_other_locks(Office& at,
         Paths paths(at.leader.state);
         std::vector<Json> items;
         for (const auto& [ino, file] : at.parts.sessions.locks().files()) {
-            std::set<std::pair<SessionId, int32_t>> told;
             for (const Lock& one : file.in_force()) {
-                const std::pair program(one.session, one.pid);
-                if (ino == broken || !programs.contains(program) || !told.insert(program).second)
-                    continue;
+                if (ino == broken || !programs.contains({one.session, one.pid})) continue;
                 items.push_back(lock_json(at.leader, one, paths.called(ino), "holds"));
                 if (items.size() == kLocksPerAnswer) return then(items);
             }
@@ -158,9 +155,8 @@ void break_locks(Office& at, const ApiRequest& request, const ApiDone& done) {
             const Json item = lock_json(at.leader, one, path, "broken");
             if (!host.empty() && item["host"].text() != host) continue;
             lost.push_back(one);
-            if (!first) continue;
-            broken.push_back(one);
-            items.push_back(item);
+            if (first) broken.push_back(one);
+            if (items.size() < kLocksPerAnswer) items.push_back(item);
         }
         if (broken.empty() && !seen.empty()) {
             return done(
@@ -171,7 +167,7 @@ void break_locks(Office& at, const ApiRequest& request, const ApiDone& done) {
         }
         await_broken(at, ino, broken, 0, [=, &at] {
             with_other_locks(at, ino, lost, [=](const std::vector<Json>& others) {
-                done({200, {{"items", items}, {"count", items.size()}, {"others", others}}});
+                done({200, {{"items", items}, {"count", lost.size()}, {"others", others}}});
             });
         });
     });

@@ -39,11 +39,11 @@ def lost_locks():
         inode = os.fstat(gone.fileno()).st_ino
         os.unlink("host1/gone")
         sh(f"! lumeofs client break {inode} --host nope 2>&1", "not on the host 'nope'")
-        sh(f"lumeofs client break {inode}", f"inode {inode} +broken")
+        sh(f"lumeofs client break 'inode {inode}'", f"inode {inode} +broken")
     # SQLite locks a second file.
     database = sqlite3.connect("host0/db", isolation_level=None)
     database.executescript("pragma journal_mode=wal; create table t(x); begin immediate")
-    sh("lumeofs client break /db", "(?s)/db +broken.*still hold.*/db-shm +holds")
+    sh("lumeofs client break /db", "(?s)/db +broken.*still hold(.*/db-shm +holds){3}")
     sh("lumeofs client break /db-shm; sqlite3 host1/db 'insert into t values(1)'")
     database.close()
     print(f"ok lost locks: {len(HOLDERS)} kinds of holders")
