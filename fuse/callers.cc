@@ -11,7 +11,6 @@
 #include <csignal>
 #include <filesystem>
 #include <fstream>
-#include <optional>
 #include <set>
 #include <sstream>
 #include <vector>
@@ -32,18 +31,20 @@ constexpr uint64_t kHarmless = bit_of(SIGCHLD) | bit_of(SIGCONT) | bit_of(SIGSTO
                                bit_of(SIGTSTP) | bit_of(SIGTTIN) | bit_of(SIGTTOU) |
                                bit_of(SIGURG) | bit_of(SIGWINCH);
 
+constexpr uint64_t kExiting = 0x4, kKernelThread = 0x200000;  // PF_EXITING, PF_KTHREAD
+
 // "PID (COMMAND) STATE PPID PGRP SESSION TTY TPGID FLAGS …"; a command may contain anything.
-bool has_ended(pid_t pid) {
-    constexpr uint64_t kExiting = 4;  // PF_EXITING
+// True if it is gone.
+bool has_flag(pid_t pid, uint64_t flag) {
     std::string stat;
     std::ifstream file = about(pid, "stat");
     std::getline(file, stat, '\0');
     std::istringstream fields(stat.substr(stat.rfind(')') + 1));
     std::string skipped;
     for (int i = 0; i < 6; ++i) fields >> skipped;
-    uint64_t flags = kExiting;
+    uint64_t flags = flag;
     fields >> flags;
-    return (flags & kExiting) != 0;
+    return (flags & flag) != 0;
 }
 
 // The process of a thread, its parent, and so on; but for init.
@@ -83,14 +84,20 @@ bool has_descriptor(pid_t pid, dev_t device, uint64_t ino) {
 }
 
 // "NUMBER ARGUMENT …", or "running" if it has not fallen asleep yet.
-std::optional<long> call_of(pid_t pid) {
+struct SystemCall {
+    long number = -1;  // if it cannot be known
+    uint64_t arguments[3] = {};
+};
+SystemCall call_of(pid_t pid) {
+    SystemCall call;
     for (int tries = 0; tries < kLooksUntilAsleep; ++tries, sched_yield()) {
-        std::ifstream call = about(pid, "syscall");
-        if (call.peek() == 'r') continue;
-        if (long number = 0; call >> number) return number;
+        std::ifstream line = about(pid, "syscall");
+        if (line.peek() == 'r') continue;
+        if (!(line >> call.number)) return {};
+        for (uint64_t& argument : call.arguments) line >> std::hex >> argument;
         break;
     }
-    return std::nullopt;
+    return call;
 }
 
 }  // namespace
@@ -114,7 +121,7 @@ bool is_dying(pid_t pid) {
         if (field == "SigPnd:" || field == "ShdPnd:") pending |= mask();
         if (field == "SigBlk:" || field == "SigIgn:" || field == "SigCgt:") handled |= mask();
     }
-    return (pending & ~handled & ~kHarmless) != 0 || has_ended(pid);
+    return (pending & ~handled & ~kHarmless) != 0 || has_flag(pid, kExiting);
 }
 
 bool belongs_to(pid_t pid, pid_t process) {
@@ -146,20 +153,36 @@ bool changes_data(pid_t pid) {
                                SYS_splice,
                                SYS_io_submit,
                                SYS_copy_file_range};
-    return std::ranges::count(kCalls, call_of(pid).value_or(-1)) > 0;
+    return std::ranges::count(kCalls, call_of(pid).number) > 0;
 }
 
 bool is_renaming(pid_t pid) {
-    const long call = call_of(pid).value_or(-1);
+    const long call = call_of(pid).number;
 #ifdef SYS_rename
     if (call == SYS_rename) return true;
 #endif
     return call == SYS_renameat || call == SYS_renameat2;
 }
 
-bool comes_to_stay(pid_t pid) {
-    constexpr long kCalls[] = {SYS_chdir, SYS_chroot, SYS_mount, SYS_move_mount};
-    return std::ranges::count(kCalls, call_of(pid).value_or(-1)) > 0;
+// Threads of the kernel serve NFS, which keeps handles.
+bool passes_through(pid_t pid) {
+    constexpr long kKeep[] = {-1,
+                              SYS_chdir,
+                              SYS_chroot,
+                              SYS_mount,
+                              SYS_move_mount,
+                              SYS_open_tree,
+                              SYS_openat2,
+                              SYS_inotify_add_watch,
+                              SYS_name_to_handle_at};
+    constexpr uint64_t kKeeping = O_DIRECTORY | O_PATH;
+    if (has_flag(pid, kKernelThread)) return false;
+    const SystemCall call = call_of(pid);
+#ifdef SYS_open
+    if (call.number == SYS_open) return (call.arguments[1] & kKeeping) == 0;
+#endif
+    if (call.number == SYS_openat) return (call.arguments[2] & kKeeping) == 0;
+    return std::ranges::count(kKeep, call.number) == 0;
 }
 
 bool lacks_fsetid(pid_t pid) {

@@ -49,6 +49,18 @@ std::optional<Mounted> mounted_on(const std::string& mount_point) {
     return top;
 }
 
+// mount(8) repeats the options of fstab at a remount. A user's mount does not answer root.
+std::string not_in_force(const MountOptions& options) {
+    std::string lines(64 * 1024, '\0'), missing;
+    if (options.said.empty() ||
+        getxattr(options.mount_point.c_str(), kOptionsAttribute, lines.data(), lines.size()) < 0)
+        return "";
+    for (const auto& [name, option] : options.said) {
+        if (("\n" + lines).find("\n" + option + "\n") == std::string::npos) missing += " " + option;
+    }
+    return missing;
+}
+
 }  // namespace
 
 bool can_mount(const MountOptions& options) { return geteuid() == 0 && !options.auto_unmount; }
@@ -109,10 +121,15 @@ Status remount_kernel(const MountOptions& options) {
                           (options.mount_flags & options.named_flags);
     // Without any of the three the kernel would keep the old one.
     if ((flags & (MS_NOATIME | MS_STRICTATIME)) == 0) flags |= MS_RELATIME;
-    if (::mount(nullptr, options.mount_point.c_str(), nullptr, flags, nullptr) == 0) {
-        return ok_status();
-    }
-    return refused(options, "remount");
+    if (::mount(nullptr, options.mount_point.c_str(), nullptr, flags, nullptr) != 0)
+        return refused(options, "remount");
+    const std::string others = not_in_force(options);
+    if (others.empty()) return ok_status();
+    return Status(
+        Errc::inval,
+        fmt::format("{} has the new flags of mount(8), but not{}: that takes umount and mount",
+                    options.mount_point,
+                    others));
 }
 
 MountFlags::MountFlags(const MountOptions& options)

@@ -18,7 +18,7 @@ bool is_unmounted(int device);
 dev_t device_number(const std::string& mount_point);  // st_dev; 0 if it cannot be known
 // By force: requests that nobody will answer any more end with an error.
 void unmount_kernel(const MountOptions& options);
-// `mount -o remount`: changes the flags that the options name, and nothing else.
+// `mount -o remount`: changes the flags that the options name. Other changes are an error.
 Status remount_kernel(const MountOptions& options);
 
 // The flags that concern the atime, as a remount has left them. Nobody tells a FUSE file system of

@@ -3,6 +3,7 @@
 
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <functional>
 #include <utility>
 
@@ -13,19 +14,19 @@ bool is_kept(const client::Attr& attr) { return !S_ISREG(attr.mode) && !S_ISLNK(
 
 // The kernel asks for "." and ".." on its way up from a handle, and keeps no such name.
 bool is_place(const client::Attr& attr, const Place& place) {
-    return S_ISDIR(attr.mode) && place.name != "." && place.name != "..";
+    return S_ISDIR(attr.mode) && place.parent && place.name != "." && place.name != "..";
 }
 
 }  // namespace
 
-size_t KnownNodes::key(const Place& place) {
+size_t KnownNodes::Hash::operator()(const Place& place) const {
     return std::hash<std::string>()(place.name) ^
            std::hash<InodeId>()(place.parent) * 0x9e3779b97f4a7c15;
 }
 
-bool KnownNodes::is_at(InodeId ino, const Place& place) const {
-    const auto there = at_.find(key(place));
-    return there != at_.end() && there->second == ino;
+InodeId KnownNodes::at(const Place& place) const {
+    const auto there = at_.find(place);
+    return there == at_.end() ? InodeId{} : there->second;
 }
 
 void KnownNodes::leave(InodeId ino, const Place& place) {
@@ -34,15 +35,22 @@ void KnownNodes::leave(InodeId ino, const Place& place) {
 
 void KnownNodes::put(InodeId ino, const Place& place, bool sure) {
     Node& node = nodes_.at(ino);
-    if (const InodeId last = (node.doubtful ? *node.doubtful : node.place).parent;
-        last && last != place.parent) {
-        const Nanos now = loop_.now();
-        if (now < std::exchange(node.at_rest_from, now + kRest)) node.restless_until = now + kRest;
-    }
     if (node.doubtful && node.doubtful != node.place) leave(ino, *node.doubtful);
     if (sure) leave(ino, std::exchange(node.place, place));
     node.doubtful = sure ? std::nullopt : std::optional(place);
-    at_[key(place)] = ino;
+    at_[place] = ino;
+}
+
+bool KnownNodes::is_restless(const Node& node) const {
+    return node.moves == kRestlessMoves && loop_.now() - node.moved_at < kRest;
+}
+
+void KnownNodes::count_move(Node& node, InodeId parent) const {
+    const InodeId last = std::exchange(node.last_parent, parent);
+    if (!last || last == parent) return;
+    const bool goes_on = is_restless(node) || loop_.now() - node.moved_at < kStep;
+    node.moves = goes_on ? std::min(node.moves + 1, kRestlessMoves) : 1;
+    node.moved_at = loop_.now();
 }
 
 void KnownNodes::named(const client::Attr& attr, const Place& place) {
@@ -52,14 +60,17 @@ void KnownNodes::named(const client::Attr& attr, const Place& place) {
     Node& node = nodes_[attr.ino];
     ++node.names;
     node.attr = attr;
-    if (is_place(attr, place)) put(attr.ino, place, sure);
+    if (!is_place(attr, place)) return;
+    if (!sure) node.elsewhere_until = loop_.now() + kRest;
+    count_move(node, place.parent);
+    put(attr.ino, place, sure);
 }
 
 bool KnownNodes::arrived(InodeId ino, const Place& place) {
     if (!had_place(ino)) return true;
     const Node& node = nodes_.at(ino);
     if (!is_at(ino, place) || node.doubtful.value_or(node.place) != place) return false;
-    const bool sure = !node.doubtful || loop_.now() >= node.restless_until;
+    const bool sure = !node.doubtful || !is_restless(node);
     put(ino, place, true);
     if (!sure) put(ino, place, false);
     return true;
@@ -76,6 +87,11 @@ bool KnownNodes::is_elsewhere(const client::Attr& attr, const Place& place) cons
     return node.doubtful || node.place.parent != place.parent || !is_at(attr.ino, node.place);
 }
 
+bool KnownNodes::was_elsewhere_lately(InodeId ino) const {
+    const auto it = nodes_.find(ino);
+    return it != nodes_.end() && loop_.now() < it->second.elsewhere_until;
+}
+
 std::optional<Place> KnownNodes::place_of(InodeId ino) const {
     const auto it = nodes_.find(ino);
     if (it == nodes_.end() || !is_at(ino, it->second.place)) return std::nullopt;
@@ -88,9 +104,11 @@ bool KnownNodes::had_place(InodeId ino) const {
 }
 
 void KnownNodes::renamed(const Place& from, const Place& to, bool exchange) {
-    const auto moved = at_.extract(key(from)), other = at_.extract(key(to));
+    const auto moved = at_.extract(from), other = at_.extract(to);
     const auto move = [this](InodeId ino, const Place& place) {
-        put(ino, place, !nodes_.at(ino).doubtful);
+        Node& node = nodes_.at(ino);
+        count_move(node, place.parent);
+        put(ino, place, !node.doubtful);
     };
     if (moved) move(moved.mapped(), to);
     if (other && exchange) move(other.mapped(), from);

@@ -30,10 +30,14 @@ struct Place {
 
 class KnownNodes {
 public:
-    // A directory that changes its parent twice in this time is *restless* for as long again.
-    static constexpr Nanos kRest = 250 * kMillisecond;
+    // A directory is *restless* if it changes its parent so often, in such steps, until it rests.
+    static constexpr int kRestlessMoves = 4;
+    static constexpr Nanos kStep = 250 * kMillisecond;
+    static constexpr Nanos kRest = 2 * kSecond;
 
-    explicit KnownNodes(const Loop& loop) : loop_(loop) {}
+    // `random` keeps a handle of a stand-in from naming one of a later mount.
+    KnownNodes(const Loop& loop, uint64_t random)
+        : loop_(loop), next_stand_in_(kFirstStandIn + random % (~kFirstStandIn / 2)) {}
 
     // An answer named the inode, and the kernel got it. If it was elsewhere, the kernel may have
     // failed to move it, and does not say so.
@@ -41,17 +45,19 @@ public:
     // It has not failed. False if something else was said of the two since. Then doubt remains, and
     // while the directory is restless: threads obey their answers in any order.
     bool arrived(InodeId ino, const Place& place);
-    void may_be_at(InodeId ino, const Place& place);
+    void may_be_at(InodeId ino, const Place& place);  // in the kernel alone
     // May the kernel have this directory in another parent?
     bool is_elsewhere(const client::Attr& attr, const Place& place) const;
+    bool was_elsewhere_lately(InodeId ino) const;  // within kRest
     // Of a directory: the name that the kernel has for it now.
     std::optional<Place> place_of(InodeId ino) const;
+    InodeId at(const Place& place) const;  // the directory that was named there last, if any
     bool had_place(InodeId ino) const;
     void has_no_name(InodeId ino);  // in this mount
     // A rename of this mount: the kernel moves what it has by itself.
     void renamed(const Place& from, const Place& to, bool exchange);
     // The place is empty now, and the kernel knows it.
-    void left(const Place& place) { at_.erase(key(place)); }
+    void left(const Place& place) { at_.erase(place); }
     void forget(InodeId ino, uint64_t count);
     // An answer about attributes.
     void seen(const client::Attr& attr);
@@ -75,20 +81,26 @@ private:
         client::Attr attr;
         Place place;
         std::optional<Place> doubtful;  // named last; the kernel may still have an earlier one
-        Nanos at_rest_from = 0;
-        Nanos restless_until = 0;
+        InodeId last_parent;            // in the cluster
+        Nanos moved_at = 0;
+        Nanos elsewhere_until = 0;
+        int moves = 0;  // since its last rest
     };
-    static size_t key(const Place& place);
-    bool is_at(InodeId ino, const Place& place) const;
+    struct Hash {
+        size_t operator()(const Place& place) const;
+    };
+    bool is_restless(const Node& node) const;
+    void count_move(Node& node, InodeId parent) const;
+    bool is_at(InodeId ino, const Place& place) const { return at(place) == ino; }
     void put(InodeId ino, const Place& place, bool sure);
     void leave(InodeId ino, const Place& place);
     InodeId stood_for(InodeId stand_in) const;
 
     const Loop& loop_;
     std::unordered_map<InodeId, Node> nodes_;
-    std::unordered_map<size_t, InodeId> at_;  // by key(): what was said last to be there
+    std::unordered_map<Place, InodeId, Hash> at_;  // what was said last to be there
     std::unordered_map<InodeId, InodeId> stand_ins_;
-    uint64_t next_stand_in_ = kFirstStandIn;
+    uint64_t next_stand_in_;
 };
 
 }  // namespace lumeofs::fusefs

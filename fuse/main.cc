@@ -245,6 +245,7 @@ int run(const MountOptions& options) {
     DetourTransport transport(loop, std::make_unique<NngTransport>(loop), Prng(seed).fork("ways"));
     client::ClientOptions client_options = options.client;
     client_options.host = host_name();
+    client_options.mount_path = options.mount_point;
     client_options.is_dying = is_dying;
     client_options.belongs_to = belongs_to;
     std::atomic<dev_t> device = 0;
@@ -321,17 +322,16 @@ int main(int argc, char** argv) {
         return kExitUsage;
     }
     if (options->remount) {
-        // mount(8) repeats those of fstab, so that they are no error.
-        if (isatty(STDERR_FILENO) == 1)
-            std::fputs(
-                "lumeofs-fuse: remount changes the flags of mount(8) only; all other options "
-                "stay as they were\n",
-                stderr);
         const lumeofs::Status done = remount_kernel(*options);
         return done.is_ok() ? 0 : fail(done);
     }
-    // `mount -a` looks for the source of fstab, and takes the line for one that is not mounted yet.
-    if (options->source_differs && !options->foreground && is_mounted(*options)) return 0;
+    if (!options->foreground && is_mounted(*options)) {
+        // `mount -a` looks for the source of fstab, and takes the line for one that is not mounted.
+        if (options->source_differs) return 0;
+        return fail(
+            lumeofs::Status(lumeofs::Errc::exist,
+                            options->source + " is already mounted on " + options->mount_point));
+    }
     if (!options->foreground && !go_to_background()) return kExitFailed;
     return run(*options);
 }

@@ -199,16 +199,24 @@ auto find_row(const Rows& rows, const std::string& name) {
         std::begin(rows), std::end(rows), [&](const auto& row) { return name == row.name; });
 }
 
+void note_said(const std::string& option, MountOptions* options) {
+    if (option == "remount" || option == "sloppy") return;
+    const std::string name = option.substr(0, option.find('='));
+    options->said[name == "hard" ? "soft" : name == "noacl" ? "acl" : name] = option;
+}
+
 Status apply_option(const std::string& option, MountOptions* options) {
     if (meaningless(option) || apply_flag(option, options)) return ok_status();
     if (const Word* word = find_row(kWords, option); word != std::end(kWords)) {
         word->set(*options);
+        note_said(option, options);
         return ok_status();
     }
     const size_t equals = option.find('=');
     const std::string name = option.substr(0, equals);
     const std::string value = equals == std::string::npos ? "" : option.substr(equals + 1);
     if (const Text* text = find_row(kTexts, name); text != std::end(kTexts)) {
+        note_said(option, options);
         if (text->set(*options, value)) return ok_status();
         return wrong("option " + option + ": " + text->help + " is expected");
     }
@@ -220,6 +228,7 @@ Status apply_option(const std::string& option, MountOptions* options) {
                          " is expected");
         }
         number->set(*options, n);
+        note_said(option, options);
         return ok_status();
     }
     if (options->sloppy) return ok_status();
@@ -249,6 +258,15 @@ unsigned long flags_of(const std::string& line) {
     options.mount_flags = MS_STRICTATIME;  // the only one without a word there
     for (const std::string& option : split_options(line)) apply_flag(option, &options);
     return options.mount_flags;
+}
+
+std::string options_in_force(const MountOptions& options) {
+    auto all = options.said;
+    all.insert({{"soft", "hard"}, {"acl", "acl"}});
+    if (options.allow_root) all.insert({"allow_other", "allow_other"});  // as the kernel says
+    std::string lines;
+    for (const auto& [name, option] : all) lines += option + "\n";
+    return lines;
 }
 
 std::string mount_options_help() {
@@ -310,7 +328,6 @@ Result<MountOptions> parse_mount_options(const std::vector<std::string>& args) {
                          (std::filesystem::path("/") / subdir).string();
         options.source_differs = true;
     }
-    options.client.mount_path = options.mount_point;
     return options;
 }
 

@@ -11,6 +11,7 @@
 
 #include <sys/mount.h>
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -27,6 +28,8 @@ struct MountOptions {
     client::ClientOptions client;
     unsigned long mount_flags = MS_NODEV | MS_NOSUID;  // of mount(2)
     unsigned long named_flags = 0;                     // those that an option has set or cleared
+    // Those of ours, by what they set: "soft" -> "hard", "timeo" -> "timeo=5".
+    std::map<std::string, std::string> said;
     bool allow_other = false;
     bool allow_root = false;
     bool auto_unmount = false;
@@ -39,6 +42,10 @@ struct MountOptions {
     LogOptions log;
     std::string status_file;  // written on SIGUSR2: what the client is doing
 };
+
+// A mount tells options_in_force() as this attribute of its files: the kernel shows none of them.
+inline constexpr const char* kOptionsAttribute = "system.lumeofs.options";
+std::string options_in_force(const MountOptions& options);  // a line each
 
 // Errors: Errc::config with one line for people.
 Result<MountOptions> parse_mount_options(const std::vector<std::string>& args);

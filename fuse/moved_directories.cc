@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fuse/moved_directories.h"
 
+#include <algorithm>
 #include <cerrno>
 #include <utility>
 
@@ -9,10 +10,10 @@
 namespace lumeofs::fusefs {
 namespace {
 
-constexpr int kPaths = 5;  // asked for and walked, while that lasts or the path changes
+constexpr int kPaths = 5;  // asked for and walked, while the kernel does not get there
 constexpr Nanos kPathPause = 5 * kMillisecond;
-constexpr int kFollowingMax = 8;    // each may hold a thread that waits for a lock
-constexpr size_t kNewsMax = 1'000;  // that waits; more is dropped
+constexpr int kUnderWayMax = 16;       // each may hold a thread that waits for a lock
+constexpr size_t kWaitingMax = 1'000;  // more is dropped
 
 }  // namespace
 
@@ -35,30 +36,54 @@ void MovedDirectories::end() {
 void MovedDirectories::hear(client::DirectoryNews news) {
     std::erase_if(news.directories,
                   [this](InodeId ino) { return !session_.known_nodes().had_place(ino); });
-    if (ended_ || news.directories.empty() || news_.size() == kNewsMax) return news.followed();
-    news_.push_back(std::move(news));
-    next_news();
-}
-
-void MovedDirectories::next_news() {
-    if (news_.empty() || following_ == kFollowingMax) return;
-    ++following_;
-    client::DirectoryNews news = std::move(news_.front());
-    news_.pop_front();
     follow(std::move(news));
 }
 
 // One after the other: each walk of an exchange makes the kernel drop the other directory's name.
 void MovedDirectories::follow(client::DirectoryNews news) {
-    if (news.directories.empty()) {
-        news.followed();
-        --following_;
-        return next_news();
-    }
+    if (news.directories.empty()) return news.followed();
     const InodeId directory = news.directories.front();
     news.directories.erase(news.directories.begin());
-    const auto go_on = [this, news](auto...) { follow(news); };
-    news.removed ? forget_name(directory, go_on) : lead_to(directory, go_on);
+    lead_soon(
+        directory, [this, news] { follow(news); }, news.removed);
+}
+
+void MovedDirectories::wait_for(InodeId directory, Task then) {
+    held_[++last_held_] = std::move(then);
+    const Task let_go = [this, number = last_held_] {
+        if (const auto held = held_.extract(number)) held.mapped()();
+    };
+    if (!ended_) loop_.after(kPatience, let_go);
+    lead_soon(directory, let_go);
+}
+
+void MovedDirectories::lead_soon(InodeId directory, Task then, bool removed) {
+    if (ended_ || std::max(waiting_, queue_.size()) >= kWaitingMax) return then ? then() : void();
+    Wanted& wanted = wanted_[directory];
+    wanted.removed |= removed;
+    if (then) {
+        wanted.then.push_back(std::move(then));
+        ++waiting_;
+    }
+    if (!std::exchange(wanted.queued, true) && !wanted.under_way) queue_.push_back(directory);
+    lead_next();
+}
+
+void MovedDirectories::lead_next() {
+    if (queue_.empty() || under_way_ == kUnderWayMax) return;
+    const InodeId directory = queue_.front();
+    queue_.pop_front();
+    ++under_way_;
+    Wanted wanted = std::exchange(wanted_[directory], {.under_way = true, .then = {}});
+    const auto done = [=, this, waiting = std::move(wanted.then)](auto...) {
+        --under_way_;
+        waiting_ -= waiting.size();
+        wanted_[directory].under_way = false;
+        wanted_[directory].queued ? queue_.push_back(directory) : void(wanted_.erase(directory));
+        lead_next();
+        for (const Task& then : waiting) then();
+    };
+    wanted.removed ? forget_name(directory, done) : lead_to(directory, done);
 }
 
 void MovedDirectories::lead_to(InodeId directory, const Led& done, int paths) {
@@ -92,38 +117,17 @@ void MovedDirectories::walk_to(InodeId directory,
         const bool through = error == 0 || error == EXDEV;
         const bool late = through && !session_.known_nodes().arrived(last.directory, last.place);
         const bool another = error == 0 && last.directory && last.directory != directory;
-        if ((error == ESTALE || error == ENOENT || late || another) && paths < kPaths)
+        const bool moved_on = error == ENOENT || late || another;
+        // The next walk may be wanted already.
+        const auto wanted = wanted_.find(directory);
+        if (moved_on && wanted != wanted_.end() && wanted->second.queued) return done(false);
+        if ((error == ESTALE || moved_on) && paths < kPaths)
             return void(
                 loop_.after(kPathPause, [=, this] { lead_to(directory, done, paths + 1); }));
         if (error == ESTALE) return forget_name(directory, [done] { done(true); });
         done(false);
     };
     walking.job = threads_.start(work, walked);
-}
-
-void MovedDirectories::lead_soon(InodeId directory, Task then) {
-    if (ended_) return;
-    const bool under_way = awaited_.contains(directory);
-    awaited_[directory].push_back(std::move(then));
-    if (!under_way) lead_next(directory);
-}
-
-void MovedDirectories::lead_next(InodeId directory) {
-    const std::vector<Task> waiting = std::exchange(awaited_[directory], {});
-    if (waiting.empty()) return void(awaited_.erase(directory));
-    lead_to(directory, [=, this](bool) {
-        for (const Task& then : waiting) then();
-        lead_next(directory);
-    });
-}
-
-void MovedDirectories::wait_for(InodeId directory, Task then) {
-    held_[++last_held_] = std::move(then);
-    const Task go_on = [this, number = last_held_] {
-        if (const auto held = held_.extract(number)) held.mapped()();
-    };
-    loop_.after(kPatience, go_on);
-    lead_soon(directory, go_on);
 }
 
 Walk* MovedDirectories::walk_by(pid_t thread) {

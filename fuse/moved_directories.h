@@ -37,9 +37,8 @@ public:
     // `paths` counts the tries.
     void lead_to(InodeId directory, const Led& done, int paths = 1);
     void forget_name(InodeId directory, const Task& done);
-    // For programs' calls. Many may meet one directory, and share the next walk to it.
-    void lead_soon(
-        InodeId directory, Task then = [] {});
+    // Many calls and much news may be about one directory. They share the next walk to it.
+    void lead_soon(InodeId directory, Task then = nullptr, bool removed = false);
     // The call may hold a lock that the walk needs, so `then` comes after kPatience at the latest.
     static constexpr Nanos kPatience = 50 * kMillisecond;
     void wait_for(InodeId directory, Task then);
@@ -53,9 +52,15 @@ private:
         std::unique_ptr<SideJob> job;
     };
 
-    void next_news();
+    struct Wanted {
+        bool removed = false;
+        bool queued = false;  // once more, if it is under way
+        bool under_way = false;
+        std::vector<Task> then;
+    };
+
     void follow(client::DirectoryNews news);
-    void lead_next(InodeId directory);
+    void lead_next();
     void walk_to(InodeId directory, const std::string& path, const Led& done, int paths);
 
     OwnLoop loop_;
@@ -63,11 +68,12 @@ private:
     const dev_t device_;
     const std::string mount_point_;
     bool ended_ = false;
-    std::deque<client::DirectoryNews> news_;
-    int following_ = 0;                             // of the news, at once
-    std::map<InodeId, std::vector<Task>> awaited_;  // the next walk; one is under way
+    std::map<InodeId, Wanted> wanted_;
+    std::deque<InodeId> queue_;  // wanted, and not under way
+    int under_way_ = 0;
+    size_t waiting_ = 0;  // in all `then`
     uint64_t last_held_ = 0;
-    std::map<uint64_t, Task> held_;
+    std::map<uint64_t, Task> held_;  // calls of programs
     SideThreads threads_;
     uint64_t last_walk_ = 0;
     std::map<uint64_t, Walking> walks_;

@@ -55,6 +55,7 @@ void Request::entry(const client::Attr& attr, const Place& place) {
 void Request::stand_in(const client::Attr& attr, const Place& place) {
     KnownNodes& known = session_.known_nodes();
     fuse_entry_param param = to_entry(attr);
+    param.attr_timeout = param.entry_timeout = 0;
     param.ino = known.add_stand_in(attr.ino, place).value;
     if (fuse_reply_entry(take(), &param) != 0) known.forget(InodeId{param.ino}, 1);
 }

@@ -11,9 +11,11 @@ void SecondTries::first(pid_t thread, InodeId directory, const Place& place) {
     tries_[thread] = {directory, place, now + kBetweenTriesMax};
 }
 
-InodeId SecondTries::missed(pid_t thread, InodeId node) {
+InodeId SecondTries::missed(pid_t thread, const Place& asked) {
     const auto it = tries_.find(thread);
-    if (it == tries_.end()) return {};
+    // One try looks a name up twice if the kernel had something else there.
+    if (it == tries_.end() || asked == it->second.place) return {};
+    const InodeId node = asked.parent;
     Try& its = it->second;
     const bool recent = loop_.now() < its.until;
     if (recent && node != its.directory)

@@ -3,13 +3,14 @@
 //
 // The kernel moves a directory when a look-up finds it in another parent. It only tries the locks
 // for that. If one is taken, the call fails with ESTALE, and the kernel begins it once more. A
-// rename holds such a lock itself. No second try may fail [65: a directory on the move]:
+// rename holds such a lock itself. The second try should not fail [65: a directory on the move]:
 //
-// 1. The first try is told of the directory's node. The thread's next GETATTR says how that went.
+// 1. The first try is told of the directory's node. The thread's next question says how that went.
 //    It is about the directory if the kernel has moved it.
-// 2. Else that GETATTR begins the second try. It waits until the kernel was led to the directory
+// 2. Else that question begins the second try. It waits until the kernel was led to the directory
 //    (moved_directories.h). A rename does not wait: it may have found it, and hold its locks.
 // 3. If the second try meets a moved directory all the same, it gets a stand-in (known_nodes.h).
+//    A call that would keep the directory gets none, and may fail.
 //
 // single-thread: the loop.
 #pragma once
@@ -30,8 +31,8 @@ public:
     SecondTries(const Loop& loop, KnownNodes& known) : loop_(loop), known_(known) {}
 
     void first(pid_t thread, InodeId directory, const Place& place);
-    // The thread asks for the attributes of `node`. Answers the directory to lead the kernel to.
-    InodeId missed(pid_t thread, InodeId node);
+    // A look-up, or without a name a GETATTR. Answers the directory to lead the kernel to, if any.
+    InodeId missed(pid_t thread, const Place& asked);
     bool is_second(pid_t thread) const;
 
 private:

@@ -10,6 +10,7 @@
 
 #include "common/base/assert.h"
 #include "common/base/log.h"
+#include "common/env/daemon.h"
 #include "fuse/callers.h"
 #include "fuse/kernel_mount.h"
 
@@ -62,7 +63,11 @@ std::string for_libfuse(const MountOptions& options) {
 }  // namespace
 
 Session::Session(RealLoop& loop, client::Vfs& vfs, const MountOptions& options)
-    : loop_(loop), vfs_(vfs), options_(options), unmount_timer_(loop) {}
+    : loop_(loop),
+      vfs_(vfs),
+      options_(options),
+      known_nodes_(loop, system_random()),
+      unmount_timer_(loop) {}
 
 Session::Telling::Telling(RealLoop& loop, Session& session, dev_t device)
     : notifier(loop, session.session_),
@@ -230,6 +235,14 @@ void Session::let_unmount() {
         LFS_LOG(warn, "no metad answers: umount goes on without a look at the mount");
         vfs_.interrupt(op.op);
     }
+}
+
+void Session::lead_second_try(pid_t thread, InodeId directory, Task then) {
+    MovedDirectories* moved = moved_directories();
+    if (!moved || moved->walk_by(thread)) return then();
+    if (!is_renaming(thread)) return moved->wait_for(directory, std::move(then));
+    moved->lead_soon(directory);
+    then();
 }
 
 void Session::forget_attributes(InodeId node) {

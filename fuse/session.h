@@ -84,13 +84,19 @@ public:
         });
     }
 
+    // A look-up, or a GETATTR of `asked.parent`, may begin a second try. Then `body` runs later.
+    template <typename F>
+    void after_first_try(const Request& request, const Place& asked, F body) {
+        const InodeId missed = second_tries_.missed(request.caller().pid, asked);
+        missed ? lead_second_try(request.caller().pid, missed, std::move(body)) : body();
+    }
     // The kernel is to ask again. It waits for no lock of a directory for this.
     void forget_attributes(InodeId node);
 
     // Shared mappings need pages, or a kernel that gives them to files with direct_io too.
     bool maps_direct() const { return init_flags_.maps_direct(); }
     const RawFacts& raw() const { return raw_; }  // of the request that is being dispatched
-    bool has_acls() const { return options_.acl; }
+    const MountOptions& options() const { return options_; }
     // The data of the write that is being dispatched, without a copy where it is large.
     Buffer take_write_data(const fuse_bufvec& data);
 
@@ -107,6 +113,7 @@ private:
 
     bool is_inside(fuse_ino_t node) const { return node == 0 || vfs_.is_inside(inode(node)); }
     void check_inside(const RequestPtr& request, Nodes nodes, Task then);
+    void lead_second_try(pid_t thread, InodeId directory, Task then);
     void receive();
     Task after_earlier(Task done);  // requests that the kernel has made by then go first
     bool receive_one();
@@ -126,7 +133,7 @@ private:
     bool mounted_ = false;
     bool init_answered_ = false;
     InitFlags init_flags_;
-    KnownNodes known_nodes_{loop_};
+    KnownNodes known_nodes_;
     SecondTries second_tries_{loop_, known_nodes_};
     std::unique_ptr<Guard> guard_;
     std::unique_ptr<Telling> telling_;

@@ -58,7 +58,7 @@ uint64_t number_of(int descriptor) {
     return uint64_t{handle.high} << 32 | handle.low;
 }
 
-// If the kernel has dropped the name, " (deleted)" ends it. So it is in no other directory's way.
+// If the kernel has dropped the name, " (deleted)" ends it. So it is not in a successor's way.
 std::string name_in_kernel(int descriptor) {
     std::error_code unknown;
     const std::string link = "/proc/thread-self/fd/" + std::to_string(descriptor);

@@ -32,16 +32,10 @@ void get_attributes(fuse_req_t req, fuse_ino_t ino, fuse_file_info* info) {
     Session& s = session_of(req);
     const client::HandleId handle = info ? info->fh : 0;
     s.run_at(req, "getattr", {ino}, [=, &s](RequestPtr r) {
-        const auto ask = [=, &s] {
+        s.after_first_try(*r, {s.node(ino), ""}, [=, &s] {
             s.vfs().getattr(
                 r->caller(), s.inode(ino), handle, done_with_attr(r, s.inode(ino), true));
-        };
-        const InodeId missed = s.second_tries().missed(r->caller().pid, s.node(ino));
-        MovedDirectories* moved = s.moved_directories();
-        if (!missed || !moved || moved->walk_by(r->caller().pid)) return ask();
-        if (!is_renaming(r->caller().pid)) return moved->wait_for(missed, ask);
-        moved->lead_soon(missed);
-        ask();
+        });
     });
 }
 
@@ -140,7 +134,7 @@ void file_flags(fuse_req_t req,
 }
 
 bool is_refused_acl(const Session& s, std::string_view name) {
-    return !s.has_acls() && (name == kAclName || name == kDefaultAclName);
+    return !s.options().acl && (name == kAclName || name == kDefaultAclName);
 }
 
 void set_xattr(
@@ -188,6 +182,10 @@ void get_xattr(fuse_req_t req, fuse_ino_t ino, const char* name, size_t size) {
     Session& s = session_of(req);
     s.run_at(req, "getxattr", {ino}, [=, &s, name = std::string(name)](RequestPtr r) {
         if (name == kStatsAttribute) return sized_answer(size)(*r, figures_of(s.vfs()));
+        if (name == kOptionsAttribute) {
+            const std::string lines = options_in_force(s.options());
+            return sized_answer(size)(*r, Bytes(lines.begin(), lines.end()));
+        }
         const auto& caller = r->caller();
         if (is_refused_acl(s, name)) return r->error(Status(Errc::opnotsupp));
         s.vfs().getxattr(caller, s.inode(ino), name, done_with<Bytes>(r, sized_answer(size)));

@@ -8,6 +8,7 @@ namespace {
 void open_directory(fuse_req_t req, fuse_ino_t ino, fuse_file_info* info) {
     Session& s = session_of(req);
     s.run_at(req, "opendir", {ino}, [=, &s, info = *info](RequestPtr r) {
+        if (KnownNodes::is_stand_in(s.node(ino))) return r->error(Status(Errc::stale));
         const auto& caller = r->caller();
         s.vfs().opendir(
             caller, s.inode(ino), done_with<client::HandleId>(r, [info](Request& q, auto& handle) {
@@ -61,7 +62,7 @@ void read_directory(
             handle,
             static_cast<uint64_t>(offset),
             static_cast<uint32_t>(size),
-            done_with<client::DirPage>(r, [size, dir = s.node(ino)](Request& q, auto& page) {
+            done_with<client::DirPage>(r, [size, dir = s.inode(ino)](Request& q, auto& page) {
                 q.bytes(packed(q.raw(), dir, page, size, false));
             }));
     });
@@ -77,7 +78,7 @@ void read_directory_plus(
             handle,
             static_cast<uint64_t>(offset),
             static_cast<uint32_t>(size),
-            done_with<client::DirPage>(r, [size, dir = s.node(ino)](Request& q, auto& page) {
+            done_with<client::DirPage>(r, [size, dir = s.inode(ino)](Request& q, auto& page) {
                 q.bytes(packed(q.raw(), dir, page, size, true));
             }));
     });
@@ -105,7 +106,7 @@ void init(void* session, fuse_conn_info* connection) {
                       FUSE_CAP_READDIRPLUS | FUSE_CAP_READDIRPLUS_AUTO | FUSE_CAP_HANDLE_KILLPRIV |
                       FUSE_CAP_POSIX_LOCKS | FUSE_CAP_FLOCK_LOCKS | FUSE_CAP_IOCTL_DIR |
                       FUSE_CAP_DONT_MASK;
-    if (static_cast<Session*>(session)->has_acls()) wanted |= FUSE_CAP_POSIX_ACL;
+    if (static_cast<Session*>(session)->options().acl) wanted |= FUSE_CAP_POSIX_ACL;
     // Everything else that libfuse switches on by itself is off: splice costs more than it gains,
     // and the kernel's write-back cache would ignore sizes that other clients commit.
     connection->want = connection->capable & wanted;

@@ -24,39 +24,53 @@ void answer_moved(Request& request, client::Attr attr, const Place& place) {
     Session& s = request.session();
     const pid_t pid = request.caller().pid;
     attr.attr_time = attr.name_time = 0;
-    // A stand-in loses its name soon. A call that would stay in it tries again, or fails.
-    const bool last_try = s.second_tries().is_second(pid) || KnownNodes::is_stand_in(place.parent);
-    if (last_try && !walk_of(request) && !comes_to_stay(pid)) {
+    // A stand-in follows no move, so it is for one call. One that would keep it tries again.
+    if (s.second_tries().is_second(pid) && !walk_of(request) && passes_through(pid)) {
         request.stand_in(attr, place);
         if (s.moved_directories()) s.moved_directories()->lead_soon(attr.ino);
         return;
     }
     s.second_tries().first(pid, attr.ino, place);
-    s.forget_attributes(place.parent);  // so that a second try begins with a GETATTR
+    s.forget_attributes(place.parent);  // no second try begins with this look-up
     request.entry(attr, place);
+}
+
+// For a replay (walk.h). The cluster has nothing there.
+void answer_old_name(Request& request, InodeId directory, const Place& place) {
+    KnownNodes& known = request.session().known_nodes();
+    const auto attr = known.last_seen(directory);
+    if (!attr) return request.error(Status(Errc::stale));
+    request.entry(*attr, Place());
+    known.may_be_at(directory, place);
 }
 
 void answer_look_up(Request& request, const Result<client::Attr>& attr, const Place& place) {
     Session& s = request.session();
     if (attr.code() == Errc::noent) s.known_nodes().left(place);
     if (!attr.is_ok()) return request.error(attr.status());
+    if (S_ISDIR(attr->mode) && KnownNodes::is_stand_in(place.parent))
+        return request.stand_in(*attr, place);
     if (Walk* walk = walk_of(request); walk && S_ISDIR(attr->mode)) {
         if (walk->needs_room_for(attr->ino)) return request.error(Status(Errc::noent));
         walk->take_step({attr->ino, place, s.number(place.parent)});
     }
-    if (s.known_nodes().is_elsewhere(*attr, place)) return answer_moved(request, *attr, place);
-    request.entry(*attr, place);
+    // We may be sure too early. Other calls then move the directory themselves; a rename cannot.
+    const KnownNodes& known = s.known_nodes();
+    const bool moved = known.is_elsewhere(*attr, place) ||
+                       (known.was_elsewhere_lately(attr->ino) && is_renaming(request.caller().pid));
+    moved ? answer_moved(request, *attr, place) : request.entry(*attr, place);
 }
 
 void lookup(fuse_req_t req, fuse_ino_t parent, const char* name) {
     Session& s = session_of(req);
     s.run_at(req, "lookup", {parent}, [=, &s, place = Place{s.node(parent), name}](RequestPtr r) {
         if (const Walk* walk = walk_of(*r); walk && walk->is_old_name(place)) {
-            const auto attr = s.known_nodes().last_seen(walk->last_step().directory);
-            return attr ? r->entry(*attr, place) : r->error(Status(Errc::stale));
+            return answer_old_name(*r, walk->last_step().directory, place);
         }
-        s.vfs().lookup(r->caller(), s.inode(parent), place.name, [=](const auto& attr) {
-            answer_look_up(*r, attr, place);
+        s.after_first_try(*r, place, [=, &s] {
+            s.vfs().lookup(r->caller(), s.inode(parent), place.name, [=](const auto& attr) {
+                answer_look_up(*r, attr, place);
+            });
         });
     });
 }
@@ -138,13 +152,16 @@ void remove_directory(fuse_req_t req, fuse_ino_t parent, const char* name) {
     });
 }
 
-// After ENOENT and EINTR the kernel drops both names.
-void note_rename(
-    KnownNodes& known, Errc answer, const Place& from, const Place& to, bool exchange) {
+void note_rename(Session& s, Errc answer, const Place& from, const Place& to, bool exchange) {
+    KnownNodes& known = s.known_nodes();
     if (answer == Errc::ok) known.renamed(from, to, exchange);
-    if (answer != Errc::noent && answer != Errc::intr) return;
-    known.left(from);
-    known.left(to);
+    for (const Place* place : {&from, &to}) {
+        // After these the kernel drops both names.
+        if (answer == Errc::noent || answer == Errc::intr) known.left(*place);
+        if (!KnownNodes::is_stand_in(place->parent) || !s.moved_directories()) continue;
+        // A stand-in would not take it along.
+        if (const InodeId directory = known.at(*place)) s.moved_directories()->lead_soon(directory);
+    }
 }
 
 void rename_entry(fuse_req_t req,
@@ -157,7 +174,7 @@ void rename_entry(fuse_req_t req,
     const Place from{s.node(parent), name}, to{s.node(new_parent), new_name};
     s.run_at(req, "rename", {parent, new_parent}, [=, &s](RequestPtr r) {
         const auto answer = [=, &s](const Status& status) {
-            note_rename(s.known_nodes(), status.code(), from, to, (flags & RENAME_EXCHANGE) != 0);
+            note_rename(s, status.code(), from, to, (flags & RENAME_EXCHANGE) != 0);
             r->error(status);
         };
         if (const Walk* walk = walk_of(*r)) {  // it only replays one

@@ -22,7 +22,8 @@ namespace lumeofs::conformance {
 struct Case {
     std::string_view name;
     void (*run)();
-    bool slow = false;  // only with --full
+    bool slow = false;   // only with --full
+    bool alone = false;  // before all others, and with none beside it
 };
 
 using Cases = std::vector<Case>;

@@ -196,10 +196,13 @@ void add_moved_directory_cases(Cases& cases) {
     cases.insert(cases.end(),
                  {
                      {"two_mounts/removed_under_us", removed_under_us},
-                     {"two_mounts/getcwd_follows", getcwd_follows},
+                     // No rename waits for a mount that moves a directory itself.
+                     {.name = "two_mounts/getcwd_follows", .run = getcwd_follows, .alone = true},
                      {"two_mounts/exchanged_beside_us", exchanged_beside_us},
                      {"two_mounts/moved_beside_us", moved_beside_us},
-                     {"two_mounts/getcwd_follows_on_a_busy_mount", getcwd_follows_on_a_busy_mount},
+                     {.name = "two_mounts/getcwd_follows_on_a_busy_mount",
+                      .run = getcwd_follows_on_a_busy_mount,
+                      .alone = true},
                      {"two_mounts/renames_race", renames_race},
                      {"two_mounts/exchanges_race", exchanges_race},
                  });

@@ -176,13 +176,15 @@ bool full_run() { return g_full; }
 
 const std::string& second_dir() { return g_second; }
 
-Totals run_cases(const std::vector<Case>& cases, const RunOptions& options) {
+Totals run_cases(std::vector<Case> cases, const RunOptions& options) {
+    std::ranges::stable_partition(cases, &Case::alone);
     Totals totals;
     std::vector<Running> running;
     int base_fd = open(options.dir.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     size_t next = 0;
     while (next < cases.size() || !running.empty()) {
         while (next < cases.size() && running.size() < options.jobs) {
+            if (!running.empty() && cases[next - 1].alone) break;
             running.push_back(start(cases[next++], options));
         }
         std::vector<pollfd> waiting;

@@ -30,6 +30,6 @@ struct Totals {
 };
 
 void report(const std::string& line);  // from a case's process to the runner
-Totals run_cases(const std::vector<Case>& cases, const RunOptions& options);
+Totals run_cases(std::vector<Case> cases, const RunOptions& options);
 
 }  // namespace lumeofs::conformance

@@ -20,7 +20,7 @@ client::Attr attr_of(uint64_t ino, uint32_t mode) {
 
 TEST_CASE("a removed directory looks as it did last, without links, until the kernel forgets it") {
     FakeLoop loop;
-    KnownNodes dirs(loop);
+    KnownNodes dirs(loop, 0);
     dirs.seen(attr_of(5, 0040755));  // the kernel has no node of it
     CHECK(!dirs.removed(InodeId{5}));
     dirs.named(attr_of(5, 0040755), {InodeId{1}, "d"});
@@ -40,7 +40,7 @@ TEST_CASE("a removed directory looks as it did last, without links, until the ke
 
 TEST_CASE("a rename of this mount takes the place of a directory along") {
     FakeLoop loop;
-    KnownNodes dirs(loop);
+    KnownNodes dirs(loop, 0);
     const Place a{InodeId{1}, "a"}, b{InodeId{1}, "b"};
     dirs.named(attr_of(5, 0040755), a);
     dirs.named(attr_of(6, 0040755), b);
@@ -54,7 +54,7 @@ TEST_CASE("a rename of this mount takes the place of a directory along") {
 
 TEST_CASE("a removed FIFO looks as it did last") {
     FakeLoop loop;
-    KnownNodes nodes(loop);
+    KnownNodes nodes(loop, 0);
     nodes.named(attr_of(5, 0010600), {InodeId{1}, "p"});
     CHECK(!nodes.is_elsewhere(attr_of(5, 0010600), {InodeId{2}, "link"}));
     REQUIRE(nodes.removed(InodeId{5}));
@@ -63,7 +63,7 @@ TEST_CASE("a removed FIFO looks as it did last") {
 
 TEST_CASE("the way up from a handle moves no directory") {
     FakeLoop loop;
-    KnownNodes nodes(loop);
+    KnownNodes nodes(loop, 0);
     const auto dir = attr_of(5, 0040755);
     nodes.named(dir, {InodeId{6}, ".."});
     CHECK(!nodes.is_elsewhere(dir, {InodeId{1}, "d"}));
@@ -73,7 +73,7 @@ TEST_CASE("the way up from a handle moves no directory") {
 
 TEST_CASE("a directory that others have moved is where the kernel was told last") {
     FakeLoop loop;
-    KnownNodes dirs(loop);
+    KnownNodes dirs(loop, 0);
     const auto dir = attr_of(5, 0040755);
     const Place old{InodeId{1}, "d"}, other{InodeId{2}, "d"};
     CHECK(!dirs.is_elsewhere(dir, other));
@@ -93,7 +93,7 @@ TEST_CASE("a directory that others have moved is where the kernel was told last"
 
 TEST_CASE("a directory keeps its old place while the kernel may have failed to move it") {
     FakeLoop loop;
-    KnownNodes dirs(loop);
+    KnownNodes dirs(loop, 0);
     const auto dir = attr_of(5, 0040755);
     const Place old{InodeId{1}, "d"}, other{InodeId{2}, "d"}, third{InodeId{3}, "d"};
     dirs.named(dir, old);
@@ -105,7 +105,14 @@ TEST_CASE("a directory keeps its old place while the kernel may have failed to m
     CHECK(dirs.place_of(dir.ino) == other);
     CHECK(!dirs.is_elsewhere(dir, other));
 
-    dirs.named(dir, third);  // now it is restless
+    for (int moves = 1; moves < KnownNodes::kRestlessMoves; ++moves) {
+        CHECK(dirs.arrived(dir.ino, moves % 2 == 0 ? old : other));
+        dirs.may_be_at(dir.ino, third);  // no move
+        CHECK(dirs.arrived(dir.ino, third));
+        CHECK(!dirs.is_elsewhere(dir, third));
+        dirs.named(dir, moves % 2 == 0 ? other : old);
+    }
+    dirs.named(dir, third);
     CHECK(!dirs.arrived(dir.ino, other));
     CHECK(dirs.arrived(dir.ino, third));
     CHECK(dirs.place_of(dir.ino) == third);
@@ -118,7 +125,7 @@ TEST_CASE("a directory keeps its old place while the kernel may have failed to m
 
 TEST_CASE("each stand-in has a number of its own, until the kernel forgets it") {
     FakeLoop loop;
-    KnownNodes nodes(loop);
+    KnownNodes nodes(loop, 0);
     const InodeId directory{make_id(1'023, 63, 5)};
     const InodeId one = nodes.add_stand_in(directory, {InodeId{1}, "d"});
     CHECK(nodes.add_stand_in(directory, {InodeId{1}, "d"}) != one);

@@ -7,24 +7,25 @@
 
 namespace lumeofs::fusefs {
 
-TEST_CASE("a thread's next GETATTR says whether the kernel has moved the directory") {
+TEST_CASE("a thread's next question says whether the kernel has moved the directory") {
     FakeLoop loop;
-    KnownNodes known(loop);
+    KnownNodes known(loop, 0);
     SecondTries tries(loop, known);
     constexpr pid_t kThread = 7, kOther = 8;
-    const InodeId root{1};
+    const Place root{InodeId{1}, ""}, itself{InodeId{5}, ""};
     const Place place{InodeId{2}, "d"};
     client::Attr dir;
     dir.ino = InodeId{5};
     dir.mode = 0040755;
-    known.named(dir, {root, "d"});
+    known.named(dir, {root.parent, "d"});
     known.named(dir, place);
     tries.first(kThread, dir.ino, place);
     CHECK(!tries.missed(kOther, root));
-    CHECK(!tries.is_second(kThread));  // one try may look a name up twice
+    CHECK(!tries.missed(kThread, place));
+    CHECK(!tries.is_second(kThread));
 
     SUBCASE("it has") {
-        CHECK(!tries.missed(kThread, dir.ino));
+        CHECK(!tries.missed(kThread, itself));
         CHECK(known.place_of(dir.ino) == place);
     }
     SUBCASE("it has not: the second try waits, once") {
@@ -32,7 +33,7 @@ TEST_CASE("a thread's next GETATTR says whether the kernel has moved the directo
         CHECK(!tries.missed(kThread, root));
         CHECK(tries.is_second(kThread));
         CHECK(!tries.is_second(kOther));
-        SUBCASE("it gets there") { tries.missed(kThread, dir.ino); }
+        SUBCASE("it gets there") { tries.missed(kThread, itself); }
         SUBCASE("it ends somewhere else") {
             loop.after(SecondTries::kBetweenTriesMax, [] {});
             loop.step();
