@@ -31,20 +31,18 @@ constexpr uint64_t kHarmless = bit_of(SIGCHLD) | bit_of(SIGCONT) | bit_of(SIGSTO
                                bit_of(SIGTSTP) | bit_of(SIGTTIN) | bit_of(SIGTTOU) |
                                bit_of(SIGURG) | bit_of(SIGWINCH);
 
-constexpr uint64_t kExiting = 0x4, kKernelThread = 0x200000;  // PF_EXITING, PF_KTHREAD
-
 // "PID (COMMAND) STATE PPID PGRP SESSION TTY TPGID FLAGS …"; a command may contain anything.
-// True if it is gone.
-bool has_flag(pid_t pid, uint64_t flag) {
+bool has_ended(pid_t pid) {
+    constexpr uint64_t kExiting = 4;  // PF_EXITING
     std::string stat;
     std::ifstream file = about(pid, "stat");
     std::getline(file, stat, '\0');
     std::istringstream fields(stat.substr(stat.rfind(')') + 1));
     std::string skipped;
     for (int i = 0; i < 6; ++i) fields >> skipped;
-    uint64_t flags = flag;
+    uint64_t flags = kExiting;
     fields >> flags;
-    return (flags & flag) != 0;
+    return (flags & kExiting) != 0;
 }
 
 // The process of a thread, its parent, and so on; but for init.
@@ -121,7 +119,7 @@ bool is_dying(pid_t pid) {
         if (field == "SigPnd:" || field == "ShdPnd:") pending |= mask();
         if (field == "SigBlk:" || field == "SigIgn:" || field == "SigCgt:") handled |= mask();
     }
-    return (pending & ~handled & ~kHarmless) != 0 || has_flag(pid, kExiting);
+    return (pending & ~handled & ~kHarmless) != 0 || has_ended(pid);
 }
 
 bool belongs_to(pid_t pid, pid_t process) {
@@ -164,25 +162,29 @@ bool is_renaming(pid_t pid) {
     return call == SYS_renameat || call == SYS_renameat2;
 }
 
-// Threads of the kernel serve NFS, which keeps handles.
 bool passes_through(pid_t pid) {
-    constexpr long kKeep[] = {-1,
-                              SYS_chdir,
-                              SYS_chroot,
-                              SYS_mount,
-                              SYS_move_mount,
-                              SYS_open_tree,
-                              SYS_openat2,
-                              SYS_inotify_add_watch,
-                              SYS_name_to_handle_at};
-    constexpr uint64_t kKeeping = O_DIRECTORY | O_PATH;
-    if (has_flag(pid, kKernelThread)) return false;
+    // clang-format off
+    constexpr long kPassing[] = {
+        SYS_renameat, SYS_renameat2, SYS_newfstatat, SYS_statx, SYS_statfs, SYS_faccessat,
+        SYS_faccessat2, SYS_readlinkat, SYS_mkdirat, SYS_mknodat, SYS_unlinkat, SYS_linkat,
+        SYS_symlinkat, SYS_fchmodat, SYS_fchownat, SYS_utimensat, SYS_truncate, SYS_execve,
+        SYS_getxattr, SYS_lgetxattr, SYS_setxattr, SYS_lsetxattr, SYS_listxattr, SYS_llistxattr,
+        SYS_removexattr, SYS_lremovexattr, SYS_bind, SYS_connect,
+#ifdef SYS_rename
+        SYS_rename, SYS_stat, SYS_lstat, SYS_access, SYS_readlink, SYS_mkdir, SYS_rmdir, SYS_mknod,
+        SYS_unlink, SYS_link, SYS_symlink, SYS_chmod, SYS_chown, SYS_lchown, SYS_creat,
+#endif
+    };
+    // clang-format on
+    const auto opens_file = [](uint64_t flags) {
+        return (flags & O_PATH) == 0 && (flags & O_TMPFILE) != O_DIRECTORY;
+    };
     const SystemCall call = call_of(pid);
 #ifdef SYS_open
-    if (call.number == SYS_open) return (call.arguments[1] & kKeeping) == 0;
+    if (call.number == SYS_open) return opens_file(call.arguments[1]);
 #endif
-    if (call.number == SYS_openat) return (call.arguments[2] & kKeeping) == 0;
-    return std::ranges::count(kKeep, call.number) == 0;
+    if (call.number == SYS_openat) return opens_file(call.arguments[2]);
+    return std::ranges::count(kPassing, call.number) > 0;
 }
 
 bool lacks_fsetid(pid_t pid) {

@@ -25,7 +25,7 @@ bool waits_as_process(pid_t pid);
 // Does it wait in a call that changes the data of a file? False if it cannot be known.
 bool changes_data(pid_t pid);
 bool is_renaming(pid_t pid);  // likewise
-// Is it a program whose call keeps no directory: not chdir, opendir and the like? Likewise.
+// Does it wait in a call that keeps no directory, unlike chdir or opendir? Likewise.
 bool passes_through(pid_t pid);
 bool lacks_fsetid(pid_t pid);            // the capability; false if it cannot be known
 bool has_group(pid_t pid, gid_t group);  // among its supplementary ones

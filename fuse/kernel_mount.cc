@@ -49,7 +49,7 @@ std::optional<Mounted> mounted_on(const std::string& mount_point) {
     return top;
 }
 
-// mount(8) repeats the options of fstab at a remount. A user's mount does not answer root.
+// mount(8) repeats the options of fstab at a remount.
 std::string not_in_force(const MountOptions& options) {
     std::string lines(64 * 1024, '\0'), missing;
     if (options.said.empty() ||
@@ -98,11 +98,14 @@ bool is_unmounted(int device) {
 
 bool is_mounted(const MountOptions& options) {
     const auto top = mounted_on(options.mount_point);
-    if (!top || top->source != options.source) return false;
+    const auto plain = [](const std::string& source) {
+        return source.ends_with(":/") ? source.substr(0, source.size() - 2) : source;
+    };
+    if (!top || plain(top->source) != plain(options.source)) return false;
     if ((options.mount_flags & ~top->flags & MS_RDONLY) != 0) return false;
     // The mount answers this by itself, also without a cluster.
     return getxattr(options.mount_point.c_str(), kStatsAttribute, nullptr, 0) >= 0 ||
-           errno != ENOTCONN;
+           errno == EACCES;
 }
 
 void unmount_kernel(const MountOptions& options) {

@@ -161,13 +161,21 @@ std::optional<client::Attr> KnownNodes::removed(InodeId ino) const {
 
 InodeId KnownNodes::add_stand_in(InodeId directory, const Place& place) {
     left(place);
-    return stand_ins_.emplace(InodeId{next_stand_in_++}, directory).first->first;
+    return stand_ins_.emplace(InodeId{next_stand_in_++}, StandIn{directory, place}).first->first;
+}
+
+std::vector<InodeId> KnownNodes::stood_in_at(const Place& place) const {
+    std::vector<InodeId> directories;
+    for (const auto& [number, one] : stand_ins_) {
+        if (one.place == place && had_place(one.directory)) directories.push_back(one.directory);
+    }
+    return directories;
 }
 
 // A handle may name one that is forgotten. No inode is found by that number.
 InodeId KnownNodes::stood_for(InodeId stand_in) const {
     const auto it = stand_ins_.find(stand_in);
-    return it == stand_ins_.end() ? stand_in : it->second;
+    return it == stand_ins_.end() ? stand_in : it->second.directory;
 }
 
 }  // namespace lumeofs::fusefs

@@ -69,6 +69,7 @@ public:
 
     // To be named at `place`. It is there until forget().
     InodeId add_stand_in(InodeId directory, const Place& place);
+    std::vector<InodeId> stood_in_at(const Place& place) const;  // the directories
     static bool is_stand_in(InodeId node) { return node.value >= kFirstStandIn; }
     InodeId inode_of(InodeId node) const { return is_stand_in(node) ? stood_for(node) : node; }
 
@@ -86,6 +87,10 @@ private:
         Nanos elsewhere_until = 0;
         int moves = 0;  // since its last rest
     };
+    struct StandIn {
+        InodeId directory;
+        Place place;
+    };
     struct Hash {
         size_t operator()(const Place& place) const;
     };
@@ -98,8 +103,8 @@ private:
 
     const Loop& loop_;
     std::unordered_map<InodeId, Node> nodes_;
-    std::unordered_map<Place, InodeId, Hash> at_;  // what was said last to be there
-    std::unordered_map<InodeId, InodeId> stand_ins_;
+    std::unordered_map<Place, InodeId, Hash> at_;     // what was said last to be there
+    std::unordered_map<InodeId, StandIn> stand_ins_;  // few: the kernel forgets each after its call
     uint64_t next_stand_in_;
 };
 

@@ -5,6 +5,7 @@
 #include <charconv>
 #include <filesystem>
 #include <set>
+#include <variant>
 
 #include "common/config/addresses.h"
 
@@ -130,36 +131,37 @@ struct Number {
     const char* name;
     uint64_t low, high;
     const char* help;
-    void (*set)(MountOptions&, uint64_t);
+    std::variant<uint64_t client::ClientOptions::*, Nanos client::ClientOptions::*> value;
+    uint64_t unit;
 };
+constexpr uint64_t kMegabyte = 1 << 20;
+using Client = client::ClientOptions;
 constexpr Number kNumbers[] = {
-    {"timeo",
-     1,
-     86'400,
-     "seconds that `soft` waits",
-     [](MountOptions& to, uint64_t n) { to.client.timeo = static_cast<Nanos>(n) * kSecond; }},
+    {"timeo", 1, 86'400, "seconds that `soft` waits", &Client::timeo, kSecond},
     {"read_ahead_mb",
      0,
      1'024,
      "memory for reading ahead, for each file",
-     [](MountOptions& to, uint64_t n) { to.client.read_ahead_max = n << 20; }},
+     &Client::read_ahead_max,
+     kMegabyte},
     {"cache_mb",
      1,
      65'536,
      "memory for what was read ahead, of all files",
-     [](MountOptions& to, uint64_t n) { to.client.cache_limit = n << 20; }},
+     &Client::cache_limit,
+     kMegabyte},
     {"dirty_mb",
      1,
      4'096,
      "memory for data that is not written yet",
-     [](MountOptions& to, uint64_t n) { to.client.dirty_limit = n << 20; }},
+     &Client::dirty_limit,
+     kMegabyte},
     {"kernel_cache_ms",
      0,
      1'000,
      "for how long the kernel may answer by itself",
-     [](MountOptions& to, uint64_t n) {
-         to.client.kernel_time = static_cast<Nanos>(n) * kMillisecond;
-     }},
+     &Client::kernel_time,
+     kMillisecond},
 };
 
 struct Text {
@@ -227,7 +229,10 @@ Status apply_option(const std::string& option, MountOptions* options) {
                          std::to_string(number->low) + " to " + std::to_string(number->high) +
                          " is expected");
         }
-        number->set(*options, n);
+        const auto set = [&]<typename T>(T Client::*field) {
+            options->client.*field = static_cast<T>(n * number->unit);
+        };
+        std::visit(set, number->value);
         note_said(option, options);
         return ok_status();
     }
@@ -263,6 +268,13 @@ unsigned long flags_of(const std::string& line) {
 std::string options_in_force(const MountOptions& options) {
     auto all = options.said;
     all.insert({{"soft", "hard"}, {"acl", "acl"}});
+    all.insert({{"subdir", "subdir=" + options.client.subdir}, {"log_level", "log_level=info"}});
+    for (const Number& number : kNumbers) {
+        const auto get = [&](auto field) { return static_cast<uint64_t>(options.client.*field); };
+        const std::string name = number.name;
+        all.insert(
+            {name, name + "=" + std::to_string(std::visit(get, number.value) / number.unit)});
+    }
     if (options.allow_root) all.insert({"allow_other", "allow_other"});  // as the kernel says
     std::string lines;
     for (const auto& [name, option] : all) lines += option + "\n";

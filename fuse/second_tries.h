@@ -33,6 +33,7 @@ public:
     void first(pid_t thread, InodeId directory, const Place& place);
     // A look-up, or without a name a GETATTR. Answers the directory to lead the kernel to, if any.
     InodeId missed(pid_t thread, const Place& asked);
+    void succeeded(pid_t thread) { tries_.erase(thread); }  // its call is past its look-ups
     bool is_second(pid_t thread) const;
 
 private:

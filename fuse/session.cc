@@ -237,10 +237,12 @@ void Session::let_unmount() {
     }
 }
 
-void Session::lead_second_try(pid_t thread, InodeId directory, Task then) {
+void Session::lead_second_try(const RequestPtr& request, InodeId directory, Task then) {
+    const pid_t thread = request->caller().pid;
     MovedDirectories* moved = moved_directories();
     if (!moved || moved->walk_by(thread)) return then();
-    if (!is_renaming(thread)) return moved->wait_for(directory, std::move(then));
+    if (!is_renaming(thread))
+        return moved->wait_for(directory, [=, this] { go_on(*request, then); });
     moved->lead_soon(directory);
     then();
 }
@@ -287,11 +289,15 @@ void Session::check_inside(const RequestPtr& request, Nodes nodes, Task then) {
     if (nodes[0] == 0) return then();
     vfs_.check_inside(request->caller(), inode(nodes[0]), [=, this](const Status& status) {
         if (!status.is_ok()) return request->error(status);
-        // The kernel tells of a signal once. The next step must hear of it too.
-        const bool signalled = fuse_req_interrupted(request->raw()) != 0;
-        check_inside(request, {nodes[1]}, then);
-        if (signalled) vfs_.interrupt(request->caller().op);
+        go_on(*request, [&] { check_inside(request, {nodes[1]}, then); });
     });
+}
+
+// The kernel tells of a signal once. The next step of a request must hear of it too.
+void Session::go_on(const Request& request, const Task& step) {
+    const bool signalled = fuse_req_interrupted(request.raw()) != 0;
+    step();
+    if (signalled) vfs_.interrupt(request.caller().op);
 }
 
 void Session::answering(fuse_req_t req) {

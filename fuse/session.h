@@ -86,9 +86,9 @@ public:
 
     // A look-up, or a GETATTR of `asked.parent`, may begin a second try. Then `body` runs later.
     template <typename F>
-    void after_first_try(const Request& request, const Place& asked, F body) {
-        const InodeId missed = second_tries_.missed(request.caller().pid, asked);
-        missed ? lead_second_try(request.caller().pid, missed, std::move(body)) : body();
+    void after_first_try(const RequestPtr& request, const Place& asked, F body) {
+        const InodeId missed = second_tries_.missed(request->caller().pid, asked);
+        missed ? lead_second_try(request, missed, std::move(body)) : body();
     }
     // The kernel is to ask again. It waits for no lock of a directory for this.
     void forget_attributes(InodeId node);
@@ -113,7 +113,8 @@ private:
 
     bool is_inside(fuse_ino_t node) const { return node == 0 || vfs_.is_inside(inode(node)); }
     void check_inside(const RequestPtr& request, Nodes nodes, Task then);
-    void lead_second_try(pid_t thread, InodeId directory, Task then);
+    void lead_second_try(const RequestPtr& request, InodeId directory, Task then);
+    void go_on(const Request& request, const Task& step);
     void receive();
     Task after_earlier(Task done);  // requests that the kernel has made by then go first
     bool receive_one();

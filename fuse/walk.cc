@@ -108,7 +108,7 @@ void Walk::replay(int root, const Step& step) {
     const bool there = number_of(from) == step.parent_number;
     replays_ = !there && last_step().place == step.place;
     if (replays_) renameat2(from, name.c_str(), to, step.place.name.c_str(), RENAME_NOREPLACE);
-    replays_ = false;
+    replays_ = found_old_name_ = false;
     for (int descriptor : {mount, directory, from, to}) close(descriptor);
 }
 

@@ -35,6 +35,8 @@ public:
     // The two look-ups of a replay.
     bool is_old_name(const Place& place) const;
     bool needs_room_for(InodeId directory) const;
+    void finds_old_name() { found_old_name_ = true; }
+    bool has_found_old_name() const { return found_old_name_; }
     Step last_step() const;
     void take_step(Step step);
 
@@ -44,7 +46,8 @@ private:
 
     std::atomic<pid_t> thread_ = 0;
     std::atomic<bool> replays_ = false;
-    mutable std::mutex mutex_;  // guards last_
+    std::atomic<bool> found_old_name_ = false;  // in this replay
+    mutable std::mutex mutex_;                  // guards last_
     Step last_;
 };
 

@@ -232,22 +232,29 @@ constexpr const char* kLockColumns =
     "FILE=file STATE=state HOST=host MOUNT=mount PID=pid KIND=kind TYPE=type RANGE=range "
     "SINCE=since_at SESSION=session";
 
+std::string and_more(const Json& items, const Json& count) {
+    const uint64_t more = count.number() - items.items().size();
+    return more == 0 ? "" : format("and {} more\n", more);
+}
+
 std::string other_locks(const Json& locks) {
-    if (locks.items().empty()) return "";
+    if (locks["others"].items().empty()) return "";
     return "\nThe same programs still hold these. `lumeofs client break FILE` takes each away:\n" +
-           table_text(locks, kLockColumns);
+           table_text(locks["others"], kLockColumns) +
+           and_more(locks["others"], locks["others_count"]);
 }
 
 int tell_locks(Call& call, const char* route) {
     ApiRequest request = call.request(route);
     Json file = call["locked"];
-    if (file.text().starts_with("inode ")) file = file.text().substr(6);  // as the list shows it
+    if (const std::string shown = file.text();
+        shown.starts_with("inode ") && parse_number(shown.substr(6)))
+        file = shown.substr(6);
     request.arguments.set(parse_number(file.text()) ? "inode" : "path", file);
     return call.tell(call.ask(request), [](const Json& locks) -> std::string {
         if (locks["count"].number() == 0) return "no locks\n";
-        const uint64_t more = locks["count"].number() - locks["items"].items().size();
-        return table_text(locks["items"], kLockColumns) +
-               (more == 0 ? "" : format("and {} more\n", more)) + other_locks(locks["others"]);
+        return table_text(locks["items"], kLockColumns) + and_more(locks["items"], locks["count"]) +
+               other_locks(locks);
     });
 }
 

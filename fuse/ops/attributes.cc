@@ -32,7 +32,7 @@ void get_attributes(fuse_req_t req, fuse_ino_t ino, fuse_file_info* info) {
     Session& s = session_of(req);
     const client::HandleId handle = info ? info->fh : 0;
     s.run_at(req, "getattr", {ino}, [=, &s](RequestPtr r) {
-        s.after_first_try(*r, {s.node(ino), ""}, [=, &s] {
+        s.after_first_try(r, {s.node(ino), ""}, [=, &s] {
             s.vfs().getattr(
                 r->caller(), s.inode(ino), handle, done_with_attr(r, s.inode(ino), true));
         });

@@ -35,13 +35,25 @@ void answer_moved(Request& request, client::Attr attr, const Place& place) {
     request.entry(attr, place);
 }
 
-// For a replay (walk.h). The cluster has nothing there.
-void answer_old_name(Request& request, InodeId directory, const Place& place) {
+// For a replay (walk.h). False if it is none, or another directory has taken that name here.
+bool answer_old_name(Request& request, const Place& place) {
+    Walk* walk = walk_of(request);
+    if (!walk || !walk->is_old_name(place)) return false;
     KnownNodes& known = request.session().known_nodes();
-    const auto attr = known.last_seen(directory);
-    if (!attr) return request.error(Status(Errc::stale));
+    const auto attr = known.last_seen(walk->last_step().directory);
+    if (!attr || (known.at(place) && known.at(place) != attr->ino)) return false;
+    walk->finds_old_name();
     request.entry(*attr, Place());
-    known.may_be_at(directory, place);
+    known.may_be_at(attr->ino, place);
+    return true;
+}
+
+// The kernel may have found something else under the old name, also in its cache.
+Status replay(KnownNodes& known, const Walk& walk, const Place& from) {
+    const InodeId directory = walk.last_step().directory;
+    if (!walk.has_found_old_name() && known.at(from) != directory) return Status(Errc::perm);
+    known.may_be_at(directory, from);
+    return ok_status();
 }
 
 void answer_look_up(Request& request, const Result<client::Attr>& attr, const Place& place) {
@@ -64,10 +76,8 @@ void answer_look_up(Request& request, const Result<client::Attr>& attr, const Pl
 void lookup(fuse_req_t req, fuse_ino_t parent, const char* name) {
     Session& s = session_of(req);
     s.run_at(req, "lookup", {parent}, [=, &s, place = Place{s.node(parent), name}](RequestPtr r) {
-        if (const Walk* walk = walk_of(*r); walk && walk->is_old_name(place)) {
-            return answer_old_name(*r, walk->last_step().directory, place);
-        }
-        s.after_first_try(*r, place, [=, &s] {
+        if (answer_old_name(*r, place)) return;
+        s.after_first_try(r, place, [=, &s] {
             s.vfs().lookup(r->caller(), s.inode(parent), place.name, [=](const auto& attr) {
                 answer_look_up(*r, attr, place);
             });
@@ -141,12 +151,24 @@ void unlink_file(fuse_req_t req, fuse_ino_t parent, const char* name) {
     });
 }
 
+// The kernel makes our own change at `place`. If a stand-in is involved, a directory misses it.
+void follow_own_change(Session& s, const Place& place) {
+    if (!s.moved_directories()) return;
+    std::vector<InodeId> directories = s.known_nodes().stood_in_at(place);
+    if (KnownNodes::is_stand_in(place.parent) && s.known_nodes().at(place))
+        directories.push_back(s.known_nodes().at(place));
+    for (InodeId directory : directories) s.moved_directories()->lead_soon(directory);
+}
+
 void remove_directory(fuse_req_t req, fuse_ino_t parent, const char* name) {
     Session& s = session_of(req);
     s.run_at(req, "rmdir", {parent}, [=, &s, name = std::string(name)](RequestPtr r) {
         const auto& caller = r->caller();
         s.vfs().rmdir(caller, s.inode(parent), name, [=, &s](const Status& status) {
-            if (status.is_ok()) s.known_nodes().left({s.node(parent), name});
+            if (status.is_ok()) {
+                s.known_nodes().left({s.node(parent), name});
+                follow_own_change(s, {s.node(parent), name});
+            }
             r->error(status);
         });
     });
@@ -158,9 +180,7 @@ void note_rename(Session& s, Errc answer, const Place& from, const Place& to, bo
     for (const Place* place : {&from, &to}) {
         // After these the kernel drops both names.
         if (answer == Errc::noent || answer == Errc::intr) known.left(*place);
-        if (!KnownNodes::is_stand_in(place->parent) || !s.moved_directories()) continue;
-        // A stand-in would not take it along.
-        if (const InodeId directory = known.at(*place)) s.moved_directories()->lead_soon(directory);
+        if (answer == Errc::ok) follow_own_change(s, *place);
     }
 }
 
@@ -177,10 +197,8 @@ void rename_entry(fuse_req_t req,
             note_rename(s, status.code(), from, to, (flags & RENAME_EXCHANGE) != 0);
             r->error(status);
         };
-        if (const Walk* walk = walk_of(*r)) {  // it only replays one
-            s.known_nodes().may_be_at(walk->last_step().directory, from);
-            return answer(ok_status());
-        }
+        s.second_tries().succeeded(r->caller().pid);
+        if (const Walk* walk = walk_of(*r)) return answer(replay(s.known_nodes(), *walk, from));
         s.vfs().rename(
             r->caller(), s.inode(parent), from.name, s.inode(new_parent), to.name, flags, answer);
     });

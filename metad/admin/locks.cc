@@ -82,24 +82,25 @@ void await_broken(Office& at, InodeId ino, std::vector<Lock> left, Nanos waited,
 void with_other_locks(Office& at,
                       InodeId broken,
                       const std::vector<Lock>& lost,
-                      const std::function<void(std::vector<Json>)>& then) {
+                      const std::function<void(std::vector<Json>, uint64_t count)>& then) {
     std::set<std::pair<SessionId, int32_t>> programs;
     std::set<SessionId> mounts;
     for (const Lock& one : lost) {
-        programs.emplace(one.session, one.pid);
+        if (one.pid != 0) programs.emplace(one.session, one.pid);
         if (mounts.insert(one.session).second) at.parts.sessions.locks().call(one.session, {});
     }
     at.leader.loop.after(kLookAgain, at.leader.guarded([=, &at] {
         Paths paths(at.leader.state);
         std::vector<Json> items;
+        uint64_t count = 0;
         for (const auto& [ino, file] : at.parts.sessions.locks().files()) {
             for (const Lock& one : file.in_force()) {
                 if (ino == broken || !programs.contains({one.session, one.pid})) continue;
+                if (++count > kLocksPerAnswer) continue;
                 items.push_back(lock_json(at.leader, one, paths.called(ino), "holds"));
-                if (items.size() == kLocksPerAnswer) return then(items);
             }
         }
-        then(items);
+        then(items, count);
     }));
 }
 
@@ -166,8 +167,12 @@ void break_locks(Office& at, const ApiRequest& request, const ApiDone& done) {
                           "lumeofs client locks " + (given.empty() ? ino.to_string() : given)));
         }
         await_broken(at, ino, broken, 0, [=, &at] {
-            with_other_locks(at, ino, lost, [=](const std::vector<Json>& others) {
-                done({200, {{"items", items}, {"count", lost.size()}, {"others", others}}});
+            with_other_locks(at, ino, lost, [=](const std::vector<Json>& others, uint64_t count) {
+                done({200,
+                      {{"items", items},
+                       {"count", lost.size()},
+                       {"others", others},
+                       {"others_count", count}}});
             });
         });
     });

@@ -18,4 +18,9 @@ TEST_CASE("a program that runs is not dying; of one that is gone nothing is know
     CHECK(is_dying(0));
 }
 
+TEST_CASE("only calls that are known to keep no directory pass through one") {
+    CHECK_FALSE(passes_through(0));
+    CHECK_FALSE(passes_through(getpid()));  // it reads /proc
+}
+
 }  // namespace lumeofs::fusefs

@@ -127,13 +127,14 @@ TEST_CASE("each stand-in has a number of its own, until the kernel forgets it") 
     FakeLoop loop;
     KnownNodes nodes(loop, 0);
     const InodeId directory{make_id(1'023, 63, 5)};
+    nodes.named(attr_of(directory.value, 0040755), {InodeId{2}, "d"});
     const InodeId one = nodes.add_stand_in(directory, {InodeId{1}, "d"});
     CHECK(nodes.add_stand_in(directory, {InodeId{1}, "d"}) != one);
     CHECK(nodes.inode_of(one) == directory);
     CHECK(!KnownNodes::is_stand_in(directory));
     nodes.forget(one, 1);
     CHECK(nodes.inode_of(one) != directory);
-    CHECK(nodes.size() == 1);
+    CHECK(nodes.stood_in_at({InodeId{1}, "d"}) == std::vector{directory});
 }
 
 }  // namespace lumeofs::fusefs
