@@ -5,6 +5,7 @@
 
 #include "common/base/limits.h"
 #include "common/wire/chunk_state.h"
+#include "common/wire/owner.h"
 
 namespace lumeofs::replication {
 
@@ -36,6 +37,9 @@ Result<Configuration> from_wire(const wire::ChunkGrantT& grant) {
     if (!rules_of(grant.state).known) {
         return Status(Errc::corrupt, "grant of a chunk in a state that is not known here");
     }
+    // Our lease and our fences are those of group 0.
+    if (owner_of(grant) != 0)
+        return Status(Errc::corrupt, "grant of a group that is not known here");
     Configuration config;
     config.epoch = Epoch{grant.epoch};
     config.state = grant.state;

@@ -19,7 +19,8 @@ struct DentryRow {
     InodeId parent;
     std::string name;
     InodeId ino;
-    uint32_t type = 0;  // the S_IFMT bits, shifted right by 12 (as d_type)
+    uint32_t type =
+        0;  // the S_IFMT bits, shifted right by 12 (as d_type); 15 is kept for junctions
     uint64_t cookie = 0;
 };
 
