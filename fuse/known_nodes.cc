@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include <algorithm>
+#include <climits>
 #include <functional>
 #include <utility>
 
@@ -96,6 +97,16 @@ std::optional<Place> KnownNodes::place_of(InodeId ino) const {
     const auto it = nodes_.find(ino);
     if (it == nodes_.end() || !is_at(ino, it->second.place)) return std::nullopt;
     return it->second.place;
+}
+
+std::string KnownNodes::path_of(InodeId ino) const {
+    std::string path;
+    while (had_place(ino) && path.size() < PATH_MAX) {  // old places may form a circle
+        const Place& place = nodes_.at(ino).place;
+        path.insert(0, "/" + place.name + (is_at(ino, place) ? "" : " (deleted)"));
+        ino = place.parent;
+    }
+    return path;
 }
 
 bool KnownNodes::had_place(InodeId ino) const {

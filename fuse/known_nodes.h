@@ -52,6 +52,8 @@ public:
     // Of a directory: the name that the kernel has for it now.
     std::optional<Place> place_of(InodeId ino) const;
     InodeId at(const Place& place) const;  // the directory that was named there last, if any
+    // By the last sure places. "" for the root. A name that is lost ends with " (deleted)".
+    std::string path_of(InodeId ino) const;
     bool had_place(InodeId ino) const;
     void has_no_name(InodeId ino);  // in this mount
     // A rename of this mount: the kernel moves what it has by itself.

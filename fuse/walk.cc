@@ -19,6 +19,8 @@ namespace {
 
 constexpr int kWalks = 4;  // in a row, while the kernel does not move a directory
 
+constexpr uint64_t kInside = RESOLVE_BENEATH | RESOLVE_NO_XDEV;
+
 int open_path(int from, const std::string& path, uint64_t resolve) {
     open_how how = {O_PATH | O_CLOEXEC, 0, resolve | RESOLVE_NO_SYMLINKS};
     return static_cast<int>(syscall(SYS_openat2, from, path.c_str(), &how, sizeof how));
@@ -87,7 +89,7 @@ int Walk::go(const std::string& mount_point, dev_t device, const std::string& pa
     int error = is_on(root, device) ? ESTALE : ENODEV;
     for (int walks = 0; error == ESTALE && walks < kWalks; ++walks) {
         if (walks > 0) replay(root, last_step());
-        const int end = open_path(root, "." + path, RESOLVE_BENEATH | RESOLVE_NO_XDEV);
+        const int end = open_path(root, "." + path, kInside);
         error = end < 0 ? errno : 0;
         if (end >= 0) close(end);
     }
@@ -101,12 +103,17 @@ void Walk::replay(int root, const Step& step) {
     if (!step.directory) return;
     const int mount = openat(root, ".", O_RDONLY | O_DIRECTORY);
     const int directory = open_node(mount, step.directory.value);
-    const int from = open_path(directory, "..", RESOLVE_NO_XDEV);
-    const int to = open_node(mount, step.parent_number);
-    const std::string name = name_in_kernel(directory);
+    // A user opens no handle. His paths lead there unless the parents have moved, too.
+    const bool by_handle = directory >= 0;
+    const std::filesystem::path old_path = "." + step.old_path;
+    const int from = by_handle ? open_path(directory, "..", RESOLVE_NO_XDEV)
+                               : open_path(root, old_path.parent_path(), kInside);
+    const int to = by_handle ? open_node(mount, step.parent_number)
+                             : open_path(root, "." + step.parent_path, kInside);
+    const std::string name = by_handle ? name_in_kernel(directory) : old_path.filename().string();
+    take_step(step);  // the thread may have passed other directories
     // On their way up the handles may have led the kernel there, or a program has.
-    const bool there = number_of(from) == step.parent_number;
-    replays_ = !there && last_step().place == step.place;
+    replays_ = number_of(to) == step.parent_number && number_of(from) != step.parent_number;
     if (replays_) renameat2(from, name.c_str(), to, step.place.name.c_str(), RENAME_NOREPLACE);
     replays_ = found_old_name_ = false;
     for (int descriptor : {mount, directory, from, to}) close(descriptor);

@@ -26,6 +26,9 @@ public:
         InodeId directory;
         Place place;
         uint64_t parent_number = 0;  // as the kernel knows it
+        // If it may be elsewhere. From the root of the mount, as far as we know the kernel's names.
+        std::string old_path;
+        std::string parent_path;
     };
 
     // 0, or an errno. ESTALE: the kernel would not move one. ENODEV: our mount is not there.

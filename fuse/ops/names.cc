@@ -56,6 +56,16 @@ Status replay(KnownNodes& known, const Walk& walk, const Place& from) {
     return ok_status();
 }
 
+Walk::Step step_to(Session& s, const client::Attr& attr, const Place& place) {
+    const KnownNodes& known = s.known_nodes();
+    if (!known.is_elsewhere(attr, place)) return {attr.ino, place, s.number(place.parent), "", ""};
+    return {attr.ino,
+            place,
+            s.number(place.parent),
+            known.path_of(attr.ino),
+            known.path_of(place.parent)};
+}
+
 void answer_look_up(Request& request, const Result<client::Attr>& attr, const Place& place) {
     Session& s = request.session();
     if (attr.code() == Errc::noent) s.known_nodes().left(place);
@@ -64,7 +74,7 @@ void answer_look_up(Request& request, const Result<client::Attr>& attr, const Pl
         return request.stand_in(*attr, place);
     if (Walk* walk = walk_of(request); walk && S_ISDIR(attr->mode)) {
         if (walk->needs_room_for(attr->ino)) return request.error(Status(Errc::noent));
-        walk->take_step({attr->ino, place, s.number(place.parent)});
+        walk->take_step(step_to(s, *attr, place));
     }
     // We may be sure too early. Other calls then move the directory themselves; a rename cannot.
     const KnownNodes& known = s.known_nodes();

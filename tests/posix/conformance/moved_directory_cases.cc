@@ -148,7 +148,6 @@ std::vector<pid_t> keep_busy() {
 }
 
 void getcwd_follows_on_a_busy_mount() {
-    if (geteuid() != 0) skip("only a mount by root can");
     for (const char* name : {"a", "b", "a/d", "a/d/sub"}) make_dir(name);
     char path[PATH_MAX];
     const std::string here = getcwd(path, sizeof path), other = there("");
