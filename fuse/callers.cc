@@ -169,10 +169,12 @@ bool passes_through(pid_t pid) {
         SYS_faccessat2, SYS_readlinkat, SYS_mkdirat, SYS_mknodat, SYS_unlinkat, SYS_linkat,
         SYS_symlinkat, SYS_fchmodat, SYS_fchownat, SYS_utimensat, SYS_truncate, SYS_execve,
         SYS_getxattr, SYS_lgetxattr, SYS_setxattr, SYS_lsetxattr, SYS_listxattr, SYS_llistxattr,
-        SYS_removexattr, SYS_lremovexattr, SYS_bind, SYS_connect,
+        SYS_removexattr, SYS_lremovexattr, SYS_bind, SYS_connect, SYS_execveat,
+        452, 463, 464, 465, 466,  // fchmodat2 and the four *xattrat, which older headers lack
 #ifdef SYS_rename
-        SYS_rename, SYS_stat, SYS_lstat, SYS_access, SYS_readlink, SYS_mkdir, SYS_rmdir, SYS_mknod,
+        SYS_rename, SYS_stat, SYS_lstat, SYS_readlink, SYS_mkdir, SYS_rmdir, SYS_mknod,
         SYS_unlink, SYS_link, SYS_symlink, SYS_chmod, SYS_chown, SYS_lchown, SYS_creat,
+        SYS_utime, SYS_utimes, SYS_futimesat,
 #endif
     };
     // clang-format on
@@ -181,6 +183,8 @@ bool passes_through(pid_t pid) {
     };
     const SystemCall call = call_of(pid);
 #ifdef SYS_open
+    // A 32-bit program mounts by this number.
+    if (call.number == SYS_access) return call.arguments[1] <= (R_OK | W_OK | X_OK);
     if (call.number == SYS_open) return opens_file(call.arguments[1]);
 #endif
     if (call.number == SYS_openat) return opens_file(call.arguments[2]);

@@ -109,9 +109,9 @@ std::string KnownNodes::path_of(InodeId ino) const {
     return path;
 }
 
-bool KnownNodes::had_place(InodeId ino) const {
+InodeId KnownNodes::parent_of(InodeId ino) const {
     const auto it = nodes_.find(ino);
-    return it != nodes_.end() && it->second.place.parent;
+    return it == nodes_.end() ? InodeId{} : it->second.place.parent;
 }
 
 void KnownNodes::renamed(const Place& from, const Place& to, bool exchange) {
@@ -133,7 +133,7 @@ void KnownNodes::has_no_name(InodeId ino) {
 }
 
 void KnownNodes::forget(InodeId ino, uint64_t count) {
-    if (is_stand_in(ino)) return void(stand_ins_.erase(ino));
+    if (is_stand_in(ino)) return forget_stand_in(ino);
     auto it = nodes_.find(ino);
     if (it == nodes_.end()) return;
     if (it->second.names <= count) {
@@ -172,13 +172,26 @@ std::optional<client::Attr> KnownNodes::removed(InodeId ino) const {
 
 InodeId KnownNodes::add_stand_in(InodeId directory, const Place& place) {
     left(place);
-    return stand_ins_.emplace(InodeId{next_stand_in_++}, StandIn{directory, place}).first->first;
+    const InodeId stand_in{next_stand_in_++};
+    stand_ins_[stand_in] = {directory, place};
+    stand_ins_at_[place].insert(stand_in);
+    return stand_in;
+}
+
+void KnownNodes::forget_stand_in(InodeId stand_in) {
+    const auto gone = stand_ins_.extract(stand_in);
+    if (!gone) return;
+    const auto there = stand_ins_at_.find(gone.mapped().place);
+    there->second.erase(stand_in);
+    if (there->second.empty()) stand_ins_at_.erase(there);
 }
 
 std::vector<InodeId> KnownNodes::stood_in_at(const Place& place) const {
     std::vector<InodeId> directories;
-    for (const auto& [number, one] : stand_ins_) {
-        if (one.place == place && had_place(one.directory)) directories.push_back(one.directory);
+    const auto there = stand_ins_at_.find(place);
+    if (there == stand_ins_at_.end()) return directories;
+    for (InodeId stand_in : there->second) {
+        if (had_place(stood_for(stand_in))) directories.push_back(stood_for(stand_in));
     }
     return directories;
 }

@@ -13,6 +13,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -54,7 +55,8 @@ public:
     InodeId at(const Place& place) const;  // the directory that was named there last, if any
     // By the last sure places. "" for the root. A name that is lost ends with " (deleted)".
     std::string path_of(InodeId ino) const;
-    bool had_place(InodeId ino) const;
+    InodeId parent_of(InodeId ino) const;  // likewise
+    bool had_place(InodeId ino) const { return parent_of(ino) != InodeId{}; }
     void has_no_name(InodeId ino);  // in this mount
     // A rename of this mount: the kernel moves what it has by itself.
     void renamed(const Place& from, const Place& to, bool exchange);
@@ -101,12 +103,14 @@ private:
     bool is_at(InodeId ino, const Place& place) const { return at(place) == ino; }
     void put(InodeId ino, const Place& place, bool sure);
     void leave(InodeId ino, const Place& place);
+    void forget_stand_in(InodeId stand_in);
     InodeId stood_for(InodeId stand_in) const;
 
     const Loop& loop_;
     std::unordered_map<InodeId, Node> nodes_;
-    std::unordered_map<Place, InodeId, Hash> at_;     // what was said last to be there
-    std::unordered_map<InodeId, StandIn> stand_ins_;  // few: the kernel forgets each after its call
+    std::unordered_map<Place, InodeId, Hash> at_;  // what was said last to be there
+    std::unordered_map<InodeId, StandIn> stand_ins_;
+    std::unordered_map<Place, std::set<InodeId>, Hash> stand_ins_at_;
     uint64_t next_stand_in_;
 };
 

@@ -112,6 +112,9 @@ void MovedDirectories::walk_to(InodeId directory,
         if (ended_) return;
         const int error = walking.error;
         const Walk::Step last = walking.walk.last_step();
+        // A replay that was refused has left the directory under a name that never was.
+        if (const auto& old = walking.walk.old_name(); old && old->name.ends_with(" (deleted)"))
+            session_.notifier()->forget(session_.number(old->parent), old->name, [] {});
         walks_.erase(number);
         // EXDEV: something is mounted on the way.
         const bool through = error == 0 || error == EXDEV;

@@ -84,6 +84,16 @@ public:
         });
     }
 
+    // The same for a change. With kernel_cache_ms the directory's own node would miss one that goes
+    // through a stand-in.
+    template <typename F>
+    void run_change(fuse_req_t req, const char* name, Nodes nodes, F body) {
+        if (options_.client.kernel_time > 0 &&
+            KnownNodes::is_stand_in(InodeId{std::max(nodes[0], nodes[1])}))
+            return run(req, name, [](const RequestPtr& r) { r->error(Status(Errc::stale)); });
+        run_at(req, name, nodes, std::move(body));
+    }
+
     // A look-up, or a GETATTR of `asked.parent`, may begin a second try. Then `body` runs later.
     template <typename F>
     void after_first_try(const RequestPtr& request, const Place& asked, F body) {

@@ -112,14 +112,21 @@ void Walk::replay(int root, const Step& step) {
                              : open_path(root, "." + step.parent_path, kInside);
     const std::string name = by_handle ? name_in_kernel(directory) : old_path.filename().string();
     take_step(step);  // the thread may have passed other directories
-    // On their way up the handles may have led the kernel there, or a program has.
-    replays_ = number_of(to) == step.parent_number && number_of(from) != step.parent_number;
+    // The kernel may have it there by now, and a path may lead to another directory.
+    const uint64_t old_parent = number_of(from);
+    replays_ = number_of(to) == step.parent_number && old_parent != step.parent_number &&
+               (by_handle || old_parent == step.old_parent_number);
     if (replays_) renameat2(from, name.c_str(), to, step.place.name.c_str(), RENAME_NOREPLACE);
     replays_ = found_old_name_ = false;
     for (int descriptor : {mount, directory, from, to}) close(descriptor);
 }
 
 bool Walk::is_old_name(const Place& place) const { return replays_ && place != last_step().place; }
+
+void Walk::finds_old_name(std::optional<Place> place) {
+    found_old_name_ = place.has_value();
+    old_name_ = std::move(place);
+}
 
 bool Walk::needs_room_for(InodeId directory) const {
     return replays_ && directory == last_step().directory;

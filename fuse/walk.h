@@ -13,6 +13,7 @@
 
 #include <atomic>
 #include <mutex>
+#include <optional>
 #include <string>
 
 #include "fuse/known_nodes.h"
@@ -29,6 +30,7 @@ public:
         // If it may be elsewhere. From the root of the mount, as far as we know the kernel's names.
         std::string old_path;
         std::string parent_path;
+        uint64_t old_parent_number = 0;
     };
 
     // 0, or an errno. ESTALE: the kernel would not move one. ENODEV: our mount is not there.
@@ -38,7 +40,9 @@ public:
     // The two look-ups of a replay.
     bool is_old_name(const Place& place) const;
     bool needs_room_for(InodeId directory) const;
-    void finds_old_name() { found_old_name_ = true; }
+    // Where the handlers have let it find the directory, until they have said that it is renamed.
+    void finds_old_name(std::optional<Place> place);
+    const std::optional<Place>& old_name() const { return old_name_; }
     bool has_found_old_name() const { return found_old_name_; }
     Step last_step() const;
     void take_step(Step step);
@@ -50,6 +54,7 @@ private:
     std::atomic<pid_t> thread_ = 0;
     std::atomic<bool> replays_ = false;
     std::atomic<bool> found_old_name_ = false;  // in this replay
+    std::optional<Place> old_name_;             // the loop's
     mutable std::mutex mutex_;                  // guards last_
     Step last_;
 };

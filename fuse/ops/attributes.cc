@@ -60,7 +60,7 @@ void set_attributes(
     const fuse_ctx& who = *fuse_req_ctx(req);
     attrs.kill_suid =
         s.raw().clear_suid || (to_set == 0 && (who.uid != 0 || !changes_data(who.pid)));
-    s.run_at(req, "setattr", {ino}, [=, &s](RequestPtr r) {
+    s.run_change(req, "setattr", {ino}, [=, &s](RequestPtr r) {
         const bool clears = attrs.size || attrs.uid || attrs.gid || attrs.kill_suid;
         const auto caller = clears ? with_groups(*r) : r->caller();
         s.vfs().setattr(
@@ -141,7 +141,7 @@ void set_xattr(
     fuse_req_t req, fuse_ino_t ino, const char* name, const char* value, size_t size, int flags) {
     Session& s = session_of(req);
     const auto* bytes = reinterpret_cast<const uint8_t*>(value);
-    s.run_at(
+    s.run_change(
         req,
         "setxattr",
         {ino},
@@ -202,7 +202,7 @@ void list_xattr(fuse_req_t req, fuse_ino_t ino, size_t size) {
 
 void remove_xattr(fuse_req_t req, fuse_ino_t ino, const char* name) {
     Session& s = session_of(req);
-    s.run_at(req, "removexattr", {ino}, [=, &s, name = std::string(name)](RequestPtr r) {
+    s.run_change(req, "removexattr", {ino}, [=, &s, name = std::string(name)](RequestPtr r) {
         const auto& caller = r->caller();
         if (is_refused_acl(s, name)) return r->error(Status(Errc::opnotsupp));
         s.vfs().removexattr(caller, s.inode(ino), name, done_status(r));

@@ -16,7 +16,7 @@ constexpr size_t kCopyMax = size_t{1} << 30;
 void create_file(
     fuse_req_t req, fuse_ino_t parent, const char* name, mode_t mode, fuse_file_info* info) {
     Session& s = session_of(req);
-    s.run_at(
+    s.run_change(
         req, "create", {parent}, [=, &s, name = std::string(name), info = *info](RequestPtr r) {
             const auto& caller = r->caller();
             s.vfs().create(caller,

@@ -41,29 +41,34 @@ bool answer_old_name(Request& request, const Place& place) {
     if (!walk || !walk->is_old_name(place)) return false;
     KnownNodes& known = request.session().known_nodes();
     const auto attr = known.last_seen(walk->last_step().directory);
-    if (!attr || (known.at(place) && known.at(place) != attr->ino)) return false;
-    walk->finds_old_name();
+    const bool free = attr && (!known.at(place) || known.at(place) == attr->ino);
+    walk->finds_old_name(free ? std::optional(place) : std::nullopt);
+    if (!free) return false;
     request.entry(*attr, Place());
     known.may_be_at(attr->ino, place);
     return true;
 }
 
 // The kernel may have found something else under the old name, also in its cache.
-Status replay(KnownNodes& known, const Walk& walk, const Place& from) {
+Status replay(KnownNodes& known, Walk& walk, const Place& from) {
     const InodeId directory = walk.last_step().directory;
     if (!walk.has_found_old_name() && known.at(from) != directory) return Status(Errc::perm);
     known.may_be_at(directory, from);
+    walk.finds_old_name(std::nullopt);
     return ok_status();
 }
 
 Walk::Step step_to(Session& s, const client::Attr& attr, const Place& place) {
     const KnownNodes& known = s.known_nodes();
-    if (!known.is_elsewhere(attr, place)) return {attr.ino, place, s.number(place.parent), "", ""};
-    return {attr.ino,
-            place,
-            s.number(place.parent),
-            known.path_of(attr.ino),
-            known.path_of(place.parent)};
+    Walk::Step step;
+    step.directory = attr.ino;
+    step.place = place;
+    step.parent_number = s.number(place.parent);
+    if (!known.is_elsewhere(attr, place)) return step;
+    step.old_path = known.path_of(attr.ino);
+    step.parent_path = known.path_of(place.parent);
+    step.old_parent_number = s.number(known.parent_of(attr.ino));
+    return step;
 }
 
 void answer_look_up(Request& request, const Result<client::Attr>& attr, const Place& place) {
@@ -97,7 +102,7 @@ void lookup(fuse_req_t req, fuse_ino_t parent, const char* name) {
 
 void make_node(fuse_req_t req, fuse_ino_t parent, const char* name, mode_t mode, dev_t rdev) {
     Session& s = session_of(req);
-    s.run_at(req, "mknod", {parent}, [=, &s, name = std::string(name)](RequestPtr r) {
+    s.run_change(req, "mknod", {parent}, [=, &s, name = std::string(name)](RequestPtr r) {
         const auto& caller = r->caller();
         s.vfs().mknod(caller,
                       s.inode(parent),
@@ -110,7 +115,7 @@ void make_node(fuse_req_t req, fuse_ino_t parent, const char* name, mode_t mode,
 
 void make_directory(fuse_req_t req, fuse_ino_t parent, const char* name, mode_t mode) {
     Session& s = session_of(req);
-    s.run_at(req, "mkdir", {parent}, [=, &s, name = std::string(name)](RequestPtr r) {
+    s.run_change(req, "mkdir", {parent}, [=, &s, name = std::string(name)](RequestPtr r) {
         const auto& caller = r->caller();
         s.vfs().mkdir(
             caller, s.inode(parent), name, mode, done_with_entry(r, {s.node(parent), name}));
@@ -119,7 +124,7 @@ void make_directory(fuse_req_t req, fuse_ino_t parent, const char* name, mode_t 
 
 void make_symlink(fuse_req_t req, const char* target, fuse_ino_t parent, const char* name) {
     Session& s = session_of(req);
-    s.run_at(
+    s.run_change(
         req,
         "symlink",
         {parent},
@@ -143,19 +148,20 @@ void read_link(fuse_req_t req, fuse_ino_t ino) {
 
 void hard_link(fuse_req_t req, fuse_ino_t ino, fuse_ino_t new_parent, const char* new_name) {
     Session& s = session_of(req);
-    s.run_at(req, "link", {ino, new_parent}, [=, &s, name = std::string(new_name)](RequestPtr r) {
-        const auto& caller = r->caller();
-        s.vfs().link(caller,
-                     s.inode(ino),
-                     s.inode(new_parent),
-                     name,
-                     done_with_entry(r, {s.node(new_parent), name}));
-    });
+    s.run_change(
+        req, "link", {ino, new_parent}, [=, &s, name = std::string(new_name)](RequestPtr r) {
+            const auto& caller = r->caller();
+            s.vfs().link(caller,
+                         s.inode(ino),
+                         s.inode(new_parent),
+                         name,
+                         done_with_entry(r, {s.node(new_parent), name}));
+        });
 }
 
 void unlink_file(fuse_req_t req, fuse_ino_t parent, const char* name) {
     Session& s = session_of(req);
-    s.run_at(req, "unlink", {parent}, [=, &s, name = std::string(name)](RequestPtr r) {
+    s.run_change(req, "unlink", {parent}, [=, &s, name = std::string(name)](RequestPtr r) {
         const auto& caller = r->caller();
         s.vfs().unlink(caller, s.inode(parent), name, done_status(r));
     });
@@ -172,7 +178,7 @@ void follow_own_change(Session& s, const Place& place) {
 
 void remove_directory(fuse_req_t req, fuse_ino_t parent, const char* name) {
     Session& s = session_of(req);
-    s.run_at(req, "rmdir", {parent}, [=, &s, name = std::string(name)](RequestPtr r) {
+    s.run_change(req, "rmdir", {parent}, [=, &s, name = std::string(name)](RequestPtr r) {
         const auto& caller = r->caller();
         s.vfs().rmdir(caller, s.inode(parent), name, [=, &s](const Status& status) {
             if (status.is_ok()) {
@@ -202,13 +208,13 @@ void rename_entry(fuse_req_t req,
                   unsigned int flags) {
     Session& s = session_of(req);
     const Place from{s.node(parent), name}, to{s.node(new_parent), new_name};
-    s.run_at(req, "rename", {parent, new_parent}, [=, &s](RequestPtr r) {
+    s.run_change(req, "rename", {parent, new_parent}, [=, &s](RequestPtr r) {
         const auto answer = [=, &s](const Status& status) {
             note_rename(s, status.code(), from, to, (flags & RENAME_EXCHANGE) != 0);
             r->error(status);
         };
         s.second_tries().succeeded(r->caller().pid);
-        if (const Walk* walk = walk_of(*r)) return answer(replay(s.known_nodes(), *walk, from));
+        if (Walk* walk = walk_of(*r)) return answer(replay(s.known_nodes(), *walk, from));
         s.vfs().rename(
             r->caller(), s.inode(parent), from.name, s.inode(new_parent), to.name, flags, answer);
     });
