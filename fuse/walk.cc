@@ -77,7 +77,6 @@ int Walk::run(const std::string& mount_point, dev_t device, const std::string& p
         close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_UNSHARE);
         thread_ = gettid();
         error = go(mount_point, device, path);
-        thread_ = 0;
     }).join();
     return error;
 }

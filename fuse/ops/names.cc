@@ -50,11 +50,12 @@ bool answer_old_name(Request& request, const Place& place) {
 }
 
 // The kernel may have found something else under the old name, also in its cache.
-Status replay(KnownNodes& known, Walk& walk, const Place& from) {
-    const InodeId directory = walk.last_step().directory;
-    if (!walk.has_found_old_name() && known.at(from) != directory) return Status(Errc::perm);
+Status replay(KnownNodes& known, Walk* walk, const Place& from) {
+    if (!walk) return Status(Errc::perm);
+    const InodeId directory = walk->last_step().directory;
+    if (!walk->has_found_old_name() && known.at(from) != directory) return Status(Errc::perm);
     known.may_be_at(directory, from);
-    walk.finds_old_name(std::nullopt);
+    walk->finds_old_name(std::nullopt);
     return ok_status();
 }
 
@@ -208,13 +209,16 @@ void rename_entry(fuse_req_t req,
                   unsigned int flags) {
     Session& s = session_of(req);
     const Place from{s.node(parent), name}, to{s.node(new_parent), new_name};
+    // A replay must never reach the cluster, also if a forced unmount ends its walk meanwhile.
+    MovedDirectories* moved = s.moved_directories();
+    const bool replayed = moved && moved->walk_by(fuse_req_ctx(req)->pid);
     s.run_change(req, "rename", {parent, new_parent}, [=, &s](RequestPtr r) {
         const auto answer = [=, &s](const Status& status) {
             note_rename(s, status.code(), from, to, (flags & RENAME_EXCHANGE) != 0);
             r->error(status);
         };
         s.second_tries().succeeded(r->caller().pid);
-        if (Walk* walk = walk_of(*r)) return answer(replay(s.known_nodes(), *walk, from));
+        if (replayed) return answer(replay(s.known_nodes(), walk_of(*r), from));
         s.vfs().rename(
             r->caller(), s.inode(parent), from.name, s.inode(new_parent), to.name, flags, answer);
     });
