@@ -103,6 +103,8 @@ constexpr Command kCommands[] = {
      "LOCKED --host=HOST",
      break_locks},
 
+    {"sync", "Wait until all that a mount has answered is durable", "MOUNTED", sync_mount},
+
     {"top", "Nodes, clients and operations, live", "--count=N --sort=BY", top},
     {"stats", "A line a second", "[WHOSE] --count=N", show_stats},
     {"profile", "Where the time of each operation goes", "[WHOSE] --seconds=N", show_profile},
@@ -133,6 +135,7 @@ constexpr Word kWords[] = {
     {"KEY", "Only this one"},
     {"LOCAL", "File or directory"},
     {"METHOD", "GET, POST or DELETE"},
+    {"MOUNTED", "A directory in a mount of this host"},
     {"NAME", "metad1, chunkd2 …"},
     {"NODE", "master-1, datanode-2 …, a node_id or a host"},
     {"PATH", "Below /api/v1; /routes lists them"},

@@ -22,6 +22,33 @@ Attr to_attr(const wire::AttrT& wire) {
     return attr;
 }
 
+void put_attr(const Attr& attr, wire::AttrT* into) {
+    into->ino = attr.ino.value;
+    into->mode = attr.mode;
+    into->nlink = attr.nlink;
+    into->uid = attr.uid;
+    into->gid = attr.gid;
+    into->rdev = attr.rdev;
+    into->size = attr.size;
+    into->allocated = attr.allocated;
+    into->atime = attr.atime.bits();
+    into->mtime = attr.mtime.bits();
+    into->ctime_ns = attr.ctime_ns;
+    into->btime_ns = attr.btime_ns;
+    into->version = attr.version;
+    into->flags = attr.flags;
+}
+
+std::unique_ptr<wire::CallerT> to_wire(const Caller& caller) {
+    auto out = std::make_unique<wire::CallerT>();
+    out->uid = caller.uid;
+    out->gid = caller.gid;
+    out->groups = caller.groups;
+    out->check = caller.check;
+    out->umask = caller.umask;
+    return out;
+}
+
 Result<Attr> attr_of(const MetaAnswer& answer) {
     if (!answer.status.is_ok()) return answer.status;
     if (!answer.reply.attr) return Errc::corrupt;

@@ -9,6 +9,9 @@
 namespace lumeofs::client {
 
 Attr to_attr(const wire::AttrT& wire);
+// The fields that both have.
+void put_attr(const Attr& attr, wire::AttrT* into);
+std::unique_ptr<wire::CallerT> to_wire(const Caller& caller);
 wire::SetAttrT to_wire(InodeId ino, const SetAttrs& attrs);
 
 // The part of an answer that an operation wants, or why there is none.

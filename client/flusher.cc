@@ -10,6 +10,7 @@
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/bounds.h"
+#include "common/wire/footprint.h"
 #include "common/wire/write_name.h"
 
 namespace lumeofs::client {
@@ -38,7 +39,7 @@ Flusher::Flusher(OwnLoop& loop,
                  MetaClient& meta,
                  KnownNames& names,
                  ChunkClient& chunks,
-                 const Inodes& inodes,
+                 Inodes& inodes,
                  uint64_t dirty_limit,
                  FlusherEvents events)
     : loop_(loop),
@@ -54,6 +55,41 @@ void Flusher::flush(const InodePtr& inode, bool data_only, StatusDone done) {
     if (!inode->dirty() && !inode->lease.releasing()) return done(ok_status());
     inode->unwritten.jobs.push_back({inode->last_change(), data_only, std::move(done)});
     pump(inode);
+    names_.log().hurry(names_.log().position_of(inode->ino));
+}
+
+bool Flusher::send_ahead(const InodePtr& inode) {
+    const Unwritten& changes = inode->unwritten;
+    if (inode->dirty() && !changes.committing && !inode->busy() && inode->lease.may_write() &&
+        inode->held->small() && !inode->held->moving.taken_back && meta_.lease_valid() &&
+        goes_in_log(*inode))
+        send_inline(inode, inode->last_change());
+    return !inode->dirty() || (changes.committing && changes.in_log == inode->last_change());
+}
+
+// A slot is quicker for whoever waits, unless it has to wait for the log all the same.
+bool Flusher::goes_in_log(const Inode& inode) const {
+    const bool unhurried = inode.opens.handles == 0 && inode.unwritten.jobs.empty();
+    return inode.unwritten.goes_with_names &&
+           (unhurried || names_.log().position_of(inode.ino) != 0);
+}
+
+// The result is the number of its request; 0: it stands in the log.
+template <typename T>
+uint64_t Flusher::write_back(const InodePtr& inode, T op, MetaDone done) {
+    wire::MutationOpUnion any;
+    any.Set(std::move(op));
+    if (!goes_in_log(*inode) || !wire::fits_batch(any))
+        return names_.write_back(std::move(any), std::move(done));
+    names_.write_back_in_log(std::move(any), [inode, done = std::move(done)](MetaAnswer answer) {
+        // A slot tries again for as long as it takes.
+        if (!answer.status.is_ok()) inode->unwritten.goes_with_names = false;
+        done(std::move(answer));
+    });
+    const bool streams = inode->opens.handles > 0 && !inode->held->small();
+    if (streams || inode->revoked || !inode->unwritten.jobs.empty())
+        names_.log().hurry(names_.log().end());
+    return 0;
 }
 
 void Flusher::pump(const InodePtr& at) {
@@ -169,7 +205,7 @@ void Flusher::allocate(const InodePtr& inode) {
     op.count = count;
     op.truncate_generation = inode->held->truncate_generation;
     op.move_out_version = inode->held->is_inline ? inode->held->attr.version : 0;
-    names_.write_back(op, [this, inode](const MetaAnswer& answer) {
+    write_back(inode, op, [this, inode](const MetaAnswer& answer) {
         inode->unwritten.allocating = false;
         on_allocated(inode, answer);
     });
@@ -303,7 +339,8 @@ void Flusher::send_commit(const InodePtr& inode, uint64_t covered) {
         op.written.emplace_back(chunk, one.since.value, to_wire(one.reached));
         op.blocks.push_back(one.blocks);
     }
-    inode->release_request = names_.write_back(wire::CommitWriteT(op), committed(inode, commit));
+    inode->release_request = write_back(inode, wire::CommitWriteT(op), committed(inode, commit));
+    changes.in_log = inode->release_request == 0 && held.small() ? covered : 0;
 }
 
 void Flusher::send_inline(const InodePtr& inode, uint64_t covered) {
@@ -323,7 +360,8 @@ void Flusher::send_inline(const InodePtr& inode, uint64_t covered) {
     op.ctime_ns = commit.said.ctime_ns;
     op.release = release;
     op.attrs = std::move(commit.said.attrs);
-    inode->release_request = names_.write_back(std::move(op), committed(inode, commit));
+    inode->release_request = write_back(inode, std::move(op), committed(inode, commit));
+    inode->unwritten.in_log = inode->release_request == 0 ? covered : 0;
 }
 
 MetaDone Flusher::committed(const InodePtr& inode, Commit commit) {
@@ -376,6 +414,7 @@ void Flusher::on_committed(const InodePtr& inode, const Commit& commit, const Me
         if (!refused && !released && held.is_inline) inode->lease.wind();
     }
     changes.dirty_since = inode->dirty() ? std::max(changes.dirty_since, commit.sent_at) : 0;
+    changes.closed_early &= inode->dirty();
     if (refused) inode->lease.keep();
     if (released) events_.on_released(inode, ok);
     finish_jobs(inode, changes.committed);
@@ -421,6 +460,9 @@ void Flusher::record_error(Inode& inode, const Status& status) {
     inode.unwritten.error = to_posix(status, "write-back");
     ++inode.unwritten.error_count;
     ++writes_lost_;
+    failed_until_ = loop_.now() + kMinute;
+    inodes_.untold().note(inode.unwritten.error);
+    if (inode.unwritten.closed_early) inodes_.untold().note_data(inode.ino, inode.unwritten.error);
 }
 
 // There were chunks for it, but no room in them. The leader drops them, with what was written

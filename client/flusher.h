@@ -35,7 +35,7 @@ public:
             MetaClient& meta,
             KnownNames& names,
             ChunkClient& chunks,
-            const Inodes& inodes,
+            Inodes& inodes,
             uint64_t dirty_limit,
             FlusherEvents events);
 
@@ -43,6 +43,10 @@ public:
     void flush(const InodePtr& inode, StatusDone done) { flush(inode, false, std::move(done)); }
     void flush(const InodePtr& inode, bool data_only, StatusDone done);
     void pump(const InodePtr& inode);
+    // Sends a small file with its name, and keeps the lease. True: all its changes are committed,
+    // or stand in the name log.
+    bool send_ahead(const InodePtr& inode);
+    bool has_failed_lately() const { return loop_.now() < failed_until_; }
     // The data has changed, without bytes of ours: its time goes with the next commit.
     void touch(Inode& inode);
     // After a change of the buffer or of anything else that is to be written.
@@ -78,6 +82,10 @@ private:
     void allocate(const InodePtr& inode);
     void on_allocated(const InodePtr& inode, const MetaAnswer& answer);
 
+    bool goes_in_log(const Inode& inode) const;
+    template <typename T>
+    uint64_t write_back(const InodePtr& inode, T op, MetaDone done);
+
     void commit_if_due(const InodePtr& inode);
     bool is_late(const Inode& inode) const;
     Commit begin_commit(Inode& inode, uint64_t covered, bool release);
@@ -94,11 +102,12 @@ private:
     MetaClient& meta_;
     KnownNames& names_;
     ChunkClient& chunks_;
-    const Inodes& inodes_;
+    Inodes& inodes_;
     const uint64_t dirty_limit_;
     const FlusherEvents events_;
     uint64_t dirty_bytes_ = 0;
     uint64_t writes_lost_ = 0;
+    Nanos failed_until_ = 0;
     std::deque<Task> room_waiters_;
 };
 

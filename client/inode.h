@@ -37,6 +37,7 @@ struct Opens {
     // told of at once. Not while another session wants it.
     bool lingering = false;
     Nanos linger_until = 0;
+    bool behind_log = false;        // its close waits for the name log
     bool wanted_elsewhere = false;  // its lease was recalled since it was opened last
     Attr attr;                      // as last known, for an open that brings no lease
     bool asking = false;

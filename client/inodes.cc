@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "client/inodes.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace lumeofs::client {
@@ -54,13 +55,19 @@ Attr Inodes::overlaid(Attr attr) const {
 }
 
 void Inodes::learn(const wire::MetaReplyT& reply) {
-    const InodePtr inode = reply.attr ? find(InodeId{reply.attr->ino}) : nullptr;
-    if (inode && inode->lease.held()) inode->learn(*reply.attr);
+    const auto learn_one = [this](const wire::AttrT* attr) {
+        const InodePtr inode = attr && attr->mode != 0 ? find(InodeId{attr->ino}) : nullptr;
+        if (inode && inode->lease.held()) inode->learn(*attr);
+    };
+    learn_one(reply.attr.get());
+    for (const auto& changed : reply.changed) learn_one(changed.get());
 }
 
-void Inodes::doubt_attr(InodeId ino) {
+void Inodes::doubt_attr(InodeId ino, bool back) {
     const InodePtr inode = find(ino);
-    if (inode && inode->held) inode->held->attr_known = false;
+    if (!inode || !inode->held) return;
+    inode->held->attr_known = false;
+    if (back) inode->held->attr.version = 0;
 }
 
 HandleId Inodes::open_handle(HandlePtr handle) {
@@ -72,6 +79,11 @@ HandleId Inodes::open_handle(HandlePtr handle) {
 HandlePtr Inodes::handle(HandleId id) const {
     auto it = handles_.find(id);
     return it == handles_.end() ? nullptr : it->second;
+}
+
+bool Inodes::any_unwritten() const {
+    return untold_.any_data() ||
+           std::ranges::any_of(inodes_, [](const auto& entry) { return entry.second->dirty(); });
 }
 
 bool Inodes::end_create(InodeId ino) {

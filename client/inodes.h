@@ -14,6 +14,7 @@
 #include <vector>
 
 #include "client/inode.h"
+#include "client/untold_losses.h"
 
 namespace lumeofs::client {
 
@@ -38,12 +39,17 @@ public:
     // An answer of the leader with our changes laid over it, and what it tells of an open inode.
     Attr overlaid(Attr attr) const;
     void learn(const wire::MetaReplyT& reply);
-    void doubt_attr(InodeId ino);  // asked for again before it is shown
+    // It is asked for again before it is shown. `back`: the leader's may be older than ours.
+    void doubt_attr(InodeId ino, bool back = false);
 
     HandleId open_handle(HandlePtr handle);
     HandlePtr handle(HandleId id) const;  // null if unknown
     void close_handle(HandleId id) { handles_.erase(id); }
     const std::map<HandleId, HandlePtr>& handles() const { return handles_; }
+
+    UntoldLosses& untold() { return untold_; }
+    const UntoldLosses& untold() const { return untold_; }
+    bool any_unwritten() const;  // a file is dirty, or has lost data
 
     // --- requests that cross
     void begin_create() { ++creates_; }
@@ -66,6 +72,7 @@ private:
     int creates_ = 0;             // under way
     std::set<InodeId> given_up_;  // meanwhile
     std::map<InodeId, Cuts> cuts_;
+    UntoldLosses untold_;
 };
 
 }  // namespace lumeofs::client

@@ -2,10 +2,10 @@
 // KnownNames: names and attributes that this mount knows under read leases, and the ways to the
 // leader that they depend on.
 //
-// Answers that may be kept go into the cache (name_cache.h); each change of ours goes past it, as
-// nothing may be said of what it touches until it is answered. A known name or attribute may be
-// lent to the kernel for a moment (lent.h), and a read lease is given back only when that time is
-// over.
+// Answers that may be kept go into the cache (name_cache.h). Each change that the leader decides
+// goes past it, as nothing may be said of what it touches until it is answered. Changes from memory
+// are in the cache and in the log (name_log.h). The kernel may be lent what is known
+// (kernel_view.h). That is taken back before its read lease is given up.
 // single-thread: the loop.
 #pragma once
 
@@ -14,9 +14,10 @@
 #include <string>
 #include <utility>
 
-#include "client/lent.h"
+#include "client/kernel_view.h"
 #include "client/meta_client.h"
 #include "client/name_cache.h"
+#include "client/name_log.h"
 #include "client/types.h"
 #include "common/env/own_loop.h"
 
@@ -24,10 +25,20 @@ namespace lumeofs::client {
 
 class KnownNames {
 public:
-    KnownNames(OwnLoop& loop, MetaClient& meta, Nanos kernel_time, Task gave_all_back)
-        : loop_(loop), meta_(meta), lent_(kernel_time), gave_all_back_(std::move(gave_all_back)) {}
+    KnownNames(OwnLoop& loop, MetaClient& meta, Task gave_all_back, NameLog::Lost on_lost)
+        : loop_(loop),
+          meta_(meta),
+          log_(loop, meta, std::move(on_lost)),
+          kernel_(loop),
+          gave_all_back_(std::move(gave_all_back)) {}
 
-    // --- changes, as Change has them; `op` is one of the mutations
+    NameCache& cache() { return cache_; }
+    NameLog& log() { return log_; }
+    const NameLog& log() const { return log_; }
+    KernelView& kernel() { return kernel_; }
+    const KernelView& kernel() const { return kernel_; }
+
+    // --- changes at the leader, as Change has them; `op` is one of the mutations
     template <typename T>
     void change(const Caller& caller, T op, MetaDone done) {
         mutate(Change::plain, caller, any(std::move(op)), std::move(done));
@@ -42,6 +53,10 @@ public:
     uint64_t write_back(T op, MetaDone done) {
         return change_leased({}, std::move(op), std::move(done));
     }
+    // The same in the name log. Errc::recall also if the leader could not take it just then.
+    void write_back_in_log(wire::MutationOpUnion op, MetaDone done);
+    // The kernel is about to move names that it may have been lent. `then` is the rename.
+    void before_rename(const wire::RenameT& op, const Task& then);
 
     // --- questions; what the answers say is kept as far as they allow it
     void lookup(const Caller& caller, InodeId parent, const std::string& name, MetaDone done);
@@ -60,12 +75,13 @@ public:
     void keep_places() { cache_.keep_places(); }
     bool leads(InodeId top, InodeId ino) const { return counts({}) && cache_.leads(top, ino); }
     // For how long the kernel may keep attributes, or a name, that it is told now; 0: not at all.
-    Nanos lend_attr(const Caller& caller, InodeId ino);
+    Nanos lend_attr(const Caller& caller, const Attr& attr);
     Nanos lend_name(const Caller& caller, InodeId parent, const std::string& name, InodeId child);
 
-    // --- the end of read leases; the results say when the kernel has nothing of them any more
-    Nanos recall(InodeId ino, uint64_t last_grant);
-    Nanos forget_all();
+    // --- the end of read leases
+    void recall(InodeId ino, uint64_t last_grant, Task obeyed);
+    void forget_all();
+    void drop_if_full();
 
 private:
     template <typename T>
@@ -74,24 +90,26 @@ private:
         request.Set(std::move(op));
         return request;
     }
+    static wire::MutationOpUnion any(wire::MutationOpUnion op) { return op; }
+    bool may_learn_names(InodeId dir) const;
     uint64_t mutate(Change change, const Caller& caller, wire::MutationOpUnion op, MetaDone done);
     // Asks, and lets `learn` keep what the answer says.
     using Learn = std::function<void(const MetaAnswer&, uint64_t epoch)>;
     template <typename T>
-    void ask(const Caller& caller, T op, Learn learn, MetaDone done) {
+    void ask(const Caller& caller, T op, Learn learn, MetaDone done, bool ahead = false) {
         auto answered = [this, learn, epoch = cache_.epoch(), done](MetaAnswer answer) {
             learn(answer, epoch);
             drop_if_full();
             done(std::move(answer));
         };
-        meta_.query(caller, std::move(op), answered);
+        meta_.query(caller, std::move(op), answered, ahead);
     }
-    void drop_if_full();
 
     OwnLoop& loop_;
     MetaClient& meta_;
     NameCache cache_;
-    Lent lent_;
+    NameLog log_;
+    KernelView kernel_;
     const Task gave_all_back_;
 };
 

@@ -170,8 +170,9 @@ void Leases::on_time() {
 void Leases::on_recall(const wire::RecallT& recall) {
     const InodeId ino{recall.ino};
     if (recall.kind == wire::RecallKind::drop) {
-        return loop_.at(names_.recall(ino, recall.last_grant),
-                        [this, ino, recall] { acknowledge(ino, recall.number, recall.kind); });
+        return names_.recall(ino, recall.last_grant, [this, ino, recall] {
+            acknowledge(ino, recall.number, recall.kind);
+        });
     }
     const InodePtr inode = inodes_.find(ino);
     if (recall.look != 0 && inode && inode->dirty() && !inode->exclusive && knows_attr(*inode)) {
@@ -191,6 +192,7 @@ void Leases::on_recall(const wire::RecallT& recall) {
     inode->lease.recalled(recall.last_grant);
     if (!inode->lease.held() && !inode->lease.forgotten()) return give_back(inode);
     inode->revoked = true;
+    names_.log().hurry(names_.log().position_of(ino));
     wind_down(inode);
 }
 
@@ -208,19 +210,10 @@ void Leases::on_flush_recall(const InodePtr& inode, uint64_t number) {
 
 // Somebody wants to see the attributes and nothing else: our changes stay here.
 void Leases::show(const Inode& inode, uint64_t look) {
-    const Attr attr = inode.shown();
     wire::ShowT op;
     op.look = look;
     op.attr = std::make_unique<wire::AttrT>();
-    op.attr->ino = attr.ino.value;
-    op.attr->mode = attr.mode;
-    op.attr->uid = attr.uid;
-    op.attr->gid = attr.gid;
-    op.attr->size = attr.size;
-    op.attr->allocated = attr.allocated;
-    op.attr->atime = attr.atime.bits();
-    op.attr->mtime = attr.mtime.bits();
-    op.attr->ctime_ns = attr.ctime_ns;
+    put_attr(inode.shown(), op.attr.get());
     meta_.tell(std::move(op));
 }
 
@@ -332,7 +325,6 @@ void Leases::fail(const InodePtr& inode) {
 // now on has nothing to do with it [21].
 void Leases::on_session_lost() {
     const Inodes::Table inodes = inodes_.lose_all();
-    names_.forget_all();
     chunks_.fail_writes();
     for (const auto& [ino, inode] : inodes) fail(inode);
 }

@@ -5,8 +5,11 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/convert.h"
 #include "common/base/log.h"
+#include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
+#include "common/wire/footprint.h"
 #include "common/wire/method.h"
 
 namespace lumeofs::client {
@@ -16,14 +19,15 @@ constexpr Nanos kBackoffMin = 10 * kMillisecond;
 constexpr Nanos kBackoffMax = 500 * kMillisecond;
 constexpr Nanos kTryMax = 8 * kSecond;
 
-std::unique_ptr<wire::CallerT> to_wire(const Caller& caller) {
-    auto out = std::make_unique<wire::CallerT>();
-    out->uid = caller.uid;
-    out->gid = caller.gid;
-    out->groups = caller.groups;
-    out->check = caller.check;
-    out->umask = caller.umask;
-    return out;
+// The file of which the leader must know. A Release is sent only when it does.
+std::optional<InodeId> file_of(const wire::SessionOpUnion& op) {
+    uint64_t ino = 0;
+    if (const auto* open = op.AsOpen()) ino = open->ino;
+    if (const auto* acquire = op.AsAcquireLease()) ino = acquire->ino;
+    if (const auto* pages = op.AsSharePages()) ino = pages->ino;
+    if (const auto* locks = op.AsLocks()) ino = locks->ino;
+    if (const auto* back = op.AsGiveBack()) ino = back->ino;
+    return ino != 0 ? std::optional(InodeId{ino}) : std::nullopt;
 }
 
 }  // namespace
@@ -60,33 +64,63 @@ uint64_t MetaClient::mutate(Change change,
     request.mutation->caller = to_wire(caller);
     request.mutation->op = std::move(op);
     request.done = std::move(done);
-    return submit(std::move(request));
+    const InodeId file = wire::footprint_of(request.mutation->op).write_lease;
+    const bool overtakes = planted_bug("client.change_overtakes_log") && !file;
+    return submit(std::move(request), overtakes ? std::nullopt : std::optional(file));
 }
 
-void MetaClient::submit_query(const Caller& caller, wire::QueryOpUnion op, MetaDone done) {
+void MetaClient::send_batch(wire::BatchT batch, MetaDone done) {
+    Request request;
+    request.kind = Kind::mutation;
+    request.change = Change::leased;
+    request.mutation = std::make_shared<wire::MutationT>();
+    request.mutation->batch = std::make_unique<wire::BatchT>(std::move(batch));
+    request.done = std::move(done);
+    submit(std::move(request), std::nullopt);
+}
+
+void MetaClient::submit_query(const Caller& caller,
+                              wire::QueryOpUnion op,
+                              MetaDone done,
+                              bool ahead) {
+    ahead = ahead || (op.AsReadDir() && planted_bug("client.listing_overtakes_log"));
+    const InodeId subject = op.AsGetPath() ? InodeId{} : wire::subject_of(op);
     Request request;
     request.query = std::make_shared<wire::QueryT>();
     request.query->caller = to_wire(caller);
     request.query->op = std::move(op);
     request.done = std::move(done);
-    submit(std::move(request));
+    submit(std::move(request), ahead ? std::nullopt : std::optional(subject));
 }
 
 void MetaClient::submit_session_request(wire::SessionOpUnion op, MetaDone done) {
+    const std::optional<InodeId> file = file_of(op);
     Request request;
     request.kind = Kind::session;
     request.session = std::make_shared<wire::SessionRequestT>();
     request.session->op = std::move(op);
     request.done = std::move(done);
-    submit(std::move(request));
+    submit(std::move(request), file);
 }
 
-uint64_t MetaClient::submit(Request request) {
+uint64_t MetaClient::submit(Request request, std::optional<InodeId> behind_log) {
     const uint64_t id = ++last_number_;
     if (phase_ == Phase::stopped) return id;  // after stop() nothing is answered any more
+    const auto left = [this, id](const Status& status) { log_has_left(id, status); };
+    request.behind_log = behind_log && events_.wait_for_log(*behind_log, left);
     requests_.emplace(id, std::move(request));
     if (ready()) try_send(id);
     return id;
+}
+
+// A change may rest on those before it: a rename on the data of its file.
+void MetaClient::log_has_left(uint64_t id, const Status& status) {
+    const auto found = requests_.find(id);
+    if (found == requests_.end()) return;
+    Request& request = found->second;
+    request.behind_log = false;
+    const bool plain = request.kind == Kind::mutation && request.change == Change::plain;
+    plain && !status.is_ok() ? finish(id, {status, {}, 0}) : try_send(id);
 }
 
 std::optional<SlotTable::Slot> MetaClient::slot_of(uint64_t request) const {
@@ -115,6 +149,7 @@ void MetaClient::try_send(uint64_t id) {
     Connector* link = leader_link();
     if (it == requests_.end() || link == nullptr) return;
     Request& request = it->second;
+    if (request.behind_log) return;
     if (request.sent_on == metads_.link(leader_)) return;  // under way there
     if (request.tries == 0 && !is_waited_for(request.fate)) {
         return finish(id, {Status(Errc::canceled, "nobody waits for it any more"), {}, 0});
@@ -189,6 +224,8 @@ void MetaClient::on_reply(uint64_t id, uint64_t try_number, RpcReply reply) {
         return again_later(id);
     }
     learn(answer.reply);
+    events_.lay_log_over(answer.reply.attr.get());
+    for (const auto& entry : answer.reply.entries) events_.lay_log_over(entry->attr.get());
     finish(id, std::move(answer));
 }
 

@@ -9,6 +9,7 @@
 //              One that nobody waits for any more when its turn comes is not sent;
 //   queries    are simply asked again;
 //   session    (opens, leases, acknowledgements) belong to the session and end with it.
+// A request that depends on the name log is held until the leader has that part of it.
 // The session's leases are good until (send of the last renewal that was answered) +
 // shortened(lease).
 //
@@ -43,7 +44,8 @@ namespace lumeofs::client {
 struct MetaAnswer {
     Status status;
     wire::MetaReplyT reply;
-    int tries = 1;  // more than one: an earlier try may have been carried out
+    int tries = 1;        // more than one: an earlier try may have been carried out
+    bool logged = false;  // it comes from memory
 };
 using MetaDone = std::function<void(MetaAnswer)>;
 
@@ -53,9 +55,7 @@ struct Declared {
 };
 
 struct MetaEvents {
-    // Before an Attach: drops what no new leader knows of; when the Attach may be sent (a boot
-    // time).
-    std::function<Nanos()> before_attach;
+    std::function<void()> before_attach;  // drops what no new leader knows of
     // The inodes that the session holds, for Attach; and one that it has lost by then to others.
     std::function<Declared()> declare;
     std::function<void(InodeId)> on_lease_gone;
@@ -66,6 +66,9 @@ struct MetaEvents {
     std::function<void()> on_session_lost;
     std::function<Status(int32_t pid)> may_change;           // asked just before a mutation is sent
     std::function<void(const wire::NodeAddressT&)> on_node;  // an address, maybe a new one
+    // False: the name log has nothing of the inode (0: of any). Else `then` comes when it has left.
+    std::function<bool(InodeId, StatusDone then)> wait_for_log;
+    std::function<void(wire::AttrT*)> lay_log_over;
 };
 
 enum class Change {
@@ -94,12 +97,13 @@ public:
 
     // The result is the number of the request, for slot_of().
     uint64_t mutate(Change change, const Caller& caller, wire::MutationOpUnion op, MetaDone done);
-    // `op` is one of the union's requests.
+    void send_batch(wire::BatchT batch, MetaDone done);
+    // `op` is one of the union's requests. `ahead`: it need not wait for the name log.
     template <typename T>
-    void query(const Caller& caller, T op, MetaDone done) {
+    void query(const Caller& caller, T op, MetaDone done, bool ahead = false) {
         wire::QueryOpUnion any;
         any.Set(std::move(op));
-        submit_query(caller, std::move(any), std::move(done));
+        submit_query(caller, std::move(any), std::move(done), ahead);
     }
     template <typename T>
     void session_request(T op, MetaDone done) {
@@ -116,6 +120,7 @@ public:
     bool lease_valid() const;
     Nanos lease_until() const { return session_.lease_until; }
     bool ready() const { return phase_ == Phase::ready; }
+    bool roomy() const { return session_.roomy; }  // as the leader has said last
     uint64_t session() const { return session_.number; }
     // The session's name at the chunkds.
     uint64_t writer() const { return session_.writer; }
@@ -148,6 +153,7 @@ private:
         uint64_t client_id_high = 0;  // the name under which it is being opened, or was
         uint64_t client_id_low = 0;
         Nanos lease_until = 0;
+        bool roomy = false;
 
         void extend(Nanos sent, const wire::MetaReplyT& reply);
     };
@@ -171,6 +177,7 @@ private:
         std::shared_ptr<wire::QueryT> query;
         std::shared_ptr<wire::SessionRequestT> session;
         MetaDone done;
+        bool behind_log = false;
         std::optional<uint32_t> slot;
         int tries = 0;
         uint64_t try_number = 0;  // unique; a late answer of an earlier try is dropped
@@ -179,9 +186,10 @@ private:
         std::string refusal;  // why the leader wants to be asked again
     };
 
-    void submit_query(const Caller& caller, wire::QueryOpUnion op, MetaDone done);
+    void submit_query(const Caller& caller, wire::QueryOpUnion op, MetaDone done, bool ahead);
     void submit_session_request(wire::SessionOpUnion op, MetaDone done);
-    uint64_t submit(Request request);
+    uint64_t submit(Request request, std::optional<InodeId> behind_log);
+    void log_has_left(uint64_t id, const Status& status);
     void try_send(uint64_t id);
     bool take_slot(uint64_t id, Request& request);
     void on_reply(uint64_t id, uint64_t try_number, RpcReply reply);

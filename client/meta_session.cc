@@ -148,17 +148,11 @@ void MetaClient::probe_next() {
 }
 
 void MetaClient::probe(size_t at) {
-    if (session_.number != 0) {
-        const Nanos wait = events_.before_attach() - loop_.now();
-        if (wait > 0) {
-            metads_.guess(at);
-            return probe_timer_.start(wait, [this] { probe_next(); });
-        }
-    }
     metads_.pass(at);
     search_.asking = true;
     const uint64_t number = ++search_.question;
     if (session_.number != 0) {
+        events_.before_attach();
         return attach(at, number, std::make_shared<Declared>(events_.declare()));
     }
     wire::OpenSessionT op;
@@ -265,6 +259,7 @@ MetaClient::Session MetaClient::new_session() {
 }
 
 void MetaClient::Session::extend(Nanos sent, const wire::MetaReplyT& reply) {
+    roomy = reply.roomy;
     if (reply.lease_time_ns == 0) return;  // it was not
     lease_until = std::max(lease_until, sent + shortened(static_cast<Nanos>(reply.lease_time_ns)));
 }

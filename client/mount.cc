@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/base/planted_bug.h"
 
 namespace lumeofs::client {
 namespace {
@@ -23,7 +24,12 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
       inodes_(cache_budget_),
       meta_(loop, transport, prng.fork("meta"), options_, meta_events()),
       chunks_(loop, transport, prng.fork("chunk"), chunk_events()),
-      known_names_(loop_, meta_, options_.kernel_time, [this] { pages.on_read_leases_gone(); }),
+      known_names_(
+          loop_,
+          meta_,
+          [this] { pages.on_read_leases_gone(); },
+          [this](const auto& entries) { on_log_lost(entries); }),
+      directories_(loop_, meta_, known_names_),
       flusher_(loop_,
                meta_,
                known_names_,
@@ -42,16 +48,25 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
               [this](const InodePtr& inode) { files.close_if_unused(inode); }),
       atimes_(loop, meta_, known_names_, inodes_, options_),
       tick_timer_(loop),
-      stop_timer_(loop),
       tracker(loop,
               {options_.interrupt_patience, options_.soft ? options_.timeo : 0, options_.is_dying}),
       lost_locks(options_, inodes_),
+      changes(meta_, known_names_, directories_, inodes_, flusher_, lost_locks, options_),
       locks(loop_, meta_, lost_locks, options_),
       pages(loop_, meta_, inodes_, leases_, flusher_),
-      attributes(meta_, known_names_, inodes_, leases_, flusher_, atimes_),
+      attributes(meta_, known_names_, changes, inodes_, leases_, flusher_, atimes_),
       xattrs(meta_, known_names_, inodes_, flusher_, attributes),
-      files(loop_, meta_, known_names_, inodes_, leases_, attributes, locks, pages),
-      names(meta_, known_names_, inodes_, attributes, files),
+      files(loop_,
+            meta_,
+            known_names_,
+            changes,
+            flusher_,
+            inodes_,
+            leases_,
+            attributes,
+            locks,
+            pages),
+      names(meta_, known_names_, changes, inodes_, attributes, files),
       reader(meta_, chunks_, options_),
       writer(meta_, leases_, flusher_, reader, pages, lost_locks),
       space(known_names_, chunks_, leases_, flusher_, attributes, reader, lost_locks),
@@ -60,17 +75,24 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
 MetaEvents Mount::meta_events() {
     MetaEvents on;
     on.before_attach = [this] {
-        const Nanos until = known_names_.forget_all();  // the new leader counts on it [32]
+        known_names_.forget_all();  // the new leader counts on it [32]
+        directories_.give_all_back();
         leases_.drop_expired();
         pages.on_read_leases_gone();
-        return until;
     };
     on.declare = [this] {
         Declared all{leases_.declare()};
         all.locks_serial = locks.declare(all.opens);
+        directories_.declare(&all.opens);
+        for (InodeId ino : kernel().lent()) {
+            wire::OpenRecordT& record = all.opens.emplace_back();
+            record.ino = ino.value;
+            record.lent = !planted_bug("client.lent_not_declared");
+        }
         return all;
     };
     on.on_lease_gone = [this](InodeId ino) {
+        directories_.on_lost(ino);
         const InodePtr inode = inodes_.find(ino);
         pages.on_lease_gone(inode);
         leases_.on_lost(ino);
@@ -94,15 +116,54 @@ MetaEvents Mount::meta_events() {
     on.on_session_lost = [this] {
         locks.lose_all();
         for (const auto& [ino, inode] : inodes_.all()) pages.on_lease_gone(inode);
+        known_names_.forget_all();
+        directories_.on_session_lost();
         leases_.on_session_lost();
+        known_names_.log().lose_session();
         reader.resume();
     };
     on.on_node = [this](const wire::NodeAddressT& node) { chunks_.learn_node(node); };
+    on.wait_for_log = [this](InodeId ino, StatusDone then) {
+        NameLog& log = known_names_.log();
+        const uint64_t position = ino ? log.position_of(ino) : log.empty() ? 0 : log.end();
+        if (position == 0) return false;
+        log.when_answered(position, std::move(then));
+        log.hurry(position);
+        return true;
+    };
+    on.lay_log_over = [this](wire::AttrT* attr) { known_names_.log().lay_over(attr); };
     return on;
+}
+
+// All that is known may rest on these changes.
+void Mount::on_log_lost(const std::deque<NameLog::Entry>& entries) {
+    known_names_.forget_all();
+    directories_.give_all_back();
+    for (const NameLog::Entry& entry : entries) {
+        for (const auto& [ino, effect] : entry.touched) {
+            if (entry.must_succeed()) inodes_.untold().note_change(ino, entry.thread);
+            if (effect) inodes_.doubt_attr(ino, true);
+            kernel().take_back(ino, [] {});
+        }
+        if (entry.op.op.AsMake()) leases_.on_lost(InodeId{entry.op.ino});
+    }
+}
+
+void Mount::sync_all(const Caller& caller, StatusDone done) {
+    const auto left = std::make_shared<size_t>(1);
+    const StatusDone flushed = [this, caller, left, done = std::move(done)](const Status&) {
+        if (--*left == 0) changes.sync(caller, {}, done);
+    };
+    for (const auto& [ino, inode] : Inodes::Table(inodes_.all())) {
+        ++*left;
+        flusher_.flush(inode, flushed);
+    }
+    flushed(Status());
 }
 
 void Mount::on_recall(const wire::RecallT& recall) {
     using Kind = wire::RecallKind;
+    if (recall.of_directory) return directories_.give_back(InodeId{recall.ino});
     if (recall.kind == Kind::locks || recall.kind == Kind::break_locks)
         return locks.on_recall(recall);
     if (recall.kind != Kind::moved && recall.kind != Kind::removed) return pages.on_recall(recall);
@@ -140,6 +201,9 @@ void Mount::start(StatusDone done) {
     tick_timer_.repeat(kTick, [this] {
         flusher_.flush_late();
         pages.tick();
+        directories_.tick();
+        kernel().tick();
+        inodes_.untold().forget_threads(options_.is_dying);
     });
     names.start(options_.subdir, std::move(done));
 }
@@ -152,15 +216,21 @@ void Mount::stop(Nanos patience, StatusDone done) {
     for (const auto& [ino, inode] : inodes) {
         if (inode->lease.held()) leases_.wind_down(inode);
     }
-    wait_clean(loop_.now() + patience,
-               [this, patience, done = std::move(done)](const Status& status) {
-                   finish_stop(patience, status, done);
-               });
+    const auto losses = [this] { return known_names_.log().losses() + flusher_.writes_lost(); };
+    wait_clean(
+        loop_.now() + patience,
+        [this, patience, losses, lost = losses(), done = std::move(done)](Status status) {
+            if (status.is_ok() && (losses() != lost || !inodes_.untold().tell_unmount().is_ok()))
+                status = Status(Errc::io, "the log names what was lost");
+            finish_stop(patience, status, done);
+        });
 }
 
 void Mount::wait_clean(Nanos until, StatusDone done) {
     Status status;
-    bool busy = false;
+    NameLog& log = known_names_.log();
+    log.hurry(log.end());
+    bool busy = !log.empty();
     for (const auto& [ino, inode] : inodes_.all()) {
         busy = busy || inode->unsaved() || !inode->lease.gone();
         if (inode->unwritten.error_count > 0) status = inode->unwritten.error;
@@ -170,8 +240,7 @@ void Mount::wait_clean(Nanos until, StatusDone done) {
         return done(Status(Errc::io, "changes could not be written back in time"));
     }
     if (!busy) return done(status);
-    stop_timer_.start(kStopPoll,
-                      [this, until, done = std::move(done)] { wait_clean(until, done); });
+    loop_.after(kStopPoll, [this, until, done = std::move(done)] { wait_clean(until, done); });
 }
 
 void Mount::say_unwritten() const {
@@ -186,6 +255,11 @@ void Mount::say_unwritten() const {
                 inode->held->size,
                 waits_for(ino));
     }
+    if (const size_t logged = known_names_.log().size(); logged > 0)
+        LFS_LOG(error,
+                "{} changes of names are not written; they waited for {}",
+                logged,
+                meta_.waits_for());
     if (files_said > kFilesSaid) LFS_LOG(error, "and {} files more", files_said - kFilesSaid);
 }
 
@@ -210,7 +284,12 @@ std::string Mount::waits_for(InodeId ino) const {
 ClientStatus Mount::status() const {
     ClientStatus status;
     status.session = meta_.session();
-    status.sessions_lost = meta_.counts().sessions_lost + leases_.files_lost();
+    status.sessions_lost =
+        meta_.counts().sessions_lost + leases_.files_lost() + known_names_.log().losses();
+    status.late_errors = inodes_.untold().data_told();
+    status.changes_logged = known_names_.log().size();
+    status.changes_lost = known_names_.log().changes_lost();
+    status.recalls_waited_out = known_names_.kernel().waited_out();
     status.writes_lost = flusher_.writes_lost();
     status.leader = meta_.leader_address();
     status.lease_valid = meta_.lease_valid();

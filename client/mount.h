@@ -33,11 +33,17 @@ public:
     void stop(Nanos patience, StatusDone done);
     ClientStatus status() const;
     std::vector<OpStatus> waiting() const;
+    bool may_defer_close(InodeId ino) const {
+        return options_.deferred().close && !locks.has_any(ino);
+    }
+    void sync_all(const Caller& caller, StatusDone done);
+    KernelView& kernel() { return known_names_.kernel(); }
     HandlePtr handle(HandleId id) const { return inodes_.handle(id); }  // null if unknown
 
 private:
     MetaEvents meta_events();
     void on_recall(const wire::RecallT& recall);
+    void on_log_lost(const std::deque<NameLog::Entry>& entries);
     ChunkEvents chunk_events();
     void wait_clean(Nanos until, StatusDone done);
     void say_unwritten() const;  // to the log
@@ -51,15 +57,16 @@ private:
     MetaClient meta_;
     ChunkClient chunks_;
     KnownNames known_names_;
+    WrittenDirectories directories_;
     Flusher flusher_;
     Leases leases_;
     Atimes atimes_;
     Timer tick_timer_;
-    Timer stop_timer_;
 
 public:
     OpTracker tracker;
     LostLocks lost_locks;
+    Changes changes;
     Locks locks;
     Pages pages;
     Attributes attributes;

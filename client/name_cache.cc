@@ -59,6 +59,11 @@ std::optional<InodeId> NameCache::child(InodeId parent, const std::string& name)
     return known ? entry->second : InodeId{};
 }
 
+bool NameCache::has_changing_names(InodeId dir) const {
+    const auto first = changing_names_.lower_bound({dir, ""});
+    return first != changing_names_.end() && first->first == dir;
+}
+
 bool NameCache::is_settled(const Place& place) const {
     return changing_names_.empty() ||
            !changing_names_.contains({place.parent, std::string(place.name)});
@@ -104,6 +109,8 @@ void NameCache::keep_attr(const wire::AttrT& attr) {
     if (known.attr && known.attr->version > attr.version) return;
     known.attr = to_attr(attr);
     known.parent = InodeId{S_ISDIR(attr.mode) ? attr.parent : 0};
+    known.is_inline = attr.is_inline;
+    known.truncate_generation = attr.truncate_generation;
 }
 
 void NameCache::keep_name(InodeId parent, const std::string& name, InodeId child) {
@@ -112,6 +119,11 @@ void NameCache::keep_name(InodeId parent, const std::string& name, InodeId child
     if (fresh) ++names_;
     if (places_ && child && name != "." && name != "..")
         places_->insert({child, parent, entry->first});
+}
+
+void NameCache::keep_if_unknown(InodeId parent, const std::string& name, InodeId child) {
+    const Entry& dir = inodes_[parent];
+    if (!dir.complete && !dir.names.contains(name)) keep_name(parent, name, child);
 }
 
 void NameCache::learn(const wire::MetaReplyT& reply, uint64_t epoch) {
@@ -127,22 +139,122 @@ void NameCache::learn_name(const wire::MetaReplyT& reply,
                            InodeId parent,
                            const std::string& name,
                            InodeId child) {
-    if (epoch == epoch_ && kept(reply, parent)) keep_name(parent, name, child);
+    if (epoch == epoch_ && kept(reply, parent)) keep_if_unknown(parent, name, child);
 }
 
-void NameCache::learn_listing(const wire::MetaReplyT& reply, uint64_t epoch, InodeId dir) {
+void NameCache::learn_listing(const wire::MetaReplyT& reply,
+                              uint64_t epoch,
+                              InodeId dir,
+                              bool names) {
     if (epoch != epoch_ || closed_) return;
-    const bool names = kept(reply, dir);
+    names = names && kept(reply, dir);
     const std::set<uint64_t> listed(reply.kept.begin(), reply.kept.end());
     for (const auto& entry : reply.entries) {
-        if (names) keep_name(dir, entry->name, InodeId{entry->ino});
+        if (names) keep_if_unknown(dir, entry->name, InodeId{entry->ino});
         auto recalled = recalled_.find(InodeId{entry->ino});
         const bool late = recalled != recalled_.end() && reply.grant_number <= recalled->second;
         if (entry->attr && listed.contains(entry->ino) && !late) keep_attr(*entry->attr);
     }
 }
 
-// --- our own changes
+// --- directories that we write
+
+bool NameCache::is_written(InodeId dir) const {
+    const auto found = inodes_.find(dir);
+    return found != inodes_.end() && found->second.cover == dir && found->second.tenure != 0;
+}
+
+bool NameCache::writes(InodeId dir) const {
+    return is_written(dir) && !is_changing(dir) && blind_removals_ == 0;
+}
+
+InodeId NameCache::cover(InodeId ino) const {
+    const auto found = inodes_.find(ino);
+    if (found == inodes_.end() || is_changing(ino)) return {};
+    const InodeId dir = found->second.cover;
+    return writes(dir) && inodes_.at(dir).tenure == found->second.tenure ? dir : InodeId{};
+}
+
+bool NameCache::is_alone(InodeId ino) const {
+    return cover(ino) && !inodes_.at(ino).seen_elsewhere;
+}
+
+bool NameCache::is_empty(InodeId dir) const {
+    const Entry& entry = inodes_.at(dir);
+    return entry.complete &&
+           std::ranges::none_of(entry.names, [](const auto& name) { return bool(name.second); });
+}
+
+void NameCache::set_cover(InodeId ino, InodeId dir) {
+    Entry& entry = inodes_.at(ino);
+    entry.cover = dir;
+    entry.tenure = ino == dir ? ++last_tenure_ : inodes_.at(dir).tenure;
+}
+
+// A later page is older than the log. It counts for a file only if the name still means that one.
+bool NameCache::learn_survey(const wire::MetaReplyT& page,
+                             uint64_t epoch,
+                             InodeId dir,
+                             bool first) {
+    if (epoch != epoch_ || !page.attr || !kept(page, dir)) return false;
+    if (first ? is_changing(dir) : !is_written(dir)) return false;
+    keep_attr(*page.attr);
+    if (first) set_cover(dir, dir);
+    learn_listing(page, epoch, dir, true);
+    const std::set<uint64_t> alone(page.alone.begin(), page.alone.end());
+    inodes_.at(dir).seen_elsewhere = !alone.contains(dir.value);
+    inodes_.at(dir).complete |= page.at_end;
+    for (const auto& entry : page.entries) {
+        const InodeId ino{entry->ino};
+        if (alone.contains(ino.value) && attr(ino) && child(dir, entry->name) == ino)
+            set_cover(ino, dir);
+    }
+    return true;
+}
+
+void NameCache::stop_writing(InodeId dir) {
+    if (const auto found = inodes_.find(dir); found != inodes_.end()) found->second.tenure = 0;
+}
+
+void NameCache::add_made(const Attr& attr, InodeId parent) {
+    Entry& entry = inodes_[attr.ino];
+    entry.attr = attr;
+    entry.is_inline = S_ISREG(attr.mode);
+    entry.complete = S_ISDIR(attr.mode);
+    if (S_ISDIR(attr.mode)) entry.parent = parent;
+    set_cover(attr.ino, S_ISDIR(attr.mode) ? attr.ino : parent);
+}
+
+std::unique_ptr<wire::AttrT> NameCache::wire_attr(InodeId ino) const {
+    const Entry& entry = inodes_.at(ino);
+    auto attr = std::make_unique<wire::AttrT>();
+    put_attr(*entry.attr, attr.get());
+    attr->parent = entry.parent.value;
+    attr->is_inline = entry.is_inline;
+    attr->truncate_generation = entry.truncate_generation;
+    return attr;
+}
+
+void NameCache::follow(const wire::MutationOpUnion& op, InodeId subject, InodeId victim) {
+    for (const wire::Footprint::Name& one : wire::footprint_of(op).names) {
+        const std::string name(one.name);
+        if (one.after == NameChange::After::changed) {
+            keep_name(one.parent, name, subject);
+            if (!S_ISDIR(inodes_.at(subject).attr->mode)) set_cover(subject, one.parent);
+        } else if (inodes_.at(one.parent).complete) {
+            forget_name(one.parent, name);
+        } else {
+            keep_name(one.parent, name, InodeId{});
+        }
+    }
+    if (victim && inodes_.at(victim).attr->nlink == 0) forget(victim);
+}
+
+void NameCache::update(const wire::AttrT& attr) {
+    if (kept_attr(InodeId{attr.ino})) keep_attr(attr);
+}
+
+// --- our own changes at the leader
 
 NameChange NameCache::begin(const wire::MutationOpUnion& op) {
     NameChange change;
@@ -165,6 +277,8 @@ NameChange NameCache::begin(const wire::MutationOpUnion& op) {
     }
     change.renames = rename != nullptr;
     renames_ += change.renames ? 1 : 0;
+    change.removes_blindly = op.AsUnlink() && op.AsUnlink()->directory && change.inodes.size() < 2;
+    blind_removals_ += change.removes_blindly ? 1 : 0;
     for (InodeId ino : change.inodes) ++changing_[ino];
     for (const auto& one : change.names) changing_names_.insert({one.parent, one.name});
     return change;
@@ -173,6 +287,7 @@ NameChange NameCache::begin(const wire::MutationOpUnion& op) {
 // Attributes that the answer does not name are forgotten. A refusal leaves everything as it was.
 void NameCache::end(NameChange change, const MetaAnswer& answer) {
     renames_ -= change.renames ? 1 : 0;
+    blind_removals_ -= change.removes_blindly ? 1 : 0;
     for (InodeId ino : change.inodes) {
         if (--changing_.at(ino) == 0) changing_.erase(ino);
     }
@@ -189,6 +304,8 @@ void NameCache::end(NameChange change, const MetaAnswer& answer) {
     for (const auto& changed : reply.changed) change.inodes.push_back(InodeId{changed->ino});
     for (InodeId ino : change.inodes) {
         if (change.epoch != epoch_ || !kept(reply, ino)) forget(ino);
+        // A file may have a name in another directory now.
+        if (!change.names.empty() && !is_written(ino)) stop_writing(ino);
     }
     if (change.epoch != epoch_) return;
     if (moved) change.names[0].after = NameChange::After::absent;
@@ -199,7 +316,9 @@ void NameCache::end(NameChange change, const MetaAnswer& answer) {
         if (!kept(reply, parent)) continue;
         if (after == NameChange::After::absent) keep_name(parent, name, InodeId{});
         if (after == NameChange::After::changed && ino) keep_name(parent, name, ino);
-        if (after == NameChange::After::unknown) inodes_[parent].complete = false;
+        if (after != NameChange::After::unknown) continue;
+        inodes_[parent].complete = false;
+        stop_writing(parent);  // a survey that is under way may be past that name
     }
     // Nobody knew of it before this answer, so its lease began while it was empty. The answer of a
     // repeated request may be from any time before.

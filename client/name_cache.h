@@ -9,6 +9,8 @@
 //     only in the epoch in which its request was made: nothing of an earlier leader gets in;
 //   - while a change of our own is under way nothing is said of what it touches: another client may
 //     have seen the new state already, and nobody may see the old one after that (I7).
+// Of a directory that we write it is ahead of the leader: it has the changes of the name log. So an
+// answer never changes a name that is known. When it forgets the directory, we write it no more.
 // The owner asks only while its lease time runs.
 // single-thread: the loop.
 #pragma once
@@ -42,6 +44,7 @@ struct NameChange {
     std::vector<Name> names;
     bool makes_directory = false;
     bool renames = false;
+    bool removes_blindly = false;
     // A rename that surely moves its first name to its second, if they still mean these at the end.
     struct Move {
         InodeId from, to;
@@ -60,6 +63,25 @@ public:
     // nullopt: not known; InodeId{}: there is no such name.
     std::optional<InodeId> child(InodeId parent, const std::string& name) const;
 
+    bool has(InodeId ino) const { return inodes_.contains(ino); }  // and so its read lease
+    bool is_changing(InodeId ino) const { return changing_.contains(ino); }
+    bool has_changing_names(InodeId dir) const;
+
+    // --- under write leases of directories (metad/service/directory_leases.h)
+    bool writes(InodeId dir) const;      // and may change it from memory now
+    bool is_written(InodeId dir) const;  // whatever else goes on there
+    InodeId cover(InodeId ino) const;    // the directory under which it may be changed so; 0: none
+    bool is_alone(InodeId ino) const;    // it may also be moved and removed
+    bool is_empty(InodeId dir) const;
+    // A page of a listing that came with the write lease. False: the directory is not written.
+    bool learn_survey(const wire::MetaReplyT& page, uint64_t epoch, InodeId dir, bool first);
+    void stop_writing(InodeId dir);
+    // For a change from memory. Requires: all these inodes are known.
+    void add_made(const Attr& attr, InodeId parent);
+    std::unique_ptr<wire::AttrT> wire_attr(InodeId ino) const;
+    void follow(const wire::MutationOpUnion& op, InodeId subject, InodeId victim);
+    void update(const wire::AttrT& attr);  // if it is known: the outcome of a write-back in the log
+
     // From now on the names of an inode are found from the inode too. Those kept so far are not.
     void keep_places() { places_.emplace(); }
     // Known names lead from `top` to `ino`. Requires: keep_places().
@@ -72,7 +94,7 @@ public:
                     InodeId parent,
                     const std::string& name,
                     InodeId child);
-    void learn_listing(const wire::MetaReplyT& reply, uint64_t epoch, InodeId dir);
+    void learn_listing(const wire::MetaReplyT& reply, uint64_t epoch, InodeId dir, bool names);
 
     // Around each mutation of ours.
     NameChange begin(const wire::MutationOpUnion& op);
@@ -95,6 +117,13 @@ private:
         InodeId parent;  // of a directory, with its attributes
         std::unordered_map<std::string, InodeId> names;
         bool complete = false;  // a directory that has no other names than these
+        bool is_inline = false;
+        uint64_t truncate_generation = 0;
+        // Each time that we begin to write a directory has a number. A file is ours alone if it has
+        // that of its cover. A directory is its own cover.
+        uint64_t tenure = 0;
+        InodeId cover;
+        bool seen_elsewhere = false;  // a directory that other kernels may have
     };
 
     struct Place {
@@ -108,7 +137,9 @@ private:
     bool kept(const wire::MetaReplyT& reply, InodeId ino) const;
     void keep_attr(const wire::AttrT& attr);
     void keep_name(InodeId parent, const std::string& name, InodeId child);
+    void keep_if_unknown(InodeId parent, const std::string& name, InodeId child);
     void forget_name(InodeId parent, const std::string& name);
+    void set_cover(InodeId ino, InodeId dir);
 
     uint64_t epoch_ = 1;
     bool closed_ = false;
@@ -117,6 +148,8 @@ private:
     std::optional<std::set<Place>> places_;  // of all names that exist
     std::map<InodeId, int> changing_;        // changes of ours under way
     int renames_ = 0;                        // among them
+    int blind_removals_ = 0;                 // of directories that we do not know by that name
+    uint64_t last_tenure_ = 0;
     std::multiset<std::pair<InodeId, std::string>> changing_names_;
     std::map<InodeId, uint64_t> recalled_;  // the last grant that its last recall has named
 };

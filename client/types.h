@@ -204,9 +204,19 @@ using ForgetPages =
 // When a read sets the atime, as mount(8) has it.
 enum class Atime : uint8_t { never, relative, strict };
 
-// A kernel_time worth having: long enough for `ls -l` to use what a page of the listing said, short
-// enough for whoever has to wait for it.
-inline constexpr Nanos kKernelTime = 50 * kMillisecond;
+// How the kernel is told to forget what it was lent (kernel_view.h).
+struct KernelCaches {
+    std::function<void(InodeId)> forget_attr;  // and its ACLs; done when it returns
+    // `done` comes on the loop, or never. Unset: this kernel cannot.
+    std::function<void(InodeId dir, std::vector<std::string>, std::function<void()> done)>
+        expire_names;
+};
+
+// These are answered before they are durable: changes of names, and the close of a small file.
+struct Deferred {
+    bool names = false;
+    bool close = false;
+};
 
 // Another mount has removed a directory, or its rename has moved or replaced these.
 struct DirectoryNews {
@@ -223,9 +233,7 @@ struct ClientOptions {
     uint64_t read_ahead_max = uint64_t{16} << 20;
     uint64_t dirty_limit = kClientDirtyBytesMax;
     uint64_t cache_limit = uint64_t{128} << 20;  // read-ahead blocks of all files together
-    // For how long the kernel may keep a name or attributes that this client holds a read lease on
-    // (lent.h). A change by another client waits for at most this and a margin. 0 = not at all.
-    Nanos kernel_time = 0;
+    std::function<Deferred()> deferred = [] { return Deferred{}; };
     bool soft = false;  // give up with Errc::timedout after `timeo`
     Nanos timeo = 60 * kSecond;
     // A signal ends a waiting operation (Errc::intr) only when it has waited this long: programs do
@@ -258,10 +266,14 @@ struct OpStatus {
     std::string waits_for;  // "the metadata leader (3 metads tried)", "chunkd 5", …
 };
 struct ClientStatus {
-    uint64_t session = 0;        // 0 = none
-    uint64_t sessions_lost = 0;  // how often the session was ended under us
-    uint64_t writes_lost = 0;    // write-backs that ended in an error, which the program gets
-    std::string leader;          // address, "" = not known now
+    uint64_t session = 0;         // 0 = none
+    uint64_t sessions_lost = 0;   // how often the session, a file or the name log was taken from us
+    uint64_t writes_lost = 0;     // write-backs that ended in an error, which the program gets
+    uint64_t late_errors = 0;     // those that were told to another program, after an early close
+    uint64_t changes_logged = 0;  // answered, and not durable yet
+    uint64_t changes_lost = 0;
+    uint64_t recalls_waited_out = 0;  // the kernel did not obey before its time was over
+    std::string leader;               // address, "" = not known now
     bool lease_valid = false;
     uint64_t open_inodes = 0;
     uint64_t open_handles = 0;

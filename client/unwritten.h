@@ -51,6 +51,9 @@ struct Unwritten {
     std::vector<WriteBuffer::Piece> parked;  // in flight for the buffer, waiting for a chunk
     uint32_t error_count = 0;                // each handle tells the newest (writer.cc)
     Status error;
+    bool closed_early = false;     // a close has not waited for these changes
+    bool goes_with_names = false;  // its write-backs may travel in the name log
+    uint64_t in_log = 0;           // the changes up to here stand in it, or did
 
     bool dirty() const { return committed != buffer.last_write(); }
     // A local change without bytes.

@@ -39,7 +39,10 @@ void list(Mount& mount, Caller caller, HandleId handle, Page page, Done<DirPage>
     const HandlePtr dir = mount.handle(handle);
     if (!dir || !dir->is_dir()) return done(Errc::badf);
     const char* name = page.plus ? "readdirplus" : "readdir";
-    if (page.cookie == 0) mount.attributes.was_read(dir->ino);
+    if (page.cookie == 0) {
+        mount.attributes.was_read(dir->ino);
+        mount.changes.listed(caller, dir->ino);
+    }
     mount.names.readdir(caller,
                         dir,
                         page.cookie,
@@ -61,6 +64,14 @@ void change_lock(
         if (waits(wish)) done = mount.tracker.track<Lock>(caller, "lock", ino, std::move(done));
         has_begun(caller.fate);  // the program has the lock: no signal that it outlives ends this
         mount.pages.when_fresh([=] { done(told); });
+    });
+}
+
+void sync_file(
+    Mount& mount, const Caller& caller, const HandlePtr& file, bool datasync, StatusDone done) {
+    mount.writer.fsync(caller, file, datasync, [&mount, caller, file, done](const Status& data) {
+        mount.changes.sync(
+            caller, file->ino, [=](const Status& names) { done(data.is_ok() ? names : data); });
     });
 }
 
@@ -222,6 +233,9 @@ void Vfs::rename(Caller caller,
 // --- attributes
 
 void Vfs::getattr(Caller caller, InodeId ino, HandleId handle, Done<Attr> done) {
+    if (mount_->kernel().is_gated(ino))
+        return mount_->kernel().wait_at_gate(ino,
+                                             [=, this] { getattr(caller, ino, handle, done); });
     const HandlePtr file = mount_->handle(handle);
     const bool lost = file && file->inode && file->inode->lost;
     if (const auto attr = lost ? std::nullopt : mount_->attributes.known(caller, ino)) {
@@ -345,7 +359,7 @@ void Vfs::write(Caller caller,
             auto synced = [=](const Status& status) {
                 done(status.is_ok() ? written : Result<uint64_t>(status));
             };
-            mount_->writer.fsync(caller, file, sync == Sync::data, std::move(synced));
+            sync_file(*mount_, caller, file, sync == Sync::data, std::move(synced));
         };
     }
     if (way != Way::through_pages) return mount_->writer.write(caller, file, job, std::move(done));
@@ -372,7 +386,7 @@ void Vfs::flush(Caller caller, HandleId handle, StatusDone done) {
     if (!file->writer) return done(Status());  // nothing was written through it
     done = mount_->tracker.track_status(caller, "flush", file->ino, std::move(done));
     has_begun(caller.fate);  // the descriptor is closed, whatever the answer
-    mount_->writer.close(file, std::move(done));
+    mount_->writer.close(file, mount_->may_defer_close(file->ino), std::move(done));
 }
 
 void Vfs::fsync(Caller caller, HandleId handle, bool datasync, StatusDone done) {
@@ -380,7 +394,12 @@ void Vfs::fsync(Caller caller, HandleId handle, bool datasync, StatusDone done) 
     if (!file || file->is_dir()) return done(Status(Errc::badf));
     done = mount_->tracker.track_status(caller, "fsync", file->ino, std::move(done));
     has_begun(caller.fate);  // it may be the end of a write through the kernel's pages
-    mount_->writer.fsync(caller, file, datasync, std::move(done));
+    sync_file(*mount_, caller, file, datasync, std::move(done));
+}
+
+void Vfs::sync_all(Caller caller, StatusDone done) {
+    done = mount_->tracker.track_status(caller, "sync", root(), std::move(done));
+    mount_->sync_all(caller, std::move(done));
 }
 
 void Vfs::release(HandleId handle, StatusDone done) {
@@ -431,6 +450,15 @@ void Vfs::copy_file_range(Caller caller,
     done = mount_->tracker.track<uint64_t>(caller, "copy_file_range", target->ino, std::move(done));
     CopyJob job{source, from_offset, target, to_offset, length};
     mount_->writer.copy(caller, job, std::move(done));
+}
+
+// --- the kernel's names and attributes
+
+void Vfs::set_kernel_caches(KernelCaches kernel) { mount_->kernel().set_kernel(std::move(kernel)); }
+
+void Vfs::take_from_kernel(InodeId ino, Task done) {
+    mount_->kernel().hold_back(ino);
+    mount_->kernel().take_back(ino, std::move(done));
 }
 
 // --- the kernel's pages
@@ -502,9 +530,11 @@ void Vfs::readdirplus(
     list(*mount_, caller, handle, {cookie, max_bytes, true}, std::move(done));
 }
 
-void Vfs::fsyncdir(const Caller& /*caller*/, HandleId handle, StatusDone done) {
+void Vfs::fsyncdir(Caller caller, HandleId handle, StatusDone done) {
     const HandlePtr dir = mount_->handle(handle);
-    done(dir && dir->is_dir() ? ok_status() : Status(Errc::badf));
+    if (!dir || !dir->is_dir()) return done(Status(Errc::badf));
+    done = mount_->tracker.track_status(caller, "fsyncdir", dir->ino, std::move(done));
+    mount_->changes.sync(caller, dir->ino, std::move(done));
 }
 
 void Vfs::releasedir(HandleId handle) { mount_->names.releasedir(handle); }

@@ -7,7 +7,8 @@
 //   memory). After stop() has answered nothing is called any more.
 // - When an operation that changes something has been answered, every other client sees it in every
 //   operation that it starts afterwards (F4). Written data may stay here, under the inode's write
-//   lease, until fsync, flush, release, a recall or kDirtyAgeMax.
+//   lease, until fsync, flush, release, a recall or kDirtyAgeMax. So may changes of names, for a
+//   moment, under the lease of their directory: see ClientOptions::deferred.
 // - Operations wait for as long as the cluster cannot answer, unless `soft` is set or they are
 //   interrupted; they can all say what they wait for (status()).
 // - When the session was ended by the cluster (this client was away for too long), requests in
@@ -24,6 +25,7 @@
 //
 // Typical use:  Vfs vfs(loop, transport, prng, options);  vfs.start(done);  …  vfs.stop(done);
 // Destroying it without stop() is a crash of the client: dirty data is lost, callbacks never come.
+// Vfs is large on purpose: it has a method for each request of a kernel.
 // single-thread: the loop.
 #pragma once
 
@@ -142,11 +144,13 @@ public:
                Way way = Way::past_pages);
     // The kernel reads through its pages in spite of Opened::written_past.
     void reads_through_pages(HandleId handle);
-    // close(2): everything dirty is written and committed, so that the next open elsewhere sees it.
+    // close(2): everything dirty is written and committed, unless that may be deferred.
     void flush(Caller caller, HandleId handle, StatusDone done);
     // Data on stable storage on every member, size and mtime committed. datasync: without mtime
-    // alone.
+    // alone. All earlier changes of names, too.
     void fsync(Caller caller, HandleId handle, bool datasync, StatusDone done);
+    // All data and names of this mount. An error if any were lost that nobody was told of.
+    void sync_all(Caller caller, StatusDone done);
     // The last reference to the handle is gone. Answers at once; what is left to do goes on behind.
     void release(HandleId handle, StatusDone done);
     void fallocate(Caller caller,
@@ -165,6 +169,11 @@ public:
                          uint64_t to_offset,
                          uint64_t length,
                          Done<uint64_t> done);
+
+    // --- the kernel's names and attributes (kernel_view.h) -------------------------------------
+    void set_kernel_caches(KernelCaches kernel);  // from now on answers have times
+    // The kernel is going to miss a change of ours: it has nothing of the inode, for a while.
+    void take_from_kernel(InodeId ino, Task done);
 
     // --- the kernel's pages (pages.h) -------------------------------------------------------
     // Before any request is about pages. `sweep` ends when the kernel has obeyed; `drop` is for
@@ -190,8 +199,8 @@ public:
     // The same with attributes, 152 + name bytes each.
     void readdirplus(
         Caller caller, HandleId handle, uint64_t cookie, uint32_t max_bytes, Done<DirPage> done);
-    // Own operations were synchronous [44 what fsync means]: succeeds when the directory is there.
-    void fsyncdir(const Caller& caller, HandleId handle, StatusDone done);
+    // All earlier changes of names are durable, in any directory [44 what fsync means].
+    void fsyncdir(Caller caller, HandleId handle, StatusDone done);
     void releasedir(HandleId handle);
 
     // --- paths, for the CLI -----------------------------------------------------------------

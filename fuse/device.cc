@@ -15,6 +15,7 @@ namespace {
 
 constexpr uint32_t kMapsDirect = 1u
                                  << 4;  // FUSE_DIRECT_IO_ALLOW_MMAP in flags2; not in older headers
+constexpr uint32_t kExpiresNames = 1u << 3;  // FUSE_HAS_EXPIRE_ONLY, likewise
 constexpr uint32_t kTmpfile = 51, kStatx = 52;
 
 template <typename T>
@@ -40,7 +41,7 @@ RawFacts read_raw(fuse_in_header& request, size_t size) {
     return facts;
 }
 
-// fuse_statx_out: 32 bytes that say for how long it holds, here not at all; then as statx(2).
+// fuse_statx_out: 32 bytes that say for how long it holds; then as statx(2).
 Bytes statx_reply(const client::Attr& attr) {
     struct statx out = {};
     out.stx_mask = STATX_BASIC_STATS | STATX_BTIME;
@@ -59,6 +60,8 @@ Bytes statx_reply(const client::Attr& attr) {
     out.stx_rdev_major = major(attr.rdev);
     out.stx_rdev_minor = minor(attr.rdev);
     Bytes reply(32 + sizeof out);
+    put_le(&reply[0], static_cast<uint64_t>(attr.attr_time / kSecond));
+    put_le(&reply[8], static_cast<uint32_t>(attr.attr_time % kSecond));
     std::memcpy(&reply[32], &out, sizeof out);
     return reply;
 }
@@ -66,7 +69,9 @@ Bytes statx_reply(const client::Attr& attr) {
 void InitFlags::offered(const fuse_in_header& request, size_t size) {
     if (size < sizeof request + sizeof(fuse_init_in)) return;
     const auto* init = reinterpret_cast<const fuse_init_in*>(&request + 1);
-    maps_direct_ = (init->flags & FUSE_INIT_EXT) != 0 && (init->flags2 & kMapsDirect) != 0;
+    const uint32_t more = (init->flags & FUSE_INIT_EXT) != 0 ? init->flags2 : 0;
+    maps_direct_ = (more & kMapsDirect) != 0;
+    expires_names_ = (more & kExpiresNames) != 0;
 }
 
 void InitFlags::add_to(fuse_init_out* reply, size_t size) const {
@@ -85,6 +90,19 @@ void raise_size(int fd, uint64_t node, uint64_t size) {
     const iovec parts[] = {{&header, sizeof header}, {&store, sizeof store}, {nullptr, 1}};
     if (writev(fd, parts, std::size(parts)) < 0 && errno != EFAULT)
         LFS_LOG(debug, "the kernel takes no size of node {}: {}", node, std::strerror(errno));
+}
+
+bool expire_name(int fd, uint64_t directory, const std::string& name) {
+    constexpr uint32_t kExpireOnly = 1;
+    fuse_notify_inval_entry_out entry = {
+        directory, static_cast<uint32_t>(name.size()), kExpireOnly};
+    const auto bytes =
+        static_cast<uint32_t>(sizeof(fuse_out_header) + sizeof entry + name.size() + 1);
+    fuse_out_header header = {bytes, FUSE_NOTIFY_INVAL_ENTRY, 0};
+    const iovec parts[] = {{&header, sizeof header},
+                           {&entry, sizeof entry},
+                           {const_cast<char*>(name.c_str()), name.size() + 1}};
+    return writev(fd, parts, std::size(parts)) >= 0 || errno == ENOENT;  // it has no such name
 }
 
 ssize_t send_reply(int fd, const iovec* parts, int count) {

@@ -21,9 +21,12 @@ public:
     void add_to(fuse_init_out* reply, size_t size) const;
     // Shared mappings of files that are opened with direct_io (Linux 6.6).
     bool maps_direct() const { return maps_direct_; }
+    // It says that it can end the time of a name without dropping it (Linux 6.4).
+    bool expires_names() const { return expires_names_; }
 
 private:
     bool maps_direct_ = false;
+    bool expires_names_ = false;
 };
 
 // The parts of a request that libfuse does not pass on. Two that it does not know are turned into
@@ -39,6 +42,10 @@ Bytes statx_reply(const client::Attr& attr);
 
 // Makes the kernel's size of a file at least `size`. It may wait for the lock of the last page.
 void raise_size(int fd, uint64_t node, uint64_t size);
+
+// The kernel is to ask before it uses the name again. It waits for the lock of the directory.
+// False: the kernel has refused the order.
+bool expire_name(int fd, uint64_t directory, const std::string& name);
 
 // As writev(2). The program whose reply is refused would wait for ever, and could not be killed:
 // its request ends with EIO instead. One that is gone (ENOENT, ENODEV) waits for nothing.

@@ -126,7 +126,9 @@ Status remount_kernel(const MountOptions& options) {
     if ((flags & (MS_NOATIME | MS_STRICTATIME)) == 0) flags |= MS_RELATIME;
     if (::mount(nullptr, options.mount_point.c_str(), nullptr, flags, nullptr) != 0)
         return refused(options, "remount");
-    const std::string others = not_in_force(options);
+    std::string others = not_in_force(options);
+    // The kernel passes this flag over at a remount.
+    if ((flags & ~top->flags & MS_DIRSYNC) != 0) others += " dirsync";
     if (others.empty()) return ok_status();
     return Status(
         Errc::inval,
@@ -145,6 +147,11 @@ unsigned long MountFlags::now() {
     if (poll(&changed, 1, 0) != 1) return flags_;
     if (const auto top = mounted_on(mount_point_)) flags_ = top->flags;
     return flags_;
+}
+
+client::Deferred deferred_by(unsigned long flags, const MountOptions& options) {
+    if ((flags & MS_SYNCHRONOUS) != 0) return {};
+    return {.names = (flags & MS_DIRSYNC) == 0, .close = !options.sync_close};
 }
 
 client::Atime atime_rule(unsigned long flags, bool directory) {

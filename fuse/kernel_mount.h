@@ -21,8 +21,7 @@ void unmount_kernel(const MountOptions& options);
 // `mount -o remount`: changes the flags that the options name. Other changes are an error.
 Status remount_kernel(const MountOptions& options);
 
-// The flags that concern the atime, as a remount has left them. Nobody tells a FUSE file system of
-// one.
+// The flags of the mount, as a remount has left them. Nobody tells a FUSE file system of one.
 class MountFlags {
 public:
     explicit MountFlags(const MountOptions& options);
@@ -34,5 +33,6 @@ private:
     unsigned long flags_;
 };
 client::Atime atime_rule(unsigned long flags, bool directory);
+client::Deferred deferred_by(unsigned long flags, const MountOptions& options);
 
 }  // namespace lumeofs::fusefs

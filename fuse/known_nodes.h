@@ -73,7 +73,8 @@ public:
 
     // To be named at `place`. It is there until forget().
     InodeId add_stand_in(InodeId directory, const Place& place);
-    std::vector<InodeId> stood_in_at(const Place& place) const;  // the directories
+    std::vector<InodeId> stood_in_at(const Place& place) const;             // the directories
+    static constexpr uint64_t spare_number() { return kFirstStandIn - 1; }  // nor is this one
     static bool is_stand_in(InodeId node) { return node.value >= kFirstStandIn; }
     InodeId inode_of(InodeId node) const { return is_stand_in(node) ? stood_for(node) : node; }
 

@@ -95,7 +95,10 @@ void write_status(RealLoop& loop, client::Vfs& vfs, const std::string& path) {
     client::ClientStatus status;
     if (path.empty() || !loop.run_and_wait([&] { status = vfs.status(); })) return;
     FILE* file = std::fopen(path.c_str(), "we");
-    if (!file) return;
+    if (!file) {
+        LFS_LOG(warn, "cannot write the status_file {}: {}", path, std::strerror(errno));
+        return;
+    }
     std::fprintf(
         file,
         "session %llu leader %s lease %s open %llu dirty_bytes %llu cached_bytes %llu "
@@ -111,6 +114,11 @@ void write_status(RealLoop& loop, client::Vfs& vfs, const std::string& path) {
         static_cast<unsigned long long>(status.retries),
         static_cast<unsigned long long>(status.corrupt_reads),
         static_cast<unsigned long long>(status.writes_lost));
+    fmt::print(file,
+               "changes_logged {} changes_lost {} recalls_waited_out {}\n",
+               status.changes_logged,
+               status.changes_lost,
+               status.recalls_waited_out);
     for (const auto& op : status.waiting) {
         std::fprintf(file,
                      "waiting %s inode %llu pid %d for %lld ms: %s\n",
@@ -255,6 +263,7 @@ int run(const MountOptions& options) {
     client_options.waits_as_process = waits_as_process;
     MountFlags flags(options);
     client_options.atime = [&flags](bool directory) { return atime_rule(flags.now(), directory); };
+    client_options.deferred = [&] { return deferred_by(flags.now(), options); };
     Session* mounted = nullptr;  // the loop's
     client_options.follow = [&mounted](client::DirectoryNews news) {
         MovedDirectories* moved = mounted ? mounted->moved_directories() : nullptr;
@@ -278,13 +287,14 @@ int run(const MountOptions& options) {
     }
     device = device_number(options.mount_point);
     loop.run_and_wait([&] { mounted = &session; });
-    // Not before: an automounter lets only its own process group through to the mount point.
-    if (!options.foreground) setsid();
-    tell_parent(0);
-    if (!options.foreground) leave_terminal(options.log);
-    LFS_LOG(info, "{} is mounted on {}", options.source, options.mount_point);
     std::thread watcher([&] { signal_thread(signals, session, loop, *vfs, options); });
-    session.serve();
+    session.serve([&] {
+        // Not before: an automounter lets only its own process group through to the mount point.
+        if (!options.foreground) setsid();
+        tell_parent(0);
+        if (!options.foreground) leave_terminal(options.log);
+        LFS_LOG(info, "{} is mounted on {}", options.source, options.mount_point);
+    });
     session.stop();
 
     const Status stopped = stop_client(loop, *vfs, kStopPatience);

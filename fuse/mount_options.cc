@@ -121,6 +121,7 @@ constexpr Word kWords[] = {
      [](MountOptions& to) { to.auto_unmount = true; }},
     {"acl", "POSIX ACLs count (the default)", [](MountOptions& to) { to.acl = true; }},
     {"noacl", "only the mode counts; fewer requests", [](MountOptions& to) { to.acl = false; }},
+    {"sync_close", "close waits for the data", [](MountOptions& to) { to.sync_close = true; }},
     {"remount", "change the flags of mount(8)", [](MountOptions& to) { to.remount = true; }},
     {"sloppy",
      "unknown options behind it are passed over",
@@ -156,12 +157,6 @@ constexpr Number kNumbers[] = {
      "memory for data that is not written yet",
      &Client::dirty_limit,
      kMegabyte},
-    {"kernel_cache_ms",
-     0,
-     1'000,
-     "for how long the kernel may answer by itself",
-     &Client::kernel_time,
-     kMillisecond},
 };
 
 struct Text {
@@ -176,6 +171,12 @@ constexpr Text kTexts[] = {
          to.client.subdir = text;
          return true;
      }},
+    {"kernel_cache",
+     "1, or 0 for a kernel that keeps no names and attributes",
+     [](MountOptions& to, const std::string& text) {
+         to.kernel_cache = text != "0";
+         return text == "0" || text == "1";
+     }},
     {"log_level",
      "one of trace, debug, info, warn, error, off",
      [](MountOptions& to, const std::string& text) {
@@ -188,10 +189,10 @@ constexpr Text kTexts[] = {
          return true;
      }},
     {"status_file",
-     "written on SIGUSR2: what the mount is doing",
+     "an absolute path for what the mount says of itself at SIGUSR2",
      [](MountOptions& to, const std::string& text) {
          to.status_file = text;
-         return true;
+         return text.starts_with('/');
      }},
 };
 
@@ -217,6 +218,11 @@ Status apply_option(const std::string& option, MountOptions* options) {
     const size_t equals = option.find('=');
     const std::string name = option.substr(0, equals);
     const std::string value = equals == std::string::npos ? "" : option.substr(equals + 1);
+    if (name == "kernel_cache_ms") {
+        const std::string now = value == "0" ? "kernel_cache=0" : "kernel_cache=1";
+        LFS_LOG(warn, "{} is no option any more, and counts as {}", option, now);
+        return apply_option(now, options);
+    }
     if (const Text* text = find_row(kTexts, name); text != std::end(kTexts)) {
         note_said(option, options);
         if (text->set(*options, value)) return ok_status();
@@ -237,6 +243,8 @@ Status apply_option(const std::string& option, MountOptions* options) {
         return ok_status();
     }
     if (options->sloppy) return ok_status();
+    if (find_row(kWords, name) != std::end(kWords))
+        return wrong("option " + option + ": " + name + " takes no value");
     return wrong("unknown mount option '" + option + "' (see lumeofs-fuse --help)");
 }
 
@@ -267,7 +275,7 @@ unsigned long flags_of(const std::string& line) {
 
 std::string options_in_force(const MountOptions& options) {
     auto all = options.said;
-    all.insert({{"soft", "hard"}, {"acl", "acl"}});
+    all.insert({{"soft", "hard"}, {"acl", "acl"}, {"kernel_cache", "kernel_cache=1"}});
     all.insert({{"subdir", "subdir=" + options.client.subdir}, {"log_level", "log_level=info"}});
     for (const Number& number : kNumbers) {
         const auto get = [&](auto field) { return static_cast<uint64_t>(options.client.*field); };
@@ -287,6 +295,8 @@ std::string mount_options_help() {
         text +=
             "  " + name + std::string(name.size() < 24 ? 24 - name.size() : 1, ' ') + help + "\n";
     };
+    add("dirsync", "changes of names wait until they are durable");
+    add("sync", "so do close and each write");
     for (const Word& word : kWords) add(word.name, word.help);
     for (const Number& number : kNumbers) add(number.name + std::string("=N"), number.help);
     for (const Text& row : kTexts) add(row.name + std::string("=TEXT"), row.help);

@@ -34,6 +34,8 @@ struct MountOptions {
     bool allow_root = false;
     bool auto_unmount = false;
     bool acl = true;
+    bool sync_close = false;
+    bool kernel_cache = true;
     bool remount = false;  // only change the named flags of the mount that is there
     bool sloppy = false;
     bool foreground = false;

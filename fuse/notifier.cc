@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fuse/notifier.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "common/base/log.h"
@@ -25,6 +26,13 @@ void Notifier::Waiting::finish(uint64_t number) {
 
 void Notifier::forget(fuse_ino_t parent, std::string name, std::function<void()> done) {
     order({parent, std::move(name), {}, kForEver}, std::move(done));
+}
+
+void Notifier::expire(fuse_ino_t parent,
+                      std::vector<std::string> names,
+                      std::function<void()> done) {
+    if (!waiting_->ended)
+        order({parent, "", {}, kForEver, 0, 0, std::move(names)}, std::move(done));
 }
 
 void Notifier::forget_pages(fuse_ino_t ino,
@@ -104,7 +112,12 @@ void Notifier::run() {
             rc = fuse_lowlevel_notify_inval_entry(
                 session_, order.ino, order.name.c_str(), order.name.size());
         LFS_LOG(debug, "the kernel was told to forget {}/{}: {}", order.ino, order.name, rc);
-        loop_.post([waiting = waiting_, number = order.number] { waiting->finish(number); });
+        const bool obeyed = std::ranges::all_of(order.expired, [&](const std::string& name) {
+            return expire_name(fuse_session_fd(session_), order.ino, name);
+        });
+        loop_.post([waiting = waiting_, number = order.number, obeyed] {
+            obeyed ? waiting->finish(number) : void(waiting->calls.erase(number));
+        });
         lock.lock();
     }
 }

@@ -41,6 +41,8 @@ public:
     Notifier& operator=(const Notifier&) = delete;
 
     void forget(fuse_ino_t parent, std::string name, std::function<void()> done);
+    // For client/kernel_view.h: `done` comes only if the kernel has obeyed.
+    void expire(fuse_ino_t parent, std::vector<std::string> names, std::function<void()> done);
     void forget_pages(fuse_ino_t ino,
                       std::vector<client::DataRange> ranges,
                       std::function<void()> done);
@@ -66,6 +68,7 @@ private:
         Nanos patience = kPatience;
         uint64_t size = 0;  // to raise
         uint64_t number = 0;
+        std::vector<std::string> expired = {};
     };
     void order(Order order, std::function<void()> done);
     struct Turn {

@@ -49,6 +49,7 @@ void Request::none() { fuse_reply_none(take()); }
 void Request::entry(const client::Attr& attr, const Place& place) {
     fuse_entry_param param = to_entry(attr);
     param.ino = session_.number(attr.ino);
+    if (KnownNodes::is_stand_in(place.parent)) param.entry_timeout = 0;  // no order finds it
     if (fuse_reply_entry(take(), &param) == 0) session_.known_nodes().named(attr, place);
 }
 
@@ -58,6 +59,15 @@ void Request::stand_in(const client::Attr& attr, const Place& place) {
     param.attr_timeout = param.entry_timeout = 0;
     param.ino = known.add_stand_in(attr.ino, place).value;
     if (fuse_reply_entry(take(), &param) != 0) known.forget(InodeId{param.ino}, 1);
+}
+
+void Request::trial_entry(uint64_t node) {
+    fuse_entry_param param = {};
+    param.ino = param.attr.st_ino = node;
+    param.attr.st_mode = S_IFIFO;
+    param.attr.st_nlink = 1;
+    param.entry_timeout = to_seconds(kMinute);
+    fuse_reply_entry(take(), &param);
 }
 
 void Request::attr(const client::Attr& attr) {

@@ -33,6 +33,7 @@ public:
     void none();
     void entry(const client::Attr& attr, const Place& place);
     void stand_in(const client::Attr& attr, const Place& place);  // known_nodes.h
+    void trial_entry(uint64_t node);                              // expiry_trial.h
     void attr(const client::Attr& attr);
     void opened(const client::Opened& opened, fuse_file_info info);
     void created(const client::Opened& opened, fuse_file_info info);

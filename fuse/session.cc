@@ -6,6 +6,7 @@
 
 #include <cerrno>
 #include <cstring>
+#include <future>
 #include <string>
 
 #include "common/base/assert.h"
@@ -27,6 +28,7 @@ constexpr int kLooks = 70;
 constexpr int kRequestsAwaited = 8;   // in a row; then the loop looks at the network
 constexpr int kLooksHere = 40;        // before those, at the device alone
 constexpr Nanos kSoon = 100 * 1'000;  // after such a pause it is looked for the next time
+constexpr std::chrono::milliseconds kTrialPatience{200};
 constexpr Nanos kUnmountPatience = 5 * kSecond;
 constexpr Nanos kUnmountLook = 500 * kMillisecond;
 constexpr size_t kKeepWholeFrom = 64 * 1024;  // writes of this size keep the receive buffer
@@ -72,7 +74,8 @@ Session::Session(RealLoop& loop, client::Vfs& vfs, const MountOptions& options)
 Session::Telling::Telling(RealLoop& loop, Session& session, dev_t device)
     : notifier(loop, session.session_),
       moved(loop, session, device, session.options_.mount_point),
-      working(loop, session, device) {}
+      working(loop, session, device),
+      expiry(loop, notifier, device, session.options_.mount_point) {}
 
 Session::~Session() {
     if (mounted_ && !can_mount(options_)) {
@@ -156,7 +159,27 @@ ssize_t Session::read_request(int fd, void* into, size_t size, void* /*user*/) {
     return read(fd, into, size);
 }
 
-void Session::serve() {
+// The kernel may keep names for long only if it was seen to give one back.
+void Session::start_kernel_caches(Task done) {
+    if (!options_.kernel_cache) return done();
+    client::KernelCaches caches;
+    caches.forget_attr = [this](InodeId ino) { forget_attributes(ino); };
+    vfs_.set_kernel_caches(caches);
+    const auto tested = [this, caches, done](bool works) {
+        client::KernelCaches all = caches;
+        all.expire_names = [this](InodeId dir, auto names, auto obeyed) {
+            telling_->notifier.expire(number(dir), std::move(names), std::move(obeyed));
+        };
+        if (works) vfs_.set_kernel_caches(all);
+        if (!works)
+            LFS_LOG(info, "the kernel was not seen to give names back: it keeps them for 50 ms");
+        done();
+    };
+    telling_&& init_flags_.expires_names() ? telling_->expiry.run(tested) : tested(false);
+}
+
+void Session::serve(const Task& usable) {
+    const auto tested = std::make_shared<std::promise<void>>();
     const int device = fuse_session_fd(session_);
     const bool served = loop_.run_and_wait([&] {
         LFS_ASSERT(fcntl(device, F_SETFL, O_RDWR | O_NONBLOCK) == 0);
@@ -165,8 +188,12 @@ void Session::serve() {
             if (std::exchange(quiet_, true)) let_unmount();
         });
         receive();
+        start_kernel_caches([tested] { tested->set_value(); });
     });
     if (!served) return;
+    // The trial is in the mount, and an unmount would find it busy.
+    tested->get_future().wait_for(kTrialPatience);
+    usable();
     std::unique_lock lock(end_mutex_);
     end_changed_.wait(lock, [this] { return ended_; });
     lock.unlock();
@@ -174,6 +201,7 @@ void Session::serve() {
         loop_.unwatch(device);
         unmount_timer_.stop();
         if (!telling_) return;
+        telling_->expiry.end();
         telling_->working.end();
         telling_->moved.end();
         telling_->notifier.end();
@@ -291,6 +319,12 @@ void Session::check_inside(const RequestPtr& request, Nodes nodes, Task then) {
         if (!status.is_ok()) return request->error(status);
         go_on(*request, [&] { check_inside(request, {nodes[1]}, then); });
     });
+}
+
+void Session::take_from_kernel(Nodes nodes, Task then) {
+    if (nodes[0] == 0) return then();
+    const Task next = [=, this] { take_from_kernel({nodes[1]}, then); };
+    KnownNodes::is_stand_in(node(nodes[0])) ? vfs_.take_from_kernel(inode(nodes[0]), next) : next();
 }
 
 // The kernel tells of a signal once. The next step of a request must hear of it too.

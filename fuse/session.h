@@ -25,8 +25,8 @@
 #include "common/env/real_loop.h"
 #include "fuse/convert.h"
 #include "fuse/device.h"
+#include "fuse/expiry_trial.h"
 #include "fuse/guard.h"
-#include "fuse/known_nodes.h"
 #include "fuse/mount_options.h"
 #include "fuse/moved_directories.h"
 #include "fuse/notifier.h"
@@ -46,17 +46,18 @@ public:
 
     Status mount();
     // Serves until the file system is unmounted, or stop() is called (from another thread).
-    // Requires: not called on the loop.
-    void serve();
+    // `usable` is called once programs may come. Requires: not called on the loop.
+    void serve(const Task& usable);
     void stop();
     bool stopping() const { return stopping_; }
 
     client::Vfs& vfs() { return vfs_; }
     KnownNodes& known_nodes() { return known_nodes_; }
     SecondTries& second_tries() { return second_tries_; }
-    // Both null on a mount that cannot tell its kernel anything.
+    // All null on a mount that cannot tell its kernel anything.
     Notifier* notifier() { return telling_ ? &telling_->notifier : nullptr; }
     MovedDirectories* moved_directories() { return telling_ ? &telling_->moved : nullptr; }
+    ExpiryTrial* expiry_trial() { return telling_ ? &telling_->expiry : nullptr; }
     // Kernel number <-> inode: the root of the mount is number 1 there. A node may be a stand-in.
     InodeId node(fuse_ino_t number) const {
         return number == kFuseRoot ? vfs_.root() : InodeId{number};
@@ -84,14 +85,14 @@ public:
         });
     }
 
-    // The same for a change. With kernel_cache_ms the directory's own node would miss one that goes
-    // through a stand-in.
+    // The same for a change. A directory's own node misses one that goes through a stand-in.
     template <typename F>
     void run_change(fuse_req_t req, const char* name, Nodes nodes, F body) {
-        if (options_.client.kernel_time > 0 &&
-            KnownNodes::is_stand_in(InodeId{std::max(nodes[0], nodes[1])}))
-            return run(req, name, [](const RequestPtr& r) { r->error(Status(Errc::stale)); });
-        run_at(req, name, nodes, std::move(body));
+        if (!KnownNodes::is_stand_in(InodeId{std::max(nodes[0], nodes[1])}))
+            return run_at(req, name, nodes, std::move(body));
+        run_at(req, name, nodes, [=, this](const RequestPtr& request) {
+            take_from_kernel(nodes, [=, this] { go_on(*request, [&] { body(request); }); });
+        });
     }
 
     // A look-up, or a GETATTR of `asked.parent`, may begin a second try. Then `body` runs later.
@@ -119,10 +120,13 @@ private:
         Notifier notifier;
         MovedDirectories moved;
         WorkingDirectories working;
+        ExpiryTrial expiry;
     };
 
     bool is_inside(fuse_ino_t node) const { return node == 0 || vfs_.is_inside(inode(node)); }
     void check_inside(const RequestPtr& request, Nodes nodes, Task then);
+    void take_from_kernel(Nodes nodes, Task then);
+    void start_kernel_caches(Task done);
     void lead_second_try(const RequestPtr& request, InodeId directory, Task then);
     void go_on(const Request& request, const Task& step);
     void receive();

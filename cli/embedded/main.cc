@@ -17,7 +17,7 @@
 #include "common/env/await.h"
 #include "common/env/daemon.h"
 #include "common/env/posix_file_system.h"
-#include "fuse/mount_options.h"
+#include "fuse/kernel_mount.h"
 #include "fuse/session.h"
 
 using namespace lumeofs;
@@ -44,7 +44,7 @@ void serve_until_unmounted(fusefs::Session& session) {
         }
         session.stop();
     });
-    session.serve();
+    session.serve([] {});
     session.stop();
     pthread_kill(watcher.native_handle(), SIGTERM);
     watcher.join();
@@ -52,10 +52,11 @@ void serve_until_unmounted(fusefs::Session& session) {
 
 Status serve_mount(Cluster& cluster, const fusefs::MountOptions& options) {
     RealLoop& loop = cluster.loop();
+    client::ClientOptions its = options.client;
+    its.deferred = [&] { return fusefs::deferred_by(options.mount_flags, options); };
     std::unique_ptr<client::Vfs> vfs;
     Status status = await<Status>(loop, [&](auto done) {
-        vfs = std::make_unique<client::Vfs>(
-            loop, cluster.transport(), Prng(system_random()), options.client);
+        vfs = std::make_unique<client::Vfs>(loop, cluster.transport(), Prng(system_random()), its);
         vfs->start(done);
     });
     if (status.is_ok()) {

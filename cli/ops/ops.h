@@ -25,6 +25,8 @@ Run show_recovery, start_recovery, set_speed, show_rebalance, start_rebalance, s
     show_garbage, collect_garbage, show_scrub, start_scrub;
 // chunks.cc: chunks and files
 Run list_chunks, show_chunk, repair_chunk, show_file, verify;
+// mounts.cc: the mounts of this host
+Run sync_mount;
 // figures.cc: where the time goes
 Run top, show_stats, show_profile, show_slow, show_metrics;
 

@@ -17,7 +17,7 @@ std::optional<Attr> Attributes::known(const Caller& caller, InodeId ino) const {
 // An open inode changes without the kernel's doing (write-behind, the data lease): never lent.
 Attr Attributes::lent(const Caller& caller, Attr attr) {
     atimes_.lay_over(&attr);
-    attr.attr_time = inodes_.find(attr.ino) ? 0 : names_.lend_attr(caller, attr.ino);
+    attr.attr_time = inodes_.find(attr.ino) ? 0 : names_.lend_attr(caller, attr);
     return attr;
 }
 
@@ -47,7 +47,7 @@ void Attributes::getattr(const Caller& caller, InodeId ino, Done<Attr> done) {
     if (const auto attr = known(caller, ino)) return done(lent(caller, *attr));
     if (inode && inode->lease.releasing()) {
         inode->readers.push_back([=, this] { getattr(caller, ino, done); });
-        return;
+        return names_.log().hurry(names_.log().position_of(ino));
     }
     names_.getattr(caller, ino, [this, caller, done = std::move(done)](const MetaAnswer& answer) {
         done(answered(caller, answer));
@@ -131,17 +131,19 @@ void Attributes::set(const Caller& caller, InodeId ino, const SetAttrs& attrs, D
         if (inode && cuts && !inode->dirty()) inode->void_data();
     };
     void_data();
-    names_.change(caller,
-                  to_wire(ino, attrs),
-                  [this, ino, cuts, void_data, done = std::move(done)](const MetaAnswer& answer) {
-                      const Result<Attr> attr = attr_of(answer);
-                      if (!attr.is_ok()) return done(attr.status());
-                      void_data();
-                      inodes_.learn(answer.reply);
-                      const InodePtr inode = inodes_.find(ino);
-                      if (inode && cuts && inode->held) inode->held->cut_inline();
-                      done(inodes_.overlaid(*attr));
-                  });
+    if (attrs.flags) names_.kernel().forget_attr(ino);
+    changes_.carry_out(
+        caller,
+        to_wire(ino, attrs),
+        [this, ino, cuts, void_data, done = std::move(done)](const MetaAnswer& answer) {
+            const Result<Attr> attr = attr_of(answer);
+            if (!attr.is_ok()) return done(attr.status());
+            void_data();
+            inodes_.learn(answer.reply);
+            const InodePtr inode = inodes_.find(ino);
+            if (inode && cuts && inode->held) inode->held->cut_inline();
+            done(inodes_.overlaid(*attr));
+        });
 }
 
 // A change of size of a file whose write lease we hold: nobody writes meanwhile, all that is dirty

@@ -8,6 +8,7 @@
 #include <string>
 
 #include "client/atimes.h"
+#include "client/changes.h"
 #include "client/convert.h"
 #include "client/flusher.h"
 #include "client/inodes.h"
@@ -21,12 +22,14 @@ class Attributes {
 public:
     Attributes(MetaClient& meta,
                KnownNames& names,
+               Changes& changes,
                Inodes& inodes,
                Leases& leases,
                Flusher& flusher,
                Atimes& atimes)
         : meta_(meta),
           names_(names),
+          changes_(changes),
           inodes_(inodes),
           leases_(leases),
           flusher_(flusher),
@@ -61,6 +64,7 @@ private:
 
     MetaClient& meta_;
     KnownNames& names_;
+    Changes& changes_;
     Inodes& inodes_;
     Leases& leases_;
     Flusher& flusher_;

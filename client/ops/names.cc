@@ -141,12 +141,12 @@ void Names::learn_path(InodeId ino, const std::string& path) {
 
 void Names::make(const Caller& caller, wire::MakeT op, Done<Attr> done) {
     op.exclusive = true;
-    known_.change(caller,
-                  op,
-                  [this, caller, parent = InodeId{op.parent}, name = op.name, done](
-                      const MetaAnswer& answer) {
-                      done(attributes_.answered(caller, answer, parent, name));
-                  });
+    changes_.carry_out(caller,
+                       op,
+                       [this, caller, parent = InodeId{op.parent}, name = op.name, done](
+                           const MetaAnswer& answer) {
+                           done(attributes_.answered(caller, answer, parent, name));
+                       });
 }
 
 void Names::readlink(const Caller& caller, InodeId ino, Done<std::string> done) {
@@ -159,34 +159,40 @@ void Names::readlink(const Caller& caller, InodeId ino, Done<std::string> done) 
 }
 
 void Names::link(const Caller& caller, wire::LinkT op, Done<Attr> done) {
-    known_.change(caller,
-                  op,
-                  [this, caller, parent = InodeId{op.new_parent}, name = op.new_name, done](
-                      const MetaAnswer& answer) {
-                      done(attributes_.answered(caller, answer, parent, name));
-                  });
+    changes_.carry_out(caller,
+                       op,
+                       [this, caller, parent = InodeId{op.new_parent}, name = op.new_name, done](
+                           const MetaAnswer& answer) {
+                           done(attributes_.answered(caller, answer, parent, name));
+                       });
 }
 
 void Names::end_linger(uint64_t parent, const std::string& name) {
     const auto child = known_.child(InodeId{parent}, name);
-    if (child && *child) files_.end_linger(*child);
+    // From memory it is rather left as an orphan: that costs no message.
+    if (child && *child && !known_.cache().is_alone(*child)) files_.end_linger(*child);
 }
 
 void Names::unlink(const Caller& caller, wire::UnlinkT op, StatusDone done) {
     end_linger(op.parent, op.name);
-    known_.change(caller, std::move(op), [this, done = std::move(done)](const MetaAnswer& answer) {
-        if (answer.status.is_ok()) inodes_.learn(answer.reply);
-        done(answer.status);
-    });
+    changes_.carry_out(
+        caller, std::move(op), [this, done = std::move(done)](const MetaAnswer& answer) {
+            if (answer.status.is_ok()) inodes_.learn(answer.reply);
+            done(answer.status);
+        });
 }
 
 void Names::rename(const Caller& caller, wire::RenameT op, StatusDone done) {
     end_linger(op.new_parent, op.new_name);
-    known_.change(caller, std::move(op), [this, done = std::move(done)](const MetaAnswer& answer) {
-        // The replaced file may be open here: its attributes are asked for again.
-        for (const auto& [ino, inode] : inodes_.all()) inodes_.doubt_attr(ino);
-        done(answer.status);
-    });
+    changes_.carry_out(
+        caller, std::move(op), [this, done = std::move(done)](const MetaAnswer& answer) {
+            if (answer.status.is_ok()) inodes_.learn(answer.reply);
+            // The answer to a repeat does not name the replaced file, which may be open here.
+            if (!answer.logged && answer.reply.changed.empty()) {
+                for (const auto& [ino, inode] : inodes_.all()) inodes_.doubt_attr(ino);
+            }
+            done(answer.status);
+        });
 }
 
 // --- directories

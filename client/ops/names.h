@@ -18,10 +18,16 @@ class Names {
 public:
     Names(MetaClient& meta,
           KnownNames& known,
+          Changes& changes,
           Inodes& inodes,
           Attributes& attributes,
           OpenFiles& files)
-        : meta_(meta), known_(known), inodes_(inodes), attributes_(attributes), files_(files) {}
+        : meta_(meta),
+          known_(known),
+          changes_(changes),
+          inodes_(inodes),
+          attributes_(attributes),
+          files_(files) {}
 
     // Finds the directory that is mounted; all else begins there.
     void start(const std::string& subdir, StatusDone done);
@@ -66,6 +72,7 @@ private:
 
     MetaClient& meta_;
     KnownNames& known_;
+    Changes& changes_;
     Inodes& inodes_;
     Attributes& attributes_;
     OpenFiles& files_;

@@ -23,6 +23,8 @@ bool wants_write(uint32_t flags) { return (flags & OpenMode::kAccess) != 0; }
 OpenFiles::OpenFiles(Loop& loop,
                      MetaClient& meta,
                      KnownNames& names,
+                     Changes& changes,
+                     Flusher& flusher,
                      Inodes& inodes,
                      Leases& leases,
                      Attributes& attributes,
@@ -31,6 +33,8 @@ OpenFiles::OpenFiles(Loop& loop,
     : loop_(loop),
       meta_(meta),
       names_(names),
+      changes_(changes),
+      flusher_(flusher),
       inodes_(inodes),
       leases_(leases),
       attributes_(attributes),
@@ -40,6 +44,10 @@ OpenFiles::OpenFiles(Loop& loop,
 
 void OpenFiles::open(const Caller& caller, InodeId ino, uint32_t flags, Done<Opened> done) {
     if (inodes_.wait_for_cut(ino, [=, this] { open(caller, ino, flags, done); })) return;
+    UntoldLosses& untold = inodes_.untold();
+    if (Status lost = untold.tell_data(ino, UntoldLosses::Use::open); !lost.is_ok())
+        return done(lost);
+    if ((flags & OpenMode::kTruncate) != 0) untold.forget_data(ino);
     const InodePtr inode = inodes_.obtain(ino);
     ++inode->opens.pending;
     make_known(inode, wants_write(flags), [=, this](const Status& status) {
@@ -99,6 +107,7 @@ void OpenFiles::add_handle(const InodePtr& inode,
     ++inode->opens.handles;
     inode->opens.wanted_elsewhere = false;
     if (file->writer) ++inode->opens.writers;
+    if (file->writer) names_.kernel().forget_attr(inode->ino);  // a write may change its mode
     if (file->may_map()) ++inode->opens.mappers;
     const bool alone = inode->lease.writes() && !inode->lease.transient();
     // Each read must come here: for the atime; or as the kernel lets programs store into the pages
@@ -198,7 +207,7 @@ void OpenFiles::create(const Caller& caller,
     op.exclusive = (flags & OpenMode::kExclusive) != 0;
     op.open_flags = wants_write(flags) ? kOpenWrite : kOpen;
     inodes_.begin_create();
-    names_.change(caller, std::move(op), [=, this](const MetaAnswer& answer) {
+    changes_.carry_out(caller, std::move(op), [=, this](const MetaAnswer& answer) {
         const InodeId ino{answer.reply.attr ? answer.reply.attr->ino : 0};
         const bool in_doubt = inodes_.end_create(ino);
         if (!answer.status.is_ok()) return done(answer.status);
@@ -214,6 +223,7 @@ void OpenFiles::create(const Caller& caller,
         // brings: then the file is opened by the book.
         if (in_doubt) return open(caller, ino, rest, done);
         const InodePtr inode = inodes_.obtain(ino);
+        inode->unwritten.goes_with_names = answer.logged;
         inode->opens.registered = true;
         inode->opens.registered_writer = wants_write(flags);
         leases_.take(inode, inode->lease.times_given_back(), answer.reply);
@@ -252,10 +262,12 @@ void OpenFiles::close_if_unused(const InodePtr& inode) {
 // Changes are written back, the lease ends, the leader forgets the open.
 void OpenFiles::close(const InodePtr& inode, bool may_linger) {
     if (inode->lease.writes() && (inode->dirty() || inode->held->grower)) {
+        if (may_linger && !inode->held->grower && flusher_.send_ahead(inode)) return;
         return leases_.wind_down(inode);
     }
     // Each of them ends in advance(), which comes back.
     if (inode->busy() || inode->opens.asking || !inode->waiters.empty()) return;
+    if (names_.log().position_of(inode->ino) != 0) return close_behind_log(inode);
     if (!inode->opens.registered) {
         return inode->lease.held() ? leases_.wind_down(inode) : inodes_.forget(inode);
     }
@@ -268,6 +280,16 @@ void OpenFiles::close(const InodePtr& inode, bool may_linger) {
         locks_.closed(inode->ino);
         to_release_.push_back(inode);
         if (!gathering_) send_releases();
+    });
+}
+
+// The leader may not know yet that it is open.
+void OpenFiles::close_behind_log(const InodePtr& inode) {
+    if (std::exchange(inode->opens.behind_log, true)) return;
+    NameLog& log = names_.log();
+    log.when_answered(log.position_of(inode->ino), [this, inode](const Status&) {
+        inode->opens.behind_log = false;
+        close_if_unused(inode);
     });
 }
 
@@ -292,6 +314,9 @@ void OpenFiles::linger(const InodePtr& inode) {
     if (inode->opens.lingering) return;  // run_lingering() comes to it
     inode->opens.lingering = true;
     inode->opens.linger_until = loop_.now() + (inode->lease.held() ? kLinger : kGatherReleases);
+    // Those that are made in batches are released together, too.
+    if (inode->unwritten.goes_with_names)
+        inode->opens.linger_until += kLinger - inode->opens.linger_until % kLinger;
     lingering_.emplace(inode->opens.linger_until, inode);
     if (lingering_.size() > kLingeringMax) return run_lingering();
     if (lingering_.begin()->second == inode) {

@@ -9,6 +9,7 @@
 #include <string>
 #include <vector>
 
+#include "client/changes.h"
 #include "client/inodes.h"
 #include "client/known_names.h"
 #include "client/leases.h"
@@ -24,6 +25,8 @@ public:
     OpenFiles(Loop& loop,
               MetaClient& meta,
               KnownNames& names,
+              Changes& changes,
+              Flusher& flusher,
               Inodes& inodes,
               Leases& leases,
               Attributes& attributes,
@@ -61,6 +64,7 @@ private:
     void add_handle(const InodePtr& inode, const Caller& caller, uint32_t flags, Done<Opened> done);
     void prepare(const HandlePtr& file, const Caller& caller, StatusDone done);
     void close(const InodePtr& inode, bool may_linger);
+    void close_behind_log(const InodePtr& inode);
     void linger(const InodePtr& inode);
     void run_lingering();
     void send_releases();
@@ -70,6 +74,8 @@ private:
     Loop& loop_;
     MetaClient& meta_;
     KnownNames& names_;
+    Changes& changes_;
+    Flusher& flusher_;
     Inodes& inodes_;
     Leases& leases_;
     Attributes& attributes_;

@@ -10,6 +10,8 @@ namespace lumeofs::client {
 namespace {
 
 constexpr uint64_t kCopyBytes = uint64_t{1} << 20;
+// A larger file gains little by an early close, and its program should hear of an error.
+constexpr uint64_t kClosedEarlyMax = uint64_t{1} << 20;
 
 // A failure of write-back is told by each handle's next fsync. Writes and closes say it too, but
 // that does not count: the kernel cuts a large write(2) in parts and makes a short write of an
@@ -106,9 +108,14 @@ void Writer::apply(Inode& inode, uint64_t offset, const Buffer& data) {
     held.modified(meta_.cluster_now());
 }
 
-void Writer::close(const HandlePtr& file, StatusDone done) {
+void Writer::close(const HandlePtr& file, bool may_defer, StatusDone done) {
     const InodePtr inode = file->inode;
     if (inode->lost || !inode->dirty()) return done(untold_error(*file));
+    if (may_defer && leases_.may_write_now(*inode) && !inode->lease.transient() &&
+        inode->held->size <= kClosedEarlyMax && meta_.roomy() && !flusher_.has_failed_lately()) {
+        inode->unwritten.closed_early = true;
+        return done(untold_error(*file));
+    }
     const bool last =
         inode->opens.handles == 1 && inode->opens.pending == 0 && inode->waiters.empty();
     // First, so that the commit carries the release. A mapping outlives the descriptor.

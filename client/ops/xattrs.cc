@@ -32,6 +32,12 @@ void Xattrs::after_own_changes(InodeId ino, bool matter, const Task& then) {
 void Xattrs::get(const Caller& caller, InodeId ino, const std::string& name, Done<Bytes> done) {
     if (const Status status = check_xattr(name); !status.is_ok()) return done(status);
     const uint32_t flag = InodeFlags::of_xattr(name);
+    if (flag == InodeFlags::kAcl || flag == InodeFlags::kDefaultAcl) {
+        done = [this, caller, ino, done = std::move(done)](Result<Bytes> acl) {
+            names_.kernel().tell_acl(ino, names_.counts(caller) && names_.attr(ino));
+            done(std::move(acl));
+        };
+    }
     const std::optional<Attr> attr = flag != 0 ? attributes_.known(caller, ino) : std::nullopt;
     if (attr && (attr->flags & flag) == 0) return done(Errc::nodata);
     const auto kept = kept_.find({ino, flag});

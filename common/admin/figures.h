@@ -13,6 +13,8 @@ namespace lumeofs {
 
 // A mount gives its figures as this attribute of any of its files, without asking the cluster.
 inline constexpr const char* kStatsAttribute = "system.lumeofs.stats";
+// It answers for this one when all that it has answered before is durable.
+inline constexpr const char* kSyncAttribute = "system.lumeofs.sync";
 
 // Counts, buckets and parts are since the start; p50, p99 and max are of the last minute.
 Json stats_json(const RequestStats& requests);

@@ -13,6 +13,12 @@ bool lacks_operation(const T& message) {
         const ApplyMutation* inner = message.op_as_ApplyMutation();
         if (inner && inner->mutation() && lacks_operation(*inner->mutation())) return true;
     }
+    if constexpr (std::is_same_v<T, Mutation>) {
+        const auto* ops = message.batch() ? message.batch()->ops() : nullptr;
+        for (flatbuffers::uoffset_t i = 0; ops && i < ops->size(); ++i) {
+            if (lacks_operation(*ops->Get(i))) return true;
+        }
+    }
     if constexpr (requires { message.op_type(); }) {
         return message.op_type() != decltype(message.op_type())::NONE && message.op() == nullptr;
     }

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/wire/footprint.h"
 
+#include "common/wire/bounds.h"
+
 namespace lumeofs::wire {
 
 namespace {
@@ -78,6 +80,36 @@ Footprint footprint_of(const MutationOpUnion& op) {
         case MutationOp::NONE: break;
     }
     return print;
+}
+
+bool fits_batch(const MutationOpUnion& op) {
+    if (const auto* make = op.AsMake()) return make->exclusive && !make->nameless;
+    if (const auto* rename = op.AsRename()) return (rename->flags & ~kRenameNoReplace) == 0;
+    if (const auto* set = op.AsSetAttr()) {
+        const auto plain = SetAttrBits::ANY & ~(SetAttrBits::size | SetAttrBits::flags);
+        return (set->valid & ~static_cast<uint32_t>(plain)) == 0 && !set->leased;
+    }
+    if (const auto* allocate = op.AsAllocate()) return allocate->count <= kMaxChunksPerLoggedOp;
+    if (const auto* commit = op.AsCommitWrite())
+        return commit->written.size() <= kMaxChunksPerLoggedOp && !commit->cut;
+    return op.AsLink() || op.AsUnlink() || op.AsWriteInline();
+}
+
+InodeId subject_of(const QueryOpUnion& op) {
+    switch (op.type) {
+        case QueryOp::Lookup: return InodeId{op.AsLookup()->parent};
+        case QueryOp::GetAttr: return InodeId{op.AsGetAttr()->ino};
+        case QueryOp::ReadLink: return InodeId{op.AsReadLink()->ino};
+        case QueryOp::ReadDir: return InodeId{op.AsReadDir()->ino};
+        case QueryOp::GetXattr: return InodeId{op.AsGetXattr()->ino};
+        case QueryOp::ListXattr: return InodeId{op.AsListXattr()->ino};
+        case QueryOp::GetLayout: return InodeId{op.AsGetLayout()->ino};
+        case QueryOp::GetPath: return InodeId{op.AsGetPath()->ino};
+        case QueryOp::StatFs:
+        case QueryOp::GetNodes:
+        case QueryOp::NONE: break;
+    }
+    return {};
 }
 
 }  // namespace lumeofs::wire

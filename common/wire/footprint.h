@@ -43,4 +43,13 @@ struct Footprint {
 
 Footprint footprint_of(const MutationOpUnion& op);
 
+// It may stand in a name log: it changes few rows, and cuts no chunk.
+bool fits_batch(const MutationOpUnion& op);
+inline bool is_write_back(const MutationOpUnion& op) {
+    return op.AsWriteInline() || op.AsAllocate() || op.AsCommitWrite();
+}
+
+// The inode that the request is about, or the directory that it looks into; 0: none.
+InodeId subject_of(const QueryOpUnion& op);
+
 }  // namespace lumeofs::wire

@@ -33,8 +33,10 @@ void get_attributes(fuse_req_t req, fuse_ino_t ino, fuse_file_info* info) {
     const client::HandleId handle = info ? info->fh : 0;
     s.run_at(req, "getattr", {ino}, [=, &s](RequestPtr r) {
         s.after_first_try(r, {s.node(ino), ""}, [=, &s] {
-            s.vfs().getattr(
-                r->caller(), s.inode(ino), handle, done_with_attr(r, s.inode(ino), true));
+            s.vfs().getattr(r->caller(), s.inode(ino), handle, [=, &s](Result<client::Attr> attr) {
+                if (attr && KnownNodes::is_stand_in(s.node(ino))) attr->attr_time = 0;
+                done_with_attr(r, s.inode(ino), true)(attr);
+            });
         });
     });
 }
@@ -171,6 +173,9 @@ Bytes figures_of(const client::Vfs& vfs) {
     const std::string text =
         stats_json(vfs.requests())
             .merge({{"dirty_bytes", status.dirty_bytes},
+                    {"changes_logged", status.changes_logged},
+                    {"changes_lost", status.changes_lost},
+                    {"recalls_waited_out", status.recalls_waited_out},
                     {"waiting", status.waiting.size()},
                     {"waits_for",
                      status.waiting.empty() ? Json() : Json(status.waiting[0].waits_for)}})
@@ -182,6 +187,11 @@ void get_xattr(fuse_req_t req, fuse_ino_t ino, const char* name, size_t size) {
     Session& s = session_of(req);
     s.run_at(req, "getxattr", {ino}, [=, &s, name = std::string(name)](RequestPtr r) {
         if (name == kStatsAttribute) return sized_answer(size)(*r, figures_of(s.vfs()));
+        if (name == kSyncAttribute) {
+            return s.vfs().sync_all(r->caller(), [=](const Status& status) {
+                status.is_ok() ? sized_answer(size)(*r, {}) : r->error(status);
+            });
+        }
         if (name == kOptionsAttribute) {
             const std::string lines = options_in_force(s.options());
             return sized_answer(size)(*r, Bytes(lines.begin(), lines.end()));

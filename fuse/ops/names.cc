@@ -92,6 +92,7 @@ void answer_look_up(Request& request, const Result<client::Attr>& attr, const Pl
 void lookup(fuse_req_t req, fuse_ino_t parent, const char* name) {
     Session& s = session_of(req);
     s.run_at(req, "lookup", {parent}, [=, &s, place = Place{s.node(parent), name}](RequestPtr r) {
+        if (s.expiry_trial() && s.expiry_trial()->answer(*r, place.name)) return;
         if (answer_old_name(*r, place)) return;
         s.after_first_try(r, place, [=, &s] {
             s.vfs().lookup(r->caller(), s.inode(parent), place.name, [=](const auto& attr) {
@@ -141,7 +142,7 @@ void read_link(fuse_req_t req, fuse_ino_t ino) {
     s.run_at(req, "readlink", {ino}, [=, &s](RequestPtr r) {
         const auto& caller = r->caller();
         s.vfs().readlink(
-            caller, s.inode(ino), done_with<std::string>(r, [](Request& q, auto& target) {
+            caller, s.inode(ino), done_with_inode<std::string>(r, [](Request& q, auto& target) {
                 q.text(target);
             }));
     });

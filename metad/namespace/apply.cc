@@ -24,7 +24,8 @@ bool leaves_no_trace(const Reply& reply) {
 }
 
 Reply dispatch(OpContext& ctx, const wire::MutationT& mutation) {
-    const MutationRules* rules = mutation_rules(mutation);
+    if (mutation.batch) return apply_batch(ctx, *mutation.batch);
+    const MutationRules* rules = mutation_rules(mutation.op);
     return rules ? rules->apply(ctx, mutation.op) : reply_error(Errc::corrupt);
 }
 

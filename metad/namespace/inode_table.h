@@ -30,7 +30,7 @@ struct InodeRow {
     uint64_t version = 0;
     uint64_t truncate_generation = 0;
     bool is_inline = false;    // regular files: data (if any) is in the inline table
-    InodeId parent;            // directories: ".."; orphans: where their last name was
+    InodeId parent;            // "..", or where it got a name last; orphans: where it lost it
     uint64_t last_cookie = 0;  // directories: the last readdir cookie given
     uint64_t chunks = 0;       // map rows, those waiting for a clean-up included
     uint32_t dead_ranges = 0;  // clean-up entries that hide map rows of this inode

@@ -43,29 +43,18 @@ bool listed(const std::vector<uint64_t>& list, InodeId ino) {
 }
 
 bool foreseen(const OpContext& ctx, InodeId victim) {
-    return listed(ctx.command->recalled, victim);
-}
-
-void touch(InodeRow& row, Nanos now_ns) {
-    row.ctime_ns = now_ns;
-    ++row.version;
+    return ctx.logged ? ctx.logged->ino == victim.value : listed(ctx.command->recalled, victim);
 }
 
 void touch_since(InodeRow& row, int64_t ctime_ns, Nanos now_ns) {
     touch(row, std::clamp(ctime_ns, row.ctime_ns, std::max(row.ctime_ns, now_ns)));
 }
 
-void touch_dir(InodeRow& dir, Nanos now_ns) {
-    dir.mtime = FileTime::of(now_ns);
-    touch(dir, now_ns);
-}
-
 InodeRow drop_name(OpContext& ctx, InodeRow row, InodeId dir) {
-    touch(row, ctx.now_ns);
-    row.nlink = row.is_dir() ? 0 : row.nlink - 1;
+    take_name_from(row, ctx.now_ns);
     if (row.nlink > 0) {
         ctx.t.inodes.update(row);
-    } else if (listed(ctx.command->openers, row.ino)) {
+    } else if (ctx.logged ? ctx.logged->open : listed(ctx.command->openers, row.ino)) {
         row.parent = dir;
         ctx.t.orphans.insert(row.ino);
         ctx.t.inodes.update(row);

@@ -6,6 +6,7 @@
 #include <optional>
 #include <string_view>
 
+#include "common/base/name_rules.h"
 #include "common/base/status.h"
 #include "metad/namespace/ops/op.h"
 
@@ -25,10 +26,6 @@ bool listed(const std::vector<uint64_t>& list, InodeId ino);
 // The leader looked at this victim when it proposed (ApplyMutation.recalled); if not: start over.
 bool foreseen(const OpContext& ctx, InodeId victim);
 
-// Entries of the directory changed: mtime, ctime, version.
-void touch_dir(InodeRow& dir, Nanos now_ns);
-// ctime and version.
-void touch(InodeRow& row, Nanos now_ns);
 // A change that was made under a lease and has shown this ctime since.
 void touch_since(InodeRow& row, int64_t ctime_ns, Nanos now_ns);
 

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "common/base/planted_bug.h"
 #include "common/wire/footprint.h"
 #include "metad/namespace/apply.h"
 #include "metad/namespace/file_data.h"
@@ -78,9 +79,11 @@ ChunkId ChunkReads::last_chunk() const { return tables().state.last_chunk(); }
 
 // Everything whose attributes change: a holder answers stat(2) from what it knows,
 // so its lease must be gone before another session changes the mode, the link count or the ctime.
-std::vector<InodeId> FileReads::lease_targets(const wire::MutationT& mutation) {
-    wire::Footprint print = wire::footprint_of(mutation.op);
+std::vector<InodeId> FileReads::lease_targets(const wire::MutationOpUnion& op) {
+    wire::Footprint print = wire::footprint_of(op);
     std::vector<InodeId> targets = std::move(print.inodes);
+    if (planted_bug("metad.victim_not_recalled") && op.AsUnlink() && op.AsUnlink()->directory)
+        return targets;
     for (const wire::Footprint::Name& name : print.names) {
         if (!name.taken_away && !name.moved) continue;
         if (const auto ino = resolve(name.parent, name.name)) targets.push_back(*ino);
@@ -91,12 +94,13 @@ std::vector<InodeId> FileReads::lease_targets(const wire::MutationT& mutation) {
 Errc FileReads::check_bounds(const wire::MutationT& mutation) {
     if (mutation.caller && mutation.caller->groups.size() > kMaxGroupsPerCaller)
         return Errc::toobig;
-    const MutationRules* rules = mutation_rules(mutation);
+    if (mutation.batch && mutation.batch->ops.size() > kMaxOpsPerBatch) return Errc::toobig;
+    const MutationRules* rules = mutation_rules(mutation.op);
     return rules && rules->too_long(mutation.op) ? Errc::toobig : Errc::ok;
 }
 
 bool FileReads::needs_room(const wire::MutationT& mutation) {
-    const MutationRules* rules = mutation_rules(mutation);
+    const MutationRules* rules = mutation_rules(mutation.op);
     return rules && rules->grows(*this, mutation);
 }
 
@@ -137,8 +141,13 @@ std::optional<Place> FileReads::place_of(InodeId ino) { return tables().dentries
 
 std::optional<uint64_t> FileReads::taken(InodeId ino) {
     const std::optional<InodeRow> row = tables().inodes.load(ino);
-    if (!row || !row->is_regular()) return std::nullopt;
+    if (!row || !(row->is_regular() || row->is_dir())) return std::nullopt;
     return row->taken;
+}
+
+InodeId FileReads::directory_of(InodeId ino) {
+    const std::optional<InodeRow> row = tables().inodes.load(ino);
+    return !row ? InodeId{} : row->is_dir() ? ino : row->parent;
 }
 
 std::optional<wire::AttrT> FileReads::inode(InodeId ino) {

@@ -60,7 +60,7 @@ public:
     // It makes the database grow: to be refused where the metads' disks are full.
     bool needs_room(const wire::MutationT& mutation);
     // The inodes whose write lease, if ANOTHER session holds it, must be recalled first.
-    std::vector<InodeId> lease_targets(const wire::MutationT& mutation);
+    std::vector<InodeId> lease_targets(const wire::MutationOpUnion& op);
     // The inodes that unlink or rename takes a name from by removing or replacing it (whatever
     // their nlink). ApplyMutation.recalled must hold lease_targets and victims as the leader saw
     // them, and ApplyMutation.openers those victims that some session has open. If apply finds
@@ -78,7 +78,9 @@ public:
     std::optional<wire::AttrT> inode(InodeId ino);
     InodeId last_inode() const;                  // the newest that was ever given
     std::optional<Place> place_of(InodeId ino);  // one of its names
-    // The log index of the last ApplyTake of the file, or of its creation; nothing: no such file.
+    // A directory itself; of anything else, the one in which it got a name last. 0: it is gone.
+    InodeId directory_of(InodeId ino);
+    // The log index of the last ApplyTake of the file or directory, or of its creation.
     std::optional<uint64_t> taken(InodeId ino);
     // The session that may have written beyond the committed size.
     std::optional<GrowerRow> grower(InodeId ino);

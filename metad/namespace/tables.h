@@ -13,6 +13,7 @@
 #include "metad/namespace/chunk_table.h"
 #include "metad/namespace/dentry_table.h"
 #include "metad/namespace/directive_table.h"
+#include "metad/namespace/inode_range_table.h"
 #include "metad/namespace/inode_table.h"
 #include "metad/namespace/session_table.h"
 #include "metad/namespace/state_table.h"
@@ -37,6 +38,7 @@ inline constexpr const char* kCreateStatements[] = {
     ChunkTable::kCreateOverfull,
     StateTable::kCreateReigns,
     DentryTable::kCreateByInode,
+    InodeRangeTable::kCreate,
 };
 // An older database is brought up to date when it is opened.
 struct Upgrade {
@@ -55,6 +57,7 @@ inline constexpr Upgrade kUpgrades[] = {
     {8, "ALTER TABLE state ADD last_command INTEGER DEFAULT 0"},
     {8, StateTable::kCreateReigns},
     {9, DentryTable::kCreateByInode},
+    {10, InodeRangeTable::kCreate},
 };
 
 // Table and what its rows are ordered by.
@@ -81,6 +84,7 @@ inline constexpr TableOrder kDigestOrder[] = {
     {"node", "id"},
     {"directive", "kind, node, word"},
     {"reign", "id"},
+    {"inode_range", "session, last"},
 };
 
 // Indexes over all rows of a table, with what makes their order unique.
@@ -109,7 +113,8 @@ struct Tables {
           cleanup(db),
           sessions(db, state.totals),
           nodes(db),
-          directives(db) {}
+          directives(db),
+          inode_ranges(db) {}
 
     // Something that only a mistake of ours can have brought about, on all nodes alike. Says
     // nothing after an error of the database, which explains it.
@@ -132,6 +137,7 @@ struct Tables {
     SessionTable sessions;
     NodeTable nodes;
     DirectiveTable directives;
+    InodeRangeTable inode_ranges;
 };
 
 }  // namespace lumeofs::metad

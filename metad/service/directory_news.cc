@@ -31,6 +31,12 @@ void DirectoryNews::shown(LiveSession& session, InodeId directory) {
     session.news.shown[directory.value % kShownBits] = true;
 }
 
+bool DirectoryNews::concerns_others(const Leader& leader, SessionId session, InodeId directory) {
+    return std::ranges::any_of(leader.sessions, [&](const auto& entry) {
+        return entry.first != session && was_shown(entry.second, directory);
+    });
+}
+
 // By the time of the commit more sessions may have been shown it, so their bits do not count here.
 std::vector<InodeId> DirectoryNews::concerned(const wire::MutationT& mutation) {
     const auto* unlink = mutation.op.AsUnlink();
@@ -39,7 +45,7 @@ std::vector<InodeId> DirectoryNews::concerned(const wire::MutationT& mutation) {
         return entry.second.news.wanted && entry.first.value != mutation.session;
     });
     if (!others) return {};
-    std::vector<InodeId> directories = leader_.state.lease_targets(mutation);
+    std::vector<InodeId> directories = leader_.state.lease_targets(mutation.op);
     std::erase_if(directories, [this](InodeId ino) {
         const auto attr = leader_.state.inode(ino);
         return !attr || !S_ISDIR(attr->mode);

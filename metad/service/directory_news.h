@@ -30,6 +30,8 @@ public:
 
     // An answer names the directory, so the session's kernel may have it.
     static void shown(LiveSession& session, InodeId directory);
+    // Another session than this one was shown it.
+    static bool concerns_others(const Leader& leader, SessionId session, InodeId directory);
     // Before the mutation is proposed: the directories that it may move or remove, if others care.
     std::vector<InodeId> concerned(const wire::MutationT& mutation);
     // After it is applied. False: nobody is waited for, and `done` is not called.

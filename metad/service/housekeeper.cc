@@ -72,6 +72,9 @@ void Housekeeper::free_orphans() {
         if (reply.code() == Errc::not_leader) return;  // another one may free them yet
         for (uint64_t ino : freed) leader_.leases.unblock(InodeId{ino}, leader_.loop.now());
         if (!reply) return;
+        for (uint64_t ino : freed) {
+            if (!leader_.state.directory_of(InodeId{ino})) leader_.readers.forget(InodeId{ino});
+        }
         orphan_cursor_ = first;
         free_orphans();
     });

@@ -12,7 +12,8 @@
 namespace lumeofs::metad {
 
 namespace {
-constexpr Nanos kTakeAgain = 100 * kMillisecond;  // the queue was full
+constexpr Nanos kTakeAgain = 100 * kMillisecond;     // the queue was full
+constexpr uint64_t kRoomyBytes = uint64_t{2} << 30;  // not filled before clients hear of it
 }  // namespace
 
 Leader::Leader(Loop& loop_in,
@@ -61,6 +62,7 @@ LiveSession& Leader::enroll(SessionId id) {
 
 void Leader::send_recall(const PendingRecall& recall) {
     LiveSession* holder = session(recall.session);
+    if (holder && !holder->attached) on_recall_from_absent();
     if (!holder || !holder->peer) return;  // told again when it attaches
     wire::RecallT message;
     message.session = recall.session.value;
@@ -69,6 +71,8 @@ void Leader::send_recall(const PendingRecall& recall) {
     message.kind = static_cast<wire::RecallKind>(recall.what);
     message.last_grant = holder->grants;
     message.look = recall.look;
+    message.of_directory =
+        recall.what == RecallWhat::revoke && state.directory_of(recall.ino) == recall.ino;
     holder->peer->push(static_cast<uint16_t>(Method::recall), wire::encode<wire::Recall>(message));
 }
 
@@ -101,12 +105,8 @@ void Leader::propose_raw(wire::CommandOpUnion op, std::function<void(Result<Byte
 }
 
 void Leader::propose(wire::CommandOpUnion op, std::function<void(Result<wire::MetaReplyT>)> done) {
-    propose_raw(std::move(op), [done = std::move(done)](Result<Bytes> bytes) {
-        if (!bytes) {
-            done(bytes.status());
-        } else {
-            done(wire::decode<wire::MetaReply>(*bytes));
-        }
+    propose_raw(std::move(op), [done = std::move(done)](const Result<Bytes>& bytes) {
+        done(bytes ? wire::decode<wire::MetaReply>(*bytes) : bytes.status());
     });
 }
 
@@ -298,6 +298,15 @@ const std::vector<NodeRow>& Leader::node_rows() const {
 bool Leader::changed_since(NodeId id, uint64_t nodes_version) const {
     const auto it = node_versions_.find(id);
     return it == node_versions_.end() || it->second > nodes_version;
+}
+
+bool Leader::is_roomy() const {
+    const auto roomy = std::ranges::count_if(nodes, [this](const auto& entry) {
+        const LiveNode& node = entry.second;
+        return usable(node.node) && !node.full &&
+               node.free_bytes >= std::max(node.total_bytes / 20, kRoomyBytes);
+    });
+    return consensus.has_room() && roomy >= std::max(1u, state.cluster().min_write_replicas);
 }
 
 std::vector<Candidate> Leader::candidates() const {

@@ -155,6 +155,7 @@ public:
     DiskRoom disk;  // of this metad
     Pace pace;
     std::shared_ptr<RequestStats> requests;  // of all leaderships of this process
+    Task on_recall_from_absent = [] {};      // of a session that is not attached
 
     // Proposes with a fresh time stamp. `done` is not called any more once leadership is lost.
     void propose(wire::CommandOpUnion op, std::function<void(Result<wire::MetaReplyT>)> done);
@@ -209,6 +210,8 @@ public:
     wire::NodeState state_of(NodeId id) const;
     // It is away, but not for so long that others should take its place.
     bool expected_back(NodeId id) const;
+    // There is room for all that clients answer from memory.
+    bool is_roomy() const;
     // A node that is drained is usable only where too few others are.
     std::vector<Candidate> candidates() const;
     // The table of nodes, read again when one has changed.

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 #include "common/wire/footprint.h"
 #include "common/wire/method.h"
@@ -82,9 +83,11 @@ void NamespaceService::handle_mutation(const RpcRequest& request) {
         }
         return;
     }
-    run->trace =
-        leader_.requests->begin(wire::EnumNameMutationOp(run->mutation.op.type), run->session);
-    session->operations.add(1, run->trace.began);
+    const char* name =
+        run->mutation.batch ? "Batch" : wire::EnumNameMutationOp(run->mutation.op.type);
+    run->trace = leader_.requests->begin(name, run->session);
+    session->operations.add(run->mutation.batch ? run->mutation.batch->ops.size() : 1,
+                            run->trace.began);
     session->in_flight[slot] = {run->mutation.sequence, {request.responder}};
     sessions_.when_recovered(leader_.guarded([this, run] { start(run); }));
 }
@@ -103,10 +106,13 @@ void NamespaceService::start(const RunningPtr& run) {
                 answered->second.sequence == mutation.sequence) {
                 return finish(run, answered->second.reply);
             }
+            const bool opens = stored.attr && mutation.op.AsMake();
+            if (opens && revoke_covers(run, {InodeId{stored.attr->ino}})) return;
             return finish(run, with_volatile_parts(run, encoded(stored)));
         }
         case SlotCheck::fresh: break;
     }
+    if (mutation.batch) return propose_batch(run);
     if (!leader_.consensus.has_room() && leader_.state.needs_room(mutation)) {
         return finish(run, error_reply(Errc::nospc, "the disks of the metadata are full"));
     }
@@ -117,11 +123,52 @@ void NamespaceService::start(const RunningPtr& run) {
     if (++run->attempts > 100) {
         return finish(run, error_reply(Errc::unavailable, "the names keep changing; try again"));
     }
-    run->targets = leader_.state.lease_targets(mutation);
+    run->targets = leader_.state.lease_targets(mutation.op);
+    run->touched = run->targets;
+    for (const auto& name : wire::footprint_of(mutation.op).names)
+        run->touched.push_back(name.parent);
+    sort_unique(run->touched);
+    if (revoke_covers(run, run->touched)) return;
     sort_unique(run->targets);
     run->claimed = 0;
     leader_.requests->mark(run->trace, &TimeParts::queue);
     claim_next(run);
+}
+
+// True: the mutation starts over when another session has sent its log.
+bool NamespaceService::revoke_covers(const RunningPtr& run, const std::vector<InodeId>& inodes) {
+    return sessions_.directories().revoke_covers(run->session, inodes, [this, run] { start(run); });
+}
+
+void NamespaceService::propose_batch(const RunningPtr& run) {
+    wire::ApplyMutationT command;
+    command.mutation = std::make_unique<wire::MutationT>(run->mutation);
+    sessions_.directories().check(run->session, command.mutation->batch.get());
+    for (const auto& logged : command.mutation->batch->ops) {
+        logged->placements.clear();
+        const auto* allocate = logged->op.AsAllocate();
+        if (!allocate || logged->refused != 0 || !wire::fits_batch(logged->op)) continue;
+        // The file may not be there yet, so each piece gets a place.
+        std::vector<uint32_t> indices;
+        for (uint32_t i = 0; i < allocate->count; ++i) indices.push_back(allocate->first + i);
+        logged->refused = static_cast<uint16_t>(place_chunks(indices, &logged->placements).code());
+    }
+    wire::CommandOpUnion op;
+    op.Set(std::move(command));
+    leader_.propose_raw(std::move(op), [this, run](const Result<Bytes>& bytes) {
+        if (!bytes) return finish(run, error_reply(bytes.code(), bytes.status().text()));
+        auto reply = wire::decode<wire::MetaReply>(*bytes);
+        if (LiveSession* session = leader_.session(run->session); session && reply) {
+            sessions_.directories().applied(*session, *run->mutation.batch, *reply);
+            std::vector<std::unique_ptr<wire::ChunkGrantT>> grants;
+            for (const auto& outcome : reply->outcomes) {
+                if (outcome->errc == 0)
+                    std::ranges::move(outcome->grants, std::back_inserter(grants));
+            }
+            announce_chunks(std::move(grants));
+        }
+        finish(run, *bytes);
+    });
 }
 
 // In ascending order of inodes, each blocked once it is ours: two mutations cannot wait for each
@@ -146,11 +193,6 @@ void NamespaceService::claim_next(const RunningPtr& run) {
 // The read leases of all others on what it changes, all at once: nobody who is recalled waits for
 // anything but time.
 void NamespaceService::recall_readers(const RunningPtr& run) {
-    run->touched = run->targets;
-    for (const auto& name : wire::footprint_of(run->mutation.op).names) {
-        run->touched.push_back(name.parent);
-    }
-    sort_unique(run->touched);
     run->readers_blocked = true;
     for (InodeId ino : run->touched) leader_.readers.block(ino);
     run->recalling = 1;  // this very function
@@ -170,13 +212,24 @@ void NamespaceService::propose(const RunningPtr& run) {
         unblock(run);
         return finish(run, error_reply(Errc::no_session, "the session was ended"));
     }
-    for (InodeId ino : leader_.state.lease_targets(run->mutation)) {
-        if (std::binary_search(run->targets.begin(), run->targets.end(), ino)) continue;
-        unblock(run);  // while we waited the name has come to mean another inode
+    // While we waited a name may have come to mean another inode, or somebody got a lease.
+    const auto is_new = [&](InodeId ino) { return !std::ranges::binary_search(run->targets, ino); };
+    const auto is_leased = [&](InodeId ino) {
+        return sessions_.directories().is_covered(run->session, ino) ||
+               (leader_.readers.others_have(run->session, ino) &&
+                !planted_bug("ns.no_read_recall"));
+    };
+    if (std::ranges::any_of(leader_.state.lease_targets(run->mutation.op), is_new) ||
+        std::ranges::any_of(run->touched, is_leased)) {
+        unblock(run);
         return start(run);
     }
     wire::ApplyMutationT command;
-    if (Status placed = place_chunks(run, &command); !placed.is_ok()) {
+    std::vector<uint32_t> missing;
+    if (const auto* op = run->mutation.op.AsAllocate())
+        missing =
+            leader_.state.missing_chunks(InodeId{op->ino}, op->first, op->count, run->session);
+    if (Status placed = place_chunks(missing, &command.placements); !placed.is_ok()) {
         unblock(run);
         return finish(run, error_reply(placed.code(), placed.text()));
     }
@@ -187,7 +240,7 @@ void NamespaceService::propose(const RunningPtr& run) {
         // looked its name up: open(2) of a name that is always there must not fail. The inode that
         // a Make on its way finds is open before we hear of it.
         const auto attr = leader_.state.inode(victim);
-        const bool file = attr && S_ISREG(attr->mode);
+        const bool file = attr && (S_ISREG(attr->mode) || S_ISLNK(attr->mode));
         const bool wanted = file && (run->mutation.op.AsRename() != nullptr || opening_ > 0);
         if (wanted || leader_.leases.is_open(victim)) command.openers.push_back(victim.value);
     }
@@ -204,22 +257,19 @@ void NamespaceService::propose(const RunningPtr& run) {
     });
 }
 
-Status NamespaceService::place_chunks(const RunningPtr& run, wire::ApplyMutationT* command) {
-    const auto* allocate = run->mutation.op.AsAllocate();
-    if (!allocate) return Status();
-    const auto missing = leader_.state.missing_chunks(
-        InodeId{allocate->ino}, allocate->first, allocate->count, SessionId{run->mutation.session});
-    if (missing.empty()) return Status();
+Status NamespaceService::place_chunks(const std::vector<uint32_t>& indices,
+                                      Placements* placements) {
+    if (indices.empty()) return Status();
     const ClusterRow cluster = leader_.state.cluster();
     const size_t least = std::max(1u, cluster.min_write_replicas);
     const auto candidates = leader_.candidates();
-    for (uint32_t index : missing) {
+    for (uint32_t index : indices) {
         LFS_ASSIGN(const auto members,
                    place_chunk(candidates, cluster.default_replicas, least, leader_.prng));
         auto placement = std::make_unique<wire::PlacementT>();
         placement->index = index;
         for (NodeId node : members) placement->members.push_back(node.value);
-        command->placements.push_back(std::move(placement));
+        placements->push_back(std::move(placement));
     }
     return Status();
 }
@@ -240,7 +290,10 @@ void NamespaceService::applied(const RunningPtr& run, Result<Bytes> reply) {
     if (code == Errc::ok && print.gives_lease_back) {
         leader_.leases.give_back(run->session, print.write_lease, leader_.loop.now());
     }
-    if (run->mutation.op.AsAllocate() && code == Errc::ok) announce_chunks(*reply);
+    if (run->mutation.op.AsAllocate() && code == Errc::ok) {
+        if (auto made = wire::decode<wire::MetaReply>(*reply))
+            announce_chunks(std::move(made->grants));
+    }
     Bytes full = with_volatile_parts(run, std::move(*reply));
     unblock(run);
     // An answer that waits gives no read leases: others may change the same names meanwhile.
@@ -254,11 +307,9 @@ void NamespaceService::applied(const RunningPtr& run, Result<Bytes> reply) {
 
 // A chunkd believes no client about a configuration. The primaries of new chunks hear of them from
 // us before the first bytes come, and ask their members meanwhile; one that has not heard asks.
-void NamespaceService::announce_chunks(const Bytes& reply) {
-    auto message = wire::decode<wire::MetaReply>(reply);
-    if (!message) return;
+void NamespaceService::announce_chunks(std::vector<std::unique_ptr<wire::ChunkGrantT>> grants) {
     std::map<NodeId, wire::ConfigReplyT> made;
-    for (auto& grant : message->grants) {
+    for (auto& grant : grants) {
         if (grant->reached || grant->members.empty()) continue;
         const NodeId primary{grant->members.front()};
         made[primary].grants.push_back(std::move(grant));
@@ -304,14 +355,15 @@ Bytes NamespaceService::with_changes(const RunningPtr& run, Bytes reply, bool re
     if (message->attr) {
         if (auto now = leader_.state.inode(InodeId{message->attr->ino})) {
             *message->attr = *now;
-            if (read_leases) keep(*session, InodeId{now->ino}, now->mode, &*message);
+            if (read_leases) keep_changed(*session, *now, &*message);
         }
     }
     for (InodeId ino : run->touched) {
         auto now = leader_.state.inode(ino);
         if (now) {
-            if (read_leases) keep(*session, ino, now->mode, &*message);
+            if (read_leases) keep_changed(*session, *now, &*message);
         } else {
+            leader_.readers.give_back(run->session, ino);
             now.emplace();
             now->ino = ino.value;
         }
@@ -321,6 +373,14 @@ Bytes NamespaceService::with_changes(const RunningPtr& run, Bytes reply, bool re
     return encoded(*message);
 }
 
+void NamespaceService::keep_changed(LiveSession& session,
+                                    const wire::AttrT& attr,
+                                    wire::MetaReplyT* reply) {
+    if (!sessions_.directories().is_covered(session.id, InodeId{attr.ino}))
+        keep(session, InodeId{attr.ino}, attr.mode, reply);
+}
+
+// Requires: no other session's directory covers it.
 void NamespaceService::keep(LiveSession& session,
                             InodeId ino,
                             uint32_t mode,
@@ -409,6 +469,7 @@ InodeId NamespaceService::target_of(const wire::QueryT& query) {
 void NamespaceService::query(const std::shared_ptr<Asked>& asked) {
     const SessionId session{asked->query.session};
     const InodeId target = asked->trace.ino = target_of(asked->query);
+    if (revoke_covers(asked, target)) return;
     if (!target || !leader_.leases.written_by_other(session, target)) {
         return answer_query(*asked, nullptr);
     }
@@ -417,7 +478,7 @@ void NamespaceService::query(const std::shared_ptr<Asked>& asked) {
         leader_.requests->mark(asked->trace, &TimeParts::recall);
         if (target_of(asked->query) != target) {
             query(asked);
-        } else {
+        } else if (!revoke_covers(asked, target)) {
             answer_query(*asked, shown);
         }
     });
@@ -426,6 +487,19 @@ void NamespaceService::query(const std::shared_ptr<Asked>& asked) {
     }
     leader_.leases.claim(
         session, target, Claim::flush, leader_.loop.now(), [go_on]() mutable { go_on(nullptr); });
+}
+
+// True: the query starts over when another session has sent its log.
+bool NamespaceService::revoke_covers(const std::shared_ptr<Asked>& asked, InodeId target) {
+    const InodeId subject = wire::subject_of(asked->query.op);
+    if (!subject) return false;
+    std::vector<InodeId> inodes{subject};
+    if (const auto* lookup = asked->query.op.AsLookup()) {
+        const auto dir = lookup->name == ".." ? leader_.state.inode(subject) : std::nullopt;
+        if (dir || target) inodes.push_back(dir ? InodeId{dir->parent} : target);
+    }
+    return sessions_.directories().revoke_covers(
+        SessionId{asked->query.session}, inodes, [this, asked] { query(asked); });
 }
 
 // Lays over the attributes that the holder of the write lease has changed and not committed yet.
@@ -454,16 +528,17 @@ void NamespaceService::answer_query(const Asked& asked, const wire::AttrT* shown
     } else if (const auto* nodes = query.op.AsGetNodes()) {
         reply.nodes = node_addresses(leader_, nodes->known_version);
         reply.nodes_version = leader_.state.nodes_version();
+    } else if (const auto* list = query.op.AsReadDir(); list && list->write) {
+        const auto directory = leader_.state.inode(InodeId{list->ino});
+        if (directory && S_ISDIR(directory->mode) && leader_.session(session) &&
+            sessions_.directories().grant(session, *directory, list->cookie == 0)) {
+            reply = leader_.state.query(query);
+            reply.lease = wire::LeaseMode::write;
+        }
     } else {
         reply = leader_.state.query(query);
     }
     if (shown && reply.attr) lay_over(*shown, reply.attr.get());
-    if (query.op.AsReadDir()) {
-        for (auto& entry : reply.entries) {
-            if (!entry->attr || S_ISDIR(entry->attr->mode)) continue;
-            if (leader_.leases.written_by_other(session, InodeId{entry->ino})) entry->attr.reset();
-        }
-    }
     if (query.op.AsStatFs() && reply.statfs) {
         const ClusterRow cluster = leader_.state.cluster();
         const uint64_t copies = std::max(1u, cluster.default_replicas);
@@ -479,6 +554,19 @@ void NamespaceService::answer_query(const Asked& asked, const wire::AttrT* shown
         asked.trace, &TimeParts::queue, !is_failure(static_cast<Errc>(reply.errc)));
 }
 
+// A file that has a name here is nobody's alone in another directory.
+void NamespaceService::answer_listing(LiveSession& session,
+                                      const wire::ReadDirT& op,
+                                      wire::MetaReplyT* reply) {
+    keep(session, InodeId{op.ino}, S_IFDIR, reply);
+    for (const auto& entry : reply->entries) {
+        const InodeId ino{entry->ino};
+        if (leader_.leases.written_by_other(session.id, ino)) entry->attr.reset();
+        if (entry->attr) keep(session, ino, entry->attr->mode, reply);
+    }
+    if (op.write) sessions_.directories().find_alone(session, reply);
+}
+
 void NamespaceService::keep_answer(const wire::QueryT& query, wire::MetaReplyT* reply) {
     LiveSession* session = leader_.session(SessionId{query.session});
     if (!session) return;
@@ -492,11 +580,8 @@ void NamespaceService::keep_answer(const wire::QueryT& query, wire::MetaReplyT* 
         }
     } else if (const auto* get = query.op.AsGetAttr()) {
         if (found) keep(*session, InodeId{get->ino}, reply->attr->mode, reply);
-    } else if (const auto* list = query.op.AsReadDir(); list && found) {
-        keep(*session, InodeId{list->ino}, S_IFDIR, reply);
-        for (const auto& entry : reply->entries) {
-            if (entry->attr) keep(*session, InodeId{entry->ino}, entry->attr->mode, reply);
-        }
+    } else if (const auto* list = query.op.AsReadDir(); list && found && reply->attr) {
+        answer_listing(*session, *list, reply);
     }
     if (!reply->kept.empty()) reply->grant_number = ++session->grants;
 }

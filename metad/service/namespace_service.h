@@ -6,6 +6,7 @@
 // proposed [22]; so nobody else holds a lease on what a committed entry changes, and a stored reply
 // is always safe to give: what a session may keep stands only in the first answer, never in a
 // repeat.
+// A batch is proposed at once: its session has leased all that it touches (directory_leases.h).
 // A query: read barrier, then what another session has buffered for the inode is flushed, or shown
 // if only attributes are asked for, then the answer from the applied state, with read leases on
 // what it shows. single-thread: the metad loop.
@@ -36,22 +37,28 @@ private:
     using RunningPtr = std::shared_ptr<Running>;
 
     void start(const RunningPtr& run);
+    bool revoke_covers(const RunningPtr& run, const std::vector<InodeId>& inodes);
+    void propose_batch(const RunningPtr& run);
     void claim_next(const RunningPtr& run);
     void recall_readers(const RunningPtr& run);
     void propose(const RunningPtr& run);
-    Status place_chunks(const RunningPtr& run, wire::ApplyMutationT* command);
+    using Placements = std::vector<std::unique_ptr<wire::PlacementT>>;
+    Status place_chunks(const std::vector<uint32_t>& indices, Placements* placements);
     void applied(const RunningPtr& run, Result<Bytes> reply);
-    void announce_chunks(const Bytes& reply);
+    void announce_chunks(std::vector<std::unique_ptr<wire::ChunkGrantT>> grants);
     Bytes with_volatile_parts(const RunningPtr& run, Bytes reply);
     Bytes with_changes(const RunningPtr& run, Bytes reply, bool read_leases);
     void keep(LiveSession& session, InodeId ino, uint32_t mode, wire::MetaReplyT* reply);
+    void keep_changed(LiveSession& session, const wire::AttrT& attr, wire::MetaReplyT* reply);
     void finish(const RunningPtr& run, const Bytes& reply);
     void unblock(const RunningPtr& run);
 
     void query(const std::shared_ptr<Asked>& asked);
+    bool revoke_covers(const std::shared_ptr<Asked>& asked, InodeId target);
     // `shown`: attributes of its target that are not committed, good for this answer; or null.
     void answer_query(const Asked& asked, const wire::AttrT* shown);
     static void lay_over(const wire::AttrT& shown, wire::AttrT* attr);
+    void answer_listing(LiveSession& session, const wire::ReadDirT& op, wire::MetaReplyT* reply);
     void keep_answer(const wire::QueryT& query, wire::MetaReplyT* reply);
     InodeId target_of(const wire::QueryT& query);
 

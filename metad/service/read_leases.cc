@@ -42,9 +42,42 @@ bool ReadLeases::grant_or_wait(SessionId session, InodeId ino, std::function<voi
         inode.next.push_back(std::move(again));
         return false;
     }
+    give(session, ino, 0);
+    return true;
+}
+
+void ReadLeases::give(SessionId session, InodeId ino, Nanos now) {
+    Inode& inode = inodes_[ino];
     by_session_[session].insert(ino);
     if (inode.readers.emplace(session, PendingRecall{}).second) ++count_;
-    return true;
+    const auto is_other = [session](const Waiter& waiter) { return waiter.session != session; };
+    if (std::ranges::any_of(inode.waiters, is_other)) recall(session, ino, now);
+}
+
+void ReadLeases::give_back(SessionId session, InodeId ino) {
+    if (!has(session, ino)) return;
+    by_session_[session].erase(ino);
+    --count_;
+    drop(session, ino);
+}
+
+void ReadLeases::forget(InodeId ino) {
+    for (auto it = inodes_.find(ino); it != inodes_.end() && !it->second.readers.empty();
+         it = inodes_.find(ino))
+        give_back(it->second.readers.begin()->first, ino);
+}
+
+void ReadLeases::keep_only(SessionId session, const std::set<InodeId>& inodes, Nanos now) {
+    for (InodeId ino : inodes) give(session, ino, now);
+    for (InodeId ino : std::set<InodeId>(by_session_[session])) {
+        if (!inodes.contains(ino)) give_back(session, ino);
+    }
+}
+
+bool ReadLeases::is_calm(SessionId session, InodeId ino, Nanos now) const {
+    const auto it = inodes_.find(ino);
+    return it == inodes_.end() || (it->second.blocks == 0 && now >= it->second.contended_until &&
+                                   only_reader(it->second.readers, session));
 }
 
 bool ReadLeases::has(SessionId session, InodeId ino) const {
@@ -74,6 +107,9 @@ void ReadLeases::recall_others(SessionId session,
     LFS_ASSERT(it != inodes_.end() && it->second.blocks > 0);
     if (planted_bug("ns.no_read_recall")) return done();
     Inode& inode = it->second;
+    // It stays contended while sessions take turns at changing it.
+    if (std::exchange(inode.changed_by, session) != session && now < inode.contended_until)
+        inode.contended_until = now + kContendedFor;
     if (only_reader(inode.readers, session)) return done();
     if (inode.contended_until == 0) contended_.push_back(ino);
     inode.contended_until = now + kContendedFor;
@@ -99,9 +135,7 @@ void ReadLeases::acknowledge(SessionId session, InodeId ino, uint64_t number) {
     if (reader == it->second.readers.end() || number == 0 || reader->second.number != number) {
         return;
     }
-    by_session_[session].erase(ino);
-    --count_;
-    drop(session, ino);
+    give_back(session, ino);
 }
 
 void ReadLeases::drop(SessionId session, InodeId ino) {

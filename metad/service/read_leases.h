@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // ReadLeases: which sessions keep what of the namespace: the attributes of an inode, and of a
 // directory also its names. Many sessions may have the same inode.
-// The leader's memory; a new leader starts with none, because a session drops what it keeps when it
-// attaches, and nothing is changed before every session has attached or has lost its lease [26,
-// 32].
+// The leader's memory; a new leader starts with none. A session that attaches has dropped what it
+// kept, and says what its kernel still has. Nothing is changed before every session has attached
+// or has lost its lease [26, 32].
 //
 // *Recall first, then propose* [22]: a change of an inode blocks it (no new read leases), recalls
 // it from all others and is proposed only then. The session that makes the change keeps its own
@@ -11,7 +11,8 @@
 //
 // A contended inode gives no read leases for a while [39 recall storms]. The memory is bounded: a
 // session gets 256K at most; when there are `most` in all, only who has less than its share gets
-// more, so there are never twice as many.
+// more, so there are never twice as many. Beyond that a session has only what it has made or
+// surveyed, and its own cache bounds that.
 // single-thread: the metad loop.
 #pragma once
 
@@ -39,6 +40,14 @@ public:
     // Also if it is contended, or blocked by a writer who has not got it yet. False: somebody waits
     // for recalls; `again` is called when nobody does.
     bool grant_or_wait(SessionId session, InodeId ino, std::function<void()> again);
+    // For a session that has something of it already. It is recalled if somebody waits.
+    void give(SessionId session, InodeId ino, Nanos now);
+    void give_back(SessionId session, InodeId ino);
+    void forget(InodeId ino);  // it is gone
+    // For an attach: these, and no others.
+    void keep_only(SessionId session, const std::set<InodeId>& inodes, Nanos now);
+    // No other session has it, changes it, or has lately.
+    bool is_calm(SessionId session, InodeId ino, Nanos now) const;
     bool has(SessionId session, InodeId ino) const;
     bool others_have(SessionId session, InodeId ino) const;
 
@@ -68,6 +77,7 @@ private:
         std::map<SessionId, PendingRecall> readers;  // number 0: not recalled
         int blocks = 0;
         Nanos contended_until = 0;
+        SessionId changed_by;  // last
         std::vector<Waiter> waiters;
         std::vector<std::function<void()>> next;  // after all of them
     };

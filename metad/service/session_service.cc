@@ -49,6 +49,7 @@ std::vector<std::unique_ptr<wire::NodeAddressT>> node_addresses(const Leader& le
 
 SessionService::SessionService(Leader& leader, ConfigService& configs)
     : leader_(leader), configs_(configs), locks_(leader), last_tick_(leader.loop.now()) {
+    leader_.on_recall_from_absent = [this] { press_soon(); };
     check_recovered();
 }
 
@@ -115,6 +116,8 @@ void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
         answer(locks_.declare(*session, *locks));
     } else if (const auto* back = request.op.AsGiveBack()) {
         leader_.leases.give_back(id, InodeId{back->ino}, leader_.loop.now());
+        for (uint64_t ino : back->others)
+            leader_.leases.give_back(id, InodeId{ino}, leader_.loop.now());
         answer({});
     } else if (request.op.AsGiveBackRead()) {
         leader_.readers.drop_session(id);
@@ -162,10 +165,11 @@ void SessionService::open_session(const std::shared_ptr<RpcPeer>& peer,
     command.mount = op.mount;
     wire::CommandOpUnion command_op;
     command_op.Set(std::move(command));
-    leader_.propose(std::move(command_op), [this, peer, answer](Result<wire::MetaReplyT> reply) {
-        if (!reply) return answer(failed(reply.code(), reply.status().text()));
-        if (reply->errc == 0) {
-            const SessionId id{reply->session};
+    const auto applied = [this, peer, answer](const Result<wire::MetaReplyT>& opened) {
+        if (!opened) return answer(failed(opened.code(), opened.status().text()));
+        wire::MetaReplyT reply = *opened;
+        if (reply.errc == 0) {
+            const SessionId id{reply.session};
             // A session that is new holds nothing: nothing to declare. One that was there when this
             // leader came must attach all the same: this may be a late repeat of its first request.
             const bool is_new = !leader_.sessions.contains(id);
@@ -174,11 +178,12 @@ void SessionService::open_session(const std::shared_ptr<RpcPeer>& peer,
                 session.peer = peer;
                 session.attached = session.known = true;
             }
-            fill_nodes(&*reply);
+            fill_nodes(&reply);
             check_recovered();
         }
-        answer(*reply);
-    });
+        answer(reply);
+    };
+    leader_.propose(std::move(command_op), applied);
 }
 
 // A lease that the session may have given back already: by what the state says of that commit.
@@ -216,7 +221,12 @@ void SessionService::attach(const std::shared_ptr<RpcPeer>& peer,
     if (row->lapsed != 0) session.lapse = Lapse::told;
     session.peer = peer;
     session.news.wanted = op.directory_news;
-    leader_.readers.drop_session(id);  // it has dropped them itself before it asked
+    std::set<InodeId> lent;  // it has dropped the other read leases before it asked
+    std::erase_if(session.declared, [&lent](const wire::OpenRecordT& open) {
+        if (open.lent) lent.insert(InodeId{open.ino});
+        return open.lent;
+    });
+    leader_.readers.keep_only(id, lent, leader_.loop.now());
     // A lease that was granted in an answer which the client had not got when it sent this is not
     // declared and ends below: a repeat of the request must not be told of it again.
     session.answered.clear();
@@ -280,7 +290,8 @@ std::vector<InodeId> SessionService::declare(LiveSession& session) {
             leases.give_back(id, ino, now);
             continue;
         }
-        if (leases.held(id, ino) != Lease::none) continue;
+        // An inode that is not there yet gets its lease with the batch that makes it.
+        if (leases.held(id, ino) != Lease::none || !leader_.state.directory_of(ino)) continue;
         const bool free = !session.known && !taken(ino);
         if (free && leases.grantable(id, ino)) {
             leases.grant(id, ino, mode);
@@ -314,10 +325,12 @@ void SessionService::end_attach(SessionId id,
     for (InodeId ino : lost) reply.lost.push_back(ino.value);
     reply.lease_time_ns = static_cast<uint64_t>(leader_.settings.client_lease);
     reply.cluster_time_ns = leader_.cluster_time();
+    reply.roomy = leader_.is_roomy();
     reply.writer = writer_name(*leader_.state.session(id)).value;
     fill_nodes(&reply);
     answer(reply);
     leader_.leases.resend(leader_.loop.now(), 0);
+    leader_.readers.resend(leader_.loop.now(), 0);
     watch_strangers();
     check_recovered();
 }
@@ -332,6 +345,7 @@ void SessionService::renew(LiveSession& session, const wire::RenewT& op, const A
         reply.lease_time_ns = static_cast<uint64_t>(leader_.settings.client_lease);
     }
     reply.cluster_time_ns = leader_.cluster_time();
+    reply.roomy = leader_.is_roomy();
     reply.nodes_version = leader_.state.nodes_version();
     if (op.nodes_version != reply.nodes_version) {
         reply.nodes = node_addresses(leader_, op.nodes_version);
@@ -359,9 +373,10 @@ void SessionService::close_session(SessionId id, const Answer& answer) {
 void SessionService::open(SessionId id, const wire::OpenT& op, const Answer& answer) {
     const InodeId ino{op.ino};
     const bool writer = (op.flags & static_cast<uint32_t>(wire::OpenFlags::write)) != 0;
-    // Registered before the recall, so that an unlink meanwhile keeps the data.
     if (!leader_.session(id)) return answer(failed(Errc::no_session, "the session was ended"));
+    if (directories_.revoke_covers(id, {ino}, [=, this] { open(id, op, answer); })) return;
     if (!leader_.state.inode(ino)) return answer(failed(Errc::stale, "the inode is gone"));
+    // Registered before the recall, so that an unlink meanwhile keeps the data.
     leader_.leases.add_opener(id, ino, writer);
     claim(id, ino, writer ? Lease::write : Lease::read, [=, this] {
         LiveSession* session = leader_.session(id);
@@ -442,6 +457,7 @@ void SessionService::acquire(SessionId id, const wire::AcquireLeaseT& op, const 
     if (mode != Lease::read && mode != Lease::write) {
         return answer(failed(Errc::protocol, "a lease is taken in mode read or write"));
     }
+    if (directories_.revoke_covers(id, {ino}, [=, this] { acquire(id, op, answer); })) return;
     if (!data_settled(ino)) {
         return when_data_settled(ino, [=, this] { acquire(id, op, answer); });
     }

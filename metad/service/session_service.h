@@ -31,6 +31,7 @@
 #include <utility>
 #include <vector>
 
+#include "metad/service/directory_leases.h"
 #include "metad/service/directory_news.h"
 #include "metad/service/leader.h"
 #include "metad/service/lock_service.h"
@@ -59,6 +60,7 @@ public:
     void evict(SessionId id, std::function<void()> fenced);
     LockService& locks() { return locks_; }
     DirectoryNews& news() { return news_; }
+    DirectoryLeases& directories() { return directories_; }
 
 private:
     using Answer = std::function<void(const wire::MetaReplyT&)>;
@@ -105,6 +107,7 @@ private:
     bool fence_in_force(uint64_t number) const;
     void check_recovered();
     void watch_strangers();
+    void press_soon();
     bool disobeyed(const PendingRecall& recall) const;
     void take(SessionId id, std::vector<InodeId> inodes);
     // Nothing can land any more of what sessions may have sent that have lost the inode, or that
@@ -117,7 +120,9 @@ private:
     ConfigService& configs_;
     LockService locks_;
     DirectoryNews news_{leader_};
+    DirectoryLeases directories_{leader_};
     bool recovering_ = true;
+    bool pressing_soon_ = false;
     Nanos last_tick_;
     Nanos listens_since_ = 0;  // it stood still before
     uint64_t strangers_fence_ = 0;

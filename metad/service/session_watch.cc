@@ -9,6 +9,11 @@
 #include "metad/service/session_service.h"
 
 namespace lumeofs::metad {
+namespace {
+
+constexpr Nanos kStoodStill = kSecond;  // between two ticks
+
+}  // namespace
 
 void SessionService::when_recovered(std::function<void()> go) {
     if (!recovering_) {
@@ -210,6 +215,16 @@ void SessionService::press(Nanos now) {
     for (auto& [id, inodes] : taken) take(id, std::move(inodes));
 }
 
+// A program that walks through the files of a dead session must not wait a tick for each.
+void SessionService::press_soon() {
+    if (std::exchange(pressing_soon_, true)) return;
+    leader_.loop.post(leader_.guarded([this] {
+        pressing_soon_ = false;
+        const Nanos now = leader_.loop.now();
+        if (now - last_tick_ <= kStoodStill) press(now);
+    }));
+}
+
 // Inodes of a session that has lapsed. Its data may land until its fence is in force.
 void SessionService::take(SessionId id, std::vector<InodeId> inodes) {
     if (inodes.empty() || proposed_.contains(id)) return;
@@ -230,13 +245,14 @@ void SessionService::take(SessionId id, std::vector<InodeId> inodes) {
             taken_[ino] = row->fence_number;
             leader_.leases.give_back(id, ino, leader_.loop.now());
         }
+        press_soon();
     });
 }
 
 void SessionService::tick() {
     const Nanos now = leader_.loop.now();
     // A leader that stood still has heard nobody meanwhile: their time begins anew [32].
-    if (now - std::exchange(last_tick_, now) > kSecond) listens_since_ = now;
+    if (now - std::exchange(last_tick_, now) > kStoodStill) listens_since_ = now;
     leader_.leases.resend(now, kSecond);
     leader_.readers.resend(now, kSecond);
     press(now);

@@ -68,7 +68,13 @@ private:
     }
 
     void make(const char* name, InodeId& ino) {
-        vfs_.create({}, kRootInode, name, 0644, 0, then("create", [this, &ino](const auto& made) {
+        // The leader is to check it, so it is durable.
+        vfs_.create({.check = true},
+                    kRootInode,
+                    name,
+                    0644,
+                    0,
+                    then("create", [this, &ino](const auto& made) {
                         ino = made->attr.ino;
                         vfs_.release(made->handle, [this](const Status&) { go_on(); });
                     }));

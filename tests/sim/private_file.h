@@ -15,12 +15,15 @@
 #include <vector>
 
 #include "common/base/bytes.h"
+#include "common/base/ids.h"
 #include "common/base/limits.h"
 
 namespace lumeofs::sim {
 
 class PrivateFile {
 public:
+    InodeId ino;  // 0: its create was not answered
+
     const Bytes& now() const { return now_; }
     uint64_t size() const { return now_.size(); }
 

@@ -45,7 +45,7 @@ void Promises::tick() {
     }
     if (leader != leader_) leads_since_ = now;
     leader_ = leader;
-    for (size_t i = 0; i < kClients; ++i) {
+    for (size_t i = 0; i < cluster_.clients(); ++i) {
         Process& client = cluster_.client(i);
         Watched& watched = watched_[i];
         if (client.loop == nullptr || !client.started) continue;
@@ -137,28 +137,34 @@ void Promises::ask(Watched& watched, Process& client) {
         return true;
     };
     const std::string name = "probe" + std::to_string(client.id);
-    client.loop->post([this, &watched, &client, answered, name] {
+    const client::Caller asks_leader{.check = true};
+    client.loop->post([this, &watched, &client, answered, name, asks_leader] {
         if (!watched.home) {
             auto found = [&watched, answered](const Result<client::Attr>& attr) {
                 if (answered() && attr.is_ok()) watched.home = attr->ino;
             };
-            client.vfs->mkdir(
-                {}, kRootInode, name, 0755, [=, &client](const Result<client::Attr>& attr) {
-                    if (attr.code() == Errc::exist) {
-                        return client.vfs->lookup({}, kRootInode, name, found);
-                    }
-                    found(attr);
-                });
+            client.vfs->mkdir(asks_leader,
+                              kRootInode,
+                              name,
+                              0755,
+                              [=, &client](const Result<client::Attr>& attr) {
+                                  if (attr.code() == Errc::exist) {
+                                      return client.vfs->lookup({}, kRootInode, name, found);
+                                  }
+                                  found(attr);
+                              });
             return;
         }
         // The outcome does not matter here, only that there is an answer.
         watched.there = !watched.there;
         if (!watched.there) {
             return client.vfs->rmdir(
-                {}, watched.home, "d", [answered](const Status&) { answered(); });
+                asks_leader, watched.home, "d", [answered](const Status&) { answered(); });
         }
         client.vfs->mkdir(
-            {}, watched.home, "d", 0755, [answered](const Result<client::Attr>&) { answered(); });
+            asks_leader, watched.home, "d", 0755, [answered](const Result<client::Attr>&) {
+                answered();
+            });
     });
 }
 

@@ -18,7 +18,7 @@ namespace lumeofs::sim {
 
 class Promises {
 public:
-    explicit Promises(Cluster& cluster) : cluster_(cluster), watched_(kClients) {}
+    explicit Promises(Cluster& cluster) : cluster_(cluster), watched_(cluster.clients()) {}
     void tick();
 
 private:

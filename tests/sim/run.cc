@@ -7,6 +7,7 @@
 
 #include "tests/sim/checkers.h"
 #include "tests/sim/lockers.h"
+#include "tests/sim/namers.h"
 #include "tests/sim/promises.h"
 #include "tests/sim/workload.h"
 #include "tests/world/cluster.h"
@@ -22,15 +23,22 @@ constexpr Nanos kFinishBound = 400 * kSecond;
 constexpr Nanos kHealthyBound = 600 * kSecond;
 constexpr int kActorsPerClient = 2;
 
+// Actors and lockers work on the first two.
+size_t clients(uint64_t seed, const Wishes& wishes) {
+    return wishes.forces("only-namers") ? kClients + seed % 3 : kClients;
+}
+
 class Run {
 public:
     Run(uint64_t seed, bool faults, const Wishes& wishes)
         : random_(Prng(seed).fork("run")),
           with_faults_(faults),
-          cluster_(seed, {.chunkds = Trouble::chunkds(seed, wishes)}),
+          cluster_(seed,
+                   {.chunkds = Trouble::chunkds(seed, wishes), .clients = clients(seed, wishes)}),
           checkers_(cluster_),
           promises_(cluster_),
           lockers_(cluster_, seed),
+          namers_(cluster_, shared_, seed),
           trouble_(cluster_, checkers_, seed, wishes, shared_, [this](Process& process) {
               client_died(process);
           }) {
@@ -41,7 +49,7 @@ public:
                     cluster_, shared_, client, static_cast<int>(actors_.size()), random_.next()));
             }
         }
-        going_.resize(kClients);
+        going_.resize(cluster_.clients());
     }
 
     RunResult run() {
@@ -86,8 +94,9 @@ private:
         checkers_.tick();
         promises_.tick();
         if (shared_.lockers) lockers_.tick();
+        if (shared_.namers) namers_.tick();
         if (++steps_ % kStepsOfOperator == 0) trouble_.operate();
-        for (size_t client = 0; client < kClients; ++client) {
+        for (size_t client = 0; client < cluster_.clients(); ++client) {
             const bool started = cluster_.client(client).started;
             if (started == going_[client]) continue;
             going_[client] = started;
@@ -129,6 +138,7 @@ private:
         trouble_.heal();
         for (auto& actor : actors_) actor->finish();
         lockers_.finish();
+        namers_.finish();
         const Nanos finish_by = cluster_.world.now() + kFinishBound;
         while (good() && !all_finished()) {
             if (cluster_.world.now() > finish_by) return cluster_.fail("not live: " + unfinished());
@@ -155,17 +165,17 @@ private:
     }
 
     bool all_finished() const {
-        return lockers_.unfinished().empty() &&
+        return lockers_.unfinished().empty() && namers_.unfinished().empty() &&
                std::all_of(
                    actors_.begin(), actors_.end(), [](const auto& a) { return a->finished(); });
     }
 
     std::string unfinished() {
-        std::string text = lockers_.unfinished();
+        std::string text = lockers_.unfinished() + namers_.unfinished();
         for (const auto& actor : actors_) {
             if (!actor->finished()) text += actor->state() + "; ";
         }
-        for (size_t i = 0; i < kClients; ++i) {
+        for (size_t i = 0; i < cluster_.clients(); ++i) {
             Process& process = cluster_.client(i);
             if (!process.vfs) continue;
             const client::ClientStatus status = process.vfs->status();
@@ -184,6 +194,7 @@ private:
     Promises promises_;
     Lockers lockers_;
     Shared shared_;
+    Namers namers_;
     Trouble trouble_;
     std::vector<std::unique_ptr<Actor>> actors_;
     std::vector<bool> going_;

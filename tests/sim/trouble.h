@@ -102,6 +102,10 @@ private:
     void client_sleeps();
     void lockers();
     void only_lockers();
+    void namers();
+    void only_namers();
+    void kill_namers();
+    bool has_room() const;
     void sessions_must_live() { cluster_.sessions_must_live = true; }
     void removals_must_be_known() { cluster_.removals_must_be_known = true; }
 
@@ -135,7 +139,7 @@ private:
     Process& server();
     Process& chunkd() { return cluster_.chunkd(random_.below(cluster_.chunkds())); }
     Process& metad() { return cluster_.metad(random_.below(kMetads)); }
-    Process& client() { return cluster_.client(random_.below(kClients)); }
+    Process& client() { return cluster_.client(random_.below(cluster_.clients())); }
     Process* leading();  // null: nobody
     void crash(Process& process, bool power);
     void hold(Process& process, Nanos time);

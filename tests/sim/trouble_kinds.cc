@@ -69,6 +69,9 @@ const std::vector<Trouble::Row>& Trouble::kinds() {
         // Other programs beside the actors, or in their place.
         {"lockers", 4, true, &Trouble::lockers, 0},
         {"only-lockers", kAlone, true, &Trouble::only_lockers, 0},
+        {"namers", 3, true, &Trouble::namers, 0},
+        {"only-namers", kAlone, true, &Trouble::only_namers, 0},
+        {"kill-namers", 3, true, &Trouble::kill_namers, 0},
         {"db-wal", 10, false, &Trouble::damage_db_wal, kRefuses},
     };
     return all;
@@ -231,10 +234,26 @@ void Trouble::one_chunkd_away() {
     }
 }
 
-// They know nothing of ENOSPC.
-void Trouble::lockers() {
-    shared_.lockers = std::ranges::none_of(
-        chosen_, [](const Row* kind) { return (kind->excuses & kNoRoom) != 0; });
+// Lockers and namers know nothing of ENOSPC.
+bool Trouble::has_room() const {
+    return std::ranges::none_of(chosen_,
+                                [](const Row* kind) { return (kind->excuses & kNoRoom) != 0; });
+}
+
+void Trouble::lockers() { shared_.lockers = has_room(); }
+void Trouble::namers() { shared_.namers = has_room(); }
+
+void Trouble::only_namers() {
+    namers();
+    shared_.actors_rest = true;
+}
+
+// They say when: just after an fsync, or a rename.
+void Trouble::kill_namers() {
+    shared_.kill_client = [this](size_t client) {
+        const auto delay = static_cast<Nanos>(random_.below(uint64_t{15} * kMillisecond));
+        later(delay, [=, this] { crash(cluster_.client(client), false); });
+    };
 }
 
 void Trouble::only_lockers() {

@@ -40,7 +40,8 @@ uint64_t Actor::epoch() {
     if (me.vfs) {
         const client::ClientStatus status = me.vfs->status();
         const bool no_room = (cluster_.excuses & kNoRoom) != 0;
-        const uint64_t lost = status.sessions_lost + (no_room ? status.writes_lost : 0);
+        const uint64_t lost =
+            status.sessions_lost + status.late_errors + (no_room ? status.writes_lost : 0);
         const bool failed = std::exchange(me.lost.writes, status.writes_lost) != status.writes_lost;
         if (lost != me.lost.counted || (failed && (cluster_.excuses & kWentOn) != 0)) {
             me.lost.counted = lost;
@@ -138,8 +139,8 @@ void Actor::setup() {
         shared_.directory = attr.ino;
         setup_private();
     });
-    auto look = [this, found] { vfs().lookup({}, kRootInode, "shared", found); };
-    vfs().mkdir({},
+    auto look = [this, found] { vfs().lookup({.check = true}, kRootInode, "shared", found); };
+    vfs().mkdir({.check = true},  // by the leader, so it is durable
                 kRootInode,
                 "shared",
                 0755,
@@ -158,8 +159,8 @@ void Actor::setup_private() {
         home_ = attr.ino;
         done();
     });
-    auto look = [this, found, name] { vfs().lookup({}, kRootInode, name, found); };
-    vfs().mkdir({},
+    auto look = [this, found, name] { vfs().lookup({.check = true}, kRootInode, name, found); };
+    vfs().mkdir({.check = true},  // by the leader, so it is durable
                 kRootInode,
                 name,
                 0755,
@@ -255,6 +256,11 @@ void Actor::close(client::HandleId handle, Step then) {
     release();
 }
 
+void Actor::settle_names() {
+    unsynced_.push_back(std::exchange(names_, *doubt_));
+    doubt_.reset();
+}
+
 void Actor::create_file() {
     begin("create");
     const std::string name = kNames[random_.below(std::size(kNames))];
@@ -266,8 +272,8 @@ void Actor::create_file() {
     }
     auto opened = [this, exists, name, file](const client::Opened& open) {
         if (exists) return cluster_.fail(state() + ": created " + name + " although it exists");
-        doubt_.reset();
-        names_[name] = file;
+        file->ino = open.attr.ino;
+        settle_names();
         close(open.handle, [this] { done(); });
     };
     auto there = [this, exists, name] {
@@ -316,7 +322,10 @@ void Actor::write_file(const std::string& name) {
                                    if (!sync) return end();
                                    vfs().fsync(
                                        {}, open.handle, random_.chance(1, 2), want_ok([=, this] {
-                                           if (epoch() == op_epoch_) file->synced();
+                                           if (epoch() == op_epoch_) {
+                                               file->synced();
+                                               unsynced_.clear();
+                                           }
                                            end();
                                        }));
                                }));
@@ -417,8 +426,7 @@ void Actor::rename_name(const std::string& name) {
     (*doubt_)[to] = names_[name];
     doubt_->erase(name);
     vfs().rename({}, home_, name, home_, to, 0, want_ok([this] {
-                     names_ = *doubt_;
-                     doubt_.reset();
+                     settle_names();
                      done();
                  }));
 }
@@ -428,8 +436,7 @@ void Actor::unlink_name(const std::string& name) {
     doubt_ = names_;
     doubt_->erase(name);
     vfs().unlink({}, home_, name, want_ok([this] {
-                     names_ = *doubt_;
-                     doubt_.reset();
+                     settle_names();
                      done();
                  }));
 }
@@ -462,8 +469,7 @@ void Actor::make_or_remove_directory() {
     if (exists) doubt_->erase(name);
     if (!exists) (*doubt_)[name] = nullptr;
     auto settled = [this] {
-        names_ = *doubt_;
-        doubt_.reset();
+        settle_names();
         done();
     };
     if (exists) return vfs().rmdir({}, home_, name, want_ok(settled));
@@ -515,33 +521,37 @@ void Actor::recover() {
 }
 
 void Actor::compare_names(const client::DirPage& page) {
-    std::vector<std::string> found;
+    std::map<std::string, InodeId> found;
     for (const client::DirEntry& entry : page.entries) {
-        if (entry.name != "." && entry.name != "..") found.push_back(entry.name);
+        if (entry.name != "." && entry.name != "..") found[entry.name] = entry.ino;
     }
-    std::sort(found.begin(), found.end());
-    auto same = [&](const Names& names) {
-        return std::equal(names.begin(),
-                          names.end(),
-                          found.begin(),
-                          found.end(),
-                          [](const auto& a, const std::string& b) { return a.first == b; });
+    const auto is_found = [&found](const Names& names) {
+        return std::ranges::equal(names, found, [](const auto& ours, const auto& theirs) {
+            const InodeId ino = ours.second ? ours.second->ino : InodeId{};
+            return ours.first == theirs.first && (!ino || ino == theirs.second);
+        });
     };
-    if (!same(names_)) {
-        if (!doubt_ || !same(*doubt_)) {
-            std::string text = state() + ": after trouble the names are";
-            for (const std::string& name : found) text += " " + name;
-            text += ", expected";
-            for (const auto& name : names_) text += " " + name.first;
-            if (doubt_) text += ", or";
-            if (doubt_)
-                for (const auto& name : *doubt_) text += " " + name.first;
-            return cluster_.fail(text);
+    if (doubt_) settle_names();
+    unsynced_.push_back(names_);
+    const auto left = std::find_if(unsynced_.rbegin(), unsynced_.rend(), is_found);
+    if (left == unsynced_.rend()) {
+        std::string text = state() + ": after trouble the names are";
+        for (const auto& [name, ino] : found) text += " " + name;
+        text += ", which is no prefix of";
+        for (const Names& names : unsynced_) {
+            for (const auto& name : names) text += " " + name.first;
+            text += ";";
         }
-        names_ = *doubt_;
+        return cluster_.fail(text);
     }
-    doubt_.reset();
-    compare_file(found, 0);
+    names_ = *left;
+    unsynced_.clear();
+    std::vector<std::string> names;
+    for (const auto& [name, file] : names_) {
+        if (file) file->ino = found.at(name);
+        names.push_back(name);
+    }
+    compare_file(names, 0);
 }
 
 void Actor::compare_file(const std::vector<std::string>& names, size_t at) {

@@ -3,8 +3,8 @@
 // out.
 //
 // Private files (a directory per actor): a reference file system, exact to the byte. After the
-// client died or lost its session the directory must be as before or after the operation in doubt,
-// and every byte as it was synced or as some later write left it; what is found then counts.
+// client died or lost its session the directory must be as it was at some moment since the last
+// fsync, and every byte as it was synced or as some later write left it; what is found then counts.
 // In some runs half of them begin just below the end of a chunk, behind a hole.
 // Shared files: every actor of every client writes and reads whole pages, see history.h.
 // A log to which everybody appends: what was answered is there once (workload_log.cc).
@@ -41,13 +41,6 @@ struct Shared {
         Nanos let_go = INT64_MAX;  // when the removal was asked for
     };
     std::vector<Hold> holds;
-    struct Kept {  // the lock file's name, by the kernel of a client
-        InodeId ino;
-        size_t client = 0;
-        uint64_t epoch = 0;  // of the client
-        Nanos until = 0;
-    };
-    std::vector<Kept> kept;
     std::map<int, InodeId> inodes;  // of the shared files
     struct Record {  // of the log that everybody appends to; their numbers count from 1
         size_t client = 0;
@@ -63,7 +56,8 @@ struct Shared {
     uint64_t keep_open = 0;  // of 100 leave their file open
     uint64_t appends = 0;    // of 100 go to the log
     bool behind_hole = false;
-    bool lockers = false, actors_rest = false;
+    bool lockers = false, namers = false, actors_rest = false;
+    std::function<void(size_t client)> kill_client;  // in a moment; may be unset
     uint64_t sparse_chunks = 0;  // somebody writes a byte into each of so many, then syncs once
 };
 
@@ -109,6 +103,7 @@ private:
     void setup();
     void setup_private();
     void recover();
+    void settle_names();
     void compare_names(const client::DirPage& page);
     void compare_file(const std::vector<std::string>& names, size_t at);
     void read_whole(const std::string& name, std::function<void(Bytes)> then);
@@ -136,8 +131,7 @@ private:
     void open_shared(int file, uint32_t flags, std::function<void(client::HandleId)> then);
     void close_shared(int file, client::HandleId handle, Step then);
     void lock_step();
-    void see_lock();
-    void check_kept();
+    void hold_lock(Nanos from, client::HandleId handle);
     void set_modes(const std::string& name);
     void set_mode(const std::string& name, InodeId ino, client::HandleId handle, int left);
     void see_mode();
@@ -165,10 +159,10 @@ private:
     bool recovering_needed_ = false;
     InodeId home_;
     Names names_;
-    std::optional<Names> doubt_;  // as it is if the operation under way was carried out
+    std::vector<Names> unsynced_;  // as it was before each change since the last fsync
+    std::optional<Names> doubt_;   // as it is if the operation under way was carried out
     bool holding_ = false;
     size_t hold_ = 0;
-    InodeId lock_;
     int last_steps_ = 0;
     std::map<int, client::HandleId> kept_;  // shared files that stay open between operations
     uint64_t kept_epoch_ = 0;

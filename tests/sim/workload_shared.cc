@@ -141,68 +141,35 @@ void Actor::lock_step() {
     if (holding_) {
         shared_.holds[hold_].let_go = from;
         return vfs().unlink({}, shared_.directory, "lock", want_ok([this] {
-                                if (epoch() == op_epoch_) check_kept();
                                 holding_ = false;
                                 done();
                             }));
     }
-    vfs().create(
-        {},
-        shared_.directory,
-        "lock",
-        0644,
-        kReadWrite | client::OpenMode::kExclusive,
-        want<client::Opened>(
-            [=, this](const client::Opened& open) {
-                for (const Shared::Hold& hold : shared_.holds) {
-                    if (hold.got < from && hold.let_go > cluster_.world.now()) {
-                        return cluster_.fail(fmt::format(
-                            "{}: got the lock file that actor {} holds", state(), hold.actor));
-                    }
-                }
-                if (epoch() == op_epoch_) {
-                    hold_ = shared_.holds.size();
-                    holding_ = true;
-                    shared_.holds.push_back({number_, cluster_.world.now(), INT64_MAX});
-                    lock_ = open.attr.ino;
-                }
-                close(open.handle, [this] { done(); });
-            },
-            {Errc::exist},
-            [this] { see_lock(); }));
-}
-
-// The kernel of this client may go on finding the lock file for as long as the answer says.
-void Actor::see_lock() {
-    vfs().lookup({},
+    // A name that is not synced may be lost while its program goes on [71 a lock file is lost].
+    const auto made = [=, this](const client::Opened& open) {
+        vfs().fsync({}, open.handle, false, want_ok([=, this] { hold_lock(from, open.handle); }));
+    };
+    vfs().create({},
                  shared_.directory,
                  "lock",
-                 want<client::Attr>(
-                     [this](const client::Attr& attr) {
-                         const Nanos until = cluster_.world.now() + attr.name_time;
-                         if (attr.name_time > 0) {
-                             shared_.kept.push_back({attr.ino, client_, epoch(), until});
-                         }
-                         done();
-                     },
-                     {Errc::noent},
-                     [this] { done(); }));
+                 0644,
+                 kReadWrite | client::OpenMode::kExclusive,
+                 want<client::Opened>(made, {Errc::exist}, [this] { done(); }));
 }
 
-// The lock file was removed: no kernel of another client may find it any more (I7).
-void Actor::check_kept() {
-    for (const Shared::Kept& kept : shared_.kept) {
-        const bool counts = kept.ino == lock_ && kept.client != client_ &&
-                            kept.epoch == cluster_.client(kept.client).epoch;
-        if (counts && kept.until > cluster_.world.now()) {
-            return cluster_.fail(fmt::format("{}: client {} may find the lock file for {} ms more",
-                                             state(),
-                                             kept.client,
-                                             (kept.until - cluster_.world.now()) / kMillisecond));
+void Actor::hold_lock(Nanos from, client::HandleId handle) {
+    for (const Shared::Hold& hold : shared_.holds) {
+        if (hold.got < from && hold.let_go > cluster_.world.now()) {
+            return cluster_.fail(
+                fmt::format("{}: got the lock file that actor {} holds", state(), hold.actor));
         }
     }
-    std::erase_if(shared_.kept,
-                  [&](const auto& kept) { return kept.until <= cluster_.world.now(); });
+    if (epoch() == op_epoch_) {
+        hold_ = shared_.holds.size();
+        holding_ = true;
+        shared_.holds.push_back({number_, cluster_.world.now(), INT64_MAX});
+    }
+    close(handle, [this] { done(); });
 }
 
 // --- modes

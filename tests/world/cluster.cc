@@ -190,7 +190,9 @@ void Cluster::start_client(Process& process) {
     options.cache_limit = uint64_t{8} << 20;
     options.read_ahead_max = uint64_t{1} << 20;
     if (seed_ % 3 != 0) options.link_silence = static_cast<Nanos>(seed_ % 5 + 1) * kSecond / 2;
-    options.kernel_time = process.id % 2 == 0 ? client::kKernelTime : 0;
+    // One mount in four has dirsync, and one in four sync_close.
+    const uint64_t manner = Prng(seed_ + process.id).next();
+    options.deferred = [manner] { return client::Deferred{manner % 4 != 0, manner / 4 % 4 != 0}; };
     process.lost = {};
     process.vfs = std::make_unique<client::Vfs>(
         *process.loop, *process.transport, Prng(random_.next()), options);

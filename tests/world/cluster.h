@@ -95,6 +95,7 @@ public:
     Process& chunkd(size_t i) { return *processes_[shape_.metads + i]; }
     Process& client(size_t i) { return *processes_[shape_.metads + shape_.chunkds + i]; }
     size_t chunkds() const { return shape_.chunkds; }
+    size_t clients() const { return shape_.clients; }
     size_t living_chunkds() const;  // that are not gone for good
     Process* of(uint64_t id);       // null: nobody
     std::vector<std::string> metad_addresses() const;

@@ -26,7 +26,7 @@ bool valid_members(const std::vector<uint64_t>& members) {
 }
 
 const wire::PlacementT* placement_for(const OpContext& ctx, uint32_t index) {
-    for (const auto& placement : ctx.command->placements) {
+    for (const auto& placement : ctx.logged ? ctx.logged->placements : ctx.command->placements) {
         if (placement->index == index && valid_members(placement->members)) return placement.get();
     }
     return nullptr;

@@ -43,33 +43,16 @@ Reply answer_existing(OpContext& ctx, const wire::MakeT& op, const DentryRow& de
 }
 
 InodeRow new_inode(OpContext& ctx, const wire::MakeT& op, const InodeRow& parent) {
-    InodeRow row;
-    row.ino = ctx.t.state.next_inode();
-    row.mode = op.mode & (S_IFMT | 07777);
-    row.nlink = row.is_dir() ? 2 : 1;
-    row.uid = ctx.caller.uid;
-    row.gid = ctx.caller.gid;
-    if ((parent.mode & S_ISGID) != 0) {
-        // BSD semantics below a setgid directory: its group is inherited, by directories for ever.
-        row.gid = parent.gid;
-        if (row.is_dir()) row.mode |= S_ISGID;
-    }
+    const InodeId ino = ctx.logged ? InodeId{ctx.logged->ino} : ctx.t.state.next_inode();
+    const Birth birth{ino, op.mode, op.rdev, ctx.caller.uid, ctx.caller.gid, op.target.size()};
+    InodeRow row = born_in(parent, birth, ctx.now_ns);
     if (ctx.caller.check && !row.is_dir() && ctx.caller.uid != 0 &&
         (row.mode & (S_ISGID | S_IXGRP)) == (S_ISGID | S_IXGRP) && !in_group(ctx.caller, row.gid)) {
         row.mode &= ~static_cast<uint32_t>(S_ISGID);
     }
-    if (S_ISCHR(op.mode) || S_ISBLK(op.mode)) row.rdev = op.rdev;
-    if (row.is_symlink()) {
-        row.mode = S_IFLNK | 0777;
-        row.size = op.target.size();
-    }
     row.is_inline = row.is_regular();
-    row.atime = row.mtime = FileTime::of(ctx.now_ns);
-    row.ctime_ns = row.btime_ns = ctx.now_ns;
-    row.version = 1;
     row.taken = ctx.index;  // nobody had it before
     row.parent = parent.ino;
-    if (row.is_dir() || row.is_regular()) row.flags = parent.flags & InodeFlags::kInherited;
     if (!row.is_symlink()) inherit_acl(ctx, parent, row);
     ++ctx.t.state.totals.inodes;
     return row;

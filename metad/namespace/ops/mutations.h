@@ -26,8 +26,8 @@ extern const MutationRules kMake, kLink, kUnlink, kRename, kSetAttr, kSetXattr, 
     kWriteInline, kAllocate, kCommitWrite, kPunchChunks, kTouch;
 
 // Null: the request names no operation that we know.
-inline const MutationRules* mutation_rules(const wire::MutationT& mutation) {
-    switch (mutation.op.type) {
+inline const MutationRules* mutation_rules(const wire::MutationOpUnion& op) {
+    switch (op.type) {
         case wire::MutationOp::Make: return &kMake;
         case wire::MutationOp::Link: return &kLink;
         case wire::MutationOp::Unlink: return &kUnlink;

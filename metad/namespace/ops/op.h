@@ -24,6 +24,7 @@ struct OpContext {
     SessionId session;
     const wire::CallerT& caller;
     const wire::ApplyMutationT* command = nullptr;
+    const wire::LoggedOpT* logged = nullptr;  // in a batch
 
     // Rows changed by this command so far.
     uint64_t rows_used() const { return db.changes() - changes_at_start; }
@@ -47,6 +48,7 @@ Errc check_gathered(const wire::SetAttrT* attrs);
 void set_gathered(OpContext& ctx, const wire::SetAttrT* attrs, InodeRow& row);
 
 // --- other commands
+Reply apply_batch(OpContext& ctx, const wire::BatchT& batch);
 Reply open_session(OpContext& ctx, const wire::ApplyOpenSessionT& op);
 Reply lapse(OpContext& ctx, const wire::ApplyLapseT& op);
 Reply take(OpContext& ctx, const wire::ApplyTakeT& op);

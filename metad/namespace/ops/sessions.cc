@@ -122,6 +122,7 @@ Reply end_session(OpContext& ctx, const wire::ApplyEndSessionT& op) {
         return reply;
     }
     ctx.t.sessions.set_ending(id);
+    ctx.t.inode_ranges.save(id, {});
     if (cut_growers_of(ctx, id)) ctx.t.sessions.remove(id);
     return Reply();
 }

@@ -192,54 +192,31 @@ TEST_CASE("overlapping writes of one client are never under way together") {
     CHECK(*other.read(again->handle, 0, 200'000) == expected);
 }
 
-TEST_CASE("a recall and an attach wait until the kernel may use no name any more") {
-    Cluster cluster;
-    ClientOptions options;
-    options.kernel_time = kKernelTime;
-    TestClient one(cluster, 1), mount(cluster, 2, options);
+TEST_CASE("a change waits until the kernel of another mount has obeyed, also under a new leader") {
+    Cluster cluster(1, 3);
+    TestClient one(cluster, 1), mount(cluster, 2);
     one.start();
     mount.start();
+    Task obey;
+    mount.vfs->set_kernel_caches(
+        {[](InodeId) {}, [&obey](InodeId, const auto&, const Task& done) { obey = done; }});
     REQUIRE(one.close(one.create("f")->handle).is_ok());
-    const Nanos long_ago = 5 * kSecond;  // for a while after a change nobody may keep anything
-    cluster.run_for(long_ago);
+    cluster.run_for(5 * kSecond);  // for a while after a change nobody may keep anything
     const auto seen = mount.lookup("f");
-    REQUIRE(seen.is_ok());
-    CHECK(seen->name_time == kKernelTime);
-    CHECK(seen->attr_time == kKernelTime);
+    CHECK((seen->name_time == kSecond && seen->attr_time == kSecond));
     CHECK(one.lookup("f")->name_time == 0);  // no kernel, nothing to keep
-    SetAttrs attrs;
-    attrs.mode = 0600;
-    const auto takes = [&](const std::function<void()>& change) {
-        const Nanos asked = cluster.now();
-        change();
-        return cluster.now() - asked;
-    };
-    const auto change_inode = [&] {
-        REQUIRE(one.wait<Attr>([&](Done<Attr> done) {
-                       one.vfs->setattr({}, seen->ino, 0, attrs, std::move(done));
-                   })
-                    .is_ok());
-    };
-    const auto change_names = [&] { REQUIRE(one.create("g").is_ok()); };
-    for (const std::function<void()>& change :
-         {std::function<void()>(change_inode), std::function<void()>(change_names)}) {
-        REQUIRE(mount.lookup("f").is_ok());
-        const Nanos time = takes(change);
-        CHECK(time >= kKernelTime);
-        CHECK(time < 2 * kKernelTime);
-        cluster.run_for(long_ago);
+    SUBCASE("the same leader") {}
+    SUBCASE("a new one") {
+        const size_t old = cluster.leader();
+        cluster.admin({"POST", "/raft/transfer-leadership", {}});
+        REQUIRE(cluster.leader() != old);
     }
-    // A name that the kernel was not told lately is given back at once.
-    REQUIRE(mount.lookup("f").is_ok());
-    cluster.run_for(kSecond);
-    CHECK(takes(change_inode) < 10 * kMillisecond);
-    cluster.run_for(long_ago);
-    const Nanos asked = cluster.now();
-    CHECK(mount.lookup("f")->name_time == kKernelTime);
-    cluster.network.reset_links(mount.id, 1);
-    cluster.run_for(kSecond);
-    CHECK(cluster.traffic.attached_at - asked >= kKernelTime);
-    CHECK(cluster.traffic.attached_at - asked < kSecond);
+    const auto made = begin<Attr>([&](auto done) { one.vfs->mkdir({}, kRootInode, "d", 0, done); });
+    cluster.run_for(300 * kMillisecond);
+    REQUIRE((obey && !made->has_value()));
+    obey();
+    cluster.run_for(10 * kMillisecond);
+    CHECK(made->has_value());
 }
 
 // With the named bug planted (none: nullptr), do two clients see a state from before? Each scenario

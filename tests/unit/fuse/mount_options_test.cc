@@ -3,6 +3,8 @@
 
 #include <doctest/doctest.h>
 
+#include "fuse/kernel_mount.h"
+
 namespace lumeofs::fusefs {
 namespace {
 
@@ -50,7 +52,7 @@ TEST_CASE("numbers have bounds, and what is unknown is named") {
     CHECK(parsed->client.read_ahead_max == 0);
     CHECK(says(refusal("h1", "timeo=0"), "a number from 1 to 86400"));
     CHECK(says(refusal("h1", "cache_mb=many"), "cache_mb=many"));
-    CHECK(says(refusal("h1", "kernel_cache_ms=1001"), "a number from 0 to 1000"));
+    CHECK(says(refusal("h1", "kernel_cache=50"), "1, or 0"));
     CHECK(says(refusal("h1", "log_level=loud"), "one of trace"));
     CHECK(says(refusal("h1", "nonsense=1"), "unknown mount option 'nonsense=1'"));
 }
@@ -70,10 +72,20 @@ TEST_CASE("the flags of mount(8), of which the last one counts") {
     CHECK((again->mount_flags & MS_RDONLY) != 0);
 }
 
-TEST_CASE("the kernel keeps names and attributes for a short time if asked to, else not at all") {
-    CHECK(parse("h1")->client.kernel_time == 0);
-    CHECK(parse("h1", "kernel_cache_ms=0")->client.kernel_time == 0);
-    CHECK(parse("h1", "kernel_cache_ms=250")->client.kernel_time == 250 * kMillisecond);
+TEST_CASE("everything is quick unless an option says what is to wait") {
+    CHECK(parse("h1")->kernel_cache);
+    CHECK(parse("h1", "kernel_cache_ms=50")->kernel_cache);
+    CHECK_FALSE(parse("h1", "kernel_cache_ms=0")->kernel_cache);
+    CHECK_FALSE(parse("h1", "kernel_cache=0")->kernel_cache);
+    const auto deferred = [](const std::string& given) {
+        const MountOptions options = *parse("h1", given);
+        const client::Deferred what = deferred_by(options.mount_flags, options);
+        return std::pair(what.names, what.close);
+    };
+    CHECK(deferred("") == std::pair(true, true));
+    CHECK(deferred("dirsync") == std::pair(false, true));
+    CHECK(deferred("sync_close") == std::pair(true, false));
+    CHECK(deferred("sync") == std::pair(false, false));
 }
 
 }  // namespace lumeofs::fusefs

@@ -40,6 +40,12 @@ TEST_CASE("a message that names an operation and lacks it is corrupt") {
     command.add_op_type(CommandOp::ApplyMutation);
     command.add_op(inner.Union());
     CHECK(decoded(out, command.Finish()) == Errc::corrupt);
+
+    const auto logged = kind_without_fields<LoggedOpBuilder>(out, MutationOp::Make);
+    const auto batch = CreateBatch(out, out.CreateVector(&logged, 1));
+    MutationBuilder mutation(out);
+    mutation.add_batch(batch);
+    CHECK(decoded(out, mutation.Finish()) == Errc::corrupt);
 }
 
 }  // namespace lumeofs::wire

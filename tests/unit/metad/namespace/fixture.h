@@ -101,7 +101,8 @@ public:
         }
         apply.mutation->op.Set(std::move(op));
         for (InodeId ino : sm->victims(*apply.mutation)) apply.recalled.push_back(ino.value);
-        for (InodeId ino : sm->lease_targets(*apply.mutation)) apply.recalled.push_back(ino.value);
+        for (InodeId ino : sm->lease_targets(apply.mutation->op))
+            apply.recalled.push_back(ino.value);
         apply.openers = opened;
         return apply;
     }

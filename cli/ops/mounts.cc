@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+// Orders for a mount of this host. They go through the mount, not to the cluster.
+#include <sys/xattr.h>
+
+#include <cerrno>
+#include <cstring>
+
+#include "cli/ops/ops.h"
+#include "common/admin/figures.h"
+
+namespace lumeofs::cli {
+
+// sync(1) does not reach a FUSE file system.
+int sync_mount(Call& call) {
+    const std::string path = call["mounted"].text();
+    const auto nothing = [](const Json&) { return std::string(); };
+    if (getxattr(path.c_str(), kSyncAttribute, nullptr, 0) >= 0)
+        return call.tell({200, Json{{"synced", true}}}, nothing);
+    const int error = errno;
+    const std::string why = std::strerror(error);
+    if (error == EIO || error == ENOSPC) {
+        return call.complain(
+            api_error(500,
+                      "lost",
+                      "changes that this mount had answered are lost: " + why,
+                      "see the log of lumeofs-fuse; lumeofs file info INODE tells a path"));
+    }
+    if (error == ETIMEDOUT || error == ENOTCONN) {
+        return call.complain(api_error(503,
+                                       "unavailable",
+                                       "the changes of this mount may not be durable: " + why,
+                                       "lumeofs status"));
+    }
+    const bool foreign = error == ENODATA || error == EOPNOTSUPP;
+    return call.complain(api_error(404,
+                                   "not_found",
+                                   path + (foreign ? " is not in a mount of LumeoFS" : ": " + why),
+                                   "findmnt -t fuse.lumeofs"));
+}
+
+}  // namespace lumeofs::cli

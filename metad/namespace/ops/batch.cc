@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+// A piece of a client's name log: its operations are carried out in their order, at their times.
+//
+// The client has answered its changes of names already. So the first of them that fails ends the
+// batch: what is there stays a prefix of the log (N3). A write-back that fails does not,
+// unless it is vital (N9).
+#include <algorithm>
+
+#include "common/base/planted_bug.h"
+#include "common/wire/footprint.h"
+#include "metad/namespace/ops/mutations.h"
+#include "metad/namespace/replies.h"
+
+namespace lumeofs::metad {
+
+namespace {
+
+constexpr uint64_t kRowsPerLoggedOpMax = 400;  // wire::fits_batch() keeps each below it
+constexpr size_t kRangesKept = 3;              // a full log reaches into two
+constexpr Nanos kAheadMax = kSecond;           // a client's clock, of the leader's
+
+// Numbers are used in ascending order, so none is used twice (N7).
+bool use_number(std::vector<InodeRange>& ranges, uint64_t ino) {
+    const auto range = std::ranges::find_if(
+        ranges, [ino](const InodeRange& one) { return one.next <= ino && ino <= one.last; });
+    if (range == ranges.end()) return false;
+    range->next = ino + 1;
+    ranges.erase(ranges.begin(), range);
+    return true;
+}
+
+void give_range(State& state, std::vector<InodeRange>& ranges, Reply* reply) {
+    reply->first_inode = state.next_inode().value;
+    state.inode_counter += kInodesPerRange - 1;
+    ranges.push_back({reply->first_inode, reply->first_inode + kInodesPerRange - 1});
+    if (ranges.size() > kRangesKept) ranges.erase(ranges.begin());
+}
+
+Reply apply_one(const OpContext& batch,
+                const wire::LoggedOpT& op,
+                std::vector<InodeRange>& ranges) {
+    if (op.refused != 0) return reply_error(static_cast<Errc>(op.refused));
+    if (!wire::fits_batch(op.op) || !op.caller) return reply_error(Errc::inval);
+    if (op.op.AsMake() && !use_number(ranges, op.ino)) return reply_error(Errc::inval);
+    const Nanos time = std::clamp(op.time_ns, Nanos{1}, batch.now_ns + kAheadMax);
+    if (!planted_bug("ns.batch_times_forgotten"))
+        batch.t.state.now_ns = std::max(batch.t.state.now_ns, time);  // N8
+    OpContext ctx{
+        batch.db, batch.t, batch.index, time, batch.session, *op.caller, batch.command, &op};
+    ctx.changes_at_start = batch.db.changes();
+    return mutation_rules(op.op)->apply(ctx, op.op);
+}
+
+}  // namespace
+
+Reply apply_batch(OpContext& ctx, const wire::BatchT& batch) {
+    const std::vector<InodeRange> before = ctx.t.inode_ranges.load(ctx.session);
+    std::vector<InodeRange> ranges = before;
+    Reply reply;
+    for (const auto& op : batch.ops) {
+        if (ctx.rows_used() + kRowsPerLoggedOpMax > kMaxRowsPerCommand) break;
+        Reply outcome = apply_one(ctx, *op, ranges);
+        outcome.op = static_cast<uint32_t>(reply.changes++);
+        const bool of_data = wire::is_write_back(op->op), failed = outcome.errc != 0;
+        if (of_data || failed)
+            reply.outcomes.push_back(std::make_unique<Reply>(std::move(outcome)));
+        if (failed && (!of_data || op->vital)) break;
+    }
+    if (batch.wants_inodes) give_range(ctx.t.state, ranges, &reply);
+    if (ranges != before) ctx.t.inode_ranges.save(ctx.session, ranges);
+    return reply;
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,126 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "tests/sim/nester.h"
+
+#include <fmt/format.h>
+
+namespace lumeofs::sim {
+namespace {
+
+constexpr uint32_t kNewForWriting = 1 | client::OpenMode::kExclusive;
+constexpr uint32_t kPageBytes = 100;  // three names
+
+}  // namespace
+
+Nester::Nester(Cluster& cluster, size_t client, Prng random, Remove let_remove)
+    : cluster_(cluster),
+      loop_(*cluster.client(client).loop),
+      vfs_(*cluster.client(client).vfs),
+      random_(random),
+      let_remove_(std::move(let_remove)) {
+    soon(kSecond, [this] { begin(); });
+}
+
+uint64_t Nester::losses() const {
+    const client::ClientStatus status = vfs_.status();
+    return status.sessions_lost + ((cluster_.excuses & kWentOn) != 0 ? status.writes_lost : 0);
+}
+
+void Nester::fail(const std::string& what) {
+    if (losses() == losses_) cluster_.fail(fmt::format("nest {}: {}", name_, what));
+    soon(kSecond, [this] { begin(); });
+}
+
+void Nester::soon(Nanos most, Task task) {
+    loop_.after(static_cast<Nanos>(random_.below(static_cast<uint64_t>(most))), std::move(task));
+}
+
+template <typename Next>
+auto Nester::then(const char* what, Next next) {
+    doing = what;
+    return [=, this](const auto& result) {
+        if (result.is_ok()) return next(result);
+        fail(fmt::format("{}: {}", what, Status(result.code()).to_string()));
+    };
+}
+
+void Nester::try_to_remove(const std::string& nest) {
+    soon(5 * kMillisecond, [=, this] { vfs_.rmdir({}, kRootInode, nest, [](const Status&) {}); });
+}
+
+void Nester::begin() {
+    if (finishing_) return void(doing = nullptr);
+    losses_ = losses();
+    files_.clear();
+    name_ = fmt::format("nest{}", random_.next());
+    const auto made = [this](const auto& attr) {
+        nest_ = attr->ino;
+        fill(random_.between(1, 8));
+    };
+    vfs_.mkdir({}, kRootInode, name_, 0755, then("mkdir", made));
+}
+
+void Nester::fill(size_t files) {
+    if (files_.size() == files) {
+        const auto opened = [this](const auto& dir) { list(*dir, 0, {}); };
+        return vfs_.opendir({}, nest_, then("opendir", opened));
+    }
+    const std::string name = std::to_string(files_.size());
+    const auto made = [=, this](const auto& opened) {
+        files_.insert(name);
+        vfs_.release(opened->handle, [](const Status&) {});
+        if (random_.chance(1, 6)) let_remove_(name_);
+        soon(2 * kMillisecond, [=, this] { fill(files); });
+    };
+    vfs_.create({}, nest_, name, 0644, kNewForWriting, then("create", made));
+}
+
+void Nester::list(client::HandleId dir, uint64_t cookie, std::multiset<std::string> seen) {
+    const auto listed = [=, this](const Result<client::DirPage>& page) {
+        std::multiset<std::string> all = seen;
+        for (const client::DirEntry& entry : page->entries) {
+            if (!entry.name.starts_with('.')) all.insert(entry.name);
+        }
+        if (!page->entries.empty()) {
+            if (random_.chance(1, 6)) let_remove_(name_);
+            const uint64_t next = page->entries.back().cookie;
+            return soon(10 * kMillisecond, [=, this] { list(dir, next, all); });
+        }
+        vfs_.releasedir(dir);
+        if (all == files_) return use_removed();
+        fail(fmt::format("{} names are listed, of {}", all.size(), files_.size()));
+    };
+    vfs_.readdir({}, dir, cookie, kPageBytes, then("readdir", listed));
+}
+
+void Nester::use_removed() {
+    const auto made = [this](const auto& opened) {
+        const client::HandleId file = opened->handle;
+        const auto synced = [=, this](const auto&) {
+            vfs_.release(file, [](const Status&) {});
+            clear();
+        };
+        const auto written = [=, this](const auto&) {
+            vfs_.fsync({}, file, false, then("fsync of a removed file", synced));
+        };
+        const auto removed = [=, this](const auto&) {
+            const Buffer data = Buffer::copy_of(Bytes(random_.between(1, 9'000), 7));
+            vfs_.write({}, file, 0, data, then("write", written));
+        };
+        vfs_.unlink({}, nest_, "open", then("unlink", removed));
+    };
+    vfs_.create({}, nest_, "open", 0644, kNewForWriting, then("create", made));
+}
+
+// Once it is empty, another client may be first.
+void Nester::clear() {
+    if (files_.empty()) {
+        doing = "rmdir";
+        return vfs_.rmdir({}, kRootInode, name_, [this](const Status&) {
+            soon(4 * kSecond, [this] { begin(); });
+        });
+    }
+    const auto removed = [this](const auto&) { soon(kMillisecond, [this] { clear(); }); };
+    vfs_.unlink({}, nest_, files_.extract(files_.begin()).value(), then("unlink", removed));
+}
+
+}  // namespace lumeofs::sim

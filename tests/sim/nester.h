@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+// Nester: a program that makes a directory, a *nest*, fills it, lists it and empties it, while the
+// other clients try to remove it.
+//
+// - A nest in which a file was made is not removed.
+// - A listing shows each file once, also in pieces between which the lease goes.
+// - A file that is removed while it is open can be written and synced.
+//
+// Only a loss excuses anything else. It dies with its client. single-thread: the simulation.
+#pragma once
+
+#include <set>
+#include <string>
+
+#include "tests/world/cluster.h"
+
+namespace lumeofs::sim {
+
+class Nester {
+public:
+    using Remove = std::function<void(const std::string& nest)>;  // another client tries it
+
+    Nester(Cluster& cluster, size_t client, Prng random, Remove let_remove);
+
+    void try_to_remove(const std::string& nest);
+    void finish() { finishing_ = true; }
+    const char* doing = "starting";  // null: it has ended
+
+private:
+    template <typename Next>
+    auto then(const char* what, Next next);
+    uint64_t losses() const;
+    void fail(const std::string& what);
+    void soon(Nanos most, Task task);
+
+    void begin();
+    void fill(size_t files);
+    void list(client::HandleId dir, uint64_t cookie, std::multiset<std::string> seen);
+    void use_removed();
+    void clear();
+
+    Cluster& cluster_;
+    Loop& loop_;
+    client::Vfs& vfs_;
+    Prng random_;
+    const Remove let_remove_;
+    bool finishing_ = false;
+    uint64_t losses_ = 0;  // when this nest was begun
+    std::string name_;
+    InodeId nest_;
+    std::multiset<std::string> files_;
+};
+
+}  // namespace lumeofs::sim

@@ -1,0 +1,439 @@
+// SPDX-License-Identifier: Apache-2.0
+// Changes of names from memory: what they cost, what others see, and what a loss leaves.
+#include <sys/stat.h>
+
+#include "client/convert.h"
+#include "tests/unit/client/fixture.h"
+
+namespace lumeofs::client_test {
+namespace {
+
+ClientOptions deferring(bool defers) {
+    ClientOptions options;
+    options.deferred = [defers] { return Deferred{defers, defers}; };
+    return options;
+}
+
+struct Namer : TestClient {
+    explicit Namer(Cluster& c, uint64_t seed, bool defers = true)
+        : TestClient(c, seed, deferring(defers)) {
+        start();
+        c.run_for(2 * kBeat);  // until it has heard that there is room
+    }
+    Result<Attr> mkdir(InodeId dir, const std::string& name, uint32_t mode = 0755) {
+        return wait<Attr>([&](Done<Attr> done) { vfs->mkdir(caller, dir, name, mode, done); });
+    }
+    Result<Opened> create_in(InodeId dir, const std::string& name) {
+        const uint32_t flags = 2 | OpenMode::kExclusive;
+        return wait<Opened>([&](auto done) { vfs->create(caller, dir, name, 0666, flags, done); });
+    }
+    Result<InodeId> file(InodeId dir, const std::string& name, uint64_t size = 0) {
+        LFS_ASSIGN(const Opened opened, create_in(dir, name));
+        if (size > 0) REQUIRE(write(opened.handle, 0, pattern(size, size)).is_ok());
+        REQUIRE(close(opened.handle).is_ok());
+        return opened.attr.ino;
+    }
+    Result<Attr> find(InodeId dir, const std::string& name) {
+        return wait<Attr>([&](Done<Attr> done) { vfs->lookup(caller, dir, name, done); });
+    }
+    Result<Attr> link(InodeId ino, InodeId dir, const std::string& name) {
+        return wait<Attr>([&](Done<Attr> done) { vfs->link(caller, ino, dir, name, done); });
+    }
+    Result<Attr> set_mode(InodeId ino, uint32_t mode, std::optional<uint32_t> gid = {}) {
+        SetAttrs attrs;
+        attrs.mode = mode;
+        attrs.gid = gid;
+        return set(ino, attrs);
+    }
+    Result<Attr> set(InodeId ino, const SetAttrs& attrs) {
+        return wait<Attr>([&](Done<Attr> done) { vfs->setattr(caller, ino, 0, attrs, done); });
+    }
+    Status unlink(InodeId dir, const std::string& name) {
+        return status([&](StatusDone done) { vfs->unlink(caller, dir, name, done); });
+    }
+    Status rmdir(InodeId dir, const std::string& name) {
+        return status([&](StatusDone done) { vfs->rmdir(caller, dir, name, done); });
+    }
+    Status rename(InodeId dir, const std::string& name, InodeId to, const std::string& new_name) {
+        return status([&](auto done) { vfs->rename(caller, dir, name, to, new_name, 0, done); });
+    }
+    Status sync(InodeId dir) {
+        const HandleId handle =
+            *wait<HandleId>([&](auto done) { vfs->opendir(caller, dir, done); });
+        return status([&](StatusDone done) { vfs->fsyncdir(caller, handle, done); });
+    }
+    Status sync_all() {
+        return status([&](StatusDone done) { vfs->sync_all(caller, done); });
+    }
+    uint64_t logged() const { return vfs->status().changes_logged; }
+};
+
+auto fields_of(const Attr& attr) {
+    return std::tuple(attr.mode,
+                      attr.nlink,
+                      attr.uid,
+                      attr.gid,
+                      attr.size,
+                      attr.allocated,
+                      attr.atime.bits(),
+                      attr.mtime.bits(),
+                      attr.ctime_ns,
+                      attr.btime_ns,
+                      attr.version);
+}
+
+// One of all kinds of changes, with few names so that many of them fail.
+Errc change_at_random(Namer& namer, const std::array<InodeId, 2>& dirs, Prng random) {
+    const InodeId dir = dirs[random.below(2)], to = dirs[random.below(2)];
+    const std::string name = std::to_string(random.below(4)),
+                      other = std::to_string(random.below(4));
+    namer.caller.umask = static_cast<uint32_t>(random.below(01000));
+    namer.caller.gid = static_cast<uint32_t>(random.below(3));
+    const Result<Attr> there = namer.find(dir, name);
+    SetAttrs attrs;
+    if (random.chance(1, 2)) attrs.mode = static_cast<uint32_t>(random.below(010000));
+    if (random.chance(1, 2)) attrs.gid = static_cast<uint32_t>(random.below(3));
+    attrs.mtime_now = random.chance(1, 2);
+    switch (random.below(8)) {
+        case 0: return namer.mkdir(dir, name).code();
+        case 1: return namer.file(dir, name, random.below(2) * random.below(6'000)).code();
+        case 2: return namer.unlink(dir, name).code();
+        case 3: return namer.rmdir(dir, name).code();
+        case 4: return there ? namer.link(there->ino, to, other).code() : Errc::noent;
+        case 5: return there ? namer.set(there->ino, attrs).code() : Errc::noent;
+        default: return namer.rename(dir, name, to, other).code();
+    }
+}
+
+}  // namespace
+
+TEST_CASE("a thousand small files take thirty messages at most") {
+    Cluster cluster;
+    Namer namer(cluster, 1);
+    const uint64_t before = cluster.traffic.to_metads();
+    const InodeId dir = namer.mkdir(kRootInode, "d")->ino;
+    InodeId last;
+    for (int i = 0; i < 1'000; ++i) {
+        last = *namer.file(dir, std::to_string(i), 4'096);
+        cluster.run_for(100 * kMicrosecond);
+    }
+    cluster.run_for(10 * kSecond);
+    CHECK(cluster.traffic.to_metads() - before <= 30);
+    CHECK(cluster.inline_data(last) == pattern(4'096, 4'096));
+    CHECK_FALSE(cluster.is_open(last));
+    CHECK_FALSE(cluster.has_lease(namer.vfs->status().session, dir));
+}
+
+TEST_CASE("changes from memory end as the leader's do, and leave the attributes that were shown") {
+    Cluster cluster;
+    Namer quick(cluster, 1), slow(cluster, 2, false);
+    const std::array quicks{quick.mkdir(kRootInode, "a")->ino, quick.mkdir(kRootInode, "b")->ino};
+    const std::array slows{slow.mkdir(kRootInode, "c")->ino, slow.mkdir(kRootInode, "d")->ino};
+    REQUIRE(quick.set_mode(quicks[1], 02755, 9).is_ok());
+    REQUIRE(slow.set_mode(slows[1], 02755, 9).is_ok());
+    int from_memory = 0;
+    for (uint64_t step = 0; step < 2'000; ++step) {
+        CAPTURE(step);
+        const Errc expected = change_at_random(slow, slows, Prng(step));
+        const Nanos began = cluster.now();
+        REQUIRE(change_at_random(quick, quicks, Prng(step)) == expected);
+        from_memory += expected == Errc::ok && cluster.now() == began;
+        if (step % 7 != 0) continue;
+        std::vector<Attr> shown{*quick.getattr(quicks[0]), *quick.getattr(quicks[1])};
+        for (size_t i = 0; i < 8; ++i) {
+            const auto ours = quick.find(quicks[i % 2], std::to_string(i / 2));
+            const auto theirs = slow.find(slows[i % 2], std::to_string(i / 2));
+            REQUIRE(ours.code() == theirs.code());
+            if (!ours) continue;
+            REQUIRE(std::tuple(ours->mode, ours->nlink, ours->gid, ours->size) ==
+                    std::tuple(theirs->mode, theirs->nlink, theirs->gid, theirs->size));
+            if (quick.vfs->status().open_inodes == 0 || ours->size == 0) shown.push_back(*ours);
+        }
+        REQUIRE(quick.sync_all().is_ok());
+        for (const Attr& attr : shown)
+            REQUIRE(fields_of(attr) == fields_of(to_attr(cluster.committed(attr.ino))));
+    }
+    CHECK(from_memory > 300);
+    CHECK(quick.vfs->status().changes_lost == 0);
+}
+
+TEST_CASE("another mount sees what is only in the log") {
+    Cluster cluster;
+    Namer one(cluster, 1), other(cluster, 2);
+    const InodeId top = one.mkdir(kRootInode, "top")->ino, dir = one.mkdir(top, "d")->ino;
+    REQUIRE(one.sync(dir).is_ok());
+
+    SUBCASE("by its name") {
+        const InodeId file = *one.file(dir, "f", 100);
+        REQUIRE(one.logged() > 0);
+        CHECK(other.find(dir, "f")->ino == file);
+        CHECK(other.find(dir, "f")->size == 100);
+    }
+    SUBCASE("by its number") {
+        const InodeId file = *one.file(dir, "f");
+        cluster.run_for(kSecond);
+        REQUIRE(one.set_mode(file, 0400).is_ok());
+        REQUIRE(one.logged() > 0);
+        CHECK(other.getattr(file)->mode == (S_IFREG | 0400));
+    }
+    SUBCASE("from below") {
+        REQUIRE(other.getattr(dir).is_ok());
+        REQUIRE(one.mkdir(top, "e").is_ok());
+        REQUIRE(one.logged() > 0);
+        CHECK(other.find(dir, "..")->nlink == 4);
+    }
+    SUBCASE("when it removes the directory") {
+        REQUIRE(one.file(dir, "f").is_ok());
+        REQUIRE(one.logged() > 0);
+        CHECK(other.rmdir(top, "d").code() == Errc::notempty);
+    }
+    SUBCASE("at a name in another directory") {
+        const InodeId file = *one.file(dir, "f"), far = other.mkdir(kRootInode, "far")->ino;
+        REQUIRE(one.link(file, far, "g").is_ok());
+        REQUIRE(one.link(file, dir, "h").is_ok());
+        cluster.run_for(10 * kSecond);
+        REQUIRE(one.unlink(dir, "h").is_ok());
+        const auto listing =
+            other.wait<HandleId>([&](auto done) { other.vfs->opendir({}, far, done); });
+        const auto page = other.wait<DirPage>(
+            [&](auto done) { other.vfs->readdirplus({}, *listing, 0, 4'096, done); });
+        CHECK(page->entries.back().attr->nlink == 2);
+    }
+    CHECK(one.vfs->status().changes_lost == 0);
+}
+
+TEST_CASE("a file that is removed in the log stays while it is open") {
+    Cluster cluster;
+    Namer namer(cluster, 1);
+    const Opened file = *namer.create_in(kRootInode, "t");
+    REQUIRE(namer.unlink(kRootInode, "t").is_ok());
+    REQUIRE(namer.logged() == 2);
+    REQUIRE(namer.write(file.handle, 0, pattern(1, 100'000)).is_ok());
+    cluster.run_for(10 * kSecond);
+    CHECK(namer.fsync(file.handle).is_ok());
+    CHECK(*namer.read(file.handle, 0, 100'000) == pattern(1, 100'000));
+    CHECK(namer.getattr(file.attr.ino)->nlink == 0);
+}
+
+TEST_CASE("a tree that another session has made is removed from memory") {
+    Cluster cluster;
+    InodeId dir;
+    {
+        Namer maker(cluster, 1);
+        dir = maker.mkdir(kRootInode, "d")->ino;
+        for (int i = 0; i < 1'000; ++i) REQUIRE(maker.file(dir, std::to_string(i)).is_ok());
+        REQUIRE(maker.status([&](auto done) { maker.vfs->stop(kMinute, done); }).is_ok());
+    }
+    Namer namer(cluster, 2);
+    const uint64_t before = cluster.traffic.to_metads();
+    REQUIRE(namer.find(kRootInode, "d").is_ok());
+    for (int i = 0; i < 1'000; ++i) {
+        REQUIRE(namer.unlink(dir, std::to_string(i)).is_ok());
+        cluster.run_for(50 * kMicrosecond);
+    }
+    REQUIRE(namer.rmdir(kRootInode, "d").is_ok());
+    REQUIRE(namer.sync(kRootInode).is_ok());
+    CHECK(cluster.traffic.to_metads() - before <= 30);
+    CHECK(namer.names().empty());
+}
+
+TEST_CASE("two mounts in one directory ask hardly more than with dirsync") {
+    const auto messages = [](bool defers) {
+        Cluster cluster;
+        Namer one(cluster, 1, defers), other(cluster, 2, defers);
+        const uint64_t before = cluster.traffic.to_metads();
+        for (int i = 0; i < 1'000; ++i) {
+            REQUIRE((i % 2 == 0 ? one : other).mkdir(kRootInode, std::to_string(i)).is_ok());
+            cluster.run_for(10 * kMillisecond);
+        }
+        return cluster.traffic.to_metads() - before;
+    };
+    CHECK(messages(true) <= messages(false) * 104 / 100);
+}
+
+TEST_CASE("renames into a directory do not keep its recall waiting") {
+    Cluster cluster;
+    Namer one(cluster, 1), other(cluster, 2);
+    one.vfs->set_kernel_caches(
+        {[](InodeId) {},
+         [&](InodeId, const auto&, const Task& done) { one.loop.after(20 * kMillisecond, done); }});
+    const InodeId from = one.mkdir(kRootInode, "tmp")->ino, to = one.mkdir(kRootInode, "new")->ino;
+    const auto deliver = [&](int mail) {
+        REQUIRE(one.file(from, "mail").is_ok());
+        REQUIRE(one.rename(from, "mail", to, std::to_string(mail)).is_ok());
+        cluster.run_for(5 * kMillisecond);
+    };
+    deliver(0);
+    const auto made = begin<Attr>([&](auto done) { other.vfs->mkdir({}, to, "d", 0755, done); });
+    for (int mail = 1; mail < 240; ++mail) deliver(mail);
+    CHECK(made->has_value());
+}
+
+TEST_CASE("the directories of a mount that has gone silent cost one wait, not one each") {
+    Cluster cluster;
+    Namer one(cluster, 1), other(cluster, 2);
+    std::vector<InodeId> dirs;
+    for (int i = 0; i < 50; ++i) dirs.push_back(one.mkdir(kRootInode, std::to_string(i))->ino);
+    REQUIRE(one.sync(kRootInode).is_ok());
+    one.cut_off();
+    REQUIRE(other.find(kRootInode, "0").is_ok());
+    const Nanos began = cluster.world.now();
+    for (InodeId dir : dirs) CHECK(other.find(dir, "none").code() == Errc::noent);
+    CHECK(cluster.world.now() - began < kSecond);
+}
+
+TEST_CASE("the log outlives a leader") {
+    Cluster cluster(1, 3);
+    Namer one(cluster, 1), other(cluster, 2);
+    const InodeId dir = one.mkdir(kRootInode, "d")->ino;
+    bool answered = false;
+    SUBCASE("before its batch leaves") {}
+    SUBCASE("with a batch whose answer is lost") { answered = true; }
+    const InodeId sub = one.mkdir(dir, "sub")->ino, file = *one.file(sub, "f", 10'000);
+    cluster.traffic.swallow = [](const wire::MutationT&) { return true; };
+    if (answered) cluster.run_for(20 * kMillisecond);
+    cluster.traffic.swallow = nullptr;
+    REQUIRE(one.logged() > 0);
+    cluster.change_leader();
+    CHECK(other.find(dir, "sub")->ino == sub);
+    CHECK(other.find(sub, "f")->ino == file);
+    CHECK(*other.read(other.open(file, 0)->handle, 0, 10'000) == pattern(10'000, 10'000));
+    CHECK(one.sync_all().is_ok());
+    CHECK(one.vfs->status().sessions_lost == 0);
+}
+
+TEST_CASE("a log without its lease leaves a prefix, and fsync says so once") {
+    Cluster cluster;
+    Namer one(cluster, 1), other(cluster, 2);
+    const InodeId kept = one.mkdir(kRootInode, "kept")->ino,
+                  lost = one.mkdir(kRootInode, "lost")->ino;
+    REQUIRE(one.sync(kRootInode).is_ok());
+    REQUIRE(one.mkdir(kept, "before").is_ok());
+    const Opened file = *one.create_in(lost, "f");
+    REQUIRE(one.mkdir(kept, "after").is_ok());
+    cluster.forget_lease(one.vfs->status().session, lost);
+    cluster.run_for(kSecond);
+    for (Namer* mount : {&other, &one}) {
+        CHECK(mount->find(kept, "before").is_ok());
+        CHECK(mount->find(lost, "f").code() == Errc::noent);
+        CHECK(mount->find(kept, "after").code() == Errc::noent);
+    }
+    CHECK(one.vfs->status().changes_lost == 2);
+    CHECK_FALSE(one.fsync(file.handle).is_ok());
+    CHECK(one.sync(kept).code() == Errc::io);
+    CHECK(one.sync(kept).is_ok());
+    CHECK(one.mkdir(lost, "again").is_ok());
+}
+
+TEST_CASE("a thread whose changes were lost hears so at its next fsync, whatever it syncs") {
+    Cluster cluster;
+    Namer namer(cluster, 1);
+    const InodeId lost = namer.mkdir(kRootInode, "lost")->ino;
+    REQUIRE(namer.sync(kRootInode).is_ok());
+    namer.caller.pid = 7;
+    REQUIRE(namer.mkdir(lost, "d").is_ok());
+    cluster.forget_lease(namer.vfs->status().session, lost);
+    cluster.run_for(kSecond);
+    const Opened marker = *namer.create_in(kRootInode, "marker");
+    namer.caller.pid = 8;
+    CHECK(namer.sync_all().code() == Errc::io);
+    CHECK(namer.fsync(marker.handle).is_ok());
+    namer.caller.pid = 7;
+    CHECK(namer.fsync(marker.handle).code() == Errc::io);
+    CHECK(namer.fsync(marker.handle).is_ok());
+    CHECK(namer.sync(lost).code() == Errc::io);
+}
+
+TEST_CASE("a close that did not wait has its failure told by the next use of the file") {
+    Cluster cluster;
+    Namer namer(cluster, 1);
+    const InodeId good = *namer.file(kRootInode, "good", 100);
+    const Opened file = *namer.create_in(kRootInode, "new");
+    REQUIRE(namer.fsync(file.handle).is_ok());
+    REQUIRE(namer.write(file.handle, 0, pattern(1, 100'000)).is_ok());
+    namer.cut_off();
+    REQUIRE(namer.close(file.handle).is_ok());
+    namer.lose_session();
+
+    SUBCASE("an open") {
+        cluster.run_for(10 * kSecond);
+        CHECK(namer.open(file.attr.ino).code() == Errc::io);
+    }
+    SUBCASE("a sync of the mount, and a reader, leave the error to the others") {
+        CHECK(namer.sync_all().code() == Errc::io);
+        CHECK(namer.sync_all().is_ok());
+        ++namer.caller.uid;
+        CHECK(namer.sync_all().code() == Errc::io);
+        CHECK(namer.open(file.attr.ino, 0).code() == Errc::io);
+        const Opened again = *namer.open(file.attr.ino);
+        CHECK(namer.fsync(again.handle).code() == Errc::io);
+        CHECK(namer.fsync(again.handle).is_ok());
+        CHECK(namer.rename(kRootInode, "new", kRootInode, "good").code() == Errc::io);
+    }
+    SUBCASE("an unmount") {
+        cluster.run_for(10 * kSecond);
+        CHECK(namer.status([&](auto done) { namer.vfs->stop(kSecond, done); }).code() == Errc::io);
+        return;
+    }
+    SUBCASE("a rename over another file") {
+        CHECK(namer.rename(kRootInode, "new", kRootInode, "good").code() == Errc::io);
+        CHECK(namer.open(file.attr.ino).code() == Errc::io);
+    }
+    CHECK(namer.lookup("good")->ino == good);
+    CHECK(namer.open(file.attr.ino).is_ok());
+}
+
+TEST_CASE("a sync of the mount tells of lost data of a file that is still open") {
+    Cluster cluster;
+    Namer namer(cluster, 1);
+    const Opened file = *namer.create_in(kRootInode, "open");
+    REQUIRE(namer.fsync(file.handle).is_ok());
+    REQUIRE(namer.write(file.handle, 0, pattern(1, 100'000)).is_ok());
+    namer.lose_session();
+    cluster.run_for(10 * kSecond);
+    CHECK(namer.sync_all().code() == Errc::io);
+}
+
+TEST_CASE("a file whose data is lost does not replace another one") {
+    Cluster cluster;
+    Namer one(cluster, 1), other(cluster, 2);
+    const InodeId dir = one.mkdir(kRootInode, "d")->ino, good = *one.file(dir, "good", 100);
+    bool logged = true;
+    SUBCASE("from memory") {}
+    SUBCASE("at the leader") { logged = false; }
+    const Opened file = *one.create_in(dir, "new");
+    REQUIRE(one.sync(dir).is_ok());
+    if (!logged) REQUIRE(other.find(dir, "good").is_ok());
+    REQUIRE(one.write(file.handle, 0, pattern(1, 100)).is_ok());
+    REQUIRE(one.close(file.handle).is_ok());
+    cluster.forget_lease(one.vfs->status().session, file.attr.ino);
+    CHECK(one.rename(dir, "new", dir, "good").is_ok() == logged);
+    CHECK(one.sync(dir).code() == (logged ? Errc::io : Errc::ok));
+    CHECK(other.find(dir, "good")->ino == good);
+}
+
+TEST_CASE("a symbolic link that was just replaced can still be read") {
+    Cluster cluster;
+    Namer namer(cluster, 1, false);
+    const auto make = [&](const char* name) {
+        return namer.wait<Attr>(
+            [&](auto done) { namer.vfs->symlink({}, kRootInode, name, "to", done); });
+    };
+    const InodeId old = make("current")->ino;
+    REQUIRE(make("next").is_ok());
+    REQUIRE(namer.rename(kRootInode, "next", kRootInode, "current").is_ok());
+    CHECK(namer.wait<std::string>([&](auto done) { namer.vfs->readlink({}, old, done); }).is_ok());
+}
+
+TEST_CASE("where room is short, everything waits for its answer") {
+    Cluster cluster;
+    Namer namer(cluster, 1);
+    cluster.fill_chunkds();
+    cluster.run_for(10 * kSecond);
+    const Opened file = *namer.create_in(kRootInode, "f");
+    CHECK(namer.logged() == 0);
+    REQUIRE(namer.write(file.handle, 0, pattern(1, 100'000)).is_ok());
+    CHECK(namer.flush(file.handle).code() == Errc::nospc);
+}
+
+}  // namespace lumeofs::client_test
