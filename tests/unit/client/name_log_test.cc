@@ -273,10 +273,12 @@ TEST_CASE("the directories of a mount that has gone silent cost one wait, not on
     Cluster cluster;
     Namer one(cluster, 1), other(cluster, 2);
     std::vector<InodeId> dirs;
-    for (int i = 0; i < 50; ++i) dirs.push_back(one.mkdir(kRootInode, std::to_string(i))->ino);
+    const InodeId top = one.mkdir(kRootInode, "top")->ino;
+    for (int i = 0; i < 50; ++i) dirs.push_back(one.mkdir(top, std::to_string(i))->ino);
+    REQUIRE(one.logged() > 0);
     REQUIRE(one.sync(kRootInode).is_ok());
     one.cut_off();
-    REQUIRE(other.find(kRootInode, "0").is_ok());
+    REQUIRE(other.find(top, "0").is_ok());
     const Nanos began = cluster.world.now();
     for (InodeId dir : dirs) CHECK(other.find(dir, "none").code() == Errc::noent);
     CHECK(cluster.world.now() - began < kSecond);
