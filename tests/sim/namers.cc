@@ -223,8 +223,15 @@ private:
             invite_death(20);
             go_on();
         };
+        sync_root(then("fsync", synced));
+    }
+
+    void sync_root(const client::StatusDone& done) {
         vfs_.opendir({}, kRootInode, [=, this](const Result<client::HandleId>& dir) {
-            vfs_.fsyncdir({}, *dir, then("fsync", synced, [=, this] { vfs_.releasedir(*dir); }));
+            vfs_.fsyncdir({}, *dir, [=, this](const Status& status) {
+                vfs_.releasedir(*dir);
+                done(status);
+            });
         });
     }
 
@@ -237,8 +244,11 @@ private:
         doing = "recovering";
         losses_ = losses();
         const auto missing = std::ranges::find(all_.directories_, InodeId{});
-        if (missing == all_.directories_.end())
-            return vfs_.sync_all({}, [this](const Status&) { survey(true); });
+        if (missing == all_.directories_.end()) {
+            // The root tells of a lost nest, once.
+            const auto told = [this](const Status&) { survey(true); };
+            return vfs_.sync_all({}, [=, this](const Status&) { sync_root(told); });
+        }
         const std::string name = fmt::format("names{}", missing - all_.directories_.begin());
         vfs_.mkdir(asks_leader(), kRootInode, name, 0755, [=, this](const auto&) {
             vfs_.lookup(asks_leader(), kRootInode, name, [=, this](const auto& attr) {
