@@ -17,7 +17,8 @@ namespace {
 
 constexpr uint64_t kRowsPerLoggedOpMax = 400;  // wire::fits_batch() keeps each below it
 constexpr size_t kRangesKept = 3;              // a full log reaches into two
-constexpr Nanos kAheadMax = kSecond;           // a client's clock, of the leader's
+// A client has its time from the leaders, and an earlier one may have been ahead of this one.
+constexpr Nanos kAheadMax = kMinute;
 
 // Numbers are used in ascending order, so none is used twice (N7).
 bool use_number(std::vector<InodeRange>& ranges, uint64_t ino) {

@@ -74,11 +74,13 @@ TEST_CASE_FIXTURE(Batches, "an inode's number is of the session's range, and is 
 }
 
 TEST_CASE_FIXTURE(Batches, "what is made after a batch is not older, whatever the clocks say") {
-    add_file("ahead", first).time_ns = clock + 5 * kMillisecond;
+    const Nanos shown = clock + 5 * kSecond;
+    add_file("ahead", first).time_ns = shown;
     add_file("far ahead", first + 1).time_ns = clock + kHour;
     send();
     const uint64_t later = file(kRootInode.value, "later");
-    CHECK(sm->inode(InodeId{first + 1})->ctime_ns < clock + 2 * kSecond);
+    CHECK(sm->inode(InodeId{first})->ctime_ns == shown);
+    CHECK(sm->inode(InodeId{first + 1})->ctime_ns < clock + kMinute + kSecond);
     CHECK(sm->inode(InodeId{later})->ctime_ns > sm->inode(InodeId{first + 1})->ctime_ns);
 }
 
