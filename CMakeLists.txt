@@ -165,7 +165,7 @@ endif()
 # mount(8) looks for its helper in /sbin and /usr/sbin only: `cmake --install build --prefix /usr`.
 set(programs lumeofs lumeofs-metad lumeofs-chunkd lumeofs-chunkd-verify lumeofs-fuse)
 install(TARGETS ${programs} RUNTIME DESTINATION bin)
-install(TARGETS mount.fuse.lumeofs RUNTIME DESTINATION sbin)
+install(TARGETS mount.fuse.lumeofs umount.fuse.lumeofs RUNTIME DESTINATION sbin)
 install(TARGETS lumeofs-http RUNTIME DESTINATION libexec/lumeofs)
 install(DIRECTORY packaging/monitoring packaging/logrotate DESTINATION share/lumeofs)
 # The names that manuals of such systems use. They are too common for anybody's PATH.
@@ -178,4 +178,4 @@ foreach(alias program IN ZIP_LISTS aliases meant)
 endforeach()
 install(DIRECTORY ${CMAKE_BINARY_DIR}/aliases/ DESTINATION lib/lumeofs/bin)
 # What runs a cluster, without tests and benchmarks.
-add_custom_target(programs DEPENDS ${programs} lumeofs-http mount.fuse.lumeofs)
+add_custom_target(programs DEPENDS ${programs} lumeofs-http mount.fuse.lumeofs umount.fuse.lumeofs)

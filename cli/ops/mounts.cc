@@ -3,20 +3,39 @@
 #include <sys/xattr.h>
 
 #include <cerrno>
+#include <cstdio>
 #include <cstring>
+#include <semaphore>
+#include <thread>
 
 #include "cli/ops/ops.h"
 #include "common/admin/figures.h"
 
 namespace lumeofs::cli {
+namespace {
+
+constexpr std::chrono::seconds kSilent{2};
+
+// 0, or an errno. A long wait is told.
+int sync_now(const std::string& path) {
+    std::binary_semaphore ended(0);
+    const std::jthread speaker([&ended] {
+        if (!ended.try_acquire_for(kSilent))
+            std::fputs("waiting for the cluster; `lumeofs status` tells if it is well\n", stderr);
+    });
+    const int error = getxattr(path.c_str(), kSyncAttribute, nullptr, 0) < 0 ? errno : 0;
+    ended.release();
+    return error;
+}
+
+}  // namespace
 
 // sync(1) does not reach a FUSE file system.
 int sync_mount(Call& call) {
     const std::string path = call["mounted"].text();
     const auto nothing = [](const Json&) { return std::string(); };
-    if (getxattr(path.c_str(), kSyncAttribute, nullptr, 0) >= 0)
-        return call.tell({200, Json{{"synced", true}}}, nothing);
-    const int error = errno;
+    const int error = sync_now(path);
+    if (error == 0) return call.tell({200, Json{{"synced", true}}}, nothing);
     const std::string why = std::strerror(error);
     if (error == EIO || error == ENOSPC) {
         return call.complain(

@@ -70,10 +70,13 @@ void set_attributes(
     });
 }
 
+// umount(8) takes the type from this answer, which says "fuse" and no more. Without an answer it
+// reads the table of mounts, and so finds our helper (mount-helper/umount.cc).
 void file_system_info(fuse_req_t req, fuse_ino_t ino) {
     Session& s = session_of(req);
     s.run(req, "statfs", [=, &s](RequestPtr r) {
         const auto& caller = r->caller();
+        if (command_of(caller.pid) == "umount") return r->error(Status(Errc::opnotsupp));
         s.vfs().statfs(
             caller, s.inode(ino), done_with<client::StatFs>(r, [](Request& q, auto& info) {
                 q.statfs(info);
