@@ -172,11 +172,12 @@ void Changes::answer(Change& change, LogPlan plan) {
     change.done(std::move(answer));
 }
 
-void Changes::listed(const Caller& caller, InodeId dir) {
+void Changes::before_listing(const Caller& caller, InodeId dir, const Task& list) {
     const NameCache& cache = names_.cache();
-    if (meta_.cluster_now() < removing_until_ && cache.attr(dir) && !cache.is_written(dir) &&
-        cache.is_written(InodeId{cache.wire_attr(dir)->parent}) && may_log(caller))
-        directories_.take(dir, [] {});
+    const bool removing = meta_.cluster_now() < removing_until_ && cache.attr(dir) &&
+                          !cache.is_written(dir) &&
+                          cache.is_written(InodeId{cache.wire_attr(dir)->parent});
+    if (!removing || !may_log(caller) || !directories_.take(dir, list)) list();
 }
 
 // --- fsync

@@ -32,7 +32,7 @@ public:
           lost_locks_(lost_locks),
           options_(options) {}
 
-    // `op` is a Make, Link, Unlink, Rename or SetAttr.
+    // `op` is a Make, Link, Unlink, Rename, SetAttr or SetXattr.
     template <typename T>
     void carry_out(const Caller& caller, T op, MetaDone done) {
         auto change = std::make_shared<Change>(Change{caller, {}, std::move(done)});
@@ -41,8 +41,9 @@ public:
         go_on(change);
     }
 
-    // A program begins to list it. If it is removing a tree, it is going to need the lease.
-    void listed(const Caller& caller, InodeId dir);
+    // A program begins to list it. If it is removing a tree, it is going to need the lease. The
+    // listing comes with that, so `list` is called after it.
+    void before_listing(const Caller& caller, InodeId dir, const Task& list);
 
     // For an fsync of the inode: all changes so far are durable. It tells of earlier losses.
     // 0: for a sync of the whole mount.

@@ -32,7 +32,8 @@ struct Opens {
     uint32_t pending = 0;     // operations that keep it in the table
     bool registered = false;  // the leader knows us as an opener
     bool registered_writer = false;
-    bool keeps_locks = false;  // of handles from before the file was taken from us
+    bool maybe_closed = false;  // since the last write; the kernel tells of the last close late
+    bool keeps_locks = false;   // of handles from before the file was taken from us
     // Closed here, but the leader is told only after a while: it may be opened again, and many are
     // told of at once. Not while another session wants it.
     bool lingering = false;

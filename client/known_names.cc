@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "client/known_names.h"
 
+#include <algorithm>
+
 #include "common/wire/footprint.h"
 
 namespace lumeofs::client {
@@ -117,11 +119,29 @@ void KnownNames::getattr(const Caller& caller, InodeId ino, MetaDone done) {
 }
 
 void KnownNames::list(const Caller& caller, const wire::ReadDirT& op, MetaDone done) {
-    auto learn = [this, dir = InodeId{op.ino}](const MetaAnswer& answer, uint64_t epoch) {
-        if (answer.status.is_ok())
-            cache_.learn_listing(answer.reply, epoch, dir, may_learn_names(dir));
+    auto learn = [this, op](const MetaAnswer& answer, uint64_t epoch) {
+        if (!answer.status.is_ok()) return;
+        const InodeId dir{op.ino};
+        cache_.learn(answer.reply, epoch);
+        cache_.learn_listing(answer.reply, epoch, dir, may_learn_names(dir));
+        keep_listing(answer, op.cookie);
     };
     ask(caller, op, learn, std::move(done));
+}
+
+// With changes in the log, the attributes of the answer are newer than its names.
+void KnownNames::keep_listing(const MetaAnswer& page, uint64_t cookie) {
+    const InodeId dir{page.reply.attr ? page.reply.attr->ino : 0};
+    if (cache_.has(dir) && log_.position_of(dir) == 0) listings_.keep(page.reply, cookie);
+}
+
+std::optional<ListedNames> KnownNames::listed(const Caller& caller,
+                                              const wire::ReadDirT& op) const {
+    const std::optional<Attr> dir = counts(caller) ? cache_.attr(InodeId{op.ino}) : std::nullopt;
+    std::optional<ListedNames> names = dir ? listings_.behind(*dir, op.cookie) : std::nullopt;
+    const auto lacks_attr = [this](const DirEntry& entry) { return !cache_.attr(entry.ino); };
+    if (names && op.plus && std::ranges::any_of(names->entries, lacks_attr)) return std::nullopt;
+    return names;
 }
 
 Nanos KnownNames::lend_attr(const Caller& caller, const Attr& attr) {
@@ -147,6 +167,7 @@ void KnownNames::recall(InodeId ino, uint64_t last_grant, Task obeyed) {
 
 void KnownNames::forget_all() {
     cache_.clear();
+    listings_.clear();
     kernel_.forget_acls();
 }
 

@@ -14,6 +14,7 @@
 #include <string>
 #include <utility>
 
+#include "client/kept_listings.h"
 #include "client/kernel_view.h"
 #include "client/meta_client.h"
 #include "client/name_cache.h"
@@ -62,6 +63,7 @@ public:
     void lookup(const Caller& caller, InodeId parent, const std::string& name, MetaDone done);
     void getattr(const Caller& caller, InodeId ino, MetaDone done);
     void list(const Caller& caller, const wire::ReadDirT& op, MetaDone done);
+    void keep_listing(const MetaAnswer& page, uint64_t cookie);  // of another's question
 
     // --- what is known
     // May it be told? Our leases count, and the leader need not check permissions.
@@ -72,6 +74,8 @@ public:
     std::optional<InodeId> child(InodeId parent, const std::string& name) const {
         return cache_.child(parent, name);
     }
+    // The answer to `op`, without attributes. If it asks for those, all of them are known too.
+    std::optional<ListedNames> listed(const Caller& caller, const wire::ReadDirT& op) const;
     void keep_places() { cache_.keep_places(); }
     bool leads(InodeId top, InodeId ino) const { return counts({}) && cache_.leads(top, ino); }
     // For how long the kernel may keep attributes, or a name, that it is told now; 0: not at all.
@@ -108,6 +112,7 @@ private:
     OwnLoop& loop_;
     MetaClient& meta_;
     NameCache cache_;
+    KeptListings listings_;
     NameLog log_;
     KernelView kernel_;
     const Task gave_all_back_;

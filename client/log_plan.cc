@@ -88,6 +88,13 @@ Plan plan(const NameCache& cache, const wire::RenameT& op) {
     return plan;
 }
 
+// Of one inode, under the lease of the directory that covers it.
+Plan plan_under(InodeId dir, InodeId ino, NameLog::Effect effect) {
+    LogPlan plan{{{ino, std::move(effect)}}, ino, {}};
+    if (dir != ino) plan.touched.emplace_back(dir, nullptr);  // its lease must last
+    return plan;
+}
+
 Plan plan(const NameCache& cache, const wire::SetAttrT& op) {
     using Bits = wire::SetAttrBits;
     const auto has = [valid = op.valid](Bits bit) {
@@ -107,9 +114,17 @@ Plan plan(const NameCache& cache, const wire::SetAttrT& op) {
         if (has(Bits::mtime_now)) attr.mtime = FileTime::of(time);
         touch(attr, time);
     };
-    LogPlan plan{{{ino, set}}, ino, {}};
-    if (dir != ino) plan.touched.emplace_back(dir, nullptr);  // its lease must last
-    return plan;
+    return plan_under(dir, ino, set);
+}
+
+// Requires: the name is of a namespace that the leader keeps (ops/xattrs.cc).
+Plan plan(const NameCache& cache, const wire::SetXattrT& op) {
+    const InodeId ino{op.ino}, dir = cache.cover(ino);
+    const std::optional<Attr> was = dir ? cache.attr(ino) : std::nullopt;
+    if (!was || (was->flags & kSpecial) != 0 || !(S_ISREG(was->mode) || S_ISDIR(was->mode)) ||
+        !cache.has_room_for(op))
+        return std::nullopt;
+    return plan_under(dir, ino, touch<Attr>);
 }
 
 }  // namespace
@@ -120,6 +135,7 @@ std::optional<LogPlan> plan_change(const NameCache& cache, const wire::MutationO
     if (const auto* unlink = op.AsUnlink()) return plan(cache, *unlink);
     if (const auto* rename = op.AsRename()) return plan(cache, *rename);
     if (const auto* set = op.AsSetAttr()) return plan(cache, *set);
+    if (op.AsSetXattr() && wire::fits_batch(op)) return plan(cache, *op.AsSetXattr());
     return std::nullopt;
 }
 

@@ -55,7 +55,7 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
       locks(loop_, meta_, lost_locks, options_),
       pages(loop_, meta_, inodes_, leases_, flusher_),
       attributes(meta_, known_names_, changes, inodes_, leases_, flusher_, atimes_),
-      xattrs(meta_, known_names_, inodes_, flusher_, attributes),
+      xattrs(meta_, known_names_, changes, inodes_, flusher_, attributes),
       files(loop_,
             meta_,
             known_names_,

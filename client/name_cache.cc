@@ -13,6 +13,9 @@ namespace {
 
 constexpr size_t kEntriesMax = 256 * 1024;
 constexpr size_t kRecalledMax = 64 * 1024;
+constexpr size_t kXattrRoom = kMaxXattrListBytes / 2;  // far from each limit of the leader's
+
+size_t room_taken(const wire::SetXattrT& op) { return op.name.size() + 1 + op.value.size(); }
 
 }  // namespace
 
@@ -185,6 +188,10 @@ bool NameCache::is_empty(InodeId dir) const {
            std::ranges::none_of(entry.names, [](const auto& name) { return bool(name.second); });
 }
 
+bool NameCache::has_room_for(const wire::SetXattrT& op) const {
+    return room_taken(op) <= inodes_.at(InodeId{op.ino}).xattr_room;
+}
+
 void NameCache::set_cover(InodeId ino, InodeId dir) {
     Entry& entry = inodes_.at(ino);
     entry.cover = dir;
@@ -221,6 +228,7 @@ void NameCache::add_made(const Attr& attr, InodeId parent) {
     entry.attr = attr;
     entry.is_inline = S_ISREG(attr.mode);
     entry.complete = S_ISDIR(attr.mode);
+    entry.xattr_room = kXattrRoom;
     if (S_ISDIR(attr.mode)) entry.parent = parent;
     set_cover(attr.ino, S_ISDIR(attr.mode) ? attr.ino : parent);
 }
@@ -247,6 +255,7 @@ void NameCache::follow(const wire::MutationOpUnion& op, InodeId subject, InodeId
             keep_name(one.parent, name, InodeId{});
         }
     }
+    if (const auto* set = op.AsSetXattr()) inodes_.at(subject).xattr_room -= room_taken(*set);
     if (victim && inodes_.at(victim).attr->nlink == 0) forget(victim);
 }
 
@@ -268,6 +277,8 @@ NameChange NameCache::begin(const wire::MutationOpUnion& op) {
         change.names.push_back({one.parent, std::move(name), one.after});
     }
     if (const auto* make = op.AsMake()) change.makes_directory = S_ISDIR(make->mode);
+    if (const auto* set = op.AsSetXattr(); set && has(InodeId{set->ino}))
+        inodes_.at(InodeId{set->ino}).xattr_room = 0;
     const auto* rename = op.AsRename();
     if (rename && (rename->flags & wire::kRenameWhiteout) == 0 &&
         print.names[1].after == NameChange::After::changed) {

@@ -73,6 +73,7 @@ public:
     InodeId cover(InodeId ino) const;    // the directory under which it may be changed so; 0: none
     bool is_alone(InodeId ino) const;    // it may also be moved and removed
     bool is_empty(InodeId dir) const;
+    bool has_room_for(const wire::SetXattrT& op) const;  // surely. Requires: it is known.
     // A page of a listing that came with the write lease. False: the directory is not written.
     bool learn_survey(const wire::MetaReplyT& page, uint64_t epoch, InodeId dir, bool first);
     void stop_writing(InodeId dir);
@@ -119,6 +120,7 @@ private:
         bool complete = false;  // a directory that has no other names than these
         bool is_inline = false;
         uint64_t truncate_generation = 0;
+        size_t xattr_room = 0;  // at least; it is known only of what we have made
         // Each time that we begin to write a directory has a number. A file is ours alone if it has
         // that of its cover. A directory is its own cover.
         uint64_t tenure = 0;

@@ -17,6 +17,7 @@ constexpr size_t kLostChangesSaid = 1'000;
 size_t bytes_of(const wire::MutationOpUnion& op) {
     constexpr size_t kWithNames = 256;  // about
     if (const auto* write = op.AsWriteInline()) return kWithNames + write->data.size();
+    if (const auto* set = op.AsSetXattr()) return kWithNames + set->value.size();
     return kWithNames + (op.AsMake() ? op.AsMake()->target.size() : 0);
 }
 

@@ -39,16 +39,13 @@ void list(Mount& mount, Caller caller, HandleId handle, Page page, Done<DirPage>
     const HandlePtr dir = mount.handle(handle);
     if (!dir || !dir->is_dir()) return done(Errc::badf);
     const char* name = page.plus ? "readdirplus" : "readdir";
-    if (page.cookie == 0) {
-        mount.attributes.was_read(dir->ino);
-        mount.changes.listed(caller, dir->ino);
-    }
-    mount.names.readdir(caller,
-                        dir,
-                        page.cookie,
-                        page.max_bytes,
-                        page.plus,
-                        mount.tracker.track<DirPage>(caller, name, dir->ino, std::move(done)));
+    done = mount.tracker.track<DirPage>(caller, name, dir->ino, std::move(done));
+    const Task read = [&mount, caller, dir, page, done = std::move(done)] {
+        mount.names.readdir(caller, dir, page.cookie, page.max_bytes, page.plus, done);
+    };
+    if (page.cookie != 0) return read();
+    mount.attributes.was_read(dir->ino);
+    mount.changes.before_listing(caller, dir->ino, read);
 }
 
 void change_lock(

@@ -58,6 +58,7 @@ void WrittenDirectories::on_page(InodeId dir,
                          !directory.void_grant && directory.state <= State::held;
     if (granted) directory.state = State::held;
     if (granted && names_.cache().learn_survey(page, epoch, dir, first)) {
+        names_.keep_listing(answer, directory.cookie);
         directory.surveyed = page.at_end || ++directory.pages == kSurveyPagesMax;
         if (!page.entries.empty()) directory.cookie = page.entries.back()->cookie;
     } else {

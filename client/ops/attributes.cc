@@ -4,6 +4,24 @@
 #include <utility>
 
 namespace lumeofs::client {
+namespace {
+
+// Neither set-id bits nor other rules of the leader's have a say.
+bool is_plain(const Attr& was, const SetAttrs& attrs) {
+    constexpr uint32_t kRules = InodeFlags::kProtected | InodeFlags::kAcl | InodeFlags::kCapability;
+    return (was.flags & kRules) == 0 && ((was.mode | attrs.mode.value_or(0)) & 06000) == 0 &&
+           !attrs.size && !attrs.flags && !attrs.atime_now && !attrs.mtime_now;
+}
+
+// The commit of earlier writes sets the mtime and what was gathered, and clears set-id bits.
+bool must_follow_data(const Inode& inode, const SetAttrs& attrs) {
+    if (!inode.dirty()) return false;
+    const Held* held = inode.held.get();
+    return held == nullptr || !held->attr_known || held->gathered != SetAttrs{} || attrs.mtime ||
+           !is_plain(held->attr, attrs);
+}
+
+}  // namespace
 
 std::optional<Attr> Attributes::known(const Caller& caller, InodeId ino) const {
     const InodePtr inode = inodes_.find(ino);
@@ -85,8 +103,7 @@ void Attributes::setattr(const Caller& caller,
         gather(inode, attrs);
         return done(inode->shown());
     }
-    if (!inode->dirty()) return set(caller, ino, attrs, std::move(done));
-    // Earlier writes must not set the mtime, or clear setuid bits, after this.
+    if (!must_follow_data(*inode, attrs)) return set(caller, ino, attrs, std::move(done));
     ++inode->opens.pending;
     flusher_.flush(inode, [=, this](const Status&) {
         --inode->opens.pending;
@@ -99,17 +116,14 @@ void Attributes::setattr(const Caller& caller,
 // -p set mode, owner and times of each file before they close it. Nobody else sees the file without
 // taking our write lease, and so that commit, first. Mode and owner only as long as nothing of the
 // data is committed: a reader of bytes sees the mode that was set before they were written, even if
-// this client dies. Set-id bits have rules of their own: the leader's.
+// this client dies. After the close it is a change like others: an fsync of anything covers it.
 bool Attributes::may_gather(const Caller& caller, const Inode& inode, const SetAttrs& attrs) const {
     const bool ours = leases_.may_write_now(inode) && !inode.lease.transient();
-    const bool plain =
-        !attrs.size && !attrs.flags && !attrs.atime_now && !attrs.mtime_now && !caller.check;
-    if (!ours || !plain || inode.opens.writers == 0 || !inode.held->attr_known) return false;
-    constexpr uint32_t kRules = InodeFlags::kProtected | InodeFlags::kAcl | InodeFlags::kCapability;
-    if ((inode.held->attr.flags & kRules) != 0) return false;
+    const bool is_written = inode.opens.writers > 0 && !inode.opens.maybe_closed;
+    if (!ours || !is_written || caller.check || !inode.held->attr_known) return false;
     const bool only_times = !attrs.mode && !attrs.uid && !attrs.gid;
     if (!only_times && (inode.held->attr.size > 0 || inode.unwritten.committing)) return false;
-    return ((inode.held->attr.mode | attrs.mode.value_or(0)) & 06000) == 0;
+    return is_plain(inode.held->attr, attrs);
 }
 
 void Attributes::gather(const InodePtr& inode, const SetAttrs& attrs) {

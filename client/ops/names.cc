@@ -243,28 +243,38 @@ void Names::readdir(const Caller& caller,
     const uint32_t page_bytes = plus && !listing.kept ? 1 : kPageBytes;
     op.max_bytes = std::clamp(max_bytes, page_bytes, kMaxReaddirBytes);
     op.plus = plus;
+    auto take = [=, this](ListedNames names, bool fresh) mutable {
+        if (cookie < kDotCookies)  // of the mount's root nothing outside is shown
+            page.entries.push_back(dot(dir->ino == root_ ? root_ : names.parent, "..", 2));
+        dir->listing->at_end = names.at_end;
+        dir->listing->entries.clear();
+        for (DirEntry& entry : names.entries) {
+            entry.cookie += kDotCookies;
+            dir->listing->entries.push_back(std::move(entry));
+        }
+        answer(fresh, page);
+    };
+    if (std::optional<ListedNames> names = known_.listed(caller, op)) {
+        listing.kept = true;
+        return take(std::move(*names), false);
+    }
     known_.list(caller, op, [=, this](const MetaAnswer& got) mutable {
         if (!got.status.is_ok()) return done(got.status);
-        if (cookie < kDotCookies) {  // of the mount's root nothing outside is shown
-            const bool has_parent = dir->ino != root_ && got.reply.attr;
-            const InodeId parent = has_parent ? InodeId{got.reply.attr->parent} : dir->ino;
-            page.entries.push_back(dot(parent, "..", 2));
-        }
         dir->listing->kept = !got.reply.kept.empty();
-        dir->listing->at_end = got.reply.at_end;
-        dir->listing->entries.clear();
-        for (const auto& from : got.reply.entries) {
-            DirEntry& entry = dir->listing->entries.emplace_back();
-            entry.name = from->name;
-            entry.ino = InodeId{from->ino};
-            entry.type = from->type;
-            entry.cookie = from->cookie + kDotCookies;
-            const InodePtr inode = inodes_.find(entry.ino);
-            const bool shown = plus && from->attr && !(inode && inode->lease.releasing());
-            if (shown) entry.attr = inodes_.overlaid(to_attr(*from->attr));
-        }
-        answer(true, page);
+        take(names_of(got.reply, dir->ino), true);
     });
+}
+
+ListedNames Names::names_of(const wire::MetaReplyT& page, InodeId dir) const {
+    ListedNames names{page.attr ? InodeId{page.attr->parent} : dir, {}, page.at_end};
+    for (const auto& from : page.entries) {
+        DirEntry entry{from->name, InodeId{from->ino}, from->type, from->cookie, {}};
+        const InodePtr inode = inodes_.find(entry.ino);
+        if (from->attr && !(inode && inode->lease.releasing()))
+            entry.attr = inodes_.overlaid(to_attr(*from->attr));
+        names.entries.push_back(std::move(entry));
+    }
+    return names;
 }
 
 // --- paths

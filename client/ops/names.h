@@ -68,6 +68,7 @@ public:
 
 private:
     void learn_path(InodeId ino, const std::string& path);
+    ListedNames names_of(const wire::MetaReplyT& page, InodeId dir) const;
     void end_linger(uint64_t parent, const std::string& name);
 
     MetaClient& meta_;

@@ -107,6 +107,7 @@ void OpenFiles::add_handle(const InodePtr& inode,
     ++inode->opens.handles;
     inode->opens.wanted_elsewhere = false;
     if (file->writer) ++inode->opens.writers;
+    if (file->writer) inode->opens.maybe_closed = false;
     if (file->writer) names_.kernel().forget_attr(inode->ino);  // a write may change its mode
     if (file->may_map()) ++inode->opens.mappers;
     const bool alone = inode->lease.writes() && !inode->lease.transient();

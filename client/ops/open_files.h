@@ -40,7 +40,10 @@ public:
                 uint32_t flags,
                 Done<Opened> done);
     void open(const Caller& caller, InodeId ino, uint32_t flags, Done<Opened> done);
-    void descriptor_closed(Handle& file) { file.closing_until = loop_.now() + kLastCloseLate; }
+    void descriptor_closed(Handle& file) {
+        file.closing_until = loop_.now() + kLastCloseLate;
+        if (file.writer) file.inode->opens.maybe_closed = true;
+    }
     void release(HandleId id);
     // A program that has lost a lock closes that file and opens it anew. Its open may overtake the
     // kernel's word of the last close, and would be refused.

@@ -10,8 +10,6 @@ namespace lumeofs::client {
 namespace {
 
 constexpr uint64_t kCopyBytes = uint64_t{1} << 20;
-// A larger file gains little by an early close, and its program should hear of an error.
-constexpr uint64_t kClosedEarlyMax = uint64_t{1} << 20;
 
 // A failure of write-back is told by each handle's next fsync. Writes and closes say it too, but
 // that does not count: the kernel cuts a large write(2) in parts and makes a short write of an
@@ -70,6 +68,7 @@ void Writer::admit(const Caller& caller,
     if ((held.attr.flags & forbids) != 0) return done(Errc::perm);
     has_begun(caller.fate);
     held.written_by(caller);
+    inode->opens.maybe_closed = false;
     apply(*inode,
           offset,
           job.way == Way::of_page ? Pages::under_passing(*inode, offset, job.data) : job.data);
@@ -111,8 +110,8 @@ void Writer::apply(Inode& inode, uint64_t offset, const Buffer& data) {
 void Writer::close(const HandlePtr& file, bool may_defer, StatusDone done) {
     const InodePtr inode = file->inode;
     if (inode->lost || !inode->dirty()) return done(untold_error(*file));
-    if (may_defer && leases_.may_write_now(*inode) && !inode->lease.transient() &&
-        inode->held->size <= kClosedEarlyMax && meta_.roomy() && !flusher_.has_failed_lately()) {
+    if (may_defer && leases_.may_write_now(*inode) && !inode->lease.transient() && meta_.roomy() &&
+        !flusher_.has_failed_lately()) {
         inode->unwritten.closed_early = true;
         return done(untold_error(*file));
     }

@@ -12,6 +12,7 @@ constexpr size_t kAclsKept = 16 * 1024;
 // missing.
 Status check_xattr(std::string_view name) {
     if (name.size() > kMaxXattrNameBytes) return Status(Errc::range);
+    if (name.find('\0') != std::string_view::npos) return Status(Errc::inval);
     if (InodeFlags::of_xattr(name) != 0) return Status();
     for (std::string_view kind : {"user.", "trusted.", "security."}) {
         if (name == kind) return Status(Errc::inval);
@@ -82,7 +83,7 @@ void Xattrs::set(const Caller& caller, const wire::SetXattrT& op, StatusDone don
             caller, ino, chmod, [done](const Result<Attr>& now) { done(now.status()); });
     }
     after_own_changes(ino, InodeFlags::of_xattr(op.name) != 0, [=, this] {
-        names_.change(caller, op, changed(done));
+        changes_.carry_out(caller, op, changed(done));
     });
 }
 

@@ -14,10 +14,16 @@ class Xattrs {
 public:
     Xattrs(MetaClient& meta,
            KnownNames& names,
+           Changes& changes,
            Inodes& inodes,
            Flusher& flusher,
            Attributes& attributes)
-        : meta_(meta), names_(names), inodes_(inodes), flusher_(flusher), attributes_(attributes) {}
+        : meta_(meta),
+          names_(names),
+          changes_(changes),
+          inodes_(inodes),
+          flusher_(flusher),
+          attributes_(attributes) {}
 
     void get(const Caller& caller, InodeId ino, const std::string& name, Done<Bytes> done);
     void list(const Caller& caller, InodeId ino, Done<Bytes> done);
@@ -34,6 +40,7 @@ private:
 
     MetaClient& meta_;
     KnownNames& names_;
+    Changes& changes_;
     Inodes& inodes_;
     Flusher& flusher_;
     Attributes& attributes_;

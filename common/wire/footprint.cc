@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/wire/footprint.h"
 
+#include "common/base/inode_flags.h"
 #include "common/wire/bounds.h"
 
 namespace lumeofs::wire {
@@ -89,6 +90,8 @@ bool fits_batch(const MutationOpUnion& op) {
         const auto plain = SetAttrBits::ANY & ~(SetAttrBits::size | SetAttrBits::flags);
         return (set->valid & ~static_cast<uint32_t>(plain)) == 0 && !set->leased;
     }
+    if (const auto* set = op.AsSetXattr())
+        return set->flags == 0 && InodeFlags::of_xattr(set->name) == 0;
     if (const auto* allocate = op.AsAllocate()) return allocate->count <= kMaxChunksPerLoggedOp;
     if (const auto* commit = op.AsCommitWrite())
         return commit->written.size() <= kMaxChunksPerLoggedOp && !commit->cut;

@@ -65,6 +65,25 @@ struct Namer : TestClient {
     Status sync_all() {
         return status([&](StatusDone done) { vfs->sync_all(caller, done); });
     }
+    Status set_xattr(InodeId ino, const std::string& name, const Bytes& value) {
+        return status([&](StatusDone done) { vfs->setxattr(caller, ino, name, value, 0, done); });
+    }
+    // The names behind the dots, each with its size.
+    std::map<std::string, uint64_t> list(InodeId dir) {
+        const HandleId handle =
+            *wait<HandleId>([&](auto done) { vfs->opendir(caller, dir, done); });
+        std::map<std::string, uint64_t> names;
+        for (uint64_t cookie = 0;;) {
+            const DirPage page = *wait<DirPage>(
+                [&](auto done) { vfs->readdirplus(caller, handle, cookie, 32'768, done); });
+            for (const DirEntry& entry : page.entries) {
+                if (entry.name.starts_with('.')) continue;
+                REQUIRE(names.emplace(entry.name, entry.attr ? entry.attr->size : 0).second);
+            }
+            if (page.at_end) return names;
+            cookie = page.entries.back().cookie;
+        }
+    }
     uint64_t logged() const { return vfs->status().changes_logged; }
 };
 
@@ -94,13 +113,17 @@ Errc change_at_random(Namer& namer, const std::array<InodeId, 2>& dirs, Prng ran
     if (random.chance(1, 2)) attrs.mode = static_cast<uint32_t>(random.below(010000));
     if (random.chance(1, 2)) attrs.gid = static_cast<uint32_t>(random.below(3));
     attrs.mtime_now = random.chance(1, 2);
-    switch (random.below(8)) {
+    switch (random.below(9)) {
         case 0: return namer.mkdir(dir, name).code();
         case 1: return namer.file(dir, name, random.below(2) * random.below(6'000)).code();
         case 2: return namer.unlink(dir, name).code();
         case 3: return namer.rmdir(dir, name).code();
         case 4: return there ? namer.link(there->ino, to, other).code() : Errc::noent;
         case 5: return there ? namer.set(there->ino, attrs).code() : Errc::noent;
+        case 6: {
+            const Bytes value(random.below(2) * random.below(60'000));
+            return there ? namer.set_xattr(there->ino, "user." + other, value).code() : Errc::noent;
+        }
         default: return namer.rename(dir, name, to, other).code();
     }
 }
@@ -235,6 +258,111 @@ TEST_CASE("a tree that another session has made is removed from memory") {
     REQUIRE(namer.sync(kRootInode).is_ok());
     CHECK(cluster.traffic.to_metads() - before <= 30);
     CHECK(namer.names().empty());
+}
+
+TEST_CASE("a directory is listed from memory until anything of it changes") {
+    Cluster cluster;
+    Namer one(cluster, 1), other(cluster, 2);
+    const InodeId dir = one.mkdir(kRootInode, "d")->ino;
+    for (int i = 0; i < 1'000; ++i) REQUIRE(one.file(dir, std::to_string(i), 1).is_ok());
+    cluster.run_for(20 * kSecond);
+    auto names = one.list(dir);
+    REQUIRE(names.size() == 1'000);
+    const Nanos began = cluster.now();
+    CHECK(one.list(dir) == names);
+    CHECK(cluster.now() == began);
+
+    SUBCASE("in the log") {
+        REQUIRE(one.rename(dir, "7", dir, "seven").is_ok());
+        REQUIRE(one.logged() > 0);
+        names["seven"] = names.extract("7").mapped();
+    }
+    SUBCASE("by another mount") {
+        REQUIRE(other.unlink(dir, "7").is_ok());
+        REQUIRE(one.getattr(dir).is_ok());
+        names.erase("7");
+    }
+    SUBCASE("a file in it") {
+        REQUIRE(other.truncate(other.find(dir, "7")->ino, 70).is_ok());
+        names["7"] = 70;
+    }
+    CHECK(one.list(dir) == names);
+}
+
+TEST_CASE("the removal of a tree asks one question for each directory") {
+    Cluster cluster;
+    Namer namer(cluster, 1);
+    const InodeId top = namer.mkdir(kRootInode, "top")->ino;
+    std::vector<InodeId> dirs;
+    for (int i = 0; i < 100; ++i) dirs.push_back(namer.mkdir(top, std::to_string(i))->ino);
+    for (InodeId dir : dirs) REQUIRE(namer.file(dir, "f").is_ok());
+    cluster.run_for(20 * kSecond);
+    const uint64_t before = cluster.traffic.to_metads();
+    for (size_t i = 0; i < dirs.size(); ++i) {
+        for (int look = 0; look < 2; ++look) REQUIRE(namer.list(dirs[i]).size() == 1);  // as rm(1)
+        REQUIRE(namer.unlink(dirs[i], "f").is_ok());
+        REQUIRE(namer.rmdir(top, std::to_string(i)).is_ok());
+    }
+    CHECK(cluster.traffic.to_metads() - before <= 130);
+}
+
+TEST_CASE("the close of a large file waits for nothing, nor does a chmod after it") {
+    Cluster cluster;
+    Namer one(cluster, 1), other(cluster, 2);
+    const InodeId dir = one.mkdir(kRootInode, "d")->ino;
+    const Opened file = *one.create_in(dir, "large");
+    const Bytes bytes = pattern(1, 3'000'000);
+    REQUIRE(one.write(file.handle, 0, bytes).is_ok());
+    const Nanos began = cluster.now();
+    REQUIRE(one.close(file.handle).is_ok());
+    CHECK(one.set_mode(file.attr.ino, 0400)->mode == (S_IFREG | 0400));
+    CHECK(cluster.now() == began);
+    CHECK(other.find(dir, "large")->mode == (S_IFREG | 0400));
+    CHECK(*other.read(other.open(file.attr.ino, 0)->handle, 0, bytes.size()) == bytes);
+}
+
+TEST_CASE("a chmod between a close and the kernel's word of it is covered by any fsync") {
+    Cluster cluster;
+    Namer namer(cluster, 1);
+    const Opened file = *namer.create_in(kRootInode, "f");
+    REQUIRE(namer.write(file.handle, 0, pattern(1, 100)).is_ok());
+    const auto close = [&](auto done) { namer.vfs->close_descriptor({}, file.handle, 1, done); };
+    REQUIRE(namer.status(close).is_ok());
+    REQUIRE(namer.set_mode(file.attr.ino, 0400).is_ok());
+    REQUIRE(namer.sync(kRootInode).is_ok());
+    CHECK(cluster.committed(file.attr.ino).mode == (S_IFREG | 0400));
+}
+
+TEST_CASE("extended attributes of a new file are set from memory, while there is surely room") {
+    Cluster cluster;
+    Namer one(cluster, 1), other(cluster, 2);
+    const InodeId dir = one.mkdir(kRootInode, "d")->ino, file = *one.file(dir, "f", 100);
+    const Nanos began = cluster.now();
+    REQUIRE(one.set_xattr(file, "user.a", pattern(1, 30'000)).is_ok());
+    CHECK(cluster.now() == began);
+    SUBCASE("another mount sees them") {
+        REQUIRE(other.find(dir, "f").is_ok());
+        const auto get = [&](auto done) { other.vfs->getxattr({}, file, "user.a", done); };
+        CHECK(*other.wait<Bytes>(get) == pattern(1, 30'000));
+    }
+    SUBCASE("the leader tells when the room is used up") {
+        REQUIRE(one.set_xattr(file, "user.b", Bytes(35'000)).is_ok());
+        CHECK(one.set_xattr(file, "user.c", Bytes(2'000)).code() == Errc::nospc);
+    }
+    CHECK(one.sync_all().is_ok());
+}
+
+TEST_CASE("an exchange of names waits for the data of both files") {
+    Cluster cluster;
+    Namer namer(cluster, 1);
+    REQUIRE(namer.file(kRootInode, "good", 100).is_ok());
+    const Opened file = *namer.create_in(kRootInode, "new");
+    REQUIRE(namer.write(file.handle, 0, pattern(1, 100'000)).is_ok());
+    const auto exchange = [&](auto done) {
+        namer.vfs->rename({}, kRootInode, "good", kRootInode, "new", wire::kRenameExchange, done);
+    };
+    REQUIRE(namer.status(exchange).is_ok());
+    CHECK(cluster.committed(file.attr.ino).size == 100'000);
 }
 
 TEST_CASE("two mounts in one directory ask hardly more than with dirsync") {

@@ -150,7 +150,8 @@ TEST_CASE(
     for (int files = 0; files < 2; ++files) {
         CAPTURE(files);
         std::vector<DirEntry> entries;
-        CHECK(queries([&] { entries = list(0); }) == 1);
+        // The second time, the last question has brought all names.
+        CHECK(queries([&] { entries = list(0); }) == (files == 0 ? 1 : 0));
         REQUIRE(entries.size() == size_t(2 + files));  // "." and ".." too
         const uint64_t end = entries.back().cookie;
         CHECK(queries([&] { CHECK(list(end).empty()); }) == 0);
