@@ -3,7 +3,7 @@
 add_executable(lumeo_sim sim_main.cc planted.cc run.cc trouble.cc trouble_kinds.cc trouble_disks.cc
     trouble_orders.cc checkers.cc promises.cc
     workload.cc workload_shared.cc workload_log.cc modes.cc private_file.cc history.cc
-    kernel.cc lock_book.cc lockers.cc name_kernel.cc name_history.cc namers.cc nester.cc)
+    kernel.cc lease_watch.cc lock_book.cc lockers.cc name_kernel.cc name_history.cc namers.cc nester.cc)
 set_target_properties(lumeo_sim PROPERTIES UNITY_BUILD ${LUMEO_ROOMS_AT_ONCE})
 target_link_libraries(lumeo_sim PRIVATE lumeo_simcluster)
 add_test(NAME sim_smoke COMMAND lumeo_sim --seeds 20 --jobs 2)

@@ -2,6 +2,7 @@
 #include "tests/sim/namers.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <sys/stat.h>
 
 #include "client/kernel_view.h"
@@ -19,6 +20,17 @@ Nanos time_below(Prng& random, Nanos most) {
 }
 
 NameHistory::File file_of(const client::Attr& attr) { return {attr.mode, attr.size}; }
+
+// Of a file, only what a write-back does not change.
+auto fields_of(const client::Attr& attr, bool with_times) {
+    const bool all = S_ISDIR(attr.mode);
+    return std::tuple(attr.mode,
+                      attr.nlink,
+                      all ? attr.version : 0,
+                      with_times ? attr.btime_ns : 0,
+                      with_times && all ? attr.mtime.bits() : 0,
+                      with_times && all ? attr.ctime_ns : 0);
+}
 
 size_t writer_of(const std::string& name) { return static_cast<size_t>(name[0] - 'A'); }
 
@@ -39,6 +51,8 @@ public:
     }
     const char* doing = "starting";  // null: it has ended
 
+    void has_seen(const client::Attr& attr) { newest_ = std::max(newest_, attr.btime_ns); }
+
     // A change just after a look is the one that meets a late answer.
     void change_next(const Name& name) {
         next_ = name;
@@ -52,6 +66,12 @@ private:
     uint64_t losses() const {
         const client::ClientStatus status = vfs_.status();
         return status.sessions_lost + status.writes_lost + status.late_errors;
+    }
+
+    bool clocks_agree() const { return (all_.cluster_.excuses & kWrongClock) == 0; }
+
+    void fail(const std::string& what, const client::Attr& attr) {
+        all_.cluster_.fail(fmt::format("writer {}, inode {}: {}", client_, attr.ino.value, what));
     }
 
     // Only a loss excuses an error. `unlock`: of the directories.
@@ -130,7 +150,10 @@ private:
             next.names[name] = NameHistory::kUnknown;
             next.files[NameHistory::kUnknown] = {mode};
         });
-        const auto made = [=, this](const client::Attr& attr) {
+        const auto made = [=, this, seen = newest_](const client::Attr& attr) {
+            if (!all_.made_.insert(attr.ino).second) fail("N7: a number is made again", attr);
+            if (attr.btime_ns < seen && clocks_agree())
+                fail("N8: it is older than what was seen before", attr);
             history_->end(attr.ino);
             kernel_.named(name, attr, loop_.now());
         };
@@ -214,16 +237,37 @@ private:
 
     void ended() {
         history_->end();
+        if (all_.shared_.cut_client && random_.chance(1, 60) && vfs_.status().changes_logged > 0)
+            all_.shared_.cut_client(client_);
         go_on();
     }
 
     void sync() {
-        const auto synced = [this](const auto&) {
+        const auto& names = history_->now().names;
+        const auto file = names.find(all_.any_name(client_, random_));
+        if (file == names.end()) return sync([this] { go_on(); });
+        const auto shown = [this](const auto& attr) { sync([=, this] { compare(*attr); }); };
+        vfs_.getattr({}, file->second, 0, then("stat", shown));
+    }
+
+    void sync(const Task& next) {
+        const auto synced = [=, this](const auto&) {
             if (losses() == losses_) history_->synced();
             invite_death(20);
-            go_on();
+            next();
         };
         sync_root(then("fsync", synced));
+    }
+
+    void compare(const client::Attr& shown) {
+        const auto told = [=, this](const auto& attr) {
+            const auto was = fields_of(shown, clocks_agree()),
+                       is = fields_of(*attr, clocks_agree());
+            if (losses() == losses_ && was != is)
+                fail(fmt::format("N4: {} was shown, and the leader has {}", was, is), shown);
+            go_on();
+        };
+        vfs_.getattr(asks_leader(), shown.ino, 0, then("stat at the leader", told));
     }
 
     void sync_root(const client::StatusDone& done) {
@@ -289,14 +333,16 @@ private:
     Timer rest_;
     std::optional<Name> next_;
     uint64_t losses_ = 0;
+    Nanos newest_ = 0;  // birth that its host has seen
 };
 
 class Namers::Watcher {
 public:
-    Watcher(Namers& all, size_t client, NameKernel& kernel)
+    Watcher(Namers& all, size_t client, NameKernel& kernel, Writer& writer)
         : all_(all),
           client_(client),
           kernel_(kernel),
+          own_writer_(writer),
           loop_(*all.cluster_.client(client).loop),
           random_(all.random_.next()) {
         go_on();
@@ -324,6 +370,7 @@ private:
         if (file != history->now().names.end() && random_.chance(1, 2)) {
             return kernel_.stat(file->second, [=, this](const Result<client::Attr>& attr) {
                 if (attr) seen({{}, attr->ino, file_of(*attr)});
+                if (attr) own_writer_.has_seen(*attr);
                 go_on();
             });
         }
@@ -344,6 +391,7 @@ private:
     Namers& all_;
     const size_t client_;
     NameKernel& kernel_;
+    Writer& own_writer_;
     Loop& loop_;
     Prng random_;
 };
@@ -354,7 +402,7 @@ struct Namers::Host {
           start(process.starts),
           kernel(all.cluster_.client(client), Prng(all.random_.next()), all.expires_),
           writer(all, client, kernel),
-          watcher(all, client, kernel),
+          watcher(all, client, kernel, writer),
           nester(all.cluster_, client, Prng(all.random_.next()), [&all, client](const auto& nest) {
               const auto& next = all.hosts_[(client + 1) % all.hosts_.size()];
               if (next && next->lives()) next->nester.try_to_remove(nest);

@@ -2,10 +2,16 @@
 // Namers: programs that change names in bursts, and programs that look at them, through a model of
 // the kernel. Each client has a *writer* with names of its own, in directories that are mostly its
 // own too, and a *watcher*. NameHistory judges both. A Nester works beside them.
+//
+//   N4  After a sync the leader has the attributes that were shown from memory.
+//   N7  No number is made twice, also not after a loss.
+//   N8  What a host makes is not older than anything that it has seen.
+//
 // single-thread: the simulation.
 #pragma once
 
 #include <memory>
+#include <set>
 #include <vector>
 
 #include "tests/sim/name_history.h"
@@ -21,6 +27,7 @@ public:
     void tick();
     void finish() { finishing_ = true; }
     std::string unfinished() const;  // "": all have ended
+    const std::vector<InodeId>& directories() const { return directories_; }
 
 private:
     class Writer;
@@ -42,6 +49,7 @@ private:
 
     bool finishing_ = false;
     std::vector<InodeId> directories_;
+    std::set<InodeId> made_;
     std::vector<std::shared_ptr<NameHistory>> histories_;
     std::vector<std::unique_ptr<Host>> hosts_;
 };

@@ -60,10 +60,7 @@ void Nester::begin() {
 }
 
 void Nester::fill(size_t files) {
-    if (files_.size() == files) {
-        const auto opened = [this](const auto& dir) { list(*dir, 0, {}); };
-        return vfs_.opendir({}, nest_, then("opendir", opened));
-    }
+    if (files_.size() == files) return list(0, {}, [this] { use_removed(); });
     const std::string name = std::to_string(files_.size());
     const auto made = [=, this](const auto& opened) {
         files_.insert(name);
@@ -74,7 +71,8 @@ void Nester::fill(size_t files) {
     vfs_.create({}, nest_, name, 0644, kNewForWriting, then("create", made));
 }
 
-void Nester::list(client::HandleId dir, uint64_t cookie, std::multiset<std::string> seen) {
+// Each piece through a new handle, which has nothing of the piece before: as after seekdir(3).
+void Nester::list(uint64_t cookie, const std::multiset<std::string>& seen, const Task& next) {
     const auto listed = [=, this](const Result<client::DirPage>& page) {
         std::multiset<std::string> all = seen;
         for (const client::DirEntry& entry : page->entries) {
@@ -82,14 +80,17 @@ void Nester::list(client::HandleId dir, uint64_t cookie, std::multiset<std::stri
         }
         if (!page->entries.empty()) {
             if (random_.chance(1, 6)) let_remove_(name_);
-            const uint64_t next = page->entries.back().cookie;
-            return soon(10 * kMillisecond, [=, this] { list(dir, next, all); });
+            const uint64_t last = page->entries.back().cookie;
+            return soon(10 * kMillisecond, [=, this] { list(last, all, next); });
         }
-        vfs_.releasedir(dir);
-        if (all == files_) return use_removed();
+        if (all == files_) return next();
         fail(fmt::format("{} names are listed, of {}", all.size(), files_.size()));
     };
-    vfs_.readdir({}, dir, cookie, kPageBytes, then("readdir", listed));
+    const auto opened = [=, this](const auto& dir) {
+        vfs_.readdir({}, *dir, cookie, kPageBytes, then("readdir", listed));
+        vfs_.releasedir(*dir);
+    };
+    vfs_.opendir({}, nest_, then("opendir", opened));
 }
 
 void Nester::use_removed() {
@@ -119,7 +120,10 @@ void Nester::clear() {
             soon(4 * kSecond, [this] { begin(); });
         });
     }
-    const auto removed = [this](const auto&) { soon(kMillisecond, [this] { clear(); }); };
+    const auto removed = [this](const auto&) {
+        const Task next = [this] { clear(); };
+        files_.empty() || random_.chance(2, 3) ? soon(kMillisecond, next) : list(0, {}, next);
+    };
     vfs_.unlink({}, nest_, files_.extract(files_.begin()).value(), then("unlink", removed));
 }
 

@@ -3,7 +3,8 @@
 // other clients try to remove it.
 //
 // - A nest in which a file was made is not removed.
-// - A listing shows each file once, also in pieces between which the lease goes.
+// - A listing shows each file once, also in pieces between which the lease goes, and none that was
+//   removed.
 // - A file that is removed while it is open can be written and synced.
 //
 // Only a loss excuses anything else. It dies with its client. single-thread: the simulation.
@@ -35,7 +36,7 @@ private:
 
     void begin();
     void fill(size_t files);
-    void list(client::HandleId dir, uint64_t cookie, std::multiset<std::string> seen);
+    void list(uint64_t cookie, const std::multiset<std::string>& seen, const Task& next);
     void use_removed();
     void clear();
 

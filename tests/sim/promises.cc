@@ -25,6 +25,7 @@ constexpr Nanos kLearnsOfIt = 120 * kSecond;  // until it knows that its session
 constexpr Nanos kAnswer = 60 * kSecond;       // a new leader may wait for sessions that are silent
 constexpr Nanos kData = 20 * kSecond;
 constexpr Nanos kBetween = kSecond / 2;
+constexpr Nanos kQuick = kSecond / 2;
 
 bool is_disconnected(metad::MetadServer* server, SessionId id) {
     metad::Leader* leader = server ? server->service().leader() : nullptr;
@@ -61,6 +62,16 @@ void Promises::tick() {
         probe(watched, client, now);
         if (cluster_.data_must_be_answered) data(client);
     }
+}
+
+Nanos Promises::quick_since(SessionId session) const {
+    for (size_t i = 0; i < watched_.size(); ++i) {
+        const Process& client = cluster_.client(i);
+        const Watched& watched = watched_[i];
+        if (client.loop && client.starts == watched.start && watched.session == session.value)
+            return watched.slow_at;
+    }
+    return cluster_.world.now();
 }
 
 void Promises::data(const Process& client) {
@@ -119,6 +130,7 @@ void Promises::probe(Watched& watched, Process& client, Nanos now) {
         if (now - watched.asked > kBetween) ask(watched, client);
         return;
     }
+    if (now - watched.asked > kQuick) watched.slow_at = now;
     if (leader_ == 0 || watched.in_since == 0) return;
     const Nanos since = std::max({watched.asked, watched.in_since, leads_since_});
     if (now - since < kAnswer) return;

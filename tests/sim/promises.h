@@ -20,6 +20,8 @@ class Promises {
 public:
     explicit Promises(Cluster& cluster) : cluster_(cluster), watched_(cluster.clients()) {}
     void tick();
+    // Since when each probe of that session was answered quickly; now, if it is not so.
+    Nanos quick_since(SessionId session) const;
 
 private:
     struct Watched {
@@ -35,6 +37,7 @@ private:
         bool there = false;
         bool asking = false;
         Nanos asked = 0;
+        Nanos slow_at = 0;  // when one was last seen to take long
         std::shared_ptr<char> alive;
     };
     void touch(Watched& watched, const Process& client, Nanos now);

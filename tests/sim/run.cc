@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "tests/sim/checkers.h"
+#include "tests/sim/lease_watch.h"
 #include "tests/sim/lockers.h"
 #include "tests/sim/namers.h"
 #include "tests/sim/promises.h"
@@ -37,6 +38,7 @@ public:
                    {.chunkds = Trouble::chunkds(seed, wishes), .clients = clients(seed, wishes)}),
           checkers_(cluster_),
           promises_(cluster_),
+          lease_watch_(cluster_, promises_),
           lockers_(cluster_, seed),
           namers_(cluster_, shared_, seed),
           trouble_(cluster_, checkers_, seed, wishes, shared_, [this](Process& process) {
@@ -95,6 +97,7 @@ private:
         promises_.tick();
         if (shared_.lockers) lockers_.tick();
         if (shared_.namers) namers_.tick();
+        lease_watch_.tick(namers_.directories());
         if (++steps_ % kStepsOfOperator == 0) trouble_.operate();
         for (size_t client = 0; client < cluster_.clients(); ++client) {
             const bool started = cluster_.client(client).started;
@@ -192,6 +195,7 @@ private:
     Cluster cluster_;
     Checkers checkers_;
     Promises promises_;
+    LeaseWatch lease_watch_;
     Lockers lockers_;
     Shared shared_;
     Namers namers_;

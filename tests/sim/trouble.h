@@ -105,6 +105,7 @@ private:
     void namers();
     void only_namers();
     void kill_namers();
+    void cut_namers();
     bool has_room() const;
     void sessions_must_live() { cluster_.sessions_must_live = true; }
     void removals_must_be_known() { cluster_.removals_must_be_known = true; }

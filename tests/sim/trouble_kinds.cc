@@ -35,7 +35,7 @@ const std::vector<Trouble::Row>& Trouble::kinds() {
         {"slow-links", kUsual, false, &Trouble::slow_links, 0},
         {"slow-disk", kUsual, false, &Trouble::slow_disk, 0},
         {"slow-processor", kUsual, false, &Trouble::slow_processor, 0},
-        {"wall-clock", kUsual, false, &Trouble::wall_clock, 0},
+        {"wall-clock", kUsual, false, &Trouble::wall_clock, kWrongClock},
         {"dead-for-good", kUsual, false, &Trouble::dead_for_good, 0},
         {"forged-read", kUsual, false, &Trouble::forged_read, 0},
         {"stopped-chunkds", kUsual, false, &Trouble::stopped_chunkds, 0},
@@ -72,6 +72,7 @@ const std::vector<Trouble::Row>& Trouble::kinds() {
         {"namers", 3, true, &Trouble::namers, 0},
         {"only-namers", kAlone, true, &Trouble::only_namers, 0},
         {"kill-namers", 3, true, &Trouble::kill_namers, 0},
+        {"cut-namers", 3, true, &Trouble::cut_namers, 0},
         {"db-wal", 10, false, &Trouble::damage_db_wal, kRefuses},
     };
     return all;
@@ -253,6 +254,19 @@ void Trouble::kill_namers() {
     shared_.kill_client = [this](size_t client) {
         const auto delay = static_cast<Nanos>(random_.below(uint64_t{15} * kMillisecond));
         later(delay, [=, this] { crash(cluster_.client(client), false); });
+    };
+}
+
+// With changes in its log. It looks dead, so others take its directories; then it comes back.
+void Trouble::cut_namers() {
+    shared_.cut_client = [this](size_t client) {
+        later(0, [this, id = cluster_.client(client).id] {
+            const Nanos time = static_cast<Nanos>(random_.between(4, 16)) * kSecond;
+            for (size_t i = 0; i < kMetads; ++i) {
+                cluster_.network.reset_links(id, cluster_.metad(i).id);
+                part({id}, {cluster_.metad(i).id}, time, false);
+            }
+        });
     };
 }
 

@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "tests/sim/lease_watch.h"
+
+#include <fmt/format.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+
+#include "metad/service/leader.h"
+#include "metad/service/metad_service.h"
+
+namespace lumeofs::sim {
+namespace {
+
+constexpr Nanos kObeyed = 5 * kSecond;
+
+}  // namespace
+
+void LeaseWatch::tick(const std::vector<InodeId>& directories) {
+    metad::MetadServer* server = cluster_.leader();
+    metad::Leader* leader = server ? server->service().leader() : nullptr;
+    if (leader == nullptr) return;
+    one_writer(*leader, kRootInode);
+    for (InodeId directory : directories) one_writer(*leader, directory);
+    recalls(*leader);
+}
+
+void LeaseWatch::one_writer(metad::Leader& leader, InodeId directory) {
+    const auto writer = std::ranges::find_if(leader.sessions, [&](const auto& session) {
+        return leader.leases.held(session.first, directory) == metad::Lease::write;
+    });
+    if (writer == leader.sessions.end()) return;
+    for (const auto& [other, live] : leader.sessions) {
+        if (other == writer->first || !leader.readers.has(other, directory)) continue;
+        const auto is_asked = [&, session = other](const metad::PendingRecall& recall) {
+            return recall.session == session && recall.ino == directory;
+        };
+        if (std::ranges::any_of(leader.readers.pending(), is_asked)) continue;
+        cluster_.fail(fmt::format("N1: session {} keeps directory {}, which another writes",
+                                  other.value,
+                                  directory.value));
+    }
+}
+
+void LeaseWatch::recalls(metad::Leader& leader) {
+    const Nanos now = cluster_.world.now();
+    std::map<uint64_t, Nanos> under_way;
+    for (const metad::PendingRecall& recall : leader.leases.pending()) {
+        const Nanos since = recalled_at_.try_emplace(recall.number, now).first->second;
+        under_way.emplace(recall.number, since);
+        if (now - std::max(since, promises_.quick_since(recall.session)) <= kObeyed) continue;
+        const auto inode = leader.state.inode(recall.ino);
+        if (!inode || !S_ISDIR(inode->mode)) continue;
+        cluster_.fail(fmt::format("N6: session {} has kept directory {} for {} ms after its recall",
+                                  recall.session.value,
+                                  recall.ino.value,
+                                  (now - since) / kMillisecond));
+    }
+    recalled_at_ = std::move(under_way);
+}
+
+}  // namespace lumeofs::sim
