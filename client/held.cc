@@ -75,11 +75,6 @@ void Held::resized(const wire::MetaReplyT& reply) {
     layout.complete = size == 0;
 }
 
-int64_t Held::ctime_ns() const {
-    const int64_t changed = std::max(attr.ctime_ns, gathered_at);
-    return mtime_changed ? std::max(changed + 1, mtime.ns()) : changed;
-}
-
 void Held::lay_over(uint64_t unwritten_bytes, Attr* shown) const {
     shown->size = size;
     if (mtime_changed) shown->mtime = mtime;

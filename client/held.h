@@ -73,10 +73,9 @@ struct Held {
     FileTime mtime;
     bool mtime_changed = false;
     // Mode, owner and times that were set and go with the next commit; later ones replace earlier.
-    // `gathered_at`: when the last of them was set.
     SetAttrs gathered;
-    int64_t gathered_at = 0;
-    Bytes inline_data;  // at most kInlineMax
+    int64_t changed_at = 0;  // the ctime of the last write, or of the last of these
+    Bytes inline_data;       // at most kInlineMax
     InlineChange inline_change;
     MovingOut moving;
     bool grower = false;  // allocated since the last clean release
@@ -87,7 +86,9 @@ struct Held {
     // Reads and writes go to the inline data.
     bool small() const { return is_inline && !moving.under_way; }
     // The data has changed: a time that was set before counts no more.
+    void changed(int64_t now_ns) { changed_at = std::max(ctime_ns() + 1, now_ns); }
     void modified(int64_t now_ns) {
+        changed(now_ns);
         mtime = FileTime::of(now_ns);
         mtime_changed = true;
         gathered.mtime.reset();
@@ -104,7 +105,7 @@ struct Held {
     void zero_inline(uint64_t from, uint64_t to);
     void written_by(const Caller& caller);  // set-id bits go
     void cut_inline() { inline_data.resize(std::min(inline_data.size(), attr.size)); }
-    int64_t ctime_ns() const;
+    int64_t ctime_ns() const { return std::max(attr.ctime_ns, changed_at); }
     void lay_over(uint64_t unwritten_bytes, Attr* attr) const;
 };
 

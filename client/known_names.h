@@ -63,7 +63,7 @@ public:
     void lookup(const Caller& caller, InodeId parent, const std::string& name, MetaDone done);
     void getattr(const Caller& caller, InodeId ino, MetaDone done);
     void list(const Caller& caller, const wire::ReadDirT& op, MetaDone done);
-    void keep_listing(const MetaAnswer& page, uint64_t cookie);  // of another's question
+    void keep_listing(const MetaAnswer& page, uint64_t cookie);  // also of a survey
 
     // --- what is known
     // May it be told? Our leases count, and the leader need not check permissions.

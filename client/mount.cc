@@ -255,10 +255,10 @@ void Mount::say_unwritten() const {
                 inode->held->size,
                 waits_for(ino));
     }
-    if (const size_t logged = known_names_.log().size(); logged > 0)
+    known_names_.log().say_left();
+    if (!known_names_.log().empty())
         LFS_LOG(error,
-                "{} changes of names are not written; they waited for {}",
-                logged,
+                "the last changes of names are not written; they waited for {}",
                 meta_.waits_for());
     if (files_said > kFilesSaid) LFS_LOG(error, "and {} files more", files_said - kFilesSaid);
 }

@@ -177,16 +177,21 @@ void NameLog::wake(const Status& status) {
 
 // --- losing it
 
+void NameLog::say_left() const {
+    size_t said = 0;
+    for (const Entry& entry : entries_) {
+        if (entry.must_succeed() && ++said <= kLostChangesSaid)
+            LFS_LOG(error, "lost: {}", describe(entry.op.op));
+    }
+}
+
 // Nothing is carried out later, or under another session: others may have gone on [21].
 void NameLog::drop_all(const Status& why) {
     timer_.stop();
+    say_left();
+    const auto changes = static_cast<size_t>(std::ranges::count_if(entries_, &Entry::must_succeed));
     std::deque<Entry> dropped;
-    size_t changes = 0;
-    while (!entries_.empty()) {
-        const Entry& entry = dropped.emplace_back(pop());
-        if (entry.must_succeed() && ++changes <= kLostChangesSaid)
-            LFS_LOG(error, "lost: {}", describe(entry.op.op));
-    }
+    while (!entries_.empty()) dropped.push_back(pop());
     if (changes > 0) {
         LFS_LOG(error,
                 "the last {} changes of names are lost, and fsync will say so: {}",

@@ -68,6 +68,7 @@ public:
     void lay_over(wire::AttrT* attr) const;
 
     void lose_session();
+    void say_left() const;  // in the log file, when the mount gives up
     uint64_t losses() const { return losses_; }
     uint64_t changes_lost() const { return changes_lost_; }
 

@@ -212,7 +212,7 @@ struct KernelCaches {
         expire_names;
 };
 
-// These are answered before they are durable: changes of names, and the close of a small file.
+// These are answered before they are durable: changes of names, and the close of a file.
 struct Deferred {
     bool names = false;
     bool close = false;

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // umount.fuse.lumeofs: what umount(8) runs for a mount of LumeoFS, also for systemd at a shutdown.
 //
-// The kernel unmounts a FUSE file system without a word to it. So the helper first waits until all
-// that the mount has answered is durable, as `lumeofs sync` does. Then umount(8) does the rest.
-// It may run as root: nothing of the environment is looked at.
+// The kernel unmounts a FUSE file system without a word to it. So the helper keeps a copy of the
+// mount that nobody else can reach, lets umount(8) do its work, and then waits through the copy
+// until all that was answered is durable, as `lumeofs sync` does. Only root can make that copy. For
+// others the wait comes first. It may run as root: nothing of the environment is looked at.
 #include <fcntl.h>
 #include <poll.h>
 #include <sched.h>
+#include <sys/mount.h>
 #include <sys/wait.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -22,7 +24,7 @@ namespace {
 
 constexpr const char* kSyncAttribute = "system.lumeofs.sync";  // as in common/admin/figures.h
 constexpr int kSilentMs = 2'000;
-constexpr int kPatienceMs = 58'000;  // after that; systemd gives up after 90 s
+constexpr int kPatienceMs = 55'000;  // after that; systemd gives up after 90 s
 constexpr int kLetGoMs = 3'000;
 
 struct Order {
@@ -48,18 +50,25 @@ Order read_order(const std::vector<std::string>& words) {
     return order;
 }
 
-int sync_now(const Order& order) {
+// -1: it cannot be had.
+int copy_of_mount(const Order& order) {
+    if (!order.mount_namespace.empty()) return -1;
+    return open_tree(AT_FDCWD, order.directory.c_str(), OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
+}
+
+int sync_now(const Order& order, int copy) {
     const char* space = order.mount_namespace.c_str();
-    if (*space != '\0' && setns(open(space, O_RDONLY), CLONE_NEWNS) != 0) return errno;
-    return getxattr(order.directory.c_str(), kSyncAttribute, nullptr, 0) < 0 ? errno : 0;
+    if (*space != '\0' && setns(open(space, O_RDONLY), CLONE_NEWNS) != 0) return EINVAL;
+    const std::string path = copy < 0 ? order.directory : "/proc/self/fd/" + std::to_string(copy);
+    return getxattr(path.c_str(), kSyncAttribute, nullptr, 0) < 0 ? errno : 0;
 }
 
 // 0, or an errno. A child asks: only a fatal signal ends the wait for a mount that stands still.
-int sync_in_time(const Order& order) {
+int sync_in_time(const Order& order, int copy) {
     int ends[2];
     const pid_t child = pipe2(ends, O_CLOEXEC) == 0 ? fork() : -1;
     if (child < 0) return errno;
-    if (child == 0) _exit(sync_now(order));
+    if (child == 0) _exit(sync_now(order, copy));
     close(ends[1]);
     const auto ends_within = [&](int ms) {
         pollfd end = {ends[0], POLLIN, 0};
@@ -68,7 +77,7 @@ int sync_in_time(const Order& order) {
     if (!ends_within(kSilentMs)) {
         std::fprintf(stderr,
                      "umount: %s: waiting up to a minute for the cluster to take the last changes; "
-                     "`umount -l` does not wait\n",
+                     "see `lumeofs status`\n",
                      order.directory.c_str());
         if (!ends_within(kPatienceMs)) kill(child, SIGKILL);
     }
@@ -77,17 +86,31 @@ int sync_in_time(const Order& order) {
     return ended && WIFEXITED(status) ? WEXITSTATUS(status) : ETIMEDOUT;
 }
 
-// Null: nothing to say. A dead mount has nothing to sync, and another user's may not be asked.
-const char* complaint(int error) {
+// "": none. Another user's mount may not be asked.
+std::string complaint(int error) {
     switch (error) {
+        case 0:
+        case EACCES: return "";
+        case ENOTCONN: return "lumeofs-fuse had died; what nobody had synced may be lost";
         case EIO:
-        case ENOSPC: return "changes that the mount had answered are lost; its log names them";
+        case ENOSPC:
+            return "changes that the mount had answered are lost; its log names them (log_file, or "
+                   "`journalctl -t lumeofs-fuse`)";
         case ETIMEDOUT:
             return "the last changes may not be durable yet; lumeofs-fuse tries for another "
                    "minute, "
                    "so keep this host running, and see `lumeofs status`";
-        default: return nullptr;
+        default: return std::string("the last changes may be lost: ") + std::strerror(error);
     }
+}
+
+// The exit status. To clear a dead mount away is no failure.
+int sync_and_tell(const Order& order, int copy) {
+    const int error = sync_in_time(order, copy);
+    const std::string trouble = complaint(error);
+    if (trouble.empty()) return 0;
+    std::fprintf(stderr, "umount: %s: %s\n", order.directory.c_str(), trouble.c_str());
+    return error == ENOTCONN ? 0 : 1;
 }
 
 int unmount(std::vector<std::string> words) {
@@ -117,8 +140,9 @@ int main(int argc, char** argv) {
         std::fprintf(stderr, "usage: umount.fuse.lumeofs DIR [-flnrv] [-N NAMESPACE] [-t TYPE]\n");
         return 1;
     }
-    const char* trouble = order.at_once ? nullptr : complaint(sync_in_time(order));
-    if (trouble) std::fprintf(stderr, "umount: %s: %s\n", order.directory.c_str(), trouble);
-    const int status = unmount(words);
-    return status == 0 && trouble ? 1 : status;
+    if (order.at_once) return unmount(words);
+    const int copy = copy_of_mount(order);
+    const int synced = copy < 0 ? sync_and_tell(order, copy) : 0;
+    if (const int refused = unmount(words); refused != 0) return refused;
+    return copy < 0 ? synced : sync_and_tell(order, copy);
 }

@@ -133,7 +133,7 @@ void Attributes::gather(const InodePtr& inode, const SetAttrs& attrs) {
     if (attrs.gid) gathered.gid = attrs.gid;
     if (attrs.atime) gathered.atime = attrs.atime;
     if (attrs.mtime) gathered.mtime = attrs.mtime;
-    inode->held->gathered_at = meta_.cluster_now();
+    inode->held->changed(meta_.cluster_now());
     inode->unwritten.touch();
     flusher_.account(inode);
 }
@@ -156,7 +156,9 @@ void Attributes::set(const Caller& caller, InodeId ino, const SetAttrs& attrs, D
             inodes_.learn(answer.reply);
             const InodePtr inode = inodes_.find(ino);
             if (inode && cuts && inode->held) inode->held->cut_inline();
-            done(inodes_.overlaid(*attr));
+            // A commit of its data may have overtaken the answer.
+            const bool newer = inode && !cuts && leases_.knows_attr(*inode);
+            done(newer ? inode->shown() : inodes_.overlaid(*attr));
         });
 }
 

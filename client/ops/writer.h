@@ -53,7 +53,7 @@ public:
                const WriteJob& job,
                Done<uint64_t> done);
     // close(2). The last handle's commit gives the lease back, so that the next open elsewhere need
-    // not recall it. `may_defer`: a small file is written back after the answer.
+    // not recall it. `may_defer`: the file is written back after the answer.
     void close(const HandlePtr& file, bool may_defer, StatusDone done);
     void fsync(const Caller& caller, const HandlePtr& file, bool datasync, StatusDone done);
     // The bytes pass through this client. Answers their number; an error only if there are none.

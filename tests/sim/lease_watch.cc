@@ -25,13 +25,17 @@ void LeaseWatch::tick(const std::vector<InodeId>& directories) {
     recalls(*leader);
 }
 
+// A fenced holder writes no more. Without any holder, a directory may count as written by a session
+// that has not come to this leader yet.
 void LeaseWatch::one_writer(metad::Leader& leader, InodeId directory) {
-    const auto writer = std::ranges::find_if(leader.sessions, [&](const auto& session) {
+    const auto holds = [&](const auto& session) {
         return leader.leases.held(session.first, directory) == metad::Lease::write;
-    });
-    if (writer == leader.sessions.end()) return;
+    };
+    if (std::ranges::none_of(leader.sessions, holds)) return;
     for (const auto& [other, live] : leader.sessions) {
-        if (other == writer->first || !leader.readers.has(other, directory)) continue;
+        if (!leader.leases.written_by_other(other, directory) ||
+            !leader.readers.has(other, directory))
+            continue;
         const auto is_asked = [&, session = other](const metad::PendingRecall& recall) {
             return recall.session == session && recall.ino == directory;
         };

@@ -470,6 +470,14 @@ void Namers::look_into(const NameKernel& kernel, size_t client) {
     }
 }
 
+std::vector<InodeId> Namers::directories() const {
+    std::vector<InodeId> all = directories_;
+    for (const auto& host : hosts_) {
+        if (host) all.push_back(host->nester.nest());
+    }
+    return all;
+}
+
 std::string Namers::unfinished() const {
     std::string text;
     for (size_t i = 0; i < hosts_.size(); ++i) {

@@ -26,8 +26,8 @@ public:
 
     void tick();
     void finish() { finishing_ = true; }
-    std::string unfinished() const;  // "": all have ended
-    const std::vector<InodeId>& directories() const { return directories_; }
+    std::string unfinished() const;            // "": all have ended
+    std::vector<InodeId> directories() const;  // with the nests
 
 private:
     class Writer;

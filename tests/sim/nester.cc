@@ -8,6 +8,7 @@ namespace {
 
 constexpr uint32_t kNewForWriting = 1 | client::OpenMode::kExclusive;
 constexpr uint32_t kPageBytes = 100;  // three names
+constexpr const char* kMark = "user.nest";
 
 }  // namespace
 
@@ -60,13 +61,18 @@ void Nester::begin() {
 }
 
 void Nester::fill(size_t files) {
-    if (files_.size() == files) return list(0, {}, [this] { use_removed(); });
+    if (files_.size() == files) return list(0, {}, [this] { read_mark(); });
     const std::string name = std::to_string(files_.size());
     const auto made = [=, this](const auto& opened) {
         files_.insert(name);
         vfs_.release(opened->handle, [](const Status&) {});
         if (random_.chance(1, 6)) let_remove_(name_);
-        soon(2 * kMillisecond, [=, this] { fill(files); });
+        const auto next = [=, this](const auto&) {
+            soon(2 * kMillisecond, [=, this] { fill(files); });
+        };
+        if (name != "0") return next(Status());
+        marked_ = opened->attr.ino;
+        vfs_.setxattr({}, marked_, kMark, mark(), 0, then("setxattr", next));
     };
     vfs_.create({}, nest_, name, 0644, kNewForWriting, then("create", made));
 }
@@ -91,6 +97,13 @@ void Nester::list(uint64_t cookie, const std::multiset<std::string>& seen, const
         vfs_.releasedir(*dir);
     };
     vfs_.opendir({}, nest_, then("opendir", opened));
+}
+
+void Nester::read_mark() {
+    const auto read = [this](const Result<Bytes>& value) {
+        *value == mark() ? use_removed() : fail("its extended attribute has changed");
+    };
+    vfs_.getxattr({}, marked_, kMark, then("getxattr", read));
 }
 
 void Nester::use_removed() {

@@ -5,6 +5,7 @@
 // - A nest in which a file was made is not removed.
 // - A listing shows each file once, also in pieces between which the lease goes, and none that was
 //   removed.
+// - An extended attribute of a new file stays.
 // - A file that is removed while it is open can be written and synced.
 //
 // Only a loss excuses anything else. It dies with its client. single-thread: the simulation.
@@ -24,6 +25,7 @@ public:
     Nester(Cluster& cluster, size_t client, Prng random, Remove let_remove);
 
     void try_to_remove(const std::string& nest);
+    InodeId nest() const { return nest_; }
     void finish() { finishing_ = true; }
     const char* doing = "starting";  // null: it has ended
 
@@ -37,6 +39,8 @@ private:
     void begin();
     void fill(size_t files);
     void list(uint64_t cookie, const std::multiset<std::string>& seen, const Task& next);
+    Bytes mark() const { return {name_.begin(), name_.end()}; }
+    void read_mark();
     void use_removed();
     void clear();
 
@@ -49,6 +53,7 @@ private:
     uint64_t losses_ = 0;  // when this nest was begun
     std::string name_;
     InodeId nest_;
+    InodeId marked_;
     std::multiset<std::string> files_;
 };
 

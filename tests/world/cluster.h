@@ -43,7 +43,7 @@ enum Excuse : uint8_t {
     kRots = 16,    // a block that nobody reads may be bad, and is found when it is read
     kWentOn =
         32,  // a chunk may have gone on without what no commit had named: that write-back fails
-    kWrongClock = 64,  // by more than an hour: times may go back
+    kWrongClock = 64,  // by up to an hour each: times may differ from those shown, and go back
 };
 
 struct Process {

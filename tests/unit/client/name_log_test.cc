@@ -333,6 +333,15 @@ TEST_CASE("a chmod between a close and the kernel's word of it is covered by any
     CHECK(cluster.committed(file.attr.ino).mode == (S_IFREG | 0400));
 }
 
+TEST_CASE("the ctime of a chmod behind unwritten data is the one that stays") {
+    Cluster cluster;
+    Namer namer(cluster, 1);
+    const InodeId file = *namer.file(kRootInode, "f", 100);
+    const Attr shown = *namer.set_mode(file, 0400);
+    REQUIRE(namer.sync_all().is_ok());
+    CHECK(cluster.committed(file).ctime_ns == shown.ctime_ns);
+}
+
 TEST_CASE("extended attributes of a new file are set from memory, while there is surely room") {
     Cluster cluster;
     Namer one(cluster, 1), other(cluster, 2);
