@@ -60,8 +60,15 @@ void Room::find(const std::shared_ptr<ClientWrite>& write) {
     requests_.wait(write);
 }
 
+bool Room::member_refuses() const {
+    return std::ranges::any_of(lead_.others(), [](const OtherCopy& one) {
+        return one.failing_since != 0 && one.last_error == Errc::nospc;
+    });
+}
+
 bool Room::cannot_settle() const {
-    return copy_.role() == Role::recovering && copy_.trouble.why == Errc::nospc;
+    return copy_.role() == Role::recovering &&
+           (copy_.trouble.why == Errc::nospc || member_refuses());
 }
 
 bool Room::none_to_settle() const { return cannot_settle() && host_.loop().now() < full_until_; }
@@ -85,11 +92,7 @@ void Room::told_full() {
         ask_anew();
         // A write under way to a member without room may be carried out when it has some; nobody
         // waits for that.
-        const bool stuck =
-            std::any_of(lead_.others().begin(), lead_.others().end(), [](const OtherCopy& one) {
-                return one.failing_since != 0 && one.last_error == Errc::nospc;
-            });
-        if (stuck) lead_.answer_under_way(Errc::nospc);
+        if (member_refuses()) lead_.answer_under_way(Errc::nospc);
     }
     requests_.run_waiting();
 }

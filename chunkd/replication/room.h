@@ -40,6 +40,7 @@ public:
     bool none_to_settle() const;
 
 private:
+    bool member_refuses() const;  // a write under way, for want of room
     bool cannot_settle() const;
     void ask_anew();
 

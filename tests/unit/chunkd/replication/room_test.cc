@@ -84,3 +84,18 @@ TEST_CASE("without room for the log either, a program is told so and does not wa
     CHECK(c.write(kX, 0, fill('e', kPiece)) == Errc::ok);
     CHECK(c.read(c.metad.rows[kX].members.front(), kX, 0, 100).bytes == fill('e', 100));
 }
+
+TEST_CASE("a member without room for the writes in doubt does not keep programs waiting") {
+    Full c;
+    for (uint64_t node : {12, 13}) c.fill_disk(node);
+    while (c.write(kX, 0, fill('d', kPiece)) == Errc::ok) {
+    }
+    c.metad.change_members(kX, c.metad.rows[kX].members);  // the primary must settle them
+    const Nanos began = c.loop.now();
+    CHECK(c.write(kX, 0, fill('d', kPiece)) == Errc::nospc);
+    CHECK(c.loop.now() - began < 8 * kSecond);
+    for (uint64_t node : {12, 13}) c.disks[node]->set_capacity(uint64_t{64} << 30);
+    c.run_for(3 * kSecond);
+    CHECK(c.write(kX, 0, fill('e', kPiece)) == Errc::ok);
+    CHECK(c.read(c.metad.rows[kX].members.front(), kX, 0, 100).bytes == fill('e', 100));
+}
