@@ -104,8 +104,10 @@ void Promises::touch(Watched& watched, const Process& client, Nanos now) {
     const bool missed = (cut || client.loop->paused()) && now - leads_since_ < kNewLeader &&
                         now - std::max(watched.out_since, leads_since_) > kMissed;
     // So it does when a client is out of touch and its connection ends: it looks like a dead one.
+    // The leader may learn of that end only with the end of the cut, between two of our looks.
     const bool seems_dead = watched.out_since != 0 && now - watched.out_since > kMissed &&
-                            is_disconnected(cluster_.leader(), SessionId{watched.session});
+                            (now < cluster_.hung_up_until[client.id] ||
+                             is_disconnected(cluster_.leader(), SessionId{watched.session}));
     if (missed || seems_dead) watched.may_lose_until = now + kLearnsOfIt;
     if (watched.out_since != 0 && now - watched.out_since > kSilent) {
         watched.may_end_until = now + kLearnsOfIt;

@@ -262,6 +262,7 @@ void Trouble::cut_namers() {
     shared_.cut_client = [this](size_t client) {
         later(0, [this, id = cluster_.client(client).id] {
             const Nanos time = static_cast<Nanos>(random_.between(4, 16)) * kSecond;
+            cluster_.hung_up_until[id] = cluster_.world.now() + time;
             for (size_t i = 0; i < kMetads; ++i) {
                 cluster_.network.reset_links(id, cluster_.metad(i).id);
                 part({id}, {cluster_.metad(i).id}, time, false);

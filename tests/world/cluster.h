@@ -6,6 +6,7 @@
 // single-thread: the simulation, or a test.
 #pragma once
 
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -114,8 +115,9 @@ public:
     // A daemon that is excused ended itself: to crash it, from an event.
     void on_ended(std::function<void(Process&)> hook) { ended_ = std::move(hook); }
 
-    uint8_t excuses = 0;              // of everybody, until the end of the run
-    Nanos may_end_until = INT64_MAX;  // kEnds counts for so long
+    uint8_t excuses = 0;                       // of everybody, until the end of the run
+    Nanos may_end_until = INT64_MAX;           // kEnds counts for so long
+    std::map<ProcessId, Nanos> hung_up_until;  // its connections were ended, and it is cut off
     // Checkers insist on these in this run: see the rows of the table with an open defect.
     bool sessions_must_live = false;
     bool data_must_be_answered = false;
