@@ -163,6 +163,7 @@ void Mount::sync_all(const Caller& caller, StatusDone done) {
 
 void Mount::on_recall(const wire::RecallT& recall) {
     using Kind = wire::RecallKind;
+    if (recall.of_directory && planted_bug("client.directory_recall_unheard")) return;
     if (recall.of_directory) return directories_.give_back(InodeId{recall.ino});
     if (recall.kind == Kind::locks || recall.kind == Kind::break_locks)
         return locks.on_recall(recall);

@@ -64,8 +64,10 @@ bool DirectoryLeases::grant(SessionId session, const wire::AttrT& directory, boo
         const auto pause = pauses_.find(ino);
         const bool paused = pause != pauses_.end() && now < pause->second.until;
         // While strangers may come, everything counts as open.
+        const bool calm = leader_.readers.is_calm(session, ino, now) ||
+                          planted_bug("metad.writer_beside_readers");
         if (paused || directory.nlink == 0 || leases.is_open(ino) ||
-            !leases.grantable(session, ino) || !leader_.readers.is_calm(session, ino, now))
+            !leases.grantable(session, ino) || !calm)
             return false;
         leases.grant(session, ino, Lease::write);
     }

@@ -32,7 +32,7 @@ bool use_number(std::vector<InodeRange>& ranges, uint64_t ino) {
 
 void give_range(State& state, std::vector<InodeRange>& ranges, Reply* reply) {
     reply->first_inode = state.next_inode().value;
-    state.inode_counter += kInodesPerRange - 1;
+    if (!planted_bug("ns.range_given_twice")) state.inode_counter += kInodesPerRange - 1;
     ranges.push_back({reply->first_inode, reply->first_inode + kInodesPerRange - 1});
     if (ranges.size() > kRangesKept) ranges.erase(ranges.begin());
 }
