@@ -27,21 +27,21 @@ bool LockBook::has_ended(const Life& life) {
         last_term_ = std::max(last_term_, term);
         if (leader->session(SessionId{life.session})) {
             seen_in_term_.try_emplace(life.session, term);
+            // The leader that has ended it was cut off, and has not committed that.
+            const auto ended = ended_in_term_.find(life.session);
+            if (ended != ended_in_term_.end() && ended->second < term) ended_in_term_.erase(ended);
         } else if (seen_in_term_.contains(life.session) && seen_in_term_[life.session] <= term) {
-            ended_.insert(life.session);
+            ended_in_term_.try_emplace(life.session, term);
         }
-        // It may be taken out of the leader's memory before we look again.
-        if (const auto* live = leader->session(SessionId{life.session}); live && live->ending)
-            ending_.insert(life.session);
     }
-    return ended_.contains(life.session);
+    return ended_in_term_.contains(life.session);
 }
 
 bool LockBook::lasts(const Life& life) { return life == life_of(life.client) && has_session(life); }
 
 bool LockBook::has_session(const Life& life) {
     return life.session == life_of(life.client).session && !has_ended(life) &&
-           !ending_.contains(life.session) && seen_in_term_.contains(life.session);
+           seen_in_term_.contains(life.session);
 }
 
 void LockBook::holds(int32_t pid, const Life& life, uint64_t which, LockType type) {
@@ -68,7 +68,10 @@ uint64_t LockBook::store(const Life& life, uint64_t which) {
 void LockBook::found(const Life& life, uint64_t which, uint64_t number) {
     LFS_LOG(debug, "client {} finds {} under lock {}", life.client + 1, number, which);
     if (!lasts(life)) return;
-    if (number != 0 && (!stores_.contains(number) || stores_[number].forbidden))
+    const auto is_forbidden = [this](const Store& one) {
+        return one.forbidden && has_ended(one.by);
+    };
+    if (number != 0 && (!stores_.contains(number) || is_forbidden(stores_[number])))
         return cluster_.fail(
             fmt::format("I13: number {} was stored under no lock, and is seen", number));
     for (auto later = stores_.upper_bound(number); later != stores_.end(); ++later) {

@@ -53,8 +53,8 @@ private:
     Cluster& cluster_;
     std::map<std::pair<uint64_t, int32_t>, std::pair<Life, LockType>> holds_;
     std::map<uint64_t, Store> stores_;
-    std::map<uint64_t, uint64_t> seen_in_term_;  // of sessions
-    std::set<uint64_t> ending_, ended_;
+    std::map<uint64_t, uint64_t> seen_in_term_;   // of sessions
+    std::map<uint64_t, uint64_t> ended_in_term_;  // likewise
     uint64_t last_term_ = 0;
 };
 
