@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 lumeo_room(store chunkd/store LINKS lumeo_base lumeo_env)
-lumeo_room(replication chunkd/replication LINKS lumeo_store lumeo_wire lumeo_rpc)
+lumeo_room(replication chunkd/replication LINKS lumeo_store lumeo_wire lumeo_rpc lumeo_coding)
 lumeo_room(chunkd_service chunkd/service LINKS lumeo_replication lumeo_store lumeo_rpc)
 lumeo_room(chunkd_admin chunkd/admin LINKS lumeo_chunkd_service lumeo_admin)
 lumeo_room(chunkd chunkd LINKS lumeo_chunkd_admin lumeo_config)

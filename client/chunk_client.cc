@@ -61,6 +61,7 @@ bool adopt_configuration(wire::ChunkGrantT& grant, const wire::ChunkGrantT& newe
     grant.state = newer.state;
     grant.members = newer.members;
     grant.joiner = newer.joiner;
+    if (newer.stripe) grant.stripe = std::make_unique<wire::StripeT>(*newer.stripe);
     grant.marks = newer.marks;
     grant.mac = newer.mac;
     if (newer.session == grant.session) {

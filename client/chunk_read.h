@@ -28,9 +28,10 @@ struct ChunkClient::Read {
     uint64_t redirect = 0;        // the primary, if a member named it: asked next
     int under_way = 0;
     int rounds = 0;
-    bool all_corrupt = true;    // of this round's answers, but for those that name another member
-    Nanos corrupt_since = 0;    // in each round since
-    uint64_t round_number = 0;  // counts rounds: failures of an old one do not end a new one
+    bool all_corrupt = true;     // of this round's answers, but for those that name another member
+    bool beyond_repair = false;  // one of them says that more than M shards are damaged
+    Nanos corrupt_since = 0;     // in each round since
+    uint64_t round_number = 0;   // counts rounds: failures of an old one do not end a new one
     Timer slow;
 
     bool was_asked(uint64_t node) const {

@@ -10,6 +10,7 @@
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
 #include "common/wire/pieces.h"
+#include "common/wire/stripe.h"
 
 namespace lumeofs::client {
 namespace {
@@ -54,6 +55,7 @@ void ChunkClient::start_read(const ReadPtr& read) {
     read->redirect = 0;
     read->under_way = 0;
     read->all_corrupt = true;
+    read->beyond_repair = false;
     ++read->round_number;
     ask_next(read);
 }
@@ -61,6 +63,16 @@ void ChunkClient::start_read(const ReadPtr& read) {
 uint64_t ChunkClient::pick_member(const Read& read) {
     const auto& members = read.chunk->grant.members;
     uint64_t second_best = 0;
+    // The node of the shard has the bytes; any other has to make them of K shards.
+    if (const auto& sent = read.chunk->grant.stripe) {
+        const Result<Stripe> stripe = stripe_of(sent.get());
+        if (stripe && stripe->blocks > 0) {
+            const uint64_t holder = stripe->nodes[stripe->shard_at(read.offset)].value;
+            const auto it = nodes_.find(holder);
+            const bool is_well = it != nodes_.end() && it->second.avoid_until <= loop_.now();
+            if (is_well && !read.was_asked(holder)) return holder;
+        }
+    }
     if (read.redirect != 0 && !read.was_asked(read.redirect)) return read.redirect;
     for (size_t i = 0; i < members.size(); ++i) {
         const uint64_t node = members[(read.start + i) % members.size()];
@@ -88,7 +100,8 @@ void ChunkClient::ask_next(const ReadPtr& read) {
     request.length = read->length;
     const Nanos sent = loop_.now();
     const uint64_t round = read->round_number;
-    const Nanos wait = read->asked.size() == 1 ? std::max(kHedgeMin, usual_read_ * 4) : kGiveUpOn;
+    const bool hedges = read->asked.size() == 1 && !read->chunk->grant.stripe;
+    const Nanos wait = hedges ? std::max(kHedgeMin, usual_read_ * 4) : kGiveUpOn;
     read->slow.start(std::min(wait, kGiveUpOn), [this, weak = std::weak_ptr<Read>(read)] {
         if (auto strong = weak.lock()) on_slow(strong);
     });
@@ -106,6 +119,12 @@ void ChunkClient::ask_next(const ReadPtr& read) {
 
 void ChunkClient::on_slow(const ReadPtr& read) {
     if (!read->done) return;
+    if (read->chunk->grant.stripe) {  // a hedge costs K reads there
+        if (auto it = nodes_.find(read->asked.back()); it != nodes_.end()) {
+            it->second.avoid_until = loop_.now() + kAvoid;
+        }
+        return ask_next(read);
+    }
     const bool by_budget = read->asked.size() == 1 && usual_read_ * 4 < kGiveUpOn;
     if (by_budget) {
         if (hedge_count_ * kHedgeShare > read_count_) {  // over budget: only when really late
@@ -160,7 +179,10 @@ void ChunkClient::on_read(const ReadPtr& read,
     else if (code != Errc::corrupt) {
         read->all_corrupt = false;
     }
-    if (code != Errc::newer_epoch && code != Errc::stale_epoch && code != Errc::not_member) {
+    // The node of a shard has asked all others before it says so.
+    if (code == Errc::corrupt && read->chunk->grant.stripe) {
+        read->beyond_repair = true;
+    } else if (code != Errc::newer_epoch && code != Errc::stale_epoch && code != Errc::not_member) {
         if (auto it = nodes_.find(node); it != nodes_.end()) {
             it->second.avoid_until = loop_.now() + kAvoid;
         }
@@ -169,7 +191,7 @@ void ChunkClient::on_read(const ReadPtr& read,
 }
 
 void ChunkClient::next_round(const ReadPtr& read, Errc why) {
-    if (!read->all_corrupt || read->asked.empty()) {
+    if (!(read->all_corrupt || read->beyond_repair) || read->asked.empty()) {
         read->corrupt_since = 0;
     } else if (read->corrupt_since == 0) {
         read->corrupt_since = loop_.now();

@@ -134,6 +134,7 @@ void Driver::extents(const wire::ChunkExtentsT& request, Nanos deadline, ChunkAn
 template <typename Request>
 void Driver::read_as(const Request& request, Nanos deadline, ChunkAnswer answer) {
     if (!request.grant) return refuse(answer, Errc::corrupt);
+    if (request.grant->stripe) return shards_.serve(request, answer);
     auto grant = from_wire(*request.grant);
     if (!grant.is_ok()) return refuse(answer, Errc::corrupt);
     auto found = table_.get(ChunkId{request.grant->chunk});
@@ -326,6 +327,8 @@ void Driver::on_peer_request(NodeId sender, RpcRequest request) {
             }
             return answer_gather(sender, *message, to);
         }
+        case Method::read_shard:
+        case Method::put_shard: return shards_.on_request(std::move(request));
         case Method::mutation:
         case Method::query:
         case Method::session:
@@ -345,6 +348,7 @@ void Driver::on_peer_request(NodeId sender, RpcRequest request) {
 }
 
 void Driver::repair(ChunkId chunk, const std::vector<uint32_t>& blocks, StatusDone done) {
+    if (shards_.has(chunk)) return shards_.heal(chunk, blocks, std::move(done));
     repair_.repair(chunk, blocks, std::move(done));
 }
 
@@ -434,6 +438,7 @@ void Driver::disk_failed() {
 // A copy that was written off while we were away goes by the epoch that it had then, although we
 // have heard of later ones. A node that was given a copy again since keeps it: the order is late.
 void Driver::remove_chunk(ChunkId chunk, Epoch epoch, StatusDone done) {
+    if (shards_.has(chunk)) return shards_.remove(chunk, done);
     table_.note_removed(chunk, epoch);
     if (!store_.has(chunk)) {
         table_.forget(chunk, Errc::not_found);

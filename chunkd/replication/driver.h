@@ -8,6 +8,7 @@
 // for those in anybody's in-doubt list, at first use for the rest. Fences: a session's number in
 // the set refuses it from now on [9 packets outlive a session]; pending_fenced() says whether a
 // write of such a session is still undecided here, which holds the acknowledgement up for a moment.
+// Driver is large on purpose: it is the one way into this room, and the host of all its parts.
 // single-thread: the chunkd loop.
 #pragma once
 
@@ -20,6 +21,7 @@
 #include "chunkd/replication/block_repair.h"
 #include "chunkd/replication/outbox.h"
 #include "chunkd/replication/replica_table.h"
+#include "chunkd/replication/shards.h"
 
 namespace lumeofs::replication {
 
@@ -104,6 +106,7 @@ public:
         return chunk <= reported_to_ && !behind_.contains(chunk);
     }
     Outbox& outbox() override { return *outbox_; }
+    Shards& shards() override { return shards_; }
     void repair(ChunkId chunk, const std::vector<uint32_t>& blocks, StatusDone done) override;
 
 private:
@@ -145,6 +148,7 @@ private:
     std::shared_ptr<uint32_t> waiting_writes_ = std::make_shared<uint32_t>(0);
     std::function<void()> write_decided_;
     BlockRepair repair_;
+    Shards shards_{*this, store_};
 };
 
 }  // namespace lumeofs::replication

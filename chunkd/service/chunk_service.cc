@@ -58,6 +58,8 @@ void serve_request(replication::Driver& driver,
         case Method::gather:
         case Method::copy_blocks:
         case Method::compare_blocks:
+        case Method::read_shard:
+        case Method::put_shard:
             if (!chunkd) return to.reply(Status(Errc::protocol, "only a chunkd may ask for this"));
             return driver.on_peer_request(peer.node, std::move(request));
         case Method::mutation:

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "chunkd/replication/encoder.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
 
@@ -38,6 +39,7 @@ void GroupDuties::fill_heartbeat(wire::HeartbeatT* beat) {
     }
     beat->orders_term = term_;
     beat->done_orders.assign(orders_sent_.begin(), orders_sent_.end());
+    for (const auto& [number, outcome] : outcomes_) beat->outcomes.push_back(outcome);
 }
 
 void GroupDuties::on_beat_lost() {
@@ -49,7 +51,10 @@ void GroupDuties::on_beat_lost() {
 
 bool GroupDuties::on_beat(const wire::HeartbeatReplyT& reply) {
     removals_sent_.clear();
-    for (uint64_t number : orders_sent_) orders_open_.erase(number);
+    for (uint64_t number : orders_sent_) {
+        orders_open_.erase(number);
+        outcomes_.erase(number);
+    }
     orders_sent_.clear();
     const bool another = follow(reply.term);
     take_fences(reply);
@@ -69,6 +74,7 @@ bool GroupDuties::follow(uint64_t term) {
     term_ = term;
     orders_open_.clear();
     orders_done_.clear();
+    outcomes_.clear();
     return another;
 }
 
@@ -138,8 +144,26 @@ void GroupDuties::obey(const wire::OrderT& order, uint64_t term) {
             return driver_.fill_joiner(*order.grant, NodeId{order.node}, done);
         case wire::OrderKind::adopt: return driver_.adopt(*order.grant, done);
         case wire::OrderKind::check_copies: return driver_.check_copies(*order.grant, done);
+        case wire::OrderKind::encode:
+        case wire::OrderKind::mend_shard: return obey_once(order, done);
     }
     done(Status(Errc::nosys, "an order that this release does not know"));
+}
+
+// It is done also when it has failed: metad decides what comes next.
+void GroupDuties::obey_once(const wire::OrderT& order, const replication::StatusDone& done) {
+    auto ended = [this, done, number = order.number, term = term_, alive = std::weak_ptr(alive_)](
+                     const Result<uint32_t>& blocks) {
+        if (alive.expired() || term != term_) return;
+        outcomes_[number] = {number, blocks ? *blocks : 0, static_cast<uint16_t>(blocks.code())};
+        done(Status());
+    };
+    Result<Stripe> stripe = stripe_of(order.stripe.get());
+    if (!stripe) return ended(stripe.status());
+    if (order.kind == wire::OrderKind::mend_shard) {
+        return driver_.shards().mend(*stripe, order.shard, ended);
+    }
+    replication::encode_chunk(driver_, *order.grant, std::move(*stripe), ended);
 }
 
 }  // namespace lumeofs::chunkd

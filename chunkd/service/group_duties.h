@@ -63,6 +63,7 @@ private:
     void adopt_removal(const wire::ChunkGrantT& grant);
     void obey(const wire::OrderT& order, uint64_t term);
     void order_done(uint64_t number);
+    void obey_once(const wire::OrderT& order, const replication::StatusDone& done);
 
     Loop& loop_;
     replication::Driver& driver_;
@@ -76,7 +77,8 @@ private:
     std::map<uint64_t, uint64_t> removals_sent_;  // in the heartbeat under way
     std::set<uint64_t> orders_done_;
     std::set<uint64_t> orders_sent_;
-    std::set<uint64_t> orders_open_;  // being carried out
+    std::set<uint64_t> orders_open_;                   // being carried out
+    std::map<uint64_t, wire::OrderOutcome> outcomes_;  // of those that are done, by number
     std::shared_ptr<char> alive_ = std::make_shared<char>();
 };
 

@@ -16,6 +16,7 @@ constexpr ChunkRules rules_of(wire::ChunkState state) {
     switch (state) {  // no default: the compiler names a state without rules
         case wire::ChunkState::open: return {.known = true, .takes_writes = true};
         case wire::ChunkState::sealed: return {.known = true, .takes_writes = false};
+        case wire::ChunkState::coded: break;  // it has shards, and no configuration of copies
     }
     return {};
 }

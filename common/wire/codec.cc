@@ -74,6 +74,7 @@ LFS_MESSAGE(ReplicaReply);
 LFS_MESSAGE(Gather);
 LFS_MESSAGE(GatherReply);
 LFS_MESSAGE(CompareBlocks);
+LFS_MESSAGE(ShardBlocks);
 LFS_MESSAGE(CompareReply);
 LFS_MESSAGE(CopyBlocks);
 LFS_MESSAGE(CommitPoints);

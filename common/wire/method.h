@@ -29,6 +29,8 @@ enum class Method : uint16_t {
     compare_blocks = 53,
     commit_point = 54,
     adopt_config = 55,  // push of a metad: ConfigReply with chunks that it has just made
+    read_shard = 56,
+    put_shard = 57,
     // metad <-> metad (schema/raft.fbs); pushes
     raft = 60,
     snapshot_piece = 61,

@@ -46,6 +46,10 @@ Reply dispatch(OpContext& ctx, const wire::CommandOpUnion& op) {
         case wire::CommandOp::ApplyCondemn: return condemn(ctx, *op.AsApplyCondemn());
         case wire::CommandOp::ApplyCutTails: return cut_tails(ctx, *op.AsApplyCutTails());
         case wire::CommandOp::ApplyDirective: return direct(ctx, *op.AsApplyDirective());
+        case wire::CommandOp::ApplyJob: return begin_job(ctx, *op.AsApplyJob());
+        case wire::CommandOp::ApplySwap: return swap_in(ctx, *op.AsApplySwap());
+        case wire::CommandOp::ApplyShard: return move_shard(ctx, *op.AsApplyShard());
+        case wire::CommandOp::ApplyWanted: return set_wanted(ctx, *op.AsApplyWanted());
         case wire::CommandOp::ApplyMutation:  // apply_command() has gone another way
         case wire::CommandOp::NONE: break;
     }

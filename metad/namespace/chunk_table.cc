@@ -9,20 +9,6 @@ namespace {
 
 enum NodeRole : uint32_t { kMember = 1, kJoiner = 2, kAbsent = 3 };
 
-Bytes pack_nodes(const std::vector<NodeId>& nodes) {
-    Bytes bytes(nodes.size() * 8);
-    for (size_t i = 0; i < nodes.size(); ++i) put_le(bytes.data() + i * 8, nodes[i].value);
-    return bytes;
-}
-
-std::vector<NodeId> unpack_nodes(View bytes) {
-    std::vector<NodeId> nodes(bytes.size() / 8);
-    for (size_t i = 0; i < nodes.size(); ++i) {
-        nodes[i] = NodeId{get_le<uint64_t>(bytes.data() + i * 8)};
-    }
-    return nodes;
-}
-
 // The index and the query of marked chunks say 64.
 static_assert(kMarksToTrim * 16 == 64);
 
@@ -132,8 +118,9 @@ void MapTable::remove(InodeId ino, uint32_t index) {
     recent_.forget({ino.value, index});
 }
 
-ChunkTable::ChunkTable(Db& db, Totals& totals)
+ChunkTable::ChunkTable(Db& db, Totals& totals, StripeTable& stripes)
     : totals_(totals),
+      stripes_(stripes),
       select_(db, "SELECT " CHUNK_COLUMNS " FROM chunk c WHERE id=?1"),
       insert_(db, "INSERT INTO chunk VALUES(?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11,?12,?13,?14)"),
       update_(db,
@@ -188,6 +175,7 @@ std::vector<ChunkRow> ChunkTable::collect(Statement::Cursor cursor) {
         row.references = cursor.u32(10);
         row.reached = unpack_name(cursor.blob(11));
         row.went_on = cursor.id<Epoch>(12);
+        if (row.is_coded()) row.stripe = stripes_.of_chunk(row.id);
         found.push_back(std::move(row));
     }
     return found;
@@ -293,13 +281,17 @@ std::optional<wire::Holdings> ChunkTable::holdings(NodeId node,
                                                    ChunkId end,
                                                    uint32_t count) {
     const auto last = std::min<uint64_t>(end.value, INT64_MAX);
+    const std::vector<ChunkId> shards = stripes_.of_node(node, after, end, count + 1);
+    auto shard = shards.begin();
     wire::Holdings found;
     Statement::Cursor cursor = roles_of_node_.start(node, after, last, count + 1);
     while (cursor.next()) {
-        if (cursor.u32(1) != kMember || found.count == count) return std::nullopt;
+        if (cursor.u32(1) != kMember || found.count >= count) return std::nullopt;
+        while (shard != shards.end() && *shard < cursor.id<ChunkId>(0)) found.add(*shard++);
         found.add(cursor.id<ChunkId>(0));
     }
-    return found;
+    while (shard != shards.end()) found.add(*shard++);
+    return found.count > count ? std::nullopt : std::optional(found);
 }
 
 GarbageTable::GarbageTable(Db& db, Totals& totals)

@@ -19,6 +19,7 @@
 #include "metad/namespace/db.h"
 #include "metad/namespace/recent_rows.h"
 #include "metad/namespace/rows.h"
+#include "metad/namespace/stripe_table.h"
 
 namespace lumeofs::metad {
 
@@ -78,7 +79,7 @@ public:
         "CREATE INDEX chunk_absent ON chunk_node(node, chunk) WHERE role=3";
     static constexpr const char* kCreateOverfull =
         "CREATE INDEX chunk_overfull ON chunk(id) WHERE wanted < member_count + (joiner<>0)";
-    ChunkTable(Db& db, Totals& totals);
+    ChunkTable(Db& db, Totals& totals, StripeTable& stripes);
     std::optional<ChunkRow> load(ChunkId id);
     void insert(const ChunkRow& row);
     void update(const ChunkRow& before, const ChunkRow& after);
@@ -96,6 +97,7 @@ private:
     std::vector<ChunkRow> collect(Statement::Cursor cursor);
 
     Totals& totals_;
+    StripeTable& stripes_;
     Statement select_;
     Statement insert_;
     Statement update_;
@@ -122,12 +124,11 @@ public:
     GarbageTable(Db& db, Totals& totals);
     void insert(const GarbageRow& row);  // or raises the epoch of the one that is there
     bool remove(NodeId node, ChunkId chunk);
+    std::optional<GarbageRow> load(NodeId node, ChunkId chunk);
     bool contains(ChunkId chunk);
     std::vector<GarbageRow> page(NodeId node, ChunkId after, uint32_t limit);
 
 private:
-    std::optional<GarbageRow> load(NodeId node, ChunkId chunk);
-
     Totals& totals_;
     Statement select_;
     Statement replace_;

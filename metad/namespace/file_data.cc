@@ -53,6 +53,7 @@ void drop_chunk_reference(OpContext& ctx, ChunkId id) {
         return;
     }
     ctx.t.chunks.remove(*chunk);
+    if (chunk->stripe) drop_stripe(ctx.t, *chunk->stripe);
     std::vector<NodeId> holders = chunk->members;
     if (chunk->joiner) holders.push_back(chunk->joiner);
     holders.insert(holders.end(), chunk->absent.begin(), chunk->absent.end());

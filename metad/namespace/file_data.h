@@ -25,7 +25,7 @@ inline constexpr uint32_t kDirectDropMax = 6;
 // Most rows that freeing one inode or cutting one tail can change: 6 chunks with 8 members, a
 // joiner and 8 absent copies each, and some xattrs, are below it.
 inline constexpr uint64_t kRowsPerFreeMax = 240;
-inline constexpr uint64_t kRowsPerChunkDropMax = 2 + 2 * (2 * kMaxReplicas + 1);
+inline constexpr uint64_t kRowsPerChunkDropMax = 3 + 2 * (2 * kMaxReplicas + 1);
 
 // The map row of piece `index`, unless there is none or it waits for its clean-up.
 std::optional<MapRow> live_map(Tables& t, const InodeRow& row, uint32_t index);

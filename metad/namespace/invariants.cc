@@ -89,7 +89,20 @@ constexpr Rule kRules[] = {
      "SELECT c.id, coalesce(n.n,0) FROM chunk c LEFT JOIN (SELECT chunk, count(*) n FROM chunk_node"
      " GROUP BY chunk) n ON n.chunk=c.id WHERE coalesce(n.n,0)<>"
      "c.member_count + (c.joiner<>0) + length(c.absent)/8 OR c.member_count<>length(c.members)/8"
-     " OR c.member_count=0"},
+     " OR (c.member_count=0)<>(c.state=3)"},
+    // I21
+    {"chunk {} in state {} has shards without being coded, or is coded without shards",
+     "SELECT c.id, c.state FROM chunk c LEFT JOIN stripe s ON s.chunk=c.id AND s.sealed=0"
+     " WHERE (c.state=3)<>(s.id IS NOT NULL)"},
+    {"stripe {} belongs to chunk {}, which is not there",
+     "SELECT id, chunk FROM stripe WHERE sealed=0 AND chunk NOT IN (SELECT id FROM chunk)"},
+    {"stripe {} lies on {} nodes, not on one for each shard",
+     "SELECT s.id, coalesce(h.n,0) FROM stripe s LEFT JOIN (SELECT stripe, count(*) n FROM shard"
+     " GROUP BY stripe) h ON h.stripe=s.id WHERE coalesce(h.n,0)<>length(s.nodes)/8+(s.joiner<>0)"},
+    {"node {} has a shard of stripe {}, which is not there",
+     "SELECT node, stripe FROM shard WHERE stripe NOT IN (SELECT id FROM stripe)"},
+    {"node {} has a shard of stripe {}, which is garbage there",
+     "SELECT g.node, g.chunk FROM garbage g JOIN shard h ON h.node=g.node AND h.stripe=g.chunk"},
     {"node {} holds chunk {}, which is not there",
      "SELECT n.node, n.chunk FROM chunk_node n WHERE n.chunk NOT IN (SELECT id FROM chunk)"},
     {"node {} is member or joiner of chunk {}, which is garbage there",

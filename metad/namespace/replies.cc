@@ -67,7 +67,8 @@ wire::ChunkGrantT grant_of(const ChunkRow& row) {
     grant.index = row.index;
     grant.epoch = row.epoch.value;
     grant.state = static_cast<wire::ChunkState>(row.state);
-    for (NodeId member : row.members) grant.members.push_back(member.value);
+    if (row.stripe) grant.stripe = to_wire_ptr(*row.stripe);
+    for (NodeId member : row.holders()) grant.members.push_back(member.value);
     grant.joiner = row.joiner.value;
     for (const ShrinkMark& mark : row.marks) {
         grant.marks.emplace_back(mark.epoch.value, mark.truncate_to);

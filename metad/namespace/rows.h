@@ -6,12 +6,14 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "common/base/ids.h"
 #include "common/base/limits.h"
 #include "common/wire/messages.h"
+#include "common/wire/stripe.h"
 
 namespace lumeofs::metad {
 
@@ -88,12 +90,22 @@ struct ShrinkMark {
 // Chunks with fewer marks are left as they are: an ordinary truncate leaves one.
 inline constexpr size_t kMarksToTrim = 4;
 
+// The shards of a coded chunk, or those that a job is making of a sealed one.
+struct StripeRow : Stripe {
+    ChunkId chunk;
+    Epoch sealed;   // of a job: it counts only while the chunk has this epoch. 0 afterwards
+    NodeId joiner;  // shard `moving` is being made there; 0 = none
+    uint32_t moving = 0;
+
+    bool is_job() const { return bool(sealed); }
+};
+
 // A chunk: its configuration and whose data it is.
 struct ChunkRow {
     ChunkId id;
     Epoch epoch;
     uint8_t state = 1;              // wire::ChunkState
-    std::vector<NodeId> members;    // [0] is the primary; never empty
+    std::vector<NodeId> members;    // [0] is the primary; empty only if it is coded
     NodeId joiner;                  // 0 = none
     std::vector<NodeId> absent;     // removed members whose copies were not written off yet [6]
     std::vector<ShrinkMark> marks;  // epochs and offsets both strictly ascending
@@ -106,6 +118,16 @@ struct ChunkRow {
     // The epoch in which it went on from what its copies had left: no commit may name older writes.
     Epoch went_on;
     uint64_t length = 0;  // bytes of it below its owner's committed size (0: not visible yet)
+    std::optional<StripeRow> stripe;  // if it is coded
+
+    bool is_coded() const { return state == static_cast<uint8_t>(wire::ChunkState::coded); }
+    const std::vector<NodeId>& holders() const { return stripe ? stripe->nodes : members; }
+    uint64_t bytes_per_holder() const { return stripe ? stripe->part_bytes() : length; }
+    // Shards count as so many copies as could stand the same number of losses.
+    size_t as_copies(size_t holders) const {
+        return stripe ? std::max<size_t>(holders + 1, stripe->k) - stripe->k : holders;
+    }
+    size_t copies_wanted() const { return stripe ? stripe->m() + 1 : wanted; }
 };
 
 // A copy that is left where a member was removed: the node must not serve it, and must be told so.

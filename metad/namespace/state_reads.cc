@@ -66,9 +66,7 @@ std::optional<wire::ChunkGrantT> FileReads::grant_for(InodeId ino,
     return std::move(*reply.grants.front());
 }
 
-bool ChunkReads::was_deleted(ChunkId chunk) {
-    return tables().state.gave(chunk) && !tables().chunks.load(chunk);
-}
+bool ChunkReads::was_deleted(ChunkId chunk) { return is_deleted(tables(), chunk); }
 
 InodeId FileReads::last_inode() const {
     const State& state = tables().state;
@@ -183,15 +181,38 @@ std::vector<ChunkRow> ChunkReads::with_lengths(std::vector<ChunkRow> rows) {
 
 std::optional<ChunkRow> ChunkReads::chunk(ChunkId chunk) {
     std::optional<ChunkRow> row = tables().chunks.load(chunk);
+    if (!row || row->is_coded()) return std::nullopt;
+    return with_lengths({*row}).front();
+}
+
+std::optional<ChunkRow> ChunkReads::any_chunk(ChunkId id) {
+    std::optional<ChunkRow> row = tables().chunks.load(id);
+    if (const auto shards = row ? std::nullopt : stripe(id); shards && !shards->is_job()) {
+        row = tables().chunks.load(shards->chunk);
+    }
     if (!row) return std::nullopt;
     return with_lengths({*row}).front();
+}
+
+std::optional<StripeRow> ChunkReads::stripe(ChunkId id) { return tables().stripes.load(id); }
+
+std::optional<StripeRow> ChunkReads::stripe_of_chunk(ChunkId chunk) {
+    return tables().stripes.of_chunk(chunk);
+}
+
+std::vector<ChunkId> ChunkReads::stripes_of_node(NodeId node, ChunkId after, uint32_t limit) {
+    return tables().stripes.of_node(node, after, ChunkId{UINT64_MAX}, limit);
+}
+
+std::vector<StripeRow> ChunkReads::unfinished_stripes(uint32_t limit) {
+    return tables().stripes.unfinished(limit);
 }
 
 std::optional<ChunkRow> ChunkReads::chunk_at(InodeId ino, uint32_t index) {
     const std::optional<InodeRow> row = tables().inodes.load(ino);
     if (!row) return std::nullopt;
     const std::optional<MapRow> map = live_map(tables(), *row, index);
-    return map ? chunk(map->chunk) : std::nullopt;
+    return map ? any_chunk(map->chunk) : std::nullopt;
 }
 
 std::vector<ChunkRow> ChunkReads::chunks(ChunkId after, uint32_t limit) {

@@ -100,7 +100,10 @@ private:
 // Chunks and their copies. Pages ascend by chunk id; `after` = the last one seen, 0 to begin.
 class ChunkReads {
 public:
+    // For replication a coded chunk is gone: it has no members, and its copies are garbage.
     std::optional<ChunkRow> chunk(ChunkId chunk);
+    // Also a coded one, by its own id or by that of its stripe. The next two give them, too.
+    std::optional<ChunkRow> any_chunk(ChunkId id);
     std::optional<ChunkRow> chunk_at(InodeId ino, uint32_t index);
     std::vector<ChunkRow> chunks(ChunkId after, uint32_t limit);
     // Chunks that name `node` as member, joiner or absent replica.
@@ -117,6 +120,12 @@ public:
     // Chunks with exactly `marks` shrink marks, kMarksToTrim or more (candidates for
     // ApplyTrimMarks).
     std::vector<ChunkRow> chunks_with_marks(size_t marks, ChunkId after, uint32_t limit);
+    std::optional<StripeRow> stripe(ChunkId id);
+    std::optional<StripeRow> stripe_of_chunk(ChunkId chunk);
+    // Of which `node` has a shard, or is getting one.
+    std::vector<ChunkId> stripes_of_node(NodeId node, ChunkId after, uint32_t limit);
+    // Jobs, and stripes with a joiner.
+    std::vector<StripeRow> unfinished_stripes(uint32_t limit);
     // The row as it goes over the wire (no session, write_limit 0).
     static wire::ChunkGrantT to_grant(const ChunkRow& row);
     // The chunk is not there and was surely deleted: a copy of it may be condemned.

@@ -21,24 +21,13 @@
 namespace lumeofs::metad {
 
 inline constexpr const char* kCreateStatements[] = {
-    StateTable::kCreate,
-    InodeTable::kCreate,
-    InlineTable::kCreate,
-    OrphanTable::kCreate,
-    GrowerTable::kCreate,
-    DentryTable::kCreate,
-    XattrTable::kCreate,
-    MapTable::kCreate,
-    ChunkTable::kCreate,
-    GarbageTable::kCreate,
-    CleanupTable::kCreate,
-    SessionTable::kCreate,
-    NodeTable::kCreate,
-    DirectiveTable::kCreate,
-    ChunkTable::kCreateOverfull,
-    StateTable::kCreateReigns,
-    DentryTable::kCreateByInode,
-    InodeRangeTable::kCreate,
+    StateTable::kCreate,       InodeTable::kCreate,         InlineTable::kCreate,
+    OrphanTable::kCreate,      GrowerTable::kCreate,        DentryTable::kCreate,
+    XattrTable::kCreate,       MapTable::kCreate,           ChunkTable::kCreate,
+    GarbageTable::kCreate,     CleanupTable::kCreate,       SessionTable::kCreate,
+    NodeTable::kCreate,        DirectiveTable::kCreate,     ChunkTable::kCreateOverfull,
+    StateTable::kCreateReigns, DentryTable::kCreateByInode, InodeRangeTable::kCreate,
+    StripeTable::kCreate,
 };
 // An older database is brought up to date when it is opened.
 struct Upgrade {
@@ -58,6 +47,7 @@ inline constexpr Upgrade kUpgrades[] = {
     {8, StateTable::kCreateReigns},
     {9, DentryTable::kCreateByInode},
     {10, InodeRangeTable::kCreate},
+    {11, StripeTable::kCreate},
 };
 
 // Table and what its rows are ordered by.
@@ -85,6 +75,8 @@ inline constexpr TableOrder kDigestOrder[] = {
     {"directive", "kind, node, word"},
     {"reign", "id"},
     {"inode_range", "session, last"},
+    {"stripe", "id"},
+    {"shard", "node, stripe"},
 };
 
 // Indexes over all rows of a table, with what makes their order unique.
@@ -95,6 +87,7 @@ inline constexpr TableOrder kIndexOrder[] = {
     {"garbage INDEXED BY garbage_chunk", "chunk, node"},
     {"cleanup INDEXED BY cleanup_ino", "ino, number"},
     {"session INDEXED BY session_client", "client_high, client_low, id"},
+    {"stripe INDEXED BY stripe_chunk", "chunk"},
 };
 
 struct Tables {
@@ -108,7 +101,8 @@ struct Tables {
           dentries(db),
           xattrs(db),
           map(db),
-          chunks(db, state.totals),
+          stripes(db),
+          chunks(db, state.totals, stripes),
           garbage(db, state.totals),
           cleanup(db),
           sessions(db, state.totals),
@@ -131,6 +125,7 @@ struct Tables {
     DentryTable dentries;
     XattrTable xattrs;
     MapTable map;
+    StripeTable stripes;
     ChunkTable chunks;
     GarbageTable garbage;
     CleanupTable cleanup;

@@ -204,6 +204,8 @@ void MetadService::refuse(const RpcRequest& request) const {
         case Method::compare_blocks:
         case Method::commit_point:
         case Method::adopt_config:
+        case Method::read_shard:
+        case Method::put_shard:
         case Method::raft:
         case Method::snapshot_piece: break;
     }

@@ -3,6 +3,7 @@
 // records on it one by one, whose bytes are compared; and who the chunkd is.
 // single-thread: the test.
 #include "chunkd/replication/configuration.h"
+#include "chunkd/replication/shard_store.h"
 #include "chunkd/replication/version_vector.h"
 #include "chunkd/service/identity.h"
 #include "chunkd/store/chunk.h"
@@ -10,6 +11,7 @@
 #include "chunkd/store/index_log.h"
 #include "chunkd/store/wal.h"
 #include "chunkd/store/witness.h"
+#include "common/coding/code.h"
 #include "tests/formats/formats.h"
 #include "tests/unit/chunkd/store/fixture.h"
 
@@ -237,6 +239,42 @@ void read_records(const Files& fixture) {
     CHECK(versions.encode() == write_records()["versions"]);
 }
 
+// --- shards --------------------------------------------------------------------------------------
+
+Files write_shards() {
+    using namespace replication;
+    // Byte j of a parity of these is the factor of shard j.
+    std::map<uint32_t, Buffer> units;
+    for (uint32_t j = 0; j < 12; ++j) {
+        Bytes unit(32);
+        unit[j] = 1;
+        units[j] = Buffer::copy_of(unit);
+    }
+    Files files;
+    for (const Buffer& row : coding::derive(units, {12, 13, 14, 15})) {
+        files["matrix"].insert(files["matrix"].end(), row.data(), row.data() + row.size());
+    }
+    const Stripe stripe{ChunkId{7}, 2, 1'001, {NodeId{1}, NodeId{2}, NodeId{3}}};
+    StoreFixture box(disk_options());
+    REQUIRE(box.open().is_ok());
+    REQUIRE(ShardStore(*box.store).begin(stripe, 1).is_ok());
+    files["record"] = box.store->meta(stripe.id)->blob;
+    const ShardRange table = table_of(stripe, 0), part = table_for(stripe, {2, 20, 5});
+    const ShardSums sums =
+        sums_of(filled_up(blocks_of(Buffer::copy_of(Bytes(kBlockSize, 'x')), 0), 2));
+    files["table"] = text(fmt::format("{}+{} {}+{} {:x} {:x} {}",
+                                      table.first,
+                                      table.count,
+                                      part.first,
+                                      part.count,
+                                      sums[0],
+                                      sums[1],
+                                      kShardWhole.value));
+    return files;
+}
+
+void read_shards(const Files& fixture) { CHECK(write_shards() == fixture); }
+
 // --- who a chunkd is -----------------------------------------------------------------------------
 
 Files write_identity_file() {
@@ -291,6 +329,8 @@ const Format kChunkdDisk = {"chunkd_disk",
                             write_disk,
                             read_disk,
                             false};
+const Format kShards = {
+    "shards", 1, "kShardRevision (chunkd/replication/shard_store.cc)", write_shards, read_shards};
 const Format kChunkdRecords = {
     "chunkd_records", kDiskRevision, kChunkdDisk.constant, write_records, read_records};
 

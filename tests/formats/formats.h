@@ -39,6 +39,7 @@ extern const Format kMetadTables;
 extern const Format kChunkdIdentity;
 extern const Format kChunkdDisk;
 extern const Format kChunkdRecords;
+extern const Format kShards;
 
 // A line for everything that messages, log and disks know by its number: fields, members of unions,
 // values of enumerations. `folder` has the compiled schemas.

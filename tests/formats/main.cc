@@ -29,7 +29,8 @@ const Format* const kFormats[] = {&kWire,
                                   &kMetadTables,
                                   &kChunkdIdentity,
                                   &kChunkdDisk,
-                                  &kChunkdRecords};
+                                  &kChunkdRecords,
+                                  &kShards};
 
 std::string path_of(const Format& format) {
     return fmt::format("{}/{}.{}", kFixtures, format.name, format.revision);

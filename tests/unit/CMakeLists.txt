@@ -25,6 +25,7 @@ function(lumeo_unit name dir)
 endfunction()
 
 lumeo_unit(base common/base LINKS lumeo_base)
+lumeo_unit(coding common/coding LINKS lumeo_coding)
 lumeo_unit(env common/env LINKS lumeo_env)
 lumeo_unit(wire common/wire LINKS lumeo_wire)
 lumeo_unit(rpc common/rpc LINKS lumeo_rpc)

@@ -65,6 +65,14 @@ Reply garbage_done(OpContext& ctx, const wire::ApplyGarbageDoneT& op);
 Reply bootstrap(OpContext& ctx, const wire::ApplyBootstrapT& op);
 Reply trim_marks(OpContext& ctx, const wire::ApplyTrimMarksT& op);
 Reply condemn(OpContext& ctx, const wire::ApplyCondemnT& op);
+Reply begin_job(OpContext& ctx, const wire::ApplyJobT& op);
+Reply swap_in(OpContext& ctx, const wire::ApplySwapT& op);
+Reply move_shard(OpContext& ctx, const wire::ApplyShardT& op);
+Reply set_wanted(OpContext& ctx, const wire::ApplyWantedT& op);
+// Its shards become garbage.
+void drop_stripe(Tables& t, const StripeRow& stripe);
+// The id was given by this history, and nothing that is stored under it is needed any more.
+bool is_deleted(Tables& t, ChunkId id);
 
 // --- queries
 Reply lookup(Tables& t, const wire::CallerT& caller, const wire::LookupT& op);

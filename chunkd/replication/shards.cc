@@ -1,0 +1,286 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "chunkd/replication/shards.h"
+
+#include <algorithm>
+
+#include "chunkd/replication/slices.h"
+#include "common/base/log.h"
+#include "common/wire/codec.h"
+
+namespace lumeofs::replication {
+
+namespace {
+
+constexpr uint32_t kMendedAtOnce = 256;  // blocks
+
+Result<Stripe> stripe_for(const wire::ChunkGrantT& grant, uint64_t offset, uint64_t length) {
+    LFS_ASSIGN(Stripe stripe, stripe_of(grant.stripe.get()));
+    const bool fits = length > 0 && offset < kChunkSize && length <= kChunkSize - offset;
+    if (!fits || stripe.blocks == 0) return Status(Errc::inval, "no range of this chunk");
+    return stripe;
+}
+
+Result<Stripe> stripe_for(const wire::ShardBlocksT& message) {
+    LFS_ASSIGN(Stripe stripe, stripe_of(message.stripe.get()));
+    const uint64_t end = uint64_t{message.first} + message.count;
+    if (stripe.blocks == 0 || message.index >= stripe.width() || message.count == 0 ||
+        end > (message.first < stripe.part() ? stripe.part() : table_of(stripe, 0).end())) {
+        return Status(Errc::inval, "no range of this shard");
+    }
+    return stripe;
+}
+
+void answer_error(const ChunkAnswer& answer, const Status& status) {
+    wire::ChunkReplyT reply;
+    reply.errc = static_cast<uint16_t>(status.code());
+    reply.text = status.text();
+    answer(std::move(reply), {});
+}
+
+}  // namespace
+
+// ------------------------------------------------------------------------------------------- reads
+
+void Shards::read(const wire::ChunkGrantT& grant,
+                  uint64_t offset,
+                  uint64_t length,
+                  BlocksDone done) {
+    const Result<Stripe> stripe = stripe_for(grant, offset, length);
+    if (!stripe) return done(stripe.status());
+    reader_.read(*stripe, offset, length, StripeReader::Way::holder_first, std::move(done));
+}
+
+void Shards::serve(const wire::ReadChunkT& request, const ChunkAnswer& answer) {
+    const uint64_t offset = request.offset, length = request.length;
+    const Result<Stripe> stripe = stripe_for(*request.grant, offset, length);
+    if (!stripe) return answer_error(answer, stripe.status());
+    if (length > kMaxIoBytes) return answer_error(answer, Status(Errc::inval));
+    ++host_.stats().reads;
+    reader_.read(*stripe, offset, length, StripeReader::Way::holder_last, [=](const auto& blocks) {
+        if (!blocks) return answer_error(answer, blocks.status());
+        wire::ChunkReplyT reply;
+        Buffer payload;
+        reply.checksums = slice_checksums(*blocks, offset, length, &payload);
+        answer(std::move(reply), std::move(payload));
+    });
+}
+
+// The table has the data shards one behind the other, as the chunk has.
+void Shards::serve(const wire::ChunkExtentsT& request, const ChunkAnswer& answer) {
+    const Result<Stripe> stripe = stripe_for(*request.grant, request.offset, request.length);
+    if (!stripe) return answer_error(answer, stripe.status());
+    const auto first = static_cast<uint32_t>(request.offset / kBlockSize);
+    const auto last = static_cast<uint32_t>((request.offset + request.length - 1) / kBlockSize);
+    if (first >= stripe->blocks) return answer({}, {});
+    const ShardRange range{0, first, std::min(last + 1, stripe->blocks) - first};
+    reader_.sums(*stripe, range, [=](const Result<ShardSums>& sums) {
+        // Without a table all counts as data: a read tells of the damage.
+        if (!sums && sums.code() != Errc::corrupt) return answer_error(answer, sums.status());
+        wire::ChunkReplyT reply;
+        for (uint32_t from = 0, to = 0; from < range.count; from = ++to) {
+            while (to < range.count && (!sums || (*sums)[to] != kHoleSum)) ++to;
+            if (to > from)
+                reply.extents.emplace_back((first + from) * kBlockSize, (to - from) * kBlockSize);
+        }
+        answer(std::move(reply), {});
+    });
+}
+
+void Shards::on_request(RpcRequest request) {
+    const Responder to = request.responder;
+    const auto message = wire::decode<wire::ShardBlocks>(request.body);
+    if (!message) return to.reply(Status(Errc::protocol, "no request about a shard"));
+    if (request.method == static_cast<uint16_t>(Method::put_shard)) {
+        return put(
+            *message, std::move(request.payload), [to](const Status& status) { to.reply(status); });
+    }
+    const Result<Stripe> stripe = stripe_for(*message);
+    if (!stripe) return to.reply(stripe.status());
+    auto blocks = own_.read(*stripe, {message->index, message->first, message->count});
+    if (!blocks) return to.reply(blocks.status());
+    wire::CompareReplyT reply;
+    reply.checksums = std::move(blocks->plain);
+    reply.holes = std::move(blocks->hole);
+    to.reply_ok(wire::encode<wire::CompareReply>(reply), std::move(blocks->data));
+}
+
+// ------------------------------------------------------------------------------------------ writes
+
+// Each message names the end of the one before, so a shard that has missed one is never whole.
+void Shards::put(const wire::ShardBlocksT& message, Buffer payload, const StatusDone& done) {
+    const Result<Stripe> stripe = stripe_for(message);
+    if (!stripe) return done(stripe.status());
+    const ChunkId id = stripe->id;
+    if (payload.size() != message.count * kBlockSize) return done(Status(Errc::inval));
+    if (message.previous == 0) {
+        const Status begun = own_.begin(*stripe, message.index);
+        if (!begun.is_ok()) return done(begun);
+    }
+    if (mendings_.contains(id) || !own_.ends_at(*stripe, message.index, message.previous)) {
+        return done(Status(Errc::gap, "the shard lacks the blocks before these"));
+    }
+    const bool is_last = message.first + message.count == table_of(*stripe, 0).end();
+    own_.write(id,
+               {message.first, std::move(payload), message.checksums, message.holes, {}},
+               guarded([this, id, is_last, done](const Status& status) {
+                   if (status.is_ok() && is_last) return own_.finish(id, done);
+                   done(status);
+               }));
+}
+
+void Shards::remove(ChunkId id, const StatusDone& done) {
+    if (const auto job = mendings_.find(id); job != mendings_.end()) {
+        end(MendingPtr(job->second), Status(Errc::canceled));
+    }
+    const Status status = host_.store().remove(id, done);
+    if (!status.is_ok()) done(status);
+}
+
+// ----------------------------------------------------------------------------------------- mending
+
+void Shards::mend(const Stripe& stripe, uint32_t shard, CountDone done) {
+    if (stripe.blocks == 0 || shard >= stripe.width()) return done(Status(Errc::inval));
+    if (mendings_.contains(stripe.id)) return done(Status(Errc::busy, "it is being mended"));
+    if (own_.is_whole(stripe, shard) && host_.store().doubt(stripe.id) == store::Doubt::none) {
+        return done(0u);
+    }
+    if (own_.shard(stripe.id).value_or(shard) != shard) {  // metad does not know that it is here
+        return done(Status(Errc::exist, "another shard of the stripe is here"));
+    }
+    if (!has(stripe.id)) {
+        if (const Status begun = own_.begin(stripe, shard); !begun.is_ok()) return done(begun);
+    }
+    const MendingPtr job = mendings_[stripe.id] = std::make_shared<Mending>();
+    job->stripe = stripe;
+    job->shard = shard;
+    job->next = 0;
+    job->waiting.push_back(std::move(done));
+    go_on(job);
+}
+
+// Only metad knows where the other shards are now.
+void Shards::heal(ChunkId id, const std::vector<uint32_t>& bad, StatusDone done) {
+    const bool is_new = !mendings_.contains(id);
+    const MendingPtr job = is_new ? mendings_[id] = std::make_shared<Mending>() : mendings_[id];
+    job->bad.insert(bad.begin(), bad.end());
+    job->waiting.push_back([done = std::move(done)](const auto& blocks) { done(blocks.status()); });
+    if (!is_new) return;
+    host_.stats().corrupt_blocks += bad.size();
+    job->stripe.id = id;
+    wire::GetConfigsT question;
+    question.node = host_.self().value;
+    question.chunks = {id.value};
+    wire::NodeOpUnion op;
+    op.Set(std::move(question));
+    host_.outside().call_metad(
+        std::move(op),
+        kRpcTimeout,
+        guarded([this, job, id](const Result<wire::ConfigReplyT>& reply) {
+            if (!reply || reply->errc != 0) return end(job, Status(Errc::unavailable));
+            auto stripe = stripe_of(reply->stripes.empty() ? nullptr : reply->stripes[0].get());
+            const auto shard = own_.shard(id);
+            if (!stripe || stripe->id != id || !shard || !own_.is_whole(*stripe, *shard)) {
+                return end(job, Status(Errc::not_found, "the shard is not in use"));
+            }
+            job->stripe = std::move(*stripe);
+            job->shard = *shard;
+            go_on(job);
+        }));
+}
+
+bool Shards::is_on(const MendingPtr& job) const {
+    const auto found = mendings_.find(job->stripe.id);
+    return found != mendings_.end() && found->second == job;
+}
+
+void Shards::go_on(const MendingPtr& job) {
+    host_.loop().post(guarded([this, job] {
+        if (!is_on(job)) return;
+        if (job->next) return mend_next(job);
+        if (!job->bad.empty()) return heal_next(job);
+        end(job, job->failure);
+    }));
+}
+
+// A block that is lost holds up no other run.
+void Shards::heal_next(const MendingPtr& job) {
+    const uint32_t part = job->stripe.part(), last = table_of(job->stripe, 0).end();
+    ShardRange range{job->shard, *job->bad.begin(), 0};
+    const uint32_t end = std::min(range.first + kMendedAtOnce, range.first < part ? part : last);
+    while (range.end() < end && job->bad.contains(range.end())) ++range.count;
+    if (range.count == 0) {  // a lost page of the index names blocks behind the end, too
+        job->bad.clear();
+        return go_on(job);
+    }
+    renew(job, range, [this, job, range](const Status& status) {
+        job->bad.erase(job->bad.lower_bound(range.first), job->bad.lower_bound(range.end()));
+        if (status.is_ok()) {
+            host_.stats().repaired_blocks += range.count;
+            LFS_LOG(warn,
+                    "stripe {}: repaired {} bad block(s) from block {}",
+                    job->stripe.id.value,
+                    range.count,
+                    range.first);
+        } else {
+            job->failure = status;
+        }
+        go_on(job);
+    });
+}
+
+void Shards::mend_next(const MendingPtr& job) {
+    const uint32_t first = *job->next, part = job->stripe.part();
+    if (first == part) {
+        return renew(job, table_of(job->stripe, job->shard), [this, job](const Status& status) {
+            if (!status.is_ok()) return end(job, status);
+            job->next.reset();
+            own_.finish(job->stripe.id, guarded([this, job](const Status& durable) {
+                            if (!durable.is_ok()) return end(job, durable);
+                            go_on(job);
+                        }));
+        });
+    }
+    const ShardRange range{job->shard, first, std::min(kMendedAtOnce, part - first)};
+    job->next = range.end();
+    reader_.sums(job->stripe, range, [this, job, range](const Result<ShardSums>& sums) {
+        if (!sums) return end(job, sums.status());
+        if (has_already(*job, range, *sums)) return go_on(job);
+        renew(job, range, [this, job](const Status& status) {
+            if (!status.is_ok()) return end(job, status);
+            go_on(job);
+        });
+    });
+}
+
+// An earlier try may have written them, or the disk has lost only others.
+bool Shards::has_already(const Mending& job, const ShardRange& range, const ShardSums& sums) {
+    const uint64_t offset = range.first * kBlockSize, length = range.count * kBlockSize;
+    const auto extents = host_.store().extents(job.stripe.id, offset, length);
+    if (extents && extents->empty()) return sums == ShardSums(sums.size(), kHoleSum);
+    const auto blocks = host_.store().read(job.stripe.id, offset, length);
+    return blocks && sums_of(*blocks) == sums;
+}
+
+// `done` is not called if the mending has ended.
+void Shards::renew(const MendingPtr& job, const ShardRange& range, const StatusDone& done) {
+    const auto way = StripeReader::Way::holder_first;
+    reader_.fetch(job->stripe, range, way, [=, this](const Result<store::BlockData>& blocks) {
+        if (!is_on(job)) return;
+        if (!blocks) return done(blocks.status());
+        job->written += range.count;
+        own_.write(job->stripe.id, *blocks, guarded([this, job, done](const Status& status) {
+                       if (is_on(job)) done(status);
+                   }));
+    });
+}
+
+void Shards::end(const MendingPtr& job, const Status& status) {
+    if (!is_on(job)) return;
+    mendings_.erase(job->stripe.id);
+    if (!status.is_ok()) {
+        LFS_LOG(warn, "stripe {}: not mended: {}", job->stripe.id.value, status.to_string());
+    }
+    for (const CountDone& done : job->waiting) done(status.is_ok() ? Result(job->written) : status);
+}
+
+}  // namespace lumeofs::replication

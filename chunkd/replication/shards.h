@@ -1,0 +1,70 @@
+// SPDX-License-Identifier: Apache-2.0
+// Shards: all that this node does for coded chunks. It answers clients for any range of a stripe,
+// gives and takes blocks of its own shards, and mends them: bad blocks, or a whole shard that metad
+// wants here. One stripe has one mending at a time. encoder.h makes a stripe.
+// single-thread: the chunkd loop.
+#pragma once
+
+#include <set>
+
+#include "chunkd/replication/client_requests.h"
+#include "chunkd/replication/stripe_reader.h"
+
+namespace lumeofs::replication {
+
+using CountDone = std::function<void(const Result<uint32_t>& blocks)>;
+
+class Shards {
+public:
+    Shards(ReplicaHost& host, store::ChunkStore& store) : host_(host), own_(store) {}
+
+    bool has(ChunkId id) { return own_.shard(id).has_value(); }
+    // The blocks that cover a range of a coded chunk, from any nodes. `done` may run inside.
+    void read(const wire::ChunkGrantT& grant, uint64_t offset, uint64_t length, BlocksDone done);
+
+    // --- clients
+    void serve(const wire::ReadChunkT& request, const ChunkAnswer& answer);
+    void serve(const wire::ChunkExtentsT& request, const ChunkAnswer& answer);
+    // --- other chunkds
+    void on_request(RpcRequest request);
+    // The encoder's blocks; the table ends the shard.
+    void put(const wire::ShardBlocksT& message, Buffer payload, const StatusDone& done);
+    // --- metad, and the disks
+    // This node is to have the shard, whole. `done` gets the blocks that were written for it.
+    void mend(const Stripe& stripe, uint32_t shard, CountDone done);
+    void heal(ChunkId id, const std::vector<uint32_t>& bad, StatusDone done);
+    void remove(ChunkId id, const StatusDone& done);
+
+    template <typename F>
+    auto guarded(F callback) {
+        return guarded_by(std::weak_ptr<char>(alive_), std::move(callback));
+    }
+
+private:
+    struct Mending {
+        Stripe stripe;
+        uint32_t shard = 0;
+        std::optional<uint32_t> next;  // block, if all of the shard is gone through
+        std::set<uint32_t> bad;
+        uint32_t written = 0;
+        Status failure;
+        std::vector<CountDone> waiting;
+    };
+    using MendingPtr = std::shared_ptr<Mending>;
+
+    void go_on(const MendingPtr& job);
+    void heal_next(const MendingPtr& job);
+    void mend_next(const MendingPtr& job);
+    bool has_already(const Mending& job, const ShardRange& range, const ShardSums& sums);
+    void renew(const MendingPtr& job, const ShardRange& range, const StatusDone& done);
+    void end(const MendingPtr& job, const Status& status);
+    bool is_on(const MendingPtr& job) const;
+
+    ReplicaHost& host_;
+    ShardStore own_;
+    StripeReader reader_{host_, own_};
+    std::map<ChunkId, MendingPtr> mendings_;
+    std::shared_ptr<char> alive_ = std::make_shared<char>();
+};
+
+}  // namespace lumeofs::replication
