@@ -91,6 +91,7 @@ constexpr Command kCommands[] = {
     {"download", "Copy out of the file system", "REMOTE [LOCAL]", download},
     {"ls", "List a directory", "[REMOTE]", list_directory},
     {"cat", "Print a file", "REMOTE", print_file},
+    {"clone", "Copy a file inside the file system, without its data", "REMOTE CLONE", clone_file},
     {"rm", "Delete a file, or an empty directory", "REMOTE", remove_file},
 
     {"sessions", "All clients", "", list_clients},
@@ -130,6 +131,7 @@ constexpr Command kCommands[] = {
 constexpr Word kWords[] = {
     {"ARGUMENTS", "A JSON object"},
     {"CHUNK", "Its number, as logs name it"},
+    {"CLONE", "The path of the new file, from the root of the file system"},
     {"CODE", "As status names it: NODE_DOWN …"},
     {"FILE", "A path from the root of the file system, or an inode"},
     {"KEY", "Only this one"},

@@ -382,6 +382,29 @@ int print_file(Call& call) {
     });
 }
 
+// The clone gets its name when it is whole, and replaces nothing.
+int clone_file(Call& call) {
+    return with_remote(call, [&call](RemoteFs& fs, const std::string& remote) -> Result<int> {
+        LFS_ASSIGN(const client::Attr source, fs.find(remote));
+        if (!is_file(source)) return Status(Errc::inval, remote + " is no regular file");
+        std::string target = call["clone"].text();
+        if (const auto there = fs.find(target); there && is_directory(*there))
+            target = below(target, last_part(remote));
+        if (fs.find(target)) return Status(Errc::exist, target + " is there already");
+        LFS_ASSIGN(const client::Opened from, fs.open(source.ino));
+        LFS_ASSIGN(const RemoteFs::Cloned done, fs.clone(from, target));
+        const Json answer = {{"path", target},
+                             {"bytes", done.bytes},
+                             {"chunks_shared", (done.shared + kChunkSize - 1) / kChunkSize},
+                             {"bytes_copied", done.bytes - done.shared}};
+        return call.tell({200, answer}, [](const Json& told) {
+            return format("{} chunks shared, {} bytes copied\n",
+                          told["chunks_shared"].number(),
+                          told["bytes_copied"].number());
+        });
+    });
+}
+
 int remove_file(Call& call) {
     return with_remote(call, [](RemoteFs& fs, const std::string& remote) -> Result<int> {
         LFS_TRY(fs.remove(remote).with_context(remote));

@@ -66,6 +66,7 @@ bool adopt_configuration(wire::ChunkGrantT& grant, const wire::ChunkGrantT& newe
     grant.mac = newer.mac;
     if (newer.session == grant.session) {
         grant.write_limit = std::max(grant.write_limit, newer.write_limit);
+        grant.valid_to = newer.valid_to;
     }
     return true;
 }

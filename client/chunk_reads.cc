@@ -20,6 +20,15 @@ constexpr Nanos kGiveUpOn = 500 * kMillisecond;  // then another member is asked
 constexpr Nanos kAvoid = 2 * kSecond;
 constexpr uint64_t kHedgeShare = 20;  // at most one read in so many is hedged
 
+// Beyond what the chunk has, or what the file shows of it: zeros.
+Buffer padded(Buffer bytes, uint64_t length) {
+    if (bytes.size() >= length) return bytes;
+    Buffer all = Buffer::allocate(length);
+    std::fill(
+        std::ranges::copy(bytes.view(), all.mutable_data()).out, all.mutable_data() + length, 0);
+    return all;
+}
+
 }  // namespace
 
 void ChunkClient::read(InodeId ino,
@@ -28,6 +37,14 @@ void ChunkClient::read(InodeId ino,
                        uint64_t length,
                        Done<Buffer> done,
                        std::function<bool()> wanted) {
+    const uint64_t valid_to = chunk->grant.valid_to;
+    if (offset + length > valid_to && !planted_bug("client.reads_beyond_valid_to")) {
+        if (offset >= valid_to) return done(padded({}, length));
+        const auto pad = [length, done = std::move(done)](const Result<Buffer>& bytes) {
+            done(bytes ? padded(*bytes, length) : bytes);
+        };
+        return read(ino, std::move(chunk), offset, valid_to - offset, pad, std::move(wanted));
+    }
     auto read = std::make_shared<Read>(loop_);
     read->ino = ino;
     read->chunk = std::move(chunk);
@@ -157,13 +174,7 @@ void ChunkClient::on_read(const ReadPtr& read,
     }
     if (status.is_ok()) {
         usual_read_ = usual_read_ - usual_read_ / 16 + (loop_.now() - sent) / 16;
-        if (payload.size() < read->length) {  // beyond what the chunk has: zeros
-            Buffer padded = Buffer::allocate(read->length);
-            std::memcpy(padded.mutable_data(), payload.data(), payload.size());
-            std::memset(padded.mutable_data() + payload.size(), 0, read->length - payload.size());
-            payload = std::move(padded);
-        }
-        return finish_read(read, std::move(payload));
+        return finish_read(read, padded(std::move(payload), read->length));
     }
     const Errc code = status.code();
     if (code == Errc::inval || code == Errc::acces || code == Errc::perm || code == Errc::nodata) {
@@ -222,6 +233,9 @@ void ChunkClient::extents(InodeId ino,
                           ChunkPtr chunk,
                           ExtentsOf what,
                           Done<std::vector<DataRange>> done) {
+    const uint64_t valid_to = chunk->grant.valid_to;
+    if (what.range.offset >= valid_to) return done(std::vector<DataRange>());
+    what.range.length = std::min(what.range.length, valid_to - what.range.offset);
     const auto& members = chunk->grant.members;
     const uint64_t node = members[++last_try_ % members.size()];
     ask_extents(ino, std::move(chunk), node, false, what, std::move(done));

@@ -68,7 +68,8 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
             pages),
       names(meta_, known_names_, changes, inodes_, attributes, files),
       reader(meta_, chunks_, options_),
-      writer(meta_, leases_, flusher_, reader, pages, lost_locks),
+      writer(meta_, leases_, flusher_, pages, lost_locks),
+      copier(known_names_, inodes_, flusher_, reader, writer, lost_locks, options_.clone_min),
       space(known_names_, chunks_, leases_, flusher_, attributes, reader, lost_locks),
       holes(loop_, meta_, chunks_, inodes_, flusher_, attributes) {}
 
@@ -291,6 +292,7 @@ ClientStatus Mount::status() const {
     status.changes_logged = known_names_.log().size();
     status.changes_lost = known_names_.log().changes_lost();
     status.recalls_waited_out = known_names_.kernel().waited_out();
+    status.bytes_shared = copier.bytes_shared();
     status.writes_lost = flusher_.writes_lost();
     status.leader = meta_.leader_address();
     status.lease_valid = meta_.lease_valid();

@@ -6,6 +6,7 @@
 //   - an Inode is used through InodePtr; after a callback its state is looked at anew;
 //   - a callback that a user gave is the last thing that a function does, or the state is settled;
 //   - what a recall needs (flush, commit, give-back) never waits for what needs the lease [29].
+// Mount is large on purpose: it has a field for each part.
 // single-thread: the loop.
 #pragma once
 
@@ -15,6 +16,7 @@
 
 #include "client/op_tracker.h"
 #include "client/ops/attributes.h"
+#include "client/ops/copier.h"
 #include "client/ops/holes.h"
 #include "client/ops/names.h"
 #include "client/ops/open_files.h"
@@ -75,6 +77,7 @@ public:
     Names names;
     Reader reader;
     Writer writer;
+    Copier copier;
     Space space;
     Holes holes;
 };

@@ -231,6 +231,7 @@ struct ClientOptions {
     std::string mount_path;           // for people
     std::string subdir;               // mount this directory as the root; "" or "/" = all
     uint64_t read_ahead_max = uint64_t{16} << 20;
+    uint64_t clone_min = uint64_t{4} << 20;  // copy_file_range is quicker to copy fewer bytes
     uint64_t dirty_limit = kClientDirtyBytesMax;
     uint64_t cache_limit = uint64_t{128} << 20;  // read-ahead blocks of all files together
     std::function<Deferred()> deferred = [] { return Deferred{}; };
@@ -280,6 +281,7 @@ struct ClientStatus {
     uint64_t leases = 0;
     uint64_t dirty_bytes = 0;
     uint64_t cached_bytes = 0;
+    uint64_t bytes_shared = 0;    // by copy_file_range, instead of copied
     uint64_t meta_requests = 0;   // sent to metads, ever (retries count)
     uint64_t chunk_requests = 0;  // sent to chunkds, ever
     uint64_t retries = 0;

@@ -446,7 +446,7 @@ void Vfs::copy_file_range(Caller caller,
     if (overlap) return done(Errc::inval);
     done = mount_->tracker.track<uint64_t>(caller, "copy_file_range", target->ino, std::move(done));
     CopyJob job{source, from_offset, target, to_offset, length};
-    mount_->writer.copy(caller, job, std::move(done));
+    mount_->copier.copy(caller, job, std::move(done));
 }
 
 // --- the kernel's names and attributes

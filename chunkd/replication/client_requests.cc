@@ -151,6 +151,8 @@ void ClientRequests::handle(const std::shared_ptr<ClientWrite>& write) {
         case WriteStep::redirect: return redirect(write->answer);
         case WriteStep::wait:
             if (lead->room().none_to_settle()) return answer(write->answer, Errc::nospc);
+            if (lead->cloning() && lead->cloning()->obstacle() != Errc::ok)
+                return answer(write->answer, lead->cloning()->obstacle());
             return wait(write);
         case WriteStep::find_room: return lead->room().find(write);
         case WriteStep::done_already: return answer_ok(write->answer);
@@ -208,6 +210,9 @@ void ClientRequests::handle(const std::shared_ptr<ClientRead>& read) {
             if (waiting_.size() >= kWaitingMax) return answer(read->answer, Errc::busy);
             return wait(read->deadline, again(read));
         case ReadStep::serve: return serve(*read);
+        case ReadStep::from_origin:
+            return replica_.primaryship()->cloning()->origin().ask(
+                {read->offset, read->length, read->extents, read->reserved_too}, read->answer);
         case ReadStep::refuse: return answer(read->answer, plan.errc, plan.send_config);
     }
 }

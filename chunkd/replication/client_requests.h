@@ -20,8 +20,6 @@
 
 namespace lumeofs::replication {
 
-using ChunkAnswer = std::function<void(wire::ChunkReplyT, Buffer)>;
-
 struct ClientWrite {
     wire::WriteChunkT request;
     Configuration grant;

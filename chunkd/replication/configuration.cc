@@ -14,6 +14,7 @@ namespace {
 constexpr uint8_t kRevision = 1;
 constexpr uint8_t kComplete = 2;
 constexpr uint8_t kFromStart = 4;
+constexpr uint8_t kOrigin = 8;
 constexpr size_t kHeaderBytes = 16;
 
 void append(Bytes* bytes, uint64_t value) {
@@ -40,7 +41,11 @@ Result<Configuration> from_wire(const wire::ChunkGrantT& grant) {
     // Our lease and our fences are those of group 0.
     if (owner_of(grant) != 0)
         return Status(Errc::corrupt, "grant of a group that is not known here");
+    if (grant.origin == grant.chunk || grant.origin_to > kChunkSize)
+        return Status(Errc::corrupt, "grant with an origin that cannot be");
     Configuration config;
+    config.origin = ChunkId{grant.origin};
+    config.origin_to = grant.origin_to;
     config.epoch = Epoch{grant.epoch};
     config.state = grant.state;
     config.joiner = NodeId{grant.joiner};
@@ -69,6 +74,8 @@ wire::ChunkGrantT to_wire(ChunkId chunk, const Configuration& config) {
     grant.state = config.state;
     for (NodeId node : config.members) grant.members.push_back(node.value);
     grant.joiner = config.joiner.value;
+    grant.origin = config.origin.value;
+    grant.origin_to = config.origin_to;
     for (const ShrinkMark& mark : config.marks) {
         grant.marks.emplace_back(mark.epoch.value, mark.truncate_to);
     }
@@ -79,7 +86,8 @@ Bytes encode_record(const ReplicaRecord& record) {
     Bytes bytes(8, 0);
     bytes[0] = kRevision;
     bytes[1] = static_cast<uint8_t>((record.complete ? kComplete : 0) |
-                                    (record.from_start ? kFromStart : 0));
+                                    (record.from_start ? kFromStart : 0) |
+                                    (record.config.origin ? kOrigin : 0));
     bytes[2] = static_cast<uint8_t>(record.config.members.size());
     bytes[3] = static_cast<uint8_t>(record.config.marks.size());
     put_le<uint16_t>(bytes.data() + 4, static_cast<uint16_t>(record.voids.size()));
@@ -94,6 +102,10 @@ Bytes encode_record(const ReplicaRecord& record) {
         append(&bytes, gone.session.value);
         append(&bytes, gone.up_to);
     }
+    if (record.config.origin) {
+        append(&bytes, record.config.origin.value);
+        append(&bytes, record.config.origin_to);
+    }
     LFS_ASSERT(bytes.size() <= store::kMaxBlobBytes);
     return bytes;
 }
@@ -105,7 +117,8 @@ Result<ReplicaRecord> decode_record(View blob) {
     const size_t members = blob[2];
     const size_t marks = blob[3];
     const size_t voids = get_le<uint16_t>(blob.data() + 4);
-    if (blob.size() != kHeaderBytes + 8 * members + 16 * marks + 16 * voids ||
+    const size_t origins = (blob[1] & kOrigin) != 0 ? 1 : 0;
+    if (blob.size() != kHeaderBytes + 8 * members + 16 * (marks + voids + origins) ||
         members > kMaxReplicas || marks > kMaxShrinkMarks || voids > kMaxVoids) {
         return Status(Errc::corrupt, "chunk record has a wrong length");
     }
@@ -130,6 +143,10 @@ Result<ReplicaRecord> decode_record(View blob) {
     for (size_t i = 0; i < voids; ++i) {
         const SessionId session{take()};
         record.voids.push_back({session, take()});
+    }
+    if (origins != 0) {
+        record.config.origin = ChunkId{take()};
+        record.config.origin_to = take();
     }
     return record;
 }

@@ -7,9 +7,10 @@
 // without asking anybody.
 //
 // Record format (the blob), little-endian:
-//   u8 revision = 1, u8 flags (2 complete, 4 from_start), u8 members, u8 marks, u16 voids,
-//   u8 state (ChunkState), u8 zero, u64 joiner, u64 per member, (u64 epoch, u64 truncate_to) per
-//   mark, (u64 session, u64 up_to) per void. The epoch itself is the store's own field.
+//   u8 revision = 1, u8 flags (2 complete, 4 from_start, 8 origin), u8 members, u8 marks, u16
+//   voids, u8 state (ChunkState), u8 zero, u64 joiner, u64 per member, (u64 epoch, u64 truncate_to)
+//   per mark, (u64 session, u64 up_to) per void, with flag 8 u64 origin and u64 origin_to. The
+//   epoch itself is the store's own field.
 // Plain values; thread-compatible.
 #pragma once
 
@@ -41,6 +42,9 @@ struct Configuration {
     std::vector<NodeId> members;  // [0] is the primary; empty: nothing is known
     NodeId joiner;
     std::vector<ShrinkMark> marks;  // ascending epochs
+    // Not 0: the chunk stands for bytes [0, origin_to) of that one (cloning.h).
+    ChunkId origin;
+    uint64_t origin_to = 0;
 
     NodeId primary() const { return members.empty() ? NodeId{} : members.front(); }
     bool is_member(NodeId node) const;

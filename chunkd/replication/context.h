@@ -53,6 +53,8 @@ struct ReplicationStats {
     uint64_t fills = 0;
     uint64_t filled_blocks = 0;
     uint64_t joins = 0;
+    uint64_t cloned_bytes = 0;  // taken from origins
+    uint64_t shared_bytes = 0;  // of these, and as a member: without a copy on the disk
     uint64_t corrupt_blocks = 0;
     uint64_t repaired_blocks = 0;
 };
@@ -66,6 +68,7 @@ auto guarded_by(std::weak_ptr<Owner> owner, F callback) {
 }
 
 using GatherDone = std::function<void(Result<wire::GatheredChunkT>)>;
+using ChunkAnswer = std::function<void(wire::ChunkReplyT, Buffer)>;
 using StatusDone = std::function<void(const Status&)>;
 
 class ChunkReplica;
@@ -111,6 +114,11 @@ public:
     virtual bool is_reported(ChunkId chunk) const = 0;
     // Every copy of it is lost, or not any more.
     virtual void note_lost(ChunkId chunk, bool lost) = 0;
+    // As a client asks.
+    virtual void read(const wire::ReadChunkT& request, Nanos deadline, ChunkAnswer answer) = 0;
+    virtual void extents(const wire::ChunkExtentsT& request,
+                         Nanos deadline,
+                         ChunkAnswer answer) = 0;
     // Fetches these blocks from other members and writes them back; `done` when
     // nothing more is tried.
     virtual void repair(ChunkId chunk, const std::vector<uint32_t>& blocks, StatusDone done) = 0;

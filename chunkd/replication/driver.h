@@ -51,8 +51,8 @@ public:
                bool forwarded,
                Nanos deadline,
                ChunkAnswer answer);
-    void read(const wire::ReadChunkT& request, Nanos deadline, ChunkAnswer answer);
-    void extents(const wire::ChunkExtentsT& request, Nanos deadline, ChunkAnswer answer);
+    void read(const wire::ReadChunkT& request, Nanos deadline, ChunkAnswer answer) override;
+    void extents(const wire::ChunkExtentsT& request, Nanos deadline, ChunkAnswer answer) override;
 
     // --- other chunkds
     void on_peer_request(NodeId sender, RpcRequest request);

@@ -37,6 +37,7 @@ Primaryship::Primaryship(ReplicaHost& host, ChunkReplica& replica)
     for (NodeId node : copy_.config().members) {
         if (node != host_.self()) others_.emplace_back().node = node;
     }
+    if (copy_.config().origin) cloning_ = std::make_unique<Cloning>(host, *this, copy_);
 }
 
 // ------------------------------------------------------------------------- from beginning to end
@@ -76,6 +77,7 @@ void Primaryship::serve() {
     host_.wake(copy_.chunk());
     requests_.run_waiting();
     if (!over_ && copy_.config().joiner && !filling_) fill(copy_.config().joiner);
+    if (cloning_) cloning_->go_on();
 }
 
 // Writes under way are in the in-doubt lists: the new primary settles them, and their senders
@@ -341,7 +343,8 @@ void Primaryship::advance() {
     for (const OtherCopy& one : others_) all_have = std::min(all_have, one.acked_count);
     if (filling_ && filling_->joiner) all_have = std::min(all_have, filling_->joiner->acked_count);
     window_.forget_below(all_have);
-    if (!is_serving()) recovery_.go_on();
+    if (!is_serving()) return recovery_.go_on();
+    if (cloning_) cloning_->go_on();
 }
 
 // I10: the lease is looked at once more where it counts: when the answer goes out. Also how many we
@@ -499,7 +502,7 @@ void Primaryship::send_commit_points(Nanos now) {
     }
 }
 
-bool Primaryship::idle() const { return is_serving() && window_.empty() && !filling_; }
+bool Primaryship::idle() const { return is_serving() && window_.empty() && !filling_ && !cloning_; }
 
 // Metad has been told of them, and leaves them in. Their return, another configuration or a request
 // goes on from here.

@@ -23,6 +23,7 @@
 // that one member had and a new primary had not is overwritten, and then must not count as done
 // there: such (session, number) pairs are "void", kept in the chunk's record, until applied again.
 //
+// Primaryship is large on purpose: its parts reach each other through it.
 // single-thread: the chunkd loop.
 #pragma once
 
@@ -30,6 +31,7 @@
 #include <memory>
 #include <vector>
 
+#include "chunkd/replication/cloning.h"
 #include "chunkd/replication/complaints.h"
 #include "chunkd/replication/filling.h"
 #include "chunkd/replication/recovery.h"
@@ -99,6 +101,7 @@ public:
     Recovery& recovery() { return recovery_; }
     Loss& loss() { return loss_; }
     Room& room() { return room_; }
+    Cloning* cloning() { return cloning_.get(); }  // null: the chunk has no origin
 
     // Wraps a callback so that it does nothing once this primaryship is over.
     template <typename F>
@@ -142,6 +145,7 @@ private:
     bool advancing_ = false;
     TakenWrites taken_;
     std::shared_ptr<Filling> filling_;
+    std::unique_ptr<Cloning> cloning_;
     Loss loss_;
     Recovery recovery_;
     Room room_;

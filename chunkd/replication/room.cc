@@ -45,19 +45,25 @@ uint64_t Room::new_bytes(const ClientWrite& write) const {
 }
 
 void Room::find(const std::shared_ptr<ClientWrite>& write) {
-    const Nanos now = host_.loop().now();
-    if (now < full_until_) return requests_.answer(write->answer, Errc::nospc);
-    if (asked_at_ == 0) {
-        asked_at_ = now;
-        std::vector<NodeId> full;
-        const uint64_t needed = new_bytes(*write);
-        if (own_full_ || host_.free_bytes() < needed) full.push_back(host_.self());
-        for (const OtherCopy& one : lead_.others()) {
-            if (now - one.free_at < kRoomKnown && one.free_bytes < needed) full.push_back(one.node);
-        }
-        host_.outbox().report(copy_.chunk(), copy_.config().epoch, std::move(full), Errc::nospc);
-    }
+    if (host_.loop().now() < full_until_) return requests_.answer(write->answer, Errc::nospc);
+    if (asked_at_ == 0) ask(new_bytes(*write));
     requests_.wait(write);
+}
+
+bool Room::find_for_clone(uint64_t bytes) {
+    clone_waits_ = least() < bytes;
+    if (clone_waits_ && asked_at_ == 0 && host_.loop().now() >= full_until_) ask(bytes);
+    return !clone_waits_;
+}
+
+void Room::ask(uint64_t needed) {
+    const Nanos now = asked_at_ = host_.loop().now();
+    std::vector<NodeId> full;
+    if (own_full_ || host_.free_bytes() < needed) full.push_back(host_.self());
+    for (const OtherCopy& one : lead_.others()) {
+        if (now - one.free_at < kRoomKnown && one.free_bytes < needed) full.push_back(one.node);
+    }
+    host_.outbox().report(copy_.chunk(), copy_.config().epoch, std::move(full), Errc::nospc);
 }
 
 bool Room::member_refuses() const {
@@ -67,6 +73,7 @@ bool Room::member_refuses() const {
 }
 
 bool Room::cannot_settle() const {
+    if (copy_.config().origin && (clone_waits_ || member_refuses())) return true;
     return copy_.role() == Role::recovering &&
            (copy_.trouble.why == Errc::nospc || member_refuses());
 }

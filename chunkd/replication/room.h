@@ -31,17 +31,21 @@ public:
     // That the write needs and that is not known to be there.
     uint64_t new_bytes(const ClientWrite& write) const;
     void find(const std::shared_ptr<ClientWrite>& write);
+    // The same for bytes of the chunk's origin, which come before all writes. False: not now.
+    bool find_for_clone(uint64_t bytes);
     // Our disk has refused a write.
     void refused() { own_full_ = true; }
     void tick(Nanos now);
     // Metad says that no other node has room for a copy either.
     void told_full();
-    // Writes in doubt come before all others, and nobody has room even for them.
+    // Writes in doubt, and the origin's bytes, come before all others, and nobody has room even for
+    // them.
     bool none_to_settle() const;
 
 private:
     bool member_refuses() const;  // a write under way, for want of room
     bool cannot_settle() const;
+    void ask(uint64_t needed);
     void ask_anew();
 
     ReplicaHost& host_;
@@ -49,6 +53,7 @@ private:
     LocalCopy& copy_;
     ClientRequests& requests_;
     bool own_full_ = false;
+    bool clone_waits_ = false;
     Nanos asked_at_ = 0;    // metad was asked who has room; 0 = not
     Nanos full_until_ = 0;  // nobody has, as far as we were told
 };

@@ -52,8 +52,8 @@ Plan<WriteStep> plan_write(const OwnFacts& own, const WriteFacts& write) {
     }
     if (own.given_up) return refuse(Errc::nodata);
     // Too few copies, or not settled yet: nothing is done, nor is a repeat said to be.
-    const bool waits =
-        own.role == Role::recovering || (own.role == Role::serving && own.few_members);
+    const bool waits = own.role == Role::recovering ||
+                       (own.role == Role::serving && (own.few_members || own.config->origin));
     if (waits) {
         if (write.full_up) return refuse(Errc::busy);
         return WriteStep::wait;
@@ -83,6 +83,10 @@ Plan<ReadStep> plan_read(const OwnFacts& own, const ReadFacts& read) {
     }
     if (!own.config->is_member(own.self)) return refuse(Errc::not_member, true);
     if (!own.lease_valid) return refuse(Errc::unavailable);
+    if (own.config->origin && !planted_bug("chunkd.half_clone_is_read")) {
+        if (own.role == Role::member) return ReadStep::redirect;
+        if (own.role == Role::serving || own.role == Role::recovering) return ReadStep::from_origin;
+    }
     switch (own.role) {
         case Role::outside:
         case Role::joiner: return refuse(Errc::not_member, true);

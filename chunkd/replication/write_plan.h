@@ -25,8 +25,8 @@ enum class WriteStep : uint8_t {
     ask,           // the client names a newer configuration: only metad teaches one (ask_metad)
     forward,       // to the primary, and pass its answer on
     redirect,      // the client sends it to the primary itself
-    wait,          // until this primary has settled what its predecessor left in doubt, and has
-                   // enough members
+    wait,          // until this primary has settled what its predecessor left in doubt, has
+                   // enough members, and has copied the chunk's origin
     join,          // a repeat of a write under way: answer both together
     done_already,  // a repeat of a write that was taken and is not under way: answer ok
     find_room,     // a member has no room for it: metad is asked who has (room.h)
@@ -37,7 +37,8 @@ enum class ReadStep : uint8_t {
     ask,
     redirect,
     wait,
-    serve,  // answer from here
+    serve,        // answer from here
+    from_origin,  // the chunk has no bytes of its own yet (cloning.h)
 };
 enum class ReplicaStep : uint8_t {
     refuse = 1,

@@ -97,7 +97,8 @@ void Reader::attempt(const ReadPtr& read) {
         const bool gone = data.code() == Errc::noent && !inode->lost;
         if (!gone) return read->answer(std::move(data));
         if (read->tries-- == 0) return read->answer(Status(Errc::io, "a chunk is gone"));
-        if (inode->held) inode->held->forget_chunks();
+        // With answers about the layout that are on their way: a copy may have taken its place.
+        if (inode->held) inode->void_data();
         attempt(read);
     };
     if (inode->lost) return done(Status(Errc::io, "the session was ended"));

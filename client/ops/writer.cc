@@ -9,8 +9,6 @@
 namespace lumeofs::client {
 namespace {
 
-constexpr uint64_t kCopyBytes = uint64_t{1} << 20;
-
 // A failure of write-back is told by each handle's next fsync. Writes and closes say it too, but
 // that does not count: the kernel cuts a large write(2) in parts and makes a short write of an
 // error of a later one, and nobody hears what the end of a program closes.
@@ -134,32 +132,6 @@ void Writer::fsync(const Caller& caller, const HandlePtr& file, bool datasync, S
     };
     if (file->inode->lost) return tell(ok_status());
     flusher_.flush(file->inode, datasync, std::move(tell));
-}
-
-void Writer::copy(const Caller& caller, const CopyJob& job, Done<uint64_t> done) {
-    if (job.length == 0 || !caller.waits()) return done(job.copied);
-    const uint64_t step = std::min(job.length, kCopyBytes - job.to_offset % kCopyBytes);
-    auto fail = [copied = job.copied, done](const Status& status) {
-        if (copied > 0) return done(copied);
-        done(status);
-    };
-    reader_.read(caller, job.from, {job.from_offset, step}, [=, this](Result<ReadData> data) {
-        if (!data.is_ok()) return fail(data.status());
-        if (data->size == 0) return done(job.copied);
-        data->join();
-        CopyJob rest = job;
-        rest.from_offset += data->size;
-        rest.to_offset += data->size;
-        rest.length -= data->size;
-        rest.copied += data->size;
-        write(caller,
-              job.to,
-              {job.to_offset, data->parts.front()},
-              [this, caller, rest, fail, done](const Result<uint64_t>& written) {
-                  if (!written.is_ok()) return fail(written.status());
-                  copy(caller, rest, done);
-              });
-    });
 }
 
 }  // namespace lumeofs::client

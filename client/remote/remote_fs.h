@@ -35,6 +35,12 @@ public:
     Status write(HandleId handle, uint64_t offset, Buffer data);
     // Short only at the end.
     Result<ReadData> read(HandleId handle, uint64_t offset, uint64_t size);
+    // A new file with the data of `from`, which they share where they can. Whole, or not there.
+    struct Cloned {
+        uint64_t bytes = 0;
+        uint64_t shared = 0;  // of them
+    };
+    Result<Cloned> clone(const Opened& from, const std::string& path);
     Status close_written(HandleId handle);  // the data is on stable storage
     void close(HandleId handle);
 

@@ -24,6 +24,13 @@ Footprint of_inode(uint64_t ino) {
     return print;
 }
 
+Footprint of_clone(const CloneT& op) {
+    Footprint print = of_inode(op.to);
+    if (op.snapshot == 0) print.source = InodeId{op.from};
+    print.takes_all_leases = print.may_cut = true;
+    return print;
+}
+
 Footprint of_rename(const RenameT& op) {
     // The old name may still be there: two names of one inode, an exchange.
     const bool exchange = (op.flags & kRenameExchange) != 0;
@@ -77,6 +84,7 @@ Footprint footprint_of(const MutationOpUnion& op) {
             print.may_cut = op.AsCommitWrite()->cut;
             return print;
         case MutationOp::PunchChunks: return of_data(op.AsPunchChunks()->ino);
+        case MutationOp::Clone: return of_clone(*op.AsClone());
         case MutationOp::Touch:
         case MutationOp::NONE: break;
     }

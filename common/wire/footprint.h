@@ -38,7 +38,9 @@ struct Footprint {
     std::vector<Name> names;      // their directories change, too
     InodeId write_lease;          // only its holder may do this
     bool gives_lease_back = false;
-    bool may_cut = false;  // chunks that others may have to learn of
+    InodeId source;  // its chunks get shared: nobody may keep a right to write into them (I17)
+    bool takes_all_leases = false;  // of `inodes` and `source`, the asker's own too
+    bool may_cut = false;           // chunks that others may have to learn of
 };
 
 Footprint footprint_of(const MutationOpUnion& op);

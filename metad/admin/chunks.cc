@@ -120,8 +120,9 @@ void repair_chunk(Office& at, const ApiRequest& request, const ApiDone& done) {
     for (NodeId node : row.members)
         addresses.push_back(at.leader.state.node(node).value_or(NodeRow()).address);
     if (row.reached.sequence == 0) addresses.clear();  // it holds no data, and may have no copies
+    const uint64_t length = row.kept != 0 ? kChunkSize : row.length;  // others may see more of it
     const ApiRequest verify{
-        "POST", "/chunks/" + row.id.to_string() + "/verify", {{"length", row.length}}};
+        "POST", "/chunks/" + row.id.to_string() + "/verify", {{"length", length}}};
     auto verified = [=, &at](const std::vector<ApiAnswer>& answers) {
         const Json copies =
             judge_copies(answers.empty() ? std::vector<NodeId>() : row.members, answers);

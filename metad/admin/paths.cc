@@ -43,6 +43,7 @@ std::string Paths::of(InodeId ino) {
 }
 
 std::string Paths::called(InodeId ino) {
+    if (!ino) return "a clone or a snapshot";
     const std::string path = of(ino);
     return path.empty() ? "inode " + ino.to_string() : path;
 }

@@ -60,7 +60,7 @@ uint64_t is_short(const ChunkRow& row) { return row.members.size() < row.wanted 
 
 #define CHUNK_COLUMNS                                                           \
     "c.id, c.epoch, c.state, c.members, c.joiner, c.absent, c.marks, c.wanted," \
-    " c.owner, c.idx, c.refs, c.reached, c.went_on"
+    " c.owner, c.idx, c.refs, c.reached, c.went_on, c.origin, c.origin_to, c.kept"
 
 }  // namespace
 
@@ -122,11 +122,13 @@ ChunkTable::ChunkTable(Db& db, Totals& totals, StripeTable& stripes)
     : totals_(totals),
       stripes_(stripes),
       select_(db, "SELECT " CHUNK_COLUMNS " FROM chunk c WHERE id=?1"),
-      insert_(db, "INSERT INTO chunk VALUES(?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11,?12,?13,?14)"),
+      insert_(db,
+              "INSERT INTO chunk VALUES(?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11,?12,?13,?14,"
+              "?15,?16,?17)"),
       update_(db,
               "UPDATE chunk SET epoch=?2, state=?3, members=?4, member_count=?5, joiner=?6,"
               " absent=?7, marks=?8, wanted=?9, owner=?10, idx=?11, refs=?12,"
-              " reached=?13, went_on=?14 WHERE id=?1"),
+              " reached=?13, went_on=?14, origin=?15, origin_to=?16, kept=?17 WHERE id=?1"),
       reach_(db, "UPDATE chunk SET reached=?2 WHERE id=?1"),
       delete_(db, "DELETE FROM chunk WHERE id=?1"),
       page_(db, "SELECT " CHUNK_COLUMNS " FROM chunk c WHERE id>?1 ORDER BY id LIMIT ?2"),
@@ -176,6 +178,9 @@ std::vector<ChunkRow> ChunkTable::collect(Statement::Cursor cursor) {
         row.reached = unpack_name(cursor.blob(11));
         row.went_on = cursor.id<Epoch>(12);
         if (row.is_coded()) row.stripe = stripes_.of_chunk(row.id);
+        row.origin = cursor.id<ChunkId>(13);
+        row.origin_to = cursor.u64(14);
+        row.kept = cursor.u64(15);
         found.push_back(std::move(row));
     }
     return found;
@@ -203,7 +208,10 @@ void ChunkTable::insert(const ChunkRow& row) {
                 row.index,
                 row.references,
                 pack_name(row.reached),
-                row.went_on);
+                row.went_on,
+                row.origin,
+                row.origin_to,
+                row.kept);
     for (const auto& [node, role] : roles_of(row)) put_node_.run(node, row.id, role);
     ++totals_.chunks;
     totals_.under_replicated += is_short(row);
@@ -224,7 +232,10 @@ void ChunkTable::update(const ChunkRow& before, const ChunkRow& after) {
                 after.index,
                 after.references,
                 pack_name(after.reached),
-                after.went_on);
+                after.went_on,
+                after.origin,
+                after.origin_to,
+                after.kept);
     const auto old_roles = roles_of(before);
     const auto new_roles = roles_of(after);
     for (const auto& role : old_roles) {

@@ -69,7 +69,8 @@ public:
         "CREATE TABLE chunk(id INTEGER PRIMARY KEY, epoch INTEGER, state INTEGER, members BLOB,"
         " member_count INTEGER,"
         " joiner INTEGER, absent BLOB, marks BLOB, wanted INTEGER, owner INTEGER, idx INTEGER,"
-        " refs INTEGER, reached BLOB, went_on INTEGER);"
+        " refs INTEGER, reached BLOB, went_on INTEGER, origin INTEGER DEFAULT 0,"
+        " origin_to INTEGER DEFAULT 0, kept INTEGER DEFAULT 0);"
         "CREATE INDEX chunk_short ON chunk(member_count, id) WHERE member_count < wanted;"
         // 16 bytes a mark: chunks with at least kMarksToTrim of them
         "CREATE INDEX chunk_marked ON chunk(length(marks), id) WHERE length(marks) >= 64;"

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "common/base/planted_bug.h"
+#include "common/wire/chunk_state.h"
 #include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
@@ -23,23 +24,59 @@ std::vector<ShrinkMark> marks_before(const ChunkRow& chunk, uint64_t offset) {
     return kept;
 }
 
+bool has_origin(Tables& t, const MapRow& map) {
+    const std::optional<ChunkRow> chunk = t.chunks.load(map.chunk);
+    return chunk && chunk->origin;
+}
+
+}  // namespace
+
+bool is_frozen(Tables&, const MapRow&, const ChunkRow& chunk) {
+    return chunk.references > 1 && !planted_bug("ns.shared_is_written");
+}
+
+bool is_writable(Tables& t, const MapRow& map, const ChunkRow& chunk) {
+    return rules_of(static_cast<wire::ChunkState>(chunk.state)).takes_writes &&
+           map.valid_to == kChunkSize && !is_frozen(t, map, chunk);
+}
+
+bool can_mark(const ChunkRow& chunk, uint64_t offset) {
+    return marks_before(chunk, offset).size() < kMaxShrinkMarks;
+}
+
 void mark_chunk(OpContext& ctx, const MapRow& map, uint64_t offset) {
     const std::optional<ChunkRow> before = ctx.t.chunks.load(map.chunk);
     if (!before) return ctx.t.complain("a map row names a chunk that is not there");
-    if (before->references > 1) {
-        // The chunk's bytes are also somebody else's: only our view of it ends here [42
-        // layouts and sharing].
-        MapRow cut = map;
-        cut.valid_to = std::min(cut.valid_to, offset);
-        ctx.t.map.save(cut);
-        return;
-    }
+    MapRow cut = map;
+    cut.valid_to = std::min(map.valid_to, offset);
+    // Only our view of the bytes ends here [42 layouts and sharing].
+    if (is_frozen(ctx.t, map, *before) && !planted_bug("ns.frozen_is_marked"))
+        return replace_map_row(ctx, map, cut);
     ChunkRow after = *before;
-    after.marks = marks_before(*before, offset);
+    after.marks = marks_before(*before, cut.valid_to);
     after.epoch = ctx.t.state.epoch_after(before->epoch);
     // A copy that is under way must fail [1 copy misses overwrites].
     after.state = static_cast<uint8_t>(wire::ChunkState::open);
-    after.marks.push_back({after.epoch, offset});
+    if (cut.valid_to < kChunkSize || !planted_bug("ns.opened_without_mark"))
+        after.marks.push_back({after.epoch, cut.valid_to});
+    after.origin_to = std::min(after.origin_to, cut.valid_to);
+    after.owner = map.ino;
+    after.index = map.index;
+    after.kept = 0;
+    ctx.t.chunks.update(*before, after);
+    cut.valid_to = kChunkSize;
+    replace_map_row(ctx, map, cut);
+}
+
+void add_reference(OpContext& ctx, const MapRow& map) {
+    const std::optional<ChunkRow> before = ctx.t.chunks.load(map.chunk);
+    if (!before) return ctx.t.complain("a map row names a chunk that is not there");
+    ChunkRow after = *before;
+    ++after.references;
+    // The members need not hear of it: nobody has the right to write.
+    if (after.state == static_cast<uint8_t>(wire::ChunkState::open))
+        after.state = static_cast<uint8_t>(wire::ChunkState::sealed);
+    after.kept = std::max(after.kept, std::min(map.valid_to, map.blocks * kBlockSize));
     ctx.t.chunks.update(*before, after);
 }
 
@@ -58,9 +95,15 @@ void drop_chunk_reference(OpContext& ctx, ChunkId id) {
     if (chunk->joiner) holders.push_back(chunk->joiner);
     holders.insert(holders.end(), chunk->absent.begin(), chunk->absent.end());
     for (NodeId node : holders) ctx.t.garbage.insert({node, id, chunk->epoch});
+    if (chunk->origin) drop_chunk_reference(ctx, chunk->origin);
 }
 
-}  // namespace
+void replace_map_row(OpContext& ctx, const MapRow& before, MapRow after) {
+    if (after.chunk == before.chunk && after.valid_to == before.valid_to) return;
+    after.born = ctx.index;
+    ctx.t.map.save(after);
+    if (after.chunk != before.chunk) drop_chunk_reference(ctx, before.chunk);
+}
 
 uint64_t bytes_below(uint64_t size, uint32_t index) {
     const uint64_t start = uint64_t{index} * kChunkSize;
@@ -103,7 +146,9 @@ void drop_range(OpContext& ctx, InodeRow& row, uint64_t first, uint64_t last) {
     const auto to = static_cast<uint32_t>(std::min<uint64_t>(last, kLastChunkIndex));
     uint32_t next = 0;  // rows that are hidden already do not count, they have their clean-up
     const std::vector<MapRow> rows = live_range(ctx.t, row, from, to, kDirectDropMax + 1, &next);
-    if (next == 0 && rows.size() <= kDirectDropMax) {
+    const auto counts_twice = [&](const MapRow& map) { return has_origin(ctx.t, map); };
+    const bool few = next == 0 && rows.size() <= kDirectDropMax;
+    if (few && (rows.size() <= kDirectDropMax / 2 || std::ranges::none_of(rows, counts_twice))) {
         for (const MapRow& map : rows) {
             drop_map_row(ctx, map);
             row.blocks -= map.blocks;
@@ -125,8 +170,8 @@ Errc can_cut(Tables& t, const InodeRow& row, uint64_t size) {
     const std::optional<MapRow> map = live_map(t, row, static_cast<uint32_t>(index));
     if (!map) return Errc::ok;
     const std::optional<ChunkRow> chunk = t.chunks.load(map->chunk);
-    if (!chunk || chunk->references > 1) return Errc::ok;
-    return marks_before(*chunk, offset).size() < kMaxShrinkMarks ? Errc::ok : Errc::busy;
+    if (!chunk || is_frozen(t, *map, *chunk)) return Errc::ok;
+    return can_mark(*chunk, std::min(offset, map->valid_to)) ? Errc::ok : Errc::busy;
 }
 
 void cut_data(OpContext& ctx, InodeRow& row, uint64_t size) {
@@ -173,8 +218,7 @@ void cut_behind_end(OpContext& ctx, const ChunkRow& chunk) {
     const std::optional<MapRow> map = owner ? live_map(ctx.t, *owner, chunk.index) : std::nullopt;
     if (!map || map->chunk != chunk.id) return;
     const uint64_t length = bytes_below(owner->size, chunk.index);
-    if (length < kChunkSize && marks_before(chunk, length).size() < kMaxShrinkMarks)
-        mark_chunk(ctx, *map, length);
+    if (length < kChunkSize && can_mark(chunk, length)) mark_chunk(ctx, *map, length);
 }
 
 void set_size(Tables& t, InodeRow& row, uint64_t size) {
@@ -214,7 +258,8 @@ void free_inode(OpContext& ctx, InodeRow row) {
     --ctx.t.state.totals.inodes;
 }
 
-wire::ChunkGrantT make_grant(const InodeRow& row,
+wire::ChunkGrantT make_grant(Tables& t,
+                             const InodeRow& row,
                              const MapRow& map,
                              const ChunkRow& chunk,
                              SessionId session,
@@ -226,7 +271,7 @@ wire::ChunkGrantT make_grant(const InodeRow& row,
     grant.session = session.value;
     grant.valid_to = map.valid_to;
     grant.blocks = map.blocks;
-    if (writable) {
+    if (writable && is_writable(t, map, chunk)) {
         grant.write_limit = is_grower ? kChunkSize : bytes_below(row.size, map.index);
     }
     return grant;

@@ -7,6 +7,9 @@
 //   O(1); ApplyCleanup steps delete the rows [40].
 // - Cutting a chunk in the middle raises its epoch and appends a mark [6]. Marks ascend in epoch
 //   and in offset: an older mark at or behind a newer one says nothing any more and is dropped.
+// - A frozen chunk never changes: a cut only shortens the map row's view of it (valid_to), and a
+//   writer gets a copy (ops/allocate.cc). A chunk is sealed when it gets a second reference, and
+//   opened only with a mark: no reader of another file keeps a grant that shows later writes.
 // - Cutting the tail of a grower that did not end cleanly hides what it may have written beyond the
 //   committed size, or, for a file that was moving out, all its chunks [7, 34].
 // single-thread: the metad loop.
@@ -25,7 +28,8 @@ inline constexpr uint32_t kDirectDropMax = 6;
 // Most rows that freeing one inode or cutting one tail can change: 6 chunks with 8 members, a
 // joiner and 8 absent copies each, and some xattrs, are below it.
 inline constexpr uint64_t kRowsPerFreeMax = 240;
-inline constexpr uint64_t kRowsPerChunkDropMax = 3 + 2 * (2 * kMaxReplicas + 1);
+// Twice: its origin may go with a chunk.
+inline constexpr uint64_t kRowsPerChunkDropMax = 2 * (3 + 2 * (2 * kMaxReplicas + 1));
 
 // The map row of piece `index`, unless there is none or it waits for its clean-up.
 std::optional<MapRow> live_map(Tables& t, const InodeRow& row, uint32_t index);
@@ -37,6 +41,22 @@ std::vector<MapRow> live_range(
 // Bytes of piece `index` that are below `size`.
 uint64_t bytes_below(uint64_t size, uint32_t index);
 
+// The chunk's bytes are not this map row's alone to change.
+bool is_frozen(Tables& t, const MapRow& map, const ChunkRow& chunk);
+// I17: only then does a grant give the right to write.
+bool is_writable(Tables& t, const MapRow& map, const ChunkRow& chunk);
+// The chunk has room for a mark at `offset`.
+bool can_mark(const ChunkRow& chunk, uint64_t offset);
+// The map row shows nothing from `offset` on. Unless it is frozen it is writable afterwards, and
+// the chunk needs room for a mark.
+void mark_chunk(OpContext& ctx, const MapRow& map, uint64_t offset);
+
+// One more row names the chunk of `map`, which is sealed from now on (I20).
+void add_reference(OpContext& ctx, const MapRow& map);
+// One less; the last one leaves garbage.
+void drop_chunk_reference(OpContext& ctx, ChunkId id);
+// A live map row gets another chunk, whose reference the caller has counted, or another valid_to.
+void replace_map_row(OpContext& ctx, const MapRow& before, MapRow after);
 // Deletes one map row (live or not) and what only it referred to.
 void drop_map_row(OpContext& ctx, const MapRow& row);
 // No data in pieces [first, last] of `row` from now on. Changes `row` (caller saves it).
@@ -68,7 +88,8 @@ void set_inline(Tables& t, const InodeRow& row, uint64_t old_bytes, View data);
 void free_inode(OpContext& ctx, InodeRow row);
 
 // A grant as a message; write_limit as said at StateMachine::grant_for.
-wire::ChunkGrantT make_grant(const InodeRow& row,
+wire::ChunkGrantT make_grant(Tables& t,
+                             const InodeRow& row,
                              const MapRow& map,
                              const ChunkRow& chunk,
                              SessionId session,

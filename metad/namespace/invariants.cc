@@ -85,6 +85,11 @@ constexpr Rule kRules[] = {
     {"chunk {} counts {} references, it has another number of them",
      "SELECT c.id, c.refs FROM chunk c LEFT JOIN temp.refs r ON r.chunk=c.id"
      " WHERE c.refs<>coalesce(r.n,0)"},
+    {"chunk {} has {} references, and is open",
+     "SELECT id, refs FROM chunk WHERE refs>1 AND state=1"},
+    {"the origin of chunk {}, {}, is gone, open, or has an origin itself",
+     "SELECT c.id, c.origin FROM chunk c LEFT JOIN chunk o ON o.id=c.origin WHERE c.origin<>0"
+     " AND (o.id IS NULL OR o.state=1 OR o.origin<>0)"},
     {"chunk {} has {} rows in the node table, not one for each copy",
      "SELECT c.id, coalesce(n.n,0) FROM chunk c LEFT JOIN (SELECT chunk, count(*) n FROM chunk_node"
      " GROUP BY chunk) n ON n.chunk=c.id WHERE coalesce(n.n,0)<>"
@@ -191,7 +196,9 @@ std::vector<std::string> broken_invariants(Db& db) {
     db.ensure_read();
     db.exec("CREATE TEMP TABLE links AS SELECT ino, parent FROM dentry");
     db.exec("CREATE INDEX temp.links_ino ON links(ino)");
-    db.exec("CREATE TEMP TABLE refs AS SELECT chunk, count(*) n FROM map GROUP BY chunk");
+    db.exec(  // I20
+        "CREATE TEMP TABLE refs AS SELECT chunk, count(*) n FROM (SELECT chunk FROM map"
+        " UNION ALL SELECT origin FROM chunk WHERE origin<>0) GROUP BY chunk");
     db.exec("CREATE INDEX temp.refs_chunk ON refs(chunk)");
     for (const Rule& rule : kRules) check_rule(db, rule, &broken);
     check_tree(db, &broken);

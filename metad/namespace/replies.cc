@@ -75,6 +75,8 @@ wire::ChunkGrantT grant_of(const ChunkRow& row) {
     }
     grant.ino = row.owner.value;
     grant.valid_to = kChunkSize;
+    grant.origin = row.origin.value;
+    grant.origin_to = row.origin_to;
     if (row.reached.sequence != 0) grant.reached = to_wire_ptr(row.reached);
     return grant;
 }

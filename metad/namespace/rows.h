@@ -110,13 +110,17 @@ struct ChunkRow {
     std::vector<NodeId> absent;     // removed members whose copies were not written off yet [6]
     std::vector<ShrinkMark> marks;  // epochs and offsets both strictly ascending
     uint32_t wanted = 0;            // how many members it should have
-    InodeId owner;                  // first owner; shared chunks have more map entries
+    InodeId owner;                  // that may write into it, or did last; others may share it
     uint32_t index = 0;             // in its owner
-    uint32_t references = 1;        // map entries that name it
+    uint32_t references = 1;        // map entries that name it, and chunks whose origin it is (I20)
     // By commits: a copy that ends before it has lost some; 0 = it holds no data.
     WriteName reached;
     // The epoch in which it went on from what its copies had left: no commit may name older writes.
     Epoch went_on;
+    // Not 0: it stands for bytes [0, origin_to) of that chunk, and holds no client's write yet.
+    ChunkId origin;
+    uint64_t origin_to = 0;
+    uint64_t kept = 0;    // about its length when it was shared: for when its owner has let it go
     uint64_t length = 0;  // bytes of it below its owner's committed size (0: not visible yet)
     std::optional<StripeRow> stripe;  // if it is coded
 

@@ -124,7 +124,9 @@ std::vector<uint32_t> FileReads::missing_chunks(InodeId ino,
     for (uint64_t i = first; i < uint64_t{first} + count && i <= kLastChunkIndex; ++i) {
         const auto index = static_cast<uint32_t>(i);
         const bool cut = may_cut && (row->is_inline || bytes_below(row->size, index) == 0);
-        if (cut || !live_map(tables(), *row, index)) missing.push_back(index);
+        const auto map = cut ? std::nullopt : live_map(tables(), *row, index);
+        const auto chunk = map ? tables().chunks.load(map->chunk) : std::nullopt;
+        if (!chunk || is_frozen(tables(), *map, *chunk)) missing.push_back(index);
     }
     return missing;
 }
@@ -172,9 +174,11 @@ uint64_t ClusterReads::last_fence() const { return tables().state.last_fence; }
 std::vector<ChunkRow> ChunkReads::with_lengths(std::vector<ChunkRow> rows) {
     for (ChunkRow& row : rows) {
         const std::optional<InodeRow> owner = tables().inodes.load(row.owner);
-        if (!owner || owner->is_inline) continue;
-        const std::optional<MapRow> map = live_map(tables(), *owner, row.index);
-        if (map && map->chunk == row.id) row.length = bytes_below(owner->size, row.index);
+        const auto map = owner ? live_map(tables(), *owner, row.index) : std::nullopt;
+        const bool owned = map && map->chunk == row.id;
+        if (owned && !owner->is_inline) row.length = bytes_below(owner->size, row.index);
+        row.length = std::max(row.length, row.kept);
+        if (!owned && row.kept != 0) row.owner = {};  // the others are not known here
     }
     return rows;
 }

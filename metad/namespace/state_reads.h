@@ -42,8 +42,9 @@ public:
     wire::MetaReplyT layout(
         InodeId ino, uint32_t first, uint32_t count, SessionId session, bool writable);
     // The grant of one chunk; nothing if there is no row (a hole). write_limit: the whole chunk if
-    // `session` is the inode's grower, else up to the committed size; 0 if not writable. So whoever
-    // wants to write beyond the committed size asks by Allocate, also where the chunk exists.
+    // `session` is the inode's grower, else up to the committed size; 0 if not writable, or by I17.
+    // So whoever wants to write beyond the committed size asks by Allocate, also where the chunk
+    // exists.
     std::optional<wire::ChunkGrantT> grant_for(InodeId ino,
                                                uint32_t index,
                                                SessionId session,
@@ -66,8 +67,9 @@ public:
     // them, and ApplyMutation.openers those victims that some session has open. If apply finds
     // another victim it answers Errc::recall, changes nothing, and the leader starts over [22].
     std::vector<InodeId> victims(const wire::MutationT& mutation);
-    // Indices in [first, first+count) without a chunk: the leader puts placements for them into the
-    // ApplyMutation of an Allocate. If apply misses one it answers Errc::recall.
+    // Indices in [first, first+count) without a chunk, or with a frozen one: the leader puts
+    // placements for them into the ApplyMutation of an Allocate. If apply misses one it answers
+    // Errc::recall.
     std::vector<uint32_t> missing_chunks(InodeId ino,
                                          uint32_t first,
                                          uint32_t count,

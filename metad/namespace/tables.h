@@ -48,6 +48,9 @@ inline constexpr Upgrade kUpgrades[] = {
     {9, DentryTable::kCreateByInode},
     {10, InodeRangeTable::kCreate},
     {11, StripeTable::kCreate},
+    {11, "ALTER TABLE chunk ADD origin INTEGER DEFAULT 0"},
+    {11, "ALTER TABLE chunk ADD origin_to INTEGER DEFAULT 0"},
+    {11, "ALTER TABLE chunk ADD kept INTEGER DEFAULT 0"},
 };
 
 // Table and what its rows are ordered by.

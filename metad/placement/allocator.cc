@@ -10,6 +10,8 @@
 namespace lumeofs::metad {
 namespace {
 
+bool takes_a_chunk(const Candidate& one) { return one.usable && one.free_bytes >= kChunkSize; }
+
 // Of each candidate: the first one of its zone, which stands for the zone.
 std::vector<size_t> zones_of(const std::vector<Candidate>& candidates) {
     std::unordered_map<std::string_view, size_t> first;
@@ -48,7 +50,7 @@ std::vector<NodeId> choose_nodes(const std::vector<Candidate>& candidates,
         const bool held = std::find(taken.begin(), taken.end(), candidates[i].node) != taken.end();
         if (held) {
             used[zones[i]] = true;
-        } else if (candidates[i].usable && candidates[i].free_bytes >= kChunkSize) {
+        } else if (takes_a_chunk(candidates[i])) {
             open.push_back(i);
         }
     }
@@ -84,6 +86,21 @@ Result<std::vector<NodeId>> place_chunk(const std::vector<Candidate>& candidates
         return Status(Errc::unavailable, "too few chunkds are online");
     }
     return Status(Errc::nospc, "too few chunkds have room for a chunk");
+}
+
+std::vector<NodeId> place_near(const std::vector<Candidate>& candidates,
+                               size_t count,
+                               const std::vector<NodeId>& near,
+                               Prng& prng) {
+    std::vector<NodeId> chosen;
+    for (NodeId node : near) {
+        const auto one = std::ranges::find(candidates, node, &Candidate::node);
+        if (one != candidates.end() && takes_a_chunk(*one) && chosen.size() < count)
+            chosen.push_back(node);
+    }
+    for (NodeId node : choose_nodes(candidates, count - chosen.size(), chosen, prng))
+        chosen.push_back(node);
+    return chosen;
 }
 
 }  // namespace lumeofs::metad

@@ -42,4 +42,10 @@ Result<std::vector<NodeId>> place_chunk(const std::vector<Candidate>& candidates
                                         size_t least,
                                         Prng& prng);
 
+// As choose_nodes(), but those of `near` come first, as far as they are usable and have room.
+std::vector<NodeId> place_near(const std::vector<Candidate>& candidates,
+                               size_t count,
+                               const std::vector<NodeId>& near,
+                               Prng& prng);
+
 }  // namespace lumeofs::metad

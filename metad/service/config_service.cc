@@ -277,7 +277,10 @@ void ConfigService::answer_report(const Report& report) {
         const bool writable = leader_.leases.held(report.session, ino) == Lease::write;
         auto grant = leader_.state.grant_for(ino, report.report.index, report.session, writable);
         if (!grant || grant->chunk != report.report.chunk) {
-            return report.done(Status(Errc::conflict, "the file no longer has this chunk there"));
+            // A chunk that is not opened in between shows the asker the same bytes as before.
+            if (!row->marks.empty() && row->marks.back().epoch.value > report.report.epoch)
+                return report.done(Status(Errc::conflict, "the file no longer has this chunk"));
+            grant = StateMachine::to_grant(*row);
         }
         reply.grants.push_back(std::make_unique<wire::ChunkGrantT>(std::move(*grant)));
         report.done(std::move(reply));
@@ -297,25 +300,27 @@ void ConfigService::answer_report(const Report& report) {
         }
         return reply_now();
     }
-    if (changing_.contains(row->id)) {
-        reports_.push_back(report);
-        return;
-    }
-    auto change_to_make = promotion(*row);
-    if (!change_to_make) {  // its lease runs still, or nobody is left: wait
-        reports_.push_back(report);
-        return;
-    }
-    const ChunkId chunk = row->id;
-    ++changing_[chunk];
-    std::vector<wire::ConfigChangeT> changes;
-    changes.push_back(std::move(*change_to_make));
-    change(std::move(changes),
-           [this, chunk, report](const Result<std::vector<wire::ChunkGrantT>>& grants) {
-               changing_.erase(chunk);
-               if (!grants) return report.done(grants.status());
-               answer_report(report);
-           });
+    const auto promoted = [this, report](const Status& status) {
+        status.is_ok() ? answer_report(report) : report.done(status);
+    };
+    if (!promote(*row, promoted)) reports_.push_back(report);
+}
+
+// False: a change is on its way, the primary's lease runs still, or nobody is left.
+bool ConfigService::promote(const ChunkRow& row, std::function<void(const Status&)> done) {
+    auto change_to_make = changing_.contains(row.id) ? std::nullopt : promotion(row);
+    if (!change_to_make) return false;
+    ++changing_[row.id];
+    change({std::move(*change_to_make)}, [this, chunk = row.id, done](const auto& grants) {
+        changing_.erase(chunk);
+        done(grants.status());
+    });
+    return true;
+}
+
+void ConfigService::needed(const ChunkRow& row) {
+    if (awaited_.size() < kAwaitedMax) awaited_[row.id] = leader_.loop.now();
+    if (in_force(row)) promote(row, [](const Status&) {});  // else it is asked for again
 }
 
 // The members that go on without the failed ones, the primary first; all of them if none is lost,
@@ -513,9 +518,8 @@ void ConfigService::join_done(const wire::JoinDoneT& report,
         return done(std::move(*reply));
     }
     Grants answer = reply_with(std::move(reply), std::move(done));
-    const LiveNode* primary = leader_.node(NodeId{report.node});
-    const bool another = row->epoch.value != report.epoch || !primary || primary->registering ||
-                         primary->incarnation.value != report.incarnation;
+    const bool another =
+        row->epoch.value != report.epoch || !is_running(NodeId{report.node}, report.incarnation);
     if ((another && !planted_bug("metad.any_filling_counts")) ||
         row->joiner.value != report.joiner || row->members[0].value != report.node) {
         return tell({*row}, std::move(answer));
@@ -533,6 +537,27 @@ void ConfigService::join_done(const wire::JoinDoneT& report,
     std::vector<wire::ConfigChangeT> changes;
     changes.push_back(std::move(change_to_make));
     change(std::move(changes), std::move(answer));
+}
+
+bool ConfigService::is_running(NodeId id, uint64_t incarnation) const {
+    const LiveNode* node = leader_.node(id);
+    return node && !node->registering && node->incarnation.value == incarnation;
+}
+
+// The members of this very epoch have the bytes: only now may the origin go.
+void ConfigService::cloned(const wire::ClonedT& report,
+                           std::function<void(wire::ConfigReplyT)> done) {
+    auto reply = std::make_shared<wire::ConfigReplyT>();
+    const auto row = leader_.state.chunk(ChunkId{report.chunk});
+    if (!row) return done(std::move(*reply));
+    Grants answer = reply_with(std::move(reply), std::move(done));
+    if (!row->origin || !report.reached || row->epoch.value != report.epoch ||
+        row->members[0].value != report.node || !is_running(row->members[0], report.incarnation)) {
+        return tell({*row}, std::move(answer));
+    }
+    wire::ConfigChangeT change_to_make = change_of(*row);
+    change_to_make.cloned = std::make_unique<wire::WriteName>(*report.reached);
+    change({std::move(change_to_make)}, std::move(answer));
 }
 
 }  // namespace lumeofs::metad

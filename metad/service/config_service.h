@@ -36,6 +36,9 @@ public:
     void report_members(const wire::ReportMembersT& report,
                         std::function<void(wire::ConfigReplyT)> done);
     void join_done(const wire::JoinDoneT& report, std::function<void(wire::ConfigReplyT)> done);
+    void cloned(const wire::ClonedT& report, std::function<void(wire::ConfigReplyT)> done);
+    // A chunkd waits for the bytes of this chunk, and so does a program.
+    void needed(const ChunkRow& row);
 
     using Grants = std::function<void(Result<std::vector<wire::ChunkGrantT>>)>;
     // Proposes the changes; `done` gets the grants of those that took effect, and of `others` as
@@ -93,6 +96,8 @@ private:
                     const wire::MemberFailureT& failure) const;
     void note_complaints(NodeId primary, const std::vector<uint64_t>& failed);
     void answer_report(const Report& report);
+    bool promote(const ChunkRow& row, std::function<void(const Status&)> done);
+    bool is_running(NodeId id, uint64_t incarnation) const;  // this very start of it
     Grants note_going_on(std::set<uint64_t> chunks,
                          std::shared_ptr<wire::ConfigReplyT> reply,
                          Grants answer);

@@ -11,7 +11,6 @@
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 #include "common/wire/footprint.h"
-#include "common/wire/method.h"
 
 namespace lumeofs::metad {
 
@@ -20,6 +19,8 @@ struct NamespaceService::Running {
     SessionId session;
     std::vector<InodeId> targets;  // leases to recall; blocked up to `claimed`
     size_t claimed = 0;
+    InodeId source;  // as in wire::Footprint
+    bool takes_all_leases = false;
     std::vector<InodeId> touched;      // all inodes that it changes: read leases to recall
     std::vector<InodeId> directories;  // that it moves or removes: others are told afterwards
     bool readers_blocked = false;
@@ -116,7 +117,9 @@ void NamespaceService::start(const RunningPtr& run) {
     if (!leader_.consensus.has_room() && leader_.state.needs_room(mutation)) {
         return finish(run, error_reply(Errc::nospc, "the disks of the metadata are full"));
     }
-    const InodeId leased = wire::footprint_of(mutation.op).write_lease;
+    const wire::Footprint print = wire::footprint_of(mutation.op);
+    run->takes_all_leases = print.takes_all_leases && !planted_bug("metad.clone_leaves_lease");
+    const InodeId leased = print.write_lease;
     if (leased && leader_.leases.held(run->session, leased) != Lease::write) {
         return finish(run, error_reply(Errc::recall, "take the write lease first"));
     }
@@ -125,10 +128,12 @@ void NamespaceService::start(const RunningPtr& run) {
     }
     run->targets = leader_.state.lease_targets(mutation.op);
     run->touched = run->targets;
-    for (const auto& name : wire::footprint_of(mutation.op).names)
-        run->touched.push_back(name.parent);
+    for (const auto& name : print.names) run->touched.push_back(name.parent);
     sort_unique(run->touched);
     if (revoke_covers(run, run->touched)) return;
+    run->source = print.source;
+    if (print.source && revoke_covers(run, {print.source})) return;
+    if (print.source) run->targets.push_back(print.source);
     sort_unique(run->targets);
     run->claimed = 0;
     leader_.requests->mark(run->trace, &TimeParts::queue);
@@ -165,7 +170,7 @@ void NamespaceService::propose_batch(const RunningPtr& run) {
                 if (outcome->errc == 0)
                     std::ranges::move(outcome->grants, std::back_inserter(grants));
             }
-            announce_chunks(std::move(grants));
+            announce_chunks(leader_, std::move(grants));
         }
         finish(run, *bytes);
     });
@@ -177,17 +182,17 @@ void NamespaceService::propose_batch(const RunningPtr& run) {
 void NamespaceService::claim_next(const RunningPtr& run) {
     if (run->claimed == run->targets.size()) return recall_readers(run);
     const InodeId ino = run->targets[run->claimed];
-    if (leader_.leases.held(run->session, ino) != Lease::none) {
+    const auto claimed = [this, run, ino] {
         leader_.leases.block(ino);
         ++run->claimed;
-        return claim_next(run);
-    }
-    leader_.leases.claim(
-        run->session, ino, Claim::change, leader_.loop.now(), leader_.guarded([this, run, ino] {
-            leader_.leases.block(ino);
-            ++run->claimed;
-            claim_next(run);
-        }));
+        claim_next(run);
+    };
+    const Nanos now = leader_.loop.now();
+    const Lease own = leader_.leases.held(run->session, ino);
+    if (run->takes_all_leases && !(ino == run->source && own == Lease::read))
+        return leader_.leases.claim({}, ino, Claim::data, now, leader_.guarded(claimed));
+    if (own != Lease::none) return claimed();
+    leader_.leases.claim(run->session, ino, Claim::change, now, leader_.guarded(claimed));
 }
 
 // The read leases of all others on what it changes, all at once: nobody who is recalled waits for
@@ -233,6 +238,8 @@ void NamespaceService::propose(const RunningPtr& run) {
         unblock(run);
         return finish(run, error_reply(placed.code(), placed.text()));
     }
+    if (const auto* op = run->mutation.op.AsAllocate())
+        place_copies(leader_, InodeId{op->ino}, &command.placements);
     for (InodeId ino : run->targets) command.recalled.push_back(ino.value);
     for (InodeId victim : leader_.state.victims(run->mutation)) {
         command.recalled.push_back(victim.value);
@@ -292,7 +299,7 @@ void NamespaceService::applied(const RunningPtr& run, Result<Bytes> reply) {
     }
     if (run->mutation.op.AsAllocate() && code == Errc::ok) {
         if (auto made = wire::decode<wire::MetaReply>(*reply))
-            announce_chunks(std::move(made->grants));
+            announce_chunks(leader_, std::move(made->grants));
     }
     Bytes full = with_volatile_parts(run, std::move(*reply));
     unblock(run);
@@ -303,23 +310,6 @@ void NamespaceService::applied(const RunningPtr& run, Result<Bytes> reply) {
                        });
     if (!waits) finish(run, with_changes(run, std::move(full), true));
     if (print.may_cut) cut_();
-}
-
-// A chunkd believes no client about a configuration. The primaries of new chunks hear of them from
-// us before the first bytes come, and ask their members meanwhile; one that has not heard asks.
-void NamespaceService::announce_chunks(std::vector<std::unique_ptr<wire::ChunkGrantT>> grants) {
-    std::map<NodeId, wire::ConfigReplyT> made;
-    for (auto& grant : grants) {
-        if (grant->reached || grant->members.empty()) continue;
-        const NodeId primary{grant->members.front()};
-        made[primary].grants.push_back(std::move(grant));
-    }
-    for (const auto& [primary, configs] : made) {
-        const LiveNode* node = leader_.node(primary);
-        if (!node || !node->peer) continue;
-        node->peer->push(static_cast<uint16_t>(Method::adopt_config),
-                         wire::encode<wire::ConfigReply>(configs));
-    }
 }
 
 // Adds the part that only this leader's memory knows: the lease that comes with an open.

@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "metad/service/leader.h"
+#include "metad/service/new_chunks.h"
 #include "metad/service/session_service.h"
 
 namespace lumeofs::metad {
@@ -42,10 +43,8 @@ private:
     void claim_next(const RunningPtr& run);
     void recall_readers(const RunningPtr& run);
     void propose(const RunningPtr& run);
-    using Placements = std::vector<std::unique_ptr<wire::PlacementT>>;
     Status place_chunks(const std::vector<uint32_t>& indices, Placements* placements);
     void applied(const RunningPtr& run, Result<Bytes> reply);
-    void announce_chunks(std::vector<std::unique_ptr<wire::ChunkGrantT>> grants);
     Bytes with_volatile_parts(const RunningPtr& run, Bytes reply);
     Bytes with_changes(const RunningPtr& run, Bytes reply, bool read_leases);
     void keep(LiveSession& session, InodeId ino, uint32_t mode, wire::MetaReplyT* reply);

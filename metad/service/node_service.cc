@@ -109,6 +109,8 @@ void NodeService::dispatch(const std::shared_ptr<RpcPeer>& peer,
             answer(reply);
             events_.joined();
         });
+    } else if (const auto* cloned = request.op.AsCloned()) {
+        configs_.cloned(*cloned, answer);
     } else if (const auto* get = request.op.AsGetConfigs()) {
         answer(get_configs(*get));
     } else if (const auto* report = request.op.AsChunkReport()) {
@@ -423,6 +425,7 @@ wire::ConfigReplyT NodeService::get_configs(const wire::GetConfigsT& op) {
     wire::ConfigReplyT reply;
     for (uint64_t chunk : op.chunks) {
         const auto row = leader_.state.chunk(ChunkId{chunk});
+        if (row && op.needed) configs_.needed(*row);
         if (!row) {
             reply.unknown.push_back(chunk);
         } else if (configs_.in_force(*row)) {

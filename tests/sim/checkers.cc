@@ -55,8 +55,24 @@ void Checkers::tick() {
     leaders();
     histories();
     node_leases();
-    if (cluster_.removals_must_be_known && ++ticks_ % kTicksPerRound == 0) removals();
+    if (++ticks_ % kTicksPerRound == 0 && cluster_.removals_must_be_known) removals();
+    if (ticks_ % (5 * kTicksPerRound) == 0) rights();
     if (cluster_.copies_must_stay) copies();
+}
+
+// And an origin is there as long as it is needed (I20).
+void Checkers::rights() {
+    metad::MetadServer* leader = cluster_.leader();
+    if (leader == nullptr) return;
+    metad::StateMachine& state = leader->state();
+    for (const metad::ChunkRow& row : state.chunks(ChunkId{}, 200)) {
+        if (row.origin && state.was_deleted(row.origin))
+            cluster_.fail(fmt::format("I20: the origin of chunk {} is gone", row.id.value));
+        if (row.references == 1 || !row.owner) continue;
+        const auto grant = state.grant_for(row.owner, row.index, {}, true);
+        if (grant && grant->chunk == row.id.value && grant->write_limit > 0)
+            cluster_.fail(fmt::format("I17: chunk {} is shared, and may be written", row.id.value));
+    }
 }
 
 void Checkers::copies() {

@@ -4,8 +4,9 @@
 //
 // tick: one leader per term (I2); equal histories at equal applied indices (I4); no chunkd believes
 // in its node lease when the leader knows it to be over (I10); no primary goes on without a member
-// that does not know of its removal and may still serve [3]. quiet: equal digests; the invariants
-// between the tables; every chunk has its members, and their copies are equal, block by block (I9).
+// that does not know of its removal and may still serve [3]; no right to write into a shared chunk
+// (I17). quiet: equal digests; the invariants between the tables; every chunk has its members, and
+// their copies are equal, block by block (I9).
 // single-thread: the simulation.
 #pragma once
 
@@ -42,6 +43,7 @@ private:
     void node_leases();
     void removals();
     void copies();
+    void rights();
     void compare_chunks(metad::MetadServer& leader);
     store::ChunkStore* store_of(NodeId node);
     std::string describe_copies(const metad::ChunkRow& row, uint64_t block);

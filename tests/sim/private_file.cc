@@ -22,6 +22,12 @@ void PrivateFile::write(uint64_t offset, View bytes) {
     change(std::move(content), offset, offset + bytes.size());
 }
 
+// It may be made of a source that has lost its last writes.
+void PrivateFile::clone_of(const PrivateFile& source) {
+    for (const Bytes& older : source.older_) change(older, 0, older.size());
+    change(source.now_, 0, source.size());
+}
+
 void PrivateFile::append(View bytes) {
     write(now_.size(), bytes);
     appended_ = true;

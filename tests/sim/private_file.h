@@ -30,6 +30,7 @@ public:
     // A write that begins, a truncate that begins; both count as done until the session is lost.
     void write(uint64_t offset, View bytes);
     void append(View bytes);
+    void clone_of(const PrivateFile& source);  // into this empty one
     void truncate(uint64_t size);
     void truncated();  // it was answered
     void synced();

@@ -100,6 +100,7 @@ private:
     void forged_read();
     void sparse_file();
     void client_sleeps();
+    void clones();
     void lockers();
     void only_lockers();
     void namers();

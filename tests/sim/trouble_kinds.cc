@@ -67,6 +67,7 @@ const std::vector<Trouble::Row>& Trouble::kinds() {
         {"long-life", 60, true, &Trouble::long_life, 0},
         {"client-sleeps", 15, false, &Trouble::client_sleeps, kSilence},
         // Other programs beside the actors, or in their place.
+        {"clones", 3, true, &Trouble::clones, 0},
         {"lockers", 4, true, &Trouble::lockers, 0},
         {"only-lockers", kAlone, true, &Trouble::only_lockers, 0},
         {"namers", 3, true, &Trouble::namers, 0},
@@ -240,6 +241,8 @@ bool Trouble::has_room() const {
     return std::ranges::none_of(chosen_,
                                 [](const Row* kind) { return (kind->excuses & kNoRoom) != 0; });
 }
+
+void Trouble::clones() { shared_.clones = random_.between(3, 20); }
 
 void Trouble::lockers() { shared_.lockers = has_room(); }
 void Trouble::namers() { shared_.namers = has_room(); }

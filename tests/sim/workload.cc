@@ -191,6 +191,7 @@ void Actor::next() {
     // Files that grow or are read after the trouble show what it has left behind.
     if (!finishing_ && (!may_private || random_.below(100) < shared_.share)) {
         if (aside_.below(100) < shared_.appends) return append_record();
+        if (shared_.clones > 0 && aside_.below(100) < shared_.clones) return shared_clone();
         const uint64_t what = random_.below(100);
         if (what < 12) return lock_step();
         if (what < 12 + shared_.truncates) return shared_truncate();
@@ -204,6 +205,7 @@ void Actor::next() {
     if (aside_.chance(1, 400)) return write_fields();
     const uint64_t pick = random_.between(36, 99);
     const auto name = any_file();
+    if (name && shared_.clones > 0 && aside_.below(100) < shared_.clones) return clone_file(*name);
     if (name && aside_.chance(1, 16)) return set_modes(*name);
     if (name && aside_.chance(1, 16)) return allocate_file(*name);
     if (aside_.chance(1, 10)) return see_mode();

@@ -8,6 +8,7 @@
 // In some runs half of them begin just below the end of a chunk, behind a hole.
 // Shared files: every actor of every client writes and reads whole pages, see history.h.
 // A log to which everybody appends: what was answered is there once (workload_log.cc).
+// Clones: of private files onto each other; of shared files, to freeze them (workload_clones.cc).
 // A lock file, made with O_EXCL and removed again: two holders at once are a violation.
 // Modes, set while a file is written: what any client sees of them, see modes.h.
 // Actor is large on purpose: each operation is a method, and all recover in the same way.
@@ -55,6 +56,7 @@ struct Shared {
     uint64_t truncates = 0;  // of 100 of those change a size
     uint64_t keep_open = 0;  // of 100 leave their file open
     uint64_t appends = 0;    // of 100 go to the log
+    uint64_t clones = 0;     // of 100 make one
     bool behind_hole = false;
     bool lockers = false, namers = false, actors_rest = false;
     std::function<void(size_t client)> kill_client;  // in a moment; may be unset
@@ -115,6 +117,10 @@ private:
     void read_file(const std::string& name);
     void truncate_file(const std::string& name);
     void allocate_file(const std::string& name);
+    void clone_file(const std::string& name);
+    void clone_open(const FilePtr& source, client::HandleId from, const FilePtr& target);
+    void write_a_little(const FilePtr& file, client::HandleId handle, Step then);
+    void shared_clone();
     void rename_name(const std::string& name);
     void unlink_name(const std::string& name);
     void stat_name(const std::string& name);

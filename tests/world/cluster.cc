@@ -188,6 +188,7 @@ void Cluster::start_client(Process& process) {
     options.host = process.name;
     options.mount_path = "/mnt";
     options.cache_limit = uint64_t{8} << 20;
+    options.clone_min = 1;
     options.read_ahead_max = uint64_t{1} << 20;
     if (seed_ % 3 != 0) options.link_silence = static_cast<Nanos>(seed_ % 5 + 1) * kSecond / 2;
     // One mount in four has dirsync, and one in four sync_close.

@@ -1,7 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Chunks for a range of a file, and the right to grow it; inline data begins to move out.
+//
+// THE DOOR: nothing else makes a piece writable (I17). A hole gets a new chunk. A frozen chunk is
+// replaced by a new one that has it as its origin, which the chunkds copy. A chunk that is sealed,
+// or longer than its map row shows, gets a new epoch with a mark.
 #include <algorithm>
 
+#include "common/base/planted_bug.h"
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/names.h"
 #include "metad/namespace/ops/mutations.h"
@@ -32,10 +37,16 @@ const wire::PlacementT* placement_for(const OpContext& ctx, uint32_t index) {
     return nullptr;
 }
 
-// Will piece `index` have no live row once the tail of another session is cut?
-bool will_be_missing(OpContext& ctx, const InodeRow& row, uint32_t index, bool cut_first) {
-    if (cut_first && (row.is_inline || bytes_below(row.size, index) == 0)) return true;
-    return !live_map(ctx.t, row, index);
+// recall: the leader looked at another map than this one. busy: no room for another mark.
+Errc can_open(OpContext& ctx, const InodeRow& row, uint32_t index, bool cut_first) {
+    const bool cut_off = cut_first && (row.is_inline || bytes_below(row.size, index) == 0);
+    const std::optional<MapRow> map = cut_off ? std::nullopt : live_map(ctx.t, row, index);
+    const std::optional<ChunkRow> chunk = map ? ctx.t.chunks.load(map->chunk) : std::nullopt;
+    if (map && !chunk) return Errc::io;
+    if (!map || is_frozen(ctx.t, *map, *chunk))
+        return placement_for(ctx, index) != nullptr ? Errc::ok : Errc::recall;
+    const bool opens = is_writable(ctx.t, *map, *chunk) || can_mark(*chunk, map->valid_to);
+    return opens ? Errc::ok : Errc::busy;
 }
 
 struct Plan {
@@ -64,32 +75,63 @@ Errc make_plan(OpContext& ctx, const wire::AllocateT& op, const InodeRow& row, P
         if (plan->begins_move_out && op.move_out_version != row.version) return Errc::conflict;
     }
     for (uint32_t i = 0; i < op.count; ++i) {
-        if (will_be_missing(ctx, row, op.first + i, plan->cut_first) &&
-            placement_for(ctx, op.first + i) == nullptr) {
-            return Errc::recall;  // the leader looked at another map than this one
-        }
+        if (Errc e = can_open(ctx, row, op.first + i, plan->cut_first); e != Errc::ok) return e;
     }
     return Errc::ok;
 }
 
-void add_chunk(OpContext& ctx, InodeRow& row, uint32_t index) {
-    const wire::PlacementT* placement = placement_for(ctx, index);
-    if (placement == nullptr) return ctx.t.complain("a piece is missing that the plan has found");
-    // A row that waits for its clean-up is in the way: its turn is now.
-    if (const std::optional<MapRow> dead = ctx.t.map.load(row.ino, index)) {
-        drop_map_row(ctx, *dead);
-        --row.chunks;
-    }
+ChunkRow new_chunk(OpContext& ctx, const InodeRow& row, const wire::PlacementT& placement) {
     ChunkRow chunk;
     chunk.id = ctx.t.state.next_chunk();
     chunk.epoch = make_epoch(ctx.t.state.cluster.generation, 1);
-    for (uint64_t member : placement->members) chunk.members.push_back(NodeId{member});
+    for (uint64_t member : placement.members) chunk.members.push_back(NodeId{member});
     chunk.wanted = ctx.t.state.cluster.default_replicas;
     chunk.owner = row.ino;
-    chunk.index = index;
+    chunk.index = placement.index;
+    return chunk;
+}
+
+void add_chunk(OpContext& ctx, InodeRow& row, const ChunkRow& chunk) {
+    // A row that waits for its clean-up is in the way: its turn is now.
+    if (const std::optional<MapRow> dead = ctx.t.map.load(row.ino, chunk.index)) {
+        drop_map_row(ctx, *dead);
+        --row.chunks;
+    }
     ctx.t.chunks.insert(chunk);
-    ctx.t.map.save({row.ino, index, chunk.id, kChunkSize, ctx.index});
+    ctx.t.map.save({row.ino, chunk.index, chunk.id, kChunkSize, ctx.index});
     ++row.chunks;
+}
+
+// A chunk with an origin holds no write of its own, so origins form no chains.
+void put_copy(OpContext& ctx, const MapRow& map, const ChunkRow& frozen, ChunkRow copy) {
+    MapRow source = map;
+    if (frozen.origin) {
+        source.chunk = frozen.origin;
+        source.valid_to = std::min(map.valid_to, frozen.origin_to);
+    }
+    copy.origin = source.chunk;
+    copy.origin_to = planted_bug("ns.copy_beyond_valid_to") ? kChunkSize : source.valid_to;
+    ctx.t.chunks.insert(copy);
+    if (!planted_bug("ns.origin_is_no_reference")) add_reference(ctx, source);
+    replace_map_row(ctx, map, {map.ino, map.index, copy.id, kChunkSize, ctx.index, map.blocks});
+}
+
+// False: the piece was writable.
+bool open_piece(OpContext& ctx, InodeRow& row, uint32_t index) {
+    const std::optional<MapRow> map = live_map(ctx.t, row, index);
+    const std::optional<ChunkRow> chunk = map ? ctx.t.chunks.load(map->chunk) : std::nullopt;
+    if (chunk && is_writable(ctx.t, *map, *chunk)) return false;
+    const wire::PlacementT* placement = placement_for(ctx, index);
+    if (chunk && !is_frozen(ctx.t, *map, *chunk)) {
+        mark_chunk(ctx, *map, map->valid_to);
+    } else if (placement == nullptr) {
+        ctx.t.complain("a piece is missing that the plan has found");
+    } else if (chunk) {
+        put_copy(ctx, *map, *chunk, new_chunk(ctx, row, *placement));
+    } else {
+        add_chunk(ctx, row, new_chunk(ctx, row, *placement));
+    }
+    return true;
 }
 
 Reply refuse(OpContext& ctx, Errc code, const InodeRow& row) {
@@ -112,11 +154,7 @@ static Reply allocate(OpContext& ctx, const wire::AllocateT& op) {
         plan.cut_first || plan.becomes_chunked || plan.begins_move_out || op.reserves_tail;
     if (op.reserves_tail) row.flags |= InodeFlags::kReservesTail;
     if (plan.becomes_chunked) row.is_inline = false;
-    for (uint32_t i = 0; i < op.count; ++i) {
-        if (live_map(ctx.t, row, op.first + i)) continue;
-        add_chunk(ctx, row, op.first + i);
-        changed = true;
-    }
+    for (uint32_t i = 0; i < op.count; ++i) changed |= open_piece(ctx, row, op.first + i);
     if (plan.grows && (!plan.grower || plan.begins_move_out)) {
         const bool moving = plan.begins_move_out || (plan.grower && plan.grower->moving_out);
         ctx.t.growers.save({row.ino, ctx.session, moving});

@@ -16,7 +16,7 @@ namespace lumeofs::metad {
 
 namespace {
 
-constexpr uint64_t kRowsPerChange = 3 * (2 * kMaxReplicas + 2);
+constexpr uint64_t kRowsPerChange = 3 * (2 * kMaxReplicas + 2) + kRowsPerChunkDropMax / 2;
 
 bool has(const std::vector<NodeId>& nodes, NodeId node) {
     return std::find(nodes.begin(), nodes.end(), node) != nodes.end();
@@ -44,6 +44,7 @@ bool allowed(const wire::ConfigChangeT& change, const ChunkRow& row) {
     }
     if (change.joiner != 0 && has(members, NodeId{change.joiner})) return false;
     if (!rules_of(change.state).known) return false;
+    if (change.cloned && !(row.origin && change.raise_epoch)) return false;
     if (change.raise_epoch) return true;
     // Copies that are written off must be older than the configuration, else a late order could
     // remove what the same node was given as a joiner meanwhile. An epoch has one filling at most:
@@ -57,7 +58,13 @@ void apply_change(OpContext& ctx, const wire::ConfigChangeT& change, const Chunk
     ChunkRow after = before;
     after.members = to_nodes(change.members);
     after.joiner = NodeId{change.joiner};
-    after.state = static_cast<uint8_t>(change.state);
+    // Only the door opens a chunk: it may have been sealed since, in this very epoch.
+    if (change.state != wire::ChunkState::open) after.state = static_cast<uint8_t>(change.state);
+    if (change.cloned) {
+        after.origin = {};
+        after.origin_to = 0;
+        after.reached = from_wire(change.cloned.get());
+    }
     if (change.raise_epoch) after.epoch = ctx.t.state.epoch_after(before.epoch);
     if (change.left) after.went_on = after.epoch;
     for (NodeId node : before.members) after.absent.push_back(node);
@@ -81,6 +88,7 @@ void apply_change(OpContext& ctx, const wire::ConfigChangeT& change, const Chunk
     after.absent = absent;
     if (after.joiner) ctx.t.garbage.remove(after.joiner, after.id);
     ctx.t.chunks.update(before, after);
+    if (change.cloned) drop_chunk_reference(ctx, before.origin);
     if (generation_of(after.epoch) != generation_of(before.epoch)) cut_behind_end(ctx, after);
 }
 

@@ -31,7 +31,7 @@ Reply get_layout(
         const std::optional<ChunkRow> chunk = t.chunks.load(map.chunk);
         if (!chunk) return reply_error(Errc::io);
         reply.grants.push_back(std::make_unique<wire::ChunkGrantT>(
-            make_grant(row, map, *chunk, session, writable, is_grower)));
+            make_grant(t, row, map, *chunk, session, writable, is_grower)));
     }
     reply.next_index = next;
     return reply;

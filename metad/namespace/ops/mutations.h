@@ -23,7 +23,7 @@ inline bool never_grows(FileReads&, const wire::MutationT&) { return false; }
 inline bool has_no_list(const wire::MutationOpUnion&) { return false; }
 
 extern const MutationRules kMake, kLink, kUnlink, kRename, kSetAttr, kSetXattr, kRemoveXattr,
-    kWriteInline, kAllocate, kCommitWrite, kPunchChunks, kTouch;
+    kWriteInline, kAllocate, kCommitWrite, kPunchChunks, kTouch, kClone;
 
 // Null: the request names no operation that we know.
 inline const MutationRules* mutation_rules(const wire::MutationOpUnion& op) {
@@ -40,6 +40,7 @@ inline const MutationRules* mutation_rules(const wire::MutationOpUnion& op) {
         case wire::MutationOp::CommitWrite: return &kCommitWrite;
         case wire::MutationOp::PunchChunks: return &kPunchChunks;
         case wire::MutationOp::Touch: return &kTouch;
+        case wire::MutationOp::Clone: return &kClone;
         case wire::MutationOp::NONE: break;
     }
     return nullptr;

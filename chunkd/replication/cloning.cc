@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "chunkd/replication/cloning.h"
+
+#include <algorithm>
+
+#include "chunkd/replication/primaryship.h"
+#include "common/base/planted_bug.h"
+
+namespace lumeofs::replication {
+namespace {
+
+constexpr uint64_t kPiece = uint64_t{1} << 20;
+constexpr uint64_t kPiecesUnderWay = 4;  // so much is done in one task of the loop, at most
+constexpr Nanos kCloneAgain = 200 * kMillisecond;
+constexpr Nanos kTellTimeout = 5 * kSecond;
+
+}  // namespace
+
+Cloning::Cloning(ReplicaHost& host, Primaryship& lead, LocalCopy& copy)
+    : host_(host),
+      lead_(lead),
+      copy_(copy),
+      origin_(std::make_shared<Origin>(host, copy.chunk(), copy.config())) {}
+
+void Cloning::go_on() {
+    if (std::exchange(posted_, true)) return;
+    host_.loop().post(lead_.guarded([this] { step(); }));
+}
+
+// With too few members the origin's copies would be given up for fewer.
+void Cloning::step() {
+    posted_ = false;
+    if (lead_.is_over() || !lead_.is_serving() || copy_.facts({}).few_members) return;
+    if (stage_ != Stage::copying) {
+        if (asking_ == 0 && host_.loop().now() >= retry_at_) list(stage_ == Stage::find_data);
+        return;
+    }
+    const Window& window = lead_.window();
+    while (!pieces_.empty() && host_.loop().now() >= retry_at_ && !lead_.is_over() &&
+           !window.full() && asking_ + window.end() - window.committed() < kPiecesUnderWay &&
+           lead_.room().find_for_clone(pieces_.front().length)) {
+        const Piece piece = pieces_.front();
+        pieces_.pop_front();
+        piece.data ? fetch(piece) : write(piece, {}, {});
+    }
+    const bool everywhere = window.all_committed() || planted_bug("chunkd.cloned_too_early");
+    if (pieces_.empty() && asking_ == 0 && everywhere && host_.loop().now() >= retry_at_)
+        tell_metad();
+}
+
+// Holes stay holes, and reserved space stays reserved (I14).
+void Cloning::list(bool data) {
+    ++asking_;
+    auto listed = [this, data](const wire::ChunkReplyT& reply, const Buffer&) {
+        if (has_failed(reply)) return;
+        stage_ = data ? Stage::copying : Stage::find_data;
+        if (!data) {
+            taken_ = reply.extents;
+            return;
+        }
+        const auto add = [this](uint64_t from, uint64_t to, bool bytes) {
+            to = std::min(to, copy_.config().origin_to);
+            for (uint64_t end = 0; from < to; from = end) {
+                end = std::min(to, (from / kPiece + 1) * kPiece);
+                pieces_.push_back({from, end - from, bytes});
+            }
+        };
+        auto next = reply.extents.begin();
+        for (const wire::Range& range : std::exchange(taken_, {})) {
+            uint64_t at = range.offset();
+            const uint64_t end = at + range.length();
+            for (; next != reply.extents.end() && next->offset() < end; ++next) {
+                add(at, next->offset(), false);
+                at = std::max(at, next->offset() + next->length());
+            }
+            add(at, end, false);
+        }
+        for (const wire::Range& range : reply.extents)
+            add(range.offset(), range.offset() + range.length(), true);
+    };
+    origin_->ask({0, kChunkSize, true, !data}, lead_.guarded(std::move(listed)));
+}
+
+void Cloning::fetch(const Piece& piece) {
+    ++asking_;
+    auto fetched = [this, piece](const wire::ChunkReplyT& reply, Buffer bytes) {
+        if (has_failed(reply)) return pieces_.push_front(piece);
+        if (!bytes.empty()) write(piece, reply, std::move(bytes));
+    };
+    origin_->ask({piece.offset, piece.length}, lead_.guarded(std::move(fetched)));
+}
+
+void Cloning::write(const Piece& piece, const wire::ChunkReplyT& reply, Buffer bytes) {
+    NamedWrite named;
+    named.kind = piece.data ? wire::WriteKind::data : wire::WriteKind::reserve;
+    named.offset = piece.offset;
+    named.length = piece.data ? bytes.size() : piece.length;
+    named.data = std::move(bytes);
+    named.checksums = reply.checksums;
+    std::vector<uint32_t> bad;
+    const Status status = lead_.submit(std::move(named), &bad);
+    if (status.is_ok()) {
+        if (piece.data) host_.stats().cloned_bytes += piece.length;
+        return lead_.send_and_answer();
+    }
+    pieces_.push_front(piece);
+    retry_at_ = host_.loop().now() + kCloneAgain;
+    if (status.code() == Errc::nospc) lead_.room().refused();
+    if (status.code() == Errc::io || status.code() == Errc::poisoned) copy_.trouble.why = Errc::io;
+    // The last block, of an earlier try.
+    if (!bad.empty()) host_.repair(copy_.chunk(), bad, [](const Status&) {});
+}
+
+// An answer of the origin. True also if this primaryship is over.
+bool Cloning::has_failed(const wire::ChunkReplyT& reply) {
+    --asking_;
+    if (lead_.is_over()) return true;
+    go_on();
+    const auto errc = static_cast<Errc>(reply.errc);
+    if (errc != Errc::unavailable) obstacle_ = errc;
+    if (errc == Errc::ok) return false;
+    retry_at_ = host_.loop().now() + kCloneAgain;
+    if (obstacle_ != Errc::ok) lead_.requests().run_waiting();
+    return true;
+}
+
+void Cloning::tell_metad() {
+    ++asking_;
+    wire::ClonedT done;
+    done.node = host_.self().value;
+    done.incarnation = host_.incarnation().value;
+    done.chunk = copy_.chunk().value;
+    done.epoch = copy_.config().epoch.value;
+    done.reached = to_wire_ptr(copy_.commit_point());
+    wire::NodeOpUnion op;
+    op.Set(std::move(done));
+    auto told = [this](const Result<wire::ConfigReplyT>& reply) {
+        --asking_;
+        retry_at_ = host_.loop().now() + kCloneAgain;
+        if (!reply.is_ok() || lead_.is_over()) return;
+        if (reply->grants.empty()) return host_.outbox().ask_config(copy_.chunk());
+        lead_.learn_from(reply->grants.front().get());
+    };
+    host_.outside().call_metad(std::move(op), kTellTimeout, lead_.guarded(std::move(told)));
+}
+
+}  // namespace lumeofs::replication

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+// Cloning: copy on write. A primary gives a new chunk the bytes of its origin.
+//
+// As long as a configuration names an origin, the chunk holds no write of a client: those wait, and
+// reads are answered from the origin. The primary reads the origin piece by piece, and writes each
+// as a named write of its own. So all members get the same bytes, whatever their own copies of the
+// origin end with, and settling, filling and repair need to know nothing of this. When all is
+// committed metad is told; it takes the origin away in a new epoch, and clients' writes go on.
+//
+// Crash of anybody: the origin is still a reference and cannot change, so the next primaryship
+// writes the same bytes again.
+// single-thread: the chunkd loop. Part of a Primaryship.
+#pragma once
+
+#include <deque>
+#include <memory>
+
+#include "chunkd/replication/local_copy.h"
+#include "chunkd/replication/origin.h"
+
+namespace lumeofs::replication {
+
+class Primaryship;
+
+class Cloning {
+public:
+    Cloning(ReplicaHost& host, Primaryship& lead, LocalCopy& copy);
+
+    Origin& origin() { return *origin_; }
+    // The origin is lost (nodata) or damaged (corrupt): writers hear of it.
+    Errc obstacle() const { return obstacle_; }
+    // Something may have changed: the next steps are taken in a task of their own.
+    void go_on();
+
+private:
+    struct Piece {
+        uint64_t offset = 0;
+        uint64_t length = 0;
+        bool data = false;  // else it is only reserved
+    };
+    enum class Stage : uint8_t { find_reserved, find_data, copying };
+
+    void step();
+    void list(bool data);
+    void fetch(const Piece& piece);
+    void write(const Piece& piece, const wire::ChunkReplyT& reply, Buffer bytes);
+    bool has_failed(const wire::ChunkReplyT& reply);
+    void tell_metad();
+
+    ReplicaHost& host_;
+    Primaryship& lead_;
+    LocalCopy& copy_;
+    const std::shared_ptr<Origin> origin_;
+    Stage stage_ = Stage::find_reserved;
+    std::vector<wire::Range> taken_;  // of the origin: with data, or reserved
+    std::deque<Piece> pieces_;
+    uint32_t asking_ = 0;  // the origin, or metad
+    bool posted_ = false;
+    Nanos retry_at_ = 0;
+    Errc obstacle_ = Errc::ok;
+};
+
+}  // namespace lumeofs::replication

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+// A file gets the chunks of another, by reference: both are frozen from then on.
+//
+// A piece is shared whole, or up to the end of the source if the target has nothing behind that.
+// The pieces are done in their order, as many as fit into the command; the reply says how far.
+#include <algorithm>
+
+#include "common/base/set_id.h"
+#include "metad/namespace/file_data.h"
+#include "metad/namespace/names.h"
+#include "metad/namespace/ops/mutations.h"
+#include "metad/namespace/permission.h"
+#include "metad/namespace/replies.h"
+
+namespace lumeofs::metad {
+
+namespace {
+
+// A hole before the piece, the row in its place, and the end of the command.
+constexpr uint64_t kRowsPerPieceMax = 2 * kRowsPerFreeMax + kRowsPerChunkDropMax + 40;
+
+// The bytes that can be shared; 0: none.
+uint64_t shared_length(const wire::CloneT& op, const InodeRow& from, const InodeRow& to) {
+    if (op.from_offset % kChunkSize != 0 || op.to_offset % kChunkSize != 0) return 0;
+    if (from.is_inline || op.from_offset >= from.size) return 0;
+    const uint64_t rest = from.size - op.from_offset;
+    if (op.length >= rest && op.to_offset + rest >= to.size) return rest;
+    return std::min(op.length, rest) / kChunkSize * kChunkSize;
+}
+
+Errc check(OpContext& ctx, const wire::CloneT& op, const InodeRow& from, const InodeRow& to) {
+    if (!may(ctx.caller, from, kMayRead) || !may(ctx.caller, to, kMayWrite)) return Errc::acces;
+    if (to.has(InodeFlags::kProtected)) return Errc::perm;
+    if (op.to_offset >= kFileSizeLimit) return Errc::fbig;
+    const uint64_t length = shared_length(op, from, to);
+    if (length > kFileSizeLimit - op.to_offset) return Errc::fbig;
+    if (length == 0 || (op.snapshot == 0 && from.ino == to.ino)) return Errc::opnotsupp;
+    // Inline bytes that stay would have to move out.
+    if (to.is_inline && op.to_offset != 0 && !ctx.t.inline_data.load(to.ino).empty())
+        return Errc::opnotsupp;
+    return ctx.t.growers.load(to.ino) ? can_cut_tail(ctx.t, to) : Errc::ok;
+}
+
+void put_piece(OpContext& ctx, InodeRow& to, const MapRow& map) {
+    add_reference(ctx, map);  // first: the row in the way may name the same chunk
+    if (const std::optional<MapRow> old = ctx.t.map.load(to.ino, map.index)) {
+        if (live_map(ctx.t, to, map.index)) to.blocks -= old->blocks;
+        drop_map_row(ctx, *old);
+        --to.chunks;
+    }
+    ctx.t.map.save(map);
+    ++to.chunks;
+    to.blocks += map.blocks;
+}
+
+// Returns the bytes that are done: never 0.
+uint64_t share(OpContext& ctx, const wire::CloneT& op, const InodeRow& from, InodeRow& to) {
+    const uint64_t length = shared_length(op, from, to);
+    const uint64_t first = op.from_offset / kChunkSize, to_first = op.to_offset / kChunkSize;
+    uint64_t count = (length + kChunkSize - 1) / kChunkSize;
+    uint32_t next = 0;
+    const std::vector<MapRow> rows = live_range(ctx.t,
+                                                from,
+                                                static_cast<uint32_t>(first),
+                                                static_cast<uint32_t>(first + count - 1),
+                                                kMaxChunksPerClone,
+                                                &next);
+    if (next != 0) count = next - first;
+    uint64_t done = 0;  // pieces
+    for (MapRow map : rows) {
+        if (done > 0 && ctx.rows_used() + kRowsPerPieceMax > kMaxRowsPerCommand)
+            return done * kChunkSize;
+        const uint64_t piece = map.index - first;
+        if (piece > done) drop_range(ctx, to, to_first + done, to_first + piece - 1);
+        // Behind the size there may be the tail of a writer that has died [7].
+        map.valid_to = std::min(map.valid_to, bytes_below(from.size, map.index));
+        map.blocks = std::min(map.blocks,
+                              static_cast<uint32_t>((map.valid_to + kBlockSize - 1) / kBlockSize));
+        map.ino = to.ino;
+        map.index = static_cast<uint32_t>(to_first + piece);
+        map.born = ctx.index;
+        put_piece(ctx, to, map);
+        done = piece + 1;
+    }
+    if (done < count) drop_range(ctx, to, to_first + done, to_first + count - 1);
+    return std::min(length, count * kChunkSize);
+}
+
+}  // namespace
+
+static Reply clone(OpContext& ctx, const wire::CloneT& op) {
+    if (op.snapshot != 0) return reply_error(Errc::opnotsupp);
+    InodeRow from, to;
+    if (Errc e = load_regular(ctx.t, InodeId{op.from}, &from); e != Errc::ok) return reply_error(e);
+    if (Errc e = load_regular(ctx.t, InodeId{op.to}, &to); e != Errc::ok) return reply_error(e);
+    if (Errc e = check(ctx, op, from, to); e != Errc::ok) return reply_error(e);
+
+    if (ctx.t.growers.load(to.ino)) cut_tail(ctx, to);
+    if (to.is_inline) set_inline(ctx.t, to, ctx.t.inline_data.load(to.ino).size(), View());
+    to.is_inline = false;
+    const uint64_t done = share(ctx, op, from, to);
+    set_size(ctx.t, to, std::max(to.size, op.to_offset + done));
+    drop_capability(ctx, to);
+    if (op.clear_suid) to.mode = without_set_id(to.mode, in_group(ctx.caller, to.gid));
+    to.mtime = FileTime::of(ctx.now_ns);
+    touch(to, ctx.now_ns);
+    ctx.t.inodes.update(to);
+    Reply reply = reply_attr(to);
+    reply.changes = done;
+    return reply;
+}
+
+const MutationRules kClone = {
+    .apply = [](OpContext& ctx, const auto& op) { return clone(ctx, *op.AsClone()); },
+    .grows = always_grows,
+    .too_long = has_no_list,
+};
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/service/new_chunks.h"
+
+#include <map>
+
+#include "common/wire/codec.h"
+#include "common/wire/method.h"
+
+namespace lumeofs::metad {
+
+void place_copies(Leader& leader, InodeId ino, Placements* placements) {
+    for (const auto& placement : *placements) {
+        auto frozen = leader.state.chunk_at(ino, placement->index);
+        if (frozen && frozen->origin) frozen = leader.state.chunk(frozen->origin);
+        if (!frozen || frozen->is_coded()) continue;
+        const auto members = place_near(
+            leader.candidates(), placement->members.size(), frozen->members, leader.prng);
+        placement->members.clear();
+        for (NodeId node : members) placement->members.push_back(node.value);
+    }
+}
+
+// A chunkd believes no client about a configuration. The primaries of new chunks hear of them from
+// us before the first bytes come, and ask their members meanwhile; one that has not heard asks.
+void announce_chunks(Leader& leader, std::vector<std::unique_ptr<wire::ChunkGrantT>> grants) {
+    std::map<NodeId, wire::ConfigReplyT> made;
+    for (auto& grant : grants) {
+        if (grant->reached || grant->members.empty()) continue;
+        const NodeId primary{grant->members.front()};
+        made[primary].grants.push_back(std::move(grant));
+    }
+    for (const auto& [primary, configs] : made) {
+        const LiveNode* node = leader.node(primary);
+        if (!node || !node->peer) continue;
+        node->peer->push(static_cast<uint16_t>(Method::adopt_config),
+                         wire::encode<wire::ConfigReply>(configs));
+    }
+}
+
+}  // namespace lumeofs::metad
