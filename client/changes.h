@@ -11,6 +11,7 @@
 #include "client/flusher.h"
 #include "client/log_plan.h"
 #include "client/lost_locks.h"
+#include "client/view_changes.h"
 #include "client/written_directories.h"
 
 namespace lumeofs::client {
@@ -32,11 +33,13 @@ public:
           lost_locks_(lost_locks),
           options_(options) {}
 
-    // `op` is a Make, Link, Unlink, Rename, SetAttr or SetXattr.
+    // `op` is a Make, Link, Unlink, Rename, SetAttr, SetXattr or RemoveXattr.
     template <typename T>
     void carry_out(const Caller& caller, T op, MetaDone done) {
         auto change = std::make_shared<Change>(Change{caller, {}, std::move(done)});
         change->op.Set(std::move(op));
+        if (names_view(change->op))
+            return change_view(meta_, names_, caller, change->op, change->done);
         change->losses = names_.log().losses();
         go_on(change);
     }

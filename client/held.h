@@ -67,6 +67,7 @@ struct Held {
     bool is_inline = false;
     Layout layout;
     ReadCache cache;
+    InodeId quota_root;  // the nearest directory with a quota of bytes (quotas.h); 0: none
 
     // With our changes.
     uint64_t size = 0;
@@ -95,6 +96,9 @@ struct Held {
     }
     // The reply shows the layout from chunk 0 on, as far as it is there.
     void adopt_layout(const wire::MetaReplyT& reply);
+    void learn_quota(const wire::MetaReplyT& reply) {
+        quota_root = InodeId{reply.quota ? reply.quota->root() : 0};
+    }
     // Chunks have gone: another client has cut the file, or we have.
     void forget_chunks() {
         cache.clear();

@@ -37,6 +37,7 @@ void Inode::adopt_grant(const wire::MetaReplyT& reply, bool transient) {
     held->grower = false;
     if (reply.attr) learn(*reply.attr);
     held->adopt_layout(reply);
+    held->learn_quota(reply);
     if (again) return;
     held->written_end = held->attr.size;
     if (held->is_inline) held->inline_data.assign(reply.data.begin(), reply.data.end());

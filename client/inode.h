@@ -19,6 +19,7 @@
 #include "client/lease.h"
 #include "client/types.h"
 #include "client/unwritten.h"
+#include "client/view_numbers.h"
 #include "common/env/loop.h"
 
 namespace lumeofs::client {
@@ -184,6 +185,7 @@ struct Handle {
 
     bool may_map() const { return (flags & OpenMode::kAccess) == 2; }  // and store
     bool is_dir() const { return listing.has_value(); }
+    bool is_view() const { return ViewNumbers::is_view(ino); }
 };
 using HandlePtr = std::shared_ptr<Handle>;
 

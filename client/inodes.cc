@@ -28,7 +28,7 @@ InodePtr Inodes::find(InodeId ino) const {
 
 InodePtr Inodes::obtain(InodeId ino) {
     InodePtr& inode = inodes_[ino];
-    if (!inode) inode = std::make_shared<Inode>(ino, cache_budget_);
+    if (!inode) inode = unlisted(ino);
     return inode;
 }
 

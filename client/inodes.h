@@ -30,6 +30,7 @@ public:
     // Copied by whoever calls back: the table may change meanwhile.
     const Table& all() const { return inodes_; }
     InodePtr find(InodeId ino) const;  // null if it is not open
+    InodePtr unlisted(InodeId ino) const { return std::make_shared<Inode>(ino, cache_budget_); }
     InodePtr obtain(InodeId ino);
     void forget(const InodePtr& inode);
     // Its handles keep it, and answer Errc::io for ever [21].

@@ -62,7 +62,8 @@ Plan plan(const NameCache& cache, const wire::LinkT& op) {
 Plan plan(const NameCache& cache, const wire::UnlinkT& op) {
     const std::optional<Attr> victim = if_alone(cache, child_in(cache, op.parent, op.name));
     if (!victim || S_ISDIR(victim->mode) != op.directory) return std::nullopt;
-    if (op.directory && !cache.is_empty(victim->ino)) return std::nullopt;
+    const bool has_snapshots = (victim->flags & InodeFlags::kSnapshots) != 0;
+    if (op.directory && (has_snapshots || !cache.is_empty(victim->ino))) return std::nullopt;
     return LogPlan{{{InodeId{op.parent}, entries_change(op.directory ? -1 : 0)},
                     {victim->ino, take_name_from<Attr>}},
                    victim->ino,

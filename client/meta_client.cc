@@ -84,9 +84,23 @@ void MetaClient::submit_query(const Caller& caller,
                               MetaDone done,
                               bool ahead) {
     ahead = ahead || (op.AsReadDir() && planted_bug("client.listing_overtakes_log"));
-    const InodeId subject = op.AsGetPath() ? InodeId{} : wire::subject_of(op);
     Request request;
     request.query = std::make_shared<wire::QueryT>();
+    const auto* xattr = op.AsGetXattr();
+    bool whole_log = op.AsGetPath() || (xattr && xattr->name == kDirstatName);
+    if (const InodeId number = wire::subject_of(op); ViewNumbers::is_view(number)) {
+        const std::optional<Seen> seen = views.find(number);
+        if (!seen) return done({Status(Errc::stale), {}, 0});
+        *wire::subject_field(op) = seen->ino.value;
+        request.query->view = seen->view;
+        ahead = wire::is_snapshot(seen->view);
+        whole_log = true;
+        done = [this, seen, done = std::move(done)](MetaAnswer answer) {
+            views.rename(*seen, &answer.reply);
+            done(std::move(answer));
+        };
+    }
+    const InodeId subject = whole_log ? InodeId{} : wire::subject_of(op);
     request.query->caller = to_wire(caller);
     request.query->op = std::move(op);
     request.done = std::move(done);
@@ -224,8 +238,11 @@ void MetaClient::on_reply(uint64_t id, uint64_t try_number, RpcReply reply) {
         return again_later(id);
     }
     learn(answer.reply);
-    events_.lay_log_over(answer.reply.attr.get());
-    for (const auto& entry : answer.reply.entries) events_.lay_log_over(entry->attr.get());
+    if (answer.reply.quota) events_.on_quota(*answer.reply.quota);
+    if (!request.query || request.query->view == wire::kLiveView) {
+        events_.lay_log_over(answer.reply.attr.get());
+        for (const auto& entry : answer.reply.entries) events_.lay_log_over(entry->attr.get());
+    }
     finish(id, std::move(answer));
 }
 

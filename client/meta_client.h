@@ -31,6 +31,7 @@
 
 #include "client/slot_table.h"
 #include "client/types.h"
+#include "client/view_numbers.h"
 #include "common/base/prng.h"
 #include "common/env/loop.h"
 #include "common/env/transport.h"
@@ -69,6 +70,7 @@ struct MetaEvents {
     // False: the name log has nothing of the inode (0: of any). Else `then` comes when it has left.
     std::function<bool(InodeId, StatusDone then)> wait_for_log;
     std::function<void(wire::AttrT*)> lay_log_over;
+    std::function<void(const wire::QuotaRoom&)> on_quota;
 };
 
 enum class Change {
@@ -134,6 +136,7 @@ public:
 
     // Slot and sequence number of a mutation without an answer; nothing if it was never sent.
     std::optional<SlotTable::Slot> slot_of(uint64_t request) const;
+    Connector* leader_link() const;  // null while it is searched for
     std::string leader_address() const;
     std::string waits_for() const;  // for people
     struct Counts {
@@ -216,7 +219,6 @@ private:
     void renew();
     void on_renewed(uint64_t link, Nanos sent, RpcReply reply);
     void learn(const wire::MetaReplyT& reply);
-    Connector* leader_link() const;
 
     Loop& loop_;
     Prng prng_;
@@ -243,6 +245,10 @@ private:
     std::array<std::deque<uint64_t>, 2> wants_slot_;  // mutations without one, by age; urgent first
     Counts counts_;
     std::function<void()> stopped_;
+
+public:
+    // A query about one of these numbers goes to its view, and its answer has such numbers.
+    ViewNumbers views{loop_};
 };
 
 // Frame and body of a reply as one answer; bytes that do not fit give Errc::corrupt.

@@ -39,6 +39,7 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
                {[this](const InodePtr& inode) { leases_.acquire(inode); },
                 [this](const InodePtr& inode, bool back) { leases_.on_released(inode, back); },
                 [this](const InodePtr& inode) { leases_.advance(inode); }}),
+      quotas_(meta_, inodes_, flusher_),
       leases_(loop_,
               meta_,
               known_names_,
@@ -66,11 +67,19 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
             attributes,
             locks,
             pages),
-      names(meta_, known_names_, changes, inodes_, attributes, files),
+      names(meta_, known_names_, changes, inodes_, attributes, files, options_),
       reader(meta_, chunks_, options_),
-      writer(meta_, leases_, flusher_, pages, lost_locks),
-      copier(known_names_, inodes_, flusher_, reader, writer, lost_locks, options_.clone_min),
-      space(known_names_, chunks_, leases_, flusher_, attributes, reader, lost_locks),
+      writer(meta_, leases_, flusher_, pages, quotas_, lost_locks),
+      view_files(meta_, inodes_, reader, [this] { return status(); }),
+      copier(known_names_,
+             inodes_,
+             flusher_,
+             reader,
+             view_files,
+             writer,
+             lost_locks,
+             options_.clone_min),
+      space(known_names_, chunks_, leases_, flusher_, attributes, reader, quotas_, lost_locks),
       holes(loop_, meta_, chunks_, inodes_, flusher_, attributes) {}
 
 MetaEvents Mount::meta_events() {
@@ -103,6 +112,7 @@ MetaEvents Mount::meta_events() {
     };
     on.may_change = [this](int32_t pid) { return lost_locks.check(pid); };
     on.on_attached = [this] {
+        quotas_.on_attached();
         wire::ShownT shown;
         if (options_.directories) shown.directories = options_.directories(kDirectoriesTold);
         if (!shown.directories.empty()) meta_.tell(std::move(shown));
@@ -132,6 +142,7 @@ MetaEvents Mount::meta_events() {
         log.hurry(position);
         return true;
     };
+    on.on_quota = [this](const wire::QuotaRoom& room) { quotas_.learn(room); };
     on.lay_log_over = [this](wire::AttrT* attr) { known_names_.log().lay_over(attr); };
     return on;
 }
@@ -151,9 +162,13 @@ void Mount::on_log_lost(const std::deque<NameLog::Entry>& entries) {
 }
 
 void Mount::sync_all(const Caller& caller, StatusDone done) {
+    flush_all([this, caller, done = std::move(done)] { changes.sync(caller, {}, done); });
+}
+
+void Mount::flush_all(const Task& done) {
     const auto left = std::make_shared<size_t>(1);
-    const StatusDone flushed = [this, caller, left, done = std::move(done)](const Status&) {
-        if (--*left == 0) changes.sync(caller, {}, done);
+    const StatusDone flushed = [left, done](const Status&) {
+        if (--*left == 0) done();
     };
     for (const auto& [ino, inode] : Inodes::Table(inodes_.all())) {
         ++*left;
@@ -205,6 +220,7 @@ void Mount::start(StatusDone done) {
         pages.tick();
         directories_.tick();
         kernel().tick();
+        meta_.views.drop_unused();
         inodes_.untold().forget_threads(options_.is_dying);
     });
     names.start(options_.subdir, std::move(done));

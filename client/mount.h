@@ -15,13 +15,12 @@
 #include <vector>
 
 #include "client/op_tracker.h"
-#include "client/ops/attributes.h"
 #include "client/ops/copier.h"
 #include "client/ops/holes.h"
 #include "client/ops/names.h"
 #include "client/ops/open_files.h"
-#include "client/ops/reader.h"
 #include "client/ops/space.h"
+#include "client/ops/view_files.h"
 #include "client/ops/writer.h"
 #include "client/ops/xattrs.h"
 
@@ -38,7 +37,9 @@ public:
     bool may_defer_close(InodeId ino) const {
         return options_.deferred().close && !locks.has_any(ino);
     }
+    void flush_all(const Task& done);
     void sync_all(const Caller& caller, StatusDone done);
+    void count_view(InodeId number, int64_t more) { meta_.views.count(number, more); }
     KernelView& kernel() { return known_names_.kernel(); }
     HandlePtr handle(HandleId id) const { return inodes_.handle(id); }  // null if unknown
 
@@ -61,6 +62,7 @@ private:
     KnownNames known_names_;
     WrittenDirectories directories_;
     Flusher flusher_;
+    Quotas quotas_;
     Leases leases_;
     Atimes atimes_;
     Timer tick_timer_;
@@ -77,6 +79,7 @@ public:
     Names names;
     Reader reader;
     Writer writer;
+    ViewFiles view_files;
     Copier copier;
     Space space;
     Holes holes;

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "client/types.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <cstring>
 
@@ -27,6 +29,36 @@ std::vector<DataRange> all_but(std::vector<DataRange> taken, DataRange whole) {
         from = std::max(from, one.end());
     }
     return rest;
+}
+
+std::string ClientStatus::text() const {
+    std::string lines = fmt::format(
+        "session {} leader {} lease {} open {} dirty_bytes {} cached_bytes {} meta_requests {} "
+        "chunk_requests {} retries {} corrupt_reads {} writes_lost {}\n"
+        "changes_logged {} changes_lost {} recalls_waited_out {}\n",
+        session,
+        leader,
+        lease_valid ? "valid" : "lost",
+        open_handles,
+        dirty_bytes,
+        cached_bytes,
+        meta_requests,
+        chunk_requests,
+        retries,
+        corrupt_reads,
+        writes_lost,
+        changes_logged,
+        changes_lost,
+        recalls_waited_out);
+    for (const auto& op : waiting) {
+        lines += fmt::format("waiting {} inode {} pid {} for {} ms: {}\n",
+                             op.name,
+                             op.ino.value,
+                             op.pid,
+                             op.waited / kMillisecond,
+                             op.waits_for);
+    }
+    return lines;
 }
 
 }  // namespace lumeofs::client

@@ -151,6 +151,7 @@ struct StatFs {
     uint64_t free_bytes = 0;
     uint64_t files = 0;
     uint64_t chunks = 0;
+    uint64_t files_max = 0;  // by a quota; 0 = none
 };
 
 // open(2) flags, with the numbers of Linux so that an edge may pass them on as they came. Others
@@ -225,11 +226,13 @@ struct DirectoryNews {
     std::function<void()> followed;  // that mount waits a moment for it
 };
 
+// ClientOptions is large on purpose: it has a field for each choice of a mount.
 struct ClientOptions {
     std::vector<std::string> metads;  // "host:port", all of them; the first good one leads on
     std::string host;                 // for people: shown by `lumeofs sessions`
     std::string mount_path;           // for people
     std::string subdir;               // mount this directory as the root; "" or "/" = all
+    std::string snapdir = ".snap";    // the name under which each directory has its snapshots
     uint64_t read_ahead_max = uint64_t{16} << 20;
     uint64_t clone_min = uint64_t{4} << 20;  // copy_file_range is quicker to copy fewer bytes
     uint64_t dirty_limit = kClientDirtyBytesMax;
@@ -288,6 +291,8 @@ struct ClientStatus {
     uint64_t corrupt_reads = 0;       // replies of a chunkd whose checksum did not match
     std::vector<std::string> inodes;  // those that are in use, in words
     std::vector<OpStatus> waiting;    // operations that have waited for more than kSlowRequest
+
+    std::string text() const;
 };
 
 }  // namespace lumeofs::client

@@ -276,6 +276,8 @@ void Vfs::setxattr(
 
 void Vfs::getxattr(Caller caller, InodeId ino, std::string name, Done<Bytes> done) {
     done = mount_->tracker.track<Bytes>(caller, "getxattr", ino, std::move(done));
+    if (name == kDirstatName)
+        return mount_->flush_all([=, this] { mount_->xattrs.get(caller, ino, name, done); });
     mount_->xattrs.get(caller, ino, name, std::move(done));
 }
 
@@ -316,6 +318,7 @@ void Vfs::open(Caller caller, InodeId ino, uint32_t flags, Done<Opened> done) {
         mount_->tracker.track<Opened>(caller, "open", ino, std::move(done), [this](Opened& opened) {
             mount_->files.release(opened.handle);
         });
+    if (ViewNumbers::is_view(ino)) return mount_->view_files.open(caller, ino, flags, done);
     auto open = [=, this, done = std::move(done)]() mutable {
         mount_->files.open(caller, ino, flags, std::move(done));
     };
@@ -328,6 +331,7 @@ void Vfs::read(
     const HandlePtr file = mount_->handle(handle);
     if (!file || file->is_dir() || (file->flags & OpenMode::kAccess) == 1) return done(Errc::badf);
     done = mount_->tracker.track<ReadData>(caller, "read", file->ino, std::move(done));
+    if (file->is_view()) return mount_->view_files.read(caller, file, {offset, size}, done);
     if ((file->flags & OpenMode::kNoAtime) == 0) mount_->attributes.was_read(file->ino);
     mount_->reader.read(caller, file, {offset, size}, std::move(done));
 }
@@ -453,6 +457,10 @@ void Vfs::copy_file_range(Caller caller,
 
 void Vfs::set_kernel_caches(KernelCaches kernel) { mount_->kernel().set_kernel(std::move(kernel)); }
 
+void Vfs::kernel_counts(InodeId ino, int64_t more) {
+    if (ViewNumbers::is_view(ino)) mount_->count_view(ino, more);
+}
+
 void Vfs::take_from_kernel(InodeId ino, Task done) {
     mount_->kernel().hold_back(ino);
     mount_->kernel().take_back(ino, std::move(done));
@@ -470,6 +478,7 @@ void Vfs::read_pages(Caller caller, HandleId handle, DataRange range, Done<ReadD
     const HandlePtr file = mount_->handle(handle);
     if (!file || file->is_dir()) return done(Errc::badf);
     done = mount_->tracker.track<ReadData>(caller, "read", file->ino, std::move(done));
+    if (file->is_view()) return mount_->view_files.read(caller, file, range, done);
     if ((file->flags & OpenMode::kNoAtime) == 0) mount_->attributes.was_read(file->ino);
     if (file->writer && !file->cached &&
         (file->inode->shown().flags & InodeFlags::kAppendOnly) != 0)
@@ -486,6 +495,7 @@ void Vfs::lock(Caller caller, HandleId handle, Lock lock, LockWish wish, Done<Lo
     const HandlePtr file = mount_->handle(handle);
     if (!file || file->is_dir()) return done(Errc::badf);
     if (lock.from > lock.to || lock.to > Lock::kEnd) return done(Errc::inval);
+    if (file->is_view()) return done(Lock());  // nothing changes there, so nobody is in the way
     if (!mount_->lost_locks.check(0, handle).is_ok()) return done(Errc::io);
     lock.handle = handle;
     StatusDone go = [=, this](const Status& waited) {

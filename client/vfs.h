@@ -20,8 +20,9 @@
 // of every operation that was answered before it started.
 //
 // Inodes need no reference: any inode number may be used at any time (Errc::stale or noent if it is
-// gone), there is no forget. kRootInode is the root of the whole tree; a mount of a subdirectory
-// must map its own root to root(), which is known once start() has answered.
+// gone). Only those of views (.snap, .lumeofs) end with a kernel's forgetting. kRootInode is the
+// root of the whole tree; a mount of a subdirectory must map its own root to root(), which is known
+// once start() has answered.
 //
 // Typical use:  Vfs vfs(loop, transport, prng, options);  vfs.start(done);  …  vfs.stop(done);
 // Destroying it without stop() is a crash of the client: dirty data is lost, callbacks never come.
@@ -113,7 +114,7 @@ public:
     void setattr(
         Caller caller, InodeId ino, HandleId handle, const SetAttrs& attrs, Done<Attr> done);
     void statfs(Caller caller, InodeId ino, Done<StatFs> done);
-    // Names are "user.*", "trusted.*", "security.*" and those of ACLs; others give Errc::opnotsupp.
+    // Errc::opnotsupp but for "user.*", "trusted.*", "security.*", "lumeofs.*" and ACLs.
     void setxattr(
         Caller caller, InodeId ino, std::string name, View value, uint32_t flags, StatusDone done);
     void getxattr(Caller caller, InodeId ino, std::string name, Done<Bytes> done);
@@ -174,6 +175,8 @@ public:
     void set_kernel_caches(KernelCaches kernel);  // from now on answers have times
     // The kernel is going to miss a change of ours: it has nothing of the inode, for a while.
     void take_from_kernel(InodeId ino, Task done);
+    // It was told of the inode once more, or has forgotten so many times (view_numbers.h).
+    void kernel_counts(InodeId ino, int64_t more);
 
     // --- the kernel's pages (pages.h) -------------------------------------------------------
     // Before any request is about pages. `sweep` ends when the kernel has obeyed; `drop` is for

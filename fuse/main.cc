@@ -99,35 +99,7 @@ void write_status(RealLoop& loop, client::Vfs& vfs, const std::string& path) {
         LFS_LOG(warn, "cannot write the status_file {}: {}", path, std::strerror(errno));
         return;
     }
-    std::fprintf(
-        file,
-        "session %llu leader %s lease %s open %llu dirty_bytes %llu cached_bytes %llu "
-        "meta_requests %llu chunk_requests %llu retries %llu corrupt_reads %llu writes_lost %llu\n",
-        static_cast<unsigned long long>(status.session),
-        status.leader.c_str(),
-        status.lease_valid ? "valid" : "lost",
-        static_cast<unsigned long long>(status.open_handles),
-        static_cast<unsigned long long>(status.dirty_bytes),
-        static_cast<unsigned long long>(status.cached_bytes),
-        static_cast<unsigned long long>(status.meta_requests),
-        static_cast<unsigned long long>(status.chunk_requests),
-        static_cast<unsigned long long>(status.retries),
-        static_cast<unsigned long long>(status.corrupt_reads),
-        static_cast<unsigned long long>(status.writes_lost));
-    fmt::print(file,
-               "changes_logged {} changes_lost {} recalls_waited_out {}\n",
-               status.changes_logged,
-               status.changes_lost,
-               status.recalls_waited_out);
-    for (const auto& op : status.waiting) {
-        std::fprintf(file,
-                     "waiting %s inode %llu pid %d for %lld ms: %s\n",
-                     op.name.c_str(),
-                     static_cast<unsigned long long>(op.ino.value),
-                     op.pid,
-                     static_cast<long long>(op.waited / kMillisecond),
-                     op.waits_for.c_str());
-    }
+    std::fputs(status.text().c_str(), file);
     std::fclose(file);
 }
 

@@ -171,6 +171,13 @@ constexpr Text kTexts[] = {
          to.client.subdir = text;
          return true;
      }},
+    {"snapdir",
+     "a name other than .snap for the snapshots of each directory",
+     [](MountOptions& to, const std::string& text) {
+         to.client.snapdir = text;
+         return !text.empty() && text.size() <= kMaxNameBytes && text != "." && text != ".." &&
+                text.find('/') == std::string::npos;
+     }},
     {"kernel_cache",
      "1, or 0 for a kernel that keeps no names and attributes",
      [](MountOptions& to, const std::string& text) {

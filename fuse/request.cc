@@ -50,7 +50,7 @@ void Request::entry(const client::Attr& attr, const Place& place) {
     fuse_entry_param param = to_entry(attr);
     param.ino = session_.number(attr.ino);
     if (KnownNodes::is_stand_in(place.parent)) param.entry_timeout = 0;  // no order finds it
-    if (fuse_reply_entry(take(), &param) == 0) session_.known_nodes().named(attr, place);
+    if (fuse_reply_entry(take(), &param) == 0) session_.named(attr, place);
 }
 
 void Request::stand_in(const client::Attr& attr, const Place& place) {
@@ -151,7 +151,7 @@ void Request::statfs(const client::StatFs& info) {
     st.f_bfree = info.free_bytes / 4096;
     st.f_bavail = st.f_bfree;
     // Inodes are bounded by the disks of the metads only; as many as the free space could name.
-    st.f_ffree = info.free_bytes / 4096;
+    st.f_ffree = info.files_max != 0 ? info.files_max - info.files : info.free_bytes / 4096;
     st.f_favail = st.f_ffree;
     st.f_files = info.files + st.f_ffree;
     st.f_namemax = kMaxNameBytes;

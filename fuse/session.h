@@ -53,6 +53,15 @@ public:
 
     client::Vfs& vfs() { return vfs_; }
     KnownNodes& known_nodes() { return known_nodes_; }
+    // The kernel has got the inode under this name, or has forgotten it so many times.
+    void named(const client::Attr& attr, const Place& place) {
+        known_nodes_.named(attr, place);
+        vfs_.kernel_counts(attr.ino, 1);
+    }
+    void forgotten(fuse_ino_t number, uint64_t count) {
+        known_nodes_.forget(InodeId{number}, count);
+        vfs_.kernel_counts(InodeId{number}, -static_cast<int64_t>(count));
+    }
     SecondTries& second_tries() { return second_tries_; }
     // All null on a mount that cannot tell its kernel anything.
     Notifier* notifier() { return telling_ ? &telling_->notifier : nullptr; }

@@ -45,9 +45,6 @@ void read_reserved(JsonConfig& json) {
     if (json.number("chunk_size", kChunkSize, 0, UINT64_MAX) != kChunkSize) {
         json.refuse("chunk_size", "67108864");
     }
-    if (json.number("trash_days", 0, 0, 3'650) != 0) {
-        json.refuse("trash_days", "0; the trash is not available in this release");
-    }
     JsonConfig auth = json.section("auth");
     if (auth.choice("mode", "none", {"none", "key"}) != "none") {
         auth.refuse("mode", "\"none\"; \"key\" is not available in this release");
@@ -95,6 +92,7 @@ Result<MetadConfig> read(JsonConfig json) {
     if (config.min_write_replicas > config.default_replicas) {
         json.refuse("min_write_replicas", "at most default_replicas");
     }
+    config.trash = static_cast<Nanos>(json.number("trash_days", 0, 0, 3'650, "days")) * kDay;
     config.node_timeout =
         static_cast<Nanos>(json.number("node_timeout", 30'000, 5'000, 86'400'000, "milliseconds")) *
         kMillisecond;

@@ -33,6 +33,7 @@ ServiceSettings settings_of(const MetadConfig& config) {
     settings.self = config.node_id;
     settings.default_replicas = config.default_replicas;
     settings.min_write_replicas = config.min_write_replicas;
+    settings.trash = config.trash;
     settings.node_timeout = config.node_timeout;
     settings.recovery_rate = config.recovery_rate_mbps * kMegabyte;
     settings.node_lease = std::max(kNodeLease, kBeat + 2 * config.election_timeout + kSecond);
@@ -42,6 +43,7 @@ ServiceSettings settings_of(const MetadConfig& config) {
 
 Json shared_keys(const MetadConfig& config) {
     return {{"election_timeout", config.election_timeout / kMillisecond},
+            {"trash_days", config.trash / kDay},
             {"heartbeat_interval", config.heartbeat_interval / kMillisecond},
             {"node_timeout", config.node_timeout / kMillisecond},
             {"recovery_rate_mbps", config.recovery_rate_mbps}};

@@ -25,6 +25,10 @@ Run show_recovery, start_recovery, set_speed, show_rebalance, start_rebalance, s
     show_garbage, collect_garbage, show_scrub, start_scrub;
 // chunks.cc: chunks and files
 Run list_chunks, show_chunk, repair_chunk, show_file, verify;
+// trees.cc: sums, rules, snapshots, the trash
+Run show_sums, show_policy, set_policy, remove_policy, list_quotas, set_quota, remove_quota,
+    list_snapshots, create_snapshot, delete_snapshot, rename_snapshot, list_trash, keep_trash,
+    restore_trash, purge_trash;
 // mounts.cc: the mounts of this host
 Run sync_mount;
 // figures.cc: where the time goes

@@ -36,6 +36,17 @@ std::string service_text(const Json& status) {
                   count_text(spare["chunkds"].number(), "datanode"));
 }
 
+// Only where there is something.
+std::string kept_text(const Json& status) {
+    const uint64_t files = status["trash"]["files"].number(),
+                   snapshots = status["snapshots"].number();
+    if (files + snapshots == 0) return "";
+    return format("kept       {}; {} with {} in the trash\n",
+                  count_text(snapshots, "snapshot"),
+                  count_text(files, "inode"),
+                  size_text(status["trash"]["bytes"].number()));
+}
+
 std::string status_text(const Json& status) {
     const std::string head = format("{} {}\n{}",
                                     coloured(status["health"].text()),
@@ -57,7 +68,8 @@ std::string status_text(const Json& status) {
            format("datanodes  {}; {} of {} free after copies\n",
                   part("chunkds"),
                   size_text(space["usable_free_bytes"].number()),
-                  size_text(space["usable_bytes"].number()));
+                  size_text(space["usable_bytes"].number())) +
+           kept_text(status);
 }
 
 ApiAnswer ask_status(Call& call) {

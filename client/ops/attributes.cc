@@ -6,6 +6,9 @@
 namespace lumeofs::client {
 namespace {
 
+// Nothing changes in a snapshot. Its own name is not lent, so each path sees when it is removed.
+constexpr Nanos kSnapshotLent = kSecond;
+
 // Neither set-id bits nor other rules of the leader's have a say.
 bool is_plain(const Attr& was, const SetAttrs& attrs) {
     constexpr uint32_t kRules = InodeFlags::kProtected | InodeFlags::kAcl | InodeFlags::kCapability;
@@ -36,13 +39,22 @@ std::optional<Attr> Attributes::known(const Caller& caller, InodeId ino) const {
 Attr Attributes::lent(const Caller& caller, Attr attr) {
     atimes_.lay_over(&attr);
     attr.attr_time = inodes_.find(attr.ino) ? 0 : names_.lend_attr(caller, attr);
+    if (meta_.views.is_in_snapshot(attr.ino)) attr.attr_time = kSnapshotLent;
     return attr;
 }
 
 Attr Attributes::lent(const Caller& caller, Attr attr, InodeId parent, const std::string& name) {
     attr = lent(caller, std::move(attr));
-    attr.name_time = names_.lend_name(caller, parent, name, attr.ino);
+    attr.name_time = name_time(caller, parent, name, attr.ino);
     return attr;
+}
+
+Nanos Attributes::name_time(const Caller& caller,
+                            InodeId parent,
+                            const std::string& name,
+                            InodeId child) {
+    if (meta_.views.is_in_snapshot(parent)) return kSnapshotLent;
+    return names_.lend_name(caller, parent, name, child);
 }
 
 Result<Attr> Attributes::answered(const Caller& caller, const MetaAnswer& answer) {
@@ -56,7 +68,7 @@ Result<Attr> Attributes::answered(const Caller& caller,
                                   InodeId parent,
                                   const std::string& name) {
     LFS_ASSIGN(Attr attr, answered(caller, answer));
-    attr.name_time = names_.lend_name(caller, parent, name, attr.ino);
+    attr.name_time = name_time(caller, parent, name, attr.ino);
     return attr;
 }
 
@@ -199,11 +211,12 @@ void Attributes::resize(const Caller& caller,
 void Attributes::statfs(const Caller& caller, InodeId ino, Done<StatFs> done) {
     wire::StatFsT op;
     op.ino = ino.value;
+    if (const std::optional<Seen> seen = meta_.views.find(ino)) op.ino = seen->via.value;
     meta_.query(caller, op, [done = std::move(done)](const MetaAnswer& answer) {
         if (!answer.status.is_ok()) return done(answer.status);
         if (!answer.reply.statfs) return done(Errc::corrupt);
         const wire::StatFsInfoT& info = *answer.reply.statfs;
-        done(StatFs{info.total_bytes, info.free_bytes, info.files, info.chunks});
+        done(StatFs{info.total_bytes, info.free_bytes, info.files, info.chunks, info.files_max});
     });
 }
 

@@ -54,6 +54,7 @@ public:
     Attr lent(const Caller& caller, Attr attr, InodeId parent, const std::string& name);
 
 private:
+    Nanos name_time(const Caller& caller, InodeId parent, const std::string& name, InodeId child);
     void set(const Caller& caller, InodeId ino, const SetAttrs& attrs, Done<Attr> done);
     void resize(const Caller& caller,
                 const InodePtr& inode,

@@ -39,6 +39,7 @@ bool Copier::may_share(const CopyJob& job) const {
     const uint64_t size = job.from->inode->shown().size;
     const uint64_t rest = size - std::min(size, job.from_offset);
     if (job.from->ino == job.to->ino || rest == 0) return false;
+    if (job.from->is_view() && !wire::is_snapshot(view_files_.seen(*job.from).view)) return false;
     if (std::min(rest, job.length) >= kChunkSize) return true;
     return size >= clone_min_ && job.length >= rest &&
            job.to_offset + rest >= job.to->inode->shown().size;
@@ -47,7 +48,9 @@ bool Copier::may_share(const CopyJob& job) const {
 void Copier::share(const Caller& caller, const CopyJob& job, const Done<uint64_t>& step_done) {
     if (Status may = lost_locks_.check(caller.pid, job.to->id); !may.is_ok()) return step_done(may);
     wire::CloneT op;
-    op.from = job.from->ino.value;
+    const Seen source = view_files_.seen(*job.from);
+    op.from = source.ino.value;
+    op.snapshot = source.view;
     op.to = job.to->ino.value;
     op.from_offset = job.from_offset;
     op.to_offset = job.to_offset;
@@ -69,12 +72,15 @@ void Copier::pass_through(const Caller& caller,
                           const CopyJob& job,
                           const Done<uint64_t>& step_done) {
     const uint64_t step = std::min(job.length, kCopyBytes - job.to_offset % kCopyBytes);
-    reader_.read(caller, job.from, {job.from_offset, step}, [=, this](Result<ReadData> data) {
+    const DataRange range{job.from_offset, step};
+    const Done<ReadData> write = [=, this](Result<ReadData> data) {
         if (!data.is_ok()) return step_done(data.status());
         if (data->size == 0) return step_done(uint64_t{0});
         data->join();
         writer_.write(caller, job.to, {job.to_offset, data->parts.front()}, step_done);
-    });
+    };
+    job.from->is_view() ? view_files_.read(caller, job.from, range, write)
+                        : reader_.read(caller, job.from, range, write);
 }
 
 }  // namespace lumeofs::client

@@ -9,7 +9,7 @@
 #pragma once
 
 #include "client/known_names.h"
-#include "client/ops/reader.h"
+#include "client/ops/view_files.h"
 #include "client/ops/writer.h"
 
 namespace lumeofs::client {
@@ -29,6 +29,7 @@ public:
            Inodes& inodes,
            Flusher& flusher,
            Reader& reader,
+           ViewFiles& view_files,
            Writer& writer,
            const LostLocks& lost_locks,
            uint64_t clone_min)
@@ -36,6 +37,7 @@ public:
           inodes_(inodes),
           flusher_(flusher),
           reader_(reader),
+          view_files_(view_files),
           writer_(writer),
           lost_locks_(lost_locks),
           clone_min_(clone_min) {}
@@ -53,6 +55,7 @@ private:
     Inodes& inodes_;
     Flusher& flusher_;
     Reader& reader_;
+    ViewFiles& view_files_;
     Writer& writer_;
     const LostLocks& lost_locks_;
     const uint64_t clone_min_;

@@ -12,6 +12,7 @@ namespace lumeofs::client {
 namespace {
 
 constexpr int kMaxLinksFollowed = 40;
+constexpr std::string_view kControlName = ".lumeofs";
 constexpr int kPathsSkipped = 32;
 constexpr uint64_t kDotCookies = 2;         // "." and ".." stand before the leader's cookies
 constexpr uint32_t kEntryBytes = 24;        // struct fuse_dirent
@@ -66,7 +67,21 @@ std::optional<Attr> Names::known(const Caller& caller, InodeId parent, const std
     return attr ? std::optional(attributes_.lent(caller, *attr, parent, name)) : std::nullopt;
 }
 
+InodeId Names::way_into_view(InodeId parent, const std::string& name) {
+    if (name == options_.snapdir && !ViewNumbers::is_view(parent))
+        return meta_.views.number({wire::kSnapshotsView, parent, parent});
+    if (name != kControlName || parent != root_) return {};
+    const InodeId top{root_ == kRootInode ? wire::Control::kTop : wire::Control::kTopWithoutTrash};
+    return meta_.views.number({wire::kControlView, top, kRootInode});
+}
+
+// An entry that has the name of a view hides it.
 void Names::lookup(const Caller& caller, InodeId parent, const std::string& name, Done<Attr> done) {
+    if (const InodeId view = way_into_view(parent, name)) {
+        done = [=, this, done = std::move(done)](const Result<Attr>& entry) {
+            entry.code() == Errc::noent ? attributes_.getattr(caller, view, done) : done(entry);
+        };
+    }
     const auto child = known_.counts(caller) ? known_.child(parent, name) : std::nullopt;
     if (child && !*child) return done(Errc::noent);
     if (child && (inodes_.find(*child) || known_.attr(*child))) {
@@ -104,7 +119,7 @@ void Names::lookup_dots(const Caller& caller, InodeId ino, bool parent, Done<Att
 
 // The kernel may name any inode that it ever had, and a handle any of the cluster.
 bool Names::is_inside(InodeId ino) const {
-    if (root_ == kRootInode || ino == root_) return true;
+    if (root_ == kRootInode || ino == root_ || ViewNumbers::is_view(ino)) return true;
     const InodePtr inode = inodes_.find(ino);
     return (inode && inode->opens.handles > 0) || known_.leads(root_, ino);
 }

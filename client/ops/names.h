@@ -21,13 +21,15 @@ public:
           Changes& changes,
           Inodes& inodes,
           Attributes& attributes,
-          OpenFiles& files)
+          OpenFiles& files,
+          const ClientOptions& options)
         : meta_(meta),
           known_(known),
           changes_(changes),
           inodes_(inodes),
           attributes_(attributes),
-          files_(files) {}
+          files_(files),
+          options_(options) {}
 
     // Finds the directory that is mounted; all else begins there.
     void start(const std::string& subdir, StatusDone done);
@@ -67,6 +69,7 @@ public:
                  Done<Attr> done);
 
 private:
+    InodeId way_into_view(InodeId parent, const std::string& name);  // 0: the name is none
     void learn_path(InodeId ino, const std::string& path);
     ListedNames names_of(const wire::MetaReplyT& page, InodeId dir) const;
     void end_linger(uint64_t parent, const std::string& name);
@@ -77,6 +80,7 @@ private:
     Inodes& inodes_;
     Attributes& attributes_;
     OpenFiles& files_;
+    const ClientOptions& options_;
     InodeId root_ = kRootInode;
     bool learning_path_ = false;
     int paths_to_skip_ = 0;

@@ -239,6 +239,7 @@ void OpenFiles::release(HandleId id) {
     const HandlePtr file = inodes_.handle(id);
     if (!file || file->is_dir()) return;
     inodes_.close_handle(id);
+    if (file->is_view()) return;
     if (file->cached) note_kernel_pages(*file);
     if (file->cached) --file->inode->opens.cached;
     if (file->writer && !file->cached) --file->inode->opens.past;

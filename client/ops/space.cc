@@ -88,7 +88,7 @@ void Space::begin_step(const JobPtr& job) {
         if (job->has(kFallocatePunchHole) && job->end >= job->held().size)
             job->end = next_border(job->end, kBlockSize);
         job->step_end = std::min(job->end, next_border(job->from + 1, kChunkSize));
-        job->has(kFallocatePunchHole) ? punch(job) : reserve(job);
+        job->has(kFallocatePunchHole) ? punch(job) : check_quota(job, false);
     });
 }
 
@@ -169,6 +169,17 @@ void Space::punch_whole(const JobPtr& job) {
 }
 
 // --- reserving
+
+// Of all that is left. Space behind the end of the file is not charged, but it must fit.
+void Space::check_quota(const JobPtr& job, bool asked) {
+    switch (quotas_.judge(*job->inode, job->end, asked)) {
+        case Quotas::Verdict::fits: return reserve(job);
+        case Quotas::Verdict::refused: return end_step(job, Status(Errc::dquot));
+        case Quotas::Verdict::ask: break;
+    }
+    const StatusDone next = then(job, [=, this] { check_quota(job, true); });
+    quotas_.ask(job->inode, [next] { next(Status()); });
+}
 
 void Space::reserve(const JobPtr& job) {
     const Held& held = job->held();

@@ -19,6 +19,7 @@
 #include "client/lost_locks.h"
 #include "client/ops/attributes.h"
 #include "client/ops/reader.h"
+#include "client/quotas.h"
 
 namespace lumeofs::client {
 
@@ -30,6 +31,7 @@ public:
           Flusher& flusher,
           Attributes& attributes,
           Reader& reader,
+          Quotas& quotas,
           const LostLocks& lost_locks)
         : names_(names),
           chunks_(chunks),
@@ -37,6 +39,7 @@ public:
           flusher_(flusher),
           attributes_(attributes),
           reader_(reader),
+          quotas_(quotas),
           lost_locks_(lost_locks) {}
 
     void fallocate(const Caller& caller,
@@ -56,6 +59,7 @@ private:
     auto then(const JobPtr& job, Next next);
     void punch(const JobPtr& job);
     void punch_whole(const JobPtr& job);
+    void check_quota(const JobPtr& job, bool asked);
     void reserve(const JobPtr& job);
     void reserve_inline(const JobPtr& job);
     void make_writable(const JobPtr& job, bool tail, const Task& next);
@@ -67,6 +71,7 @@ private:
     Flusher& flusher_;
     Attributes& attributes_;
     Reader& reader_;
+    Quotas& quotas_;
     const LostLocks& lost_locks_;
 };
 

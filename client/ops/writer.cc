@@ -64,6 +64,13 @@ void Writer::admit(const Caller& caller,
     if (Status may = lost_locks_.check(caller.pid, file->id); !may.is_ok()) return done(may);
     const uint32_t forbids = offset == held.size ? InodeFlags::kImmutable : InodeFlags::kProtected;
     if ((held.attr.flags & forbids) != 0) return done(Errc::perm);
+    const Quotas::Verdict verdict = quotas_.judge(*inode, offset + size, job.quota_asked);
+    if (verdict == Quotas::Verdict::refused) return done(Errc::dquot);
+    if (verdict == Quotas::Verdict::ask) {
+        WriteJob again = job;
+        again.quota_asked = true;
+        return quotas_.ask(inode, [=, this] { write(caller, file, again, done); });
+    }
     has_begun(caller.fate);
     held.written_by(caller);
     inode->opens.maybe_closed = false;
@@ -86,6 +93,7 @@ void Writer::admit(const Caller& caller,
     }
     done(size);
     flusher_.pump(inode);  // full pieces go out at once
+    quotas_.commit_if_due(inode);
 }
 
 void Writer::apply(Inode& inode, uint64_t offset, const Buffer& data) {

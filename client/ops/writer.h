@@ -11,6 +11,7 @@
 #include "client/lost_locks.h"
 #include "client/meta_client.h"
 #include "client/pages.h"
+#include "client/quotas.h"
 
 namespace lumeofs::client {
 
@@ -21,6 +22,7 @@ struct WriteJob {
     // The end of the file is chosen once, when the write is taken in, under the lease [30 append at
     // an old end]. `offset` is then where the kernel has it.
     bool at_end = false;
+    bool quota_asked = false;
 };
 
 class Writer {
@@ -29,8 +31,14 @@ public:
            Leases& leases,
            Flusher& flusher,
            Pages& pages,
+           Quotas& quotas,
            const LostLocks& lost_locks)
-        : meta_(meta), leases_(leases), flusher_(flusher), pages_(pages), lost_locks_(lost_locks) {}
+        : meta_(meta),
+          leases_(leases),
+          flusher_(flusher),
+          pages_(pages),
+          quotas_(quotas),
+          lost_locks_(lost_locks) {}
 
     void write(const Caller& caller,
                const HandlePtr& file,
@@ -52,6 +60,7 @@ private:
     Leases& leases_;
     Flusher& flusher_;
     Pages& pages_;
+    Quotas& quotas_;
     const LostLocks& lost_locks_;
 };
 

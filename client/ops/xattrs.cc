@@ -2,6 +2,7 @@
 #include "client/ops/xattrs.h"
 
 #include "common/base/acl.h"
+#include "common/base/log.h"
 
 namespace lumeofs::client {
 namespace {
@@ -13,7 +14,7 @@ constexpr size_t kAclsKept = 16 * 1024;
 Status check_xattr(std::string_view name) {
     if (name.size() > kMaxXattrNameBytes) return Status(Errc::range);
     if (name.find('\0') != std::string_view::npos) return Status(Errc::inval);
-    if (InodeFlags::of_xattr(name) != 0) return Status();
+    if (InodeFlags::of_xattr(name) != 0 || name.starts_with(kVirtualPrefix)) return Status();
     for (std::string_view kind : {"user.", "trusted.", "security."}) {
         if (name == kind) return Status(Errc::inval);
         if (name.starts_with(kind) && name != "security.selinux") return Status();
@@ -33,7 +34,8 @@ void Xattrs::after_own_changes(InodeId ino, bool matter, const Task& then) {
 void Xattrs::get(const Caller& caller, InodeId ino, const std::string& name, Done<Bytes> done) {
     if (const Status status = check_xattr(name); !status.is_ok()) return done(status);
     const uint32_t flag = InodeFlags::of_xattr(name);
-    if (flag == InodeFlags::kAcl || flag == InodeFlags::kDefaultAcl) {
+    const bool is_acl = flag == InodeFlags::kAcl || flag == InodeFlags::kDefaultAcl;
+    if (is_acl && !meta_.views.is_in_snapshot(ino)) {
         done = [this, caller, ino, done = std::move(done)](Result<Bytes> acl) {
             names_.kernel().tell_acl(ino, names_.counts(caller) && names_.attr(ino));
             done(std::move(acl));
@@ -48,7 +50,7 @@ void Xattrs::get(const Caller& caller, InodeId ino, const std::string& name, Don
     op.ino = ino.value;
     op.name = name;
     const bool capability = flag == InodeFlags::kCapability;
-    after_own_changes(ino, capability && attr, [=, this] {
+    after_own_changes(ino, (capability && attr) || name == kChunksName, [=, this] {
         meta_.query(caller, op, [=, this](const MetaAnswer& answer) {
             if (kept_.size() >= kAclsKept) kept_.clear();
             if (flag != 0 && !capability && answer.reply.attr)
@@ -89,12 +91,15 @@ void Xattrs::set(const Caller& caller, const wire::SetXattrT& op, StatusDone don
 
 void Xattrs::remove(const Caller& caller, const wire::RemoveXattrT& op, StatusDone done) {
     if (const Status status = check_xattr(op.name); !status.is_ok()) return done(status);
-    names_.change(caller, op, changed(std::move(done)));
+    changes_.carry_out(caller, op, changed(std::move(done)));
 }
 
 MetaDone Xattrs::changed(StatusDone done) {
     return [this, done = std::move(done)](const MetaAnswer& answer) {
         if (answer.status.is_ok()) inodes_.learn(answer.reply);
+        // An errno has no words.
+        if (answer.status.code() == Errc::inval && !answer.reply.text.empty())
+            LFS_LOG(warn, "setxattr: {}", answer.reply.text);
         done(answer.status);
     };
 }

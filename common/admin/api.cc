@@ -64,7 +64,8 @@ ApiAnswer api_error(const Status& status) {
         {Errc::again, 429, "busy"},          {Errc::exist, 412, "exists"},
         {Errc::toobig, 413, "too_large"},    {Errc::io, 500, "failed"},
         {Errc::nosys, 501, "not_available"}, {Errc::not_leader, 503, "no_leader"},
-        {Errc::nospc, 507, "no_space"},
+        {Errc::nospc, 507, "no_space"},      {Errc::dquot, 507, "over_quota"},
+        {Errc::mlink, 409, "conflict"},
     };
     const std::string text =
         status.text().empty() ? status.to_string() : std::string(status.text());

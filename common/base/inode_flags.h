@@ -12,6 +12,15 @@ namespace lumeofs {
 inline constexpr std::string_view kAclName = "system.posix_acl_access";
 inline constexpr std::string_view kDefaultAclName = "system.posix_acl_default";
 inline constexpr std::string_view kCapabilityName = "security.capability";
+// These are not stored as such, and never listed (metad/namespace/ops/set_rule.cc).
+inline constexpr std::string_view kVirtualPrefix = "lumeofs.";
+inline constexpr std::string_view kPolicyName = "lumeofs.policy";
+inline constexpr std::string_view kQuotaBytesName = "lumeofs.quota.bytes";
+inline constexpr std::string_view kQuotaInodesName = "lumeofs.quota.inodes";
+inline constexpr std::string_view kQuotaGraceName = "lumeofs.quota.grace";
+inline constexpr std::string_view kTrashName = "lumeofs.trash";
+inline constexpr std::string_view kDirstatName = "lumeofs.dirstat";
+inline constexpr std::string_view kChunksName = "lumeofs.chunks";
 
 struct InodeFlags {
     static constexpr uint32_t kImmutable = 0x10;
@@ -27,6 +36,9 @@ struct InodeFlags {
     static constexpr uint32_t kCapability = 4;
     static constexpr uint32_t kLinkable = 8;          // it was made without a name, and may get one
     static constexpr uint32_t kReservesTail = 0x100;  // it may have space behind its end
+    static constexpr uint32_t kRule = 0x200;       // it has a policy, a quota or a trash of its own
+    static constexpr uint32_t kSnapshots = 0x400;  // a directory of which there are some
+    static constexpr uint32_t kTrashed = 0x800;    // only the trash has it
 
     // The flag that says whether an inode has this extended attribute; 0: none does.
     static constexpr uint32_t of_xattr(std::string_view name) {

@@ -85,6 +85,16 @@ Footprint footprint_of(const MutationOpUnion& op) {
             return print;
         case MutationOp::PunchChunks: return of_data(op.AsPunchChunks()->ino);
         case MutationOp::Clone: return of_clone(*op.AsClone());
+        case MutationOp::MakeSnapshot: return of_inode(op.AsMakeSnapshot()->dir);
+        case MutationOp::RemoveSnapshot: return of_inode(op.AsRemoveSnapshot()->dir);
+        case MutationOp::Restore:
+            for (const auto& one : op.AsRestore()->entries) {
+                print.inodes.push_back(InodeId{one->ino});
+                print.names.push_back({InodeId{one->parent}, one->name, After::unknown});
+            }
+            return print;
+        case MutationOp::RenameSnapshot:
+        case MutationOp::Purge:
         case MutationOp::Touch:
         case MutationOp::NONE: break;
     }
@@ -99,28 +109,34 @@ bool fits_batch(const MutationOpUnion& op) {
         return (set->valid & ~static_cast<uint32_t>(plain)) == 0 && !set->leased;
     }
     if (const auto* set = op.AsSetXattr())
-        return set->flags == 0 && InodeFlags::of_xattr(set->name) == 0;
+        return set->flags == 0 && InodeFlags::of_xattr(set->name) == 0 &&
+               !set->name.starts_with(kVirtualPrefix);
     if (const auto* allocate = op.AsAllocate()) return allocate->count <= kMaxChunksPerLoggedOp;
     if (const auto* commit = op.AsCommitWrite())
         return commit->written.size() <= kMaxChunksPerLoggedOp && !commit->cut;
     return op.AsLink() || op.AsUnlink() || op.AsWriteInline();
 }
 
-InodeId subject_of(const QueryOpUnion& op) {
+uint64_t* subject_field(QueryOpUnion& op) {
     switch (op.type) {
-        case QueryOp::Lookup: return InodeId{op.AsLookup()->parent};
-        case QueryOp::GetAttr: return InodeId{op.AsGetAttr()->ino};
-        case QueryOp::ReadLink: return InodeId{op.AsReadLink()->ino};
-        case QueryOp::ReadDir: return InodeId{op.AsReadDir()->ino};
-        case QueryOp::GetXattr: return InodeId{op.AsGetXattr()->ino};
-        case QueryOp::ListXattr: return InodeId{op.AsListXattr()->ino};
-        case QueryOp::GetLayout: return InodeId{op.AsGetLayout()->ino};
-        case QueryOp::GetPath: return InodeId{op.AsGetPath()->ino};
+        case QueryOp::Lookup: return &op.AsLookup()->parent;
+        case QueryOp::GetAttr: return &op.AsGetAttr()->ino;
+        case QueryOp::ReadLink: return &op.AsReadLink()->ino;
+        case QueryOp::ReadDir: return &op.AsReadDir()->ino;
+        case QueryOp::GetXattr: return &op.AsGetXattr()->ino;
+        case QueryOp::ListXattr: return &op.AsListXattr()->ino;
+        case QueryOp::GetLayout: return &op.AsGetLayout()->ino;
+        case QueryOp::GetPath: return &op.AsGetPath()->ino;
         case QueryOp::StatFs:
         case QueryOp::GetNodes:
         case QueryOp::NONE: break;
     }
-    return {};
+    return nullptr;
+}
+
+InodeId subject_of(const QueryOpUnion& op) {
+    const uint64_t* field = subject_field(const_cast<QueryOpUnion&>(op));
+    return InodeId{field ? *field : 0};
 }
 
 }  // namespace lumeofs::wire

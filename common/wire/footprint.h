@@ -53,5 +53,6 @@ inline bool is_write_back(const MutationOpUnion& op) {
 
 // The inode that the request is about, or the directory that it looks into; 0: none.
 InodeId subject_of(const QueryOpUnion& op);
+uint64_t* subject_field(QueryOpUnion& op);  // or null
 
 }  // namespace lumeofs::wire

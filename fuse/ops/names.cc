@@ -225,14 +225,13 @@ void rename_entry(fuse_req_t req,
     });
 }
 
-// Inodes are named by number alone (client/vfs.h): there is nothing to forget.
 void forget(fuse_req_t req, fuse_ino_t ino, uint64_t count) {
-    session_of(req).known_nodes().forget(InodeId{ino}, count);
+    session_of(req).forgotten(ino, count);
     fuse_reply_none(req);
 }
 void forget_many(fuse_req_t req, size_t count, fuse_forget_data* list) {
     for (size_t i = 0; i < count; ++i) {
-        session_of(req).known_nodes().forget(InodeId{list[i].ino}, list[i].nlookup);
+        session_of(req).forgotten(list[i].ino, list[i].nlookup);
     }
     fuse_reply_none(req);
 }

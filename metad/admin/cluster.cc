@@ -103,9 +103,12 @@ Json status_json(const Leader& leader, const Report& report) {
              {"online", std::ranges::count_if(facts.group.members, answers)}});
     out.set("chunkds", {{"total", facts.chunkds.size()}, {"online", facts.chunkds_online()}});
     out.set("capacity", capacity_json(facts));
+    const Sums trash = leader.state.in_trash();
+    out.set("trash", {{"files", trash.inodes()}, {"bytes", trash.bytes}});
+    out.set("snapshots", leader.state.snapshot_count());
     out.set("data",
-            {{"files", totals.inodes - 1},  // the root is none
-             {"bytes", totals.bytes},
+            {{"files", totals.inodes - trash.inodes() - 1},  // the root is none
+             {"bytes", totals.bytes - trash.bytes},
              {"chunks", totals.chunks},
              {"short", facts.count.all_short()},
              {"missing", facts.count.with_fewer_than(1)},

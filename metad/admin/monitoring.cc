@@ -49,6 +49,23 @@ void add_cluster_metrics(const Report& report, Metrics& out) {
         out.gauge("task_left", "Chunks that a task has yet to copy", chunks, {{"kind", kind}});
 }
 
+// Of so many quotas; `lumeofs quota list` has all.
+void add_tree_metrics(StateMachine& state, Metrics& out) {
+    constexpr uint32_t kQuotasShown = 1'000;
+    out.gauge("snapshots", "Snapshots of all directories", state.snapshot_count());
+    out.gauge("trash_bytes", "Lengths of the files in the trash", state.in_trash().bytes);
+    Paths paths(state, 5 * kQuotasShown);
+    for (const RuleRow& rule : state.quotas({}, kQuotasShown)) {
+        if (!state.inode(rule.ino)) continue;
+        const Sums used = state.sums_below(rule.ino);
+        const Json labels = {{"path", paths.called(rule.ino)}};
+        out.gauge("quota_current_bytes", "Bytes below a quota", used.bytes, labels);
+        out.gauge("quota_current_inodes", "Inodes below a quota", used.inodes(), labels);
+        out.gauge("quota_limit_bytes", "Its hard limit; 0: none", rule.bytes.hard, labels);
+        out.gauge("quota_limit_inodes", "Its hard limit; 0: none", rule.inodes.hard, labels);
+    }
+}
+
 Json writes_json(const WriteFigures& writes) {
     return {{"value_size_stats", std::vector<Json>(writes.sizes.begin(), writes.sizes.end())},
             {"write_latency_stats",
@@ -84,6 +101,7 @@ void metrics(Here& here, const ApiRequest&, const ApiDone& done) {
               as_ms(here.service.requests().lately().quantile(0.99)));
     if (office != nullptr && office->last_report())
         add_cluster_metrics(*office->last_report(), out);
+    if (office != nullptr) add_tree_metrics(here.state, out);
     done(out.answer());
 }
 

@@ -31,6 +31,11 @@ AskLeader list_members, add_member, promote_member, remove_member, transfer_lead
     adopt_metadata;
 // chunks.cc: chunks and files
 AskLeader list_chunks, show_chunk, repair_chunk, show_file;
+// trees.cc: sums, rules and snapshots
+AskLeader show_sums, show_or_set_policy, list_quotas, set_quota, show_or_set_trash_time,
+    list_snapshots, make_snapshot, remove_snapshot, rename_snapshot;
+// trash.cc: removed files
+AskLeader list_trash, restore_trash, purge_trash;
 // upkeep.cc: work on the whole cluster
 AskLeader recovery_status, start_recovery, set_speed, rebalance_status, start_rebalance,
     stop_rebalance, ask_about_garbage, optimize;
@@ -85,6 +90,23 @@ inline constexpr Route kRoutes[] = {
     {"GET /chunks/*", Right::view, show_chunk},
     {"POST /chunks/*/repair", Right::operate, repair_chunk},
     {"GET /file path inode after", Right::view, show_file},
+
+    {"GET /dirstat path", Right::view, show_sums},
+    {"GET /policy path", Right::view, show_or_set_policy},
+    {"PUT /policy path policy", Right::admin, show_or_set_policy},
+    {"DELETE /policy path", Right::admin, show_or_set_policy},
+    {"GET /quotas path limit after", Right::view, list_quotas},
+    {"PUT /quotas path limit_bytes limit_inodes grace", Right::admin, set_quota},
+    {"DELETE /quotas path", Right::admin, set_quota},
+    {"GET /snapshots path limit after", Right::view, list_snapshots},
+    {"POST /snapshots path name", Right::operate, make_snapshot},
+    {"DELETE /snapshots path name", Right::admin, remove_snapshot},
+    {"POST /snapshots/rename path name to", Right::operate, rename_snapshot},
+    {"GET /trash path limit after", Right::view, list_trash},
+    {"DELETE /trash path after", Right::admin, purge_trash},
+    {"POST /trash/restore path to since after", Right::admin, restore_trash},
+    {"GET /trash/time path", Right::view, show_or_set_trash_time},
+    {"PUT /trash/time path keep", Right::admin, show_or_set_trash_time},
 
     {"GET /recovery/status", Right::view, recovery_status},
     {"POST /recovery/start", Right::operate, start_recovery},

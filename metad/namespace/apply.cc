@@ -10,6 +10,7 @@
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 #include "metad/namespace/ops/mutations.h"
+#include "metad/namespace/quotas.h"
 #include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
@@ -36,7 +37,7 @@ Reply dispatch(OpContext& ctx, const wire::CommandOpUnion& op) {
         case wire::CommandOp::ApplyTake: return take(ctx, *op.AsApplyTake());
         case wire::CommandOp::ApplyEndSession: return end_session(ctx, *op.AsApplyEndSession());
         case wire::CommandOp::ApplyFreeOrphans: return free_orphans(ctx, *op.AsApplyFreeOrphans());
-        case wire::CommandOp::ApplyCleanup: return cleanup(ctx);
+        case wire::CommandOp::ApplyCleanup: return cleanup(ctx, *op.AsApplyCleanup());
         case wire::CommandOp::ApplyNode: return change_node(ctx, *op.AsApplyNode());
         case wire::CommandOp::ApplyConfigChanges:
             return change_configs(ctx, *op.AsApplyConfigChanges());
@@ -65,31 +66,42 @@ void check_promises(const OpContext& ctx, const Reply& reply) {
     if (rows > kMaxRowsPerCommand) ctx.t.complain(fmt::format("a command changed {} rows", rows));
 }
 
+Reply carry_out(Tables& t, uint64_t index, const wire::ApplyMutationT& command) {
+    const wire::MutationT& mutation = *command.mutation;
+    OpContext ctx{t.db,
+                  t,
+                  index,
+                  t.state.now_ns,
+                  SessionId{mutation.session},
+                  mutation.caller ? *mutation.caller : kNobody,
+                  &command};
+    ctx.changes_at_start = t.changes();
+    Reply reply = dispatch(ctx, mutation);
+    check_promises(ctx, reply);
+    follow_soft_limits(t);
+    if (reply.attr) reply.quota = quota_room(t, InodeId{reply.attr->ino});
+    return reply;
+}
+
 Reply apply_mutation(Tables& t, uint64_t index, const wire::ApplyMutationT& command) {
     if (command.mutation == nullptr) return reply_error(Errc::corrupt);
     if (!t.state.bootstrapped) return reply_error(Errc::unavailable);
     const wire::MutationT& mutation = *command.mutation;
     const SessionId session{mutation.session};
-    const uint32_t session_now = t.sessions.state(session);
+    const MutationRules* rules = mutation_rules(mutation.op);
+    const bool of_leader = !session && !mutation.batch && rules && rules->of_administrators;
+    const uint32_t session_now = of_leader ? kSessionLive : t.sessions.state(session);
     if (session_now == kSessionFenced) return reply_error(Errc::fenced);
     if (session_now != kSessionLive) return reply_error(Errc::no_session);
     if (mutation.slot >= kSlotsPerSession) return reply_error(Errc::inval);
     if (Errc e = FileReads::check_bounds(mutation); e != Errc::ok) return reply_error(e);
+    if (of_leader) return carry_out(t, index, command);
     wire::MetaReplyT stored;
     const SlotCheck seen = check_slot(t, session, mutation.slot, mutation.sequence, &stored);
     if (seen == SlotCheck::repeat) return stored;
     if (seen == SlotCheck::superseded) return reply_error(Errc::superseded);
 
-    OpContext ctx{t.db,
-                  t,
-                  index,
-                  t.state.now_ns,
-                  session,
-                  mutation.caller ? *mutation.caller : kNobody,
-                  &command};
-    ctx.changes_at_start = t.db.changes();
-    Reply reply = dispatch(ctx, mutation);
-    check_promises(ctx, reply);
+    Reply reply = carry_out(t, index, command);
     if (!leaves_no_trace(reply) && !planted_bug("ns.slot_not_stored")) {
         t.sessions.save_slot(
             session, mutation.slot, mutation.sequence, wire::encode<wire::MetaReply>(reply));
@@ -110,9 +122,10 @@ Reply apply_command(Tables& t, uint64_t index, const wire::CommandT& command) {
         return apply_mutation(t, index, *mutation);
     }
     OpContext ctx{t.db, t, index, state.now_ns, SessionId{}, kNobody, nullptr};
-    ctx.changes_at_start = t.db.changes();
+    ctx.changes_at_start = t.changes();
     Reply reply = dispatch(ctx, command.op);
     check_promises(ctx, reply);
+    follow_soft_limits(t);
     return reply;
 }
 

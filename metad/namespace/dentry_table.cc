@@ -1,12 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/namespace/dentry_table.h"
 
+#include "metad/namespace/history.h"
+
 namespace lumeofs::metad {
 
-DentryTable::DentryTable(Db& db)
-    : select_(db, "SELECT parent, name, ino, type, cookie FROM dentry WHERE parent=?1 AND name=?2"),
-      insert_(db, "INSERT INTO dentry VALUES(?1,?2,?3,?4,?5)"),
-      update_(db, "UPDATE dentry SET ino=?3, type=?4 WHERE parent=?1 AND name=?2"),
+DentryTable::DentryTable(Db& db, History& history)
+    : history_(history),
+      select_(db, "SELECT parent, name, ino, type, cookie FROM dentry WHERE parent=?1 AND name=?2"),
+      insert_(db, "INSERT INTO dentry VALUES(?1,?2,?3,?4,?5,?6)"),
+      update_(db, "UPDATE dentry SET ino=?3, type=?4, born=?5 WHERE parent=?1 AND name=?2"),
       delete_(db, "DELETE FROM dentry WHERE parent=?1 AND name=?2"),
       any_(db, "SELECT 1 FROM dentry WHERE parent=?1 LIMIT 1"),
       place_(db,
@@ -20,8 +23,7 @@ DentryTable::DentryTable(Db& db)
                  " JOIN inode i ON i.ino=d.ino WHERE d.parent=?1 AND d.cookie>?2"
                  " ORDER BY d.cookie LIMIT ?3") {}
 
-namespace {
-DentryRow read_dentry(const Statement::Cursor& cursor) {
+DentryRow DentryTable::read(const Statement::Cursor& cursor) {
     DentryRow row;
     row.parent = cursor.id<InodeId>(0);
     row.name = cursor.text(1);
@@ -30,20 +32,23 @@ DentryRow read_dentry(const Statement::Cursor& cursor) {
     row.cookie = cursor.u64(4);
     return row;
 }
-}  // namespace
 
 std::optional<DentryRow> DentryTable::load(InodeId parent, std::string_view name) {
     Statement::Cursor cursor = select_.start(parent, name);
     if (!cursor.next()) return std::nullopt;
-    return read_dentry(cursor);
+    return read(cursor);
 }
 void DentryTable::insert(const DentryRow& row) {
-    insert_.run(row.parent, row.name, row.ino, row.type, row.cookie);
+    insert_.run(row.parent, row.name, row.ino, row.type, row.cookie, history_.stamp());
 }
 void DentryTable::update(const DentryRow& row) {
-    update_.run(row.parent, row.name, row.ino, row.type);
+    history_.keep_dentry(row.parent, row.name);
+    update_.run(row.parent, row.name, row.ino, row.type, history_.stamp());
 }
-void DentryTable::remove(InodeId parent, std::string_view name) { delete_.run(parent, name); }
+void DentryTable::remove(InodeId parent, std::string_view name) {
+    history_.keep_dentry(parent, name);
+    delete_.run(parent, name);
+}
 
 bool DentryTable::empty(InodeId parent) {
     Statement::Cursor cursor = any_.start(parent);
@@ -63,18 +68,19 @@ std::vector<DentryTable::Entry> DentryTable::page(InodeId parent,
     std::vector<Entry> found;
     Statement::Cursor cursor = (plus ? page_plus_ : page_).start(parent, after_cookie, limit);
     while (cursor.next()) {
-        Entry entry{read_dentry(cursor), std::nullopt};
+        Entry entry{read(cursor), std::nullopt};
         if (plus) entry.inode = InodeTable::read(cursor, 5);
         found.push_back(std::move(entry));
     }
     return found;
 }
 
-XattrTable::XattrTable(Db& db)
-    : select_(db, "SELECT value FROM xattr WHERE ino=?1 AND name=?2"),
+XattrTable::XattrTable(Db& db, History& history)
+    : history_(history),
+      select_(db, "SELECT value FROM xattr WHERE ino=?1 AND name=?2"),
       replace_(db,
-               "INSERT INTO xattr VALUES(?1,?2,?3) ON CONFLICT(ino, name) DO UPDATE"
-               " SET value=?3"),
+               "INSERT INTO xattr VALUES(?1,?2,?3,?4) ON CONFLICT(ino, name) DO UPDATE"
+               " SET value=?3, born=?4"),
       delete_(db, "DELETE FROM xattr WHERE ino=?1 AND name=?2"),
       names_(db, "SELECT name FROM xattr WHERE ino=?1 ORDER BY name LIMIT ?2"),
       total_(db,
@@ -88,9 +94,13 @@ std::optional<Bytes> XattrTable::load(InodeId ino, std::string_view name) {
     return Bytes(value.begin(), value.end());
 }
 void XattrTable::save(InodeId ino, std::string_view name, View value) {
-    replace_.run(ino, name, value);
+    history_.keep_xattr(ino, name);
+    replace_.run(ino, name, value, history_.stamp());
 }
-void XattrTable::remove(InodeId ino, std::string_view name) { delete_.run(ino, name); }
+void XattrTable::remove(InodeId ino, std::string_view name) {
+    history_.keep_xattr(ino, name);
+    delete_.run(ino, name);
+}
 
 std::vector<std::string> XattrTable::names(InodeId ino, uint32_t limit) {
     std::vector<std::string> found;

@@ -28,11 +28,11 @@ class DentryTable {
 public:
     static constexpr const char* kCreate =
         "CREATE TABLE dentry(parent INTEGER, name BLOB, ino INTEGER, type INTEGER,"
-        " cookie INTEGER, PRIMARY KEY(parent, name))"
+        " cookie INTEGER, born INTEGER, PRIMARY KEY(parent, name))"
         " WITHOUT ROWID;"
         "CREATE UNIQUE INDEX dentry_cookie ON dentry(parent, cookie)";
     static constexpr const char* kCreateByInode = "CREATE INDEX dentry_ino ON dentry(ino)";
-    explicit DentryTable(Db& db);
+    DentryTable(Db& db, History& history);
     std::optional<DentryRow> load(InodeId parent, std::string_view name);
     void insert(const DentryRow& row);
     // Points an existing name to another inode; the cookie stays.
@@ -48,8 +48,10 @@ public:
     };
     // Ascending by cookie. With `plus` the inodes too.
     std::vector<Entry> page(InodeId parent, uint64_t after_cookie, uint32_t limit, bool plus);
+    static DentryRow read(const Statement::Cursor& cursor);  // from its first five columns
 
 private:
+    History& history_;
     Statement select_;
     Statement insert_;
     Statement update_;
@@ -63,9 +65,9 @@ private:
 class XattrTable {
 public:
     static constexpr const char* kCreate =
-        "CREATE TABLE xattr(ino INTEGER, name BLOB, value BLOB, PRIMARY KEY(ino,"
+        "CREATE TABLE xattr(ino INTEGER, name BLOB, value BLOB, born INTEGER, PRIMARY KEY(ino,"
         " name)) WITHOUT ROWID";
-    explicit XattrTable(Db& db);
+    XattrTable(Db& db, History& history);
     std::optional<Bytes> load(InodeId ino, std::string_view name);
     void save(InodeId ino, std::string_view name, View value);
     void remove(InodeId ino, std::string_view name);
@@ -77,6 +79,7 @@ public:
     Size size(InodeId ino);
 
 private:
+    History& history_;
     Statement select_;
     Statement replace_;
     Statement delete_;

@@ -31,7 +31,9 @@ bool has_origin(Tables& t, const MapRow& map) {
 
 }  // namespace
 
-bool is_frozen(Tables&, const MapRow&, const ChunkRow& chunk) {
+bool is_frozen(Tables& t, const MapRow& map, const ChunkRow& chunk) {
+    if (t.history.cover(map.ino, map.born) != 0 && !planted_bug("ns.covered_is_written"))
+        return true;
     return chunk.references > 1 && !planted_bug("ns.shared_is_written");
 }
 
@@ -100,6 +102,7 @@ void drop_chunk_reference(OpContext& ctx, ChunkId id) {
 
 void replace_map_row(OpContext& ctx, const MapRow& before, MapRow after) {
     if (after.chunk == before.chunk && after.valid_to == before.valid_to) return;
+    if (ctx.t.history.keep_piece(before)) add_reference(ctx, before);
     after.born = ctx.index;
     ctx.t.map.save(after);
     if (after.chunk != before.chunk) drop_chunk_reference(ctx, before.chunk);
@@ -136,6 +139,7 @@ std::vector<MapRow> live_range(
 }
 
 void drop_map_row(OpContext& ctx, const MapRow& row) {
+    if (ctx.t.history.keep_piece(row)) add_reference(ctx, row);
     ctx.t.map.remove(row.ino, row.index);
     drop_chunk_reference(ctx, row.chunk);
 }
@@ -214,7 +218,7 @@ bool tail_uncut(Tables& t, InodeId ino) {
 }
 
 void cut_behind_end(OpContext& ctx, const ChunkRow& chunk) {
-    const std::optional<InodeRow> owner = ctx.t.inodes.load(chunk.owner);
+    const std::optional<InodeRow> owner = ctx.t.inodes.load_any(chunk.owner);
     const std::optional<MapRow> map = owner ? live_map(ctx.t, *owner, chunk.index) : std::nullopt;
     if (!map || map->chunk != chunk.id) return;
     const uint64_t length = bytes_below(owner->size, chunk.index);
@@ -240,6 +244,11 @@ void set_inline(Tables& t, const InodeRow& row, uint64_t old_bytes, View data) {
 }
 
 void free_inode(OpContext& ctx, InodeRow row) {
+    if (ctx.t.trash.keeps(row.ino)) {
+        row.flags |= InodeFlags::kTrashed;
+        return ctx.t.inodes.update(row);
+    }
+    if (row.has(InodeFlags::kRule)) ctx.t.rules.save({row.ino});
     drop_range(ctx, row, 0, kLastChunkIndex);
     if (row.is_inline || row.is_symlink()) {
         const uint64_t bytes = ctx.t.inline_data.load(row.ino).size();

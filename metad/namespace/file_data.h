@@ -84,7 +84,7 @@ void set_size(Tables& t, InodeRow& row, uint64_t size);
 void set_blocks(Tables& t, InodeRow& row, uint32_t index, ChunkId chunk, uint32_t blocks);
 void set_inline(Tables& t, const InodeRow& row, uint64_t old_bytes, View data);
 
-// The inode and all that hangs on it. Requires: no name, no orphan row.
+// The inode and all that hangs on it, unless the trash keeps it. Requires: no name, no orphan row.
 void free_inode(OpContext& ctx, InodeRow row);
 
 // A grant as a message; write_limit as said at StateMachine::grant_for.

@@ -3,23 +3,28 @@
 
 #include <sys/stat.h>
 
+#include "metad/namespace/history.h"
+#include "metad/namespace/tree_table.h"
+
 namespace lumeofs::metad {
 
 bool InodeRow::is_dir() const { return S_ISDIR(mode); }
 bool InodeRow::is_regular() const { return S_ISREG(mode); }
 bool InodeRow::is_symlink() const { return S_ISLNK(mode); }
 
-InodeTable::InodeTable(Db& db)
-    : select_(db, "SELECT * FROM inode WHERE ino=?1"),
+InodeTable::InodeTable(Db& db, History& history, TreeTable& tree)
+    : history_(history),
+      tree_(tree),
+      select_(db, "SELECT * FROM inode WHERE ino=?1"),
       insert_(db,
               "INSERT INTO inode VALUES(?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11,?12,?13,?14,?15,"
-              "?16,?17,?18,?19,?20,?21)"),
+              "?16,?17,?18,?19,?20,?21,?22)"),
       update_(db,
               "UPDATE inode SET mode=?2, nlink=?3, uid=?4, gid=?5, rdev=?6, size=?7, atime=?8,"
               " mtime=?9, ctime=?10, btime=?11, version=?12, truncate_generation=?13,"
               " is_inline=?14, parent=?15, last_cookie=?16, chunks=?17, dead_ranges=?18,"
-              " taken=?19, flags=?20, blocks=?21 WHERE ino=?1"),
-      touch_(db, "UPDATE inode SET atime=?2 WHERE ino=?1"),
+              " taken=?19, flags=?20, blocks=?21, born=?22 WHERE ino=?1"),
+      touch_(db, "UPDATE inode SET atime=?2, born=?3 WHERE ino=?1"),
       take_(db, "UPDATE inode SET taken=?2 WHERE ino=?1"),
       acl_(db, "SELECT value FROM xattr WHERE ino=?1 AND name=?2"),
       delete_(db, "DELETE FROM inode WHERE ino=?1") {}
@@ -48,14 +53,20 @@ InodeRow InodeTable::read(const Statement::Cursor& cursor, int first) {
     row.taken = cursor.u64(column++);
     row.flags = cursor.u32(column++);
     row.blocks = cursor.u64(column++);
+    row.born = cursor.u64(column++);
     return row;
 }
 
-std::optional<InodeRow> InodeTable::load(InodeId ino) {
-    std::optional<InodeRow> row = recent_.load({ino.value}, [&] {
+std::optional<InodeRow> InodeTable::load_any(InodeId ino) {
+    return recent_.load({ino.value}, [&] {
         Statement::Cursor cursor = select_.start(ino);
         return cursor.next() ? std::optional(read(cursor, 0)) : std::nullopt;
     });
+}
+
+std::optional<InodeRow> InodeTable::load(InodeId ino) {
+    std::optional<InodeRow> row = load_any(ino);
+    if (row && row->has(InodeFlags::kTrashed)) return std::nullopt;
     if (!row || !row->has(InodeFlags::kAcl)) return row;
     if (Statement::Cursor acl = acl_.start(ino, kAclName); acl.next())
         row->acl = Acl::parse(acl.blob(0));
@@ -64,8 +75,9 @@ std::optional<InodeRow> InodeTable::load(InodeId ino) {
 
 namespace {
 
-InodeRow without_acl(InodeRow row) {
+InodeRow as_stored(InodeRow row, uint64_t born) {
     row.acl.reset();
+    row.born = born;
     return row;
 }
 
@@ -90,23 +102,38 @@ void write_inode(Statement& statement, const InodeRow& row) {
                   row.dead_ranges,
                   row.taken,
                   row.flags,
-                  row.blocks);
+                  row.blocks,
+                  row.born);
 }
 
 }  // namespace
 
+// `after` is null if it goes.
+void InodeTable::before_change(InodeId ino, const InodeRow* after) {
+    const std::optional<InodeRow> before = load_any(ino);
+    if (!before) return;
+    history_.keep_inode(*before);
+    tree_.charge(&*before, after);
+    if (before->is_dir() && (!after || after->parent != before->parent)) ++shape_;
+}
+
 void InodeTable::insert(const InodeRow& row) {
-    write_inode(insert_, row);
-    recent_.put({row.ino.value}, without_acl(row));
+    tree_.charge(nullptr, &row);
+    const InodeRow stored = as_stored(row, history_.stamp());
+    write_inode(insert_, stored);
+    recent_.put({row.ino.value}, stored);
 }
 
 void InodeTable::update(const InodeRow& row) {
-    write_inode(update_, row);
-    if (InodeRow* recent = recent_.find({row.ino.value})) *recent = without_acl(row);
+    before_change(row.ino, &row);
+    const InodeRow stored = as_stored(row, history_.stamp());
+    write_inode(update_, stored);
+    if (InodeRow* recent = recent_.find({row.ino.value})) *recent = stored;
 }
 
 void InodeTable::set_atime(InodeId ino, FileTime atime) {
-    touch_.run(ino, atime.bits());
+    if (const std::optional<InodeRow> before = load_any(ino)) history_.keep_inode(*before);
+    touch_.run(ino, atime.bits(), history_.stamp());
     recent_.forget({ino.value});
 }
 
@@ -116,13 +143,17 @@ void InodeTable::take(InodeId ino, uint64_t index) {
 }
 
 void InodeTable::remove(InodeId ino) {
+    before_change(ino, nullptr);
     delete_.run(ino);
     recent_.forget({ino.value});
 }
 
-InlineTable::InlineTable(Db& db)
-    : select_(db, "SELECT data FROM inline_data WHERE ino=?1"),
-      replace_(db, "INSERT INTO inline_data VALUES(?1,?2) ON CONFLICT(ino) DO UPDATE SET data=?2"),
+InlineTable::InlineTable(Db& db, History& history)
+    : history_(history),
+      select_(db, "SELECT data FROM inline_data WHERE ino=?1"),
+      replace_(db,
+               "INSERT INTO inline_data VALUES(?1,?2,?3) ON CONFLICT(ino) DO UPDATE SET data=?2,"
+               " born=?3"),
       delete_(db, "DELETE FROM inline_data WHERE ino=?1") {}
 
 Bytes InlineTable::load(InodeId ino) {
@@ -133,10 +164,11 @@ Bytes InlineTable::load(InodeId ino) {
 }
 
 void InlineTable::save(InodeId ino, View data) {
+    history_.keep_inline(ino);
     if (data.empty()) {
         delete_.run(ino);
     } else {
-        replace_.run(ino, data);
+        replace_.run(ino, data, history_.stamp());
     }
 }
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Inodes, the bytes of small files and symlinks, orphans and growers: rows only, no policy.
+// Each change goes past the history and the sums, so that no operation can forget them.
 // single-thread: the metad loop.
 #pragma once
 
@@ -14,6 +15,9 @@
 #include "metad/namespace/rows.h"
 
 namespace lumeofs::metad {
+
+class History;
+class TreeTable;
 
 struct InodeRow {
     InodeId ino;
@@ -30,13 +34,14 @@ struct InodeRow {
     uint64_t version = 0;
     uint64_t truncate_generation = 0;
     bool is_inline = false;    // regular files: data (if any) is in the inline table
-    InodeId parent;            // "..", or where it got a name last; orphans: where it lost it
+    InodeId parent;            // "..": the directory of one of its names, or of its last one
     uint64_t last_cookie = 0;  // directories: the last readdir cookie given
     uint64_t chunks = 0;       // map rows, those waiting for a clean-up included
     uint32_t dead_ranges = 0;  // clean-up entries that hide map rows of this inode
     uint64_t taken = 0;        // log index: who lapsed before that has no lease of it any more
     uint32_t flags = 0;        // InodeFlags
     uint64_t blocks = 0;       // of the map rows that are not hidden
+    uint64_t born = 0;         // of this state of the row (history.h); the table sets it
     std::optional<Acl> acl;    // its xattr; only InodeTable::load() fills it
 
     bool has(uint32_t any_flag) const { return (flags & any_flag) != 0; }
@@ -52,17 +57,27 @@ public:
         " gid INTEGER, rdev INTEGER, size INTEGER, atime INTEGER,"
         " mtime INTEGER, ctime INTEGER, btime INTEGER, version INTEGER,"
         " truncate_generation INTEGER, is_inline INTEGER, parent INTEGER, last_cookie INTEGER,"
-        " chunks INTEGER, dead_ranges INTEGER, taken INTEGER, flags INTEGER, blocks INTEGER)";
-    explicit InodeTable(Db& db);
+        " chunks INTEGER, dead_ranges INTEGER, taken INTEGER, flags INTEGER, blocks INTEGER,"
+        " born INTEGER)";
+    InodeTable(Db& db, History& history, TreeTable& tree);
     std::optional<InodeRow> load(InodeId ino);
+    // Also one that only the trash has. Without its ACL.
+    std::optional<InodeRow> load_any(InodeId ino);
     void insert(const InodeRow& row);
     void update(const InodeRow& row);
     void set_atime(InodeId ino, FileTime atime);
     void take(InodeId ino, uint64_t index);
     void remove(InodeId ino);
     static InodeRow read(const Statement::Cursor& cursor, int first);
+    // Rises when a directory gets another parent, or goes.
+    uint64_t shape() const { return shape_; }
 
 private:
+    void before_change(InodeId ino, const InodeRow* after);
+
+    History& history_;
+    TreeTable& tree_;
+    uint64_t shape_ = 0;
     Statement select_;
     Statement insert_;
     Statement update_;
@@ -77,13 +92,14 @@ private:
 class InlineTable {
 public:
     static constexpr const char* kCreate =
-        "CREATE TABLE inline_data(ino INTEGER PRIMARY KEY, data BLOB)";
-    explicit InlineTable(Db& db);
+        "CREATE TABLE inline_data(ino INTEGER PRIMARY KEY, data BLOB, born INTEGER)";
+    InlineTable(Db& db, History& history);
     Bytes load(InodeId ino);
     // An empty `data` removes the row.
     void save(InodeId ino, View data);
 
 private:
+    History& history_;
     Statement select_;
     Statement replace_;
     Statement delete_;

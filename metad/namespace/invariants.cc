@@ -43,7 +43,24 @@ constexpr Rule kRules[] = {
      " WHERE (i.mode>>12)=4 AND l.parent<>i.parent"},
     {"inode {} has nlink {} and is (not) an orphan",
      "SELECT i.ino, i.nlink FROM inode i LEFT JOIN orphan o ON o.ino=i.ino"
-     " WHERE (i.nlink=0)<>(o.ino IS NOT NULL)"},
+     " WHERE (i.nlink=0)<>(o.ino IS NOT NULL) + (i.flags&2048<>0)"},
+    {"I23: inode {} is said to be in the trash, and has no entry there",
+     "SELECT ino, 0 FROM inode WHERE flags&2048<>0 AND ino NOT IN (SELECT ino FROM trash)"},
+    {"I23: entry {} of the trash names inode {}, which is not there",
+     "SELECT entry, ino FROM trash WHERE ino NOT IN (SELECT ino FROM inode)"},
+    {"I22: inode {} is charged to directory {}, where it has no name",
+     "SELECT i.ino, i.parent FROM inode i WHERE i.nlink>0 AND i.ino<>1 AND NOT EXISTS"
+     " (SELECT 1 FROM temp.links l WHERE l.ino=i.ino AND l.parent=i.parent)"},
+    {"inode {} has the flags {}, which say otherwise of its rule or its snapshots",
+     "SELECT ino, flags FROM inode WHERE (flags&512<>0)<>(ino IN (SELECT ino FROM rule))"
+     " OR (flags&1024<>0)<>(ino IN (SELECT root FROM snapshot WHERE length(name)>0))"},
+    {"rule of {}, which is no inode",
+     "SELECT ino, 0 FROM rule WHERE ino NOT IN (SELECT ino FROM inode)"},
+    {"snapshot {} of {}, which is no directory with a name",
+     "SELECT id, root FROM snapshot WHERE length(name)>0 AND root NOT IN"
+     " (SELECT ino FROM inode WHERE (mode>>12)=4 AND nlink>0)"},
+    {"old piece {1} of inode {0} leads to no chunk",
+     "SELECT ino, idx FROM old_map WHERE chunk NOT IN (SELECT id FROM chunk)"},
     {"orphan {} is no inode",
      "SELECT o.ino, 0 FROM orphan o WHERE o.ino NOT IN (SELECT ino FROM inode)"},
     {"removed directory {} is not empty",
@@ -187,6 +204,25 @@ void check_tree(Db& db, std::vector<std::string>* broken) {
     }
 }
 
+// The sums of each directory are those of its children, and the children themselves.
+void check_sums(Db& db, std::vector<std::string>* broken) {
+    std::map<InodeId, Sums> stored, counted;
+    Statement sums(db, "SELECT * FROM tree"), inodes(db, "SELECT * FROM inode");
+    for (Statement::Cursor row = sums.start(); row.next();)
+        stored[row.id<InodeId>(0)] = {row.u64(1), row.u64(2), row.u64(3)};
+    for (Statement::Cursor cursor = inodes.start(); cursor.next();) {
+        const InodeRow row = InodeTable::read(cursor, 0);
+        const std::optional<InodeId> account = TreeTable::account_of(row);
+        const Sums inside = row.is_dir() ? stored[row.ino] : Sums();
+        if (account) counted[*account] = counted[*account] + TreeTable::own(row) + inside;
+    }
+    for (const auto& [dir, unused] : counted) stored[dir];
+    for (const auto& [dir, has] : stored) {
+        if (has != counted[dir] && broken->size() < kSentencesMax)
+            broken->push_back(fmt::format("I22: the sums of {} are not its count", dir.value));
+    }
+}
+
 }  // namespace
 
 std::vector<std::string> broken_invariants(Db& db) {
@@ -198,10 +234,12 @@ std::vector<std::string> broken_invariants(Db& db) {
     db.exec("CREATE INDEX temp.links_ino ON links(ino)");
     db.exec(  // I20
         "CREATE TEMP TABLE refs AS SELECT chunk, count(*) n FROM (SELECT chunk FROM map"
+        " UNION ALL SELECT chunk FROM old_map"
         " UNION ALL SELECT origin FROM chunk WHERE origin<>0) GROUP BY chunk");
     db.exec("CREATE INDEX temp.refs_chunk ON refs(chunk)");
     for (const Rule& rule : kRules) check_rule(db, rule, &broken);
     check_tree(db, &broken);
+    check_sums(db, &broken);
     db.exec("DROP TABLE temp.links");
     db.exec("DROP TABLE temp.refs");
     if (db.failed()) broken.push_back(db.error().to_string());

@@ -3,9 +3,31 @@
 
 #include <algorithm>
 
+#include "common/base/planted_bug.h"
 #include "metad/namespace/file_data.h"
 
 namespace lumeofs::metad {
+namespace {
+
+// Compilers and editors remove their temporary files sooner.
+constexpr Nanos kTrashedFromAge = kMinute;
+
+// A young directory is kept for the sake of the names that were in it.
+void put_in_trash(OpContext& ctx, const InodeRow& row, const DentryRow& name, FileTime dir_mtime) {
+    const Nanos kept = ctx.t.rules.trash_of(name.parent).value_or(ctx.command->trash_ns);
+    const bool young = ctx.now_ns - row.btime_ns < kTrashedFromAge;
+    if (kept <= 0 || (young && !(row.is_dir() && ctx.t.trash.has_names_of(row.ino)))) return;
+    const Nanos now = ctx.t.state.now_ns;
+    ctx.t.trash.insert({static_cast<uint64_t>(now),
+                        now + std::min(kept, INT64_MAX - now),
+                        row.ino,
+                        name.parent,
+                        name.name,
+                        dir_mtime,
+                        FileTime::of(ctx.now_ns)});
+}
+
+}  // namespace
 
 Errc check_name(std::string_view name) {
     if (name.empty()) return Errc::noent;
@@ -21,16 +43,16 @@ Errc check_new_name(std::string_view name, Errc dots) {
     return check_name(name);
 }
 
-Errc load_dir(Tables& t, InodeId ino, InodeRow* row) {
-    std::optional<InodeRow> found = t.inodes.load(ino);
+Errc load_dir(const Moment& at, InodeId ino, InodeRow* row) {
+    std::optional<InodeRow> found = at.inode(ino);
     if (!found) return Errc::noent;
     if (!found->is_dir()) return Errc::notdir;
     *row = *found;
     return Errc::ok;
 }
 
-Errc load_regular(Tables& t, InodeId ino, InodeRow* row) {
-    std::optional<InodeRow> found = t.inodes.load(ino);
+Errc load_regular(const Moment& at, InodeId ino, InodeRow* row) {
+    std::optional<InodeRow> found = at.inode(ino);
     if (!found) return Errc::noent;
     if (found->is_dir()) return Errc::isdir;
     if (!found->is_regular()) return Errc::inval;
@@ -50,18 +72,46 @@ void touch_since(InodeRow& row, int64_t ctime_ns, Nanos now_ns) {
     touch(row, std::clamp(ctime_ns, row.ctime_ns, std::max(row.ctime_ns, now_ns)));
 }
 
-InodeRow drop_name(OpContext& ctx, InodeRow row, InodeId dir) {
+InodeRow drop_name(OpContext& ctx, InodeRow row, const DentryRow& name, FileTime dir_mtime) {
     take_name_from(row, ctx.now_ns);
+    put_in_trash(ctx, row, name, dir_mtime);
     if (row.nlink > 0) {
+        follow_names(ctx.t, row);
         ctx.t.inodes.update(row);
     } else if (ctx.logged ? ctx.logged->open : listed(ctx.command->openers, row.ino)) {
-        row.parent = dir;
         ctx.t.orphans.insert(row.ino);
         ctx.t.inodes.update(row);
     } else {
         free_inode(ctx, row);
     }
     return row;
+}
+
+void add_name(OpContext& ctx, InodeRow& row, InodeRow& dir, const std::string& name) {
+    ctx.t.dentries.insert({dir.ino, name, row.ino, dentry_type(row), ++dir.last_cookie});
+    if (row.is_dir()) ++dir.nlink;
+    ctx.t.inodes.update(dir);
+    if (row.nlink == 0) {
+        ctx.t.orphans.remove(row.ino);
+        row.flags &= ~(InodeFlags::kLinkable | InodeFlags::kTrashed);
+        row.parent = dir.ino;
+    }
+    row.nlink += row.is_dir() ? 2u : 1u;
+    touch(row, ctx.now_ns);
+    ctx.t.inodes.update(row);
+}
+
+void follow_names(Tables& t, InodeRow& row, InodeId otherwise) {
+    if (!otherwise || (!row.is_dir() && row.nlink > 1)) {
+        const auto there = t.dentries.place_of(row.ino, InodeId{row.parent.value - 1});
+        if ((there && there->parent == row.parent) || planted_bug("ns.charge_stays")) return;
+    }
+    row.parent = otherwise ? otherwise : t.dentries.place_of(row.ino).value_or(Place()).parent;
+}
+
+Errc check_empty(Tables& t, const InodeRow& dir) {
+    return dir.has(InodeFlags::kSnapshots) || !t.dentries.empty(dir.ino) ? Errc::notempty
+                                                                         : Errc::ok;
 }
 
 uint32_t dentry_type(const InodeRow& row) { return row.mode >> 12; }

@@ -18,9 +18,9 @@ Errc check_name(std::string_view name);
 Errc check_new_name(std::string_view name, Errc dots);
 
 // The directory `ino` in *row; noent, or notdir if it is something else.
-Errc load_dir(Tables& t, InodeId ino, InodeRow* row);
+Errc load_dir(const Moment& at, InodeId ino, InodeRow* row);
 // The regular file `ino` in *row; noent, isdir, or inval for other types.
-Errc load_regular(Tables& t, InodeId ino, InodeRow* row);
+Errc load_regular(const Moment& at, InodeId ino, InodeRow* row);
 
 bool listed(const std::vector<uint64_t>& list, InodeId ino);
 // The leader looked at this victim when it proposed (ApplyMutation.recalled); if not: start over.
@@ -29,10 +29,18 @@ bool foreseen(const OpContext& ctx, InodeId victim);
 // A change that was made under a lease and has shown this ctime since.
 void touch_since(InodeRow& row, int64_t ctime_ns, Nanos now_ns);
 
-// One name less, the dentry is gone already. Keeps an inode without names as an orphan if the
-// command says that it is open, else frees it. Directories lose all. Returns the row as it is
+// One name less; its dentry is gone already, and its directory had this mtime before. The name goes
+// into the trash, if the directory has one. An inode without names is kept as an orphan if the
+// command says that it is open, else it is freed. Directories lose all. Returns the row as it is
 // afterwards.
-InodeRow drop_name(OpContext& ctx, InodeRow row, InodeId dir);
+InodeRow drop_name(OpContext& ctx, InodeRow row, const DentryRow& name, FileTime dir_mtime);
+// One more name, or the first one again. It must be free. Saves both rows.
+void add_name(OpContext& ctx, InodeRow& row, InodeRow& dir, const std::string& name);
+// After a name has gone. The inode stays charged where it was while it has a name there; else
+// to `otherwise`, or to any directory that has one [75 a charge without a name].
+void follow_names(Tables& t, InodeRow& row, InodeId otherwise = {});
+// Errc::notempty if the directory has names or snapshots.
+Errc check_empty(Tables& t, const InodeRow& dir);
 
 uint32_t dentry_type(const InodeRow& row);
 

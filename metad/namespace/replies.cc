@@ -43,6 +43,12 @@ wire::MetaReplyT reply_error(Errc code) {
     return reply;
 }
 
+wire::MetaReplyT reply_error(const Status& status) {
+    wire::MetaReplyT reply = reply_error(status.code());
+    reply.text = status.text();
+    return reply;
+}
+
 wire::MetaReplyT reply_error(Errc code, const InodeRow& row) {
     wire::MetaReplyT reply = reply_attr(row);
     reply.errc = static_cast<uint16_t>(code);

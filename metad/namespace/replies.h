@@ -18,6 +18,7 @@ wire::AttrT to_attr(const InodeRow& row);
 uint64_t allocated_bytes(const InodeRow& row);
 
 wire::MetaReplyT reply_error(Errc code);
+wire::MetaReplyT reply_error(const Status& status);
 wire::MetaReplyT reply_error(Errc code, const InodeRow& row);
 wire::MetaReplyT reply_attr(const InodeRow& row);
 wire::MetaReplyT reply_changes(uint64_t changes);

@@ -10,8 +10,10 @@
 #include <string>
 #include <vector>
 
+#include "common/base/file_time.h"
 #include "common/base/ids.h"
 #include "common/base/limits.h"
+#include "common/base/policy.h"
 #include "common/wire/messages.h"
 #include "common/wire/stripe.h"
 
@@ -178,6 +180,67 @@ struct Totals {
     uint64_t garbage = 0;           // copies still to be removed
     uint64_t under_replicated = 0;  // chunks with fewer members than wanted
     uint64_t sessions = 0;
+};
+
+// All that is below a directory, or a change of it. Modulo 2^64.
+struct Sums {
+    uint64_t files = 0;  // all that is no directory
+    uint64_t dirs = 0;
+    uint64_t bytes = 0;  // lengths of regular files
+
+    uint64_t inodes() const { return files + dirs; }
+    Sums operator+(const Sums& more) const {
+        return {files + more.files, dirs + more.dirs, bytes + more.bytes};
+    }
+    Sums operator-() const { return {-files, -dirs, -bytes}; }
+    bool operator==(const Sums&) const = default;
+};
+
+struct Quota {
+    static constexpr uint64_t kNoLimit = INT64_MAX;
+    uint64_t soft = 0, hard = 0;  // 0: none
+    Nanos since = 0;              // the soft limit is passed; 0: it is not
+
+    bool is_set() const { return soft != 0 || hard != 0; }
+    uint64_t limit(Nanos grace, Nanos now) const {
+        if (since != 0 && now - since >= grace) return soft;
+        return hard != 0 ? hard : kNoLimit;
+    }
+    bool operator==(const Quota&) const = default;
+};
+
+// The settings of one inode. They hold for all below it that has none of its own; quotas add up.
+struct RuleRow {
+    static constexpr Nanos kUsualGrace = 7 * kDay;
+    InodeId ino;
+    std::optional<Policy> policy = {};
+    std::optional<Nanos> trash = {};  // for so long removed names are kept
+    Quota bytes = {}, inodes = {};
+    std::optional<Nanos> grace = {};  // then a soft limit is a hard one
+
+    bool has_quota() const { return bytes.is_set() || inodes.is_set(); }
+    uint64_t limit(const Quota& quota, Nanos now) const {
+        return quota.limit(grace.value_or(kUsualGrace), now);
+    }
+    bool operator==(const RuleRow&) const = default;
+};
+
+// A name that was removed, and can be put back.
+struct TrashRow {
+    uint64_t entry = 0;  // the cluster's time of the removal, made unique
+    Nanos until = 0;
+    InodeId ino, parent;
+    std::string name;
+    FileTime mtime_before, mtime_after;  // of the directory
+};
+
+struct SnapshotRow {
+    uint64_t id = 0;  // the index of its log entry
+    InodeId root;
+    std::string name;
+    Nanos created = 0;
+    Sums sums;
+    uint64_t holds = 0;  // bytes of data that the live tree and later snapshots have let go
 };
 
 // A name in a directory.

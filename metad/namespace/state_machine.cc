@@ -19,6 +19,7 @@ namespace {
 // The loop copies so much by itself, in some 10 ms, and all that is left after so many turns.
 constexpr uint64_t kShortCopyBytes = uint64_t{2} << 20;
 constexpr int kMaxCopies = 10;
+constexpr int kFirstWithSums = 11;  // revision
 
 }  // namespace
 
@@ -50,9 +51,12 @@ Status StateMachine::open_database() {
             if (step.to > db_->found_revision()) db_->exec(step.sql);
         }
         db_->set_revision();
-        db_->commit();
     }
     tables_ = std::make_unique<Tables>(*db_);
+    if (!db_->is_new() && db_->writing()) {
+        if (db_->found_revision() < kFirstWithSums) tables_->tree.count_all();
+        db_->commit();
+    }
     if (db_->is_new()) {
         // With the tables: after a power cut here there are both or neither.
         tables_->state_row.save(tables_->state);
@@ -91,7 +95,7 @@ Result<std::vector<Bytes>> StateMachine::apply(LogIndex first, const std::vector
 
 void StateMachine::commit() {
     if (!db_->writing()) return;
-    tables_->state_row.save(tables_->state);
+    tables_->write_memory();
     db_->commit();
     uncommitted_ = 0;
 }
@@ -285,7 +289,7 @@ Result<uint64_t> StateMachine::digest() {
 Result<Compared> StateMachine::compare(View place) {
     if (db_->failed()) return db_->error();
     if (!db_->writing()) db_->begin();
-    tables_->state_row.save(tables_->state);
+    tables_->write_memory();
     return compare_rows(*db_, place, tables_->state.history);
 }
 uint64_t StateMachine::comparison_revision() const { return digest_revision(); }
@@ -294,6 +298,7 @@ void StateMachine::condemn(const Status& why) { db_->fail(why.code(), why.text()
 std::vector<std::string> StateMachine::check_invariants() {
     commit();
     std::vector<std::string> broken = broken_invariants(*db_);
+    for (std::string& sentence : tables_->history.check()) broken.push_back(std::move(sentence));
     broken.insert(broken.end(), tables_->complaints.begin(), tables_->complaints.end());
     return broken;
 }

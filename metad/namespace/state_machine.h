@@ -51,6 +51,7 @@ struct StateMachineOptions {
 
 class StateMachine final : public ReplicatedState,
                            public FileReads,
+                           public TreeReads,
                            public ChunkReads,
                            public ClusterReads {
 public:

@@ -12,20 +12,19 @@
 
 namespace lumeofs::metad {
 
-namespace {
-
-Reply answer(Tables& t, const wire::QueryT& query) {
+Reply answer(const Moment& at, const wire::QueryT& query) {
+    Tables& t = at.tables();
     const wire::CallerT nobody;
     const wire::CallerT& caller = query.caller ? *query.caller : nobody;
     const wire::QueryOpUnion& op = query.op;
     switch (op.type) {
-        case wire::QueryOp::Lookup: return lookup(t, caller, *op.AsLookup());
-        case wire::QueryOp::GetAttr: return get_attr(t, *op.AsGetAttr());
-        case wire::QueryOp::ReadLink: return read_link(t, *op.AsReadLink());
-        case wire::QueryOp::ReadDir: return read_dir(t, caller, *op.AsReadDir());
-        case wire::QueryOp::GetXattr: return get_xattr(t, caller, *op.AsGetXattr());
-        case wire::QueryOp::ListXattr: return list_xattr(t, caller, *op.AsListXattr());
-        case wire::QueryOp::StatFs: return stat_fs(t);
+        case wire::QueryOp::Lookup: return lookup(at, caller, *op.AsLookup());
+        case wire::QueryOp::GetAttr: return get_attr(at, *op.AsGetAttr());
+        case wire::QueryOp::ReadLink: return read_link(at, *op.AsReadLink());
+        case wire::QueryOp::ReadDir: return read_dir(at, caller, *op.AsReadDir());
+        case wire::QueryOp::GetXattr: return get_xattr(at, caller, *op.AsGetXattr());
+        case wire::QueryOp::ListXattr: return list_xattr(at, caller, *op.AsListXattr());
+        case wire::QueryOp::StatFs: return stat_fs(t, InodeId{op.AsStatFs()->ino});
         case wire::QueryOp::GetLayout: {
             const auto* get = op.AsGetLayout();
             return get_layout(
@@ -38,10 +37,9 @@ Reply answer(Tables& t, const wire::QueryT& query) {
     return reply_error(Errc::corrupt);
 }
 
-}  // namespace
-
 wire::MetaReplyT FileReads::query(const wire::QueryT& query) {
-    Reply reply = answer(tables(), query);
+    Reply reply =
+        query.view == wire::kLiveView ? answer(tables(), query) : answer_in_view(tables(), query);
     return tables().db.failed() ? reply_error(Errc::unavailable) : std::move(reply);
 }
 
@@ -173,7 +171,7 @@ uint64_t ClusterReads::last_fence() const { return tables().state.last_fence; }
 
 std::vector<ChunkRow> ChunkReads::with_lengths(std::vector<ChunkRow> rows) {
     for (ChunkRow& row : rows) {
-        const std::optional<InodeRow> owner = tables().inodes.load(row.owner);
+        const std::optional<InodeRow> owner = tables().inodes.load_any(row.owner);
         const auto map = owner ? live_map(tables(), *owner, row.index) : std::nullopt;
         const bool owned = map && map->chunk == row.id;
         if (owned && !owner->is_inline) row.length = bytes_below(owner->size, row.index);
@@ -254,9 +252,12 @@ bool ChunkReads::is_garbage(ChunkId chunk) { return tables().garbage.contains(ch
 std::vector<InodeId> FileReads::orphans(InodeId after, uint32_t limit) {
     return tables().orphans.page(after, limit);
 }
-bool FileReads::cleanup_pending() {
-    return tables().cleanup.first().has_value() || tables().sessions.next_ending({}).has_value();
+bool FileReads::cleanup_pending(const wire::ApplyCleanupT& op, Nanos now) {
+    return has_cleanup(tables(), op, now);
 }
+
+Policy FileReads::policy_of(InodeId ino) { return metad::policy_of(tables(), ino); }
+bool FileReads::has_policies() { return tables().rules.has_policies(); }
 
 std::vector<NodeRow> ClusterReads::nodes() { return tables().nodes.all(); }
 std::optional<NodeRow> ClusterReads::node(NodeId node) { return tables().nodes.load(node); }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The read half of the state machine, by what is asked about: FileReads, ChunkReads, ClusterReads.
-// A reader takes the one that it needs.
+// The read half of the state machine, by what is asked about: FileReads, TreeReads, ChunkReads,
+// ClusterReads. A reader takes the one that it needs.
 //
 // They show applied state, between two calls of apply(). Their answers are plain values: if the
 // database cannot be read, StateMachineOptions::on_failure is called before one is given, and
@@ -8,6 +8,8 @@
 // single-thread: the metad loop.
 #pragma once
 
+#include <map>
+#include <memory>
 #include <optional>
 #include <string_view>
 #include <vector>
@@ -80,7 +82,7 @@ public:
     std::optional<wire::AttrT> inode(InodeId ino);
     InodeId last_inode() const;                  // the newest that was ever given
     std::optional<Place> place_of(InodeId ino);  // one of its names
-    // A directory itself; of anything else, the one in which it got a name last. 0: it is gone.
+    // A directory itself; of anything else, the one that it is charged to. 0: it is gone.
     InodeId directory_of(InodeId ino);
     // The log index of the last ApplyTake of the file or directory, or of its creation.
     std::optional<uint64_t> taken(InodeId ino);
@@ -90,10 +92,45 @@ public:
     bool tail_uncut(InodeId ino);
     std::vector<GrowerRow> growers(InodeId after, uint32_t limit);  // ascending by inode
     std::vector<InodeId> orphans(InodeId after, uint32_t limit);    // unlinked, kept because open
-    bool cleanup_pending();  // an ApplyCleanup has something to do
+    // This command would have something to do.
+    bool cleanup_pending(const wire::ApplyCleanupT& op = {}, Nanos now = 0);
+    // As it is inherited, with its number of replicas. The cluster's for an inode that is gone.
+    Policy policy_of(InodeId ino);
+    bool has_policies();
 
 protected:
     ~FileReads() = default;
+
+private:
+    virtual Tables& tables() const = 0;
+};
+
+// Whole trees: their sums, rules, snapshots and trash.
+class TreeReads {
+public:
+    Sums sums_below(InodeId dir);
+    // By any of its names, or it is the directory itself. `known` remembers it of directories, for
+    // one `top` and one state.
+    bool is_below(InodeId ino, InodeId top, std::map<InodeId, bool>* known);
+    RuleRow rule(InodeId ino);
+    std::optional<Nanos> trash_time_of(InodeId dir);             // by a rule there or above
+    std::vector<RuleRow> quotas_over(InodeId dir);               // the nearest first
+    std::vector<RuleRow> quotas(InodeId after, uint32_t limit);  // ascending
+    std::unique_ptr<wire::QuotaRoom> quota_room(InodeId ino);    // null: no quota of bytes
+    std::vector<SnapshotRow> snapshots(uint64_t after, uint32_t limit, InodeId root = {});
+    size_t snapshot_count();
+    uint64_t old_rows();  // of the history; reads all of them
+
+    Sums in_trash();  // of the inodes that only the trash has
+    std::vector<TrashRow> trash_before(uint64_t entry, uint32_t limit);  // the newest first
+    std::vector<TrashRow> trash_after(uint64_t entry, uint32_t limit);   // the oldest first
+    std::optional<TrashRow> last_trashed(InodeId parent, std::string_view name);
+    // Also of what only the trash has. The place is its name, or the one that it had last.
+    std::optional<wire::AttrT> any_inode(InodeId ino);
+    std::optional<Place> last_place_of(InodeId ino);
+
+protected:
+    ~TreeReads() = default;
 
 private:
     virtual Tables& tables() const = 0;

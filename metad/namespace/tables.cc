@@ -14,4 +14,9 @@ void Tables::complain(std::string sentence) {
     if (complaints.size() < kKept) complaints.push_back(std::move(sentence));
 }
 
+void Tables::write_memory() {
+    state_row.save(state);
+    tree.write();
+}
+
 }  // namespace lumeofs::metad

@@ -10,13 +10,14 @@
 #include <string>
 #include <vector>
 
-#include "metad/namespace/chunk_table.h"
-#include "metad/namespace/dentry_table.h"
 #include "metad/namespace/directive_table.h"
+#include "metad/namespace/history.h"
 #include "metad/namespace/inode_range_table.h"
-#include "metad/namespace/inode_table.h"
+#include "metad/namespace/moment.h"
+#include "metad/namespace/rule_table.h"
 #include "metad/namespace/session_table.h"
-#include "metad/namespace/state_table.h"
+#include "metad/namespace/trash_table.h"
+#include "metad/namespace/tree_table.h"
 
 namespace lumeofs::metad {
 
@@ -27,7 +28,8 @@ inline constexpr const char* kCreateStatements[] = {
     GarbageTable::kCreate,     CleanupTable::kCreate,       SessionTable::kCreate,
     NodeTable::kCreate,        DirectiveTable::kCreate,     ChunkTable::kCreateOverfull,
     StateTable::kCreateReigns, DentryTable::kCreateByInode, InodeRangeTable::kCreate,
-    StripeTable::kCreate,
+    StripeTable::kCreate,      TreeTable::kCreate,          RuleTable::kCreate,
+    TrashTable::kCreate,       SnapshotTable::kCreate,      History::kCreate,
 };
 // An older database is brought up to date when it is opened.
 struct Upgrade {
@@ -51,6 +53,21 @@ inline constexpr Upgrade kUpgrades[] = {
     {11, "ALTER TABLE chunk ADD origin INTEGER DEFAULT 0"},
     {11, "ALTER TABLE chunk ADD origin_to INTEGER DEFAULT 0"},
     {11, "ALTER TABLE chunk ADD kept INTEGER DEFAULT 0"},
+    {11, "ALTER TABLE inode ADD born INTEGER DEFAULT 0"},
+    {11, "ALTER TABLE dentry ADD born INTEGER DEFAULT 0"},
+    {11, "ALTER TABLE xattr ADD born INTEGER DEFAULT 0"},
+    {11, "ALTER TABLE inline_data ADD born INTEGER DEFAULT 0"},
+    // A file may have left the directory in which it got a name last.
+    {11,
+     "UPDATE inode SET parent=(SELECT min(parent) FROM dentry d WHERE d.ino=inode.ino)"
+     " WHERE nlink>0 AND (mode>>12)<>4 AND NOT EXISTS"
+     " (SELECT 1 FROM dentry d INDEXED BY dentry_ino WHERE d.ino=inode.ino"
+     " AND d.parent=inode.parent)"},
+    {11, TreeTable::kCreate},  // TreeTable::count_all() fills it
+    {11, RuleTable::kCreate},
+    {11, TrashTable::kCreate},
+    {11, SnapshotTable::kCreate},
+    {11, History::kCreate},
 };
 
 // Table and what its rows are ordered by.
@@ -80,6 +97,15 @@ inline constexpr TableOrder kDigestOrder[] = {
     {"inode_range", "session, last"},
     {"stripe", "id"},
     {"shard", "node, stripe"},
+    {"tree", "ino"},
+    {"rule", "ino"},
+    {"trash", "entry"},
+    {"snapshot", "id"},
+    {"old_inode", "ino, died"},
+    {"old_dentry", "parent, cookie, died"},
+    {"old_xattr", "ino, name, died"},
+    {"old_inline_data", "ino, died"},
+    {"old_map", "ino, idx, died"},
 };
 
 // Indexes over all rows of a table, with what makes their order unique.
@@ -91,18 +117,27 @@ inline constexpr TableOrder kIndexOrder[] = {
     {"cleanup INDEXED BY cleanup_ino", "ino, number"},
     {"session INDEXED BY session_client", "client_high, client_low, id"},
     {"stripe INDEXED BY stripe_chunk", "chunk"},
+    {"trash INDEXED BY trash_until", "until, entry"},
+    {"trash INDEXED BY trash_ino", "ino, entry"},
+    {"trash INDEXED BY trash_name", "parent, name, entry"},
 };
 
 struct Tables {
     explicit Tables(Db& database)
         : db(database),
           state_row(db),
-          inodes(db),
-          inline_data(db),
+          snapshots(db),
+          history(db, state, snapshots, inodes),
+          past(db),
+          tree(db, inodes),
+          rules(db, inodes),
+          trash(db),
+          inodes(db, history, tree),
+          inline_data(db, history),
           orphans(db),
           growers(db),
-          dentries(db),
-          xattrs(db),
+          dentries(db, history),
+          xattrs(db, history),
           map(db),
           stripes(db),
           chunks(db, state.totals, stripes),
@@ -116,11 +151,20 @@ struct Tables {
     // Something that only a mistake of ours can have brought about, on all nodes alike. Says
     // nothing after an error of the database, which explains it.
     void complain(std::string sentence);
+    // Rows changed so far. The history may have kept a copy of each besides.
+    uint64_t changes() const { return db.changes() - history.changes(); }
+    void write_memory();  // the state row and the sums, before a commit
 
     Db& db;
     State state;
     std::vector<std::string> complaints;  // since the start, not too many
     StateTable state_row;
+    SnapshotTable snapshots;
+    History history;
+    PastStatements past;
+    TreeTable tree;
+    RuleTable rules;
+    TrashTable trash;
     InodeTable inodes;
     InlineTable inline_data;
     OrphanTable orphans;

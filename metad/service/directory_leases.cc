@@ -69,6 +69,9 @@ bool DirectoryLeases::grant(SessionId session, const wire::AttrT& directory, boo
         if (paused || directory.nlink == 0 || leases.is_open(ino) ||
             !leases.grantable(session, ino) || !calm)
             return false;
+        const bool counted =
+            !leader_.state.quotas_over(ino).empty() && !planted_bug("metad.log_below_quota");
+        if (counted || gates_.bars_lease(session, ino)) return false;
         leases.grant(session, ino, Lease::write);
     }
     leader_.readers.give(session, ino, now);

@@ -2,7 +2,7 @@
 // DirectoryLeases: the rules for write leases of directories, which stand in the LeaseTable.
 //
 // The holder of one changes names there from memory, and sends them later, in batches. The lease
-// also *covers* the files that got their last name there. Of those he may change the ones that he
+// also *covers* the files that are charged to it. Of those he may change the ones that he
 // has made, or of which he was told that nobody else has anything of them: that are his *alone*.
 //
 //   N1  While a session has the lease, no other one has a read lease of the directory, nor anything
@@ -11,6 +11,7 @@
 //
 // Whoever else wants anything of these revokes the lease first: he sees all that was answered (I7).
 // Then it is not given for a while, and for longer each time that this recurs [39].
+// None is given below a quota: the leader counts each name there.
 // single-thread: the metad loop.
 #pragma once
 
@@ -18,13 +19,13 @@
 #include <set>
 #include <vector>
 
-#include "metad/service/leader.h"
+#include "metad/service/gates.h"
 
 namespace lumeofs::metad {
 
 class DirectoryLeases {
 public:
-    explicit DirectoryLeases(Leader& leader) : leader_(leader) {}
+    DirectoryLeases(Leader& leader, const Gates& gates) : leader_(leader), gates_(gates) {}
 
     // Another session may have changes of the inode that it has not sent.
     bool is_covered(SessionId session, InodeId ino) const { return bool(cover(session, ino)); }
@@ -56,6 +57,7 @@ private:
     void made(LiveSession& session, InodeId ino, const wire::MakeT& op);
 
     Leader& leader_;
+    const Gates& gates_;
     std::map<InodeId, Pause> pauses_;
 };
 

@@ -5,6 +5,7 @@
 
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
+#include "common/base/words.h"
 #include "metad/service/member_room.h"
 
 namespace lumeofs::metad {
@@ -18,6 +19,8 @@ constexpr uint32_t kChunksPerBeat = 64;
 constexpr uint32_t kChunksPerStep = 200;  // their changes fit into one command
 constexpr Nanos kSoughtAt = 5 * kSecond;  // one node, by the primary of a lost chunk
 constexpr Nanos kSoughtAgain = 60 * kSecond;
+constexpr uint64_t kFreePercentBeforeTrash = 5;
+constexpr Nanos kTrashLeftAlone = 15 * kMinute;
 
 bool holds(const std::vector<NodeId>& nodes, NodeId node) {
     return std::find(nodes.begin(), nodes.end(), node) != nodes.end();
@@ -28,6 +31,7 @@ bool holds(const std::vector<NodeId>& nodes, NodeId node) {
 void Housekeeper::tick() {
     if (sessions_.recovering()) return;
     free_orphans();
+    bound_trash();
     clean_up();
     follow_directives();
     take_out();
@@ -80,14 +84,37 @@ void Housekeeper::free_orphans() {
     });
 }
 
+// The room that a purge gives is seen only when the chunkds have let the copies go. So the trash
+// gives what is lacking, and is then left alone for a while.
+void Housekeeper::bound_trash() {
+    const Nanos now = leader_.loop.now();
+    if (now < trash_bounded_until_) return;
+    uint64_t total = 0, free = 0;
+    for (const auto& [id, node] : leader_.nodes) {
+        if (leader_.heard(id)) total += node.total_bytes, free += node.free_bytes;
+    }
+    const uint64_t wanted = total / 100 * kFreePercentBeforeTrash;
+    const uint64_t held = free < wanted ? leader_.state.in_trash().bytes : 0;
+    if (held == 0) return;
+    const uint64_t lacking = std::min(held, leader_.state.policy_of({}).stored_in(wanted - free));
+    LFS_LOG(warn, "the chunkds are nearly full: the oldest {} of the trash go", size_text(lacking));
+    cleanup_.trash_bytes = static_cast<int64_t>(std::min<uint64_t>(held - lacking, INT64_MAX));
+    trash_bounded_until_ = now + kTrashLeftAlone;
+}
+
 void Housekeeper::clean_up() {
-    if (cleanup_running_ || !leader_.state.cleanup_pending()) return;
+    if (cleanup_running_) return;
+    if (!leader_.state.cleanup_pending(cleanup_, leader_.cluster_time())) {
+        cleanup_ = {};
+        return;
+    }
     cleanup_running_ = true;
     wire::CommandOpUnion op;
-    op.Set(wire::ApplyCleanupT{});
+    op.Set(wire::ApplyCleanupT(cleanup_));
     leader_.propose(std::move(op), [this](const Result<wire::MetaReplyT>& reply) {
         cleanup_running_ = false;
-        if (reply && reply->more) clean_up();
+        if (reply && reply->more) return clean_up();
+        cleanup_ = {};
     });
 }
 

@@ -37,6 +37,7 @@ private:
         std::map<NodeId, Nanos> asked;
     };
     void free_orphans();
+    void bound_trash();
     void clean_up();
     void follow_directives();
     void repair(bool beat);
@@ -64,6 +65,8 @@ private:
     std::map<InodeId, Nanos> unused_orphans_;  // not open since then, as far as we have looked
     InodeId orphan_cursor_;
     bool cleanup_running_ = false;
+    wire::ApplyCleanupT cleanup_;  // the next one
+    Nanos trash_bounded_until_ = 0;
     bool repair_running_ = false;
     bool repair_due_ = false;             // a beat came meanwhile
     std::map<ChunkId, Search> searches_;  // of lost ones

@@ -259,6 +259,16 @@ void LeaseTable::drop_session(SessionId session, Nanos now) {
     cut_off_.erase(session);
 }
 
+std::vector<InodeId> LeaseTable::written(InodeId only) const {
+    std::vector<InodeId> result;
+    const auto [from, to] =
+        only ? inodes_.equal_range(only) : std::pair(inodes_.begin(), inodes_.end());
+    for (auto it = from; it != to; ++it) {
+        if (it->second.mode == Lease::write) result.push_back(it->first);
+    }
+    return result;
+}
+
 std::vector<InodeId> LeaseTable::opened_by(SessionId session) const {
     std::vector<InodeId> result;
     auto own = by_session_.find(session);

@@ -123,7 +123,10 @@ public:
     // this log index. Until there are none (0), an inode counts as open, and as written by one of
     // them unless it was taken since.
     void expect_strangers(uint64_t lapsed) { strangers_ = lapsed; }
+    bool expects_strangers() const { return strangers_ != 0; }
     bool stranger_may_hold(InodeId ino) const;
+    // Inodes whose lease is held in mode write: all, or `only` this one.
+    std::vector<InodeId> written(InodeId only = {}) const;
     // Inodes that this session has open (for orphans, status).
     std::vector<InodeId> opened_by(SessionId session) const;
 

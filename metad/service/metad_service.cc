@@ -107,6 +107,7 @@ std::optional<LeaderParts> MetadService::leadership() {
     if (!leadership_ || !state_.is_bootstrapped()) return std::nullopt;
     return LeaderParts{*leadership_->leader,
                        leadership_->sessions,
+                       leadership_->names,
                        leadership_->housekeeper.mover(),
                        leadership_->copies,
                        leadership_->old};

@@ -20,9 +20,12 @@ class SessionService;
 
 // The parts of a leadership that administration looks at (metad/admin). Good while it lasts:
 // callbacks go through Leader::guarded.
+class NamespaceService;
+
 struct LeaderParts {
     Leader& leader;
     SessionService& sessions;
+    NamespaceService& names;
     const Mover& mover;
     CopyChecks& copies;
     OldMetadata& old;

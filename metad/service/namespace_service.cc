@@ -26,12 +26,8 @@ struct NamespaceService::Running {
     bool readers_blocked = false;
     size_t recalling = 0;  // of `touched`, not answered yet
     int attempts = 0;
-    Trace trace;
-};
-
-struct NamespaceService::Asked {
-    wire::QueryT query;
-    Responder responder;
+    Gates::GatePtr gate;
+    OwnDone own;  // of a mutation without a session
     Trace trace;
 };
 
@@ -93,26 +89,40 @@ void NamespaceService::handle_mutation(const RpcRequest& request) {
     sessions_.when_recovered(leader_.guarded([this, run] { start(run); }));
 }
 
-void NamespaceService::start(const RunningPtr& run) {
+void NamespaceService::carry_out(wire::MutationOpUnion op, OwnDone done) {
+    auto run = std::make_shared<Running>();
+    run->mutation.op = std::move(op);
+    run->own = std::move(done);
+    run->trace = leader_.requests->begin(wire::EnumNameMutationOp(run->mutation.op.type), {});
+    sessions_.when_recovered(leader_.guarded([this, run] { start(run); }));
+}
+
+// True: it is not to be carried out. Its session has ended, or its slot has the answer.
+bool NamespaceService::is_answered(const RunningPtr& run) {
     LiveSession* session = leader_.session(run->session);
-    if (!session) return finish(run, error_reply(Errc::no_session, "the session was ended"));
+    const auto with = [&](const Bytes& reply) {
+        finish(run, reply);
+        return true;
+    };
+    if (!session) return with(error_reply(Errc::no_session, "the session was ended"));
     wire::MetaReplyT stored;
     const wire::MutationT& mutation = run->mutation;
-    switch (leader_.state.check_slot(run->session, mutation.slot, mutation.sequence, &stored)) {
-        case SlotCheck::superseded:
-            return finish(run, error_reply(Errc::superseded, "a later request used the slot"));
-        case SlotCheck::repeat: {
-            auto answered = session->answered.find(mutation.slot);
-            if (answered != session->answered.end() &&
-                answered->second.sequence == mutation.sequence) {
-                return finish(run, answered->second.reply);
-            }
-            const bool opens = stored.attr && mutation.op.AsMake();
-            if (opens && revoke_covers(run, {InodeId{stored.attr->ino}})) return;
-            return finish(run, with_volatile_parts(run, encoded(stored)));
-        }
-        case SlotCheck::fresh: break;
-    }
+    const SlotCheck seen =
+        leader_.state.check_slot(run->session, mutation.slot, mutation.sequence, &stored);
+    if (seen == SlotCheck::fresh) return false;
+    if (seen == SlotCheck::superseded)
+        return with(error_reply(Errc::superseded, "a later request used the slot"));
+    const auto answered = session->answered.find(mutation.slot);
+    if (answered != session->answered.end() && answered->second.sequence == mutation.sequence)
+        return with(answered->second.reply);
+    const bool opens = stored.attr && mutation.op.AsMake();
+    if (opens && revoke_covers(run, {InodeId{stored.attr->ino}})) return true;
+    return with(with_volatile_parts(run, encoded(stored)));
+}
+
+void NamespaceService::start(const RunningPtr& run) {
+    if (!run->own && is_answered(run)) return;
+    const wire::MutationT& mutation = run->mutation;
     if (mutation.batch) return propose_batch(run);
     if (!leader_.consensus.has_room() && leader_.state.needs_room(mutation)) {
         return finish(run, error_reply(Errc::nospc, "the disks of the metadata are full"));
@@ -148,15 +158,23 @@ bool NamespaceService::revoke_covers(const RunningPtr& run, const std::vector<In
 void NamespaceService::propose_batch(const RunningPtr& run) {
     wire::ApplyMutationT command;
     command.mutation = std::make_unique<wire::MutationT>(run->mutation);
+    command.trash_ns = leader_.settings.trash;
     sessions_.directories().check(run->session, command.mutation->batch.get());
+    std::map<uint64_t, InodeId> heirs;  // inodes of this batch, and whose policy they get
+    const auto like = [&heirs](uint64_t ino) {
+        return heirs.contains(ino) ? heirs[ino] : InodeId{ino};
+    };
     for (const auto& logged : command.mutation->batch->ops) {
         logged->placements.clear();
+        if (const auto* make = logged->op.AsMake(); make && leader_.state.has_policies())
+            heirs[logged->ino] = like(make->parent);
         const auto* allocate = logged->op.AsAllocate();
         if (!allocate || logged->refused != 0 || !wire::fits_batch(logged->op)) continue;
         // The file may not be there yet, so each piece gets a place.
         std::vector<uint32_t> indices;
         for (uint32_t i = 0; i < allocate->count; ++i) indices.push_back(allocate->first + i);
-        logged->refused = static_cast<uint16_t>(place_chunks(indices, &logged->placements).code());
+        logged->refused = static_cast<uint16_t>(
+            place_chunks(leader_, like(allocate->ino), indices, &logged->placements).code());
     }
     wire::CommandOpUnion op;
     op.Set(std::move(command));
@@ -213,7 +231,7 @@ void NamespaceService::recall_readers(const RunningPtr& run) {
 
 void NamespaceService::propose(const RunningPtr& run) {
     leader_.requests->mark(run->trace, &TimeParts::recall);
-    if (!leader_.session(run->session)) {
+    if (!run->own && !leader_.session(run->session)) {
         unblock(run);
         return finish(run, error_reply(Errc::no_session, "the session was ended"));
     }
@@ -229,17 +247,22 @@ void NamespaceService::propose(const RunningPtr& run) {
         unblock(run);
         return start(run);
     }
-    wire::ApplyMutationT command;
-    std::vector<uint32_t> missing;
-    if (const auto* op = run->mutation.op.AsAllocate())
-        missing =
-            leader_.state.missing_chunks(InodeId{op->ino}, op->first, op->count, run->session);
-    if (Status placed = place_chunks(missing, &command.placements); !placed.is_ok()) {
+    if (sessions_.gates().stops(run->mutation, run->gate)) {
         unblock(run);
-        return finish(run, error_reply(placed.code(), placed.text()));
+        return sessions_.gates().wait(run->gate, [this, run] { start(run); });
     }
-    if (const auto* op = run->mutation.op.AsAllocate())
-        place_copies(leader_, InodeId{op->ino}, &command.placements);
+    wire::ApplyMutationT command;
+    command.trash_ns = leader_.settings.trash;
+    if (const auto* op = run->mutation.op.AsAllocate()) {
+        const InodeId ino{op->ino};
+        const auto missing = leader_.state.missing_chunks(ino, op->first, op->count, run->session);
+        if (Status placed = place_chunks(leader_, ino, missing, &command.placements);
+            !placed.is_ok()) {
+            unblock(run);
+            return finish(run, error_reply(placed.code(), placed.text()));
+        }
+        place_copies(leader_, ino, &command.placements);
+    }
     for (InodeId ino : run->targets) command.recalled.push_back(ino.value);
     for (InodeId victim : leader_.state.victims(run->mutation)) {
         command.recalled.push_back(victim.value);
@@ -258,27 +281,14 @@ void NamespaceService::propose(const RunningPtr& run) {
     const auto* make = run->mutation.op.AsMake();
     const int opens = make != nullptr && make->open_flags != 0 ? 1 : 0;
     opening_ += opens;
+    sessions_.gates().proposed(run->mutation.op);
     leader_.propose_raw(std::move(op), [this, run, opens](Result<Bytes> reply) {
+        // Another leader may commit it yet: no gate opens here.
+        if (reply.code() == Errc::not_leader) run->gate.reset();
+        if (reply.code() != Errc::not_leader) sessions_.gates().applied(run->mutation.op);
         applied(run, std::move(reply));
         opening_ -= opens;
     });
-}
-
-Status NamespaceService::place_chunks(const std::vector<uint32_t>& indices,
-                                      Placements* placements) {
-    if (indices.empty()) return Status();
-    const ClusterRow cluster = leader_.state.cluster();
-    const size_t least = std::max(1u, cluster.min_write_replicas);
-    const auto candidates = leader_.candidates();
-    for (uint32_t index : indices) {
-        LFS_ASSIGN(const auto members,
-                   place_chunk(candidates, cluster.default_replicas, least, leader_.prng));
-        auto placement = std::make_unique<wire::PlacementT>();
-        placement->index = index;
-        for (NodeId node : members) placement->members.push_back(node.value);
-        placements->push_back(std::move(placement));
-    }
-    return Status();
 }
 
 void NamespaceService::applied(const RunningPtr& run, Result<Bytes> reply) {
@@ -385,6 +395,8 @@ void NamespaceService::finish(const RunningPtr& run, const Bytes& reply) {
     const auto& inodes = run->targets.empty() ? run->touched : run->targets;
     if (!inodes.empty()) run->trace.ino = inodes.front();
     leader_.requests->end(run->trace, &TimeParts::peers, !is_failure(errc_of(reply)));
+    sessions_.gates().open(run->gate);
+    if (run->own) return run->own(*wire::decode<wire::MetaReply>(reply));
     auto it = leader_.sessions.find(run->session);
     if (it == leader_.sessions.end()) return;
     auto flight = it->second.in_flight.find(run->mutation.slot);
@@ -403,177 +415,6 @@ void NamespaceService::unblock(const RunningPtr& run) {
     for (size_t i = 0; i < claimed; ++i) {
         leader_.leases.unblock(run->targets[i], leader_.loop.now());
     }
-}
-
-void NamespaceService::handle_query(const RpcRequest& request) {
-    auto message = wire::decode<wire::Query>(request.body);
-    if (!message) {
-        request.responder.reply_ok(error_reply(Errc::protocol, message.status().text()));
-        return;
-    }
-    LiveSession* session = leader_.session(SessionId{message->session});
-    if (!session) {
-        request.responder.reply_ok(error_reply(Errc::no_session, "the session was ended"));
-        return;
-    }
-    if (!session->attached) {
-        request.responder.reply_ok(error_reply(Errc::unavailable, "attach first"));
-        return;
-    }
-    const Trace trace =
-        leader_.requests->begin(wire::EnumNameQueryOp(message->op.type), session->id);
-    session->operations.add(1, trace.began);
-    auto asked = std::make_shared<Asked>(Asked{std::move(*message), request.responder, trace});
-    leader_.consensus.read_barrier(leader_.guarded([this, asked](const Status& status) {
-        if (!status.is_ok())
-            return asked->responder.reply_ok(error_reply(status.code(), status.text()));
-        sessions_.when_recovered(leader_.guarded([this, asked] { query(asked); }));
-    }));
-}
-
-// The inode whose writer must be heard before the answer.
-InodeId NamespaceService::target_of(const wire::QueryT& query) {
-    switch (query.op.type) {
-        case wire::QueryOp::Lookup: {
-            const wire::LookupT& op = *query.op.AsLookup();
-            const auto ino = leader_.state.resolve(InodeId{op.parent}, op.name);
-            return ino ? *ino : InodeId{};
-        }
-        case wire::QueryOp::GetAttr: return InodeId{query.op.AsGetAttr()->ino};
-        case wire::QueryOp::GetLayout: return InodeId{query.op.AsGetLayout()->ino};
-        case wire::QueryOp::ReadDir:  // leaves the attributes of such inodes out
-        case wire::QueryOp::ReadLink:
-        case wire::QueryOp::GetXattr:
-        case wire::QueryOp::ListXattr:
-        case wire::QueryOp::StatFs:
-        case wire::QueryOp::GetPath:
-        case wire::QueryOp::GetNodes:
-        case wire::QueryOp::NONE: break;
-    }
-    return InodeId{};
-}
-
-// A session that asks for attributes is shown them with the changes that another session has
-// buffered; else these must be in the state before anything is answered. A look-up whose name means
-// another inode after the wait starts over.
-void NamespaceService::query(const std::shared_ptr<Asked>& asked) {
-    const SessionId session{asked->query.session};
-    const InodeId target = asked->trace.ino = target_of(asked->query);
-    if (revoke_covers(asked, target)) return;
-    if (!target || !leader_.leases.written_by_other(session, target)) {
-        return answer_query(*asked, nullptr);
-    }
-    leader_.requests->mark(asked->trace, &TimeParts::queue);
-    auto go_on = leader_.guarded([this, asked, target](const wire::AttrT* shown) {
-        leader_.requests->mark(asked->trace, &TimeParts::recall);
-        if (target_of(asked->query) != target) {
-            query(asked);
-        } else if (!revoke_covers(asked, target)) {
-            answer_query(*asked, shown);
-        }
-    });
-    if (asked->query.op.AsGetLayout() == nullptr) {
-        return leader_.leases.look(session, target, leader_.loop.now(), go_on);
-    }
-    leader_.leases.claim(
-        session, target, Claim::flush, leader_.loop.now(), [go_on]() mutable { go_on(nullptr); });
-}
-
-// True: the query starts over when another session has sent its log.
-bool NamespaceService::revoke_covers(const std::shared_ptr<Asked>& asked, InodeId target) {
-    const InodeId subject = wire::subject_of(asked->query.op);
-    if (!subject) return false;
-    std::vector<InodeId> inodes{subject};
-    if (const auto* lookup = asked->query.op.AsLookup()) {
-        const auto dir = lookup->name == ".." ? leader_.state.inode(subject) : std::nullopt;
-        if (dir || target) inodes.push_back(dir ? InodeId{dir->parent} : target);
-    }
-    return sessions_.directories().revoke_covers(
-        SessionId{asked->query.session}, inodes, [this, asked] { query(asked); });
-}
-
-// Lays over the attributes that the holder of the write lease has changed and not committed yet.
-void NamespaceService::lay_over(const wire::AttrT& shown, wire::AttrT* attr) {
-    attr->size = shown.size;
-    attr->allocated = shown.allocated;
-    attr->mode = shown.mode;
-    attr->uid = shown.uid;
-    attr->gid = shown.gid;
-    attr->atime = shown.atime;
-    attr->mtime = shown.mtime;
-    attr->ctime_ns = std::max(attr->ctime_ns, shown.ctime_ns);
-}
-
-void NamespaceService::answer_query(const Asked& asked, const wire::AttrT* shown) {
-    const wire::QueryT& query = asked.query;
-    const SessionId session{query.session};
-    wire::MetaReplyT reply;
-    if (const auto* op = query.op.AsGetLayout()) {
-        const InodeId ino{op->ino};
-        const bool writable = leader_.leases.held(session, ino) == Lease::write;
-        reply = leader_.state.layout(ino, op->first, op->count, session, writable);
-        // A number for what is read under the lease, so that a recall can name it [27].
-        if (LiveSession* live = leader_.session(session)) reply.grant_number = live->grants;
-        reply.lease = static_cast<wire::LeaseMode>(leader_.leases.held(session, ino));
-    } else if (const auto* nodes = query.op.AsGetNodes()) {
-        reply.nodes = node_addresses(leader_, nodes->known_version);
-        reply.nodes_version = leader_.state.nodes_version();
-    } else if (const auto* list = query.op.AsReadDir(); list && list->write) {
-        const auto directory = leader_.state.inode(InodeId{list->ino});
-        if (directory && S_ISDIR(directory->mode) && leader_.session(session) &&
-            sessions_.directories().grant(session, *directory, list->cookie == 0)) {
-            reply = leader_.state.query(query);
-            reply.lease = wire::LeaseMode::write;
-        }
-    } else {
-        reply = leader_.state.query(query);
-    }
-    if (shown && reply.attr) lay_over(*shown, reply.attr.get());
-    if (query.op.AsStatFs() && reply.statfs) {
-        const ClusterRow cluster = leader_.state.cluster();
-        const uint64_t copies = std::max(1u, cluster.default_replicas);
-        for (const auto& [id, node] : leader_.nodes) {
-            if (leader_.state_of(id) == wire::NodeState::offline) continue;
-            reply.statfs->total_bytes += node.total_bytes / copies;
-            reply.statfs->free_bytes += node.free_bytes / copies;
-        }
-    }
-    keep_answer(query, &reply);
-    asked.responder.reply_ok(encoded(reply));
-    leader_.requests->end(
-        asked.trace, &TimeParts::queue, !is_failure(static_cast<Errc>(reply.errc)));
-}
-
-// A file that has a name here is nobody's alone in another directory.
-void NamespaceService::answer_listing(LiveSession& session,
-                                      const wire::ReadDirT& op,
-                                      wire::MetaReplyT* reply) {
-    keep(session, InodeId{op.ino}, S_IFDIR, reply);
-    for (const auto& entry : reply->entries) {
-        const InodeId ino{entry->ino};
-        if (leader_.leases.written_by_other(session.id, ino)) entry->attr.reset();
-        if (entry->attr) keep(session, ino, entry->attr->mode, reply);
-    }
-    if (op.write) sessions_.directories().find_alone(session, reply);
-}
-
-void NamespaceService::keep_answer(const wire::QueryT& query, wire::MetaReplyT* reply) {
-    LiveSession* session = leader_.session(SessionId{query.session});
-    if (!session) return;
-    const bool found = reply->errc == 0;
-    if (const auto* op = query.op.AsLookup()) {
-        if (found || reply->errc == static_cast<uint16_t>(Errc::noent)) {
-            keep(*session, InodeId{op->parent}, S_IFDIR, reply);
-        }
-        if (found && reply->attr) {
-            keep(*session, InodeId{reply->attr->ino}, reply->attr->mode, reply);
-        }
-    } else if (const auto* get = query.op.AsGetAttr()) {
-        if (found) keep(*session, InodeId{get->ino}, reply->attr->mode, reply);
-    } else if (const auto* list = query.op.AsReadDir(); list && found && reply->attr) {
-        answer_listing(*session, *list, reply);
-    }
-    if (!reply->kept.empty()) reply->grant_number = ++session->grants;
 }
 
 }  // namespace lumeofs::metad

@@ -6,6 +6,7 @@
 // proposed [22]; so nobody else holds a lease on what a committed entry changes, and a stored reply
 // is always safe to give: what a session may keep stands only in the first answer, never in a
 // repeat.
+// Some need a whole tree at rest first (gates.h).
 // A batch is proposed at once: its session has leased all that it touches (directory_leases.h).
 // A query: read barrier, then what another session has buffered for the inode is flushed, or shown
 // if only attributes are asked for, then the answer from the applied state, with read leases on
@@ -31,19 +32,22 @@ public:
 
     void handle_mutation(const RpcRequest& request);
     void handle_query(const RpcRequest& request);
+    // For an administrator, without a session. If the leader changes it may be done or not.
+    using OwnDone = std::function<void(const wire::MetaReplyT&)>;
+    void carry_out(wire::MutationOpUnion op, OwnDone done);
 
 private:
     struct Running;  // one mutation on its way
     struct Asked;    // one query
     using RunningPtr = std::shared_ptr<Running>;
 
+    bool is_answered(const RunningPtr& run);
     void start(const RunningPtr& run);
     bool revoke_covers(const RunningPtr& run, const std::vector<InodeId>& inodes);
     void propose_batch(const RunningPtr& run);
     void claim_next(const RunningPtr& run);
     void recall_readers(const RunningPtr& run);
     void propose(const RunningPtr& run);
-    Status place_chunks(const std::vector<uint32_t>& indices, Placements* placements);
     void applied(const RunningPtr& run, Result<Bytes> reply);
     Bytes with_volatile_parts(const RunningPtr& run, Bytes reply);
     Bytes with_changes(const RunningPtr& run, Bytes reply, bool read_leases);
@@ -52,10 +56,13 @@ private:
     void finish(const RunningPtr& run, const Bytes& reply);
     void unblock(const RunningPtr& run);
 
+    // namespace_queries.cc
     void query(const std::shared_ptr<Asked>& asked);
     bool revoke_covers(const std::shared_ptr<Asked>& asked, InodeId target);
     // `shown`: attributes of its target that are not committed, good for this answer; or null.
     void answer_query(const Asked& asked, const wire::AttrT* shown);
+    void send(const Asked& asked, const wire::MetaReplyT& reply);
+    void add_room(InodeId ino, wire::StatFsInfoT* info) const;
     static void lay_over(const wire::AttrT& shown, wire::AttrT* attr);
     void answer_listing(LiveSession& session, const wire::ReadDirT& op, wire::MetaReplyT* reply);
     void keep_answer(const wire::QueryT& query, wire::MetaReplyT* reply);

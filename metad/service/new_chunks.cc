@@ -8,6 +8,24 @@
 
 namespace lumeofs::metad {
 
+Status place_chunks(Leader& leader,
+                    InodeId like,
+                    const std::vector<uint32_t>& indices,
+                    Placements* placements) {
+    if (indices.empty()) return Status();
+    const size_t least = std::max(1u, leader.state.cluster().min_write_replicas);
+    const uint32_t wanted = leader.state.policy_of(like).replicas;
+    const auto candidates = leader.candidates();
+    for (uint32_t index : indices) {
+        LFS_ASSIGN(const auto members, place_chunk(candidates, wanted, least, leader.prng));
+        auto placement = std::make_unique<wire::PlacementT>();
+        placement->index = index;
+        for (NodeId node : members) placement->members.push_back(node.value);
+        placements->push_back(std::move(placement));
+    }
+    return Status();
+}
+
 void place_copies(Leader& leader, InodeId ino, Placements* placements) {
     for (const auto& placement : *placements) {
         auto frozen = leader.state.chunk_at(ino, placement->index);

@@ -12,6 +12,11 @@ namespace lumeofs::metad {
 
 using Placements = std::vector<std::unique_ptr<wire::PlacementT>>;
 
+// The nodes for these pieces, by the policy of the inode `like`.
+Status place_chunks(Leader& leader,
+                    InodeId like,
+                    const std::vector<uint32_t>& indices,
+                    Placements* placements);
 // The copy of a frozen chunk is made where its bytes are.
 void place_copies(Leader& leader, InodeId ino, Placements* placements);
 void announce_chunks(Leader& leader, std::vector<std::unique_ptr<wire::ChunkGrantT>> grants);

@@ -376,6 +376,8 @@ void SessionService::open(SessionId id, const wire::OpenT& op, const Answer& ans
     if (!leader_.session(id)) return answer(failed(Errc::no_session, "the session was ended"));
     if (directories_.revoke_covers(id, {ino}, [=, this] { open(id, op, answer); })) return;
     if (!leader_.state.inode(ino)) return answer(failed(Errc::stale, "the inode is gone"));
+    if (writer && gates_.bars_lease(id, ino))
+        return gates_.wait(nullptr, [=, this] { open(id, op, answer); });
     // Registered before the recall, so that an unlink meanwhile keeps the data.
     leader_.leases.add_opener(id, ino, writer);
     claim(id, ino, writer ? Lease::write : Lease::read, [=, this] {
@@ -442,7 +444,7 @@ void SessionService::complete_open(LiveSession& session,
     const bool read_elsewhere = writer && leader_.readers.others_have(session.id, ino);
     if (leader_.leases.only_opener(session.id, ino) && leader_.leases.grantable(session.id, ino) &&
         !read_elsewhere && !leader_.state.tail_uncut(ino) && data_settled(ino) &&
-        !leader_.leases.stranger_may_hold(ino)) {
+        !leader_.leases.stranger_may_hold(ino) && !(writer && gates_.bars_lease(session.id, ino))) {
         leader_.leases.grant(session.id, ino, writer ? Lease::write : Lease::read);
     }
     reply->lease = static_cast<wire::LeaseMode>(leader_.leases.held(session.id, ino));
@@ -465,6 +467,8 @@ void SessionService::acquire(SessionId id, const wire::AcquireLeaseT& op, const 
         LiveSession* session = leader_.session(id);
         if (!session) return answer(failed(Errc::no_session, "the session was ended"));
         if (!data_settled(ino)) return acquire(id, op, answer);  // the holder has lapsed meanwhile
+        if (mode == Lease::write && gates_.bars_lease(id, ino))
+            return gates_.wait(nullptr, [=, this] { acquire(id, op, answer); });
         wire::MetaReplyT reply;
         auto attr = leader_.state.inode(ino);
         if (!attr) return answer(failed(Errc::stale, "the inode is gone"));
@@ -489,6 +493,7 @@ void SessionService::fill_layout(SessionId id,
                                  wire::MetaReplyT* reply) {
     wire::MetaReplyT layout = leader_.state.layout(ino, 0, kLayoutWithOpen, id, writable);
     if (layout.errc != 0) return;  // no regular file: nothing to lay out
+    if (writable) reply->quota = leader_.state.quota_room(ino);
     reply->grants = std::move(layout.grants);
     reply->data = std::move(layout.data);
     // Whether these are all chunks of the file: the rest is asked for by GetLayout.

@@ -61,6 +61,7 @@ public:
     LockService& locks() { return locks_; }
     DirectoryNews& news() { return news_; }
     DirectoryLeases& directories() { return directories_; }
+    Gates& gates() { return gates_; }
 
 private:
     using Answer = std::function<void(const wire::MetaReplyT&)>;
@@ -113,6 +114,7 @@ private:
     // Nothing can land any more of what sessions may have sent that have lost the inode, or that
     // this leader does not know.
     bool data_settled(InodeId ino) const;
+    bool all_known() const;  // the same of all inodes, and no stranger may come
     void when_data_settled(InodeId ino, std::function<void()> go);
     void settle_data();
 
@@ -120,7 +122,8 @@ private:
     ConfigService& configs_;
     LockService locks_;
     DirectoryNews news_{leader_};
-    DirectoryLeases directories_{leader_};
+    Gates gates_{leader_, [this] { return all_known(); }};
+    DirectoryLeases directories_{leader_, gates_};
     bool recovering_ = true;
     bool pressing_soon_ = false;
     Nanos last_tick_;

@@ -29,6 +29,11 @@ bool SessionService::data_settled(InodeId ino) const {
            (taken == taken_.end() || fence_in_force(taken->second));
 }
 
+bool SessionService::all_known() const {
+    return !leader_.leases.expects_strangers() && fence_in_force(strangers_fence_) &&
+           taken_.empty();
+}
+
 void SessionService::when_data_settled(InodeId ino, std::function<void()> go) {
     if (data_settled(ino)) {
         go();

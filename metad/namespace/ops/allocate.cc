@@ -85,7 +85,7 @@ ChunkRow new_chunk(OpContext& ctx, const InodeRow& row, const wire::PlacementT& 
     chunk.id = ctx.t.state.next_chunk();
     chunk.epoch = make_epoch(ctx.t.state.cluster.generation, 1);
     for (uint64_t member : placement.members) chunk.members.push_back(NodeId{member});
-    chunk.wanted = ctx.t.state.cluster.default_replicas;
+    chunk.wanted = policy_of(ctx.t, row.ino).replicas;
     chunk.owner = row.ino;
     chunk.index = placement.index;
     return chunk;

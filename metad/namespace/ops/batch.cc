@@ -48,7 +48,7 @@ Reply apply_one(const OpContext& batch,
         batch.t.state.now_ns = std::max(batch.t.state.now_ns, time);  // N8
     OpContext ctx{
         batch.db, batch.t, batch.index, time, batch.session, *op.caller, batch.command, &op};
-    ctx.changes_at_start = batch.db.changes();
+    ctx.changes_at_start = batch.t.changes();
     return mutation_rules(op.op)->apply(ctx, op.op);
 }
 

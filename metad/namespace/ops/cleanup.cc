@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Long clean-ups in steps of bounded size [40]: hidden ranges of maps, xattrs of dead inodes,
-// growers of ended sessions; and unlinked inodes that nobody has open any more.
+// growers of ended sessions, the trash, the rows of removed snapshots; and unlinked inodes
+// that nobody has open any more.
 #include <algorithm>
 
 #include "metad/namespace/file_data.h"
@@ -19,7 +20,7 @@ uint64_t room(const OpContext& ctx) {
 
 // True when the entry is done with.
 bool clean_map(OpContext& ctx, const CleanupRow& entry) {
-    std::optional<InodeRow> inode = ctx.t.inodes.load(entry.ino);
+    std::optional<InodeRow> inode = ctx.t.inodes.load_any(entry.ino);
     uint64_t dropped = 0;
     bool done = false;
     while (!done && room(ctx) > 2 * kRowsPerChunkDropMax) {
@@ -47,9 +48,43 @@ bool clean_xattrs(OpContext& ctx, const CleanupRow& entry) {
     return ctx.t.xattrs.names(entry.ino, 1).empty();
 }
 
+std::optional<TrashRow> next_to_purge(Tables& t, const wire::ApplyCleanupT& op, Nanos now) {
+    const std::optional<TrashRow> due = t.trash.next_due();
+    if (!due || due->until <= now) return due;
+    if (op.trash_bytes < 0 ||
+        t.tree.below(kTrashAccount).bytes <= static_cast<uint64_t>(op.trash_bytes))
+        return std::nullopt;
+    const std::vector<TrashRow> oldest = t.trash.oldest_first(0, TrashTable::kEnd, 1);
+    return oldest.empty() ? std::nullopt : std::optional(oldest.front());
+}
+
+void clean_trash(OpContext& ctx, const wire::ApplyCleanupT& op) {
+    while (room(ctx) > kRowsPerFreeMax) {
+        const std::optional<TrashRow> entry = next_to_purge(ctx.t, op, ctx.now_ns);
+        if (!entry) return;
+        purge_entry(ctx, *entry);
+    }
+}
+
+// Each row costs a way up, so a command takes fewer than it may change.
+void clean_history(OpContext& ctx) {
+    for (uint32_t rows = 0; rows < kRowsAtOnce && room(ctx) > 2 * kRowsPerChunkDropMax; ++rows) {
+        if (ctx.t.snapshots.removed().empty()) return;
+        const uint64_t snapshot = *ctx.t.snapshots.removed().begin();
+        const History::Step step = ctx.t.history.hand_on(snapshot);
+        if (step.released) drop_chunk_reference(ctx, step.released);
+        if (!step.found) ctx.t.snapshots.forget(snapshot);
+    }
+}
+
 }  // namespace
 
-Reply cleanup(OpContext& ctx) {
+bool has_cleanup(Tables& t, const wire::ApplyCleanupT& op, Nanos now) {
+    return t.cleanup.first() || t.sessions.next_ending({}) || !t.snapshots.removed().empty() ||
+           next_to_purge(t, op, now);
+}
+
+Reply cleanup(OpContext& ctx, const wire::ApplyCleanupT& op) {
     if (const std::optional<CleanupRow> entry = ctx.t.cleanup.first()) {
         const bool done = entry->kind == CleanupKind::map_range ? clean_map(ctx, *entry)
                                                                 : clean_xattrs(ctx, *entry);
@@ -61,10 +96,10 @@ Reply cleanup(OpContext& ctx) {
             if (cut_growers_of(ctx, *session)) ctx.t.sessions.remove(*session);
         }
     }
-    const bool progress = ctx.rows_used() > 0;
-    const bool more = ctx.t.cleanup.first() || ctx.t.sessions.next_ending({});
+    clean_history(ctx);
+    clean_trash(ctx, op);
     Reply reply;
-    reply.more = progress && more;
+    reply.more = ctx.rows_used() > 0 && has_cleanup(ctx.t, op, ctx.now_ns);
     return reply;
 }
 

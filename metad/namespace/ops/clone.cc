@@ -10,6 +10,7 @@
 #include "metad/namespace/names.h"
 #include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/permission.h"
+#include "metad/namespace/quotas.h"
 #include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
@@ -35,6 +36,7 @@ Errc check(OpContext& ctx, const wire::CloneT& op, const InodeRow& from, const I
     const uint64_t length = shared_length(op, from, to);
     if (length > kFileSizeLimit - op.to_offset) return Errc::fbig;
     if (length == 0 || (op.snapshot == 0 && from.ino == to.ino)) return Errc::opnotsupp;
+    if (Errc e = check_growth(ctx, to, op.to_offset + length); e != Errc::ok) return e;
     // Inline bytes that stay would have to move out.
     if (to.is_inline && op.to_offset != 0 && !ctx.t.inline_data.load(to.ino).empty())
         return Errc::opnotsupp;
@@ -59,12 +61,12 @@ uint64_t share(OpContext& ctx, const wire::CloneT& op, const InodeRow& from, Ino
     const uint64_t first = op.from_offset / kChunkSize, to_first = op.to_offset / kChunkSize;
     uint64_t count = (length + kChunkSize - 1) / kChunkSize;
     uint32_t next = 0;
-    const std::vector<MapRow> rows = live_range(ctx.t,
-                                                from,
-                                                static_cast<uint32_t>(first),
-                                                static_cast<uint32_t>(first + count - 1),
-                                                kMaxChunksPerClone,
-                                                &next);
+    const std::vector<MapRow> rows = Moment(ctx.t, op.snapshot)
+                                         .pieces(from,
+                                                 static_cast<uint32_t>(first),
+                                                 static_cast<uint32_t>(first + count - 1),
+                                                 kMaxChunksPerClone,
+                                                 &next);
     if (next != 0) count = next - first;
     uint64_t done = 0;  // pieces
     for (MapRow map : rows) {
@@ -89,9 +91,11 @@ uint64_t share(OpContext& ctx, const wire::CloneT& op, const InodeRow& from, Ino
 }  // namespace
 
 static Reply clone(OpContext& ctx, const wire::CloneT& op) {
-    if (op.snapshot != 0) return reply_error(Errc::opnotsupp);
+    if (op.snapshot != 0 && !is_in_snapshot(ctx.t, InodeId{op.from}, op.snapshot))
+        return reply_error(Errc::stale);
     InodeRow from, to;
-    if (Errc e = load_regular(ctx.t, InodeId{op.from}, &from); e != Errc::ok) return reply_error(e);
+    if (Errc e = load_regular({ctx.t, op.snapshot}, InodeId{op.from}, &from); e != Errc::ok)
+        return reply_error(e);
     if (Errc e = load_regular(ctx.t, InodeId{op.to}, &to); e != Errc::ok) return reply_error(e);
     if (Errc e = check(ctx, op, from, to); e != Errc::ok) return reply_error(e);
 

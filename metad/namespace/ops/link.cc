@@ -3,6 +3,7 @@
 #include "metad/namespace/names.h"
 #include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/permission.h"
+#include "metad/namespace/quotas.h"
 #include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
@@ -23,17 +24,11 @@ static Reply link(OpContext& ctx, const wire::LinkT& op) {
     if (row->is_dir() || row->has(InodeFlags::kProtected)) return reply_error(Errc::perm);
     if (row->nlink >= kMaxLinks) return reply_error(Errc::mlink);
     if (Errc e = may_add(ctx.caller, parent); e != Errc::ok) return reply_error(e);
+    const Sums more = first_name ? TreeTable::own(*row) : Sums();
+    if (Errc e = check_quota(ctx, parent.ino, more); e != Errc::ok) return reply_error(e);
 
-    ctx.t.dentries.insert(
-        {parent.ino, op.new_name, row->ino, dentry_type(*row), ++parent.last_cookie});
     touch_dir(parent, ctx.now_ns);
-    ctx.t.inodes.update(parent);
-    if (first_name) ctx.t.orphans.remove(row->ino);
-    row->flags &= ~InodeFlags::kLinkable;
-    ++row->nlink;
-    row->parent = parent.ino;
-    touch(*row, ctx.now_ns);
-    ctx.t.inodes.update(*row);
+    add_name(ctx, *row, parent, op.new_name);
     return reply_attr(*row);
 }
 

@@ -10,32 +10,32 @@
 
 namespace lumeofs::metad {
 
-Reply lookup(Tables& t, const wire::CallerT& caller, const wire::LookupT& op) {
+Reply lookup(const Moment& at, const wire::CallerT& caller, const wire::LookupT& op) {
     InodeRow parent;
-    if (Errc e = load_dir(t, InodeId{op.parent}, &parent); e != Errc::ok) return reply_error(e);
+    if (Errc e = load_dir(at, InodeId{op.parent}, &parent); e != Errc::ok) return reply_error(e);
     if (Errc e = check_name(op.name); e != Errc::ok) return reply_error(e);
     if (!may(caller, parent, kMayExecute)) return reply_error(Errc::acces);
     InodeId ino = op.name == "." ? parent.ino : parent.parent;
     if (op.name != "." && op.name != "..") {
-        const std::optional<DentryRow> dentry = t.dentries.load(parent.ino, op.name);
+        const std::optional<DentryRow> dentry = at.dentry(parent.ino, op.name);
         if (!dentry) return reply_error(Errc::noent);
         ino = dentry->ino;
     }
-    const std::optional<InodeRow> row = t.inodes.load(ino);
+    const std::optional<InodeRow> row = at.inode(ino);
     return row ? reply_attr(*row) : reply_error(Errc::noent);  // ".." of a removed one
 }
 
-Reply get_attr(Tables& t, const wire::GetAttrT& op) {
-    const std::optional<InodeRow> row = t.inodes.load(InodeId{op.ino});
+Reply get_attr(const Moment& at, const wire::GetAttrT& op) {
+    const std::optional<InodeRow> row = at.inode(InodeId{op.ino});
     return row ? reply_attr(*row) : reply_error(Errc::noent);
 }
 
-Reply read_link(Tables& t, const wire::ReadLinkT& op) {
-    const std::optional<InodeRow> row = t.inodes.load(InodeId{op.ino});
+Reply read_link(const Moment& at, const wire::ReadLinkT& op) {
+    const std::optional<InodeRow> row = at.inode(InodeId{op.ino});
     if (!row) return reply_error(Errc::noent);
     if (!row->is_symlink()) return reply_error(Errc::inval);
     Reply reply;
-    reply.data = t.inline_data.load(row->ino);
+    reply.data = at.inline_data(row->ino);
     return reply;
 }
 

@@ -6,6 +6,7 @@
 #include "metad/namespace/names.h"
 #include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/permission.h"
+#include "metad/namespace/quotas.h"
 #include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
@@ -93,6 +94,7 @@ static Reply make(OpContext& ctx, const wire::MakeT& op) {
     if (Errc e = check_type(op); e != Errc::ok) return reply_error(e);
     if (Errc e = may_add(ctx.caller, parent); e != Errc::ok) return reply_error(e);
     if (S_ISDIR(op.mode) && parent.nlink >= kMaxLinks) return reply_error(Errc::mlink);
+    if (Errc e = check_quota(ctx, parent.ino, {.files = 1}); e != Errc::ok) return reply_error(e);
 
     const InodeRow row = add_named(ctx, op, parent);
     touch_dir(parent, ctx.now_ns);

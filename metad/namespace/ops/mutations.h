@@ -17,13 +17,15 @@ struct MutationRules {
     // A list of it is longer than any client of ours makes it. Names, targets, values and counts
     // are bounded by `apply`, which has its own errors.
     bool (*too_long)(const wire::MutationOpUnion&);
+    bool of_administrators = false;  // the leader may propose it without a session
 };
 inline bool always_grows(FileReads&, const wire::MutationT&) { return true; }
 inline bool never_grows(FileReads&, const wire::MutationT&) { return false; }
 inline bool has_no_list(const wire::MutationOpUnion&) { return false; }
 
 extern const MutationRules kMake, kLink, kUnlink, kRename, kSetAttr, kSetXattr, kRemoveXattr,
-    kWriteInline, kAllocate, kCommitWrite, kPunchChunks, kTouch, kClone;
+    kWriteInline, kAllocate, kCommitWrite, kPunchChunks, kTouch, kClone, kMakeSnapshot,
+    kRemoveSnapshot, kRenameSnapshot, kRestore, kPurge;
 
 // Null: the request names no operation that we know.
 inline const MutationRules* mutation_rules(const wire::MutationOpUnion& op) {
@@ -41,6 +43,11 @@ inline const MutationRules* mutation_rules(const wire::MutationOpUnion& op) {
         case wire::MutationOp::PunchChunks: return &kPunchChunks;
         case wire::MutationOp::Touch: return &kTouch;
         case wire::MutationOp::Clone: return &kClone;
+        case wire::MutationOp::MakeSnapshot: return &kMakeSnapshot;
+        case wire::MutationOp::RemoveSnapshot: return &kRemoveSnapshot;
+        case wire::MutationOp::RenameSnapshot: return &kRenameSnapshot;
+        case wire::MutationOp::Restore: return &kRestore;
+        case wire::MutationOp::Purge: return &kPurge;
         case wire::MutationOp::NONE: break;
     }
     return nullptr;

@@ -27,7 +27,7 @@ struct OpContext {
     const wire::LoggedOpT* logged = nullptr;  // in a batch
 
     // Rows changed by this command so far.
-    uint64_t rows_used() const { return db.changes() - changes_at_start; }
+    uint64_t rows_used() const { return t.changes() - changes_at_start; }
     uint64_t changes_at_start = 0;
 };
 
@@ -41,6 +41,11 @@ void make_whiteout(OpContext& ctx, InodeRow& parent, const std::string& name);
 void inherit_acl(OpContext& ctx, const InodeRow& parent, InodeRow& row);
 // A program that is changed, or given away, loses its file capabilities.
 void drop_capability(OpContext& ctx, InodeRow& row);
+// The virtual xattrs. Without a value the rule is removed.
+Reply set_rule(OpContext& ctx, InodeRow row, std::string_view name, std::optional<View> value);
+Reply get_rule(Tables& t, const InodeRow& row, std::string_view name);
+Policy policy_of(Tables& t, InodeId ino);  // with its number of replicas
+void purge_entry(OpContext& ctx, const TrashRow& entry);
 
 // Attributes that the holder of the write lease has gathered and commits with its data: its kernel
 // has checked them, and nobody else could change them meanwhile. Only mode, owner and times.
@@ -57,7 +62,8 @@ Reply end_session(OpContext& ctx, const wire::ApplyEndSessionT& op);
 bool cut_growers_of(OpContext& ctx, SessionId session);
 Reply cut_tails(OpContext& ctx, const wire::ApplyCutTailsT& op);
 Reply free_orphans(OpContext& ctx, const wire::ApplyFreeOrphansT& op);
-Reply cleanup(OpContext& ctx);
+Reply cleanup(OpContext& ctx, const wire::ApplyCleanupT& op);
+bool has_cleanup(Tables& t, const wire::ApplyCleanupT& op, Nanos now);
 Reply change_node(OpContext& ctx, const wire::ApplyNodeT& op);
 Reply direct(OpContext& ctx, const wire::ApplyDirectiveT& op);
 Reply change_configs(OpContext& ctx, const wire::ApplyConfigChangesT& op);
@@ -75,13 +81,15 @@ void drop_stripe(Tables& t, const StripeRow& stripe);
 bool is_deleted(Tables& t, ChunkId id);
 
 // --- queries
-Reply lookup(Tables& t, const wire::CallerT& caller, const wire::LookupT& op);
-Reply get_attr(Tables& t, const wire::GetAttrT& op);
-Reply read_link(Tables& t, const wire::ReadLinkT& op);
-Reply read_dir(Tables& t, const wire::CallerT& caller, const wire::ReadDirT& op);
-Reply get_xattr(Tables& t, const wire::CallerT& caller, const wire::GetXattrT& op);
-Reply list_xattr(Tables& t, const wire::CallerT& caller, const wire::ListXattrT& op);
-Reply stat_fs(Tables& t);
+Reply answer(const Moment& at, const wire::QueryT& query);
+Reply answer_in_view(Tables& t, const wire::QueryT& query);
+Reply lookup(const Moment& at, const wire::CallerT& caller, const wire::LookupT& op);
+Reply get_attr(const Moment& at, const wire::GetAttrT& op);
+Reply read_link(const Moment& at, const wire::ReadLinkT& op);
+Reply read_dir(const Moment& at, const wire::CallerT& caller, const wire::ReadDirT& op);
+Reply get_xattr(const Moment& at, const wire::CallerT& caller, const wire::GetXattrT& op);
+Reply list_xattr(const Moment& at, const wire::CallerT& caller, const wire::ListXattrT& op);
+Reply stat_fs(Tables& t, InodeId ino);
 Reply get_path(Tables& t, const wire::GetPathT& op);
 Reply get_nodes(Tables& t, const wire::GetNodesT& op);
 Reply get_layout(

@@ -16,9 +16,9 @@ constexpr size_t kAttrBytes = 160;
 constexpr uint32_t kMinBytes = 4096;
 }  // namespace
 
-Reply read_dir(Tables& t, const wire::CallerT& caller, const wire::ReadDirT& op) {
+Reply read_dir(const Moment& at, const wire::CallerT& caller, const wire::ReadDirT& op) {
     InodeRow dir;
-    if (Errc e = load_dir(t, InodeId{op.ino}, &dir); e != Errc::ok) return reply_error(e);
+    if (Errc e = load_dir(at, InodeId{op.ino}, &dir); e != Errc::ok) return reply_error(e);
     if (!may(caller, dir, kMayRead)) return reply_error(Errc::acces);
     const size_t bytes_max = std::clamp(op.max_bytes, kMinBytes, kMaxReaddirBytes);
     const size_t fixed = kEntryBytes + (op.plus ? kAttrBytes : 0);
@@ -26,8 +26,7 @@ Reply read_dir(Tables& t, const wire::CallerT& caller, const wire::ReadDirT& op)
     Reply reply = reply_attr(dir);  // its parent is what ".." shows
     reply.at_end = true;
     size_t bytes = 0;
-    const std::vector<DentryTable::Entry> page =
-        t.dentries.page(dir.ino, op.cookie, limit, op.plus);
+    const std::vector<DentryTable::Entry> page = at.page(dir, op.cookie, limit, op.plus);
     if (page.size() == limit) reply.at_end = false;
     for (const DentryTable::Entry& found : page) {
         bytes += fixed + found.dentry.name.size();

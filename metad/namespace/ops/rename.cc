@@ -10,6 +10,7 @@
 #include "metad/namespace/names.h"
 #include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/permission.h"
+#include "metad/namespace/quotas.h"
 #include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
@@ -102,11 +103,24 @@ Errc check_tree(OpContext& ctx, Move& m) {
         if (above(*m.target, m.from_dir)) return Errc::notempty;
         if (m.inode.is_dir() && !m.target->is_dir()) return Errc::notdir;
         if (!m.inode.is_dir() && m.target->is_dir()) return Errc::isdir;
-        if (m.target->is_dir() && !ctx.t.dentries.empty(m.target->ino)) return Errc::notempty;
-        return Errc::ok;
+        return m.target->is_dir() ? check_empty(ctx.t, *m.target) : Errc::ok;
     }
     if (!m.same_dir && m.inode.is_dir() && m.to_dir.nlink >= kMaxLinks) return Errc::mlink;
     return Errc::ok;
+}
+
+// An inode takes its sums along, unless they are charged to another of its names.
+Errc check_quotas(OpContext& ctx, const wire::RenameT& op, Move& m) {
+    if (!ctx.t.rules.has_quotas()) return Errc::ok;
+    const InodeId from = m.from_dir.ino, to = m.new_dir().ino;
+    const Sums moved = m.inode.parent == from ? ctx.t.tree.with_all_below(m.inode) : Sums();
+    const bool leaves = m.target && (m.target->is_dir() || m.target->nlink == 1);
+    const Sums gone = leaves ? ctx.t.tree.with_all_below(*m.target) : Sums();
+    if (Errc e = check_quota(ctx, to, moved + -gone, from); e != Errc::ok) return e;
+    if (m.exchange)
+        return check_quota(ctx, from, ctx.t.tree.with_all_below(*m.target) + -moved, to);
+    const bool whiteout = (op.flags & wire::kRenameWhiteout) != 0;
+    return check_quota(ctx, from, {.files = whiteout ? 1u : 0u});
 }
 
 void save_dirs(OpContext& ctx, Move& m) {
@@ -129,8 +143,8 @@ Reply exchange(OpContext& ctx, Move& m) {
         if (m.target->is_dir()) --m.to_dir.nlink, ++m.from_dir.nlink;
     }
     save_dirs(ctx, m);
-    m.inode.parent = m.new_dir().ino;
-    m.target->parent = m.from_dir.ino;
+    follow_names(ctx.t, m.inode, m.new_dir().ino);
+    follow_names(ctx.t, *m.target, m.from_dir.ino);
     touch(m.inode, ctx.now_ns);
     touch(*m.target, ctx.now_ns);
     ctx.t.inodes.update(m.inode);
@@ -154,8 +168,8 @@ Reply move_name(OpContext& ctx, const wire::RenameT& op, Move& m) {
     if (m.target && m.target->is_dir()) --m.new_dir().nlink;
     if ((op.flags & wire::kRenameWhiteout) != 0) make_whiteout(ctx, m.from_dir, op.name);
     save_dirs(ctx, m);
-    if (m.target) drop_name(ctx, *m.target, m.new_dir().ino);
-    m.inode.parent = m.new_dir().ino;
+    if (m.target) drop_name(ctx, *m.target, *m.to, m.new_dir().mtime);
+    follow_names(ctx.t, m.inode, m.new_dir().ino);
     touch(m.inode, ctx.now_ns);
     ctx.t.inodes.update(m.inode);
     return reply_attr(m.inode);
@@ -172,6 +186,7 @@ static Reply rename(OpContext& ctx, const wire::RenameT& op) {
     // POSIX: two names of one inode, nothing happens.
     if (m.to && m.to->ino == m.from.ino) return reply_attr(m.inode);
     if (Errc e = check_tree(ctx, m); e != Errc::ok) return reply_error(e);
+    if (Errc e = check_quotas(ctx, op, m); e != Errc::ok) return reply_error(e);
     if (m.target && !m.exchange && !foreseen(ctx, m.target->ino)) return reply_error(Errc::recall);
     return m.exchange ? exchange(ctx, m) : move_name(ctx, op, m);
 }

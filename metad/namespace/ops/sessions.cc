@@ -70,7 +70,7 @@ Reply take(OpContext& ctx, const wire::ApplyTakeT& op) {
 namespace {
 
 void cut_tail_of(OpContext& ctx, InodeId ino) {
-    std::optional<InodeRow> row = ctx.t.inodes.load(ino);
+    std::optional<InodeRow> row = ctx.t.inodes.load_any(ino);
     if (!row) {
         ctx.t.complain("a grower without an inode");
         ctx.t.growers.remove(ino);

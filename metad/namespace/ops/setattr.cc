@@ -8,6 +8,7 @@
 #include "metad/namespace/names.h"
 #include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/permission.h"
+#include "metad/namespace/quotas.h"
 #include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
@@ -66,6 +67,7 @@ Errc check_size(OpContext& ctx, const wire::SetAttrT& op, const InodeRow& row) {
     if (!row.is_regular()) return Errc::inval;
     if (op.size > kFileSizeLimit) return Errc::fbig;
     if (!may(ctx.caller, row, kMayWrite)) return Errc::acces;
+    if (Errc e = check_growth(ctx, row, op.size); e != Errc::ok) return e;
     // Two cuts may be due: the tail of another session's growth, and this one.
     if (foreign_grower(ctx.t, row.ino, ctx.session)) {
         if (Errc e = can_cut_tail(ctx.t, row); e != Errc::ok) return e;

@@ -1,15 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
 // Numbers and addresses that the tables know.
 #include "metad/namespace/ops/op.h"
+#include "metad/namespace/quotas.h"
 #include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
 
-Reply stat_fs(Tables& t) {
+// Of the quotas above, those with the least room. total_bytes is 0 without one.
+Reply stat_fs(Tables& t, InodeId ino) {
     Reply reply;
     reply.statfs = std::make_unique<wire::StatFsInfoT>();
     reply.statfs->files = t.state.totals.inodes;
     reply.statfs->chunks = t.state.totals.chunks;
+    reply.quota = quota_room(t, ino);
+    const InodeRow row = t.inodes.load(ino).value_or(InodeRow());
+    wire::StatFsInfoT& info = *reply.statfs;
+    for (const RuleRow& rule : t.rules.quotas_over(row.is_dir() ? ino : row.parent)) {
+        const Sums used = t.tree.below(rule.ino);
+        const auto shown = [&](const Quota& quota) {
+            const uint64_t limit = rule.limit(quota, t.state.now_ns);
+            return limit == Quota::kNoLimit ? quota.soft : limit;
+        };
+        const uint64_t bytes = shown(rule.bytes), free = bytes - std::min(bytes, used.bytes);
+        if (bytes != 0 && (info.total_bytes == 0 || free < info.free_bytes))
+            info.total_bytes = bytes, info.free_bytes = free;
+        const uint64_t inodes = shown(rule.inodes), files = std::min(inodes, used.inodes());
+        if (inodes != 0 && (info.files_max == 0 || inodes - files < info.files_max - info.files))
+            info.files_max = inodes, info.files = files;
+    }
     return reply;
 }
 

@@ -12,7 +12,7 @@ namespace {
 Errc check_kind(OpContext& ctx, const wire::UnlinkT& op, const InodeRow& victim) {
     if (!op.directory) return victim.is_dir() ? Errc::isdir : Errc::ok;
     if (!victim.is_dir()) return Errc::notdir;
-    return ctx.t.dentries.empty(victim.ino) ? Errc::ok : Errc::notempty;
+    return check_empty(ctx.t, victim);
 }
 
 }  // namespace
@@ -37,9 +37,10 @@ static Reply unlink(OpContext& ctx, const wire::UnlinkT& op) {
 
     ctx.t.dentries.remove(parent.ino, op.name);
     if (victim->is_dir()) --parent.nlink;
+    const FileTime mtime = parent.mtime;
     touch_dir(parent, ctx.now_ns);
     ctx.t.inodes.update(parent);
-    return reply_attr(drop_name(ctx, *victim, parent.ino));
+    return reply_attr(drop_name(ctx, *victim, *dentry, mtime));
 }
 
 const MutationRules kUnlink = {

@@ -101,6 +101,7 @@ void drop_capability(OpContext& ctx, InodeRow& row) {
 static Reply set_xattr(OpContext& ctx, const wire::SetXattrT& op) {
     std::optional<InodeRow> row = ctx.t.inodes.load(InodeId{op.ino});
     if (!row) return reply_error(Errc::noent);
+    if (op.name.starts_with(kVirtualPrefix)) return set_rule(ctx, *row, op.name, View(op.value));
     if (Errc e = check_access(ctx.caller, *row, op.name, kMayWrite); e != Errc::ok) {
         return reply_error(e);
     }
@@ -125,6 +126,7 @@ static Reply set_xattr(OpContext& ctx, const wire::SetXattrT& op) {
 static Reply remove_xattr(OpContext& ctx, const wire::RemoveXattrT& op) {
     std::optional<InodeRow> row = ctx.t.inodes.load(InodeId{op.ino});
     if (!row) return reply_error(Errc::noent);
+    if (op.name.starts_with(kVirtualPrefix)) return set_rule(ctx, *row, op.name, std::nullopt);
     if (Errc e = check_access(ctx.caller, *row, op.name, kMayWrite); e != Errc::ok) {
         return reply_error(e);
     }
@@ -132,13 +134,15 @@ static Reply remove_xattr(OpContext& ctx, const wire::RemoveXattrT& op) {
     return change_xattr(ctx, *row, op.name, std::nullopt);
 }
 
-Reply get_xattr(Tables& t, const wire::CallerT& caller, const wire::GetXattrT& op) {
-    const std::optional<InodeRow> row = t.inodes.load(InodeId{op.ino});
+Reply get_xattr(const Moment& at, const wire::CallerT& caller, const wire::GetXattrT& op) {
+    const std::optional<InodeRow> row = at.inode(InodeId{op.ino});
     if (!row) return reply_error(Errc::noent);
+    if (op.name.starts_with(kVirtualPrefix))
+        return at.is_live() ? get_rule(at.tables(), *row, op.name) : reply_error(Errc::nodata);
     if (Errc e = check_access(caller, *row, op.name, kMayRead); e != Errc::ok) {
         return reply_error(e);
     }
-    std::optional<Bytes> value = t.xattrs.load(row->ino, op.name);
+    std::optional<Bytes> value = at.xattr(row->ino, op.name);
     if (!value) return reply_error(Errc::nodata);
     Reply reply = reply_attr(*row);
     reply.data = op.name == kAclName && row->acl ? row->acl->with_mode(row->mode).bytes()
@@ -146,10 +150,10 @@ Reply get_xattr(Tables& t, const wire::CallerT& caller, const wire::GetXattrT& o
     return reply;
 }
 
-Reply list_xattr(Tables& t, const wire::CallerT& caller, const wire::ListXattrT& op) {
-    if (!t.inodes.load(InodeId{op.ino})) return reply_error(Errc::noent);
+Reply list_xattr(const Moment& at, const wire::CallerT& caller, const wire::ListXattrT& op) {
+    if (!at.inode(InodeId{op.ino})) return reply_error(Errc::noent);
     Reply reply;
-    for (const std::string& name : t.xattrs.names(InodeId{op.ino}, kNamesMax)) {
+    for (const std::string& name : at.xattr_names(InodeId{op.ino}, kNamesMax)) {
         if (caller.uid != 0 && name.starts_with("trusted.")) continue;
         reply.data.insert(reply.data.end(), name.begin(), name.end());
         reply.data.push_back(0);
@@ -161,12 +165,14 @@ const MutationRules kSetXattr = {
     .apply = [](OpContext& ctx, const auto& op) { return set_xattr(ctx, *op.AsSetXattr()); },
     .grows = always_grows,
     .too_long = has_no_list,
+    .of_administrators = true,
 };
 
 const MutationRules kRemoveXattr = {
     .apply = [](OpContext& ctx, const auto& op) { return remove_xattr(ctx, *op.AsRemoveXattr()); },
     .grows = never_grows,
     .too_long = has_no_list,
+    .of_administrators = true,
 };
 
 }  // namespace lumeofs::metad

@@ -25,6 +25,7 @@ TEST_CASE("no question reads more than 2,000 rows in one task") {
         if (path.find('*') != path.npos) path.replace(path.find('*'), 1, std::to_string(t.lost));
         questions.push_back({"GET", path});
         if (route.text.find("limit") != path.npos) questions.back().arguments.set("limit", 1'000);
+        if (route.text.ends_with(" path")) questions.back().arguments.set("path", "/");
     }
     uint64_t most_of_all = 0;
     for (const ApiRequest& question : questions) {

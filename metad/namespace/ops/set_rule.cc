@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: Apache-2.0
+// The virtual xattrs `lumeofs.*`: policies, quotas and the trash are set and read as text.
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "common/base/words.h"
+#include "metad/namespace/file_data.h"
+#include "metad/namespace/names.h"
+#include "metad/namespace/quotas.h"
+#include "metad/namespace/replies.h"
+
+namespace lumeofs::metad {
+
+namespace {
+
+constexpr size_t kValueBytesMax = 100;
+constexpr std::string_view kUnits = "KMGTP";
+
+Result<uint64_t> parse_amount(std::string_view text) {
+    const size_t unit = text.empty() ? std::string_view::npos : kUnits.find(text.back());
+    const size_t shift = unit == std::string_view::npos ? 0 : 10 * (unit + 1);
+    const auto number = parse_number(text.substr(0, text.size() - (shift != 0 ? 1 : 0)));
+    if (number && *number < Quota::kNoLimit >> shift) return *number << shift;
+    return Status(Errc::inval,
+                  fmt::format("expected HARD or SOFT:HARD, each a whole number that may end in K, "
+                              "M, G, T or P; found '{}'",
+                              text));
+}
+
+std::string amount_text(uint64_t amount) {
+    std::string unit;
+    for (size_t i = 0; i < kUnits.size() && amount != 0 && amount % 1024 == 0; ++i) {
+        amount /= 1024;
+        unit = kUnits[i];
+    }
+    return std::to_string(amount) + unit;
+}
+
+// The grace that has begun goes on.
+Status set_quota(Quota& quota, std::optional<std::string_view> text) {
+    const size_t colon = text ? text->find(':') : std::string_view::npos;
+    LFS_ASSIGN(quota.hard, parse_amount(text ? text->substr(colon + 1) : "0"));
+    LFS_ASSIGN(quota.soft,
+               parse_amount(colon == std::string_view::npos ? "0" : text->substr(0, colon)));
+    if (quota.soft == 0) quota.since = 0;
+    if (quota.hard == 0 || quota.soft <= quota.hard) return Status();
+    return Status(Errc::inval, fmt::format("in '{}' the soft limit is above the hard one", *text));
+}
+
+Status set_span(std::optional<Nanos>& span, std::optional<std::string_view> text) {
+    span.reset();
+    if (text) {
+        LFS_ASSIGN(span, parse_span(*text));
+    }
+    return Status();
+}
+
+Status set_policy(Tables& t, RuleRow& rule, std::optional<std::string_view> text) {
+    rule.policy.reset();
+    if (!text) return Status();
+    LFS_ASSIGN(rule.policy, parse_policy(*text));
+    if (rule.policy->is_coded()) return Status(Errc::inval, "no coding yet");  // coding: delete
+    const auto chunkds = std::ranges::count_if(t.nodes.all(), [](const NodeRow& node) {
+        return node.state != static_cast<uint8_t>(wire::NodeState::removed);
+    });
+    const uint32_t replicas = rule.policy->replicas, least = t.state.cluster.min_write_replicas;
+    if (rule.policy->is_coded() || (replicas >= least && replicas <= chunkds)) return Status();
+    return Status(Errc::inval,
+                  fmt::format("expected {} (min_write_replicas) to {} (the chunkds) replicas; "
+                              "found '{}'",
+                              least,
+                              chunkds,
+                              *text));
+}
+
+Status change_rule(Tables& t,
+                   const InodeRow& row,
+                   RuleRow& rule,
+                   std::string_view name,
+                   std::optional<std::string_view> text) {
+    if (name == kDirstatName || name == kChunksName) return Status(Errc::perm);
+    if (name == kPolicyName && (row.is_dir() || row.is_regular())) return set_policy(t, rule, text);
+    const auto of_directory = [&row](const Status& set) {
+        return row.is_dir() ? set : Status(Errc::notdir);
+    };
+    if (name == kPolicyName) return Status(Errc::perm);
+    if (name == kQuotaBytesName) return of_directory(set_quota(rule.bytes, text));
+    if (name == kQuotaInodesName) return of_directory(set_quota(rule.inodes, text));
+    if (name == kQuotaGraceName) return of_directory(set_span(rule.grace, text));
+    if (name == kTrashName) return of_directory(set_span(rule.trash, text));
+    return Status(Errc::opnotsupp);
+}
+
+Result<std::string> quota_text(const Quota& quota) {
+    if (!quota.is_set()) return Errc::nodata;
+    return (quota.soft != 0 ? amount_text(quota.soft) + ":" : "") + amount_text(quota.hard);
+}
+
+// As many as an xattr has room for.
+std::string chunks_text(Tables& t, const InodeRow& row) {
+    constexpr uint32_t kListed = 400;
+    std::string text;
+    uint32_t next = 0;
+    for (const MapRow& map : live_range(t, row, 0, kLastChunkIndex, kListed, &next)) {
+        const ChunkRow chunk = t.chunks.load(map.chunk).value_or(ChunkRow());
+        const wire::ChunkGrantT grant = grant_of(chunk);
+        const Policy form = chunk.is_coded()
+                                ? Policy{0, chunk.stripe->k, chunk.stripe->m(), Policy::kUsualCold}
+                                : Policy{static_cast<uint32_t>(chunk.members.size())};
+        const std::string line = fmt::format("{} chunk={} epoch={} {} {}\n",
+                                             map.index,
+                                             grant.chunk,
+                                             grant.epoch,
+                                             form.text(),
+                                             fmt::join(grant.members, ","));
+        if (text.size() + line.size() > kMaxXattrValueBytes - kValueBytesMax) return text + "...\n";
+        text += line;
+    }
+    return next != 0 ? text + "...\n" : text;
+}
+
+Result<std::string> rule_text(Tables& t, const InodeRow& row, std::string_view name) {
+    const RuleRow rule = row.has(InodeFlags::kRule) ? t.rules.load(row.ino) : RuleRow();
+    const auto of_directory = [&row](Result<std::string> text) {
+        return row.is_dir() ? std::move(text) : Result<std::string>(Errc::notdir);
+    };
+    const auto span = [](std::optional<Nanos> time) {
+        return time ? Result<std::string>(span_text(*time)) : Errc::nodata;
+    };
+    if (name == kPolicyName) return policy_of(t, row.ino).text();
+    if (name == kQuotaBytesName) return of_directory(quota_text(rule.bytes));
+    if (name == kQuotaInodesName) return of_directory(quota_text(rule.inodes));
+    if (name == kQuotaGraceName) return of_directory(span(rule.grace));
+    if (name == kTrashName) return of_directory(span(rule.trash));
+    if (name == kChunksName)
+        return row.is_dir() ? Result<std::string>(Errc::isdir) : chunks_text(t, row);
+    if (name != kDirstatName) return Errc::opnotsupp;
+    const Sums sums = t.tree.below(row.ino);
+    return of_directory(
+        fmt::format("files={} dirs={} bytes={}", sums.files, sums.dirs, sums.bytes));
+}
+
+}  // namespace
+
+Policy policy_of(Tables& t, InodeId ino) {
+    Policy policy = t.rules.policy_of(ino).value_or(Policy());
+    if (policy.replicas == 0) policy.replicas = std::max(1u, t.state.cluster.default_replicas);
+    return policy;
+}
+
+Reply set_rule(OpContext& ctx, InodeRow row, std::string_view name, std::optional<View> value) {
+    if (ctx.caller.uid != 0) return reply_error(Errc::perm);
+    std::optional<std::string_view> text;
+    if (value) text = as_text(*value).substr(0, kValueBytesMax);
+    if (text && text->ends_with('\n')) text->remove_suffix(1);
+    const RuleRow before = ctx.t.rules.load(row.ino);
+    RuleRow rule = before;
+    if (Status set = change_rule(ctx.t, row, rule, name, text); !set.is_ok())
+        return reply_error(set);
+    if (!value && rule == before) return reply_error(Errc::nodata);
+
+    follow_soft_limits(ctx.t, rule);
+    row.flags &= ~InodeFlags::kRule;
+    if (rule != RuleRow{row.ino}) row.flags |= InodeFlags::kRule;
+    touch(row, ctx.now_ns);
+    ctx.t.inodes.update(row);
+    ctx.t.rules.save(rule);
+    return reply_attr(row);
+}
+
+Reply get_rule(Tables& t, const InodeRow& row, std::string_view name) {
+    const Result<std::string> text = rule_text(t, row, name);
+    if (!text) return reply_error(text.code());
+    Reply reply;
+    reply.data.assign(text->begin(), text->end());
+    return reply;
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,95 @@
+// SPDX-License-Identifier: Apache-2.0
+// Snapshots are made, renamed and removed: one row each time. history.h says how they keep what
+// they show; the leader has recalled every right to write below the directory first (gates.h).
+#include "metad/namespace/names.h"
+#include "metad/namespace/ops/mutations.h"
+#include "metad/namespace/replies.h"
+
+namespace lumeofs::metad {
+
+namespace {
+
+constexpr size_t kSnapshotsPerDirectory = 4'096;
+
+Errc load_root(OpContext& ctx, uint64_t ino, InodeRow* dir) {
+    if (Errc e = load_dir(ctx.t, InodeId{ino}, dir); e != Errc::ok) return e;
+    if (dir->nlink == 0) return Errc::noent;
+    return ctx.caller.uid == 0 ? Errc::ok : Errc::perm;
+}
+
+Errc check_free(OpContext& ctx, const InodeRow& dir, const std::string& name) {
+    if (Errc e = check_new_name(name, Errc::exist); e != Errc::ok) return e;
+    return ctx.t.snapshots.named(dir.ino, name) ? Errc::exist : Errc::ok;
+}
+
+// Its times stay: nothing that programs see of it has changed.
+void flag_snapshots(OpContext& ctx, InodeRow& dir, bool any) {
+    if (dir.has(InodeFlags::kSnapshots) == any) return;
+    dir.flags ^= InodeFlags::kSnapshots;
+    ++dir.version;
+    ctx.t.inodes.update(dir);
+}
+
+Reply make_snapshot(OpContext& ctx, const wire::MakeSnapshotT& op) {
+    InodeRow dir;
+    if (Errc e = load_root(ctx, op.dir, &dir); e != Errc::ok) return reply_error(e);
+    if (Errc e = check_free(ctx, dir, op.name); e != Errc::ok) return reply_error(e);
+    if (ctx.t.snapshots.of(dir.ino).size() >= kSnapshotsPerDirectory)
+        return reply_error(Status(Errc::mlink, "a directory has 4096 snapshots at most"));
+
+    flag_snapshots(ctx, dir, true);
+    ctx.t.snapshots.insert({ctx.index, dir.ino, op.name, ctx.now_ns, ctx.t.tree.below(dir.ino)});
+    Reply reply = reply_attr(dir);
+    reply.changes = ctx.index;
+    return reply;
+}
+
+Reply remove_snapshot(OpContext& ctx, const wire::RemoveSnapshotT& op) {
+    InodeRow dir;
+    if (Errc e = load_root(ctx, op.dir, &dir); e != Errc::ok) return reply_error(e);
+    const std::optional<SnapshotRow> snapshot = ctx.t.snapshots.named(dir.ino, op.name);
+    if (!snapshot) return reply_error(Errc::noent);
+
+    ctx.t.snapshots.remove(*snapshot);
+    flag_snapshots(ctx, dir, !ctx.t.snapshots.of(dir.ino).empty());
+    return reply_attr(dir);
+}
+
+Reply rename_snapshot(OpContext& ctx, const wire::RenameSnapshotT& op) {
+    InodeRow dir;
+    if (Errc e = load_root(ctx, op.dir, &dir); e != Errc::ok) return reply_error(e);
+    const std::optional<SnapshotRow> snapshot = ctx.t.snapshots.named(dir.ino, op.name);
+    if (!snapshot) return reply_error(Errc::noent);
+    if (Errc e = check_free(ctx, dir, op.new_name); e != Errc::ok) return reply_error(e);
+
+    ctx.t.snapshots.rename(snapshot->id, op.new_name);
+    return Reply();
+}
+
+}  // namespace
+
+const MutationRules kMakeSnapshot = {
+    .apply = [](OpContext& ctx,
+                const auto& op) { return make_snapshot(ctx, *op.AsMakeSnapshot()); },
+    .grows = always_grows,
+    .too_long = has_no_list,
+    .of_administrators = true,
+};
+
+const MutationRules kRemoveSnapshot = {
+    .apply = [](OpContext& ctx,
+                const auto& op) { return remove_snapshot(ctx, *op.AsRemoveSnapshot()); },
+    .grows = never_grows,
+    .too_long = has_no_list,
+    .of_administrators = true,
+};
+
+const MutationRules kRenameSnapshot = {
+    .apply = [](OpContext& ctx,
+                const auto& op) { return rename_snapshot(ctx, *op.AsRenameSnapshot()); },
+    .grows = never_grows,
+    .too_long = has_no_list,
+    .of_administrators = true,
+};
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,96 @@
+// SPDX-License-Identifier: Apache-2.0
+// Entries of the trash are put back, or purged. Both look at the entry as it is now, whatever the
+// leader has seen [76 restored, then purged].
+//
+//   I23  An inode without a name is open (an orphan), or in the trash, or both. It is freed by
+//        whichever ends last. Only the trash has it: InodeFlags::kTrashed.
+#include "common/base/planted_bug.h"
+#include "metad/namespace/file_data.h"
+#include "metad/namespace/names.h"
+#include "metad/namespace/ops/mutations.h"
+#include "metad/namespace/quotas.h"
+#include "metad/namespace/replies.h"
+
+namespace lumeofs::metad {
+
+namespace {
+
+Errc restore_entry(OpContext& ctx, const wire::RestoredT& op, InodeRow* row) {
+    const std::optional<TrashRow> entry = ctx.t.trash.load(op.entry);
+    const std::optional<InodeRow> found = entry ? ctx.t.inodes.load_any(entry->ino) : std::nullopt;
+    if (!found || found->ino.value != op.ino) return Errc::noent;
+    InodeRow dir;
+    if (Errc e = load_dir(ctx.t, InodeId{op.parent}, &dir); e != Errc::ok) return e;
+    if (dir.nlink == 0) return Errc::noent;
+    if (dir.has(InodeFlags::kImmutable)) return Errc::perm;
+    if (Errc e = check_new_name(op.name, Errc::exist); e != Errc::ok) return e;
+    if (ctx.t.dentries.load(dir.ino, op.name)) return Errc::exist;
+    if ((found->is_dir() ? dir.nlink : found->nlink) >= kMaxLinks) return Errc::mlink;
+    const Sums more = found->nlink == 0 ? TreeTable::own(*found) : Sums();
+    if (Errc e = check_quota(ctx, dir.ino, more); e != Errc::ok) return e;
+
+    if (!planted_bug("ns.restored_is_purged")) ctx.t.trash.remove(entry->entry);
+    // If its removal was the last change there, the directory is as it was before.
+    const bool undone =
+        dir.ino == entry->parent && op.name == entry->name && dir.mtime == entry->mtime_after;
+    touch_dir(dir, ctx.now_ns);
+    if (undone) dir.mtime = entry->mtime_before;
+    *row = *found;
+    add_name(ctx, *row, dir, op.name);
+    return Errc::ok;
+}
+
+Reply restore(OpContext& ctx, const wire::RestoreT& op) {
+    if (ctx.caller.uid != 0) return reply_error(Errc::perm);
+    Errc refusal = Errc::inval;
+    uint64_t restored = 0;
+    InodeRow last;
+    for (const auto& one : op.entries) {
+        const Errc e = restore_entry(ctx, *one, &last);
+        if (e == Errc::ok) ++restored;
+        if (e != Errc::ok) refusal = e;
+    }
+    Reply reply = restored == 0 ? reply_error(refusal) : reply_attr(last);
+    reply.changes = restored;
+    if (restored < op.entries.size()) reply.text = errc_text(refusal);
+    return reply;
+}
+
+Reply purge(OpContext& ctx, const wire::PurgeT& op) {
+    if (ctx.caller.uid != 0) return reply_error(Errc::perm);
+    uint64_t looked_at = 0;
+    for (uint64_t number : op.entries) {
+        if (ctx.rows_used() + kRowsPerFreeMax > kMaxRowsPerCommand) break;
+        if (const std::optional<TrashRow> entry = ctx.t.trash.load(number))
+            purge_entry(ctx, *entry);
+        ++looked_at;
+    }
+    return reply_changes(looked_at);
+}
+
+}  // namespace
+
+// An orphan is freed when it is closed [77 purged while open].
+void purge_entry(OpContext& ctx, const TrashRow& entry) {
+    ctx.t.trash.remove(entry.entry);
+    const std::optional<InodeRow> row = ctx.t.inodes.load_any(entry.ino);
+    if (!row) return ctx.t.complain("an entry of the trash without an inode");
+    const bool careless = planted_any("ns.restored_is_purged", "ns.open_file_is_purged");
+    if (row->has(InodeFlags::kTrashed) || careless) free_inode(ctx, *row);
+}
+
+const MutationRules kRestore = {
+    .apply = [](OpContext& ctx, const auto& op) { return restore(ctx, *op.AsRestore()); },
+    .grows = never_grows,
+    .too_long = [](const auto& op) { return op.AsRestore()->entries.size() > kMaxTrashPerRequest; },
+    .of_administrators = true,
+};
+
+const MutationRules kPurge = {
+    .apply = [](OpContext& ctx, const auto& op) { return purge(ctx, *op.AsPurge()); },
+    .grows = never_grows,
+    .too_long = [](const auto& op) { return op.AsPurge()->entries.size() > kMaxRowsPerCommand; },
+    .of_administrators = true,
+};
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+// TreeReads of state_reads.h.
+#include "metad/namespace/quotas.h"
+#include "metad/namespace/replies.h"
+#include "metad/namespace/state_reads.h"
+
+namespace lumeofs::metad {
+
+Sums TreeReads::sums_below(InodeId dir) { return tables().tree.below(dir); }
+
+// Inodes without a name count as where they had their last one.
+bool TreeReads::is_below(InodeId ino, InodeId top, std::map<InodeId, bool>* known) {
+    Tables& t = tables();
+    const auto leads_to_top = [&](InodeId dir) {
+        std::vector<InodeId> way;
+        while (dir != top && !known->contains(dir)) {
+            const std::optional<InodeRow> row = t.inodes.load_any(dir);
+            way.push_back(dir);
+            if (!row || dir == kRootInode) break;
+            dir = row->parent;
+        }
+        const bool below = dir == top || (*known)[dir];
+        for (InodeId step : way) (*known)[step] = below;
+        return below;
+    };
+    if (ino == top || top == kRootInode) return true;
+    const std::optional<InodeRow> row = t.inodes.load_any(ino);
+    if (!row || leads_to_top(row->parent)) return row.has_value();
+    if (row->is_dir() || row->nlink < 2) return false;
+    for (auto name = t.dentries.place_of(ino); name;
+         name = t.dentries.place_of(ino, name->parent)) {
+        if (leads_to_top(name->parent)) return true;
+    }
+    return false;
+}
+
+RuleRow TreeReads::rule(InodeId ino) { return tables().rules.load(ino); }
+std::optional<Nanos> TreeReads::trash_time_of(InodeId dir) { return tables().rules.trash_of(dir); }
+std::vector<RuleRow> TreeReads::quotas_over(InodeId dir) { return tables().rules.quotas_over(dir); }
+std::vector<RuleRow> TreeReads::quotas(InodeId after, uint32_t limit) {
+    return tables().rules.page_of_quotas(after, limit);
+}
+std::unique_ptr<wire::QuotaRoom> TreeReads::quota_room(InodeId ino) {
+    return metad::quota_room(tables(), ino);
+}
+
+std::vector<SnapshotRow> TreeReads::snapshots(uint64_t after, uint32_t limit, InodeId root) {
+    SnapshotTable& table = tables().snapshots;
+    const std::set<uint64_t>& numbers = root ? table.of(root) : table.all();
+    std::vector<SnapshotRow> found;
+    for (auto id = numbers.upper_bound(after); id != numbers.end() && found.size() < limit; ++id)
+        found.push_back(table.load(*id).value_or(SnapshotRow()));
+    return found;
+}
+
+size_t TreeReads::snapshot_count() { return tables().snapshots.all().size(); }
+uint64_t TreeReads::old_rows() { return tables().history.count(); }
+
+Sums TreeReads::in_trash() { return tables().tree.below(kTrashAccount); }
+std::vector<TrashRow> TreeReads::trash_before(uint64_t entry, uint32_t limit) {
+    return tables().trash.newest_first(entry, limit);
+}
+std::vector<TrashRow> TreeReads::trash_after(uint64_t entry, uint32_t limit) {
+    return tables().trash.oldest_first(entry, TrashTable::kEnd, limit);
+}
+std::optional<TrashRow> TreeReads::last_trashed(InodeId parent, std::string_view name) {
+    return tables().trash.last_named(parent, name);
+}
+
+std::optional<wire::AttrT> TreeReads::any_inode(InodeId ino) {
+    const std::optional<InodeRow> row = tables().inodes.load_any(ino);
+    return row ? std::optional(to_attr(*row)) : std::nullopt;
+}
+
+std::optional<Place> TreeReads::last_place_of(InodeId ino) {
+    if (std::optional<Place> place = tables().dentries.place_of(ino)) return place;
+    const std::vector<TrashRow> entries = tables().trash.of_inode(ino, 0, TrashTable::kEnd);
+    if (entries.empty()) return std::nullopt;
+    return Place{entries.front().parent, entries.front().name};
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,207 @@
+// SPDX-License-Identifier: Apache-2.0
+// The queries of NamespaceService.
+#include <sys/stat.h>
+
+#include <algorithm>
+
+#include "common/wire/codec.h"
+#include "common/wire/footprint.h"
+#include "common/wire/views.h"
+#include "metad/service/namespace_service.h"
+
+namespace lumeofs::metad {
+
+struct NamespaceService::Asked {
+    wire::QueryT query;
+    Responder responder;
+    Trace trace;
+};
+
+void NamespaceService::handle_query(const RpcRequest& request) {
+    auto message = wire::decode<wire::Query>(request.body);
+    if (!message) {
+        request.responder.reply_ok(error_reply(Errc::protocol, message.status().text()));
+        return;
+    }
+    LiveSession* session = leader_.session(SessionId{message->session});
+    if (!session) {
+        request.responder.reply_ok(error_reply(Errc::no_session, "the session was ended"));
+        return;
+    }
+    if (!session->attached) {
+        request.responder.reply_ok(error_reply(Errc::unavailable, "attach first"));
+        return;
+    }
+    const Trace trace =
+        leader_.requests->begin(wire::EnumNameQueryOp(message->op.type), session->id);
+    session->operations.add(1, trace.began);
+    auto asked = std::make_shared<Asked>(Asked{std::move(*message), request.responder, trace});
+    leader_.consensus.read_barrier(leader_.guarded([this, asked](const Status& status) {
+        if (!status.is_ok())
+            return asked->responder.reply_ok(error_reply(status.code(), status.text()));
+        sessions_.when_recovered(leader_.guarded([this, asked] { query(asked); }));
+    }));
+}
+
+// The inode whose writer must be heard before the answer.
+InodeId NamespaceService::target_of(const wire::QueryT& query) {
+    switch (query.op.type) {
+        case wire::QueryOp::Lookup: {
+            const wire::LookupT& op = *query.op.AsLookup();
+            const auto ino = leader_.state.resolve(InodeId{op.parent}, op.name);
+            return ino ? *ino : InodeId{};
+        }
+        case wire::QueryOp::GetAttr: return InodeId{query.op.AsGetAttr()->ino};
+        case wire::QueryOp::GetLayout: return InodeId{query.op.AsGetLayout()->ino};
+        case wire::QueryOp::ReadDir:  // leaves the attributes of such inodes out
+        case wire::QueryOp::ReadLink:
+        case wire::QueryOp::GetXattr:
+        case wire::QueryOp::ListXattr:
+        case wire::QueryOp::StatFs:
+        case wire::QueryOp::GetPath:
+        case wire::QueryOp::GetNodes:
+        case wire::QueryOp::NONE: break;
+    }
+    return InodeId{};
+}
+
+// A session that asks for attributes is shown them with the changes that another session has
+// buffered; else these must be in the state before anything is answered. A look-up whose name means
+// another inode after the wait starts over.
+void NamespaceService::query(const std::shared_ptr<Asked>& asked) {
+    if (asked->query.view != wire::kLiveView)
+        return send(*asked, leader_.state.query(asked->query));
+    const SessionId session{asked->query.session};
+    const InodeId target = asked->trace.ino = target_of(asked->query);
+    if (revoke_covers(asked, target)) return;
+    if (!target || !leader_.leases.written_by_other(session, target)) {
+        return answer_query(*asked, nullptr);
+    }
+    leader_.requests->mark(asked->trace, &TimeParts::queue);
+    auto go_on = leader_.guarded([this, asked, target](const wire::AttrT* shown) {
+        leader_.requests->mark(asked->trace, &TimeParts::recall);
+        if (target_of(asked->query) != target) {
+            query(asked);
+        } else if (!revoke_covers(asked, target)) {
+            answer_query(*asked, shown);
+        }
+    });
+    if (asked->query.op.AsGetLayout() == nullptr) {
+        return leader_.leases.look(session, target, leader_.loop.now(), go_on);
+    }
+    leader_.leases.claim(
+        session, target, Claim::flush, leader_.loop.now(), [go_on]() mutable { go_on(nullptr); });
+}
+
+// True: the query starts over when another session has sent its log.
+bool NamespaceService::revoke_covers(const std::shared_ptr<Asked>& asked, InodeId target) {
+    const InodeId subject = wire::subject_of(asked->query.op);
+    if (!subject) return false;
+    std::vector<InodeId> inodes{subject};
+    if (const auto* lookup = asked->query.op.AsLookup()) {
+        const auto dir = lookup->name == ".." ? leader_.state.inode(subject) : std::nullopt;
+        if (dir || target) inodes.push_back(dir ? InodeId{dir->parent} : target);
+    }
+    return sessions_.directories().revoke_covers(
+        SessionId{asked->query.session}, inodes, [this, asked] { query(asked); });
+}
+
+// Lays over the attributes that the holder of the write lease has changed and not committed yet.
+void NamespaceService::lay_over(const wire::AttrT& shown, wire::AttrT* attr) {
+    attr->size = shown.size;
+    attr->allocated = shown.allocated;
+    attr->mode = shown.mode;
+    attr->uid = shown.uid;
+    attr->gid = shown.gid;
+    attr->atime = shown.atime;
+    attr->mtime = shown.mtime;
+    attr->ctime_ns = std::max(attr->ctime_ns, shown.ctime_ns);
+}
+
+void NamespaceService::answer_query(const Asked& asked, const wire::AttrT* shown) {
+    const wire::QueryT& query = asked.query;
+    const SessionId session{query.session};
+    wire::MetaReplyT reply;
+    if (const auto* op = query.op.AsGetLayout()) {
+        const InodeId ino{op->ino};
+        const bool writable = leader_.leases.held(session, ino) == Lease::write;
+        reply = leader_.state.layout(ino, op->first, op->count, session, writable);
+        // A number for what is read under the lease, so that a recall can name it [27].
+        if (LiveSession* live = leader_.session(session)) reply.grant_number = live->grants;
+        reply.lease = static_cast<wire::LeaseMode>(leader_.leases.held(session, ino));
+    } else if (const auto* nodes = query.op.AsGetNodes()) {
+        reply.nodes = node_addresses(leader_, nodes->known_version);
+        reply.nodes_version = leader_.state.nodes_version();
+    } else if (const auto* list = query.op.AsReadDir(); list && list->write) {
+        const auto directory = leader_.state.inode(InodeId{list->ino});
+        if (directory && S_ISDIR(directory->mode) && leader_.session(session) &&
+            sessions_.directories().grant(session, *directory, list->cookie == 0)) {
+            reply = leader_.state.query(query);
+            reply.lease = wire::LeaseMode::write;
+        }
+    } else {
+        reply = leader_.state.query(query);
+    }
+    if (shown && reply.attr) lay_over(*shown, reply.attr.get());
+    if (const auto* op = query.op.AsStatFs(); op && reply.statfs)
+        add_room(InodeId{op->ino}, reply.statfs.get());
+    keep_answer(query, &reply);
+    send(asked, reply);
+}
+
+void NamespaceService::send(const Asked& asked, const wire::MetaReplyT& reply) {
+    asked.responder.reply_ok(encoded(reply));
+    leader_.requests->end(
+        asked.trace, &TimeParts::queue, !is_failure(static_cast<Errc>(reply.errc)));
+}
+
+// The room of the chunkds, at the cost of the inode's policy. A quota may leave less.
+void NamespaceService::add_room(InodeId ino, wire::StatFsInfoT* info) const {
+    const Policy policy = leader_.state.policy_of(ino);
+    uint64_t total = 0, free = 0;
+    for (const auto& [id, node] : leader_.nodes) {
+        if (leader_.state_of(id) == wire::NodeState::offline) continue;
+        total += policy.stored_in(node.total_bytes);
+        free += policy.stored_in(node.free_bytes);
+    }
+    if (info->total_bytes == 0) {
+        info->total_bytes = total;
+        info->free_bytes = free;
+    } else if (info->free_bytes > free) {
+        info->total_bytes -= std::exchange(info->free_bytes, free) - free;
+    }
+}
+
+// A file that has a name here is nobody's alone in another directory.
+void NamespaceService::answer_listing(LiveSession& session,
+                                      const wire::ReadDirT& op,
+                                      wire::MetaReplyT* reply) {
+    keep(session, InodeId{op.ino}, S_IFDIR, reply);
+    for (const auto& entry : reply->entries) {
+        const InodeId ino{entry->ino};
+        if (leader_.leases.written_by_other(session.id, ino)) entry->attr.reset();
+        if (entry->attr) keep(session, ino, entry->attr->mode, reply);
+    }
+    if (op.write) sessions_.directories().find_alone(session, reply);
+}
+
+void NamespaceService::keep_answer(const wire::QueryT& query, wire::MetaReplyT* reply) {
+    LiveSession* session = leader_.session(SessionId{query.session});
+    if (!session) return;
+    const bool found = reply->errc == 0;
+    if (const auto* op = query.op.AsLookup()) {
+        if (found || reply->errc == static_cast<uint16_t>(Errc::noent)) {
+            keep(*session, InodeId{op->parent}, S_IFDIR, reply);
+        }
+        if (found && reply->attr) {
+            keep(*session, InodeId{reply->attr->ino}, reply->attr->mode, reply);
+        }
+    } else if (const auto* get = query.op.AsGetAttr()) {
+        if (found) keep(*session, InodeId{get->ino}, reply->attr->mode, reply);
+    } else if (const auto* list = query.op.AsReadDir(); list && found && reply->attr) {
+        answer_listing(*session, *list, reply);
+    }
+    if (!reply->kept.empty()) reply->grant_number = ++session->grants;
+}
+
+}  // namespace lumeofs::metad
