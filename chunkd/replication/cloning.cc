@@ -62,6 +62,8 @@ void Cloning::list(bool data) {
             to = std::min(to, copy_.config().origin_to);
             for (uint64_t end = 0; from < to; from = end) {
                 end = std::min(to, (from / kPiece + 1) * kPiece);
+                if (end - from > kBlockSize)
+                    end -= end % kBlockSize;  // a part of a block goes alone
                 pieces_.push_back({from, end - from, bytes});
             }
         };
@@ -96,13 +98,11 @@ void Cloning::write(const Piece& piece, const wire::ChunkReplyT& reply, Buffer b
     named.offset = piece.offset;
     named.length = piece.data ? bytes.size() : piece.length;
     named.data = std::move(bytes);
+    named.of_origin = piece.data && named.length % kBlockSize == 0;
     named.checksums = reply.checksums;
     std::vector<uint32_t> bad;
     const Status status = lead_.submit(std::move(named), &bad);
-    if (status.is_ok()) {
-        if (piece.data) host_.stats().cloned_bytes += piece.length;
-        return lead_.send_and_answer();
-    }
+    if (status.is_ok()) return lead_.send_and_answer();
     pieces_.push_front(piece);
     retry_at_ = host_.loop().now() + kCloneAgain;
     if (status.code() == Errc::nospc) lead_.room().refused();

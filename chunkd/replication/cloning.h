@@ -3,9 +3,10 @@
 //
 // As long as a configuration names an origin, the chunk holds no write of a client: those wait, and
 // reads are answered from the origin. The primary reads the origin piece by piece, and writes each
-// as a named write of its own. So all members get the same bytes, whatever their own copies of the
-// origin end with, and settling, filling and repair need to know nothing of this. When all is
-// committed metad is told; it takes the origin away in a new epoch, and clients' writes go on.
+// as a named write of its own; settling, filling and repair need to know nothing of this. Members
+// get only the checksums. Their stores share the blocks of their own copies of the origin that have
+// these very sums; a member that lacks one gets the bytes. When all is committed metad is told; it
+// takes the origin away in a new epoch, and clients' writes go on.
 //
 // Crash of anybody: the origin is still a reference and cannot change, so the next primaryship
 // writes the same bytes again.

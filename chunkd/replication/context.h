@@ -53,8 +53,6 @@ struct ReplicationStats {
     uint64_t fills = 0;
     uint64_t filled_blocks = 0;
     uint64_t joins = 0;
-    uint64_t cloned_bytes = 0;  // taken from origins
-    uint64_t shared_bytes = 0;  // of these, and as a member: without a copy on the disk
     uint64_t corrupt_blocks = 0;
     uint64_t repaired_blocks = 0;
 };

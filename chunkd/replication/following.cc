@@ -86,7 +86,7 @@ Status Following::apply(const wire::ReplicateT& message, Buffer payload) {
     const bool data = message.kind == wire::WriteKind::data;
     if ((message.length == 0 && data) || message.offset >= kChunkSize ||
         message.length > kChunkSize - message.offset ||
-        (data && (payload.size() != message.length ||
+        (data && ((payload.size() != message.length && !(message.origin && payload.empty())) ||
                   message.checksums.size() != piece_count(message.offset, message.length)))) {
         return Status(Errc::corrupt, "replicated write has a wrong form");
     }
@@ -110,6 +110,7 @@ Status Following::apply(const wire::ReplicateT& message, Buffer payload) {
     store::WriteRecord record;
     record.kind = data ? store::RecordKind::data : store::RecordKind::zero;
     record.reserves = message.kind == wire::WriteKind::reserve;
+    record.origin = ChunkId{message.origin};
     record.name = from_wire(message.name.get());
     record.session = SessionId{message.session};
     record.write_no = message.write_no;

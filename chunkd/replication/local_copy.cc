@@ -113,6 +113,7 @@ Status LocalCopy::create(bool complete) {
     voids_.clear();
     store::WriteRecord record;
     record.kind = store::RecordKind::create;
+    record.origin = config_.origin;
     record.name.epoch = config_.epoch;
     record.blob = record_blob();
     record.version_vector = versions_.encode();

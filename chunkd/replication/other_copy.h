@@ -25,6 +25,8 @@ struct OtherCopy {
     WriteName told;            // newest commit point that it was sent
     bool unsure = false;       // it went after a write: measured when it is back
 
+    bool lacks_origin = false;  // it needs the bytes of a clone
+
     uint64_t next = 0;  // write to send next
     WriteName last_sent;
     uint32_t attempt = 0;  // rises when sending starts over: answers to earlier ones are late

@@ -197,6 +197,7 @@ Status Primaryship::submit(NamedWrite write, std::vector<uint32_t>* bad_blocks) 
     record.kind =
         write.kind == wire::WriteKind::data ? store::RecordKind::data : store::RecordKind::zero;
     record.reserves = write.kind == wire::WriteKind::reserve;
+    if (write.of_origin) record.origin = copy_.config().origin;
     record.name = write.name;
     record.session = write.session;
     record.write_no = write.write_no;
@@ -251,6 +252,8 @@ void Primaryship::send(OtherCopy& other, const NamedWrite& write, uint64_t numbe
     message.void_write_no = write.void_write_no;
     if (joiner) message.fill = filling_->number();
     message.may_create = !joiner && !other.facts.has && other.acked_count == 0;
+    if (write.of_origin) message.origin = copy_.config().origin.value;
+    const bool has_bytes = write.of_origin && !joiner && !other.lacks_origin;
     other.last_sent = write.name;
     ++other.in_flight;
     copy_.last_write_at = host_.loop().now();
@@ -260,7 +263,7 @@ void Primaryship::send(OtherCopy& other, const NamedWrite& write, uint64_t numbe
     host_.outside().call_node(other.node,
                               Method::replicate,
                               wire::encode<wire::Replicate>(message),
-                              write.data,
+                              has_bytes ? Buffer() : write.data,
                               kRpcTimeout,
                               std::move(done));
 }
@@ -284,6 +287,10 @@ void Primaryship::replicated(const Sent& sent, const RpcReply& rpc) {
     if (!current || learn_from(reply.config.get())) return;
     if (filling_ && filling_->joiner && other == &*filling_->joiner) {
         return filling_broke_off(errc);
+    }
+    if (errc == Errc::nodata && !std::exchange(other->lacks_origin, true)) {
+        other->send_from(other->acked_count, other->acked);
+        return send_and_answer();
     }
     if (errc != Errc::gap) return failed(*other, errc);
     ++host_.stats().gaps;

@@ -24,6 +24,7 @@ struct NamedWrite {
     uint64_t length = 0;
     Buffer data;
     std::vector<uint64_t> checksums;
+    bool of_origin = false;  // whole blocks that the chunk's origin has there, too
     SessionId session;
     uint64_t write_no = 0;
     uint64_t lowest_outstanding = 0;

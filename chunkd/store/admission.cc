@@ -19,6 +19,10 @@ Buffer aligned(const Buffer& data) {
 }
 
 Status check_payload(const WriteRecord& record, Payload& payload) {
+    if (record.origin && (record.offset % kBlock != 0 || record.length % kBlock != 0))
+        return invalid("a clone of a part of a block");
+    if (record.origin && payload.data.empty() && payload.plain.size() == record.length / kBlock)
+        return ok_status();
     if (payload.data.size() != record.length) {
         return invalid("payload does not have the record's length");
     }
@@ -99,7 +103,8 @@ Status Admission::plan(const WriteRecord& record,
                        const Payload& payload,
                        std::vector<uint32_t>* bad) {
     switch (record.kind) {
-        case RecordKind::data: return plan_data(record, payload, bad);
+        case RecordKind::data:
+            return record.origin ? plan_clone(record, payload) : plan_data(record, payload, bad);
         case RecordKind::zero: return plan_zero(record, bad);
         case RecordKind::truncate: return plan_truncate(record.length, bad);
         case RecordKind::create:
@@ -136,6 +141,93 @@ Status Admission::plan_data(const WriteRecord& record,
         used += whole;
     }
     if (used < record.length) LFS_TRY(merge(last, 0, view.subspan(used), 0, bad));
+    return ok_status();
+}
+
+Status Admission::plan_clone(const WriteRecord& record, const Payload& payload) {
+    const auto first = static_cast<uint32_t>(record.offset / kBlock);
+    const auto end = first + static_cast<uint32_t>(record.length / kBlock);
+    LFS_TRY(chunks_.load_pages(chunk_, first, end));
+    const Chunk* origin = nullptr;
+    // Loading it may let other chunks go that the index has as they are.
+    chunks_.mark_dirty(chunk_);
+    if (const auto loaded = chunks_.load({0, record.origin}); loaded && *loaded != &chunk_) {
+        LFS_TRY(chunks_.load_pages(**loaded, first, end));
+        origin = *loaded;
+    }
+    uint32_t done = first;  // everything before is planned
+    const auto copy_up_to = [&](uint32_t to) -> Status {
+        if (done == to) return ok_status();
+        const uint64_t* plain = &payload.plain[done - first];
+        const uint64_t from = uint64_t{done - first} * kBlock, bytes = uint64_t{to - done} * kBlock;
+        if (!payload.data.empty())
+            return add_blocks(done, aligned(payload.data.slice(from, bytes)), plain);
+        return add_from(origin, done, to, plain);
+    };
+    for (uint32_t at = (first + kUnitBlocks - 1) / kUnitBlocks * kUnitBlocks;
+         origin && at + kUnitBlocks <= end;
+         at += kUnitBlocks) {
+        if (!may_share(*origin, at / kUnitBlocks, &payload.plain[at - first])) continue;
+        LFS_TRY(copy_up_to(at));
+        if (record_.runs.empty() || record_.runs.back().kind != RunKind::shared)
+            record_.runs.push_back({at, 0, RunKind::shared, {}});
+        Run& run = record_.runs.back();
+        for (done = at; done < at + kUnitBlocks; ++done, ++run.count)
+            run.sums.push_back(stored_sum(payload.plain[done - first], chunk_.meta.chunk, done));
+        shared_.push_back(origin->unit_of(at / kUnitBlocks));
+        record_.units.push_back({at / kUnitBlocks, shared_.back()});
+    }
+    return copy_up_to(end);
+}
+
+// Our copy of the origin may lack a write or a cut, or have a write that was never answered: only
+// the sums say that it has the bytes that all members are to get [82 copies of an origin differ].
+bool Admission::may_share(const Chunk& origin, uint32_t chunk_unit, const uint64_t* plain) const {
+    const ChunkId id = origin.meta.chunk;
+    const uint32_t unit = origin.unit_of(chunk_unit);
+    if (unit == kNoUnit || !home_.can_share(unit) || origin.has_image_in(chunk_unit) ||
+        (origin.carried && !planted_bug("store.carried_is_shared")) ||
+        chunks_.doubt(id) != Doubt::none) {
+        return false;
+    }
+    for (uint32_t i = 0, block = chunk_unit * kUnitBlocks; i < kUnitBlocks; ++i, ++block) {
+        if (origin.home_sum(block) != stored_sum(plain[i], id, block)) return false;
+    }
+    return true;
+}
+
+Status Admission::add_from(const Chunk* origin,
+                           uint32_t first,
+                           uint32_t end,
+                           const uint64_t* plain) {
+    Buffer data = Buffer::allocate(uint64_t{end - first} * kBlock);
+    BlockData own;
+    const bool read =
+        origin &&
+        blocks_.read(*origin, first, ReadView::newest, data.mutable_view(), nullptr, &own).is_ok();
+    const bool same = std::ranges::equal(own.plain, std::span(plain, end - first));
+    if (!read || (!same && !planted_bug("store.origin_unchecked")))
+        return Status(Errc::nodata, "the origin does not have these blocks here");
+    return add_blocks(first, data, own.plain.data());
+}
+
+// A block that does not verify stays so, under its sum.
+Status Admission::plan_move_out(const std::vector<uint32_t>& chunk_units) {
+    record_.change.kind = RecordKind::rewrite;
+    record_.change.chunk = chunk_.meta.chunk;
+    for (uint32_t unit : chunk_units) {
+        for (uint32_t block = unit * kUnitBlocks; block < (unit + 1) * kUnitBlocks; ++block) {
+            if (chunk_.is_hole(block)) continue;
+            const Version old = chunk_.newest(block);
+            Buffer image = Buffer::allocate(kBlock);
+            LFS_ASSIGN(const bool good,
+                       blocks_.read_one(chunk_.meta.chunk, block, old, image.mutable_view()));
+            if (!good) std::memset(image.mutable_data(), 0, kBlock);
+            record_.runs.push_back({block, 1, good ? RunKind::image : RunKind::lost, {old.sum}});
+            images_.push_back(std::move(image));
+        }
+        LFS_TRY(take_units(unit * kUnitBlocks, (unit + 1) * kUnitBlocks, false));
+    }
     return ok_status();
 }
 
@@ -229,7 +321,8 @@ Status Admission::merge(
 }
 
 bool Admission::homeless(uint32_t chunk_unit) const {
-    return !taken_.contains(chunk_unit) && chunk_.unit_of(chunk_unit) == kNoUnit;
+    const uint32_t unit = chunk_.unit_of(chunk_unit);
+    return !taken_.contains(chunk_unit) && (unit == kNoUnit || home_.is_shared(unit));
 }
 
 // The index on disk may still name old data in a reserved unit. So a direct write takes another.
@@ -355,6 +448,8 @@ Status Admission::write_direct(StoreStats& stats) {
         stats.direct_bytes += write.data.size();
     }
     taken_.clear();
+    for (uint32_t unit : shared_) home_.share(unit);
+    stats.shared_bytes += shared_.size() * kUnitBytes;
     return ok_status();
 }
 

@@ -7,6 +7,10 @@
 // a part of it changes [15]. Home space for all of them is taken now [20]; a change that comes to
 // nothing gives it back. Crash argument: direct writes go only to units that no index on disk, no
 // record in the log and no undecided write names: units just taken, or fresh out of limbo.
+//
+// A clone shares whole units of its origin that are at home, and that no replay will write to. No
+// image ever lies over a shared unit: a change of all of it takes a new one, and before a change of
+// a part the chunk moves out, by a record of its own with images of the unit's blocks.
 // single-thread: the chunkd loop.
 #pragma once
 
@@ -44,11 +48,13 @@ public:
     Admission(const Admission&) = delete;
     Admission& operator=(const Admission&) = delete;
 
-    // One of these two, once. Numbers of old blocks that must be merged and do not verify are added
-    // to *bad.
+    // One of these three, once. Numbers of old blocks that must be merged and do not verify are
+    // added to *bad.
     Status plan(const WriteRecord& record, const Payload& payload, std::vector<uint32_t>* bad);
     // Leaves blocks alone that a write after `as_of` has changed here.
     Status plan_copy(const BlockData& blocks, const WriteName& as_of);
+    // Units of the chunk's own for those shared ones; no byte changes.
+    Status plan_move_out(const std::vector<uint32_t>& chunk_units);
     // The last step that can fail: from then on the home space is the chunk's.
     Status write_direct(StoreStats& stats);
 
@@ -64,6 +70,9 @@ private:
     };
 
     Status plan_data(const WriteRecord& record, const Payload& payload, std::vector<uint32_t>* bad);
+    Status plan_clone(const WriteRecord& record, const Payload& payload);
+    bool may_share(const Chunk& origin, uint32_t chunk_unit, const uint64_t* plain) const;
+    Status add_from(const Chunk* origin, uint32_t first, uint32_t end, const uint64_t* plain);
     Status plan_zero(const WriteRecord& record, std::vector<uint32_t>* bad);
     Status plan_truncate(uint64_t length, std::vector<uint32_t>* bad);
     Status merge(
@@ -88,6 +97,7 @@ private:
     LogRecord record_;
     std::vector<Buffer> images_;
     std::vector<DirectWrite> direct_;
+    std::vector<uint32_t> shared_;        // home units
     std::map<uint32_t, uint32_t> taken_;  // chunk unit -> home unit
 };
 

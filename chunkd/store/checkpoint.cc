@@ -48,6 +48,7 @@ void Checkpoint::gather(const Chunk& chunk, uint64_t upto, size_t most, std::vec
         const uint32_t unit = it->first / kUnitBlocks;
         const uint32_t home_unit = chunk.unit_of(unit);
         LFS_ASSERT(home_unit != kNoUnit);  // reserved when the image was admitted
+        LFS_ASSERT(!home_.is_shared(home_unit));
         for (uint32_t i = 0; i < kUnitBlocks; ++i) {
             const uint32_t block = unit * kUnitBlocks + i;
             auto image = chunk.overlay.find(block);
@@ -97,6 +98,7 @@ Status Checkpoint::carry_run(const Item* items, size_t count) {
         auto it = chunk.overlay.find(items[i].block);
         chunk.set_home_sum(items[i].block, it->second.sum);
         chunk.overlay.erase(it);
+        chunk.carried = true;
     }
     return ok_status();
 }

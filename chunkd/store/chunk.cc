@@ -119,6 +119,11 @@ bool Chunk::is_hole(uint32_t block) const {
     return overlay.count(block) == 0 && is_hole_sum(home_sum(block));
 }
 
+bool Chunk::has_image_in(uint32_t chunk_unit) const {
+    const auto image = overlay.lower_bound(chunk_unit * kUnitBlocks);
+    return image != overlay.end() && image->first / kUnitBlocks == chunk_unit;
+}
+
 bool Chunk::takes_space(uint32_t block) const {
     return home_sum(block) != kHole || overlay.contains(block);
 }

@@ -110,6 +110,8 @@ struct Chunk {
     std::array<std::optional<uint16_t>, kPagesPerChunk> counted{};
     uint32_t dirty_pages = 0;  // bit per page; set bits are loaded
     bool meta_dirty = false;
+    // Images have gone home, and no index says so yet: after a crash they would go there again.
+    bool carried = false;
     std::map<uint32_t, Version> overlay;
 
     // Per block, oldest first; undo_log says in order of records which blocks have one.
@@ -136,6 +138,7 @@ struct Chunk {
     Version committed(uint32_t block) const;
     std::vector<uint64_t> newest_sums(uint32_t first, uint32_t count) const;
     bool is_hole(uint32_t block) const;
+    bool has_image_in(uint32_t chunk_unit) const;
     bool takes_space(uint32_t block) const;      // data, or a reserved hole
     uint16_t count_blocks(uint32_t page) const;  // that do
     // Number of blocks after the last page that can hold anything.

@@ -67,6 +67,17 @@ void apply_runs(Chunk& chunk,
     if (!replaced.empty()) chunk.undo_log.emplace_back(name, std::move(replaced));
 }
 
+// The blocks that the record has replaced are in the units that the chunk had before it.
+void point_undo_back(Chunk& chunk, const WriteName& by, const std::vector<UnitAssign>& before) {
+    for (const UnitAssign& unit : before) {
+        for (uint32_t i = 0; i < kUnitBlocks; ++i) {
+            const auto undo = chunk.undo.find(unit.chunk_unit * kUnitBlocks + i);
+            if (undo == chunk.undo.end() || undo->second.back().by != by) continue;
+            undo->second.back().before.home_block = uint64_t{unit.home_unit} * kUnitBlocks + i;
+        }
+    }
+}
+
 void apply_facts(Chunk& chunk, const LogRecord& record) {
     const WriteRecord& change = record.change;
     ChunkMeta& meta = chunk.meta;
@@ -119,12 +130,15 @@ std::vector<uint32_t> Chunk::apply(const LogRecord& record,
                                    bool redo) {
     std::vector<uint32_t> freed;
     if (redo) counted = {};
+    std::vector<UnitAssign> before;  // reserved, or shared
     for (const UnitAssign& unit : record.units) {
-        const uint32_t reserved = unit_of(unit.chunk_unit);
-        if (reserved != kNoUnit && !redo) freed.push_back(reserved);
+        const uint32_t old = unit_of(unit.chunk_unit);
+        if (old != kNoUnit && !redo) before.push_back({unit.chunk_unit, old});
         set_unit(unit.chunk_unit, unit.home_unit);
     }
+    for (const UnitAssign& unit : before) freed.push_back(unit.home_unit);
     apply_runs(*this, record, images, redo, freed);
+    point_undo_back(*this, record.change.name, before);
     apply_facts(*this, record);
     meta_dirty = true;
     return freed;

@@ -144,6 +144,9 @@ Status ChunkStore::create(const WriteRecord& record, const Done& done) {
     std::stable_sort(candidates.begin(), candidates.end(), [](const auto& a, const auto& b) {
         return a.first > b.first;
     });
+    std::stable_partition(candidates.begin(), candidates.end(), [&](const auto& one) {
+        return record.origin && one.first >= kChunkSize && one.second == find(record.origin);
+    });
     Status result(Errc::nospc, "no disk has room for a new chunk");
     for (const auto& [free, disk] : candidates) {
         if (free == 0) break;

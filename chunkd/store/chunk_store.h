@@ -95,7 +95,7 @@ public:
     //   above `applied`, bounds of types.h), corrupt (payload does not match `plain`, or an old
     //   block that must be merged does not verify: then its number is added to *bad_blocks and
     //   another member must repair it first), nospc (no home space: nobody has applied it yet),
-    //   busy (kMaxInDoubt), io (its disk was taken out).
+    //   nodata (WriteRecord::origin), busy (kMaxInDoubt), io (its disk was taken out).
     // Ok: the record is visible to read(newest) and meta() from now on, and `done` is called
     // exactly once: ok after it is durable, or io if the disk failed before (its effect is
     // unknown).

@@ -335,7 +335,7 @@ void ChunkTable::append(Entry& entry) {
     chunk.dirty_pages = 0;
     index_.drop(entry.meta_at);
     entry.meta_at = index_.append(IndexKind::meta, id, encode_meta(chunk));
-    chunk.meta_dirty = false;
+    chunk.meta_dirty = chunk.carried = false;
 }
 
 // The living last: a start that reads "chunk 7 is in the trash", or "gone", takes 7 out of the

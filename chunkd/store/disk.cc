@@ -25,6 +25,19 @@ Status check_range(uint64_t offset, uint64_t length, uint64_t length_max) {
     return ok_status();
 }
 
+std::vector<uint32_t> units_changed_in_part(const WriteRecord& record) {
+    const bool cut = record.kind == RecordKind::truncate;
+    std::vector<uint32_t> units;
+    if (!cut && record.kind != RecordKind::data && record.kind != RecordKind::zero) return units;
+    // A block that becomes a hole leaves its unit as it is.
+    const uint64_t grain = record.kind == RecordKind::data || record.reserves ? kUnitBytes : kBlock;
+    for (uint64_t edge : {cut ? 0 : record.offset, record.offset + record.length}) {
+        const auto unit = static_cast<uint32_t>(edge / kUnitBytes);
+        if (edge % grain != 0 && (units.empty() || units.back() != unit)) units.push_back(unit);
+    }
+    return units;
+}
+
 }  // namespace
 
 Disk::Disk(FileSystem& fs,
@@ -164,7 +177,11 @@ Status Disk::write(WriteRecord record, Payload payload, Done done, std::vector<u
     LFS_TRY(check_record(record, payload));
     const uint64_t units = record.reserves ? record.length / kUnitBytes * sizeof(UnitAssign) : 0;
     const bool takes_space = record.kind == RecordKind::data || record.reserves;
-    LFS_TRY(make_log_room(payload.data.size() + units + 4 * kBlock, !takes_space));
+    if (home_.any_shared())
+        LFS_TRY(
+            move_out(record.chunk, units_changed_in_part(record), record.admitted || !takes_space));
+    const uint64_t bytes = record.kind == RecordKind::data ? record.length : 0;
+    LFS_TRY(make_log_room(bytes + units + 4 * kBlock, !takes_space));
     const ChunkKey key{0, record.chunk};
     const bool create = record.kind == RecordKind::create;
     if (create && chunks_.has(key)) return Status(Errc::exist, "chunk " + key.id.to_string());
@@ -189,6 +206,13 @@ Status Disk::rewrite(
     health_.writes.count(blocks.data.size(), loop_.now());
     if (!health_.ok()) return health_.error();
     LFS_TRY(check_copy(blocks, length));
+    if (home_.any_shared()) {
+        std::vector<uint32_t> units;
+        const uint64_t end = blocks.first_block + blocks.plain.size();
+        for (uint64_t unit = blocks.first_block / kUnitBlocks; unit * kUnitBlocks < end; ++unit)
+            units.push_back(static_cast<uint32_t>(unit));
+        LFS_TRY(move_out(id, std::move(units), false));
+    }
     LFS_TRY(make_log_room(blocks.data.size() + 4 * kBlock, false));
     LFS_ASSIGN(Chunk * chunk, chunks_.load({0, id}));
     if (!chunk->tracking && as_of < chunk->meta.applied) {
@@ -201,12 +225,32 @@ Status Disk::rewrite(
     return submit(change, std::move(done));
 }
 
+// The chunk gets units of its own for those of these that it shares.
+Status Disk::move_out(ChunkId id, std::vector<uint32_t> chunk_units, bool may_use_reserve) {
+    if (chunk_units.empty()) return ok_status();
+    LFS_TRY(make_log_room(chunk_units.size() * kUnitBytes, may_use_reserve));
+    LFS_ASSIGN(Chunk * chunk, chunks_.load({0, id}));
+    for (uint32_t unit : chunk_units)
+        LFS_TRY(chunks_.load_pages(*chunk, unit * kUnitBlocks, (unit + 1) * kUnitBlocks));
+    std::erase_if(chunk_units,
+                  [&](uint32_t unit) { return !home_.is_shared(chunk->unit_of(unit)); });
+    if (chunk_units.empty()) return ok_status();
+    Admission change(*chunk, health_, chunks_, blocks_, home_, options_.direct_min);
+    space_.open_reserve(may_use_reserve);
+    const Status planned = change.plan_move_out(chunk_units);
+    space_.open_reserve(false);
+    LFS_TRY(planned);
+    return submit(change, {});
+}
+
 Status Disk::submit(Admission& change, Done done) {
     LFS_TRY(change.write_direct(stats_));
     Chunk& chunk = change.chunk();
     const LogRecord& record = change.record();
     const uint64_t batch = log_.append(record, change.images(), &chunk);
-    const WriteName& name = record.change.name;
+    // A unit that the chunk moves out of may hold what an earlier write has replaced.
+    const bool moves = record.change.kind == RecordKind::rewrite && !record.units.empty();
+    const WriteName name = moves ? chunk.meta.applied : record.change.name;
     const bool undecided = name.sequence != 0 && name > chunk.meta.commit_point;
     for (uint32_t unit : chunk.apply(record, change.versions(batch), false)) {
         home_.free_to_limbo(unit, chunk.meta.chunk, undecided ? name : WriteName{});

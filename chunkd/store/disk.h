@@ -72,6 +72,7 @@ private:
     void stop(const Status& why);
     Status note_loss();
     Status make_log_room(uint64_t bytes, bool may_use_reserve);
+    Status move_out(ChunkId id, std::vector<uint32_t> chunk_units, bool may_use_reserve);
     Status submit(Admission& change, Done done);
     void written();
     Status bear_witness();

@@ -6,8 +6,11 @@
 #include <algorithm>
 #include <bit>
 #include <charconv>
+#include <numeric>
 
+#include "chunkd/store/index_format.h"
 #include "common/base/assert.h"
+#include "common/base/planted_bug.h"
 
 namespace lumeofs::store {
 namespace {
@@ -125,6 +128,7 @@ Status Home::bring_back(uint32_t unit) {
 }
 
 void Home::forget_used() {
+    shared_.clear();
     for (uint32_t unit = 0; unit < used_.size() * 64; ++unit) {
         if (used(unit)) set_used(unit, false);
     }
@@ -208,28 +212,74 @@ void Home::give_back(uint32_t unit) { set_used(unit, false); }
 
 void Home::free_to_limbo(uint32_t unit, ChunkId chunk, const WriteName& by) {
     LFS_ASSERT(used(unit));
+    if (drop_other_owner(unit)) {
+        SharedPage& page = shared_.at(unit / kUnitsPerAllocPage);
+        page.left[unit % kUnitsPerAllocPage] = true;
+        ++page.count;
+        return left_.push_back({unit, chunk, by});
+    }
     limbo_.push_back({unit, chunk, by});
     in_limbo_[unit / 64] |= uint64_t{1} << (unit % 64);
     dirty_pages_.insert(unit / kUnitsPerAllocPage);
 }
 
 void Home::release_limbo(const std::function<bool(const Freed&)>& keep) {
-    std::erase_if(limbo_, [&](const Freed& freed) {
+    const auto page_of = [this](const Freed& freed) -> SharedPage& {
+        return shared_.at(freed.unit / kUnitsPerAllocPage);
+    };
+    std::erase_if(left_, [&](const Freed& freed) {
         if (keep(freed)) return false;
+        page_of(freed).left[freed.unit % kUnitsPerAllocPage] = false;
+        --page_of(freed).count;
+        return true;
+    });
+    for (const Freed& freed : left_) page_of(freed).left[freed.unit % kUnitsPerAllocPage] = true;
+    std::erase_if(shared_, [](const auto& page) { return page.second.count == 0; });
+    std::erase_if(limbo_, [&](const Freed& freed) {
+        if (keep(freed) || is_shared(freed.unit)) return false;
         in_limbo_[freed.unit / 64] &= ~(uint64_t{1} << (freed.unit % 64));
         set_used(freed.unit, false);
         return true;
     });
 }
 
-Status Home::mark_used(uint32_t unit) {
+uint8_t Home::other_owners(uint32_t unit) const {
+    const auto page = shared_.find(unit / kUnitsPerAllocPage);
+    return page == shared_.end() ? 0 : page->second.others[unit % kUnitsPerAllocPage];
+}
+
+bool Home::is_shared(uint32_t unit) const {
+    const auto page = shared_.find(unit / kUnitsPerAllocPage);
+    if (page == shared_.end() || planted_bug("store.shared_is_written")) return false;
+    const uint32_t at = unit % kUnitsPerAllocPage;
+    return page->second.others[at] != 0 || page->second.left[at];
+}
+
+void Home::share(uint32_t unit) {
+    LFS_ASSERT(used(unit) && can_share(unit));
+    SharedPage& page = shared_[unit / kUnitsPerAllocPage];
+    ++page.others[unit % kUnitsPerAllocPage];
+    ++page.count;
+    dirty_pages_.insert(unit / kUnitsPerAllocPage);
+}
+
+bool Home::drop_other_owner(uint32_t unit) {
+    if (other_owners(unit) == 0) return false;
+    SharedPage& page = shared_.at(unit / kUnitsPerAllocPage);
+    --page.others[unit % kUnitsPerAllocPage];
+    --page.count;
+    dirty_pages_.insert(unit / kUnitsPerAllocPage);
+    return true;
+}
+
+Status Home::add_owner(uint32_t unit) {
     if (!exists(unit)) LFS_TRY(bring_back(unit));
-    if (!bit(used_, unit)) set_used(unit, true);
+    bit(used_, unit) ? share(unit) : set_used(unit, true);
     return ok_status();
 }
 
-void Home::mark_free(uint32_t unit) {
-    if (used(unit)) set_used(unit, false);
+void Home::drop_owner(uint32_t unit) {
+    if (!drop_other_owner(unit) && used(unit)) set_used(unit, false);
 }
 
 uint64_t Home::contiguous(uint64_t home_block) const {
@@ -350,6 +400,15 @@ uint32_t Home::alloc_pages() const {
     return static_cast<uint32_t>((units + kUnitsPerAllocPage - 1) / kUnitsPerAllocPage);
 }
 
+uint64_t Home::bytes_of_pages(bool only_dirty) const {
+    const auto counts = [&](const auto& page) {
+        return !only_dirty || dirty_pages_.contains(page.first);
+    };
+    const uint64_t pages = only_dirty ? dirty_pages_.size() : alloc_pages();
+    return pages * (kUnitsPerAllocPage / 4 + kIndexHeaderBytes) +
+           static_cast<uint64_t>(std::ranges::count_if(shared_, counts)) * kUnitsPerAllocPage;
+}
+
 bool Home::take_page_dirty(uint32_t page) { return dirty_pages_.erase(page) != 0; }
 
 Bytes Home::encode_page(uint32_t page) const {
@@ -360,12 +419,22 @@ Bytes Home::encode_page(uint32_t page) const {
         words[kWords + i] = written_[page * kWords + i];
     }
     const auto* data = reinterpret_cast<const uint8_t*>(words.data());
-    return Bytes(data, data + words.size() * 8);
+    const auto shared = shared_.find(page);
+    Bytes bytes = shared == shared_.end() ? Bytes() : shared->second.others;
+    bytes.insert(bytes.begin(), data, data + words.size() * 8);
+    return bytes;
 }
 
 Status Home::decode_page(uint32_t page, View bytes) {
     constexpr size_t kWords = kUnitsPerAllocPage / 64;
-    if (bytes.size() != 2 * kWords * 8) return Status(Errc::corrupt, "allocation page: size");
+    const View others = bytes.subspan(std::min(bytes.size(), 2 * kWords * 8));
+    if (bytes.size() < 2 * kWords * 8 || (!others.empty() && others.size() != kUnitsPerAllocPage))
+        return Status(Errc::corrupt, "allocation page: size");
+    shared_.erase(page);
+    if (!others.empty()) {
+        shared_[page].others.assign(others.begin(), others.end());
+        shared_[page].count = std::accumulate(others.begin(), others.end(), 0u);
+    }
     for (uint32_t at = 0; at < kUnitsPerAllocPage; ++at) {
         const uint32_t unit = page * kUnitsPerAllocPage + at;
         const auto used_word = get_le<uint64_t>(bytes.data() + at / 64 * 8);

@@ -9,10 +9,15 @@
 // durable_with_any_sync); into others (allocated, never written) only by a sync of the file
 // itself, because the conversion of the extent is metadata [16 space that is not fresh]. The
 // index stores which units are used and written, in pages of kUnitsPerAllocPage units.
+//
+// A unit may have several owners: a clone shares it with its origin. It is not written to then, nor
+// until limbo is released after the last but one has let go: an index on disk may still name it for
+// that one. The pages of the index count the owners.
 // single-thread: the chunkd loop.
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -58,14 +63,20 @@ public:
         ChunkId chunk;
         WriteName by;  // 0: no undecided write names it
     };
+    // One owner lets go of it.
     void free_to_limbo(uint32_t unit, ChunkId chunk = {}, const WriteName& by = {});
     // Units of which `keep` says true stay in limbo.
     void release_limbo(const std::function<bool(const Freed&)>& keep);
 
-    // Recovery: sets states outright. A unit behind the end of a file that was cut short is made
-    // again.
-    Status mark_used(uint32_t unit);
-    void mark_free(uint32_t unit);
+    bool any_shared() const { return !shared_.empty(); }
+    bool is_shared(uint32_t unit) const;
+    bool can_share(uint32_t unit) const { return other_owners(unit) < UINT8_MAX; }
+    void share(uint32_t unit);
+
+    // Recovery: one owner more, or less, at once. A unit behind the end of a file that was cut
+    // short is made again.
+    Status add_owner(uint32_t unit);
+    void drop_owner(uint32_t unit);
     bool used(uint32_t unit) const;
 
     Status write(uint64_t home_block, const std::vector<View>& parts);  // aligned, inside one file
@@ -82,7 +93,7 @@ public:
 
     // State for the index. A page covers units [page * kUnitsPerAllocPage, ...): used, written.
     uint32_t alloc_pages() const;
-    uint32_t dirty_pages() const { return static_cast<uint32_t>(dirty_pages_.size()); }
+    uint64_t bytes_of_pages(bool only_dirty) const;
     bool take_page_dirty(uint32_t page);
     Bytes encode_page(uint32_t page) const;  // units in limbo count as free
     Status decode_page(uint32_t page, View bytes);
@@ -114,6 +125,8 @@ private:
     void set_written(uint32_t unit);
     bool written(uint32_t unit) const;
     bool exists(uint32_t unit) const;
+    uint8_t other_owners(uint32_t unit) const;
+    bool drop_other_owner(uint32_t unit);  // false: there is none
     void resize_maps();
     Status sync_file(FileState& state);
     void collect(std::vector<uint32_t>& out, uint32_t count, uint32_t from, bool written_only);
@@ -127,6 +140,14 @@ private:
     std::vector<uint64_t> written_;
     std::vector<uint64_t> in_limbo_;
     std::vector<Freed> limbo_;
+    // Only of those pages that have shared units.
+    struct SharedPage {
+        std::vector<uint8_t> others = std::vector<uint8_t>(kUnitsPerAllocPage);  // owners less one
+        std::vector<bool> left = std::vector<bool>(kUnitsPerAllocPage);          // is in left_
+        uint32_t count = 0;  // of other owners, with those in left_
+    };
+    std::map<uint32_t, SharedPage> shared_;
+    std::vector<Freed> left_;  // the limbo of owners that were not the last
     std::set<uint32_t> dirty_pages_;
     bool lost_space_ = false;
     uint64_t total_units_ = 0;

@@ -75,7 +75,8 @@ Result<Identity> read_identity(FileSystem& fs, const std::string& dir) {
     Identity identity;
     identity.dir = dir;
     const std::string format = value_of(lines, "format");
-    identity.older = format == std::to_string(kOlderDiskRevision);
+    for (uint32_t older = kOldestDiskRevision; older < kDiskRevision; ++older)
+        identity.older |= format == std::to_string(older);
     if (format != std::to_string(kDiskRevision) && !identity.older) {
         return Status(Errc::config,
                       fmt::format("{}: format revision {}, this program knows {}: start the "

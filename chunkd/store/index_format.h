@@ -10,8 +10,8 @@
 //   directory (up to 4096 chunks), meta (key = chunk id; the bodies of both: see
 //   chunk_codec.cc), page (key = chunk id; body: u32 page number, u64 trash number, u32 sums, u32
 //   units, u64 salted checksum per block (0 = hole), u32 home unit per unit (~0 = none)),
-//   alloc (key = page number; body: bit per unit used, bit per unit written), gone (key = chunk id,
-//   body u64 trash number), commit.
+//   alloc (key = page number; body: bit per unit used, bit per unit written; if any is shared, u8
+//   per unit: its owners less one), gone (key = chunk id, body u64 trash number), commit.
 // commit: u64 number of the log batch where replay starts, u64 its link, u32 segment, u32 offset,
 //   u64 newest log batch that was synced, u64 next trash number, u32 losses, u32 files, then per
 //   file u64 number, u64 live bytes. The log must hold all batches between the first two
@@ -39,9 +39,9 @@ namespace lumeofs::store {
 inline constexpr uint32_t kIndexMagic = 0x3158494C;  // "LIX1"
 inline constexpr uint32_t kIndexHeaderBytes = 40;
 // Of all files on a disk: DIR/identity says it, and a start looks at that one first.
-inline constexpr uint32_t kDiskRevision = 4;
-inline constexpr uint32_t kOlderDiskRevision =
-    3;  // read as it is: nothing reserved, nothing counted
+inline constexpr uint32_t kDiskRevision = 5;
+// From this one on they are read as they are: 3 has nothing reserved or counted, 4 nothing shared.
+inline constexpr uint32_t kOldestDiskRevision = 3;
 inline constexpr uint32_t kMaxIndexBody = 16u << 20;
 inline constexpr uint32_t kDirectoryEntriesPerRecord = 4096;
 

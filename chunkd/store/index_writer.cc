@@ -5,14 +5,13 @@ namespace lumeofs::store {
 namespace {
 
 constexpr uint64_t kBallastBytes = 8 << 20;  // and what new files of the index begin with
-constexpr uint64_t kAllocBytes = kUnitsPerAllocPage / 4 + kIndexHeaderBytes;
 constexpr uint64_t kOtherBytes = 64 * 1024;
 
 }  // namespace
 
 // What a new file begins with: who is there, and which space is in use.
 uint64_t IndexWriter::bytes_of_whole() const {
-    return chunks_.bytes_of_directory() + home_.alloc_pages() * kAllocBytes;
+    return chunks_.bytes_of_directory() + home_.bytes_of_pages(false);
 }
 
 // The last file grows to twice the size that it began with, and what is in force in it goes into
@@ -32,8 +31,7 @@ Status IndexWriter::write(const WalHead& replay_from, uint64_t synced_upto) {
     if (uint32_t file = 0; index_.victim(&file)) LFS_TRY(chunks_.move_out_of(file));
     const uint64_t whole = bytes_of_whole();
     const bool new_file = index_.wants_new_file(whole);
-    const uint64_t changes =
-        chunks_.bytes_of_changes() + home_.dirty_pages() * kAllocBytes + kOtherBytes;
+    const uint64_t changes = chunks_.bytes_of_changes() + home_.bytes_of_pages(true) + kOtherBytes;
     LFS_TRY(begin(new_file, changes + (new_file ? whole : 0)));
     chunks_.append_changes();
     for (uint32_t page = 0; page < home_.alloc_pages(); ++page) {

@@ -20,7 +20,7 @@ Status get_runs(ByteReader& in, uint32_t count, LogRecord& record) {
         run.count = in.get<uint32_t>();
         const auto kind = in.get<uint8_t>();
         in.bytes(3);
-        if (kind < 1 || kind > 5) return bad("log record: run kind");
+        if (kind < 1 || kind > 6) return bad("log record: run kind");
         run.kind = static_cast<RunKind>(kind);
         if (run.first >= kChunkBlocks || run.count > kChunkBlocks - run.first) {
             return bad("log record: blocks outside the chunk");

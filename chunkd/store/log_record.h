@@ -32,6 +32,7 @@ enum class RunKind : uint8_t {
     hole = 3,
     lost = 4,      // no copy of them verifies: images of zeros, under the checksums that they had
     reserved = 5,  // holes with home space
+    shared = 6,    // whole units that another chunk has at home already
 };
 inline bool is_hole(RunKind kind) { return kind == RunKind::hole || kind == RunKind::reserved; }
 inline bool has_images(RunKind kind) { return kind == RunKind::image || kind == RunKind::lost; }

@@ -27,7 +27,7 @@ Status Recovery::visit_index(const IndexLog::Record& record) {
             ByteReader in(record.body);
             const auto revision = in.get<uint32_t>();
             in.get<uint32_t>();
-            if ((revision != kDiskRevision && revision != kOlderDiskRevision) ||
+            if (revision > kDiskRevision || revision < kOldestDiskRevision ||
                 in.get<uint64_t>() != identity_.uuid_high ||
                 in.get<uint64_t>() != identity_.uuid_low) {
                 return Status(Errc::corrupt,
@@ -120,6 +120,7 @@ Result<bool> Recovery::verifies(const LogRecord& record, const Run& run, WalPlac
         image->offset += run.count * kBlock;
         return true;
     }
+    if (run.kind == RunKind::shared) return true;  // by records before it
     Buffer block = Buffer::allocate(kBlock);
     for (uint32_t i = 0; i < run.count && !is_hole(run.kind); ++i) {
         const uint32_t number = run.first + i;
@@ -226,13 +227,16 @@ Status Recovery::touch(Chunk& chunk) {
 // the log has lost its end, a state from the middle of it was laid over an index that may be newer:
 // a unit may then be missing, or be another chunk's by now.
 Status Recovery::settle_units() {
-    for (uint32_t unit : units_before_) home_.mark_free(unit);
-    for (const ChunkKey& key : touched_) {
-        LFS_ASSIGN(Chunk * chunk, chunks_.load(key));
-        LFS_TRY(chunks_.load_pages(*chunk, 0, kChunkBlocks));
-        const uint32_t end = std::min(chunk->end_block() + kUnitBlocks, kChunkBlocks);
-        for (uint32_t unit = 0; unit < end / kUnitBlocks; ++unit) {
-            LFS_TRY(settle_unit(*chunk, unit));
+    for (uint32_t unit : units_before_) home_.drop_owner(unit);
+    // Those with images last: they will be written to, so they must have no other owner.
+    for (const bool images : {false, true}) {
+        for (const ChunkKey& key : touched_) {
+            LFS_ASSIGN(Chunk * chunk, chunks_.load(key));
+            LFS_TRY(chunks_.load_pages(*chunk, 0, kChunkBlocks));
+            const uint32_t end = std::min(chunk->end_block() + kUnitBlocks, kChunkBlocks);
+            for (uint32_t unit = 0; unit < end / kUnitBlocks; ++unit) {
+                if (chunk->has_image_in(unit) == images) LFS_TRY(settle_unit(*chunk, unit));
+            }
         }
     }
     return find_homes();
@@ -240,18 +244,18 @@ Status Recovery::settle_units() {
 
 Status Recovery::settle_unit(Chunk& chunk, uint32_t unit) {
     const uint32_t home_unit = chunk.unit_of(unit);
+    const bool images = chunk.has_image_in(unit);
     bool empty = true;
-    bool images = false;
     for (uint32_t block = unit * kUnitBlocks; block < (unit + 1) * kUnitBlocks; ++block) {
         empty = empty && !chunk.takes_space(block);
-        images = images || chunk.overlay.contains(block);
     }
     if (empty) {
         if (home_unit != kNoUnit) chunk.set_unit(unit, kNoUnit);
         return ok_status();
     }
     if (home_unit == kNoUnit && !images) return ok_status();  // blocks whose table was lost
-    if (home_unit != kNoUnit && !home_.used(home_unit)) return home_.mark_used(home_unit);
+    if (home_unit != kNoUnit && (images ? !home_.used(home_unit) : home_.can_share(home_unit)))
+        return home_.add_owner(home_unit);
     if (lost_ || chunks_.lost_pages()) {
         homeless_.emplace_back(chunk.key(), unit);
         return ok_status();

@@ -83,6 +83,10 @@ struct WriteRecord {
     bool admitted = false;
     // zero: all blocks of the range get home space, or keep it. A write there needs no more.
     bool reserves = false;
+    // data, in whole blocks: this chunk may have the same blocks at the same place. Those that it
+    // has are shared instead of written, and Payload::data may be empty if it has all (else
+    // Errc::nodata). create: on the disk of this chunk.
+    ChunkId origin;
 };
 
 // Data of a record and how it was checked. plain[i] = checksum() of those bytes of the payload that
@@ -212,6 +216,7 @@ struct StoreStats {
     uint64_t writes = 0;  // records made durable
     uint64_t write_bytes = 0;
     uint64_t direct_bytes = 0;  // of them straight home
+    uint64_t shared_bytes = 0;  // of clones, that were not written
     uint64_t reads = 0;
     uint64_t read_bytes = 0;
     uint64_t log_batches = 0;

@@ -9,7 +9,8 @@
 //   and in offset: an older mark at or behind a newer one says nothing any more and is dropped.
 // - A frozen chunk never changes: a cut only shortens the map row's view of it (valid_to), and a
 //   writer gets a copy (ops/allocate.cc). A chunk is sealed when it gets a second reference, and
-//   opened only with a mark: no reader of another file keeps a grant that shows later writes.
+//   opened only with a mark: no reader of another file keeps a grant that shows later writes
+//   [84 a late reader of a shared chunk].
 // - Cutting the tail of a grower that did not end cleanly hides what it may have written beyond the
 //   committed size, or, for a file that was moving out, all its chunks [7, 34].
 // single-thread: the metad loop.

@@ -206,6 +206,7 @@ void NamespaceService::claim_next(const RunningPtr& run) {
         claim_next(run);
     };
     const Nanos now = leader_.loop.now();
+    // A clone takes even the asker's own [85 a right outlives the clone].
     const Lease own = leader_.leases.held(run->session, ino);
     if (run->takes_all_leases && !(ino == run->source && own == Lease::read))
         return leader_.leases.claim({}, ino, Claim::data, now, leader_.guarded(claimed));

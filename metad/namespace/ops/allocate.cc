@@ -102,7 +102,8 @@ void add_chunk(OpContext& ctx, InodeRow& row, const ChunkRow& chunk) {
     ++row.chunks;
 }
 
-// A chunk with an origin holds no write of its own, so origins form no chains.
+// An origin is a reference [83 the origin goes first]. A chunk that has one holds no write of its
+// own, so origins form no chains.
 void put_copy(OpContext& ctx, const MapRow& map, const ChunkRow& frozen, ChunkRow copy) {
     MapRow source = map;
     if (frozen.origin) {

@@ -38,7 +38,7 @@ struct Twins {
     Cluster cluster;
     TestClient client;
     Opened a, b;
-    const Bytes bytes = pattern(1, kSize);
+    Bytes bytes = pattern(1, kSize);
 };
 
 TEST_CASE("clones: a write to either side leaves the other alone") {
@@ -101,6 +101,13 @@ TEST_CASE("clones: two in opposite directions do not wait for each other") {
 
 TEST_CASE("clones: without room for the copy the write fails, and the file still reads right") {
     Twins t;
+    // Units with a hole are not shared on the disks.
+    for (uint64_t at = kBlockSize; at < Twins::kSize; at += 4 * kBlockSize) {
+        const uint32_t hole = kFallocatePunchHole | kFallocateKeepSize;
+        REQUIRE(t.client.punch(t.a.handle, hole, at, kBlockSize).is_ok());
+    }
+    t.bytes = t.all_of(t.a);
+    REQUIRE(*t.client.wait<uint64_t>(t.copy(t.a, t.b)) == Twins::kSize);
     t.cluster.fill_chunkds();  // metad does not know yet
     t.write(t.b, 0);
     CHECK(t.client.fsync(t.b.handle).code() == Errc::nospc);
@@ -108,7 +115,7 @@ TEST_CASE("clones: without room for the copy the write fails, and the file still
     REQUIRE(t.client.truncate(t.a.attr.ino, 0).is_ok());  // the origin is the last reference
     t.cluster.run_for(10 * kSecond);
     CHECK(t.all_of(t.b) == t.bytes);
-    CHECK(*t.client.seek(t.b.handle, 0, Seek::hole) == Twins::kSize);
+    CHECK(*t.client.seek(t.b.handle, 0, Seek::hole) == kBlockSize);
     t.cluster.empty_disks();
     t.cluster.run_for(5 * kSecond);
     const Bytes after = t.write(t.b, 7);
