@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// The door against a model: random writes, cuts, punches, clones and late clean-ups on the real
-// state machine. Chunkds and clients are played by the test, and do just what grants say. After
-// each step every file reads as it should, and references are counted right (I17, I20).
-//
-// It sees these planted bugs: ns.shared_is_written, ns.frozen_is_marked, ns.copy_beyond_valid_to,
-// ns.origin_is_no_reference, ns.opened_without_mark.
+// The door against a model: random writes, cuts, punches, clones, snapshots and late clean-ups on
+// the real state machine. Chunkds and clients are played by the test, and do just what grants say.
+// After each step every file and snapshot reads as it should, and references are counted right
+// (I17, I18, I20).
 #include <map>
 
 #include "common/base/prng.h"
-#include "tests/unit/metad/namespace/fixture.h"
+#include "tests/unit/metad/namespace/trees.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -19,34 +17,14 @@ public:
         for (const char* name : {"a", "b", "c"}) files_.push_back({m_.file(kRoot, name)});
     }
 
-    void step() {
-        File& file = files_[random_.below(files_.size())];
-        const uint64_t what = random_.below(100);
-        if (what < 45) {
-            write(file, random_.below(kCellsMax));
-        } else if (what < 62) {
-            truncate(file, random_.below(kCellsMax + 1));
-        } else if (what < 66) {
-            punch(file, random_.below(kCellsMax / kCells));
-        } else if (what < 82) {
-            clone(files_[random_.below(files_.size())], file);
-        } else if (what < 90) {
-            keep_a_grant(file);
-        } else {
-            for (const ChunkRow& row : m_.sm->chunks({}, 1000)) {
-                if (row.origin && random_.chance(1, 3)) copy_origin(row.id.value);
-            }
-        }
-        if (random_.chance(1, 4)) m_.cleanup();
-        for (const File& one : files_) REQUIRE(read(one) == one.cells);
-        check_late_readers();
-        if (random_.chance(1, 10)) REQUIRE(m_.sm->check_invariants().empty());
-    }
-
-    void remove_all() {
-        for (const char* name : {"a", "b", "c"}) REQUIRE(m_.unlink(kRoot, name).errc == 0);
-        while (m_.sm->cleanup_pending()) m_.cleanup();
-        CHECK(m_.sm->totals().chunks == 0);
+    // The first thing that is wrong, or "".
+    std::string run(int steps) {
+        for (int i = 0; i < steps && wrong_.empty(); ++i) step();
+        if (!wrong_.empty()) return wrong_;
+        for (const Snapshot& one : snapshots_) m_.drop(kRoot, one.name);
+        for (const char* name : {"a", "b", "c"}) m_.unlink(kRoot, name);
+        m_.clean_all();
+        return m_.sm->totals().chunks == 0 && m_.sm->old_rows() == 0 ? "" : "rows are left";
     }
 
 private:
@@ -66,9 +44,64 @@ private:
         uint64_t since = 0;  // the number of the last write
     };
 
+    struct Snapshot {
+        std::string name;
+        uint64_t view = 0;
+        std::vector<File> files;
+    };
+
+    void expect(bool holds, const char* what) {
+        if (!holds && wrong_.empty()) wrong_ = fmt::format("entry {}: {}", m_.log.size(), what);
+    }
+
+    void step() {
+        File& file = files_[random_.below(files_.size())];
+        const uint64_t what = random_.below(100), any = random_.below(files_.size());
+        if (what < 40) {
+            write(file, random_.below(kCellsMax));
+        } else if (what < 55) {
+            truncate(file, random_.below(kCellsMax + 1));
+        } else if (what < 58) {
+            punch(file, random_.below(kCellsMax / kCells));
+        } else if (what < 62 && !snapshots_.empty()) {
+            const Snapshot& one = snapshots_[random_.below(snapshots_.size())];
+            clone(one.files[any], one.view, file);
+        } else if (what < 73) {
+            clone(files_[any], wire::kLiveView, file);
+        } else if (what < 83) {
+            take_or_drop_a_snapshot();
+        } else if (what < 92) {
+            keep_a_grant(file);
+        } else {
+            for (const ChunkRow& row : m_.sm->chunks({}, 1000)) {
+                if (row.origin && random_.chance(1, 3)) copy_origin(row.id.value);
+            }
+        }
+        if (random_.chance(1, 4)) m_.cleanup();
+        for (const File& one : files_) expect(read(one, wire::kLiveView) == one.cells, "a file");
+        for (const Snapshot& snapshot : snapshots_) {
+            for (const File& one : snapshot.files)
+                expect(read(one, snapshot.view) == one.cells, "a snapshot has changed");
+        }
+        check_late_readers();
+        if (random_.chance(1, 10)) expect(m_.sm->check_invariants().empty(), "an invariant");
+    }
+
+    void take_or_drop_a_snapshot() {
+        if (random_.below(3) < snapshots_.size()) {
+            const auto one =
+                snapshots_.begin() + static_cast<ptrdiff_t>(random_.below(snapshots_.size()));
+            expect(m_.drop(kRoot, one->name).errc == 0, "a snapshot stays");
+            snapshots_.erase(one);
+            return;
+        }
+        const std::string name = std::to_string(m_.log.size());
+        expect(m_.take(kRoot, name).errc == 0, "no snapshot");
+        snapshots_.push_back({name, m_.sm->applied().value, files_});
+    }
+
     // --- the chunkds
     Copy& adopted(const wire::ChunkGrantT& grant) {
-        REQUIRE_FALSE(m_.sm->was_deleted(ChunkId{grant.chunk}));
         Copy& copy = copies_[grant.chunk];
         for (const wire::Mark& mark : grant.marks) {
             if (mark.epoch() <= copy.epoch) continue;
@@ -79,8 +112,8 @@ private:
     }
     wire::ChunkGrantT config(uint64_t chunk) {
         const auto row = m_.sm->chunk(ChunkId{chunk});
-        REQUIRE(row);
-        return StateMachine::to_grant(*row);
+        expect(row.has_value(), "a chunk is gone");
+        return row ? StateMachine::to_grant(*row) : wire::ChunkGrantT();
     }
     Cells cells_of(const wire::ChunkGrantT& grant) {
         if (grant.origin == 0) return adopted(grant).cells;
@@ -98,7 +131,7 @@ private:
         change.epoch = grant.epoch;
         change.members = grant.members;
         change.cloned = std::make_unique<wire::WriteName>(grant.epoch, 1, 1);
-        REQUIRE(m_.command(op).changes == 1);
+        expect(m_.command(op).changes == 1, "an origin stays");
     }
 
     // --- a client
@@ -106,9 +139,14 @@ private:
         return m_.sm->grant_for(
             InodeId{file.ino}, static_cast<uint32_t>(index), SessionId{m_.as}, writable);
     }
-    Cells read(const File& file) {
-        Cells cells(m_.attr(file.ino).size / kCell);
-        for (const auto& one : m_.sm->layout(InodeId{file.ino}, 0, 16, {}, false).grants) {
+    Cells read(const File& file, uint64_t view) {
+        wire::GetLayoutT op;
+        op.ino = file.ino;
+        op.count = 16;
+        const wire::MetaReplyT layout = m_.ask(view, op);
+        expect(layout.errc == 0, "no layout");
+        Cells cells(layout.attr ? layout.attr->size / kCell : 0);
+        for (const auto& one : layout.grants) {
             const Cells there = cells_of(*one);
             for (uint64_t i = 0; i < one->valid_to / kCell; ++i) {
                 if (one->index * kCells + i < cells.size())
@@ -122,9 +160,9 @@ private:
         auto right = grant(file, at / kCells, true);
         if (!right || right->write_limit < (at % kCells + 1) * kCell) {
             const auto reply = m_.allocate(file.ino, static_cast<uint32_t>(at / kCells), 1);
-            REQUIRE(reply.errc == 0);
+            if (reply.grants.empty()) return expect(false, "no grant");
             right = *reply.grants.at(0);
-            REQUIRE(right->write_limit >= (at % kCells + 1) * kCell);
+            expect(right->write_limit >= (at % kCells + 1) * kCell, "no right");
         }
         if (random_.chance(4, 5)) {
             if (right->origin != 0) copy_origin(right->chunk);
@@ -148,12 +186,13 @@ private:
         for (uint64_t i = index * kCells; i < (index + 1) * kCells && i < file.cells.size(); ++i)
             file.cells[i] = 0;
     }
-    void clone(const File& from, File& to) {
+    void clone(const File& from, uint64_t view, File& to) {
         const bool whole = random_.chance(1, 2);
         const uint64_t first = whole ? 0 : random_.below(3) * kCells;
         const uint64_t to_first = whole ? 0 : random_.below(3) * kCells;
         wire::CloneT op;
         op.from = from.ino;
+        op.snapshot = view;
         op.to = to.ino;
         op.from_offset = first * kCell;
         op.to_offset = to_first * kCell;
@@ -180,29 +219,46 @@ private:
         });
         for (const LateReader& reader : late_) {
             for (uint64_t write : copies_[reader.grant.chunk].cells)
-                REQUIRE((write <= reader.since || writers_[write - 1] == reader.grant.ino));
+                expect(write <= reader.since || writers_[write - 1] == reader.grant.ino,
+                       "a late read");
         }
     }
 
     Prng random_;
-    Cluster m_;
+    Trees m_;
+    std::string wrong_;
+    std::vector<Snapshot> snapshots_;
     std::vector<File> files_;
     std::map<uint64_t, Copy> copies_;
     std::vector<uint64_t> writers_;  // the file of each write
     std::vector<LateReader> late_;
 };
 
-TEST_CASE("door: files read as a model says, and no chunk is left at the end") {
+TEST_CASE("door model: files and snapshots read as it says, and no chunk is left at the end") {
     for (uint64_t seed = 1; seed <= 20; ++seed) {
         CAPTURE(seed);
-        DoorModel model(seed);
-        for (int step = 0; step < 250; ++step) {
-            CAPTURE(step);
-            model.step();
-        }
-        model.remove_all();
+        CHECK(DoorModel(seed).run(250) == "");
     }
 }
+
+#if LUMEO_PLANTED_BUGS
+TEST_CASE("door model: it catches what was planted") {
+    for (const char* bug : {"ns.shared_is_written",
+                            "ns.covered_is_written",
+                            "ns.frozen_is_marked",
+                            "ns.copy_beyond_valid_to",
+                            "ns.origin_is_no_reference",
+                            "ns.opened_without_mark",
+                            "ns.piece_dies_at_cleanup"}) {
+        set_planted_bug(bug);
+        uint64_t seed = 0;
+        while (seed < 50 && DoorModel(seed).run(250).empty()) ++seed;
+        set_planted_bug(nullptr);
+        MESSAGE(std::string(bug), " is caught by seed ", seed);
+        CHECK(seed < 50);
+    }
+}
+#endif
 
 }  // namespace
 }  // namespace lumeofs::metad
