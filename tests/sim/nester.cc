@@ -13,44 +13,13 @@ constexpr const char* kMark = "user.nest";
 }  // namespace
 
 Nester::Nester(Cluster& cluster, size_t client, Prng random, Remove let_remove)
-    : cluster_(cluster),
-      loop_(*cluster.client(client).loop),
-      vfs_(*cluster.client(client).vfs),
-      random_(random),
-      let_remove_(std::move(let_remove)) {
-    soon(kSecond, [this] { begin(); });
-}
-
-uint64_t Nester::losses() const {
-    const client::ClientStatus status = vfs_.status();
-    return status.sessions_lost + ((cluster_.excuses & kWentOn) != 0 ? status.writes_lost : 0);
-}
-
-void Nester::fail(const std::string& what) {
-    if (losses() == losses_) cluster_.fail(fmt::format("nest {}: {}", name_, what));
-    soon(kSecond, [this] { begin(); });
-}
-
-void Nester::soon(Nanos most, Task task) {
-    loop_.after(static_cast<Nanos>(random_.below(static_cast<uint64_t>(most))), std::move(task));
-}
-
-template <typename Next>
-auto Nester::then(const char* what, Next next) {
-    doing = what;
-    return [=, this](const auto& result) {
-        if (result.is_ok()) return next(result);
-        fail(fmt::format("{}: {}", what, Status(result.code()).to_string()));
-    };
-}
+    : Program(cluster, client, random), let_remove_(std::move(let_remove)) {}
 
 void Nester::try_to_remove(const std::string& nest) {
     soon(5 * kMillisecond, [=, this] { vfs_.rmdir({}, kRootInode, nest, [](const Status&) {}); });
 }
 
-void Nester::begin() {
-    if (finishing_) return void(doing = nullptr);
-    losses_ = losses();
+void Nester::round() {
     files_.clear();
     name_ = fmt::format("nest{}", random_.next());
     const auto made = [this](const auto& attr) {

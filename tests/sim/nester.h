@@ -8,17 +8,17 @@
 // - An extended attribute of a new file stays.
 // - A file that is removed while it is open can be written and synced.
 //
-// Only a loss excuses anything else. It dies with its client. single-thread: the simulation.
+// single-thread: the simulation.
 #pragma once
 
 #include <set>
 #include <string>
 
-#include "tests/world/cluster.h"
+#include "tests/sim/program.h"
 
 namespace lumeofs::sim {
 
-class Nester {
+class Nester : public Program {
 public:
     using Remove = std::function<void(const std::string& nest)>;  // another client tries it
 
@@ -26,17 +26,9 @@ public:
 
     void try_to_remove(const std::string& nest);
     InodeId nest() const { return nest_; }
-    void finish() { finishing_ = true; }
-    const char* doing = "starting";  // null: it has ended
 
 private:
-    template <typename Next>
-    auto then(const char* what, Next next);
-    uint64_t losses() const;
-    void fail(const std::string& what);
-    void soon(Nanos most, Task task);
-
-    void begin();
+    void round() override;
     void fill(size_t files);
     void list(uint64_t cookie, const std::multiset<std::string>& seen, const Task& next);
     Bytes mark() const { return {name_.begin(), name_.end()}; }
@@ -44,14 +36,7 @@ private:
     void use_removed();
     void clear();
 
-    Cluster& cluster_;
-    Loop& loop_;
-    client::Vfs& vfs_;
-    Prng random_;
     const Remove let_remove_;
-    bool finishing_ = false;
-    uint64_t losses_ = 0;  // when this nest was begun
-    std::string name_;
     InodeId nest_;
     InodeId marked_;
     std::multiset<std::string> files_;

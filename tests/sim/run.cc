@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "tests/sim/checkers.h"
+#include "tests/sim/keepers.h"
 #include "tests/sim/lease_watch.h"
 #include "tests/sim/lockers.h"
 #include "tests/sim/namers.h"
@@ -41,6 +42,7 @@ public:
           lease_watch_(cluster_, promises_),
           lockers_(cluster_, seed),
           namers_(cluster_, shared_, seed),
+          keepers_(cluster_, shared_, seed),
           trouble_(cluster_, checkers_, seed, wishes, shared_, [this](Process& process) {
               client_died(process);
           }) {
@@ -97,6 +99,7 @@ private:
         promises_.tick();
         if (shared_.lockers) lockers_.tick();
         if (shared_.namers) namers_.tick();
+        keepers_.tick();
         lease_watch_.tick(namers_.directories());
         if (++steps_ % kStepsOfOperator == 0) trouble_.operate();
         for (size_t client = 0; client < cluster_.clients(); ++client) {
@@ -142,6 +145,7 @@ private:
         for (auto& actor : actors_) actor->finish();
         lockers_.finish();
         namers_.finish();
+        keepers_.finish();
         const Nanos finish_by = cluster_.world.now() + kFinishBound;
         while (good() && !all_finished()) {
             if (cluster_.world.now() > finish_by) return cluster_.fail("not live: " + unfinished());
@@ -169,12 +173,13 @@ private:
 
     bool all_finished() const {
         return lockers_.unfinished().empty() && namers_.unfinished().empty() &&
+               keepers_.unfinished().empty() &&
                std::all_of(
                    actors_.begin(), actors_.end(), [](const auto& a) { return a->finished(); });
     }
 
     std::string unfinished() {
-        std::string text = lockers_.unfinished() + namers_.unfinished();
+        std::string text = lockers_.unfinished() + namers_.unfinished() + keepers_.unfinished();
         for (const auto& actor : actors_) {
             if (!actor->finished()) text += actor->state() + "; ";
         }
@@ -199,6 +204,7 @@ private:
     Lockers lockers_;
     Shared shared_;
     Namers namers_;
+    Keepers keepers_;
     Trouble trouble_;
     std::vector<std::unique_ptr<Actor>> actors_;
     std::vector<bool> going_;

@@ -47,6 +47,7 @@ public:
     static constexpr int kUsual = 0;   // the seed chooses some of these
     static constexpr int kAlone = -1;  // to be asked for, with nothing else that disturbs it
     static const std::vector<Row>& kinds();
+    static std::vector<Row> with_programs(std::vector<Row> faults);
     // How many chunkds the run has.
     static size_t chunkds(uint64_t seed, const Wishes& wishes);
 
@@ -101,6 +102,10 @@ private:
     void sparse_file();
     void client_sleeps();
     void clones();
+    void snapshots();
+    void quotas();
+    void trash();
+    void only_keepers();
     void lockers();
     void only_lockers();
     void namers();

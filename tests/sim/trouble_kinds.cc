@@ -10,8 +10,27 @@
 
 namespace lumeofs::sim {
 
+// Other programs beside the actors, or in their place.
+std::vector<Trouble::Row> Trouble::with_programs(std::vector<Row> faults) {
+    const Row programs[] = {
+        {"clones", 3, true, &Trouble::clones, 0},
+        {"snapshots", 4, true, &Trouble::snapshots, 0},
+        {"quotas", 6, true, &Trouble::quotas, 0},
+        {"trash", 6, true, &Trouble::trash, 0},
+        {"only-keepers", kAlone, true, &Trouble::only_keepers, 0},
+        {"lockers", 4, true, &Trouble::lockers, 0},
+        {"only-lockers", kAlone, true, &Trouble::only_lockers, 0},
+        {"namers", 3, true, &Trouble::namers, 0},
+        {"only-namers", kAlone, true, &Trouble::only_namers, 0},
+        {"kill-namers", 3, true, &Trouble::kill_namers, 0},
+        {"cut-namers", 3, true, &Trouble::cut_namers, 0},
+    };
+    faults.insert(faults.end(), std::begin(programs), std::end(programs));
+    return faults;
+}
+
 const std::vector<Trouble::Row>& Trouble::kinds() {
-    static const std::vector<Row> all = {
+    static const std::vector<Row> all = with_programs({
         // name, one in so many runs, lasting, what happens, what it excuses
         {"kill", kUsual, false, &Trouble::kill, 0},
         {"power-cut", kUsual, false, &Trouble::power_cut, 0},
@@ -66,16 +85,8 @@ const std::vector<Trouble::Row>& Trouble::kinds() {
         {"no-room", 10, false, &Trouble::no_room, kNoRoom | kEnds},
         {"long-life", 60, true, &Trouble::long_life, 0},
         {"client-sleeps", 15, false, &Trouble::client_sleeps, kSilence},
-        // Other programs beside the actors, or in their place.
-        {"clones", 3, true, &Trouble::clones, 0},
-        {"lockers", 4, true, &Trouble::lockers, 0},
-        {"only-lockers", kAlone, true, &Trouble::only_lockers, 0},
-        {"namers", 3, true, &Trouble::namers, 0},
-        {"only-namers", kAlone, true, &Trouble::only_namers, 0},
-        {"kill-namers", 3, true, &Trouble::kill_namers, 0},
-        {"cut-namers", 3, true, &Trouble::cut_namers, 0},
         {"db-wal", 10, false, &Trouble::damage_db_wal, kRefuses},
-    };
+    });
     return all;
 }
 
@@ -236,13 +247,21 @@ void Trouble::one_chunkd_away() {
     }
 }
 
-// Lockers and namers know nothing of ENOSPC.
+// Lockers, namers and keepers know nothing of ENOSPC.
 bool Trouble::has_room() const {
     return std::ranges::none_of(chosen_,
                                 [](const Row* kind) { return (kind->excuses & kNoRoom) != 0; });
 }
 
 void Trouble::clones() { shared_.clones = random_.between(3, 20); }
+
+void Trouble::snapshots() { shared_.snapshots = has_room(); }
+void Trouble::quotas() { shared_.quotas = has_room(); }
+void Trouble::trash() { shared_.trash = has_room(); }
+void Trouble::only_keepers() {
+    shared_.snapshots = shared_.quotas = shared_.trash = has_room();
+    shared_.actors_rest = true;
+}
 
 void Trouble::lockers() { shared_.lockers = has_room(); }
 void Trouble::namers() { shared_.namers = has_room(); }

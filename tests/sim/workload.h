@@ -59,8 +59,9 @@ struct Shared {
     uint64_t clones = 0;     // of 100 make one
     bool behind_hole = false;
     bool lockers = false, namers = false, actors_rest = false;
-    std::function<void(size_t client)> kill_client;  // in a moment; may be unset
-    std::function<void(size_t client)> cut_client;   // at once; likewise
+    bool snapshots = false, quotas = false, trash = false;  // keepers.h
+    std::function<void(size_t client)> kill_client;         // in a moment; may be unset
+    std::function<void(size_t client)> cut_client;          // at once; likewise
     uint64_t sparse_chunks = 0;  // somebody writes a byte into each of so many, then syncs once
 };
 
