@@ -24,7 +24,9 @@ void add_word(CLI::App& parser, std::string spelled, Json& given) {
     for (char& c : key) c = c == '-' ? '_' : static_cast<char>(std::tolower(c));
     if (!operand && name == spelled) {
         parser.add_flag_callback(
-            name, [key, &given] { given.set(key, true); }, word->help);
+            key == "recursive" ? "-r," + name : name,
+            [key, &given] { given.set(key, true); },
+            word->help);
         return;
     }
     const auto keep = [key, operand, &given](const std::string& value) {

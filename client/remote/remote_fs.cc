@@ -6,12 +6,8 @@
 #include <cstdio>
 
 #include <algorithm>
-#include "client/vfs.h"
+#include "client/remote/inside.h"
 #include "common/admin/admin_client.h"
-#include "common/env/await.h"
-#include "common/env/daemon.h"
-#include "common/rpc/detour.h"
-#include "common/rpc/nng_transport.h"
 
 namespace lumeofs::client {
 namespace {
@@ -19,22 +15,7 @@ namespace {
 constexpr Nanos kWritePatience = 60 * kSecond;
 constexpr uint32_t kPageBytes = 128 * 1024;
 
-void split(const std::string& path, std::string* parent, std::string* name) {
-    std::string whole = path;
-    while (whole.size() > 1 && whole.back() == '/') whole.pop_back();
-    const size_t slash = whole.rfind('/');
-    *parent = slash == std::string::npos ? "" : whole.substr(0, slash);
-    *name = slash == std::string::npos ? whole : whole.substr(slash + 1);
-}
-
 }  // namespace
-
-struct RemoteFs::Inside {
-    RealLoop loop;
-    DetourTransport transport{loop, std::make_unique<NngTransport>(loop), Prng(system_random())};
-    std::unique_ptr<Vfs> vfs;
-    Caller caller;
-};
 
 RemoteFs::RemoteFs() : inside_(std::make_unique<Inside>()) {
     Caller& caller = inside_->caller;
@@ -185,10 +166,7 @@ Result<RemoteFs::Cloned> RemoteFs::clone(const Opened& from, const std::string& 
         in.vfs->create(in.caller, above.ino, "", mode, 1 | OpenMode::kNameless, done);
     });
     if (!made) return made.status().with_context(path);
-    const auto shared = [&] {
-        return await<uint64_t>(in.loop, [&](auto done) { done(in.vfs->status().bytes_shared); });
-    };
-    Cloned all{0, shared()};
+    Cloned all{0, in.bytes_shared()};
     Result<uint64_t> step = uint64_t{0};
     do {
         all.bytes += *step;
@@ -197,7 +175,7 @@ Result<RemoteFs::Cloned> RemoteFs::clone(const Opened& from, const std::string& 
             in.vfs->copy_file_range(in.caller, from.handle, at, made->handle, at, rest, done);
         });
     } while (step && *step != 0);
-    all.shared = shared() - all.shared;
+    all.shared = in.bytes_shared() - all.shared;
     Status status = step.status();
     if (status.is_ok()) {  // a link has the data written first
         status = await<Result<Attr>>(in.loop, [&](auto done) {

@@ -41,11 +41,14 @@ public:
         uint64_t shared = 0;  // of them
     };
     Result<Cloned> clone(const Opened& from, const std::string& path);
+    // The same of a directory and all below it, as of one moment; for root only (tree_clone.cc).
+    Result<Cloned> clone_tree(const Attr& from, const std::string& path);
     Status close_written(HandleId handle);  // the data is on stable storage
     void close(HandleId handle);
 
 private:
     struct Inside;
+    class TreeClone;
     std::unique_ptr<Inside> inside_;
 };
 

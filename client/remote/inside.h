@@ -1,0 +1,33 @@
+// SPDX-License-Identifier: Apache-2.0
+// The parts of a RemoteFs, for its own sources.
+#pragma once
+
+#include "client/remote/remote_fs.h"
+#include "client/vfs.h"
+#include "common/env/await.h"
+#include "common/env/daemon.h"
+#include "common/rpc/detour.h"
+#include "common/rpc/nng_transport.h"
+
+namespace lumeofs::client {
+
+struct RemoteFs::Inside {
+    RealLoop loop;
+    DetourTransport transport{loop, std::make_unique<NngTransport>(loop), Prng(system_random())};
+    std::unique_ptr<Vfs> vfs;
+    Caller caller;
+
+    uint64_t bytes_shared() {
+        return await<uint64_t>(loop, [this](auto done) { done(vfs->status().bytes_shared); });
+    }
+};
+
+inline void split(const std::string& path, std::string* parent, std::string* name) {
+    std::string whole = path;
+    while (whole.size() > 1 && whole.back() == '/') whole.pop_back();
+    const size_t slash = whole.rfind('/');
+    *parent = slash == std::string::npos ? "" : whole.substr(0, slash);
+    *name = slash == std::string::npos ? whole : whole.substr(slash + 1);
+}
+
+}  // namespace lumeofs::client

@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+// The clone of a tree: a snapshot is copied into a hidden directory, which is renamed at last.
+// Both are called .clone-NUMBER meanwhile, and stay if the program is killed.
+#include <sys/stat.h>
+
+#include <cstdio>
+#include <map>
+
+#include "client/remote/inside.h"
+
+namespace lumeofs::client {
+
+class RemoteFs::TreeClone {
+public:
+    explicit TreeClone(RemoteFs& fs) : fs_(fs), in_(*fs.inside_) {}
+
+    // `method` of Vfs; its callback is left out.
+    template <typename Answer, typename Method, typename... Args>
+    Answer call(Method method, Args... args) {
+        return await<Answer>(in_.loop,
+                             [&](auto done) { (*in_.vfs.*method)(root_, args..., done); });
+    }
+    Status copy(const Attr& from, InodeId dir, const std::string& name);
+    Status remove(InodeId dir, const std::string& name);
+
+    uint64_t bytes = 0;
+
+private:
+    Result<Attr> make_like(const Attr& from, InodeId dir, const std::string& name);
+    Status copy_data(InodeId from, HandleId to);
+    Status copy_attributes(const Attr& from, InodeId to);
+
+    RemoteFs& fs_;
+    Inside& in_;
+    const Caller root_;
+    std::map<InodeId, InodeId> linked_;  // files with several names, and their clones
+};
+
+Status RemoteFs::TreeClone::copy_data(InodeId from, HandleId to) {
+    LFS_ASSIGN(const Opened source, fs_.open(from));
+    Result<uint64_t> step = uint64_t{1};
+    for (uint64_t at = 0; at < source.attr.size && step && *step != 0; at += step ? *step : 0)
+        step = call<Result<uint64_t>>(
+            &Vfs::copy_file_range, source.handle, at, to, at, source.attr.size - at);
+    fs_.close(source.handle);
+    bytes += source.attr.size;
+    return step.status();
+}
+
+Result<Attr> RemoteFs::TreeClone::make_like(const Attr& from,
+                                            InodeId dir,
+                                            const std::string& name) {
+    if (S_ISDIR(from.mode)) return call<Result<Attr>>(&Vfs::mkdir, dir, name, 0700u);
+    if (S_ISLNK(from.mode)) {
+        LFS_ASSIGN(const auto target, call<Result<std::string>>(&Vfs::readlink, from.ino));
+        return call<Result<Attr>>(&Vfs::symlink, dir, name, target);
+    }
+    if (!S_ISREG(from.mode))
+        return call<Result<Attr>>(&Vfs::mknod, dir, name, from.mode, from.rdev);
+    LFS_ASSIGN(const Opened made,
+               call<Result<Opened>>(&Vfs::create, dir, name, 0600u, 1 | OpenMode::kExclusive));
+    Status copied = copy_data(from.ino, made.handle);
+    if (copied.is_ok()) copied = call<Status>(&Vfs::flush, made.handle);
+    fs_.close(made.handle);
+    LFS_TRY(copied);
+    return made.attr;
+}
+
+// A new owner takes set-id bits and capabilities away, so he comes first.
+Status RemoteFs::TreeClone::copy_attributes(const Attr& from, InodeId to) {
+    SetAttrs owner, rest;
+    owner.uid = from.uid;
+    owner.gid = from.gid;
+    if (!S_ISLNK(from.mode)) rest.mode = from.mode;
+    rest.atime = from.atime;
+    rest.mtime = from.mtime;
+    LFS_TRY(call<Result<Attr>>(&Vfs::setattr, to, HandleId{}, owner).status());
+    LFS_ASSIGN(const Bytes names, call<Result<Bytes>>(&Vfs::listxattr, from.ino));
+    for (size_t at = 0; at < names.size();) {
+        const std::string name = reinterpret_cast<const char*>(&names[at]);
+        LFS_ASSIGN(const Bytes value, call<Result<Bytes>>(&Vfs::getxattr, from.ino, name));
+        LFS_TRY(call<Status>(&Vfs::setxattr, to, name, View(value), 0u));
+        at += name.size() + 1;
+    }
+    return call<Result<Attr>>(&Vfs::setattr, to, HandleId{}, rest).status();
+}
+
+Status RemoteFs::TreeClone::copy(const Attr& from, InodeId dir, const std::string& name) {
+    if (const auto first = linked_.find(from.ino); first != linked_.end())
+        return call<Result<Attr>>(&Vfs::link, first->second, dir, name).status();
+    LFS_ASSIGN(const Attr made, make_like(from, dir, name));
+    if (S_ISDIR(from.mode)) {
+        LFS_ASSIGN(const std::vector<DirEntry> entries, fs_.list(from.ino));
+        for (const DirEntry& entry : entries) {
+            LFS_ASSIGN(
+                const Attr child,
+                entry.attr ? *entry.attr : call<Result<Attr>>(&Vfs::lookup, from.ino, entry.name));
+            if (Status one = copy(child, made.ino, entry.name); !one.is_ok())
+                return one.with_context(entry.name);
+        }
+    } else if (from.nlink > 1) {
+        linked_[from.ino] = made.ino;
+    }
+    return copy_attributes(from, made.ino);
+}
+
+Status RemoteFs::TreeClone::remove(InodeId dir, const std::string& name) {
+    LFS_ASSIGN(const Attr attr, call<Result<Attr>>(&Vfs::lookup, dir, name));
+    if (!S_ISDIR(attr.mode)) return call<Status>(&Vfs::unlink, dir, name);
+    LFS_ASSIGN(const std::vector<DirEntry> entries, fs_.list(attr.ino));
+    for (const DirEntry& entry : entries) LFS_TRY(remove(attr.ino, entry.name));
+    return call<Status>(&Vfs::rmdir, dir, name);
+}
+
+Result<RemoteFs::Cloned> RemoteFs::clone_tree(const Attr& from, const std::string& path) {
+    Inside& in = *inside_;
+    if (in.caller.uid != 0)
+        return Status(Errc::perm, "a tree is cloned from a snapshot, which only root may take");
+    std::string parent, name;
+    split(path, &parent, &name);
+    LFS_ASSIGN(const Attr above, find(parent));
+    TreeClone work(*this);
+    const uint64_t shared = in.bytes_shared();
+    const std::string hidden = ".clone-" + std::to_string(system_random());
+    LFS_ASSIGN(const Attr snapshots,
+               work.call<Result<Attr>>(&Vfs::lookup, from.ino, ClientOptions().snapdir));
+    LFS_ASSIGN(const Attr snapshot,
+               work.call<Result<Attr>>(&Vfs::mkdir, snapshots.ino, hidden, 0755u));
+    Status status = work.copy(snapshot, above.ino, hidden);
+    if (status.is_ok()) status = work.call<Status>(&Vfs::sync_all);
+    if (status.is_ok())
+        status = work.call<Status>(
+            &Vfs::rename, above.ino, hidden, above.ino, name, uint32_t{RENAME_NOREPLACE});
+    if (!status.is_ok()) ignore(work.remove(above.ino, hidden), "the first error says more");
+    const Status removed = work.call<Status>(&Vfs::rmdir, snapshots.ino, hidden);
+    LFS_TRY(status.is_ok() ? removed : status.with_context(path));
+    return Cloned{work.bytes, in.bytes_shared() - shared};
+}
+
+}  // namespace lumeofs::client
