@@ -185,7 +185,7 @@ void Work::restore_below() {
 }
 
 void Work::purge() {
-    const std::vector<TrashRow> entries = at.leader.state.trash_after(cursor, kEntriesLookedAt / 4);
+    const std::vector<TrashRow> entries = at.leader.state.trash_after(cursor, kPurgedPerCommand);
     if (entries.empty()) return answer(true);
     OldPaths paths(at.leader.state);
     wire::PurgeT op;

@@ -28,6 +28,10 @@ struct Tables;
 // Grants in one layout; `next_index` of the reply is where to go on, 0 = that was all.
 inline constexpr uint32_t kMaxGrantsPerReply = 512;
 
+// Entries of the trash, or old rows. A command takes less than a millisecond for them, so that the
+// changes of programs hardly wait.
+inline constexpr uint32_t kPurgedPerCommand = 48;
+
 // Names, inodes and their data; and what the leader must know before it proposes a mutation.
 class FileReads {
 public:

@@ -42,8 +42,10 @@ TrashTable::TrashTable(Db& db)
 }
 
 void TrashTable::insert(TrashRow row) {
-    if (const auto last = first_entry(newest_first(kEnd, 1)))
+    // Entries from far ahead are of a clock that was wrong.
+    if (const auto last = first_entry(newest_first(row.entry + kSecond, 1)))
         row.entry = std::max(row.entry, last->entry + 1);
+    while (load(row.entry)) ++row.entry;
     insert_.run(row.entry,
                 row.until,
                 row.ino,

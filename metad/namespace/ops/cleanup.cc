@@ -7,6 +7,7 @@
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/ops/op.h"
 #include "metad/namespace/replies.h"
+#include "metad/namespace/state_reads.h"
 
 namespace lumeofs::metad {
 
@@ -59,16 +60,16 @@ std::optional<TrashRow> next_to_purge(Tables& t, const wire::ApplyCleanupT& op, 
 }
 
 void clean_trash(OpContext& ctx, const wire::ApplyCleanupT& op) {
-    while (room(ctx) > kRowsPerFreeMax) {
+    for (uint32_t i = 0; i < kPurgedPerCommand && room(ctx) > kRowsPerFreeMax; ++i) {
         const std::optional<TrashRow> entry = next_to_purge(ctx.t, op, ctx.now_ns);
         if (!entry) return;
         purge_entry(ctx, *entry);
     }
 }
 
-// Each row costs a way up, so a command takes fewer than it may change.
 void clean_history(OpContext& ctx) {
-    for (uint32_t rows = 0; rows < kRowsAtOnce && room(ctx) > 2 * kRowsPerChunkDropMax; ++rows) {
+    for (uint32_t rows = 0; rows < kPurgedPerCommand && room(ctx) > 2 * kRowsPerChunkDropMax;
+         ++rows) {
         if (ctx.t.snapshots.removed().empty()) return;
         const uint64_t snapshot = *ctx.t.snapshots.removed().begin();
         const History::Step step = ctx.t.history.hand_on(snapshot);

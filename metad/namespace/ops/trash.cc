@@ -60,7 +60,9 @@ Reply purge(OpContext& ctx, const wire::PurgeT& op) {
     if (ctx.caller.uid != 0) return reply_error(Errc::perm);
     uint64_t looked_at = 0;
     for (uint64_t number : op.entries) {
-        if (ctx.rows_used() + kRowsPerFreeMax > kMaxRowsPerCommand) break;
+        if (looked_at == kPurgedPerCommand ||
+            ctx.rows_used() + kRowsPerFreeMax > kMaxRowsPerCommand)
+            break;
         if (const std::optional<TrashRow> entry = ctx.t.trash.load(number))
             purge_entry(ctx, *entry);
         ++looked_at;
