@@ -9,6 +9,7 @@
 #include "common/base/assert.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
+#include "common/wire/chunk_state.h"
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
 #include "common/wire/pieces.h"
@@ -68,6 +69,8 @@ bool adopt_configuration(wire::ChunkGrantT& grant, const wire::ChunkGrantT& newe
         grant.write_limit = std::max(grant.write_limit, newer.write_limit);
         grant.valid_to = newer.valid_to;
     }
+    // A conversion has begun just before the lease was given.
+    if (!rules_of(newer.state).takes_writes) grant.write_limit = 0;
     return true;
 }
 
@@ -201,6 +204,11 @@ void ChunkClient::send_write(uint64_t number) {
     Write& write = it->second;
     const wire::ChunkGrantT& grant = write.chunk->grant;
     LFS_ASSERT(!grant.members.empty());
+    if (grant.write_limit == 0) {
+        return later(0, [this, number] {
+            if (writes_.contains(number)) finish_write(number, Errc::conflict);
+        });
+    }
     const auto lowest = std::find_if(writes_.begin(), it, [&grant](const auto& other) {
         return other.second.chunk->grant.chunk == grant.chunk;
     });
@@ -299,6 +307,8 @@ void ChunkClient::retry_write(uint64_t number, Nanos wait) {
 void ChunkClient::finish_write(uint64_t number, Result<WriteName> result) {
     auto it = writes_.find(number);
     Done<WriteName> done = std::move(it->second.done);
+    const bool gone = result.code() == Errc::noent || result.code() == Errc::stale;
+    if (gone && it->second.chunk->grant.write_limit == 0) result = Errc::conflict;
     writes_.erase(it);
     done(std::move(result));
 }

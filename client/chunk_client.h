@@ -69,6 +69,7 @@ public:
     void learn_node(const wire::NodeAddressT& node);
     // Writes `data` at `offset` of the chunk. Requires: no other write of ours overlaps (asserted).
     // The result is how far the chunk has got with it: every member has all writes up to there.
+    // conflict: the chunk was sealed or replaced meanwhile; Allocate gives the right again.
     void write(InodeId ino, ChunkPtr chunk, uint64_t offset, Buffer data, Done<WriteName> done);
     void zero(
         InodeId ino, ChunkPtr chunk, DataRange range, wire::WriteKind kind, Done<WriteName> done);

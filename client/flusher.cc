@@ -154,6 +154,8 @@ void Flusher::send_piece(const InodePtr& inode, const WriteBuffer::Piece& piece)
                   piece.data,
                   [this, inode, chunk, piece](const Result<WriteName>& reached) {
                       if (reached.is_ok()) inode->unwritten.reached(*chunk, *reached);
+                      if (reached.code() == Errc::conflict && inode->held && !inode->lost)
+                          return send_piece(inode, piece);
                       piece_done(inode, piece, reached.status());
                   });
 }

@@ -21,6 +21,7 @@ void Layout::adopt(const Grants& grants) {
         ChunkPtr& chunk = chunks[grant->index];
         const bool same = chunk && chunk->grant.chunk == grant->chunk;
         if (same && chunk->grant.epoch > grant->epoch) continue;
+        if (!same && chunk) chunk->grant.write_limit = 0;  // for the writes that are under way
         if (!same) chunk = std::make_shared<ChunkRef>();
         chunk->grant = *grant;
         holes.erase(grant->index);

@@ -36,6 +36,7 @@ struct MetadConfig {
     Nanos trash = 0;
     Nanos node_timeout = 30 * kSecond;
     uint64_t recovery_rate_mbps = 200;  // of each chunkd; 0 = no limit
+    uint64_t coded_min_bytes = 0;       // for tests, no key of the file; 0 = as usual
     LogOptions log;
 
     std::string listen_address() const { return address + ":" + std::to_string(port); }

@@ -36,6 +36,7 @@ ServiceSettings settings_of(const MetadConfig& config) {
     settings.trash = config.trash;
     settings.node_timeout = config.node_timeout;
     settings.recovery_rate = config.recovery_rate_mbps * kMegabyte;
+    if (config.coded_min_bytes != 0) settings.coded_min_bytes = config.coded_min_bytes;
     settings.node_lease = std::max(kNodeLease, kBeat + 2 * config.election_timeout + kSecond);
     settings.client_lease = std::max(kClientLease, settings.node_lease);
     return settings;

@@ -218,6 +218,10 @@ void ClientRequests::handle(const std::shared_ptr<ClientRead>& read) {
 }
 
 void ClientRequests::serve(const ClientRead& read) const {
+    // The copies of a chunk that was coded are gone, and its data is not.
+    if (!copy_.has() && host_.was_removed(copy_.chunk(), copy_.config().epoch)) {
+        return answer(read.answer, Errc::not_found);
+    }
     ++host_.stats().reads;
     wire::ChunkReplyT reply = ok_reply();
     if (read.extents) {

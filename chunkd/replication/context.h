@@ -71,7 +71,6 @@ using StatusDone = std::function<void(const Status&)>;
 
 class ChunkReplica;
 class Outbox;
-class Shards;
 
 // The driver, as a chunk's state machine sees it.
 class ReplicaHost {
@@ -101,8 +100,6 @@ public:
     virtual void write_decided() = 0;
     // To other nodes and to metad, put together with what other chunks say.
     virtual Outbox& outbox() = 0;
-    // Coded chunks.
-    virtual Shards& shards() = 0;
     // There is a link to the node, or was lately: it can be asked, or will be.
     virtual bool in_reach(NodeId node) const = 0;
     // Newer than this start of ours, and we have lost no disk since: nobody can have lost a copy

@@ -371,7 +371,7 @@ void Driver::write_decided() {
 
 void Driver::adopt_all(const wire::ConfigReplyT& reply) {
     for (const auto& grant : reply.grants) {
-        if (!grant) continue;
+        if (!grant || grant->stripe) continue;
         adopt(*grant, {});
         ChunkReplica* one = find(ChunkId{grant->chunk});
         const bool goes_on = std::find(reply.goes_on.begin(), reply.goes_on.end(), grant->chunk) !=

@@ -82,6 +82,7 @@ public:
     bool quiet() const;
     ChunkReplica* find(ChunkId chunk) { return table_.find(chunk).get(); }  // null if not loaded
     const ReplicationStats& statistics() const { return stats_; }
+    Shards& shards() { return shards_; }
 
     // --- ReplicaHost
     Loop& loop() override { return loop_; }
@@ -106,7 +107,6 @@ public:
         return chunk <= reported_to_ && !behind_.contains(chunk);
     }
     Outbox& outbox() override { return *outbox_; }
-    Shards& shards() override { return shards_; }
     void repair(ChunkId chunk, const std::vector<uint32_t>& blocks, StatusDone done) override;
 
 private:

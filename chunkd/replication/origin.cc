@@ -6,6 +6,7 @@
 
 #include "common/wire/codec.h"
 #include "common/wire/pieces.h"
+#include "common/wire/stripe.h"
 
 namespace lumeofs::replication {
 namespace {
@@ -78,7 +79,12 @@ void Origin::told(const Result<wire::ConfigReplyT>& reply) {
 void Origin::begin(const RoundPtr& round) {
     round->grant = *grant_;
     for (uint64_t member : grant_->members) round->left.emplace_back(member);
-    for (NodeId first : {host_.self(), last_good_}) {
+    NodeId holder;  // of the shard: any other node makes the bytes of K shards
+    if (const auto stripe = stripe_of(grant_->stripe.get()); stripe && stripe->blocks > 0) {
+        holder = stripe->nodes[stripe->shard_at(round->question.offset)];
+        if (holder == failed_) holder = {};
+    }
+    for (NodeId first : {host_.self(), last_good_, holder}) {
         std::ranges::stable_partition(round->left, [first](NodeId one) { return one == first; });
     }
     ask_next(round);
@@ -126,6 +132,7 @@ void Origin::answered(const RoundPtr& round, NodeId node, wire::ChunkReplyT repl
                        (payload.size() <= question.length &&
                         pieces_match(question.offset, payload.view(), reply.checksums));
     if (errc != Errc::ok || !whole) {
+        failed_ = node;
         round->corrupt |= errc == Errc::corrupt;
         round->other_errors |= errc != Errc::corrupt && reply.redirect == 0;
         return ask_next(round);

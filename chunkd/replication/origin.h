@@ -48,7 +48,7 @@ private:
     const uint64_t length_;
     std::optional<wire::ChunkGrantT> grant_;
     bool has_failed_ = false;        // a whole round, since the last answer
-    NodeId last_good_;               // is asked first
+    NodeId last_good_, failed_;      // is asked first
     std::vector<RoundPtr> waiting_;  // for metad
 };
 

@@ -11,11 +11,14 @@ namespace lumeofs::replication {
 namespace {
 
 constexpr uint8_t kShardRevision = 0x81;  // no record of a copy begins so
+constexpr size_t kShardRecordBytes = 24;
 
 Bytes shard_record(const Stripe& stripe, uint32_t shard) {
-    Bytes blob = {
-        kShardRevision, uint8_t(shard), uint8_t(stripe.k), uint8_t(stripe.m()), 0, 0, 0, 0};
+    Bytes blob = {kShardRevision, uint8_t(shard), uint8_t(stripe.k), uint8_t(stripe.m())};
+    blob.resize(kShardRecordBytes);
     put_le(blob.data() + 4, stripe.blocks);
+    put_le(blob.data() + 8, stripe.chunk.value);
+    put_le(blob.data() + 16, stripe.sealed.value);
     return blob;
 }
 
@@ -70,8 +73,23 @@ ShardSums sums_in(const store::BlockData& table, const Stripe& stripe, const Sha
 
 std::optional<uint32_t> ShardStore::shard(ChunkId id) {
     const auto meta = store_.meta(id);
-    if (!meta || meta->blob.size() < 2 || meta->blob[0] != kShardRevision) return std::nullopt;
+    if (!meta || meta->blob.size() != kShardRecordBytes || meta->blob[0] != kShardRevision)
+        return std::nullopt;
     return meta->blob[1];
+}
+
+void ShardStore::describe(wire::HeldChunkT* held) {
+    const ChunkId id{held->chunk};
+    const std::optional<uint32_t> number = shard(id);
+    if (!number) return;
+    const Bytes blob = store_.meta(id)->blob;
+    held->shard = *number;
+    held->stripe = to_wire_ptr(Stripe{id,
+                                      blob[2],
+                                      get_le<uint32_t>(&blob[4]),
+                                      std::vector<NodeId>(size_t{blob[2]} + blob[3]),
+                                      ChunkId{get_le<uint64_t>(&blob[8])},
+                                      Epoch{get_le<uint64_t>(&blob[16])}});
 }
 
 bool ShardStore::is_whole(const Stripe& stripe, uint32_t shard) {

@@ -4,10 +4,10 @@
 // Format: the blocks of the shard, holes as holes; behind them the TABLE, the same in all shards
 // of the stripe. It has a little-endian u64 for each block of shard 0, then of shard 1, and so on:
 // 1 for a hole, else the block's checksum, but 2 at least. Bytes that were made of other shards are
-// compared with it before anybody gets them: the code itself finds no damage [L15].
-// The object's blob: u8 0x81, u8 shard, u8 K, u8 M, u32 blocks of the chunk. Its epoch is 1 while
-// it is written, and 2 when it is whole. That record comes last, so a crash leaves no half shard
-// that is served. single-thread: the chunkd loop.
+// compared with it before anybody gets them: the code itself finds no damage [87].
+// The object's blob: u8 0x81, u8 shard, u8 K, u8 M, u32 blocks, u64 id, u64 sealed epoch of the
+// chunk. Its own epoch is 1 while it is written, and 2 when it is whole. That record comes last, so
+// a crash leaves no half shard that is served. single-thread: the chunkd loop.
 #pragma once
 
 #include <optional>
@@ -47,6 +47,7 @@ public:
 
     // Which shard of its stripe the object is; nothing if there is none, or it is a chunk's copy.
     std::optional<uint32_t> shard(ChunkId id);
+    void describe(wire::HeldChunkT* held);  // if it is a shard
     bool is_whole(const Stripe& stripe, uint32_t shard);
     // not_found: it is not here, or not whole. corrupt: a block does not verify.
     Result<store::BlockData> read(const Stripe& stripe, const ShardRange& range);

@@ -41,15 +41,6 @@ void answer_error(const ChunkAnswer& answer, const Status& status) {
 
 // ------------------------------------------------------------------------------------------- reads
 
-void Shards::read(const wire::ChunkGrantT& grant,
-                  uint64_t offset,
-                  uint64_t length,
-                  BlocksDone done) {
-    const Result<Stripe> stripe = stripe_for(grant, offset, length);
-    if (!stripe) return done(stripe.status());
-    reader_.read(*stripe, offset, length, StripeReader::Way::holder_first, std::move(done));
-}
-
 void Shards::serve(const wire::ReadChunkT& request, const ChunkAnswer& answer) {
     const uint64_t offset = request.offset, length = request.length;
     const Result<Stripe> stripe = stripe_for(*request.grant, offset, length);
@@ -177,7 +168,8 @@ void Shards::heal(ChunkId id, const std::vector<uint32_t>& bad, StatusDone done)
         kRpcTimeout,
         guarded([this, job, id](const Result<wire::ConfigReplyT>& reply) {
             if (!reply || reply->errc != 0) return end(job, Status(Errc::unavailable));
-            auto stripe = stripe_of(reply->stripes.empty() ? nullptr : reply->stripes[0].get());
+            auto stripe =
+                stripe_of(reply->grants.empty() ? nullptr : reply->grants[0]->stripe.get());
             const auto shard = own_.shard(id);
             if (!stripe || stripe->id != id || !shard || !own_.is_whole(*stripe, *shard)) {
                 return end(job, Status(Errc::not_found, "the shard is not in use"));

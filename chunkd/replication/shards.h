@@ -19,8 +19,6 @@ public:
     Shards(ReplicaHost& host, store::ChunkStore& store) : host_(host), own_(store) {}
 
     bool has(ChunkId id) { return own_.shard(id).has_value(); }
-    // The blocks that cover a range of a coded chunk, from any nodes. `done` may run inside.
-    void read(const wire::ChunkGrantT& grant, uint64_t offset, uint64_t length, BlocksDone done);
 
     // --- clients
     void serve(const wire::ReadChunkT& request, const ChunkAnswer& answer);

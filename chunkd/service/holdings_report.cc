@@ -3,6 +3,7 @@
 
 #include <utility>
 
+#include "chunkd/replication/shard_store.h"
 #include "common/wire/holdings.h"
 #include "common/wire/write_name.h"
 
@@ -42,7 +43,9 @@ void HoldingsReport::send_sum() {
     const ChunkId end = page.size() < wire::kCopiesPerSum ? kAll : page.back().chunk;
     wire::Holdings held;
     for (const store::ChunkListing& one : page) {
-        if (one.doubt != store::Doubt::all) held.add(one.chunk);
+        const bool is_half_shard = one.epoch == kShardBegun && one.applied.sequence == 0 &&
+                                   replication::ShardStore(store_).shard(one.chunk);
+        if (one.doubt != store::Doubt::all && !is_half_shard) held.add(one.chunk);
     }
     wire::ChunkDigestT digest;
     digest.node = self_.value;
@@ -70,6 +73,11 @@ void HoldingsReport::send_ids() {
         held->epoch = one.epoch.value;
         held->applied = to_wire_ptr(one.applied);
         held->doubtful = one.doubt == store::Doubt::all;
+        // Adopted metadata may not know that it is here [18].
+        const uint64_t generation = generation_of(Incarnation{incarnation_});
+        const bool is_older = one.chunk.value != make_id(0, generation, one.chunk.value);
+        if (is_older && one.epoch == kShardWhole)
+            replication::ShardStore(store_).describe(held.get());
         report.chunks.push_back(std::move(held));
     }
     const ChunkId end = report.chunks.size() < kIdsPerPage ? ids_to_ : page.back().chunk;

@@ -26,7 +26,7 @@ public:
         std::function<void(const wire::ChunkGrantT&)> adopt;
         std::function<void(ChunkId)> answered_to;  // ids were told up to there; after adopt
     };
-    HoldingsReport(Loop& loop, const store::ChunkStore& store, NodeId self, Needs needs)
+    HoldingsReport(Loop& loop, store::ChunkStore& store, NodeId self, Needs needs)
         : loop_(loop), store_(store), self_(self), needs_(std::move(needs)), timer_(loop) {}
 
     // From the first id on. `by_id`: all of them, of this start.
@@ -42,7 +42,7 @@ private:
     void went_to(ChunkId end);
 
     Loop& loop_;
-    const store::ChunkStore& store_;
+    store::ChunkStore& store_;
     const NodeId self_;
     Needs needs_;
     uint64_t incarnation_ = 0;

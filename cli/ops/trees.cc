@@ -32,7 +32,12 @@ std::string policy_text(const Json& answer) {
     std::string text = printable(answer["path"].text()) + ": " + policy.substr(0, policy.find(','));
     if (!answer["cold_seconds"].is_null())
         text += ", cold after " + span_of(answer["cold_seconds"]);
-    return text + (answer["inherited"].flag() ? " (inherited)\n" : "\n");
+    text += answer["inherited"].flag() ? " (inherited)\n" : "\n";
+    for (const Json& some : answer["waiting"].items()) {
+        text += "  in the whole cluster " + count_text(some["chunks"].number(), "chunk") +
+                " to be coded, waiting for " + printable(some["for"].text()) + "\n";
+    }
+    return text;
 }
 
 std::string quota_text(const Json& quota) {

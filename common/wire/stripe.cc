@@ -15,6 +15,8 @@ std::unique_ptr<wire::StripeT> to_wire_ptr(const Stripe& stripe) {
     sent->id = stripe.id.value;
     sent->k = stripe.k;
     sent->blocks = stripe.blocks;
+    sent->chunk = stripe.chunk.value;
+    sent->sealed = stripe.sealed.value;
     for (NodeId node : stripe.nodes) sent->nodes.push_back(node.value);
     return sent;
 }
@@ -22,7 +24,8 @@ std::unique_ptr<wire::StripeT> to_wire_ptr(const Stripe& stripe) {
 Result<Stripe> stripe_of(const wire::StripeT* sent) {
     if (sent == nullptr || sent->nodes.size() > kMaxShards)
         return Status(Errc::corrupt, "no stripe");
-    Stripe stripe{ChunkId{sent->id}, sent->k, sent->blocks, {}};
+    Stripe stripe{
+        ChunkId{sent->id}, sent->k, sent->blocks, {}, ChunkId{sent->chunk}, Epoch{sent->sealed}};
     for (uint64_t node : sent->nodes) stripe.nodes.push_back(NodeId{node});
     if (!stripe.is_possible()) return Status(Errc::corrupt, "a stripe that cannot be");
     return stripe;

@@ -4,7 +4,7 @@
 // Data shard i is the i-th K-th of the chunk in whole blocks, the last one filled up with holes.
 // Block b of a parity is made of block b of all data shards (common/coding). The id comes from the
 // counter of chunks and names one attempt: the bytes under it never change, so shards need no
-// epoch, no primary and no lease [L15]. Plain values; pure.
+// epoch, no primary and no lease [87 two attempts]. Plain values; pure.
 #pragma once
 
 #include <algorithm>
@@ -27,6 +27,8 @@ struct Stripe {
     uint32_t k = 0;
     uint32_t blocks = 0;        // of the chunk; 0 until it is encoded
     std::vector<NodeId> nodes;  // by shard
+    ChunkId chunk = {};
+    Epoch sealed = {};  // in which the chunk was encoded
 
     uint32_t width() const { return static_cast<uint32_t>(nodes.size()); }
     uint32_t m() const { return width() - k; }

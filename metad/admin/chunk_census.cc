@@ -47,6 +47,7 @@ void ChunkCensus::begin() {
     count_.whole = false;
     node_ = watched_.empty() ? NodeId{} : watched_.begin()->first;
     members_ = 1;
+    shards_ = false;
     after_ = {};
     next_.stop();
     count_page();
@@ -54,14 +55,12 @@ void ChunkCensus::begin() {
 
 void ChunkCensus::count_page() {
     if (watched_now() != watched_) return begin();
-    StateMachine& state = leader_.state;
-    for (uint32_t left = kCountedPerTask; node_ || members_ < state.cluster().default_replicas;) {
-        const auto rows = node_ ? state.chunks_of_node(node_, after_, left)
-                                : state.under_replicated(members_, after_, left);
-        for (const ChunkRow& row : rows) count(row);
-        left -= static_cast<uint32_t>(rows.size());
-        after_ = left == 0 ? rows.back().id : ChunkId{};
+    for (uint32_t left = kCountedPerTask; node_ || members_ < kMaxReplicas;) {
+        left -= shards_ ? count_stripes(left) : count_copies(left);
         if (left == 0) return next_.start(kPause, [this] { count_page(); });
+        after_ = {};
+        shards_ = node_ && !shards_;
+        if (shards_) continue;
         if (node_) {
             const auto next = watched_.upper_bound(node_);
             node_ = next == watched_.end() ? NodeId{} : next->first;
@@ -75,6 +74,23 @@ void ChunkCensus::count_page() {
     answer();
 }
 
+uint32_t ChunkCensus::count_copies(uint32_t most) {
+    const auto rows = node_ ? leader_.state.chunks_of_node(node_, after_, most)
+                            : leader_.state.under_replicated(members_, after_, most);
+    for (const ChunkRow& row : rows) count(row);
+    if (!rows.empty()) after_ = rows.back().id;
+    return static_cast<uint32_t>(rows.size());
+}
+
+uint32_t ChunkCensus::count_stripes(uint32_t most) {
+    const auto ids = leader_.state.stripes_of_node(node_, after_, most);
+    for (ChunkId id : ids) {
+        if (const auto row = leader_.state.any_chunk(id)) count(*row);
+        after_ = id;
+    }
+    return static_cast<uint32_t>(ids.size());
+}
+
 bool ChunkCensus::is_away(NodeId node) const {
     const auto found = watched_.find(node);
     return found != watched_.end() && found->second != wire::NodeState::online;
@@ -83,31 +99,37 @@ bool ChunkCensus::is_away(NodeId node) const {
 void ChunkCensus::count(const ChunkRow& row) {
     size_t online = 0, others = 0;
     NodeId last_watched;
-    for (NodeId member : row.members) {
+    for (NodeId member : row.holders()) {
         online += is_away(member) ? 0 : 1;
         others += is_away(member) || member == node_ ? 0 : 1;
         if (watched_.contains(member)) last_watched = std::max(last_watched, member);
     }
-    if (std::ranges::count(row.members, node_) != 0) {
+    online = row.as_copies(online);
+    others = row.as_copies(others);
+    if (std::ranges::count(row.holders(), node_) != 0) {
         ChunkCount::OfNode& of = count_.nodes[node_];
         ++of.held;
-        of.bytes += row.length;
+        of.bytes += row.bytes_per_holder();
         of.last_copies += others == 0 ? 1 : 0;
         if (!of.example || others == 0) of.example = row.id;
     }
     if (last_watched != node_) return;  // each chunk counts once
-    if (online <= leader_.state.cluster().min_write_replicas) {
-        for (NodeId member : row.members) count_.nodes[member].needed += is_away(member) ? 0 : 1;
+    if (online <= (row.stripe ? 1 : leader_.state.cluster().min_write_replicas)) {
+        for (NodeId member : row.holders()) count_.nodes[member].needed += is_away(member) ? 0 : 1;
     }
-    if (online < row.wanted) count_short(row, online);
+    if (online < row.copies_wanted()) count_short(row, online);
 }
 
 void ChunkCensus::count_short(const ChunkRow& row, size_t online) {
     ++count_.by_copies[online];
-    count_.short_bytes += row.length * (row.wanted - online);
+    if (row.stripe && online > 0 && online < leader_.state.cluster().min_write_replicas)
+        ++count_.coded_few;
+    count_.short_bytes += row.bytes_per_holder() * (row.copies_wanted() - online);
     if (online == 0 && count_.missing.size() < kMissingNamed) count_.missing.push_back(row.id);
-    if (online == 0 || row.joiner) return;
-    const auto is_member = [&](NodeId node) { return std::ranges::count(row.members, node) != 0; };
+    if (online == 0 || row.joiner || (row.stripe && row.stripe->joiner)) return;
+    const auto is_member = [&](NodeId node) {
+        return std::ranges::count(row.holders(), node) != 0;
+    };
     const bool homeless = std::ranges::all_of(roomy_, is_member);
     size_t suspect = 0, planned = 0;
     for (const auto& [node, state] : watched_) {
@@ -116,7 +138,7 @@ void ChunkCensus::count_short(const ChunkRow& row, size_t online) {
         planned += state == wire::NodeState::maintenance ? 1 : 0;
     }
     count_.awaited += suspect + planned > 0 ? 1 : 0;
-    count_.planned += online + planned >= row.wanted ? 1 : 0;
+    count_.planned += online + planned >= row.copies_wanted() ? 1 : 0;
     count_.homeless += homeless && suspect + planned == 0 ? 1 : 0;
 }
 

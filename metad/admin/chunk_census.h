@@ -31,6 +31,8 @@ private:
     Watched watched_now() const;
     void begin();
     void count_page();
+    uint32_t count_copies(uint32_t most);
+    uint32_t count_stripes(uint32_t most);
     void count(const ChunkRow& row);
     void count_short(const ChunkRow& row, size_t online);
     bool is_away(NodeId node) const;
@@ -47,6 +49,7 @@ private:
     // The count that runs: the chunks of each watched node, then those with 1, 2 … members.
     ChunkCount count_;
     NodeId node_;
+    bool shards_ = false;  // of that node, after its copies
     uint32_t members_ = 0;
     ChunkId after_;
 };

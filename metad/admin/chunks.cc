@@ -6,6 +6,7 @@
 #include "metad/admin/paths.h"
 #include "metad/admin/routes.h"
 #include "metad/service/copy_checks.h"
+#include "metad/service/shard_keeper.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -13,7 +14,13 @@ namespace {
 constexpr uint32_t kChunksPerPage = 300;  // three rows each, and a thousand for their paths
 constexpr Nanos kVerifyPatience = 25 * kSecond;
 
-std::string_view chunk_state(const Leader& leader, const ChunkRow& row) {
+std::string_view chunk_state(const LeaderParts& at, const ChunkRow& row) {
+    const Leader& leader = at.leader;
+    if (row.stripe) {
+        if (at.shards.lost().contains(row.stripe->id)) return "lost";
+        const uint32_t online = at.shards.online(*row.stripe);
+        return online < row.stripe->k ? "missing" : online < row.stripe->width() ? "short" : "ok";
+    }
     const auto online =
         std::ranges::count_if(row.members, [&](NodeId node) { return leader.usable(node); });
     if (online == 0) return "missing";
@@ -30,34 +37,39 @@ Json replicas_json(const Leader& leader, const ChunkRow& row, std::string_view k
     };
     for (NodeId node : row.members) add(node, replicas.empty() ? "primary" : "secondary");
     if (row.joiner) add(row.joiner, "joining");
+    if (!row.stripe) return replicas;
+    for (NodeId node : row.stripe->nodes)
+        add(node, replicas.size() < row.stripe->k ? "data" : "parity");
+    if (row.stripe->joiner) add(row.stripe->joiner, "joining");
     return replicas;
 }
 
-Json chunk_json(const Leader& leader, const ChunkRow& row, Paths& paths) {
+Json chunk_json(const LeaderParts& at, const ChunkRow& row, Paths& paths) {
     return {{"id", row.id.to_string()},
-            {"state", chunk_state(leader, row)},
+            {"state", chunk_state(at, row)},
             {"epoch", row.epoch.to_string()},
             {"file",
              {{"inode", row.owner.to_string()}, {"path", Json::unless_empty(paths.of(row.owner))}}},
             {"index", row.index},
             {"length_bytes", row.length},
-            {"wanted", row.wanted},
-            {"replicas", replicas_json(leader, row, "node")}};
+            {"wanted", row.stripe ? row.stripe->width() : row.wanted},
+            {"replicas", replicas_json(at.leader, row, "node")}};
 }
 
 Result<ChunkRow> chunk_named(const Leader& leader, const std::string& text) {
-    auto row = leader.state.chunk(ChunkId{parse_number(text).value_or(0)});
+    auto row = leader.state.any_chunk(ChunkId{parse_number(text).value_or(0)});
     if (!row) return Status(Errc::noent, "there is no chunk " + text);
     return std::move(*row);
 }
 
 // Copies of one version must be equal. Those of a chunk that is being written have none.
-Json judge_copies(const std::vector<NodeId>& members, const std::vector<ApiAnswer>& answers) {
+Json judge_copies(const ChunkRow& row, const std::vector<ApiAnswer>& answers) {
+    const std::vector<NodeId>& members = row.holders();
     std::vector<Json> copies;
-    for (size_t i = 0; i < members.size(); ++i) {
+    for (size_t i = 0; i < answers.size(); ++i) {
         const Json& own = answers[i].json;
         const bool differs = std::ranges::any_of(answers, [&](const ApiAnswer& other) {
-            return !own["version"].is_null() &&
+            return !row.stripe && !own["version"].is_null() &&
                    other.json["version"].text() == own["version"].text() &&
                    other.json["digest"].text() != own["digest"].text();
         });
@@ -85,15 +97,17 @@ void list_chunks(Office& at, const ApiRequest& request, const ApiDone& done) {
     const Json named = request.arguments["node"];
     LFS_OR_ANSWER(const NodeId node,
                   named.is_null() ? Result(NodeId{}) : find_chunkd(leader, named.text()));
-    const auto rows = node ? leader.state.chunks_of_node(node, ChunkId{after}, kChunksPerPage)
-                           : leader.state.chunks(ChunkId{after}, kChunksPerPage);
+    // A node's shards are in the order of their stripes, not of their chunks.
+    const bool by_index = node && leader.state.stripes_of_node(node, {}, 1).empty();
+    const auto rows = by_index ? leader.state.chunks_of_node(node, ChunkId{after}, kChunksPerPage)
+                               : leader.state.chunks(ChunkId{after}, kChunksPerPage);
     Paths paths(leader.state);
     std::vector<Json> items;
     for (const ChunkRow& row : rows) {
         if (items.size() == limit) return done(api_list(items, items.back()["id"].number()));
-        if (std::ranges::count(row.absent, node) != 0) continue;
-        if (state.empty() || chunk_state(leader, row) == state)
-            items.push_back(chunk_json(leader, row, paths));
+        if (node && row.joiner != node && std::ranges::count(row.holders(), node) == 0) continue;
+        if (state.empty() || chunk_state(at.parts, row) == state)
+            items.push_back(chunk_json(at.parts, row, paths));
     }
     done(api_list(items, rows.size() == kChunksPerPage ? rows.back().id.value : 0));
 }
@@ -101,14 +115,14 @@ void list_chunks(Office& at, const ApiRequest& request, const ApiDone& done) {
 void show_chunk(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const ChunkRow row, chunk_named(at.leader, request.subject));
     Paths paths(at.leader.state);
-    done({200, chunk_json(at.leader, row, paths)});
+    done({200, chunk_json(at.parts, row, paths)});
 }
 
 // Each member reads its copy from its disk, and mends bad blocks from the others. If one has no
 // copy, the primary looks into that, and repair follows.
 void repair_chunk(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const ChunkRow row, chunk_named(at.leader, request.subject));
-    const std::string_view state = chunk_state(at.leader, row);
+    const std::string_view state = chunk_state(at.parts, row);
     if (state == "missing" || state == "lost") {
         return done(
             api_error(409,
@@ -117,23 +131,26 @@ void repair_chunk(Office& at, const ApiRequest& request, const ApiDone& done) {
                       "lumeofs status"));
     }
     std::vector<std::string> addresses;
-    for (NodeId node : row.members)
+    for (NodeId node : row.holders())
         addresses.push_back(at.leader.state.node(node).value_or(NodeRow()).address);
     if (row.reached.sequence == 0) addresses.clear();  // it holds no data, and may have no copies
-    const uint64_t length = row.kept != 0 ? kChunkSize : row.length;  // others may see more of it
+    uint64_t length = row.kept != 0 ? kChunkSize : row.length;  // others may see more of it
+    // A shard's table, behind its bytes, is shorter than a megabyte.
+    if (row.stripe) length = row.stripe->part_bytes() + (uint64_t{1} << 20);
+    const ChunkId stored = row.stripe ? row.stripe->id : row.id;
     const ApiRequest verify{
-        "POST", "/chunks/" + row.id.to_string() + "/verify", {{"length", length}}};
+        "POST", "/chunks/" + stored.to_string() + "/verify", {{"length", length}}};
     auto verified = [=, &at](const std::vector<ApiAnswer>& answers) {
-        const Json copies =
-            judge_copies(answers.empty() ? std::vector<NodeId>() : row.members, answers);
+        const Json copies = judge_copies(row, answers);
         Progress task{"repair", state == "ok" ? "done" : "running"};
         Json from, to;
         for (const Json& copy : copies.items()) {
             const std::string found = copy["state"].text();
             (found == "good" ? from : to) = copy["node"];
             ++(found == "good" || found == "repaired" ? task.done : task.left);
-            if (found == "missing")
-                at.parts.copies.doubt(row.id, parse_node_name(copy["node"].text()));
+            const NodeId node = parse_node_name(copy["node"].text());
+            if (found == "missing" && row.stripe) at.parts.shards.doubt(stored, node);
+            if (found == "missing" && !row.stripe) at.parts.copies.doubt(stored, node);
             if (found == "corrupt" || found == "differs")
                 task.why = "no copy can mend " + copy["node"].text();
         }
@@ -161,12 +178,12 @@ void show_file(Office& at, const ApiRequest& request, const ApiDone& done) {
             next = grant->index;
             break;
         }
-        const auto row = state.chunk(ChunkId{grant->chunk});
+        const auto row = state.any_chunk(ChunkId{grant->chunk});
         if (!row) continue;
         chunks.push_back({{"chunk_id", row->id.to_string()},
                           {"index", grant->index},
                           {"size", row->length},
-                          {"state", chunk_state(at.leader, *row)},
+                          {"state", chunk_state(at.parts, *row)},
                           {"replicas", replicas_json(at.leader, *row, "node_id")}});
     }
     done({200,

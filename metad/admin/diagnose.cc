@@ -7,6 +7,7 @@
 
 #include <numeric>
 #include "common/base/words.h"
+#include "metad/service/planner.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -149,8 +150,8 @@ void look_at_places(const Facts& facts, Problems& found) {
     const auto roomy = std::ranges::count_if(facts.chunkds, [](const ChunkdFacts& node) {
         return node.online() && node.free_bytes >= kChunkSize;
     });
-    const uint64_t frozen =
-        facts.count.with_fewer_than(facts.least) - facts.count.with_fewer_than(1);
+    const uint64_t frozen = facts.count.with_fewer_than(facts.least) -
+                            facts.count.with_fewer_than(1) - facts.count.coded_few;
     if (online < facts.least) {
         found.push_back(
             {"WRITES_WAIT",
@@ -254,6 +255,16 @@ void look_at_chunks(const Facts& facts, Problems& found) {
                          {{"to end it", "lumeofs rebalance stop"}}});
         found.back().task = facts.rebalance;
         if (facts.rebalance.state == "stuck") found.back().kind = "MOVE_STUCK";
+    }
+}
+
+void look_at_conversions(const Facts& facts, Problems& found) {
+    for (const auto& [what, chunks] : facts.to_convert) {
+        const std::string title =
+            format("{} to be coded, waiting for {}", count_text(chunks, "chunk"), what);
+        if (what == Planner::kTurn) found.push_back({"CONVERTING", "", title, {}, "", chunks});
+        if (what == Planner::kNodes)
+            found.push_back({"CONVERSION_BLOCKED", "", title, {}, "", chunks});
     }
 }
 
@@ -406,6 +417,7 @@ std::vector<Problem> diagnose(const Facts& facts) {
     look_at_metads(facts, found);
     look_at_chunkds(facts, found);
     look_at_chunks(facts, found);
+    look_at_conversions(facts, found);
     look_at_places(facts, found);
     look_at_clients(facts, found);
     const auto leader = facts.seen.find(metad_name(facts.group.leader));

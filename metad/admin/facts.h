@@ -23,6 +23,7 @@ struct ChunkCount {
     bool whole = true;                     // else: at least so many
     std::map<size_t, uint64_t> by_copies;  // chunks that are short, by their copies online
     uint64_t short_bytes = 0;
+    uint64_t coded_few = 0;  // of them: below min_write_replicas, but a write needs no shards
     // Of those that are short and have a copy online:
     uint64_t awaited = 0;          // wait for a node that is expected back
     uint64_t planned = 0;          // of them: for one in maintenance
@@ -88,6 +89,7 @@ struct Facts {
     uint64_t chunks = 0, lost_chunks = 0;
     uint64_t doubted_chunks = 0;  // a member may lack its copy; the primary is asking
     ChunkCount count;
+    std::map<std::string_view, uint64_t> to_convert;  // chunks, by what they wait for
     std::vector<std::string> missing_files, lost_files, corrupt_files;
     Progress repair{"repair"}, rebalance{"rebalance"};
 

@@ -6,6 +6,7 @@
 #include "metad/service/copy_checks.h"
 #include "metad/service/mover.h"
 #include "metad/service/old_metadata.h"
+#include "metad/service/planner.h"
 #include "metad/service/session_service.h"
 
 namespace lumeofs::metad {
@@ -131,7 +132,7 @@ std::vector<std::string> files_of(const Leader& leader, const Chunks& chunks, Pa
     size_t looked_up = 0;
     for (ChunkId chunk : chunks) {
         if (files.size() == kFilesNamed || ++looked_up > kChunksLookedUp) break;
-        if (const auto row = leader.state.chunk(chunk)) files.insert(paths.called(row->owner));
+        if (const auto row = leader.state.any_chunk(chunk)) files.insert(paths.called(row->owner));
     }
     return {files.begin(), files.end()};
 }
@@ -149,11 +150,13 @@ std::set<ChunkId> unreadable_chunks(const Leader& leader, const std::map<std::st
     std::set<ChunkId> found;
     size_t looked_up = 0;
     for (auto at = bad_at.begin(); at != bad_at.end() && looked_up++ < kBlocksLookedUp; ++at) {
-        const auto row = leader.state.chunk(at->first.first);
+        const auto row = leader.state.any_chunk(at->first.first);
         const auto may_have_it = [&](NodeId node) {
             return leader.usable(node) && !at->second.contains(node);
         };
-        if (row && std::ranges::none_of(row->members, may_have_it)) found.insert(row->id);
+        if (!row || (row->stripe && row->stripe->id != at->first.first)) continue;
+        const auto good = std::ranges::count_if(row->holders(), may_have_it);
+        if (row->as_copies(static_cast<size_t>(good)) == 0) found.insert(row->id);
     }
     return found;
 }
@@ -224,11 +227,15 @@ Facts gather(const LeaderParts& at,
         silences.size() == ConsensusFigures::kSilencesKept && now - silences.front() < 15 * kMinute;
     Paths paths(leader.state, kRowsForNames);
     facts.chunks = leader.state.totals().chunks;
-    facts.doubted_chunks = at.copies.pending();
+    facts.doubted_chunks = at.copies.pending() + at.shards.doubted();
+    facts.lost_chunks += at.shards.lost().size();
+    facts.to_convert = at.planner.waiting();
     for (const auto& [id, node] : leader.nodes)
         facts.doubted_chunks += leader.usable(id) ? node.damaged_copies : 0;
     facts.count = count;
-    facts.lost_files = files_of(leader, leader.lost_chunks(), paths);
+    std::set<ChunkId> lost = leader.lost_chunks();
+    lost.insert(at.shards.lost().begin(), at.shards.lost().end());
+    facts.lost_files = files_of(leader, lost, paths);
     facts.missing_files = files_of(leader, count.missing, paths);
     facts.seen = seen;
     facts.corrupt_files = files_of(leader, unreadable_chunks(leader, seen), paths);

@@ -107,7 +107,7 @@ std::optional<ApiAnswer> refusal_to_remove(Office& at,
                                            const Json& given) {
     const std::string name = chunkd_name(node.id);
     const auto refuse = [&](const std::string& text, ChunkId example, const std::string& next) {
-        const auto row = at.leader.state.chunk(example);
+        const auto row = at.leader.state.any_chunk(example);
         const std::string file =
             row ? ", of " + Paths(at.leader.state, 300).called(row->owner) + " for one" : "";
         return api_error(409, "would_lose_data", name + " " + text + file, "lumeofs node " + next);

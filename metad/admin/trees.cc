@@ -7,6 +7,7 @@
 #include "metad/admin/paths.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/tree_orders.h"
+#include "metad/service/planner.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -49,10 +50,15 @@ bool is_directory(Office& at, InodeId ino) {
 
 Json policy_json(Office& at, InodeId ino, const std::string& path) {
     const Policy policy = at.leader.state.policy_of(ino);
+    std::vector<Json> waiting;
+    for (const auto& [what, chunks] : at.parts.planner.waiting()) {
+        if (policy.is_coded()) waiting.push_back({{"chunks", chunks}, {"for", what}});
+    }
     return {{"path", path},
             {"policy", policy.text()},
             {"inherited", !at.leader.state.rule(ino).policy},
-            {"cold_seconds", policy.is_coded() ? Json(policy.cold / kSecond) : Json()}};
+            {"cold_seconds", policy.is_coded() ? Json(policy.cold / kSecond) : Json()},
+            {"waiting", waiting}};
 }
 
 std::string quota_state(const RuleRow& rule, const Sums& used, Nanos now) {

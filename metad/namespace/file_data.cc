@@ -32,6 +32,7 @@ bool has_origin(Tables& t, const MapRow& map) {
 }  // namespace
 
 bool is_frozen(Tables& t, const MapRow& map, const ChunkRow& chunk) {
+    if (chunk.is_coded()) return true;
     if (t.history.cover(map.ino, map.born) != 0 && !planted_bug("ns.covered_is_written"))
         return true;
     return chunk.references > 1 && !planted_bug("ns.shared_is_written");

@@ -114,10 +114,10 @@ constexpr Rule kRules[] = {
      " OR (c.member_count=0)<>(c.state=3)"},
     // I21
     {"chunk {} in state {} has shards without being coded, or is coded without shards",
-     "SELECT c.id, c.state FROM chunk c LEFT JOIN stripe s ON s.chunk=c.id AND s.sealed=0"
+     "SELECT c.id, c.state FROM chunk c LEFT JOIN stripe s ON s.chunk=c.id AND s.blocks<>0"
      " WHERE (c.state=3)<>(s.id IS NOT NULL)"},
     {"stripe {} belongs to chunk {}, which is not there",
-     "SELECT id, chunk FROM stripe WHERE sealed=0 AND chunk NOT IN (SELECT id FROM chunk)"},
+     "SELECT id, chunk FROM stripe WHERE blocks<>0 AND chunk NOT IN (SELECT id FROM chunk)"},
     {"stripe {} lies on {} nodes, not on one for each shard",
      "SELECT s.id, coalesce(h.n,0) FROM stripe s LEFT JOIN (SELECT stripe, count(*) n FROM shard"
      " GROUP BY stripe) h ON h.stripe=s.id WHERE coalesce(h.n,0)<>length(s.nodes)/8+(s.joiner<>0)"},

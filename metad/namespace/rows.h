@@ -94,12 +94,10 @@ inline constexpr size_t kMarksToTrim = 4;
 
 // The shards of a coded chunk, or those that a job is making of a sealed one.
 struct StripeRow : Stripe {
-    ChunkId chunk;
-    Epoch sealed;   // of a job: it counts only while the chunk has this epoch. 0 afterwards
     NodeId joiner;  // shard `moving` is being made there; 0 = none
     uint32_t moving = 0;
 
-    bool is_job() const { return bool(sealed); }
+    bool is_job() const { return blocks == 0; }  // it counts only while the chunk has `sealed`
 };
 
 // A chunk: its configuration and whose data it is.
@@ -124,6 +122,7 @@ struct ChunkRow {
     uint64_t origin_to = 0;
     uint64_t kept = 0;    // about its length when it was shared: for when its owner has let it go
     uint64_t length = 0;  // bytes of it below its owner's committed size (0: not visible yet)
+    InodeId last_owner;   // also if it has let the chunk go: its policy counts
     std::optional<StripeRow> stripe;  // if it is coded
 
     bool is_coded() const { return state == static_cast<uint8_t>(wire::ChunkState::coded); }

@@ -176,6 +176,7 @@ std::vector<ChunkRow> ChunkReads::with_lengths(std::vector<ChunkRow> rows) {
         const bool owned = map && map->chunk == row.id;
         if (owned && !owner->is_inline) row.length = bytes_below(owner->size, row.index);
         row.length = std::max(row.length, row.kept);
+        row.last_owner = row.owner;
         if (!owned && row.kept != 0) row.owner = {};  // the others are not known here
     }
     return rows;

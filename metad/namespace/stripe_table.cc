@@ -43,7 +43,7 @@ StripeTable::StripeTable(Db& db)
       insert_(db, "INSERT INTO stripe VALUES(?1,?2,?3,?4,?5,?6,?7,?8)"),
       delete_(db, "DELETE FROM stripe WHERE id=?1"),
       unfinished_(db,
-                  "SELECT * FROM stripe INDEXED BY stripe_unfinished WHERE sealed<>0 OR joiner<>0"
+                  "SELECT * FROM stripe INDEXED BY stripe_unfinished WHERE blocks=0 OR joiner<>0"
                   " ORDER BY id LIMIT ?1"),
       of_node_(db,
                "SELECT stripe FROM shard WHERE node=?1 AND stripe>?2 AND stripe<=?3"

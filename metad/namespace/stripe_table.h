@@ -23,7 +23,7 @@ public:
         "CREATE TABLE stripe(id INTEGER PRIMARY KEY, chunk INTEGER, k INTEGER, blocks INTEGER,"
         " nodes BLOB, sealed INTEGER, joiner INTEGER, moving INTEGER);"
         "CREATE UNIQUE INDEX stripe_chunk ON stripe(chunk);"
-        "CREATE INDEX stripe_unfinished ON stripe(id) WHERE sealed<>0 OR joiner<>0;"
+        "CREATE INDEX stripe_unfinished ON stripe(id) WHERE blocks=0 OR joiner<>0;"
         "CREATE TABLE shard(node INTEGER, stripe INTEGER, PRIMARY KEY(node, stripe)) WITHOUT ROWID";
     explicit StripeTable(Db& db);
     std::optional<StripeRow> load(ChunkId id);

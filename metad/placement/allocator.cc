@@ -44,28 +44,28 @@ std::vector<NodeId> choose_nodes(const std::vector<Candidate>& candidates,
                                  const std::vector<NodeId>& taken,
                                  Prng& prng) {
     const std::vector<size_t> zones = zones_of(candidates);
-    std::vector<bool> used(candidates.size());
+    std::vector<size_t> used(candidates.size());  // by zone
     std::vector<size_t> open;
     for (size_t i = 0; i < candidates.size(); ++i) {
         const bool held = std::find(taken.begin(), taken.end(), candidates[i].node) != taken.end();
         if (held) {
-            used[zones[i]] = true;
+            ++used[zones[i]];
         } else if (takes_a_chunk(candidates[i])) {
             open.push_back(i);
         }
     }
     std::vector<NodeId> chosen;
     while (chosen.size() < count && !open.empty()) {
+        // Where every zone has one, doubling up beats having fewer replicas.
+        size_t least = SIZE_MAX;
+        for (size_t index : open) least = std::min(least, used[zones[index]]);
         std::vector<size_t> pool;
         for (size_t index : open) {
-            if (!used[zones[index]]) pool.push_back(index);
-        }
-        if (pool.empty()) {
-            pool = open;  // every zone has one: doubling up beats having fewer replicas
+            if (used[zones[index]] == least) pool.push_back(index);
         }
         const size_t pick = draw(candidates, pool, prng);
         chosen.push_back(candidates[pick].node);
-        used[zones[pick]] = true;
+        ++used[zones[pick]];
         open.erase(std::find(open.begin(), open.end(), pick));
     }
     return chosen;

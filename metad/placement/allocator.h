@@ -3,7 +3,7 @@
 // in, plain values out.
 //
 // Rules, in order: only usable nodes (lease live, not leaving, room for a chunk above the reserve);
-// as many failure zones as possible; then the emptier the likelier, by weighted draw, so that nodes
+// the failure zones with the fewest; then the emptier the likelier, by weighted draw, so that nodes
 // fill evenly and a node that was just added is not hit by every new chunk. The first member is the
 // primary; draws being weighted, primaries spread as the replicas do.
 // single-thread; deterministic for a given Prng.

@@ -18,7 +18,7 @@ namespace lumeofs::metad {
 enum class Speed : uint8_t { normal = 0, slow = 1, fast = 2 };
 
 struct Purpose {
-    enum Kind : uint8_t { repair, drain, rebalance } kind = repair;
+    enum Kind : uint8_t { repair, drain, rebalance, conversion } kind = repair;
     NodeId node = {};  // that is drained
     auto operator<=>(const Purpose&) const = default;
 };
@@ -29,6 +29,7 @@ public:
         NodeId from, to;
         uint64_t bytes = 0;
         Purpose purpose = {};
+        bool is_coded = false;  // shards are made, and no joiner is filled
         Nanos from_debt = 0, to_debt = 0;
     };
     struct Tally {

@@ -64,8 +64,8 @@ std::vector<ChunkRow> Balancer::next_page(bool settled) {
 void Balancer::count(Round& round) {
     const auto rows = leader_.state.chunks(round.cursor, kCountedAtOnce);
     for (const ChunkRow& row : rows) {
-        for (NodeId member : row.members) round.counted.add_copy(member, row.length);
-        round.bytes += row.length;
+        for (NodeId member : row.holders()) round.counted.add_copy(member, row.bytes_per_holder());
+        round.bytes += row.bytes_per_holder();
         round.cursor = row.id;
     }
     round.chunks += rows.size();
@@ -80,7 +80,7 @@ void Balancer::passed(const ChunkRow& row, const std::optional<Loads::Move>& mov
     round_->cursor = row.id;
     if (!move) return;
     ++round_->moves;
-    loads_.apply(*move, row.length);
+    loads_.apply(*move, row.bytes_per_holder());
 }
 
 }  // namespace lumeofs::metad

@@ -266,7 +266,7 @@ void ConfigService::client_report(const wire::ReportChunkT& report,
 }
 
 void ConfigService::answer_report(const Report& report) {
-    const auto row = leader_.state.chunk(ChunkId{report.report.chunk});
+    const auto row = leader_.state.any_chunk(ChunkId{report.report.chunk});
     if (!row) return report.done(Status(Errc::not_found, "the chunk is gone"));
     if (leader_.loop.now() - report.since >= kReportWait) {
         return report.done(Status(Errc::unavailable, "no chunkd can lead this chunk now"));
@@ -289,7 +289,7 @@ void ConfigService::answer_report(const Report& report) {
         reports_.push_back(report);
         return;
     }
-    if (row->epoch.value > report.report.epoch) return reply_now();
+    if (row->epoch.value > report.report.epoch || row->is_coded()) return reply_now();
     const NodeId primary = row->members[0];
     const bool about_primary = report.report.node == primary.value;
     if (!about_primary || leader_.usable(primary)) {

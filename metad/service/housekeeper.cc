@@ -391,6 +391,10 @@ void Housekeeper::take_out_step(NodeId id) {
     }
     taking_out_.erase(id);
     if (LiveNode* node = leader_.node(id)) node->taken_out = true;
+    wire::ChunkReportT nothing;  // it keeps its places in stripes, but not the trust
+    nothing.node = id.value;
+    nothing.end = UINT64_MAX;
+    shards().reported(nothing);
     LFS_LOG(info, "chunkd {} is taken out of its chunks", id.value);
 }
 
@@ -402,7 +406,8 @@ void Housekeeper::repair(bool beat) {
     std::vector<wire::ConfigChangeT> changes;
     seek_holders(&changes);
     repair_awaited(&changes);
-    const uint32_t wanted = leader_.state.cluster().default_replicas;
+    // A policy may want more than the cluster does by default.
+    const uint32_t wanted = leader_.state.totals().under_replicated > 0 ? kMaxReplicas : 0;
     for (uint32_t members = 1; members < wanted && changes.size() < kChunksPerBeat; ++members) {
         const auto first = leader_.state.under_replicated(members, ChunkId{}, kChunksPerBeat);
         repair_page(first, &changes);
@@ -432,6 +437,7 @@ void Housekeeper::move() {
 void Housekeeper::forget_ended_copies() {
     std::vector<ChunkId> ended;
     for (const auto& [chunk, copy] : leader_.pace.under_way()) {
+        if (copy.is_coded) continue;
         const auto row = leader_.state.chunk(chunk);
         if (!row || row->joiner != copy.to) ended.push_back(chunk);
     }

@@ -29,6 +29,7 @@ public:
     void joined();
     void move();  // often: moves go on page by page
     const Mover& mover() const { return mover_; }
+    ShardKeeper& shards() { return mover_.shards(); }
 
 private:
     struct Search {   // for a node that has all of a chunk

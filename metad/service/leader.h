@@ -44,6 +44,7 @@ struct ServiceSettings {
     uint32_t joins_per_node = 8;  // replicas that one node is being filled with at a time
     uint64_t recovery_rate = 0;   // bytes a second that a node copies; 0 = no limit
     Nanos trash = 0;              // removed names are kept so long, unless a rule says otherwise
+    uint64_t coded_min_bytes = uint64_t{1} << 20;  // shorter chunks would save no space
 };
 
 using Directive = wire::DirectiveKind;

@@ -10,6 +10,7 @@
 #include "metad/service/mark_trimmer.h"
 #include "metad/service/namespace_service.h"
 #include "metad/service/node_service.h"
+#include "metad/service/planner.h"
 #include "metad/service/session_service.h"
 
 namespace lumeofs::metad {
@@ -41,11 +42,20 @@ struct MetadService::Leadership {
                      marks.adopted(node, chunk, epoch);
                  },
                  [this] { housekeeper.joined(); },
-                 [this](const wire::ChunkReportT& report) { copies.reported(report); },
+                 [this](const wire::ChunkReportT& report) {
+                     copies.reported(report);
+                     housekeeper.shards().reported(report);
+                 },
                  [this](NodeId primary, ChunkId chunk, uint64_t order) {
                      copies.done(primary, chunk, order);
+                 },
+                 [this](const wire::OrderT& order, const Result<uint32_t>& blocks) {
+                     const ChunkId stripe{order.stripe->id};
+                     planner.ended(stripe, order.number, blocks);
+                     housekeeper.shards().ended(stripe, order.number, blocks);
                  }}),
           housekeeper(*leader, configs, sessions),
+          planner(*leader, configs),
           quick(loop),
           slow(loop) {
         quick.repeat(kQuickTick, [this] {
@@ -53,12 +63,21 @@ struct MetadService::Leadership {
             sessions.tick();
             old.tick();
             housekeeper.move();
+            if (may_plan()) planner.go_on();
         });
         slow.repeat(kBeat, [this] {
             housekeeper.tick();
             marks.tick();
             copies.tick();
+            if (!may_plan()) return;
+            housekeeper.shards().tick();
+            planner.tick();
         });
+    }
+
+    // Metadata that may be old must not give up a job or a move that has ended since [18].
+    bool may_plan() const {
+        return !sessions.recovering() && !old.stops_service() && !old.awaits_witness();
     }
 
     std::shared_ptr<Leader> leader;
@@ -70,6 +89,7 @@ struct MetadService::Leadership {
     OldMetadata old;
     NodeService nodes;
     Housekeeper housekeeper;
+    Planner planner;
     Timer quick;
     Timer slow;
     std::vector<std::pair<std::shared_ptr<RpcPeer>, RpcRequest>>
@@ -110,7 +130,9 @@ std::optional<LeaderParts> MetadService::leadership() {
                        leadership_->names,
                        leadership_->housekeeper.mover(),
                        leadership_->copies,
-                       leadership_->old};
+                       leadership_->old,
+                       leadership_->housekeeper.shards(),
+                       leadership_->planner};
 }
 
 void MetadService::keep_with_leadership(std::shared_ptr<void> part) {

@@ -16,6 +16,8 @@ namespace lumeofs::metad {
 class CopyChecks;
 class Mover;
 class OldMetadata;
+class Planner;
+class ShardKeeper;
 class SessionService;
 
 // The parts of a leadership that administration looks at (metad/admin). Good while it lasts:
@@ -29,6 +31,8 @@ struct LeaderParts {
     const Mover& mover;
     CopyChecks& copies;
     OldMetadata& old;
+    ShardKeeper& shards;
+    const Planner& planner;
 };
 
 class MetadService {

@@ -32,7 +32,8 @@ bool Mover::has_work() const {
 
 std::string Mover::hindrance(NodeId node) const {
     const auto found = drains_.find(node);
-    return found == drains_.end() ? "" : found->second.hindrance;
+    const bool of_copies = found != drains_.end() && !found->second.hindrance.empty();
+    return of_copies ? found->second.hindrance : shards_.hindrance(node);
 }
 
 // --- the second step: a member goes --------------------------------------------------------------
@@ -109,15 +110,6 @@ void Mover::begin_moves(Changes* changes) {
     rebalance(changes);
 }
 
-std::vector<Candidate> Mover::targets() const {
-    std::vector<Candidate> all = leader_.candidates();
-    for (Candidate& one : all) {
-        one.usable = one.usable && leader_.heard(one.node) && !leader_.is_drained(one.node) &&
-                     !leader_.nodes.at(one.node).full && one.free_bytes >= 2 * kChunkSize;
-    }
-    return all;
-}
-
 bool Mover::is_at_rest(const ChunkRow& row) const {
     return !row.joiner && !leader_.pace.under_way().contains(row.id) && configs_.in_force(row) &&
            !leader_.is_lost(row);
@@ -137,7 +129,7 @@ void Mover::drain(NodeId node, Drain& drain, Changes* changes) {
         return;
     }
     const auto rows = leader_.state.chunks_of_node(node, drain.cursor, kMovesPerPage);
-    const std::vector<Candidate> places = targets();
+    const std::vector<Candidate> places = move_targets(leader_);
     for (const ChunkRow& row : rows) {
         const auto stay = std::count_if(row.members.begin(), row.members.end(), [this](NodeId one) {
             return leader_.usable(one) && !leader_.directive(Directive::maintenance, one);
@@ -221,13 +213,15 @@ bool Mover::add_joiner(const ChunkRow& row, NodeId to, Purpose purpose, Changes*
 }
 
 void Mover::rebalance(Changes* changes) {
-    const std::vector<ChunkRow> rows = balancer_.next_page(relieved_.empty());
+    const std::vector<ChunkRow> rows = balancer_.next_page(relieved_.empty() && shards_.is_idle());
     if (rows.empty()) return;
     std::vector<NodeId> places;
-    for (const Candidate& one : targets()) {
+    for (const Candidate& one : move_targets(leader_)) {
         if (one.usable) places.push_back(one.node);
     }
     for (const ChunkRow& row : rows) {
+        if (row.stripe && !rebalance_shards(row, places)) return;
+        if (row.stripe) continue;
         const bool whole = row.members.size() == row.wanted && count_heard(row) == row.wanted;
         std::optional<Loads::Move> move;
         if (whole && row.wanted < kMaxReplicas && is_at_rest(row) && !balancer_.loads().is_even()) {
@@ -238,6 +232,19 @@ void Mover::rebalance(Changes* changes) {
         if (move) relieved_[row.id] = move->from;
         balancer_.passed(row, move);
     }
+}
+
+// False: the pace does not allow it now.
+bool Mover::rebalance_shards(const ChunkRow& row, const std::vector<NodeId>& places) {
+    const StripeRow& stripe = *row.stripe;
+    std::optional<Loads::Move> move;
+    if (shards_.is_at_rest(stripe) && shards_.online(stripe) == stripe.width() &&
+        !balancer_.loads().is_even()) {
+        move = balancer_.loads().best_move(stripe.nodes, row.bytes_per_holder(), places);
+    }
+    if (move && !shards_.move(row, move->from, move->to, {Purpose::rebalance})) return false;
+    balancer_.passed(row, move);
+    return true;
 }
 
 }  // namespace lumeofs::metad

@@ -14,6 +14,7 @@
 
 #include "metad/service/balancer.h"
 #include "metad/service/config_service.h"
+#include "metad/service/shard_keeper.h"
 
 namespace lumeofs::metad {
 
@@ -25,7 +26,7 @@ struct Changes {
 class Mover {
 public:
     Mover(Leader& leader, ConfigService& configs)
-        : leader_(leader), configs_(configs), balancer_(leader) {}
+        : leader_(leader), configs_(configs), balancer_(leader), shards_(leader) {}
 
     bool has_work() const;
     void finish_moves(Changes* changes);
@@ -34,6 +35,7 @@ public:
     // Why chunks stayed on the node in the last pass over them; "" if none had to.
     std::string hindrance(NodeId node) const;
     const Balancer& balancer() const { return balancer_; }
+    ShardKeeper& shards() { return shards_; }
 
 private:
     struct Drain {
@@ -44,11 +46,11 @@ private:
 
     void finish_move(const ChunkRow& row, Changes* changes);
     Holder holder(NodeId node, ChunkId chunk) const;
-    std::vector<Candidate> targets() const;
     bool is_at_rest(const ChunkRow& row) const;
     size_t count_heard(const ChunkRow& row) const;
     void drain(NodeId node, Drain& drain, Changes* changes);
     void rebalance(Changes* changes);
+    bool rebalance_shards(const ChunkRow& row, const std::vector<NodeId>& places);
     // False: the pace does not allow it now, and the page is to go on here.
     bool copy_away(NodeId node,
                    const ChunkRow& row,
@@ -60,6 +62,7 @@ private:
     Leader& leader_;
     ConfigService& configs_;
     Balancer balancer_;
+    ShardKeeper shards_;
     std::map<NodeId, Drain> drains_;
     NodeId last_drained_;
     ChunkId overfull_cursor_;

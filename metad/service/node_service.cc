@@ -251,7 +251,7 @@ void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
         reply.nodes = node_addresses(leader_, op.nodes_version);
     }
     configs_.acknowledged(node->node, op.acked_removals);
-    if (op.orders_term == leader_.term.value) finish_orders(*node, op.done_orders);
+    if (op.orders_term == leader_.term.value) finish_orders(*node, op);
     if (op.goodbye) {
         node->lease_until = now;
     } else {
@@ -357,12 +357,18 @@ bool NodeService::tell_fences(uint64_t acked, wire::HeartbeatReplyT* reply) {
     return fences.size() < kFencesPerBeat;
 }
 
-void NodeService::finish_orders(LiveNode& node, const std::vector<uint64_t>& done) {
+void NodeService::finish_orders(LiveNode& node, const wire::HeartbeatT& beat) {
+    for (const wire::OrderOutcome& outcome : beat.outcomes) {
+        const auto order = node.orders.extract(outcome.number());
+        if (order.empty() || !order.mapped().stripe) continue;
+        const auto errc = static_cast<Errc>(outcome.errc());
+        events_.ended(order.mapped(), errc == Errc::ok ? Result(outcome.blocks()) : errc);
+    }
     wire::ApplyGarbageDoneT command;
     command.node = node.node.value;
     std::vector<std::pair<ChunkId, Epoch>> adopted;
     std::vector<std::pair<ChunkId, uint64_t>> checked;
-    for (uint64_t number : done) {
+    for (uint64_t number : beat.done_orders) {
         auto it = node.orders.find(number);
         if (it == node.orders.end()) continue;
         const wire::ChunkGrantT& grant = *it->second.grant;
@@ -427,6 +433,11 @@ wire::ConfigReplyT NodeService::get_configs(const wire::GetConfigsT& op) {
         const auto row = leader_.state.chunk(ChunkId{chunk});
         if (row && op.needed) configs_.needed(*row);
         if (!row) {
+            // Its copies are gone; whoever reads it, or mends a shard, needs the stripe.
+            if (const auto coded = leader_.state.any_chunk(ChunkId{chunk})) {
+                reply.grants.push_back(
+                    std::make_unique<wire::ChunkGrantT>(StateMachine::to_grant(*coded)));
+            }
             reply.unknown.push_back(chunk);
         } else if (configs_.in_force(*row)) {
             reply.grants.push_back(

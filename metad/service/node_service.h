@@ -23,6 +23,8 @@ public:
         std::function<void(const wire::ChunkReportT&)> reported;
         // The primary has asked the members, by the order of this number.
         std::function<void(NodeId, ChunkId, uint64_t)> checked;
+        // An order to encode, or to mend a shard, has ended.
+        std::function<void(const wire::OrderT&, const Result<uint32_t>& blocks)> ended;
     };
     NodeService(Leader& leader, ConfigService& configs, OldMetadata& old, Events events)
         : leader_(leader), configs_(configs), old_(old), events_(std::move(events)) {}
@@ -53,7 +55,7 @@ private:
     std::string refusal(NodeId id, const std::string& address, Errc code, std::string text);
     bool tell_removals(LiveNode& node, wire::HeartbeatReplyT* reply);
     bool tell_fences(uint64_t acked, wire::HeartbeatReplyT* reply);
-    void finish_orders(LiveNode& node, const std::vector<uint64_t>& done);
+    void finish_orders(LiveNode& node, const wire::HeartbeatT& beat);
     void order_removals(LiveNode& node);
     void give_orders(LiveNode& node, wire::HeartbeatReplyT* reply);
     wire::ConfigReplyT get_configs(const wire::GetConfigsT& op);

@@ -110,7 +110,8 @@ void OldMetadata::raise_epochs() {
     const auto rows = leader_.state.chunks(raised_to_, kRaisedAtOnce);
     wire::ApplyConfigChangesT command;
     for (const ChunkRow& row : rows) {
-        if (generation_of(row.epoch) == standing().generation()) continue;
+        // Shards have no epoch.
+        if (row.is_coded() || generation_of(row.epoch) == standing().generation()) continue;
         command.changes.push_back(std::make_unique<wire::ConfigChangeT>(change_of(row)));
         command.changes.back()->joiner = 0;
     }

@@ -254,7 +254,8 @@ Files write_shards() {
     for (const Buffer& row : coding::derive(units, {12, 13, 14, 15})) {
         files["matrix"].insert(files["matrix"].end(), row.data(), row.data() + row.size());
     }
-    const Stripe stripe{ChunkId{7}, 2, 1'001, {NodeId{1}, NodeId{2}, NodeId{3}}};
+    const Stripe stripe{
+        ChunkId{7}, 2, 1'001, {NodeId{1}, NodeId{2}, NodeId{3}}, ChunkId{5}, Epoch{6}};
     StoreFixture box(disk_options());
     REQUIRE(box.open().is_ok());
     REQUIRE(ShardStore(*box.store).begin(stripe, 1).is_ok());

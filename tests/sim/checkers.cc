@@ -12,6 +12,7 @@
 #include "metad/namespace/state_machine.h"
 #include "metad/service/leader.h"
 #include "metad/service/metad_service.h"
+#include "tests/world/stripes.h"
 
 namespace lumeofs::sim {
 
@@ -58,6 +59,7 @@ void Checkers::tick() {
     if (++ticks_ % kTicksPerRound == 0 && cluster_.removals_must_be_known) removals();
     if (ticks_ % (5 * kTicksPerRound) == 0) rights();
     if (cluster_.copies_must_stay) copies();
+    if (cluster_.codes) stripes();
 }
 
 // And an origin is there as long as it is needed (I20).
@@ -66,7 +68,7 @@ void Checkers::rights() {
     if (leader == nullptr) return;
     metad::StateMachine& state = leader->state();
     for (const metad::ChunkRow& row : state.chunks(ChunkId{}, 200)) {
-        if (row.origin && state.was_deleted(row.origin))
+        if (row.origin && !state.any_chunk(row.origin))
             cluster_.fail(fmt::format("I20: the origin of chunk {} is gone", row.id.value));
         if (row.references == 1 || !row.owner) continue;
         const auto grant = state.grant_for(row.owner, row.index, {}, true);
@@ -83,6 +85,21 @@ void Checkers::copies() {
         if (now >= std::exchange(copies_[row.id.value], now)) continue;
         cluster_.fail(
             fmt::format("a copy less on the way: chunk {}, {}", row.id.value, members_of(row)));
+    }
+}
+
+// I21: no shard that is needed is on the garbage list.
+void Checkers::stripes() {
+    metad::MetadServer* leader = cluster_.leader();
+    if (leader == nullptr || leader->state().totals().garbage == 0) return;
+    for (size_t i = 0; i < cluster_.chunkds(); ++i) {
+        const NodeId node{cluster_.chunkd(i).id};
+        for (const metad::GarbageRow& row : leader->state().garbage_of_node(node, {}, 100)) {
+            const auto stripe = leader->state().stripe(row.chunk);
+            if (!stripe || !stripe->lies_on(node)) continue;
+            cluster_.fail(
+                fmt::format("I21: stripe {} is garbage at node {}", stripe->id.value, node.value));
+        }
     }
 }
 
@@ -211,6 +228,7 @@ std::string Checkers::unrest() {
             return fmt::format("chunk {} has node {}, which is gone", row.id.value, node.value);
         }
     }
+    if (std::string lacking = lacking_shards(cluster_, state); !lacking.empty()) return lacking;
     for (size_t i = 0; i < kMetads; ++i) {
         Process& process = cluster_.metad(i);
         if (process.gone) continue;
@@ -246,6 +264,8 @@ void Checkers::quiet() {
     }
     leftover_copies_ = leftovers(server->state());
     compare_chunks(*server);
+    if (std::string wrong = wrong_shards(cluster_, server->state()); !wrong.empty())
+        cluster_.fail(wrong);
 }
 
 store::ChunkStore* Checkers::store_of(NodeId node) {
@@ -310,7 +330,8 @@ uint64_t Checkers::leftovers(metad::StateMachine& state) {
     for (size_t i = 0; i < cluster_.chunkds(); ++i) {
         if (cluster_.chunkd(i).gone) continue;
         for (const auto& one : cluster_.chunkd(i).chunkd->store()->list(ChunkId{}, UINT32_MAX)) {
-            if (!state.chunk(one.chunk) && !state.is_garbage(one.chunk)) ++count;
+            const bool known = state.chunk(one.chunk) || state.stripe(one.chunk);
+            if (!known && !state.is_garbage(one.chunk)) ++count;
         }
     }
     return count;

@@ -38,6 +38,7 @@ public:
     uint64_t chunks_compared() const { return chunks_compared_; }
 
 private:
+    void stripes();
     void leaders();
     void histories();
     void node_leases();

@@ -70,6 +70,10 @@ constexpr PlantedBug kPlanted[] = {
     {"client.directory_recall_unheard", 0, 1, "only-namers,-all"},
     {"ns.range_given_twice", 0, 1, "only-namers,-all"},
     {"ns.batch_times_forgotten", 0, 3, "only-namers,pause-leader,-all"},
+    // Erasure coding.
+    {"ns.job_is_unknown", 0, 5, "coding,kill,-all"},
+    {"ns.stripe_id_reused", 0, 1, "coding,kill,-all"},
+    {"chunkd.encodes_unsealed", 0, 2, "coding,kill,-all"},
     // Hazards.
     {"metad.member_goes_first", 0, 1, "only-moves,-all"},
     {"chunkd.no_reconcile", 0, 1, ""},

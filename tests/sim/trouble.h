@@ -139,6 +139,7 @@ private:
     // --- kinds: administrators (trouble_orders.cc)
     void orders();
     void only_moves();
+    void coding();
     void ask(const ApiRequest& request);
 
     // --- what they are made of (trouble.cc)

@@ -82,6 +82,7 @@ const std::vector<Trouble::Row>& Trouble::kinds() {
         {"leaves-the-group", 10, false, &Trouble::leave_group, 0},
         {"orders", 3, true, &Trouble::orders, 0},
         {"only-moves", kAlone, true, &Trouble::only_moves, 0},
+        {"coding", 4, true, &Trouble::coding, 0},
         {"no-room", 10, false, &Trouble::no_room, kNoRoom | kEnds},
         {"long-life", 60, true, &Trouble::long_life, 0},
         {"client-sleeps", 15, false, &Trouble::client_sleeps, kSilence},

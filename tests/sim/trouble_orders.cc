@@ -52,6 +52,23 @@ void Trouble::only_moves() {
     orders();
 }
 
+// Every chunk is coded as soon as nobody writes its file, so most writes meet a seal or shards.
+void Trouble::coding() {
+    cluster_.codes = true;
+    const uint64_t width = random_.between(3, cluster_.chunkds());
+    const uint64_t k = random_.between(2, width - 1);
+    const std::string policy = fmt::format("ec:{}+{},cold=0", k, width - k);
+    if (Process& mount = client(); mount.loop != nullptr && mount.started) {
+        mount.loop->post([&mount, policy] {
+            mount.vfs->setxattr(
+                {}, kRootInode, "lumeofs.policy", as_view(policy), 0, [](const Status& status) {
+                    LFS_LOG(debug, "a policy was set: {}", status.to_string());
+                });
+        });
+    }
+    later(10 * kSecond, [this] { coding(); });
+}
+
 // Takes in whoever came back with an empty disk, or is no member. At the end all orders are undone.
 void Trouble::operate() {
     Process* leader = leading();

@@ -41,6 +41,8 @@ lumeo_unit(store chunkd/store LINKS lumeo_store lumeo_simdisk)
 lumeo_unit(replication chunkd/replication MESSAGES LINKS lumeo_chunkd lumeo_simdisk)
 lumeo_unit(http http LINKS lumeo_http)
 lumeo_unit(client client MESSAGES LINKS lumeo_simcluster)
+lumeo_unit(erasure erasure MESSAGES LINKS lumeo_simcluster)
+target_sources(unit_erasure PRIVATE client/fixture.cc)
 lumeo_unit(fuse fuse MESSAGES LINKS lumeo_fuse)
 lumeo_unit(cli cli LINKS lumeo_cli)
 

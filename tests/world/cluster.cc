@@ -131,6 +131,7 @@ void Cluster::start_metad(Process& process) {
     config.port = static_cast<uint16_t>(kMetadPort + process.id);
     config.data_dir = "/data";
     config.raft_log_max_size = uint64_t{1} << 20;
+    config.coded_min_bytes = 1;
     const auto addresses = metad_addresses();
     for (size_t i = 0; i < addresses.size(); ++i) {
         config.peers.push_back({NodeId{i + 1}, addresses[i]});

@@ -123,6 +123,7 @@ public:
     bool data_must_be_answered = false;
     bool removals_must_be_known = false;
     bool copies_must_stay = false;  // nothing fails, and copies only move
+    bool codes = false;             // a policy ec:K+M is set
     void fail(const std::string& what);
     const std::string& violation() const { return violation_; }
     uint64_t crashes() const { return crashes_; }

@@ -25,6 +25,38 @@ Reply in_next_epoch(Tables& t, const ChunkRow& before, ChunkRow after, wire::Chu
     return reply_changes(1);
 }
 
+Reply make_coded(Tables& t, const ChunkRow& before, const StripeRow& stripe) {
+    t.stripes.save(stripe);
+    for (const auto* nodes : {&before.members, &before.absent}) {
+        for (NodeId node : *nodes) t.garbage.insert({node, before.id, before.epoch});
+    }
+    ChunkRow after = before;
+    after.members.clear();
+    after.absent.clear();
+    after.marks.clear();
+    after.wanted = 0;
+    return in_next_epoch(t, before, after, wire::ChunkState::coded);
+}
+
+// The stripe has all that commits have named, and maybe more. Its file sees it only as far as the
+// chunk was not cut since.
+Reply take_found(Tables& t, const wire::ApplySwapT& op) {
+    const Result<Stripe> found = stripe_of(op.found.get());
+    if (!found || found->blocks == 0) return reply_error(Errc::inval);
+    const auto before = chunk_as_of(t, found->chunk, Epoch{op.epoch});
+    if (!before || before->joiner || before->reached.epoch >= found->sealed ||
+        t.state.gave(found->id) || t.stripes.load(found->id) || t.stripes.of_chunk(before->id)) {
+        return reply_error(Errc::conflict);
+    }
+    std::optional<MapRow> map = t.map.load(before->owner, before->index);
+    for (const ShrinkMark& mark : before->marks) {
+        if (mark.epoch < found->sealed || !map || map->chunk != before->id) continue;
+        map->valid_to = std::min(map->valid_to, mark.truncate_to);
+        t.map.save(*map);
+    }
+    return make_coded(t, *before, {*found, {}, 0});
+}
+
 }  // namespace
 
 void drop_stripe(Tables& t, const StripeRow& stripe) {
@@ -34,7 +66,7 @@ void drop_stripe(Tables& t, const StripeRow& stripe) {
     for (NodeId node : StripeTable::holders(stripe)) t.garbage.insert({node, stripe.id, Epoch{}});
 }
 
-// The shards of a job have no chunk yet, and are reported all the same [L9].
+// The shards of a job have no chunk yet, and are reported all the same [86 shards without a chunk].
 bool is_deleted(Tables& t, ChunkId id) {
     if (!t.state.gave(id)) return false;
     if (const std::optional<ChunkRow> chunk = t.chunks.load(id)) return chunk->is_coded();
@@ -49,7 +81,7 @@ Reply begin_job(OpContext& ctx, const wire::ApplyJobT& op) {
     for (uint64_t node : op.nodes) stripe.nodes.push_back(NodeId{node});
     if (op.nodes.size() > kMaxShards || !stripe.is_possible()) return reply_error(Errc::inval);
     const auto chunk = chunk_as_of(t, ChunkId{op.chunk}, Epoch{op.epoch});
-    if (!chunk || chunk->joiner || t.stripes.of_chunk(chunk->id))
+    if (!chunk || chunk->joiner || chunk->origin || t.stripes.of_chunk(chunk->id))
         return reply_error(Errc::conflict);
     stripe.id = t.state.next_chunk();
     if (planted_bug("ns.stripe_id_reused")) stripe.id = ChunkId{op.chunk + kCounterMask / 2};
@@ -62,6 +94,7 @@ Reply begin_job(OpContext& ctx, const wire::ApplyJobT& op) {
 // `changes` is 0 if the job was given up.
 Reply swap_in(OpContext& ctx, const wire::ApplySwapT& op) {
     Tables& t = ctx.t;
+    if (op.found) return take_found(t, op);
     std::optional<StripeRow> stripe = t.stripes.load(ChunkId{op.stripe});
     if (!stripe || !stripe->is_job()) return reply_error(Errc::conflict);
     const auto before = chunk_as_of(t, stripe->chunk, stripe->sealed);
@@ -70,17 +103,7 @@ Reply swap_in(OpContext& ctx, const wire::ApplySwapT& op) {
         return reply_changes(0);
     }
     stripe->blocks = op.blocks;
-    stripe->sealed = {};
-    t.stripes.save(*stripe);
-    for (const auto* nodes : {&before->members, &before->absent}) {
-        for (NodeId node : *nodes) t.garbage.insert({node, before->id, before->epoch});
-    }
-    ChunkRow after = *before;
-    after.members.clear();
-    after.absent.clear();
-    after.marks.clear();
-    after.wanted = 0;
-    return in_next_epoch(t, *before, after, wire::ChunkState::coded);
+    return make_coded(t, *before, *stripe);
 }
 
 Reply move_shard(OpContext& ctx, const wire::ApplyShardT& op) {

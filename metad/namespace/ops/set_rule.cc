@@ -60,7 +60,6 @@ Status set_policy(Tables& t, RuleRow& rule, std::optional<std::string_view> text
     rule.policy.reset();
     if (!text) return Status();
     LFS_ASSIGN(rule.policy, parse_policy(*text));
-    if (rule.policy->is_coded()) return Status(Errc::inval, "no coding yet");  // coding: delete
     const auto chunkds = std::ranges::count_if(t.nodes.all(), [](const NodeRow& node) {
         return node.state != static_cast<uint8_t>(wire::NodeState::removed);
     });

@@ -118,10 +118,10 @@ sim::Fate Traffic::on_answer(sim::ProcessId server, const Asked& asked, Frame& f
 
 // --- Cluster ------------------------------------------------------------------------------------
 
-Cluster::Cluster(uint64_t seed, size_t metads)
+Cluster::Cluster(uint64_t seed, size_t metads, size_t chunkds)
     : Cluster(
           std::make_unique<sim::Cluster>(
-              seed, sim::Shape{.metads = metads, .chunkds = kChunkds, .clients = 0, .alike = true}),
+              seed, sim::Shape{.metads = metads, .chunkds = chunkds, .clients = 0, .alike = true}),
           seed) {}
 
 Cluster::Cluster(std::unique_ptr<sim::Cluster> servers, uint64_t seed)
@@ -137,7 +137,7 @@ Cluster::Cluster(std::unique_ptr<sim::Cluster> servers, uint64_t seed)
         metad::MetadServer* server = servers_->leader();
         metad::Leader* leader = server == nullptr ? nullptr : server->service().leader();
         if (leader == nullptr) return false;
-        for (size_t i = 0; i < kChunkds; ++i) {
+        for (size_t i = 0; i < servers_->chunkds(); ++i) {
             if (!leader->heard(NodeId{chunkd_id(i)})) return false;
         }
         return true;

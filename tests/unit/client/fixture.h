@@ -89,7 +89,7 @@ private:
 class Cluster {
 public:
     // One metad leads at once; of three another one takes over.
-    explicit Cluster(uint64_t seed = 1, size_t metads = 1);
+    explicit Cluster(uint64_t seed = 1, size_t metads = 1, size_t chunkds = kChunkds);
     ~Cluster();
     Cluster(const Cluster&) = delete;
     Cluster& operator=(const Cluster&) = delete;
@@ -135,6 +135,9 @@ public:
     // As when a give-back that was sent twice comes late.
     void forget_lease(uint64_t session, InodeId ino);
 
+    sim::Cluster& servers() { return *servers_; }
+    metad::MetadServer& leading();
+
     sim::World& world;
     sim::SimNetwork& network;
     Traffic traffic;
@@ -142,7 +145,6 @@ public:
 
 private:
     explicit Cluster(std::unique_ptr<sim::Cluster> servers, uint64_t seed);
-    metad::MetadServer& leading();
     std::function<void()> images_of(size_t first, size_t count);  // of the processes
 
     std::unique_ptr<sim::Cluster> servers_;

@@ -3,6 +3,8 @@
 
 #include <doctest/doctest.h>
 
+#include "metad/service/planner.h"
+
 namespace lumeofs::metad {
 namespace {
 
@@ -71,6 +73,8 @@ const std::map<std::string_view, void (*)(Facts&)> kCauses = {
      }},
     {"REBALANCING", [](Facts& f) { f.rebalance.state = "running"; }},
     {"MOVE_STUCK", [](Facts& f) { f.rebalance.state = "stuck"; }},
+    {"CONVERTING", [](Facts& f) { f.to_convert[Planner::kTurn] = 1; }},
+    {"CONVERSION_BLOCKED", [](Facts& f) { f.to_convert[Planner::kNodes] = 1; }},
     {"HTTP_DOWN", [](Facts& f) { said(f).set("http_trouble", "it has ended"); }},
     {"CLOCK_SKEW", [](Facts& f) { f.seen["master-2"].clock_ahead = -2 * kSecond; }},
     {"DISK_SLOW", [](Facts& f) { said(f).set("io_latency_ms", 1'500); }},
