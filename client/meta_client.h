@@ -70,7 +70,7 @@ struct MetaEvents {
     // False: the name log has nothing of the inode (0: of any). Else `then` comes when it has left.
     std::function<bool(InodeId, StatusDone then)> wait_for_log;
     std::function<void(wire::AttrT*)> lay_log_over;
-    std::function<void(const wire::QuotaRoom&)> on_quota;
+    std::function<void(const wire::MetaReplyT&)> on_quota;
 };
 
 enum class Change {

@@ -142,7 +142,7 @@ MetaEvents Mount::meta_events() {
         log.hurry(position);
         return true;
     };
-    on.on_quota = [this](const wire::QuotaRoom& room) { quotas_.learn(room); };
+    on.on_quota = [this](const wire::MetaReplyT& reply) { quotas_.learn(reply); };
     on.lay_log_over = [this](wire::AttrT* attr) { known_names_.log().lay_over(attr); };
     return on;
 }

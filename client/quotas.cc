@@ -14,7 +14,11 @@ uint64_t growth_below(InodeId root, const Inode& inode) {
 
 }  // namespace
 
-void Quotas::learn(const wire::QuotaRoom& room) {
+// A file may have come below the quota by a link or a restore, under a lease from before.
+void Quotas::learn(const wire::MetaReplyT& reply) {
+    const wire::QuotaRoom& room = *reply.quota;
+    const InodePtr inode = reply.attr ? inodes_.find(InodeId{reply.attr->ino}) : nullptr;
+    if (inode && inode->held && !inode->held->quota_root) inode->held->learn_quota(reply);
     wire::QuotaRoom& known = rooms_[InodeId{room.root()}];
     if (room.as_of() >= known.as_of()) known = room;
 }

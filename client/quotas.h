@@ -20,8 +20,8 @@ public:
     Quotas(MetaClient& meta, Inodes& inodes, Flusher& flusher)
         : meta_(meta), inodes_(inodes), flusher_(flusher) {}
 
-    void learn(const wire::QuotaRoom& room);
-    void on_attached();  // another leader may count its log anew
+    void learn(const wire::MetaReplyT& reply);  // requires: it has a quota
+    void on_attached();                         // another leader may count its log anew
 
     enum class Verdict : uint8_t { fits, ask, refused };
     // The file is to be `size` long. `asked`: just now. Requires: its write lease.

@@ -7,6 +7,7 @@
 #include <map>
 
 #include "client/remote/inside.h"
+#include "client/view_numbers.h"
 
 namespace lumeofs::client {
 
@@ -122,17 +123,22 @@ Result<RemoteFs::Cloned> RemoteFs::clone_tree(const Attr& from, const std::strin
     TreeClone work(*this);
     const uint64_t shared = in.bytes_shared();
     const std::string hidden = ".clone-" + std::to_string(system_random());
-    LFS_ASSIGN(const Attr snapshots,
-               work.call<Result<Attr>>(&Vfs::lookup, from.ino, ClientOptions().snapdir));
-    LFS_ASSIGN(const Attr snapshot,
-               work.call<Result<Attr>>(&Vfs::mkdir, snapshots.ino, hidden, 0755u));
+    Attr snapshots, snapshot = from;  // which may lie in one
+    if (!ViewNumbers::is_view(from.ino)) {
+        const std::string snapdir = ClientOptions().snapdir;
+        LFS_ASSIGN(snapshots, work.call<Result<Attr>>(&Vfs::lookup, from.ino, snapdir));
+        if (!ViewNumbers::is_view(snapshots.ino))
+            return Status(Errc::exist, "the tree has an entry called " + snapdir + "; rename it");
+        LFS_ASSIGN(snapshot, work.call<Result<Attr>>(&Vfs::mkdir, snapshots.ino, hidden, 0755u));
+    }
     Status status = work.copy(snapshot, above.ino, hidden);
     if (status.is_ok()) status = work.call<Status>(&Vfs::sync_all);
     if (status.is_ok())
         status = work.call<Status>(
             &Vfs::rename, above.ino, hidden, above.ino, name, uint32_t{RENAME_NOREPLACE});
     if (!status.is_ok()) ignore(work.remove(above.ino, hidden), "the first error says more");
-    const Status removed = work.call<Status>(&Vfs::rmdir, snapshots.ino, hidden);
+    const Status removed =
+        snapshots.ino ? work.call<Status>(&Vfs::rmdir, snapshots.ino, hidden) : Status();
     LFS_TRY(status.is_ok() ? removed : status.with_context(path));
     return Cloned{work.bytes, in.bytes_shared() - shared};
 }

@@ -90,6 +90,7 @@ struct Work : std::enable_shared_from_this<Work> {
     Work(Office& office, ApiDone done_in) : at(office), done(std::move(done_in)) {}
 
     void answer(bool at_end) const {
+        if (at_end && last == 0 && otherwise) return done(*otherwise);
         Json out = {{"done", count}, {"left_out", left_out}, {"why", Json::unless_empty(why)}};
         done({200, out.set("next", at_end ? Json() : Json(fmt::format("{}:{}", cursor, last)))});
     }
@@ -113,6 +114,7 @@ struct Work : std::enable_shared_from_this<Work> {
     uint64_t since = 0;   // 0: the last removal alone
     uint64_t count = 0, left_out = 0;
     std::string why;
+    std::optional<ApiAnswer> otherwise;  // the answer if nothing can be restored
 };
 
 Status Work::read_cursor(const ApiRequest& request) {
@@ -266,13 +268,14 @@ void restore_trash(Office& at, const ApiRequest& given, const ApiDone& done) {
                                : state.last_trashed(way[way.size() - 2].ino, names.back());
         if (older && to) way.back() = {older->ino, older};
         const bool is_file = !S_ISDIR(state.any_inode(way.back().ino).value_or(wire::AttrT()).mode);
-        if (way.back().entry || (!to && !is_file)) return work->restore_way(way, to);
-        done(api_error(
+        const ApiAnswer in_use = api_error(
             409,
             "conflict",
             work->path + " is there, and " +
                 (older ? "an earlier one is in the trash" : "none of that name is in the trash"),
-            older ? fmt::format("lumeofs trash restore {0} --to {0}.old", work->path) : ""));
+            older ? fmt::format("lumeofs trash restore {0} --to {0}.old", work->path) : "");
+        if (older && !to) work->otherwise = in_use;
+        way.back().entry || (!to && !is_file) ? work->restore_way(way, to) : done(in_use);
     });
 }
 

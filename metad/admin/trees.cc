@@ -118,7 +118,8 @@ void change_snapshot(
         op.dir = dir.value;
         const std::string what = fmt::format("snapshot '{}' of {}", op.name, path);
         carry_out(at, op, [=, &at](const wire::MetaReplyT& reply) {
-            if (reply.errc != 0) return done(refusal(reply, what));
+            if (reply.errc != 0)
+                return done(refusal(reply, to.is_null() ? what : what + " to '" + to.text() + "'"));
             Json out = {{"message", what + " is " + did}};
             for (const SnapshotRow& made : at.leader.state.snapshots(reply.changes - 1, 1))
                 out.merge(snapshot_json(made, path));

@@ -12,14 +12,16 @@ namespace {
 // Compilers and editors remove their temporary files sooner.
 constexpr Nanos kTrashedFromAge = kMinute;
 
-// A young directory is kept for the sake of the names that were in it.
+// A directory is kept as long as the names that were in it, whatever its age and the rule above.
 void put_in_trash(OpContext& ctx, const InodeRow& row, const DentryRow& name, FileTime dir_mtime) {
     const Nanos kept = ctx.t.rules.trash_of(name.parent).value_or(ctx.command->trash_ns);
-    const bool young = ctx.now_ns - row.btime_ns < kTrashedFromAge;
-    if (kept <= 0 || (young && !(row.is_dir() && ctx.t.trash.has_names_of(row.ino)))) return;
     const Nanos now = ctx.t.state.now_ns;
+    const bool young = ctx.now_ns - row.btime_ns < kTrashedFromAge;
+    Nanos until = kept <= 0 || young ? 0 : now + std::min(kept, INT64_MAX - now);
+    if (row.is_dir()) until = std::max(until, ctx.t.trash.names_kept_until(row.ino));
+    if (until == 0) return;
     ctx.t.trash.insert({static_cast<uint64_t>(now),
-                        now + std::min(kept, INT64_MAX - now),
+                        until,
                         row.ino,
                         name.parent,
                         name.name,

@@ -35,7 +35,9 @@ TrashTable::TrashTable(Db& db)
       of_inode_(db,
                 "SELECT * FROM trash INDEXED BY trash_ino WHERE ino=?1 AND entry>?2 AND entry<?3"
                 " ORDER BY entry DESC"),
-      any_in_(db, "SELECT 1 FROM trash WHERE parent=?1 LIMIT 1"),
+      last_due_in_(db,
+                   "SELECT max(until) FROM (SELECT until FROM trash INDEXED BY trash_name"
+                   " WHERE parent=?1 ORDER BY name LIMIT 64)"),
       named_(db, "SELECT * FROM trash WHERE parent=?1 AND name=?2 ORDER BY entry DESC LIMIT 1"),
       due_(db, "SELECT * FROM trash ORDER BY until, entry LIMIT 1") {
     maybe_any_ = next_due().has_value();
@@ -65,7 +67,11 @@ std::optional<TrashRow> TrashTable::load(uint64_t entry) {
 
 bool TrashTable::keeps(InodeId ino) { return maybe_any_ && any_of_inode_.start(ino).next(); }
 
-bool TrashTable::has_names_of(InodeId dir) { return maybe_any_ && any_in_.start(dir).next(); }
+Nanos TrashTable::names_kept_until(InodeId dir) {
+    if (!maybe_any_) return 0;
+    Statement::Cursor latest = last_due_in_.start(dir);
+    return latest.next() ? latest.i64(0) : 0;
+}
 
 std::optional<TrashRow> TrashTable::last_named(InodeId parent, std::string_view name) {
     return first_entry(read_entries(named_.start(parent, name)));

@@ -29,7 +29,7 @@ public:
     std::optional<TrashRow> load(uint64_t entry);
 
     bool keeps(InodeId ino);
-    bool has_names_of(InodeId dir);
+    Nanos names_kept_until(InodeId dir);  // by a sample of those that were in it; 0: none
     std::optional<TrashRow> last_named(InodeId parent, std::string_view name);
     std::optional<TrashRow> next_due();
     // Entries in (after, before).
@@ -44,7 +44,7 @@ private:
     Statement down_;
     Statement any_of_inode_;
     Statement of_inode_;
-    Statement any_in_;
+    Statement last_due_in_;
     Statement named_;
     Statement due_;
     bool maybe_any_ = true;  // false: there is none

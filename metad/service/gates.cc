@@ -24,7 +24,8 @@ bool is_limit(std::string_view name) { return name == kQuotaBytesName || name ==
 
 }  // namespace
 
-// Only root may make these changes, so nobody else can stop writers by asking.
+// Any user may move a tree across the border of a quota. The other changes are root's: one that
+// will be refused stops no writer.
 std::vector<InodeId> Gates::tops_of(const wire::MutationT& mutation) const {
     const wire::MutationOpUnion& op = mutation.op;
     if (const auto* rename = op.AsRename(); rename && is_move(op)) {

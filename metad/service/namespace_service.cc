@@ -248,6 +248,12 @@ void NamespaceService::propose(const RunningPtr& run) {
         unblock(run);
         return start(run);
     }
+    // A write of a lapsed session that landed after the clone would show in both files [85].
+    for (InodeId ino : run->targets) {
+        if (!run->takes_all_leases || sessions_.data_settled(ino)) continue;
+        unblock(run);
+        return sessions_.when_data_settled(ino, [this, run] { start(run); });
+    }
     if (sessions_.gates().stops(run->mutation, run->gate)) {
         unblock(run);
         return sessions_.gates().wait(run->gate, [this, run] { start(run); });

@@ -63,6 +63,11 @@ public:
     DirectoryLeases& directories() { return directories_; }
     Gates& gates() { return gates_; }
 
+    // Nothing can land any more of what sessions may have sent that have lost the inode, or that
+    // this leader does not know.
+    bool data_settled(InodeId ino) const;
+    void when_data_settled(InodeId ino, std::function<void()> go);
+
 private:
     using Answer = std::function<void(const wire::MetaReplyT&)>;
 
@@ -111,11 +116,7 @@ private:
     void press_soon();
     bool disobeyed(const PendingRecall& recall) const;
     void take(SessionId id, std::vector<InodeId> inodes);
-    // Nothing can land any more of what sessions may have sent that have lost the inode, or that
-    // this leader does not know.
-    bool data_settled(InodeId ino) const;
-    bool all_known() const;  // the same of all inodes, and no stranger may come
-    void when_data_settled(InodeId ino, std::function<void()> go);
+    bool all_known() const;  // the data of all inodes is settled, and no stranger may come
     void settle_data();
 
     Leader& leader_;

@@ -18,7 +18,7 @@ namespace lumeofs::metad {
 namespace {
 
 // A hole before the piece, the row in its place, and the end of the command.
-constexpr uint64_t kRowsPerPieceMax = 2 * kRowsPerFreeMax + kRowsPerChunkDropMax + 40;
+constexpr uint64_t kRowsPerPieceMax = 2 * kRowsPerFreeMax + 2 * kRowsPerChunkDropMax + 40;
 
 // The bytes that can be shared; 0: none.
 uint64_t shared_length(const wire::CloneT& op, const InodeRow& from, const InodeRow& to) {
@@ -55,6 +55,13 @@ void put_piece(OpContext& ctx, InodeRow& to, const MapRow& map) {
     to.blocks += map.blocks;
 }
 
+// The last piece may have been cut by this very command, and no clean-up hides a row so young.
+void make_hole(OpContext& ctx, InodeRow& to, uint64_t first, uint64_t last) {
+    const uint64_t end = to.size / kChunkSize;
+    if (first <= end && end <= last) drop_range(ctx, to, end, end);
+    drop_range(ctx, to, first, last);
+}
+
 // Returns the bytes that are done: never 0.
 uint64_t share(OpContext& ctx, const wire::CloneT& op, const InodeRow& from, InodeRow& to) {
     const uint64_t length = shared_length(op, from, to);
@@ -73,7 +80,7 @@ uint64_t share(OpContext& ctx, const wire::CloneT& op, const InodeRow& from, Ino
         if (done > 0 && ctx.rows_used() + kRowsPerPieceMax > kMaxRowsPerCommand)
             return done * kChunkSize;
         const uint64_t piece = map.index - first;
-        if (piece > done) drop_range(ctx, to, to_first + done, to_first + piece - 1);
+        if (piece > done) make_hole(ctx, to, to_first + done, to_first + piece - 1);
         // Behind the size there may be the tail of a writer that has died [7].
         map.valid_to = std::min(map.valid_to, bytes_below(from.size, map.index));
         map.blocks = std::min(map.blocks,
@@ -84,7 +91,7 @@ uint64_t share(OpContext& ctx, const wire::CloneT& op, const InodeRow& from, Ino
         put_piece(ctx, to, map);
         done = piece + 1;
     }
-    if (done < count) drop_range(ctx, to, to_first + done, to_first + count - 1);
+    if (done < count) make_hole(ctx, to, to_first + done, to_first + count - 1);
     return std::min(length, count * kChunkSize);
 }
 

@@ -94,11 +94,9 @@ void resize_inline(OpContext& ctx, InodeRow& row, uint64_t size) {
 void resize(OpContext& ctx, InodeRow& row, const wire::SetAttrT& op) {
     const uint64_t size = op.size;
     const bool shrinks = cuts(row, size);
-    if (shrinks && op.blocks_left < op.blocks_before) {
-        const auto map = live_map(ctx.t, row, static_cast<uint32_t>(size / kChunkSize));
-        if (map && map->blocks == op.blocks_before)
-            set_blocks(ctx.t, row, map->index, map->chunk, op.blocks_left);
-    }
+    const auto last = static_cast<uint32_t>(size / kChunkSize);
+    const bool counted = shrinks && op.blocks_left < op.blocks_before &&
+                         live_map(ctx.t, row, last).value_or(MapRow()).blocks == op.blocks_before;
     if (foreign_grower(ctx.t, row.ino, ctx.session)) {
         // A shrink cuts all that the tail's cut would, unless the file was moving out.
         if (shrinks && !row.is_inline) {
@@ -111,6 +109,9 @@ void resize(OpContext& ctx, InodeRow& row, const wire::SetAttrT& op) {
         cut_data(ctx, row, size);
         ++row.truncate_generation;
     }
+    // After the cut: a snapshot keeps the row as it was.
+    if (const auto map = counted ? live_map(ctx.t, row, last) : std::nullopt)
+        set_blocks(ctx.t, row, last, map->chunk, std::min(map->blocks, op.blocks_left));
     if (row.is_inline) resize_inline(ctx, row, size);
     set_size(ctx.t, row, size);
     drop_capability(ctx, row);

@@ -214,6 +214,20 @@ TEST_CASE("quota: a writer whose tree is moved below one learns of it") {
     CHECK(a.append(f.handle, 2, 9) == 3);
 }
 
+TEST_CASE("quota: a writer whose file comes below one by a link learns of it") {
+    Cluster c;
+    Keeper a(c, 1);
+    const InodeId q = a.mkdir(kRootInode, "q")->ino;
+    a.rule(q, kQuotaBytesName, "5M");
+    const Opened f = *a.create_in(kRootInode, "f");
+    REQUIRE(a.link(f.attr.ino, q, "f").is_ok());
+    REQUIRE(a.unlink(kRootInode, "f").is_ok());
+    REQUIRE(a.sync_all().is_ok());
+    REQUIRE(a.append(f.handle, 0, 1) == 1);
+    REQUIRE(a.fsync(f.handle).is_ok());
+    CHECK(a.append(f.handle, 1, 9) == 4);
+}
+
 TEST_CASE("quota: a second mount passes it by what one may leave uncommitted [81]") {
     Cluster c;
     Keeper a(c, 1), b(c, 2);

@@ -54,6 +54,20 @@ TEST_CASE("clone: what cannot be shared is refused, and changes nothing") {
     CHECK_FALSE(m.attr(small).is_inline);
 }
 
+TEST_CASE("clone: a hole of the source takes the place of a tail that the clone has just cut") {
+    Cluster m;
+    const uint64_t size = 20 * kChunkSize + kMiB;
+    const uint64_t from = m.file(kRoot, "from"), to = m.big_file(kRoot, "to", size);
+    REQUIRE(m.truncate(from, size).errc == 0);
+    REQUIRE(m.allocate(to, 20, 1).errc == 0);  // its writer is the grower, and dies
+    wire::MakeSnapshotT snapshot;
+    snapshot.dir = kRoot;
+    snapshot.name = "s";
+    REQUIRE(m.mutate(snapshot).errc == 0);
+    REQUIRE(m.mutate(clone_of(from, to)).changes == size);
+    CHECK_FALSE(m.sm->chunk_at(InodeId{to}, 20));
+}
+
 TEST_CASE("clone: a chunk outlives its first owner, and takes the commits of the next") {
     Cluster m;
     const uint64_t from = m.big_file(kRoot, "from", kMiB), to = m.file(kRoot, "to");

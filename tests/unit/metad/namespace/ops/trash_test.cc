@@ -54,6 +54,23 @@ TEST_CASE("trash: young files and directories without a trash go at once") {
     CHECK(fs.trash().size() == 2);
 }
 
+TEST_CASE("trash: directories stay as long as their names, also above the one with the rule") {
+    CheckedTrees fs;
+    const uint64_t top = fs.dir(kRoot, "top"), project = fs.dir(top, "project");
+    fs.set(project, kTrashName, "7d");
+    fs.file(project, "f");
+    fs.clock += kMinute;
+    const std::string before = fs.shown(wire::kLiveView, top, false);
+    fs.unlink(project, "f");
+    fs.rmdir(top, "project");
+    fs.set(kRoot, kTrashName, "1h");
+    fs.rmdir(kRoot, "top");
+    fs.clock += 6 * kDay;
+    fs.clean_all();
+    for (const TrashRow& entry : fs.trash()) CHECK_ERRC(fs.restore(entry), ok);
+    CHECK(fs.shown(wire::kLiveView, top, false) == before);
+}
+
 TEST_CASE("trash: a replaced file goes in, and never comes back over another") {
     WithTrash fs;
     const uint64_t old = fs.old_file(kRoot, "f", 100);
