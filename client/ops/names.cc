@@ -198,6 +198,9 @@ void Names::unlink(const Caller& caller, wire::UnlinkT op, StatusDone done) {
 }
 
 void Names::rename(const Caller& caller, wire::RenameT op, StatusDone done) {
+    // A user could hide the snapshots of his directory from root, whose mkdir would take none.
+    if (caller.uid != 0 && way_into_view(InodeId{op.new_parent}, op.new_name))
+        return done(Status(Errc::perm));
     end_linger(op.new_parent, op.new_name);
     changes_.carry_out(
         caller, std::move(op), [this, done = std::move(done)](const MetaAnswer& answer) {

@@ -8,6 +8,7 @@
 
 #include "client/remote/inside.h"
 #include "client/view_numbers.h"
+#include "common/base/inode_flags.h"
 
 namespace lumeofs::client {
 
@@ -30,10 +31,12 @@ private:
     Result<Attr> make_like(const Attr& from, InodeId dir, const std::string& name);
     Status copy_data(InodeId from, HandleId to);
     Status copy_attributes(const Attr& from, InodeId to);
+    Status drop_inherited_acls(InodeId top);
 
     RemoteFs& fs_;
     Inside& in_;
     const Caller root_;
+    bool at_top_ = true;
     std::map<InodeId, InodeId> linked_;  // files with several names, and their clones
 };
 
@@ -86,11 +89,21 @@ Status RemoteFs::TreeClone::copy_attributes(const Attr& from, InodeId to) {
     return call<Result<Attr>>(&Vfs::setattr, to, HandleId{}, rest).status();
 }
 
+// Attributes are copied from the bottom up, so nothing further down inherits any.
+Status RemoteFs::TreeClone::drop_inherited_acls(InodeId top) {
+    for (std::string_view name : {kDefaultAclName, kAclName}) {
+        const Status removed = call<Status>(&Vfs::removexattr, top, std::string(name));
+        if (removed.code() != Errc::nodata) LFS_TRY(removed);
+    }
+    return Status();
+}
+
 Status RemoteFs::TreeClone::copy(const Attr& from, InodeId dir, const std::string& name) {
     if (const auto first = linked_.find(from.ino); first != linked_.end())
         return call<Result<Attr>>(&Vfs::link, first->second, dir, name).status();
     LFS_ASSIGN(const Attr made, make_like(from, dir, name));
     if (S_ISDIR(from.mode)) {
+        if (std::exchange(at_top_, false)) LFS_TRY(drop_inherited_acls(made.ino));
         LFS_ASSIGN(const std::vector<DirEntry> entries, fs_.list(from.ino));
         for (const DirEntry& entry : entries) {
             LFS_ASSIGN(

@@ -462,7 +462,7 @@ size_t spare_chunkds(const Facts& facts) {
     const auto& few = facts.count.by_copies;
     const size_t copies =
         few.empty() ? std::min<size_t>(facts.wanted, facts.chunkds_online()) : few.begin()->first;
-    return std::max<size_t>(copies, 1) - 1;
+    return std::max<size_t>(std::min(copies, facts.fewest_by_policy), 1) - 1;
 }
 
 uint64_t after_copies(const Facts& facts, std::vector<uint64_t> bytes) {

@@ -89,6 +89,7 @@ struct Facts {
     uint64_t chunks = 0, lost_chunks = 0;
     uint64_t doubted_chunks = 0;  // a member may lack its copy; the primary is asking
     ChunkCount count;
+    size_t fewest_by_policy = SIZE_MAX;               // copies, or shards that count as so many
     std::map<std::string_view, uint64_t> to_convert;  // chunks, by what they wait for
     std::vector<std::string> missing_files, lost_files, corrupt_files;
     Progress repair{"repair"}, rebalance{"rebalance"};

@@ -229,6 +229,7 @@ Facts gather(const LeaderParts& at,
     facts.chunks = leader.state.totals().chunks;
     facts.doubted_chunks = at.copies.pending() + at.shards.doubted();
     facts.lost_chunks += at.shards.lost().size();
+    facts.fewest_by_policy = at.planner.fewest_copies();
     facts.to_convert = at.planner.waiting();
     for (const auto& [id, node] : leader.nodes)
         facts.doubted_chunks += leader.usable(id) ? node.damaged_copies : 0;

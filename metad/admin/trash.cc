@@ -181,7 +181,7 @@ void Work::restore_below() {
                 return done(refusal(reply, "restoring " + path));
             count += reply.changes;
             left_out += asked - reply.changes;
-            if (reply.changes < asked) why = reply.text;
+            if (reply.changes < asked && why.empty()) why = reply.text;
             at_end ? answer(true) : go_on(&Work::restore_below);
         });
 }

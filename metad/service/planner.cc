@@ -46,6 +46,7 @@ void Planner::read_page() {
         static_cast<size_t>(std::ranges::count_if(roomy_nodes(), &Candidate::usable));
     wire::ApplyWantedT command;
     for (const ChunkRow& row : rows) {
+        fewest_of_this_pass_ = std::min<size_t>(fewest_of_this_pass_, row.copies_wanted());
         const std::optional<Policy> policy = policy_of(row);
         if (!policy) continue;
         const uint32_t wanted = policy->replicas;
@@ -59,11 +60,12 @@ void Planner::read_page() {
         if (what == kTurn && ready_.size() < kReadyMax) ready_.insert(row.id);
     }
     if (!command.chunks.empty()) {
-        propose(leader_, std::move(command), [this](bool done) { is_pass_due_ |= !done; });
+        propose(leader_, std::move(command), [this](bool) { is_pass_due_ = true; });
     }
     cursor_ = rows.size() < kPlannedPerPage ? ChunkId{} : rows.back().id;
     if (cursor_) return;
     waiting_ = std::exchange(of_this_pass_, {});
+    fewest_ = std::exchange(fewest_of_this_pass_, kMaxReplicas);
     next_pass_ = leader_.loop.now() + kBeat / 2;
 }
 

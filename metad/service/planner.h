@@ -38,6 +38,7 @@ public:
     void ended(ChunkId stripe, uint64_t order, const Result<uint32_t>& blocks);
 
     const Waiting& waiting() const { return waiting_; }  // in the last pass
+    size_t fewest_copies() const { return fewest_; }     // that a chunk is to have, likewise
 
 private:
     struct Job {
@@ -62,6 +63,7 @@ private:
     Nanos next_pass_ = 0;
     ChunkId cursor_;
     Waiting waiting_, of_this_pass_;
+    size_t fewest_ = kMaxReplicas, fewest_of_this_pass_ = kMaxReplicas;
     std::set<ChunkId> ready_;
     std::map<ChunkId, Job> jobs_;  // by chunk
     Rests rests_;

@@ -74,6 +74,14 @@ constexpr PlantedBug kPlanted[] = {
     {"ns.job_is_unknown", 0, 5, "coding,kill,-all"},
     {"ns.stripe_id_reused", 0, 1, "coding,kill,-all"},
     {"chunkd.encodes_unsealed", 0, 2, "coding,kill,-all"},
+    // Snapshots, quotas and the trash.
+    {"ns.covered_is_written", 0, 1, "only-keepers,-all"},
+    {"metad.gate_gives_leases", 0, 2, "only-keepers,-all"},
+    {"metad.gate_lets_names_in", 0, 0, "only-keepers,-all"},
+    {"metad.log_below_quota", 0, 1, "only-keepers,-all"},
+    {"client.room_without_commit", 0, 3, "only-keepers,-all"},
+    {"ns.restored_is_purged", 0, 2, "only-keepers,-all"},
+    {"ns.open_file_is_purged", 0, 2, "only-keepers,-all"},
     // Hazards.
     {"metad.member_goes_first", 0, 1, "only-moves,-all"},
     {"chunkd.no_reconcile", 0, 1, ""},

@@ -36,6 +36,9 @@ Errc check(OpContext& ctx, const wire::CloneT& op, const InodeRow& from, const I
     const uint64_t length = shared_length(op, from, to);
     if (length > kFileSizeLimit - op.to_offset) return Errc::fbig;
     if (length == 0 || (op.snapshot == 0 && from.ino == to.ino)) return Errc::opnotsupp;
+    // A chunk has one policy.
+    if (policy_of(ctx.t, from.ino).text() != policy_of(ctx.t, to.ino).text())
+        return Errc::opnotsupp;
     if (Errc e = check_growth(ctx, to, op.to_offset + length); e != Errc::ok) return e;
     // Inline bytes that stay would have to move out.
     if (to.is_inline && op.to_offset != 0 && !ctx.t.inline_data.load(to.ino).empty())

@@ -120,7 +120,10 @@ Reply move_shard(OpContext& ctx, const wire::ApplyShardT& op) {
     const bool is_free = !stripe.lies_on(node) && !t.garbage.load(node, stripe.id);
     if (!op.done && node && (stripe.joiner || !is_free)) return reply_error(Errc::conflict);
     const NodeId goes = op.done ? std::exchange(stripe.nodes[op.index], node) : stripe.joiner;
-    if (goes) t.garbage.insert({goes, stripe.id, Epoch{}});
+    // A move of adopted metadata may have ended well since: its joiner has the only shard [18].
+    const bool may_be_whole =
+        !op.done && generation_of(stripe.sealed) != t.state.cluster.generation;
+    if (goes && !may_be_whole) t.garbage.insert({goes, stripe.id, Epoch{}});
     stripe.joiner = op.done ? NodeId{} : node;
     stripe.moving = op.index;
     t.stripes.save(stripe);

@@ -48,7 +48,8 @@ Reply restore(OpContext& ctx, const wire::RestoreT& op) {
     for (const auto& one : op.entries) {
         const Errc e = restore_entry(ctx, *one, &last);
         if (e == Errc::ok) ++restored;
-        if (e != Errc::ok) refusal = e;
+        // The first: what was in a directory that is refused finds no place.
+        if (e != Errc::ok && refusal == Errc::inval) refusal = e;
     }
     Reply reply = restored == 0 ? reply_error(refusal) : reply_attr(last);
     reply.changes = restored;

@@ -437,6 +437,25 @@ TEST_CASE("adopted metadata finds the shards that were made or moved since [18]"
     CHECK(c.state().grant_for(made, 0, {}, false)->valid_to == bytes.size());
 }
 
+TEST_CASE("adopted metadata keeps the shard of a move that it saw begin [18]") {
+    Coded c(4, "ec:2+1,cold=0");
+    const Bytes bytes = noise(1, 100'000);
+    const InodeId ino = c.written(bytes);
+    const Stripe stripe = c.coded(ino);
+    const std::string path = "/nodes/" + stripe.nodes[0].to_string() + "/decommission";
+    REQUIRE(c.cluster.admin({"POST", path}).is_ok());
+    REQUIRE(c.cluster.run_until([&] { return bool(c.stripe(ino)->joiner); }));
+    const auto put_back = c.cluster.metads_of_now();
+    REQUIRE(c.soon([&] { return c.store(stripe.nodes[0]).chunk_count() == 0; }));
+
+    c.kill(stripe.nodes[1]);
+    put_back();
+    c.cluster.run_for(10 * kSecond);
+    REQUIRE(c.cluster.admin({"POST", "/raft/adopt", {{"lost", true}}}).is_ok());
+    REQUIRE(c.soon([&] { return !c.stripe(ino)->lies_on(stripe.nodes[0]); }));
+    CHECK(c.has(ino, bytes));
+}
+
 TEST_CASE("chunks follow a changed number of copies, also when the policy is removed") {
     Coded c(5, "replica:3");
     const Bytes bytes = noise(1, 100'000);

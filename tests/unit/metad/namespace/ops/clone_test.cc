@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Clone, and what becomes of shared chunks. Contents are judged by door_model_test.cc.
+#include "common/base/inode_flags.h"
 #include "tests/unit/metad/namespace/fixture.h"
 
 namespace lumeofs::metad {
@@ -50,6 +51,12 @@ TEST_CASE("clone: what cannot be shared is refused, and changes nothing") {
     m.caller.uid = 5;
     CHECK_ERRC(m.mutate(clone_of(from, to)), acces);
     m.caller = {};
+    wire::SetXattrT policy;
+    policy.ino = to;
+    policy.name = kPolicyName;
+    policy.value = {'e', 'c', ':', '2', '+', '1'};
+    REQUIRE(m.mutate(policy).errc == 0);
+    CHECK_ERRC(m.mutate(clone_of(from, to)), opnotsupp);
     CHECK(m.mutate(clone_of(from, small)).changes == kMiB);
     CHECK_FALSE(m.attr(small).is_inline);
 }
