@@ -54,7 +54,8 @@ inline constexpr ProblemKind kProblemKinds[] = {
      Concern::service,
      "One block does not match its checksum in any copy that is online.",
      "Reading that block gives EIO. The rest of the file is served.",
-     "Start the chunkds that are down. Else restore the file, or write over that block."},
+     "Start the chunkds that are down. Else restore the file, or write over that block; "
+     "a file that is coded, cloned or in a snapshot must be replaced."},
     {"WRITES_WAIT",
      Severity::critical,
      Concern::service,
