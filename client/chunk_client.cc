@@ -215,6 +215,7 @@ void ChunkClient::send_write(uint64_t number) {
     if (lowest->second.newer - write.newer >= kWritesAhead) return retry_write(number, kRetryMin);
     write.node = write.redirect != 0 ? write.redirect : grant.members.front();
     write.redirect = 0;
+    write.epoch = grant.epoch;
     write.try_number = ++last_try_;
     if (write.tries++ > 0) ++retries_;
     wire::WriteChunkT request;
@@ -269,6 +270,9 @@ void ChunkClient::on_written(uint64_t number,
     if (reply.grant && adopt_configuration(write.chunk->grant, *reply.grant)) {
         return retry_write(number, 0);
     }
+    // The answer to another write has brought the newer epoch already.
+    if (code == Errc::stale_epoch && write.chunk->grant.epoch > write.epoch)
+        return retry_write(number, 0);
     if (code == Errc::fenced || code == Errc::no_session) {
         events_.doubt_session();
         return retry_write(number, kRetryMax);

@@ -115,6 +115,7 @@ private:
         uint64_t node = 0;  // whom it is with now, 0 = waiting for a next try
         uint64_t redirect = 0;
         uint64_t try_number = 0;
+        uint64_t epoch = 0;  // of the last try
         uint64_t newer = 0;  // writes to the chunk that were begun after this one
         int tries = 0;
         Nanos corrupt_since = 0;  // answered so since, and not otherwise

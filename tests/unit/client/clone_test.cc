@@ -57,6 +57,14 @@ TEST_CASE("clones: a write to either side leaves the other alone") {
     CHECK(t.all_of(t.b) == new_b);
 }
 
+TEST_CASE("clones: writes that wait for the same copy go on together") {
+    Twins t;
+    const Nanos began = t.cluster.now();
+    for (uint64_t mib = 0; mib < 4; ++mib) t.write(t.a, mib << 20);
+    REQUIRE(t.client.fsync(t.a.handle).is_ok());
+    CHECK(t.cluster.now() - began < kSecond / 2);
+}
+
 TEST_CASE("clones: behind a cut there are zeros and a hole, also when the file grows again") {
     Twins t;
     REQUIRE(t.client.truncate(t.b.attr.ino, 5'000).is_ok());
