@@ -55,8 +55,11 @@ void add_commands(CLI::App& app, Arguments* out) {
         const std::string name(grouped ? command.name.substr(space + 1) : command.name);
         CLI::App* parser = group->add_subcommand(name, command.help);
         const char* common = is_local(command) ? " --dir=DIR" : " --metads=LIST --dir=DIR --json";
-        std::istringstream takes(command.run ? std::string(command.takes) + common : "");
-        for (std::string word; takes >> word;) add_word(*parser, word, out->given);
+        // Only when it is named: the words of all commands would take a third of a short run.
+        parser->preparse_callback([=, &command](size_t) {
+            std::istringstream takes(command.run ? std::string(command.takes) + common : "");
+            for (std::string word; takes >> word;) add_word(*parser, word, out->given);
+        });
         if (command.run == nullptr) parser->require_subcommand(1);
         parser->callback([out, &command] {
             if (out->command == nullptr) out->command = &command;
