@@ -38,15 +38,22 @@ Sums TreeTable::with_all_below(const InodeRow& row) {
     return row.is_dir() ? own(row) + below(row.ino) : own(row);
 }
 
-// Changes that are noted below a directory that moves go up its old way first.
+// A directory that moves takes its stored sums along. Changes noted below it go up the new way.
 void TreeTable::charge(const InodeRow* before, const InodeRow* after) {
     const std::optional<InodeId> from = before ? account_of(*before) : std::nullopt;
     const std::optional<InodeId> to = after ? account_of(*after) : std::nullopt;
     if (from == to && (!from || own(*before) == own(*after))) return;
     const bool takes_along = before && before->is_dir() && !planted_bug("ns.sums_stay_behind");
-    const Sums inside = takes_along ? below(before->ino) : Sums();
+    const Sums inside = takes_along ? stored(before->ino) : Sums();
     if (from) add(*from, -(own(*before) + inside));
-    if (to) add(*to, own(*after) + inside);
+    // One that has no name is empty: what is noted at it is the opposite of what has passed it.
+    if (takes_along && (!after || after->nlink == 0)) {
+        to_carry_.erase(before->ino);
+        if (inside != Sums()) unwritten_[before->ino] = Sums();
+        if (to) add(*to, own(*after));
+    } else if (to) {
+        add(*to, own(*after) + inside);
+    }
 }
 
 void TreeTable::add(InodeId dir, const Sums& more) {
