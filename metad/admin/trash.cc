@@ -94,9 +94,10 @@ struct Work : std::enable_shared_from_this<Work> {
         Json out = {{"done", count}, {"left_out", left_out}, {"why", Json::unless_empty(why)}};
         done({200, out.set("next", at_end ? Json() : Json(fmt::format("{}:{}", cursor, last)))});
     }
-    void go_on(void (Work::*step)()) {
+    void go_on(void (Work::*step)(), Nanos rest = 0) {
         if (at.leader.loop.now() > until) return answer(false);
-        at.leader.loop.post(
+        at.leader.loop.after(
+            std::max<Nanos>(rest, 0),
             at.leader.guarded([self = shared_from_this(), step] { (*self.*step)(); }));
     }
     Status read_cursor(const ApiRequest& request);
@@ -196,11 +197,12 @@ void Work::purge() {
     }
     cursor = entries.back().entry;
     if (op.entries.empty()) return go_on(&Work::purge);
+    const Nanos next = at.leader.loop.now() + kPurgeEvery;
     carry_out(at, op, [=, this, self = shared_from_this()](const wire::MetaReplyT& reply) {
         if (reply.errc != 0) return done(refusal(reply, "purging " + path));
         count += reply.changes;
         if (reply.changes < op.entries.size()) cursor = op.entries[reply.changes] - 1;
-        go_on(&Work::purge);
+        go_on(&Work::purge, next - at.leader.loop.now());
     });
 }
 

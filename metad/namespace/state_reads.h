@@ -31,6 +31,8 @@ inline constexpr uint32_t kMaxGrantsPerReply = 512;
 // Entries of the trash, or old rows. A command takes less than a millisecond for them, so that the
 // changes of programs hardly wait.
 inline constexpr uint32_t kPurgedPerCommand = 48;
+// From one such command to the next. Without a rest they take all that the metads can do.
+inline constexpr Nanos kPurgeEvery = 4 * kMillisecond;
 
 // Names, inodes and their data; and what the leader must know before it proposes a mutation.
 class FileReads {

@@ -111,10 +111,17 @@ void Housekeeper::clean_up() {
     cleanup_running_ = true;
     wire::CommandOpUnion op;
     op.Set(wire::ApplyCleanupT(cleanup_));
-    leader_.propose(std::move(op), [this](const Result<wire::MetaReplyT>& reply) {
-        cleanup_running_ = false;
-        if (reply && reply->more) return clean_up();
-        cleanup_ = {};
+    const Nanos next = leader_.loop.now() + kPurgeEvery;
+    leader_.propose(std::move(op), [this, next](const Result<wire::MetaReplyT>& reply) {
+        if (!reply || !reply->more) {
+            cleanup_running_ = false;
+            cleanup_ = {};
+            return;
+        }
+        leader_.loop.after(std::max<Nanos>(next - leader_.loop.now(), 0), leader_.guarded([this] {
+            cleanup_running_ = false;
+            clean_up();
+        }));
     });
 }
 
