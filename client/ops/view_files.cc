@@ -85,6 +85,7 @@ Opened ViewFiles::add_handle(wire::MetaReplyT layout) {
     return opened;
 }
 
+// [89 a reader outlives the snapshot]
 void ViewFiles::read(const Caller& caller,
                      const HandlePtr& file,
                      DataRange range,

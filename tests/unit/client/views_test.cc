@@ -123,6 +123,47 @@ TEST_CASE("snapshot: an open file of one that was removed is stale, and never sh
     CHECK(b.at(".snap/x").code() == Errc::noent);
 }
 
+TEST_CASE("snapshot: an open file whose chunks have gone with it is stale, not zeros [89]") {
+    Cluster c;
+    Keeper a(c, 1), b(c, 2);
+    REQUIRE(a.file(kRootInode, "f", 100'000).is_ok());
+    a.snapshot("", "x");
+    const Opened old = *b.open(b.at(".snap/x/f")->ino, 0);
+    REQUIRE(a.unlink(kRootInode, "f").is_ok());
+    REQUIRE(a.rmdir(a.at(".snap")->ino, "x").is_ok());
+    c.run_for(kMinute);
+    CHECK(b.read(old.handle, 0, 100).code() == Errc::stale);
+}
+
+TEST_CASE("snapshot: a file that moves in at the same time is in it with its data, or not [79]") {
+    std::set<bool> outcomes;
+    for (Nanos later = -2 * kMillisecond; later < 4 * kMillisecond; later += kMillisecond / 4) {
+        CAPTURE(later);
+        Cluster c(1, 3);
+        Keeper a(c, 1), writer(c, 2), mover(c, 3);
+        const InodeId d = a.mkdir(kRootInode, "d")->ino, x = a.mkdir(kRootInode, "x")->ino;
+        const InodeId sub = a.mkdir(x, "sub")->ino, snapshots = a.at("d/.snap")->ino;
+        const Opened f = *writer.create_in(sub, "f");
+        REQUIRE(writer.write(f.handle, 0, pattern(1, 100'000)).is_ok());
+        REQUIRE(writer.fsync(f.handle).is_ok());
+        c.run_for(10 * kSecond);  // the directories are nobody's
+        REQUIRE(writer.write(f.handle, 0, pattern(2, 100'000)).is_ok());
+        int answers = 0;
+        const auto count = [&answers](const auto& answer) { answers += answer.is_ok() ? 1 : 0; };
+        a.loop.after(2 * kMillisecond + later,
+                     [&] { a.vfs->mkdir({}, snapshots, "s", 0755, count); });
+        mover.loop.after(2 * kMillisecond,
+                         [&] { mover.vfs->rename({}, x, "sub", d, "sub", 0, count); });
+        REQUIRE(c.run_until([&] { return answers == 2; }));
+        REQUIRE(writer.write(f.handle, 0, pattern(3, 100'000)).is_ok());
+        REQUIRE(writer.fsync(f.handle).is_ok());
+        const Result<Bytes> kept = a.contents("d/.snap/s/sub/f");
+        CHECK((kept ? *kept == pattern(2, 100'000) : kept.code() == Errc::noent));
+        outcomes.insert(kept.is_ok());
+    }
+    CHECK(outcomes.size() == 2);
+}
+
 TEST_CASE("snapshot: a mount that stands still holds it up, but no other writer") {
     Cluster c;
     Keeper a(c, 1), b(c, 2), still(c, 3);
