@@ -560,7 +560,7 @@ void Actor::compare_file(const std::vector<std::string>& names, size_t at) {
     if (at == names.size()) return done();
     FilePtr file = names_[names[at]];
     if (!file) return compare_file(names, at + 1);
-    read_whole(names[at], [=, this](const Bytes& found) {
+    read_whole(names[at], true, [=, this](const Bytes& found) {
         if (std::string wrong = file->settle(found, cluster_.world.now()); !wrong.empty()) {
             return cluster_.fail(state() + ": after trouble " + names[at] + ": " + wrong);
         }
@@ -570,25 +570,22 @@ void Actor::compare_file(const std::vector<std::string>& names, size_t at) {
 
 // As it is on the cluster: an operation that went on in a new session may have left something
 // unwritten at this client, which would count as found and may still be lost.
-void Actor::read_whole(const std::string& name, std::function<void(Bytes)> then) {
-    vfs().lookup(
-        {}, home_, name, want<client::Attr>([=, this](const client::Attr& attr) {
-            vfs().open(
-                {}, attr.ino, 0, want<client::Opened>([=, this](const client::Opened& open) {
-                    vfs().fsync(
-                        {}, open.handle, false, want_ok([=, this] {
-                            vfs().read(
-                                {},
-                                open.handle,
-                                shift_,
-                                kPrivateMax + 1,
-                                want<client::ReadData>([=, this](const client::ReadData& data) {
-                                    Bytes bytes = flat(data);
-                                    vfs().release(open.handle, want_ok([=] { then(bytes); }));
-                                }));
-                        }));
-                }));
-        }));
+void Actor::read_whole(const std::string& name, bool after_loss, std::function<void(Bytes)> then) {
+    const auto opened = [=, this](const client::Opened& open) {
+        const auto have = [=, this](const client::ReadData& data) {
+            vfs().release(open.handle, want_ok([then, bytes = flat(data)] { then(bytes); }));
+        };
+        const auto read = [=, this] {
+            vfs().read({}, open.handle, shift_, kPrivateMax + 1, want<client::ReadData>(have));
+        };
+        const auto again = [=, this] { vfs().fsync({}, open.handle, false, want_ok(read)); };
+        if (!after_loss) return again();
+        // The first fsync of a file that a lost change of names has touched tells of it.
+        vfs().fsync({}, open.handle, false, want_ok(read, {Errc::io}, again));
+    };
+    vfs().lookup({}, home_, name, want<client::Attr>([=, this](const client::Attr& attr) {
+                     vfs().open({}, attr.ino, 0, want<client::Opened>(opened));
+                 }));
 }
 
 // --- the end
@@ -613,7 +610,7 @@ void Actor::final_checks(int file) {
             return;
         }
         FilePtr content = names_[names[at]];
-        read_whole(names[at], [=, this](const Bytes& found) {
+        read_whole(names[at], false, [=, this](const Bytes& found) {
             if (epoch() == op_epoch_) {
                 std::string wrong = found.size() == content->size()
                                         ? content->read(0, found)

@@ -110,7 +110,7 @@ private:
     void settle_names();
     void compare_names(const client::DirPage& page);
     void compare_file(const std::vector<std::string>& names, size_t at);
-    void read_whole(const std::string& name, std::function<void(Bytes)> then);
+    void read_whole(const std::string& name, bool after_loss, std::function<void(Bytes)> then);
     void list(std::function<void(client::DirPage)> then);
 
     void create_file();
