@@ -8,6 +8,18 @@
 using namespace lumeofs;
 using namespace lumeofs::cli;
 
+// The words of a command are looked at only when it is named.
+TEST_CASE("each command has its help") {
+    for (const Command& command : commands()) {
+        const std::string name(command.name);
+        std::vector<std::string> args{name.substr(0, name.find(' ')), "--help"};
+        if (args[0] != name) args.insert(args.begin() + 1, name.substr(name.find(' ') + 1));
+        const Arguments parsed = parse_arguments(args);
+        CHECK(parsed.exit_status == 0);
+        CHECK((parsed.text.find("--dir") != std::string::npos) == (command.run != nullptr));
+    }
+}
+
 TEST_CASE("a command with its options") {
     const Arguments up = parse_arguments({"dev", "up", "--chunkds", "5", "--dir", "/x"});
     CHECK(up.exit_status == -1);

@@ -37,6 +37,23 @@ TEST_CASE("trash: a tree that is restored in the reverse order is as it was") {
     CHECK(fs.shown(wire::kLiveView, kRoot, false) == before);
 }
 
+TEST_CASE("trash: a directory that is removed while it is open takes no sums along") {
+    for (const bool is_written_between : {false, true}) {
+        WithTrash fs;
+        const uint64_t a = fs.dir(kRoot, "a"), b = fs.dir(a, "b");
+        fs.old_file(b, "f", 100);
+        fs.check();
+        fs.unlink(b, "f");
+        if (is_written_between) fs.check();
+        fs.opened = {b};
+        fs.rmdir(a, "b");
+        CHECK(fs.get(kRoot, kDirstatName) == "files=0 dirs=1 bytes=0");
+        fs.check();
+        for (const TrashRow& entry : fs.trash()) CHECK_ERRC(fs.restore(entry), ok);
+        CHECK(fs.get(kRoot, kDirstatName) == "files=1 dirs=2 bytes=100");
+    }
+}
+
 TEST_CASE("trash: young files and directories without a trash go at once") {
     WithTrash fs;
     const uint64_t tmp = fs.dir(kRoot, "tmp");
