@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # LumeoFS: one static library per room (a wrong include cannot link), programs on top.
 #   -DLUMEO_SANITIZE=address|thread    ASan+UBSan or TSan
+#   -DLUMEO_FUZZ=ON                    with clang: the programs of tests/fuzz (scripts/dev fuzz)
 #   -DLUMEO_PROFILE=generate|use       the simulation for long campaigns (scripts/dev seeds)
 #   -DLUMEO_PLANTED_BUGS=ON            builds the planted bugs of tests/sim (never for production)
 cmake_minimum_required(VERSION 3.25)
@@ -62,12 +63,16 @@ elseif(LUMEO_SANITIZE STREQUAL "thread")
     add_compile_options(-fsanitize=thread)
     add_link_options(-fsanitize=thread)
 endif()
+if(LUMEO_FUZZ)
+    add_compile_options(-fsanitize=fuzzer-no-link -w)
+endif()
 
 find_package(Threads REQUIRED)
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(FUSE3 REQUIRED IMPORTED_TARGET fuse3)
 pkg_check_modules(XXHASH REQUIRED IMPORTED_TARGET libxxhash)
 find_package(spdlog REQUIRED)
+find_package(OpenSSL 3 REQUIRED)
 find_package(doctest REQUIRED)
 find_library(NNG_LIBRARY nng REQUIRED)
 find_library(ISAL_LIBRARY isal REQUIRED)

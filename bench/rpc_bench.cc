@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The cost of one RPC: server and client are two processes on 127.0.0.1, over the NNG transport.
 //
-//     rpc_bench [seconds per figure, default 2]
+//     rpc_bench [seconds per figure, default 2] [keys]
 //
 // Prints the round trip with 1 request under way (p50, p99), requests per second with 64 under way
 // (64-byte bodies), and MB/s of requests that carry 1 MiB (4 under way).
@@ -18,6 +18,7 @@
 #include <string>
 #include <vector>
 
+#include "common/auth/keyrings.h"
 #include "common/base/assert.h"
 #include "common/env/real_loop.h"
 #include "common/rpc/connector.h"
@@ -34,9 +35,12 @@ Hello hello_of(Role role) {
     return hello;
 }
 
+std::shared_ptr<auth::Keys> keys;  // of both sides; null: in clear
+
 void serve(int port_pipe) {
     RealLoop loop;
     NngTransport transport(loop);
+    transport.use_keys(keys);
     RpcServerEvents events;
     events.on_request = [](RpcPeer&, RpcRequest request) {
         request.responder.reply_ok(std::move(request.body));
@@ -66,6 +70,7 @@ struct Outcome {
 class Client {
 public:
     explicit Client(const std::string& address) {
+        transport_.use_keys(keys);
         ConnectorOptions options;
         options.address = address;
         options.hello = [] { return hello_of(Role::client); };
@@ -166,6 +171,10 @@ void measure_all(const std::string& address, Nanos duration) {
 
 int main(int argc, char** argv) {
     const Nanos duration = (argc > 1 ? std::atoi(argv[1]) : 2) * lumeofs::kSecond;
+    if (argc > 2) {
+        keys = std::make_shared<auth::ClusterKeys>(
+            auth::Token{Role::metad, 0, 1, 0, 0, auth::Secret::random()});
+    }
     int port_pipe[2];
     LFS_ASSERT(pipe(port_pipe) == 0);
     const pid_t child = fork();  // before the first call of NNG, which does not survive a fork

@@ -8,6 +8,7 @@
 #include "chunkd/service/identity.h"
 #include "chunkd/service/metad_duties.h"
 #include "chunkd/service/peer_links.h"
+#include "common/auth/roles.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
 #include "common/base/words.h"
@@ -186,9 +187,12 @@ Status ChunkdServer::listen() {
         if (peer.role == Role::metad) return Status(Errc::protocol, "a metad has no business here");
         return Status();
     };
+    on.allows = [](const Hello& peer, uint16_t method) {
+        return auth::check_role(peer.role, Role::chunkd, method);
+    };
     on.on_request = [this](RpcPeer& peer, RpcRequest request) {
         if (request.method == static_cast<uint16_t>(Method::admin)) {
-            return admin_->router().on_request(request, peer.address());
+            return admin_->router().on_request(request, peer);
         }
         if (!driver_ || stopped_) {
             return request.responder.reply(Status(Errc::unavailable, "this chunkd is starting"));

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "common/auth/roles.h"
 #include "common/base/log.h"
 #include "common/base/words.h"
 #include "common/rpc/server.h"
@@ -162,11 +163,14 @@ Status MetadServer::listen() {
         // At the first start of all the cluster gets its id later than this begins to listen.
         return check_hello(own_hello(), hello);
     };
+    events.allows = [](const Hello& peer, uint16_t method) {
+        return auth::check_role(peer.role, Role::metad, method);
+    };
     events.on_request = [this](RpcPeer& peer, RpcRequest request) {
         if (request.method == static_cast<uint16_t>(Method::snapshot_piece)) {
             raft_->on_request(peer.hello(), std::move(request));
         } else if (request.method == static_cast<uint16_t>(Method::admin)) {
-            admin().on_request(request, peer.address());
+            admin().on_request(request, peer);
         } else {
             service_->on_request(peer, std::move(request));
         }

@@ -60,7 +60,7 @@ void serve_request(replication::Driver& driver,
         case Method::compare_blocks:
         case Method::read_shard:
         case Method::put_shard:
-            if (!chunkd) return to.reply(Status(Errc::protocol, "only a chunkd may ask for this"));
+            if (!chunkd) return to.reply(Status(Errc::protocol, "a chunkd without a node id"));
             return driver.on_peer_request(peer.node, std::move(request));
         case Method::mutation:
         case Method::query:

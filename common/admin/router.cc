@@ -54,16 +54,19 @@ void Router::add(std::string_view route, Right right, Handler handler) {
     routes_.push_back({route, std::move(words), std::move(handler)});
 }
 
-void Router::on_request(const RpcRequest& request, const std::string& peer_address) {
+void Router::on_request(const RpcRequest& request, const RpcPeer& from) {
     if (request.body.size() > 2 * kMaxArgumentBytes) {
         return request.responder.reply(Status(Errc::toobig, "the question is too long"));
     }
     const auto message = wire::decode<wire::AdminRequest>(request.body);
     if (!message) return request.responder.reply(message.status());
+    const bool is_status = message->method == "GET" && message->path == "/cluster/status";
+    if (from.hello().role != Role::admin && !is_status)
+        return request.responder.reply(Status(Errc::perm, "this is for administrators"));
     answer({message->method,
             message->path,
             Json::parse(message->arguments),
-            message->caller.empty() ? peer_address : message->caller},
+            message->caller.empty() ? from.address() : message->caller},
            [responder = request.responder](const ApiAnswer& answer) {
                wire::AdminReplyT reply;
                reply.status = static_cast<uint16_t>(answer.status);

@@ -21,7 +21,8 @@ public:
 
     // `route` is a literal: "METHOD /path/*/more ARGUMENT ARGUMENT…".
     void add(std::string_view route, Right right, Handler handler);
-    void on_request(const RpcRequest& request, const std::string& peer_address);
+    // A caller that is no administrator is a mount, and may ask for the status alone.
+    void on_request(const RpcRequest& request, const RpcPeer& from);
     void answer(ApiRequest request, const ApiDone& done);
 
 private:

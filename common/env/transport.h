@@ -24,10 +24,22 @@
 namespace lumeofs {
 
 enum class Role : uint8_t { metad = 1, chunkd = 2, client = 3, admin = 4 };
+inline constexpr Role kRoles[] = {Role::metad, Role::chunkd, Role::client, Role::admin};
 
 // The newest and the oldest protocol that this program speaks.
 inline constexpr uint16_t kProtocolRevision = 1;
 inline constexpr uint16_t kOldestRevision = 1;
+
+// Under which secret a caller comes (common/auth/derive.h).
+struct Login {
+    uint16_t generation = 0;   // of the cluster key; 0: he comes in clear, and all else is 0
+    uint64_t credential = 0;   // 0 for metads
+    SessionId session = {};    // these two are of a ticket
+    uint32_t valid_until = 0;  // cluster time, in seconds
+
+    bool is_set() const { return generation != 0; }
+    bool operator==(const Login&) const = default;
+};
 
 // The first thing either side says. A receiver closes the link, with one clear line in its log, if
 // the magic or the cluster id do not fit, or if they have no protocol revision in common.
@@ -40,6 +52,7 @@ struct Hello {
     uint64_t cluster_id_high = 0;  // 128-bit cluster id; 0,0 = "tell me yours"
     uint64_t cluster_id_low = 0;
     uint64_t features = 0;  // a bit for each thing that both must know to use it; none yet
+    Login login;            // a transport sets the own one, and has verified the peer's
 };
 
 enum class FrameKind : uint8_t { request = 1, reply = 2, push = 3 };
@@ -55,6 +68,7 @@ struct Frame {
 };
 
 class Link;
+class Tunnels;
 
 // Events of one link, called on the loop. on_closed is the last one and comes exactly once.
 struct LinkEvents {
@@ -114,6 +128,8 @@ public:
     // From true to false the frames that links are given wait, and leave together then: several
     // answers to one peer cost one system call and wake it once. Only within one task.
     virtual void hold_sends(bool /*hold*/) {}
+    // Null, unless it has keys (common/rpc/tunnel.h).
+    virtual Tunnels* tunnels() { return nullptr; }
 };
 
 }  // namespace lumeofs

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/rpc/tunnel.h"
 #include "common/wire/frame.h"
 
 namespace lumeofs {
@@ -194,20 +195,36 @@ void DetourTransport::ask_third(const std::shared_ptr<Search>& one, const std::s
             events.on_frame = [=, this, weak = std::weak_ptr<Link>(way)](const Frame& frame) {
                 const std::shared_ptr<Link> passed = weak.lock();
                 if (alive.expired() || !passed || !*over || frame.method != kPassOn) return;
-                const bool good = frame.status == 0 && frame.body.size() == kMaxHelloBytes;
-                auto hello = good ? decode_hello(frame.body)
-                                  : Result<HelloMessage>(Status(Errc::unavailable));
-                Status status = hello.status();
-                if (status.is_ok()) status = check_hello(one->target.hello, hello->hello);
-                if (!status.is_ok()) return once(status);
-                Target target = one->target;
-                target.through = true;
-                once(WatchedLink::create(owner_, passed, hello->hello, std::move(target)));
+                third_answered(passed, frame, one->target, until, once);
             };
             way->set_events(std::move(events));
             way->send(own_request(kPassOn, as_view(one->target.address)));
             loop_.after(until - loop_.now(), [way] {});
         });
+}
+
+// The third has answered. With keys nothing that it says of the far side is believed.
+void DetourTransport::third_answered(const std::shared_ptr<Link>& pipe,
+                                     const Frame& answer,
+                                     Target target,
+                                     Nanos deadline,
+                                     const Found& found) {
+    Tunnels* const tunnels = wires_->tunnels();
+    if (answer.status != 0 || answer.body.size() != (tunnels ? 0 : kMaxHelloBytes))
+        return found(Status(Errc::unavailable));
+    target.through = true;
+    if (!tunnels) {
+        const Result<HelloMessage> there = decode_hello(answer.body);
+        const Status fits = there ? check_hello(target.hello, there->hello) : there.status();
+        if (!fits.is_ok()) return found(fits);
+        return found(WatchedLink::create(owner_, pipe, there->hello, std::move(target)));
+    }
+    auto made = [=, this, alive = std::weak_ptr(owner_)](Result<std::shared_ptr<Link>> link) {
+        if (alive.expired()) return;
+        if (!link.is_ok()) return found(link.status());
+        found(WatchedLink::create(owner_, *link, (*link)->peer(), target));
+    };
+    tunnels->connect_through(pipe, target.address, target.hello, deadline, std::move(made));
 }
 
 // --- links that fall silent

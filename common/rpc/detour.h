@@ -5,7 +5,7 @@
 // both. The program that is cut off would wait for as long as that lasts. So programs pass
 // connections on: a program that gets no answer from an address asks a third one, to which it has a
 // connection, to connect there in its name. From then on the third hands all frames over as they
-// are, both ways, and reads none.
+// are, both ways, and reads none. With keys it cannot (tunnel.h).
 //
 //   silent with a question open       ──► searched: straight again, and through others, those of
 //   (watched_link.h)                      its kind first
@@ -70,6 +70,11 @@ private:
     void search(const Target& target, Nanos patience, Nanos deadline, Found found);
     void ask_thirds(const std::shared_ptr<Search>& search);
     void ask_third(const std::shared_ptr<Search>& search, const std::string& third);
+    void third_answered(const std::shared_ptr<Link>& pipe,
+                        const Frame& answer,
+                        Target target,
+                        Nanos deadline,
+                        const Found& found);
     std::vector<std::string> thirds_for(const std::string& address);
     void watch(const WatchedLinkPtr& link);
     void look();

@@ -29,6 +29,7 @@
 #include <vector>
 
 #include "common/env/loop.h"
+#include "common/rpc/doorway.h"
 
 struct nng_aio;
 struct nng_iov;
@@ -66,7 +67,7 @@ public:
     std::vector<std::function<void()>> after_hold;
 
     bool loop_reads = true;  // see nng_descriptor.h
-    int handshakes = 0;      // accepted connections that have not said hello yet; on the loop
+    Doorway doorway;         // on the loop
 
 private:
     friend class NngAio;

@@ -8,6 +8,7 @@
 
 #include "common/base/assert.h"
 #include "common/base/log.h"
+#include "common/base/words.h"
 
 namespace lumeofs {
 namespace {
@@ -38,18 +39,12 @@ void to_iov(const View* pieces, size_t count, nng_iov* parts) {
     }
 }
 
+Status no_hello_in_time() { return Status(Errc::timeout, "no complete hello in time"); }
+
 Status broken(int rv) {
     if (rv == NNG_ETIMEDOUT) return Status(Errc::timeout, "the peer takes or sends nothing");
     if (rv == NNG_ECONNSHUT) return Status(Errc::disconnected, "the peer closed the connection");
     return Status(Errc::disconnected, nng_strerror(rv));
-}
-
-// In the dialler's words: the other side's are in its own log.
-Status refused(Errc why, const Hello& own, const Hello& peer) {
-    if (why != Errc::config) return Status(why, "refused by " + describe(peer));
-    return Status(why,
-                  "wrong cluster: this is " + describe(own) +
-                      ", who answers belongs to another: wrong address, or wrong data directory");
 }
 
 }  // namespace
@@ -57,15 +52,18 @@ Status refused(Errc why, const Hello& own, const Hello& peer) {
 void NngConnection::start(std::shared_ptr<NngHub> hub,
                           NngStreamPtr stream,
                           NngHandshake handshake) {
+    const uint64_t number = handshake.number;
     auto connection = std::make_shared<NngConnection>(hub, std::move(stream), std::move(handshake));
-    hub->add(connection->hub_id_, connection);
-    if (connection->handshake_.dialler) {
-        connection->send_hello();
-    } else {
-        connection->waiting_for_hello_ = true;
-        ++hub->handshakes;
+    hub->add(number, connection);
+    if (!connection->handshake_.dialler) {
+        hub->doorway.enter(
+            number, host_of(connection->peer_address()), [weak = std::weak_ptr(connection)] {
+                if (const auto self = weak.lock())
+                    self->failed(Status(Errc::busy, "too many have not logged in yet"));
+            });
     }
-    connection->receive_hello();
+    connection->go_on_with_hello();
+    connection->receive();
 }
 
 NngConnection::NngConnection(std::shared_ptr<NngHub> hub,
@@ -74,136 +72,66 @@ NngConnection::NngConnection(std::shared_ptr<NngHub> hub,
     : hub_(std::move(hub)),
       stream_(std::move(stream)),
       handshake_(std::move(handshake)),
-      hub_id_(hub_->next_id()),
+      speaker_(std::move(handshake_.speaker)),
       receive_(hub_, [this](int rv, size_t count, const NngStreamPtr&) { on_received(rv, count); }),
       send_(hub_, [this](int rv, size_t count, const NngStreamPtr&) { on_sent(rv, count); }) {}
 
-NngConnection::~NngConnection() { hub_->remove(hub_id_); }
+NngConnection::~NngConnection() { hub_->remove(handshake_.number); }
 
 // --- operations
 
-Nanos NngConnection::left() const {
+// A byte at a time does not help a slow sender: the deadline is one for the whole hello.
+Nanos NngConnection::patience(Nanos when_open) const {
+    if (state_ != State::hello) return when_open;
     return std::max<Nanos>(handshake_.deadline - hub_->loop.now(), kMillisecond);
-}
-
-void NngConnection::begin_receive(MutableView first, MutableView second, Nanos timeout) {
-    nng_iov parts[2] = {{first.data(), first.size()}, {second.data(), second.size()}};
-    receive_.begin(shared_from_this(), timeout);
-    nng_aio_set_iov(receive_.get(), second.empty() ? 1 : 2, parts);
-    nng_stream_recv(stream_.get(), receive_.get());
-}
-
-void NngConnection::begin_send(const View* pieces, size_t count, Nanos timeout) {
-    nng_iov parts[FrameWriter::kMaxPieces];
-    to_iov(pieces, count, parts);
-    send_.begin(shared_from_this(), timeout);
-    nng_aio_set_iov(send_.get(), static_cast<unsigned>(count), parts);
-    nng_stream_send(stream_.get(), send_.get());
 }
 
 void NngConnection::on_received(int rv, size_t count) {
     if (state_ == State::closing || state_ == State::closed) return;
-    if (rv != 0) {
-        if (state_ == State::hello && rv == NNG_ETIMEDOUT) {
-            return failed(Status(Errc::timeout, "no complete hello in time"));
-        }
-        return failed(broken(rv));
-    }
-    if (state_ == State::hello) return hello_received(count);
+    if (state_ == State::hello && rv == NNG_ETIMEDOUT) return failed(no_hello_in_time());
+    if (rv != 0) return failed(broken(rv));
     received_ += count;
-    Status status = reader_->filled(count, &arrived_);
+    const Status status = speaker_->filled(count, &arrived_);
     std::vector<Frame> frames = std::move(arrived_);
     arrived_.clear();
+    // The listener's check may have ended the transport.
+    if (state_ == State::hello && (status.is_ok() || speaker_->is_open())) go_on_with_hello();
     for (Frame& frame : frames) {
         // Held for the call, so that a callback may replace the events or drop the link.
         auto events = events_;
         if (state_ != State::open || !events || !events->on_frame) break;
         events->on_frame(std::move(frame));
     }
-    if (state_ != State::open) return;
+    if (state_ == State::closing || state_ == State::closed) return;
     if (!status.is_ok()) return failed(status);
+    if (state_ == State::hello && hub_->loop.now() >= handshake_.deadline)
+        return failed(no_hello_in_time());
     frames.clear();
     arrived_ = std::move(frames);  // keeps the memory
-    receive_frames();
+    receive();
 }
 
 void NngConnection::on_sent(int rv, size_t count) {
     if (state_ == State::closing || state_ == State::closed) return;
     if (rv != 0) return failed(broken(rv));
-    if (hello_out_count_ < kMaxHelloBytes) {
-        hello_out_count_ += count;
-        if (hello_out_count_ < kMaxHelloBytes) return send_rest_of_hello();
-        if (!refused_.is_ok()) return failed(refused_);
-        if (state_ == State::hello && !handshake_.dialler) return opened();
-    } else {
-        writer_.sent(count);
-        sent_ += count;
-    }
-    if (state_ == State::open) send_frames();
+    speaker_->sent(count);
+    sent_ += count;
+    speak();
 }
 
 // --- hello
 
-void NngConnection::receive_hello() {
-    begin_receive(MutableView(hello_in_).subspan(hello_in_count_), {}, left());
-}
-
-void NngConnection::send_hello() {
-    hello_out_ = encode_hello(handshake_.own, refused_.code());
-    send_rest_of_hello();
-}
-
-void NngConnection::send_rest_of_hello() {
-    const View rest = View(hello_out_).subspan(hello_out_count_);
-    begin_send(&rest, 1, left());
-}
-
-// A byte at a time does not help a slow sender: the deadline is one for the whole hello.
-void NngConnection::hello_received(size_t count) {
-    hello_in_count_ += count;
-    if (Status status = check_hello_start(View(hello_in_).first(hello_in_count_));
-        !status.is_ok()) {
-        return failed(status);
-    }
-    if (hello_in_count_ < kMaxHelloBytes) {
-        if (hub_->loop.now() >= handshake_.deadline) {
-            return failed(Status(Errc::timeout, "no complete hello in time"));
-        }
-        return receive_hello();
-    }
-    hello_complete();
-}
-
-void NngConnection::hello_complete() {
-    auto message = decode_hello(hello_in_);
-    if (!message.is_ok()) return failed(message.status());
-    peer_ = message->hello;
-    Status status = check_hello(handshake_.own, peer_);
-    if (handshake_.dialler) {
-        if (status.is_ok() && message->refusal != Errc::ok) {
-            status = refused(message->refusal, handshake_.own, peer_);
-        }
-        if (!status.is_ok()) return failed(status);
-        return opened();
-    }
-    if (status.is_ok() && handshake_.check) status = handshake_.check(peer_);
-    if (state_ != State::hello) return;  // check() may have ended the transport
-    refused_ = status;
-    send_hello();
+void NngConnection::go_on_with_hello() {
+    speak();
+    if (speaker_->is_open()) opened();
 }
 
 void NngConnection::opened() {
     state_ = State::open;
-    if (std::exchange(waiting_for_hello_, false)) --hub_->handshakes;
-    reader_.emplace();
-    writer_.speak(*common_revision(handshake_.own, peer_));  // checked with the hello
+    hub_->doorway.leave(handshake_.number);
     watch_socket();
     auto finished = std::exchange(handshake_.finished, nullptr);
-    handshake_.check = nullptr;
     finished(std::shared_ptr<Link>(std::make_shared<NngLink>(shared_from_this())));
-    if (state_ != State::open) return;
-    receive_frames();
-    send_frames();
 }
 
 // --- frames
@@ -224,7 +152,7 @@ void NngConnection::readable() {
         return;
     }
     MutableView places[2];
-    const size_t count = reader_->places(places);
+    const size_t count = speaker_->places(places);
     const ssize_t got = socket_.receive(places, count);
     if (got > 0) {
         on_received(0, static_cast<size_t>(got));
@@ -235,10 +163,12 @@ void NngConnection::readable() {
 
 void NngConnection::pause(bool paused) {
     paused_ = paused;
-    if (!paused && state_ == State::open && std::exchange(reads_later_, false)) receive_frames();
+    if (!paused && state_ == State::open && std::exchange(reads_later_, false)) receive();
 }
 
-void NngConnection::receive_frames() {
+void NngConnection::receive() {
+    if (state_ == State::closing || state_ == State::closed) return;
+    if (!speaker_->last_word().is_ok()) return;
     if (paused_) {
         reads_later_ = true;
         return;
@@ -247,40 +177,44 @@ void NngConnection::receive_frames() {
         return hub_->loop.post([self = shared_from_this()] { self->readable(); });
     }
     MutableView places[2];
-    const size_t count = reader_->places(places);
-    begin_receive(places[0], count > 1 ? places[1] : MutableView(), 0);
-}
-
-size_t NngConnection::try_send(const View* pieces, size_t count) {
-    nng_iov parts[FrameWriter::kMaxPieces];
-    to_iov(pieces, count, parts);
-    return try_send_.send(stream_.get(), parts, count);
+    const size_t count = speaker_->places(places);
+    nng_iov parts[2] = {{places[0].data(), places[0].size()}, {places[1].data(), places[1].size()}};
+    receive_.begin(shared_from_this(), patience(0));
+    nng_aio_set_iov(receive_.get(), static_cast<unsigned>(count), parts);
+    nng_stream_recv(stream_.get(), receive_.get());
 }
 
 // Bytes that the socket takes at once cost no other thread. The rest, and a broken stream, are left
 // to the operation that waits: so a failure is never told from inside send().
-void NngConnection::send_frames() {
-    while (!send_.busy() && !writer_.empty()) {
-        View pieces[FrameWriter::kMaxPieces];
-        const size_t count = writer_.gather(pieces);
-        const size_t taken =
-            socket_.is_open() ? socket_.send(pieces, count) : try_send(pieces, count);
-        if (taken == 0) return begin_send(pieces, count, kSendStall);
-        writer_.sent(taken);
+void NngConnection::speak() {
+    if (send_.busy()) return;
+    View pieces[FrameWriter::kMaxPieces];
+    while (const size_t count = speaker_->gather(pieces)) {
+        nng_iov parts[FrameWriter::kMaxPieces];
+        to_iov(pieces, count, parts);
+        const size_t taken = socket_.is_open() ? socket_.send(pieces, count)
+                                               : try_send_.send(stream_.get(), parts, count);
+        if (taken == 0) {
+            send_.begin(shared_from_this(), patience(kSendStall));
+            nng_aio_set_iov(send_.get(), static_cast<unsigned>(count), parts);
+            return nng_stream_send(stream_.get(), send_.get());
+        }
+        speaker_->sent(taken);
         sent_ += taken;
     }
+    if (const Status why = speaker_->last_word(); !why.is_ok()) fail_later(why);
 }
 
 bool NngConnection::send(Frame frame) {
     LFS_ASSERT(frame.body.size() <= kMaxBodyBytes && frame.payload.size() <= kMaxPayloadBytes);
     if (state_ != State::open || waiting() > kMaxQueuedBytesPerLink) return false;
-    const bool queued = !writer_.empty();
-    writer_.push(std::move(frame));
+    const bool queued = waiting() > 0;
+    speaker_->push(std::move(frame));
     if (!hub_->held) {
-        send_frames();
+        speak();
     } else if (!queued) {
         hub_->after_hold.push_back([self = shared_from_this()] {
-            if (self->state_ == State::open) self->send_frames();
+            if (self->state_ == State::open) self->speak();
         });
     }
     return true;
@@ -295,7 +229,7 @@ void NngConnection::set_events(LinkEvents events) {
 void NngConnection::shut() {
     if (state_ == State::closed) return;
     state_ = State::closed;
-    if (std::exchange(waiting_for_hello_, false)) --hub_->handshakes;
+    hub_->doorway.leave(handshake_.number);
     events_.reset();
     handshake_.finished = nullptr;
     if (socket_.is_open()) hub_->loop.unwatch(socket_.fd());
@@ -312,10 +246,12 @@ void NngConnection::close() {
     if (state_ != State::open) return;
     state_ = State::closing;
     nng_stream_close(stream_.get());
-    hub_->loop.post([self = shared_from_this()] {
-        if (self->state_ == State::closing) {
-            self->failed(Status(Errc::disconnected, "closed here"));
-        }
+    fail_later(Status(Errc::disconnected, "closed here"));
+}
+
+void NngConnection::fail_later(const Status& why) {
+    hub_->loop.post([self = shared_from_this(), why] {
+        if (self->state_ != State::closed) self->failed(why);
     });
 }
 

@@ -9,11 +9,10 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/rpc/conversation.h"
 #include "common/rpc/nng_link.h"
 
 namespace lumeofs {
-
-using Done = std::function<void(Result<std::shared_ptr<Link>>)>;
 
 // Frees diallers that have done their work. Not at once: nng_stream_dialer_free() waits
 // for callbacks of the dialler that may still be queued for NNG's four task threads, one
@@ -29,7 +28,6 @@ struct NngTransport::Diallers {
 
 namespace {
 
-constexpr int kMaxHandshakes = 1'024;  // accepted, no hello yet; more are closed at once
 constexpr Nanos kAcceptPause = 100 * kMillisecond;  // after a failed accept (no descriptors left)
 
 std::string url_of(const std::string& address) { return "tcp://" + address; }
@@ -110,12 +108,14 @@ public:
     Acceptor(std::shared_ptr<NngHub> hub,
              nng_stream_listener* listener,
              std::function<Hello()> own,
+             std::shared_ptr<auth::Keys> keys,
              Nanos handshake_timeout,
              std::function<Status(const Hello&)> check,
              std::function<void(std::shared_ptr<Link>)> on_link)
         : hub_(std::move(hub)),
           listener_(listener),
           own_(std::move(own)),
+          keys_(std::move(keys)),
           handshake_timeout_(handshake_timeout),
           check_(std::move(check)),
           on_link_(
@@ -152,24 +152,25 @@ private:
             return;
         }
         accept();
-        if (hub_->handshakes >= kMaxHandshakes) {
-            hub_->complain("too many connections wait for their hello, the newest is closed");
-            return;
-        }
         nng_sockaddr address{};
         NngHandshake handshake;
-        handshake.own = own_();
+        handshake.number = hub_->next_id();
         handshake.deadline = hub_->loop.now() + handshake_timeout_;
         if (nng_stream_get_addr(stream.get(), NNG_OPT_REMADDR, &address) == 0) {
             handshake.peer_address = address_text(address);
         }
-        handshake.check = [weak = weak_from_this()](const Hello& peer) {
+        auto check = [weak = weak_from_this()](const Hello& peer) {
             auto self = weak.lock();
             if (!self || self->closed_) {
                 return Status(Errc::shutting_down, "not listening any more");
             }
             return self->check_ ? self->check_(peer) : ok_status();
         };
+        auto on_handshake = [hub = hub_, number = handshake.number] {
+            hub->doorway.begin_handshake(number);
+        };
+        handshake.speaker = std::make_unique<Conversation>(Conversation::Listening{
+            own_(), handshake.peer_address, keys_, std::move(check), std::move(on_handshake)});
         handshake.finished = [weak = weak_from_this()](Result<std::shared_ptr<Link>> link) {
             auto self = weak.lock();
             if (!self || self->closed_ || !link.is_ok()) return;
@@ -182,6 +183,7 @@ private:
     std::shared_ptr<NngHub> hub_;
     nng_stream_listener* const listener_;
     const std::function<Hello()> own_;
+    const std::shared_ptr<auth::Keys> keys_;
     const Nanos handshake_timeout_;
     const std::function<Status(const Hello&)> check_;
     const std::shared_ptr<std::function<void(std::shared_ptr<Link>)>> on_link_;
@@ -218,19 +220,58 @@ void NngTransport::connect(const std::string& address,
                            const Hello& hello,
                            Nanos deadline,
                            Done done) {
+    const auto in_clear = [=, this](Done then) {
+        dial(address,
+             std::make_unique<Conversation>(hello, std::nullopt),
+             deadline,
+             std::move(then));
+    };
+    if (!keys_) return in_clear(std::move(done));
+    const Result<auth::Pass> pass = keys_->pass_for(address, hello);
+    if (keys_->is_optional()) {
+        if (!pass) return in_clear(std::move(done));
+        // A transport that goes calls nobody back.
+        done = [in_clear, done](Result<std::shared_ptr<Link>> link) {
+            link.code() == Errc::nosys ? in_clear(done) : done(std::move(link));
+        };
+    }
+    if (!pass) return fail_later(std::move(done), pass.status());
+    dial(address, std::make_unique<Conversation>(hello, *pass), deadline, std::move(done));
+}
+
+void NngTransport::connect_relay(const std::string& address, Nanos deadline, Done done) {
+    dial(address, std::make_unique<Relay>(), deadline, std::move(done));
+}
+
+void NngTransport::connect_through(std::shared_ptr<Link> pipe,
+                                   const std::string& address,
+                                   const Hello& hello,
+                                   Nanos deadline,
+                                   Done done) {
+    const Result<auth::Pass> pass = keys_->pass_for(address, hello);
+    if (!pass) return fail_later(std::move(done), pass.status());
+    auto speaker = std::make_unique<Conversation>(hello, *pass);
+    speak_through(loop_, std::move(pipe), std::move(speaker), deadline, std::move(done));
+}
+
+void NngTransport::fail_later(Done done, const Status& why) {
+    loop_.post([done = std::move(done), why] { done(why); });
+}
+
+void NngTransport::dial(const std::string& address,
+                        std::unique_ptr<Speaker> speaker,
+                        Nanos deadline,
+                        Done done) {
     used_->free_all();
     nng_stream_dialer* dialler = nullptr;
-    if (int rv = nng_stream_dialer_alloc(&dialler, url_of(address).c_str()); rv != 0) {
-        loop_.post([done = std::move(done), status = nng_status(rv, "bad address " + address)] {
-            done(status);
-        });
-        return;
-    }
+    if (int rv = nng_stream_dialer_alloc(&dialler, url_of(address).c_str()); rv != 0)
+        return fail_later(std::move(done), nng_status(rv, "bad address " + address));
     nng_stream_dialer_set_bool(dialler, NNG_OPT_TCP_NODELAY, true);
     nng_stream_dialer_set_bool(dialler, NNG_OPT_TCP_KEEPALIVE, true);
     NngHandshake handshake;
     handshake.dialler = true;
-    handshake.own = hello;
+    handshake.number = hub_->next_id();
+    handshake.speaker = std::move(speaker);
     handshake.deadline = deadline;
     handshake.peer_address = address;
     handshake.finished = std::move(done);
@@ -256,8 +297,13 @@ Result<std::unique_ptr<Listener>> NngTransport::listen(
         nng_stream_listener_free(listener);
         return nng_status(rv, "cannot listen on " + address);
     }
-    auto acceptor = std::make_shared<Acceptor>(
-        hub_, listener, std::move(hello), handshake_timeout_, std::move(check), std::move(on_link));
+    auto acceptor = std::make_shared<Acceptor>(hub_,
+                                               listener,
+                                               std::move(hello),
+                                               keys_,
+                                               handshake_timeout_,
+                                               std::move(check),
+                                               std::move(on_link));
     acceptor->start();
     return std::unique_ptr<Listener>(
         std::make_unique<NngListener>(std::move(acceptor), address_text(bound)));

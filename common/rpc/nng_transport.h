@@ -21,7 +21,9 @@
 #include <string>
 #include <vector>
 
+#include "common/auth/keys.h"
 #include "common/env/transport.h"
+#include "common/rpc/tunnel.h"
 
 struct nng_stream_dialer;
 
@@ -29,7 +31,7 @@ namespace lumeofs {
 
 class NngHub;
 
-class NngTransport final : public Transport {
+class NngTransport final : public Transport, private Tunnels {
 public:
     // A program that connects to us has so long to say a whole hello. `loop_reads`: the loop waits
     // for the sockets and reads them itself (nng_descriptor.h).
@@ -39,6 +41,9 @@ public:
     ~NngTransport() override;
     NngTransport(const NngTransport&) = delete;
     NngTransport& operator=(const NngTransport&) = delete;
+
+    // Before the first connection. Without keys all is in clear.
+    void use_keys(std::shared_ptr<auth::Keys> keys) { keys_ = std::move(keys); }
 
     void connect(const std::string& address,
                  const Hello& hello,
@@ -50,12 +55,26 @@ public:
         std::function<Status(const Hello&)> check,
         std::function<void(std::shared_ptr<Link>)> on_link) override;
     void hold_sends(bool hold) override;
+    Tunnels* tunnels() override { return keys_ ? this : nullptr; }
 
 private:
     struct Diallers;
 
+    void connect_relay(const std::string& address, Nanos deadline, Done done) override;
+    void connect_through(std::shared_ptr<Link> pipe,
+                         const std::string& address,
+                         const Hello& hello,
+                         Nanos deadline,
+                         Done done) override;
+    void dial(const std::string& address,
+              std::unique_ptr<Speaker> speaker,
+              Nanos deadline,
+              Done done);
+    void fail_later(Done done, const Status& why);
+
     Loop& loop_;
     const Nanos handshake_timeout_;
+    std::shared_ptr<auth::Keys> keys_;
     std::shared_ptr<NngHub> hub_;
     std::shared_ptr<Diallers> used_;  // diallers whose attempt is over, to be freed
 };

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/rpc/tunnel.h"
 #include "common/rpc/watched_link.h"
 #include "common/wire/frame.h"
 
@@ -35,19 +36,20 @@ void Pipes::open(std::shared_ptr<Link> asker, const Hello& hello, const std::str
     asker->set_events(std::move(events));
     ++dials_[address];
     ++all_dials_;
-    wires_.connect(
-        address,
-        hello,
-        loop_.now() + kConnect,
-        [=, this, alive = std::weak_ptr<char>(alive_)](Result<std::shared_ptr<Link>> link) {
-            if (alive.expired()) return;
-            --all_dials_;
-            if (--dials_[address] == 0) dials_.erase(address);
-            if (*gone) return;
-            if (!link.is_ok()) return refuse(asker);
-            asker->send(own_reply(kPassOn, Errc::ok, encode_hello((*link)->peer())));
-            join(asker, std::move(link).value());
-        });
+    Tunnels* const tunnels = wires_.tunnels();
+    auto made = [=, this, alive = std::weak_ptr<char>(alive_)](Result<std::shared_ptr<Link>> link) {
+        if (alive.expired()) return;
+        --all_dials_;
+        if (--dials_[address] == 0) dials_.erase(address);
+        if (*gone) return;
+        if (!link.is_ok()) return refuse(asker);
+        const HelloBytes there = encode_hello((*link)->peer());
+        asker->send(own_reply(kPassOn, Errc::ok, tunnels ? View() : View(there)));
+        join(asker, std::move(link).value());
+    };
+    const Nanos deadline = loop_.now() + kConnect;
+    tunnels ? tunnels->connect_relay(address, deadline, std::move(made))
+            : wires_.connect(address, hello, deadline, std::move(made));
 }
 
 void Pipes::join(std::shared_ptr<Link> asker, std::shared_ptr<Link> target) {

@@ -30,7 +30,7 @@ public:
     ~Pipes();
 
     // Connects to the address in the name of `hello`, and answers the asker's request to be passed
-    // on.
+    // on. With keys it connects in nobody's name (tunnel.h).
     void open(std::shared_ptr<Link> asker, const Hello& hello, const std::string& address);
     static void refuse(const std::shared_ptr<Link>& asker);
     size_t count() const { return pipes_.size(); }

@@ -8,6 +8,13 @@
 #include "common/wire/frame.h"
 
 namespace lumeofs {
+namespace {
+
+Status allows(const RpcServerEvents& events, const RpcPeer& peer, uint16_t method) {
+    return events.allows ? events.allows(peer.hello(), method) : ok_status();
+}
+
+}  // namespace
 
 RpcServer::RpcServer(Loop& loop, Transport& transport, RpcServerEvents events)
     : loop_(loop),
@@ -63,15 +70,16 @@ void RpcServer::accepted(std::shared_ptr<Link> link) {
     RpcHandlers handlers;
     handlers.on_request = [events, weak](RpcRequest request) {
         auto from = weak.lock();
-        if (from && events->on_request) {
-            events->on_request(*from, std::move(request));
-        } else {
-            request.responder.reply(Status(Errc::nosys, "nobody answers requests here"));
-        }
+        const Status allowed = from && events->on_request
+                                   ? allows(*events, *from, request.method)
+                                   : Status(Errc::nosys, "nobody answers requests here");
+        if (!allowed.is_ok()) return request.responder.reply(allowed);
+        events->on_request(*from, std::move(request));
     };
     handlers.on_push = [events, weak](RpcPush push) {
         auto from = weak.lock();
-        if (from && events->on_push) events->on_push(*from, std::move(push));
+        if (from && events->on_push && allows(*events, *from, push.method).is_ok())
+            events->on_push(*from, std::move(push));
     };
     handlers.on_closed = [this, alive, events, weak, id](const Status& why) {
         auto gone = weak.lock();

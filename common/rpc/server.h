@@ -23,6 +23,8 @@ namespace lumeofs {
 struct RpcServerEvents {
     std::function<Status(const Hello&)>
         check;  // an error refuses the peer; its code goes back to it
+    // Of each request and push, before anybody looks at its body. An error is the answer.
+    std::function<Status(const Hello&, uint16_t method)> allows;
     std::function<void(RpcPeer&)> on_peer;
     std::function<void(RpcPeer&, const Status&)> on_gone;
     std::function<void(RpcPeer&, RpcRequest)> on_request;

@@ -21,8 +21,9 @@ namespace lumeofs {
 
 // Methods of links themselves; those of the rooms (common/wire/method.h) are lower.
 inline constexpr uint16_t kPing = 1'000;
-// Body: an address; the answer's: the hello of who is there.
+// Body: an address; the answer's: the hello of who is there, or nothing if bytes are passed on.
 inline constexpr uint16_t kPassOn = 1'001;
+inline constexpr uint16_t kPassedBytes = 1'002;  // tunnel.h
 Frame own_request(uint16_t method, View body);
 Frame own_reply(uint16_t method, Errc errc, View body);
 

@@ -20,7 +20,19 @@ static_assert(kHelloSumAt + 8 == kMaxHelloBytes && kFrameSumAt + 8 == kFrameHead
 
 Status protocol(std::string text) { return Status(Errc::protocol, text); }
 
-std::string printable(View bytes) {
+bool all_zero(View bytes) {
+    return std::all_of(bytes.begin(), bytes.end(), [](uint8_t byte) { return byte == 0; });
+}
+
+bool known_role(uint8_t role) { return std::ranges::count(kRoles, Role{role}) != 0; }
+
+std::string revisions(uint16_t oldest, uint16_t newest) {
+    return oldest == newest ? fmt::format("{}", newest) : fmt::format("{} to {}", oldest, newest);
+}
+
+}  // namespace
+
+std::string escaped(View bytes) {
     std::string out;
     for (uint8_t byte : bytes) {
         if (byte >= 0x20 && byte < 0x7F) {
@@ -32,11 +44,7 @@ std::string printable(View bytes) {
     return out;
 }
 
-bool all_zero(View bytes) {
-    return std::all_of(bytes.begin(), bytes.end(), [](uint8_t byte) { return byte == 0; });
-}
-
-const char* role_name(Role role) {
+std::string_view role_name(Role role) {
     switch (role) {
         case Role::metad: return "metad";
         case Role::chunkd: return "chunkd";
@@ -46,15 +54,9 @@ const char* role_name(Role role) {
     return "unknown";
 }
 
-bool known_role(uint8_t role) {
-    return role >= static_cast<uint8_t>(Role::metad) && role <= static_cast<uint8_t>(Role::admin);
+void sum_hello(HelloBytes* bytes) {
+    put_le(&(*bytes)[kHelloSumAt], checksum(View(*bytes).first(kHelloSumAt)));
 }
-
-std::string revisions(uint16_t oldest, uint16_t newest) {
-    return oldest == newest ? fmt::format("{}", newest) : fmt::format("{} to {}", oldest, newest);
-}
-
-}  // namespace
 
 HelloBytes encode_hello(const Hello& hello, Errc refusal) {
     HelloBytes bytes{};
@@ -67,15 +69,19 @@ HelloBytes encode_hello(const Hello& hello, Errc refusal) {
     put_le(&bytes[24], hello.incarnation.value);
     put_le(&bytes[32], hello.cluster_id_high);
     put_le(&bytes[40], hello.cluster_id_low);
+    put_le(&bytes[48], hello.login.credential);
+    put_le(&bytes[56], hello.login.session.value);
+    put_le(&bytes[64], hello.login.valid_until);
+    put_le(&bytes[68], hello.login.generation);
     put_le(&bytes[72], hello.features);
-    put_le(&bytes[kHelloSumAt], checksum(View(bytes).first(kHelloSumAt)));
+    sum_hello(&bytes);
     return bytes;
 }
 
 Status check_hello_start(View bytes) {
     const View start = bytes.first(std::min(bytes.size(), sizeof kHelloMagic));
     if (std::equal(start.begin(), start.end(), kHelloMagic)) return ok_status();
-    return protocol("does not speak LumeoFS: its first bytes are '" + printable(start) + "'");
+    return protocol("does not speak LumeoFS: its first bytes are '" + escaped(start) + "'");
 }
 
 Result<HelloMessage> decode_hello(View bytes) {
@@ -105,11 +111,17 @@ Result<HelloMessage> decode_hello(View bytes) {
     hello.cluster_id_high = get_le<uint64_t>(&bytes[32]);
     hello.cluster_id_low = get_le<uint64_t>(&bytes[40]);
     hello.features = get_le<uint64_t>(&bytes[72]);
+    if (const auto generation = get_le<uint16_t>(&bytes[68]); generation != 0) {
+        hello.login = {generation,
+                       get_le<uint64_t>(&bytes[48]),
+                       SessionId(get_le<uint64_t>(&bytes[56])),
+                       get_le<uint32_t>(&bytes[64])};
+    }
     return message;
 }
 
 std::string describe(const Hello& hello) {
-    std::string out = role_name(hello.role);
+    std::string out(role_name(hello.role));
     if (hello.node) out += " " + hello.node.to_string();
     if (hello.cluster_id_high != 0 || hello.cluster_id_low != 0) {
         out +=
@@ -162,7 +174,7 @@ FrameHeaderBytes encode_frame_header(const Frame& frame, uint16_t revision) {
 Result<FrameHeader> decode_frame_header(View bytes) {
     LFS_ASSERT(bytes.size() >= kFrameHeaderBytes);
     if (std::memcmp(bytes.data(), kFrameMagic, sizeof kFrameMagic) != 0) {
-        return protocol("frame starts with '" + printable(bytes.first(sizeof kFrameMagic)) + "'");
+        return protocol("frame starts with '" + escaped(bytes.first(sizeof kFrameMagic)) + "'");
     }
     const auto revision = get_le<uint16_t>(&bytes[4]);
     if (revision < kOldestRevision || revision > kProtocolRevision) {

@@ -16,12 +16,18 @@
 //  24  8  incarnation (0 = none)             20  4  requests: how long the asker waits, in ms, 0 =
 //  32 16  cluster id, high then low half            for ever; replies: 1 = the body is the text of
 //         (0 = "tell me yours")                     the status (kReplyBodyIsText), else 0
-//  48 24  for a login; zero, ignored         24  8  request id: chosen by the asker, unique on its
-//  72  8  features (bits)                           side of the link; pushes: 0
-//  80 40  for a login; zero, ignored         32  2  group of metads: 0, there is one
-// 120  8  XXH3-64 of bytes 0..119            34  6  zero
-//                                            40  8  XXH3-64 of the body, seeded with the XXH3-64 of
-//                                                   bytes 0..39
+//  48  8  login: credential                 24  8  request id: chosen by the asker, unique on its
+//  56  8  login: session                            side of the link; pushes: 0
+//  64  4  login: valid until                32  2  group of metads: 0, there is one
+//  68  2  login: generation; 0 = no login   34  6  zero
+//  70  2  zero, ignored                     40  8  XXH3-64 of the body, seeded with the XXH3-64 of
+//  72  8  features (bits)                           bytes 0..39
+//  80 16  login: nonce
+//  96 16  login: proof of bytes 0..95 (common/auth/proof.h)
+// 112  8  zero, ignored
+// 120  8  XXH3-64 of bytes 0..119
+// After a hello with a login all is in TLS (common/rpc/conversation.h), or a refusal follows in
+// clear: a hello, and perhaps a text for people up to the end of the stream.
 // Validity: a wrong magic, revision, kind, "zero" field, length or checksum ends the connection;
 // there is no resynchronising inside a byte stream. The lengths are checked against their limits
 // before anything is allocated for them. The payload is not covered here: its checksums are in the
@@ -42,6 +48,7 @@
 namespace lumeofs {
 
 inline constexpr size_t kFrameHeaderBytes = 48;
+inline constexpr size_t kHelloNonceAt = 80, kHelloProofAt = 96;
 inline constexpr uint32_t kReplyBodyIsText = 1;  // in the deadline_ms of a reply
 
 using HelloBytes = std::array<uint8_t, kMaxHelloBytes>;
@@ -54,6 +61,7 @@ struct HelloMessage {
 };
 
 HelloBytes encode_hello(const Hello& hello, Errc refusal = Errc::ok);
+void sum_hello(HelloBytes* bytes);  // after a change
 // Errc::protocol if what has come so far (any number of bytes) cannot become a hello: a stranger is
 // recognised by its first bytes, without waiting for more.
 Status check_hello_start(View bytes);
@@ -68,6 +76,9 @@ Result<uint16_t> common_revision(const Hello& own, const Hello& peer);
 Status check_hello(const Hello& own, const Hello& peer);
 // "metad 3 of cluster 0123..ef", for logs.
 std::string describe(const Hello& hello);
+std::string_view role_name(Role role);
+// Bytes of a peer, for logs and terminals.
+std::string escaped(View bytes);
 
 // The header of `frame`, checksum over its body included. Requires: body and payload within limits.
 FrameHeaderBytes encode_frame_header(const Frame& frame, uint16_t revision = kProtocolRevision);

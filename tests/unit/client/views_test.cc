@@ -4,6 +4,8 @@
 
 #include "client/quotas.h"
 #include "client/view_numbers.h"
+#include "common/rpc/peer.h"
+#include "common/wire/codec.h"
 #include "tests/unit/client/namer.h"
 
 namespace lumeofs::client_test {
@@ -181,6 +183,33 @@ TEST_CASE("snapshot: a mount that stands still holds it up, but no other writer"
     CHECK(!taken->has_value());
     REQUIRE(c.run_until([&] { return taken->has_value(); }));
     CHECK(*a.contents(".snap/x/stuck") == pattern(1, 10));
+}
+
+TEST_CASE("roles: a mount may ask for the status, and for nothing that is not its own") {
+    Cluster c;
+    Keeper a(c, 1);
+    const auto ask = [&](Method method, const char* path) {
+        wire::AdminRequestT question;
+        question.method = "GET";
+        question.path = path;
+        const auto link = a.wait<std::shared_ptr<Link>>([&](auto done) {
+            a.transport->connect(c.metads()[0], Hello(), c.now() + kSecond, done);
+        });
+        const auto peer = RpcPeer::create(a.loop, *link, {});
+        const Bytes body = wire::encode<wire::AdminRequest>(question);
+        return a
+            .status([&](auto done) {
+                peer->call(
+                    static_cast<uint16_t>(method), body, {}, kMinute, [done](const auto& reply) {
+                        done(reply.status);
+                    });
+            })
+            .code();
+    };
+    CHECK(ask(Method::admin, "/cluster/status") == Errc::ok);
+    CHECK(ask(Method::admin, "/sessions") == Errc::perm);
+    CHECK(ask(Method::node, "") == Errc::perm);
+    CHECK(ask(Method::snapshot_piece, "") == Errc::perm);
 }
 
 TEST_CASE("views: a number goes a while after the kernel has forgotten it") {

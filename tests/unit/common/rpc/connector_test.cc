@@ -238,7 +238,7 @@ TEST_CASE("sleeps after silence, without an event, and wakes for the next use") 
         RpcServerEvents events = echo();
         events.on_peer = [&](RpcPeer&) { links.add(); };
         events.on_gone = [&](RpcPeer&, const Status&) { gone.add(); };
-        Hello hello = hello_of(Role::chunkd);
+        Hello hello = hello_of(Role::metad);
         hello.incarnation = Incarnation{5};
         pair.serve(std::move(events), hello);
         Watch watch;

@@ -12,6 +12,7 @@
 #include <mutex>
 #include <string>
 
+#include "common/auth/keyrings.h"
 #include "common/base/log.h"
 #include "common/env/real_loop.h"
 #include "common/rpc/inproc_transport.h"
@@ -71,20 +72,31 @@ inline Hello hello_of(Role role, uint64_t node = 1, uint64_t cluster = 77) {
 
 inline Bytes bytes_of(std::string_view text) { return Bytes(text.begin(), text.end()); }
 
+inline std::shared_ptr<auth::ClusterKeys> cluster_keys(uint8_t which = 1) {
+    const auth::Secret secret(Bytes(auth::Secret::kBytes, which));
+    return std::make_shared<auth::ClusterKeys>(auth::Token{Role::metad, 0, 1, 77, 1, secret});
+}
+
 // nng_waits: without the loop's own reading, as where the descriptor is not known.
-enum class Kind { nng, nng_waits, inproc };
+// sealed: NNG with keys; both sides have that of the cluster.
+enum class Kind { nng, nng_waits, inproc, sealed, sealed_waits };
 inline std::string name_of(Kind kind) {
-    return kind == Kind::nng ? "nng" : kind == Kind::nng_waits ? "nng_waits" : "inproc";
+    constexpr const char* kNames[] = {"nng", "nng_waits", "inproc", "sealed", "sealed_waits"};
+    return kNames[static_cast<size_t>(kind)];
 }
 
 struct Program {
     Program(Kind kind, const std::shared_ptr<InprocNetwork>& network) {
-        if (kind != Kind::inproc) {
-            const bool loop_reads = kind == Kind::nng;
-            transport = std::make_unique<NngTransport>(loop, kHandshakeTimeout, loop_reads);
-        } else {
+        if (kind == Kind::inproc) {
             transport = std::make_unique<InprocTransport>(loop, network);
+            return;
         }
+        const bool loop_reads = kind == Kind::nng || kind == Kind::sealed;
+        transport = std::make_unique<NngTransport>(loop, kHandshakeTimeout, loop_reads);
+        if (kind == Kind::sealed || kind == Kind::sealed_waits) use_keys(cluster_keys());
+    }
+    void use_keys(std::shared_ptr<auth::Keys> keys) {
+        static_cast<NngTransport&>(*transport).use_keys(std::move(keys));
     }
     void on(Task task) { REQUIRE(loop.run_and_wait(std::move(task))); }
 
@@ -163,10 +175,10 @@ struct Pair {
     std::shared_ptr<RpcPeer> peer;
 };
 
-// Runs `test` over both transports.
+// Runs `test` over both transports, in each of their manners.
 template <typename Test>
 void over_both(Test test) {
-    for (Kind kind : {Kind::nng, Kind::nng_waits, Kind::inproc}) {
+    for (Kind kind : {Kind::nng, Kind::nng_waits, Kind::inproc, Kind::sealed, Kind::sealed_waits}) {
         CAPTURE(name_of(kind));
         Pair pair(kind);
         test(pair);

@@ -69,16 +69,37 @@ TEST_CASE("a refused hello reaches neither on_peer nor the list") {
         events.on_peer = [&](RpcPeer&) { peers.add(); };
         pair.serve(std::move(events));
         CHECK(pair.connect().code() == Errc::not_member);
-        CHECK(pair.connect(hello_of(Role::client, 1, 5)).code() == Errc::config);
+        // With keys nothing that comes in clear is believed [92].
+        const bool sealed = pair.client.transport->tunnels() != nullptr;
+        CHECK(pair.connect(hello_of(Role::client, 1, 5)).code() ==
+              (sealed ? Errc::acces : Errc::config));
         pair.server.on([&] { CHECK(pair.rpc->peer_count() == 0); });
         CHECK(peers.get() == 0);
         pair.end();
     });
 }
 
+TEST_CASE("a method that is not allowed reaches no handler") {
+    over_both([](Pair& pair) {
+        std::vector<int> pushed;
+        RpcServerEvents events = echo();
+        events.on_push = [&](RpcPeer&, const RpcPush& push) { pushed.push_back(push.method); };
+        events.allows = [](const Hello&, uint16_t method) {
+            return method == 1 ? ok_status() : Status(Errc::perm);
+        };
+        pair.serve(std::move(events));
+        REQUIRE(pair.connect().is_ok());
+        pair.client.on([&] { CHECK((pair.peer->push(2, {}) && pair.peer->push(1, {}))); });
+        CHECK(pair.ask(2, {}).status.code() == Errc::perm);
+        CHECK(pair.ask(1, {}).status.is_ok());
+        pair.end();
+        CHECK(pushed == std::vector{1});
+    });
+}
+
 TEST_CASE("each peer is told who we are by then") {
     over_both([](Pair& pair) {
-        Hello own = hello_of(Role::chunkd);
+        Hello own = hello_of(Role::metad);
         pair.server.on([&] {
             pair.rpc = std::make_unique<RpcServer>(
                 pair.server.loop, *pair.server.transport, RpcServerEvents{});

@@ -1,0 +1,238 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "common/rpc/conversation.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/auth/proof.h"
+
+namespace lumeofs {
+namespace {
+
+// A hello and the ClientHello behind it. A socket that is closed with unread bytes is reset, and
+// the refusal would be lost.
+constexpr size_t kFirstBytes = 1024;
+constexpr size_t kHintBytesMax = 400;
+constexpr size_t kSealedAtOnce = 256 * 1024;  // each way
+
+// In the dialler's words: the other side's are in its own log.
+Status refused(Errc why, const Hello& own, const Hello& peer) {
+    if (why != Errc::config) return Status(why, "refused by " + describe(peer));
+    return Status(why,
+                  "wrong cluster: this is " + describe(own) +
+                      ", who answers belongs to another: wrong address, or wrong data directory");
+}
+
+Hello with_login(Hello hello, const std::optional<auth::Pass>& pass) {
+    hello.login = pass ? pass->login : Login();
+    return hello;
+}
+
+}  // namespace
+
+Status feed(Speaker& speaker, View bytes, std::vector<Frame>* frames) {
+    while (!bytes.empty()) {
+        MutableView places[2];
+        speaker.places(places);
+        const size_t count = std::min(bytes.size(), places[0].size());
+        std::memcpy(places[0].data(), bytes.data(), count);
+        bytes = bytes.subspan(count);
+        LFS_TRY(speaker.filled(count, frames));
+    }
+    return ok_status();
+}
+
+Conversation::Conversation(const Hello& own, std::optional<auth::Pass> pass)
+    : own_(with_login(own, pass)), pass_(std::move(pass)), heard_(kFirstBytes) {
+    const HelloBytes hello = pass_ ? auth::proven_hello(own_, pass_->secret) : encode_hello(own_);
+    said_.assign(hello.begin(), hello.end());
+    if (!pass_) return;
+    tls_ = std::make_unique<auth::TlsChannel>(
+        auth::TlsChannel::Side::dialler, pass_->secret, auth::vouched_part(hello));
+    last_word_ = tls_->shake().status();
+    tls_->fetch_output(&said_);
+}
+
+Conversation::Conversation(Listening listening)
+    : own_(with_login(listening.own, {})), listening_(std::move(listening)), heard_(kFirstBytes) {}
+
+// --- hearing
+
+size_t Conversation::places(MutableView (&out)[2]) {
+    if (reader_ && !tls_) return reader_->places(out);
+    out[0] = MutableView(heard_).subspan(heard_count_);
+    return 1;
+}
+
+Status Conversation::filled(size_t count, std::vector<Frame>* frames) {
+    if (!last_word_.is_ok()) return ok_status();
+    if (stage_ == Stage::first_bytes) {
+        heard_count_ += count;
+        return hear_first_bytes(frames);
+    }
+    if (!tls_) return reader_->filled(count, frames);
+    const Status status = hear_sealed(View(heard_).first(count), frames);
+    // Only a busy connection gets a large buffer.
+    if (is_open() && count == heard_.size()) heard_.resize(std::min(4 * count, kSealedAtOnce));
+    return status;
+}
+
+Status Conversation::hear_first_bytes(std::vector<Frame>* frames) {
+    const View first = View(heard_).first(heard_count_);
+    const Status is_hello = check_hello_start(first);
+    if (!is_hello.is_ok() && !pass_) return is_hello;
+    if (is_hello.is_ok() && first.size() < kMaxHelloBytes) return ok_status();
+    heard_count_ = 0;
+    if (!is_hello.is_ok()) {
+        stage_ = Stage::handshake;
+        return hear_sealed(first, frames);
+    }
+    const View hello = first.first(kMaxHelloBytes), rest = first.subspan(kMaxHelloBytes);
+    LFS_TRY(listening_ ? hear_caller(hello) : hear_clear_answer(hello, rest));
+    if (stage_ == Stage::refusing) return ok_status();
+    return tls_ ? hear_sealed(rest, frames) : feed(*this, rest, frames);
+}
+
+// A caller without the secret learns nothing of any credential: there is one refusal for all.
+Status Conversation::hear_caller(View hello) {
+    LFS_ASSIGN(const HelloMessage message, decode_hello(hello));
+    peer_ = message.hello;
+    const std::shared_ptr<auth::Keys> keys = listening_->keys;
+    if (const Status fits = check_hello(own_, peer_); !fits.is_ok()) {
+        answer(fits);
+    } else if (!peer_.login.is_set()) {
+        const bool may = !keys || keys->is_optional();
+        answer(may ? check_caller() : Status(Errc::acces, describe(peer_) + " has no key"));
+    } else if (!keys) {
+        answer(Status(Errc::nosys, describe(peer_) + " has a key, and this program takes none"));
+    } else if (const auto secret = keys->secret_of(peer_);
+               !secret || !auth::is_proven(hello, *secret)) {
+        answer(Status(Errc::acces, describe(peer_) + " has a wrong key"));
+    } else if (const Status in = keys->admit(peer_, listening_->caller_address); !in.is_ok()) {
+        answer(in, in.text());
+    } else {
+        if (listening_->on_handshake) listening_->on_handshake();
+        tls_ = std::make_unique<auth::TlsChannel>(
+            auth::TlsChannel::Side::listener, *secret, auth::vouched_part(hello));
+        stage_ = Stage::handshake;
+    }
+    return ok_status();
+}
+
+Status Conversation::check_caller() {
+    if (tls_) LFS_TRY(listening_->keys->admit(peer_, listening_->caller_address));
+    return listening_->check ? listening_->check(peer_) : ok_status();
+}
+
+// [92 a forged refusal]
+Status Conversation::hear_clear_answer(View hello, View hint) {
+    if (!pass_) return hear_answer(hello);
+    const Result<HelloMessage> message = decode_hello(hello);
+    if (!message) return Status(Errc::protocol, message.status().text());
+    const std::string who = describe(message->hello);
+    if (message->refusal == Errc::ok || message->refusal == Errc::nosys)
+        return Status(Errc::nosys, who + " takes no keys, and this program has one");
+    const Status fits = check_hello(own_, message->hello);
+    const std::string why = !fits.is_ok() ? std::string(fits.text())
+                            : hint.empty()
+                                ? "it does not know our key"
+                                : escaped(hint.first(std::min(hint.size(), kHintBytesMax)));
+    return Status(Errc::acces, "refused by " + who + ": " + why);
+}
+
+Status Conversation::hear_answer(View hello) {
+    LFS_ASSIGN(const HelloMessage message, decode_hello(hello));
+    peer_ = message.hello;
+    peer_.login = {};
+    LFS_TRY(check_hello(own_, peer_));
+    if (!pass_ && message.refusal == Errc::acces)
+        return Status(Errc::acces, describe(peer_) + " wants a key, and this program has none");
+    if (message.refusal != Errc::ok) return refused(message.refusal, own_, peer_);
+    if (pass_ && (peer_.role != pass_->role || (pass_->node && peer_.node != pass_->node)))
+        return Status(Errc::protocol, "another one answers than was called: " + describe(peer_));
+    open();
+    return ok_status();
+}
+
+Status Conversation::hear_sealed(View bytes, std::vector<Frame>* frames) {
+    tls_->give(bytes);
+    if (stage_ == Stage::handshake) {
+        LFS_ASSIGN(const bool is_over, tls_->shake());
+        if (!is_over) return ok_status();
+        stage_ = Stage::sealed_hello;
+        if (listening_) answer(check_caller());
+    }
+    while (stage_ == Stage::sealed_hello) {
+        LFS_ASSIGN(const size_t count,
+                   tls_->open(MutableView(sealed_hello_).subspan(sealed_hello_count_)));
+        if (count == 0) return ok_status();
+        sealed_hello_count_ += count;
+        if (sealed_hello_count_ == kMaxHelloBytes) LFS_TRY(hear_answer(sealed_hello_));
+    }
+    while (is_open()) {
+        MutableView places[2];
+        reader_->places(places);
+        LFS_ASSIGN(const size_t count, tls_->open(places[0]));
+        if (count == 0) break;
+        LFS_TRY(reader_->filled(count, frames));
+    }
+    return ok_status();
+}
+
+// --- speaking
+
+// The listener's hello.
+void Conversation::answer(const Status& verdict, std::string_view hint) {
+    const HelloBytes hello = encode_hello(own_, verdict.code());
+    last_word_ = verdict;
+    if (tls_) {
+        if (const Status sealed = tls_->seal(hello, &answer_); !sealed.is_ok()) last_word_ = sealed;
+    } else {
+        answer_.assign(hello.begin(), hello.end());
+        const View text = as_view(hint.substr(0, kHintBytesMax));
+        answer_.insert(answer_.end(), text.begin(), text.end());
+    }
+    stage_ = Stage::refusing;
+    if (last_word_.is_ok()) open();
+}
+
+void Conversation::open() {
+    stage_ = Stage::open;
+    listening_.reset();
+    reader_.emplace();
+    writer_.speak(*common_revision(own_, peer_));  // checked with the hello
+}
+
+uint64_t Conversation::waiting() const {
+    return writer_.bytes() + answer_.size() + said_.size() - said_count_;
+}
+
+size_t Conversation::gather(View (&out)[FrameWriter::kMaxPieces]) {
+    if (said_count_ == said_.size()) {
+        said_count_ = 0;
+        said_.clear();
+        if (!answer_.empty()) said_ = std::exchange(answer_, {});
+        if (tls_) seal_frames();
+    }
+    if (said_.empty()) return tls_ || writer_.empty() ? 0 : writer_.gather(out);
+    out[0] = View(said_).subspan(said_count_);
+    return 1;
+}
+
+void Conversation::seal_frames() {
+    tls_->fetch_output(&said_);
+    while (last_word_.is_ok() && !writer_.empty() && said_.size() < kSealedAtOnce) {
+        View pieces[FrameWriter::kMaxPieces];
+        writer_.gather(pieces);
+        const View part = pieces[0].first(std::min(pieces[0].size(), kSealedAtOnce));
+        last_word_ = tls_->seal(part, &said_);
+        writer_.sent(part.size());
+    }
+}
+
+void Conversation::sent(size_t count) {
+    if (said_.empty()) return writer_.sent(count);
+    said_count_ += count;
+}
+
+}  // namespace lumeofs

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+// Conversation: the hellos, the login, and then frames.
+//
+//   in clear    dialler: hello                          listener: hello, perhaps a refusal
+//   with keys   dialler: hello with proof, ClientHello  listener: proof, Keys::admit; ServerHello …
+//               dialler: Finished                       listener: admit, check; its hello, sealed
+//
+//   I24  With keys a frame is accepted only from a holder of the secret, as he has sent it, once,
+//        and in its order. peer() is the hello that he has sent.
+//
+// A listener takes memory for TLS only after the proof. Before that it refuses in clear, which
+// anybody can forge: the dialler makes Errc::acces of it, whatever it says. The exception is
+// Errc::nosys, from a listener that takes no keys. Only Keys::is_optional() lets that matter.
+// single-thread: its owner.
+#pragma once
+
+#include <functional>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "common/auth/keys.h"
+#include "common/auth/tls_channel.h"
+#include "common/rpc/speaker.h"
+
+namespace lumeofs {
+
+class Conversation final : public Speaker {
+public:
+    struct Listening {
+        Hello own;
+        std::string caller_address;
+        std::shared_ptr<auth::Keys> keys;           // null: in clear
+        std::function<Status(const Hello&)> check;  // both may be empty
+        Task on_handshake;
+    };
+    Conversation(const Hello& own, std::optional<auth::Pass> pass);  // dials; no pass: in clear
+    explicit Conversation(Listening listening);
+
+    size_t places(MutableView (&out)[2]) override;
+    Status filled(size_t count, std::vector<Frame>* frames) override;
+    bool is_open() const override { return stage_ == Stage::open; }
+    const Hello& peer() const override { return peer_; }
+    void push(Frame frame) override { writer_.push(std::move(frame)); }
+    uint64_t waiting() const override;
+    size_t gather(View (&out)[FrameWriter::kMaxPieces]) override;
+    void sent(size_t count) override;
+    Status last_word() const override { return last_word_; }
+
+private:
+    enum class Stage { first_bytes, handshake, sealed_hello, open, refusing };
+
+    Status hear_first_bytes(std::vector<Frame>* frames);
+    Status hear_caller(View hello);
+    Status hear_clear_answer(View hello, View hint);
+    Status hear_answer(View hello);
+    Status hear_sealed(View bytes, std::vector<Frame>* frames);
+    Status check_caller();
+    void answer(const Status& verdict, std::string_view hint = {});
+    void open();
+    void seal_frames();
+
+    const Hello own_;
+    const std::optional<auth::Pass> pass_;
+    std::optional<Listening> listening_;
+    Stage stage_ = Stage::first_bytes;
+    Hello peer_;
+    Status last_word_;
+    Bytes heard_;  // the first bytes; with TLS the place for all sealed ones
+    size_t heard_count_ = 0;
+    HelloBytes sealed_hello_{};
+    size_t sealed_hello_count_ = 0;
+    Bytes said_;  // a hello, or sealed bytes; it stays in place until all of it is sent
+    size_t said_count_ = 0;
+    Bytes answer_;  // the listener's hello, until it is the next to be said
+    std::unique_ptr<auth::TlsChannel> tls_;
+    std::optional<FrameReader> reader_;  // only when it is open
+    FrameWriter writer_;
+};
+
+// Gives a speaker bytes that are not in its places yet.
+Status feed(Speaker& speaker, View bytes, std::vector<Frame>* frames);
+
+}  // namespace lumeofs

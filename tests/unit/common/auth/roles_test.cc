@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+// The table of roles, said a second time: all that is not listed here must be refused.
+#include "common/auth/roles.h"
+
+#include <doctest/doctest.h>
+
+#include <map>
+#include <set>
+
+namespace lumeofs::auth {
+namespace {
+
+TEST_CASE("each role may send only its own methods, and only to their listener") {
+    using enum Role;
+    const std::map<std::pair<Role, Role>, std::set<int>> allowed = {
+        {{metad, metad}, {60, 61}},
+        {{chunkd, metad}, {20}},
+        {{client, metad}, {1, 2, 3, 30}},
+        {{admin, metad}, {1, 2, 3, 30}},
+        {{chunkd, chunkd}, {40, 41, 42, 50, 51, 52, 53, 54, 56, 57}},
+        {{client, chunkd}, {40, 41, 42}},
+        {{admin, chunkd}, {30, 40, 41, 42}},
+    };
+    for (Role caller : kRoles) {
+        for (Role listener : kRoles) {
+            std::set<int> found;
+            for (uint16_t method = 0; method < 1'100; ++method)
+                if (check_role(caller, listener, method).is_ok()) found.insert(method);
+            const auto row = allowed.find({caller, listener});
+            CHECK(found == (row == allowed.end() ? std::set<int>() : row->second));
+        }
+    }
+    CHECK(check_role(client, metad, 60).to_string() ==
+          "perm: method 60 of a metad is not for the role client");
+    CHECK(check_role(client, metad, 40).to_string() == "nosys: a metad has no method 40");
+}
+
+}  // namespace
+}  // namespace lumeofs::auth
