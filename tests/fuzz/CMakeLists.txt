@@ -1,0 +1,12 @@
+# SPDX-License-Identifier: Apache-2.0
+# Programs with -DLUMEO_FUZZ=ON; else they are only compiled, so that they do not rot.
+foreach(name login messages token)
+    if(LUMEO_FUZZ)
+        add_executable(fuzz_${name} ${name}.cc)
+        target_link_options(fuzz_${name} PRIVATE -fsanitize=fuzzer)
+    else()
+        add_library(fuzz_${name} OBJECT ${name}.cc)
+        lumeo_seldom_runs(fuzz_${name})
+    endif()
+    target_link_libraries(fuzz_${name} PRIVATE lumeo_rpc)
+endforeach()
