@@ -135,18 +135,32 @@ void Shards::mend(const Stripe& stripe, uint32_t shard, CountDone done) {
     if (own_.is_whole(stripe, shard) && host_.store().doubt(stripe.id) == store::Doubt::none) {
         return done(0u);
     }
-    if (own_.shard(stripe.id).value_or(shard) != shard) {  // metad does not know that it is here
-        return done(Status(Errc::exist, "another shard of the stripe is here"));
-    }
-    if (!has(stripe.id)) {
-        if (const Status begun = own_.begin(stripe, shard); !begun.is_ok()) return done(begun);
-    }
     const MendingPtr job = mendings_[stripe.id] = std::make_shared<Mending>();
     job->stripe = stripe;
     job->shard = shard;
     job->next = 0;
     job->waiting.push_back(std::move(done));
-    go_on(job);
+    own_.shard(stripe.id).value_or(shard) == shard ? begin(job) : make_way(job);
+}
+
+// Another shard of the stripe is here, and metad does not know it: this disk is older than a move,
+// or the metadata is [18]. That shard goes only if K others are there without it.
+void Shards::make_way(const MendingPtr& job) {
+    const auto removed = guarded([this, job](const Status& status) {
+        if (is_on(job)) status.is_ok() ? begin(job) : end(job, status);
+    });
+    const auto way = StripeReader::Way::holder_last;
+    reader_.fetch(job->stripe, {job->shard, 0, 1}, way, [=, this](const auto& made) {
+        if (!is_on(job)) return;
+        if (!made) return end(job, Status(Errc::exist, "another shard of the stripe is here"));
+        const Status status = host_.store().remove(job->stripe.id, removed);
+        if (!status.is_ok()) end(job, status);
+    });
+}
+
+void Shards::begin(const MendingPtr& job) {
+    const Status begun = has(job->stripe.id) ? Status() : own_.begin(job->stripe, job->shard);
+    begun.is_ok() ? go_on(job) : end(job, begun);
 }
 
 // Only metad knows where the other shards are now.

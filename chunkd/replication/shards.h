@@ -50,6 +50,8 @@ private:
     };
     using MendingPtr = std::shared_ptr<Mending>;
 
+    void make_way(const MendingPtr& job);
+    void begin(const MendingPtr& job);
     void go_on(const MendingPtr& job);
     void heal_next(const MendingPtr& job);
     void mend_next(const MendingPtr& job);

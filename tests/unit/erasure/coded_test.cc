@@ -278,6 +278,33 @@ TEST_CASE("lost shards are made again: elsewhere, or on the emptied node") {
     CHECK(c.tells("CHUNKS_MISSING"));
 }
 
+TEST_CASE("an older disk has another shard of the stripe: it goes, once K others are there") {
+    Coded c(4, "ec:2+1,cold=0");
+    const Bytes bytes = noise(1, 100'000);
+    const InodeId ino = c.written(bytes);
+    const Stripe first = c.coded(ino);
+    const NodeId node = first.nodes[0];
+    const auto image = c.process(node).disk->image();
+    for (NodeId emptied : {node, first.nodes[1]}) {
+        const std::string path = "/nodes/" + emptied.to_string() + "/decommission";
+        REQUIRE(c.cluster.admin({"POST", path}).is_ok());
+        REQUIRE(c.soon([&] { return c.store(emptied).chunk_count() == 0; }));
+        REQUIRE(c.cluster.admin({"DELETE", path}).is_ok());
+    }
+    const Stripe second = *c.stripe(ino);
+    REQUIRE(second.nodes[1] == node);
+    c.kill(second.nodes[0]);
+    c.kill(node);
+    c.process(node).disk->restore(*image);
+    c.start(node);
+    c.cluster.run_for(15 * kSecond);
+    CHECK(replication::ShardStore(c.store(node)).shard(first.id) == 0);
+    c.start(second.nodes[0]);
+    c.await_rest();
+    c.kill(second.nodes[0]);
+    CHECK(c.has(ino, bytes));
+}
+
 TEST_CASE("a node with shards is emptied before it is removed, and a rebalance fills it again") {
     Coded c(4, "ec:2+1,cold=0");
     std::vector<InodeId> files;
