@@ -11,7 +11,7 @@ namespace lumeofs::client {
 namespace {
 
 constexpr uint32_t kLayoutAhead = 16;  // chunks asked for in one GetLayout
-constexpr int kLayoutTries = 8;        // how often chunks may vanish under one read
+constexpr int kLayoutTries = 8;        // how often the same chunks may be named, and be gone
 
 Buffer zeros(uint64_t length) {
     Buffer buffer = Buffer::allocate(length);
@@ -39,6 +39,7 @@ struct Reader::Read {
     DataRange range;
     Done<ReadData> answer;
     int tries = kLayoutTries;
+    uint64_t chunks = 0;  // the sum of the ids that the last attempt has read from
 };
 
 // By file offset, and how many of them are still missing.
@@ -192,12 +193,20 @@ void Reader::read_unleased(const ReadPtr& read, Done<ReadData> done) {
 }
 
 // Requires: what `chunks` lacks in the range is a hole.
-void Reader::read_chunks(const Read& read,
+void Reader::read_chunks(Read& read,
                          uint64_t size,
                          ReadCache* cache,
                          const std::map<uint32_t, ChunkPtr>& chunks,
                          Done<ReadData> done) {
     const InodePtr inode = read.file->inode;
+    // Others may replace chunks for as long as this mount reaches no chunkd.
+    uint64_t ids = 0;
+    for (auto one = chunks.lower_bound(chunk_index(read.range.offset));
+         one != chunks.end() && one->first <= chunk_index(read.range.offset + size - 1);
+         ++one) {
+        ids += one->second->grant.chunk;
+    }
+    if (std::exchange(read.chunks, ids) != ids) read.tries = kLayoutTries;
     auto parts = std::make_shared<Parts>();
     parts->inode = inode;
     parts->done = std::move(done);

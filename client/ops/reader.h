@@ -31,7 +31,7 @@ private:
     void attempt(const ReadPtr& read);
     void read_leased(const ReadPtr& read, Done<ReadData> done);
     void read_unleased(const ReadPtr& read, Done<ReadData> done);
-    void read_chunks(const Read& read,
+    void read_chunks(Read& read,
                      uint64_t size,
                      ReadCache* cache,  // may be null
                      const std::map<uint32_t, ChunkPtr>& chunks,
