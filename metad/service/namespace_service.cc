@@ -43,6 +43,14 @@ Errc errc_of(const Bytes& reply) {
     return static_cast<Errc>(flatbuffers::GetRoot<wire::MetaReply>(reply.data())->errc());
 }
 
+// A mount that has lapsed may be dead, and its host at work again. If it lives, it asks anew.
+Status check_asker(Leader& leader, SessionId id) {
+    const LiveSession* session = leader.session(id);
+    if (!session) return Status(Errc::no_session, "the session was ended");
+    return session->lapse == Lapse::committed ? Status(Errc::unavailable, "attach first")
+                                              : Status();
+}
+
 }  // namespace
 
 void NamespaceService::handle_mutation(const RpcRequest& request) {
@@ -232,9 +240,10 @@ void NamespaceService::recall_readers(const RunningPtr& run) {
 
 void NamespaceService::propose(const RunningPtr& run) {
     leader_.requests->mark(run->trace, &TimeParts::recall);
-    if (!run->own && !leader_.session(run->session)) {
+    if (const Status gone = run->own ? Status() : check_asker(leader_, run->session);
+        !gone.is_ok()) {
         unblock(run);
-        return finish(run, error_reply(Errc::no_session, "the session was ended"));
+        return finish(run, error_reply(gone.code(), gone.text()));
     }
     // While we waited a name may have come to mean another inode, or somebody got a lease.
     const auto is_new = [&](InodeId ino) { return !std::ranges::binary_search(run->targets, ino); };
