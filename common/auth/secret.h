@@ -16,7 +16,7 @@ struct evp_mac_ctx_st;
 
 namespace lumeofs::auth {
 
-// From the kernel's source, also in the simulation.
+// From OpenSSL's generator: no seed repeats it.
 void fill_randomly(MutableView bytes);
 
 class Secret {
