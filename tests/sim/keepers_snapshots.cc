@@ -42,7 +42,7 @@ private:
                 open_or_create(home_, "b", [this](const Opened& b) {
                     files_[1] = b.handle;
                     diary_.moves += diary_.moves % 2;
-                    write_both();
+                    hear_of_lost_names();
                 });
             });
         };
@@ -55,6 +55,20 @@ private:
                 });
             });
         });
+    }
+
+    // The next fsync of each file says so, once, also in a later round.
+    void hear_of_lost_names() {
+        const uint64_t lost = vfs_.status().changes_lost;
+        if (lost == names_lost_) return write_both();
+        const auto both = [=, this](const Status&) {
+            names_lost_ = lost;
+            write_both();
+        };
+        const auto first = [=, this](const Status&) {
+            vfs_.fsync({}, files_[1], false, then("fsync", both, Errc::io));
+        };
+        vfs_.fsync({}, files_[0], false, then("fsync", first, Errc::io));
     }
 
     void write_both() {
@@ -99,6 +113,7 @@ private:
     Kept::Diary& diary_ = kept_.diaries[client_];
     const size_t size_ = client_ == 1 && random_.chance(1, 3) ? 100 : 6'000;
     InodeId home_, away_;
+    uint64_t names_lost_ = 0;
     std::array<client::HandleId, 2> files_ = {};
 };
 

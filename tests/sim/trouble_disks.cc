@@ -10,6 +10,7 @@
 #include "metad/namespace/db.h"
 #include "metad/namespace/state_machine.h"
 #include "tests/sim/trouble.h"
+#include "tests/world/stripes.h"
 
 namespace lumeofs::sim {
 namespace {
@@ -49,7 +50,11 @@ bool Trouble::may_damage(Process& process) {
         const Process& other = cluster_.chunkd(i);
         if (&other != &process && other.loop != nullptr && other.loop->paused()) return false;
     }
-    if (damaged_ != nullptr && damaged_ != &process && !checkers_.unrest().empty()) return false;
+    if (damaged_ != nullptr && damaged_ != &process) {
+        if (!checkers_.unrest().empty()) return false;
+        if (!stripes_can_lose(cluster_, cluster_.leader()->state(), NodeId{process.id}))
+            return false;
+    }
     damaged_ = &process;
     damaged_at_ = cluster_.world.now();
     return true;

@@ -3,6 +3,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "chunkd/replication/shard_store.h"
 #include "common/coding/code.h"
 #include "metad/namespace/state_machine.h"
@@ -17,6 +19,10 @@ using replication::ShardStore;
 store::ChunkStore* running_store(Cluster& cluster, NodeId node) {
     const Process& process = *cluster.of(node.value);
     return process.loop == nullptr || !process.chunkd ? nullptr : process.chunkd->store();
+}
+
+bool waits_for_repair(const store::ChunkStore& store, ChunkId stripe) {
+    return std::ranges::count(store.quarantine(), stripe, &store::BadBlock::chunk) > 0;
 }
 
 // Blocks [first, first + count) of all shards.
@@ -53,7 +59,8 @@ std::string lacking_shards(Cluster& cluster, metad::StateMachine& state) {
             store::ChunkStore* store = running_store(cluster, stripe.nodes[shard]);
             if (store == nullptr && cluster.living_chunkds() < stripe.width()) continue;
             if (store != nullptr && ShardStore(*store).is_whole(stripe, shard) &&
-                store->doubt(stripe.id) == store::Doubt::none) {
+                store->doubt(stripe.id) == store::Doubt::none &&
+                ((cluster.excuses & kRots) != 0 || !waits_for_repair(*store, stripe.id))) {
                 continue;
             }
             return fmt::format("I21: node {} lacks shard {} of stripe {}, chunk {}",
@@ -64,6 +71,13 @@ std::string lacking_shards(Cluster& cluster, metad::StateMachine& state) {
         }
     }
     return "";
+}
+
+bool stripes_can_lose(Cluster& cluster, metad::StateMachine& state, NodeId node) {
+    const auto is_lost = [&](NodeId one) { return one == node || cluster.of(one.value)->gone; };
+    return std::ranges::all_of(state.chunks(ChunkId{}, UINT32_MAX), [&](const auto& row) {
+        return !row.stripe || std::ranges::count_if(row.stripe->nodes, is_lost) <= row.stripe->m();
+    });
 }
 
 std::string wrong_shards(Cluster& cluster, metad::StateMachine& state) {

@@ -11,6 +11,8 @@ namespace lumeofs::sim {
 
 // "" if no stripe is being made or moved, and each shard is whole on a node that lives.
 std::string lacking_shards(Cluster& cluster, metad::StateMachine& state);
+// A stripe that is wider than the living chunkds are many is never repaired.
+bool stripes_can_lose(Cluster& cluster, metad::StateMachine& state, NodeId node);
 // "" if all parities are those of the data, and all tables those of the shards.
 std::string wrong_shards(Cluster& cluster, metad::StateMachine& state);
 
