@@ -173,7 +173,7 @@ int main(int argc, char** argv) {
     const Nanos duration = (argc > 1 ? std::atoi(argv[1]) : 2) * lumeofs::kSecond;
     if (argc > 2) {
         keys = std::make_shared<auth::ClusterKeys>(
-            auth::Token{Role::metad, 0, 1, 0, 0, auth::Secret::random()});
+            auth::Tokens{{Role::metad, 0, 1, 0, 0, auth::Secret::random()}});
     }
     int port_pipe[2];
     LFS_ASSERT(pipe(port_pipe) == 0);

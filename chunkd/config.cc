@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <set>
 
+#include "common/auth/key_file.h"
 #include "common/base/words.h"
 #include "common/config/addresses.h"
 #include "common/config/json_config.h"
@@ -45,14 +46,6 @@ void read_reserved(JsonConfig& json) {
             "power cut would still count as a whole copy");
     }
     json.number("read_threads", 16, 1, 1024);
-    JsonConfig auth = json.section("auth");
-    if (auth.choice("mode", "none", {"none", "key"}) != "none") {
-        auth.refuse("mode", "\"none\"; \"key\" is not available in this release");
-    }
-    auth.text("key_file", "");
-    if (json.has("tls")) {
-        json.refuse("tls", "left out: it is not available in this release");
-    }
 }
 
 Result<ChunkdConfig> read(JsonConfig json) {
@@ -90,6 +83,7 @@ Result<ChunkdConfig> read(JsonConfig json) {
     config.log.file = log.text("file", "");
     config.log.json = log.choice("format", "text", {"text", "json"}) == "json";
     config.log.program = chunkd_name(config.node_id);
+    config.auth = read_auth(json, config.address, auth::key_file_of(Role::chunkd));
     read_reserved(json);
     LFS_TRY(json.finish());
     return config;

@@ -12,6 +12,7 @@
 #include "common/base/limits.h"
 #include "common/base/log.h"
 #include "common/base/result.h"
+#include "common/config/auth_config.h"
 #include "common/env/file_system.h"
 #include "common/env/http_companion.h"
 
@@ -34,6 +35,7 @@ struct ChunkdConfig {
     uint32_t scrub_rate_mbps = 10;      // 0 = no scrub in the background
     Nanos scrub_pause = kDay;           // not in the file
     Nanos gc_delay = 86'400 * kSecond;  // removed chunks stay in the trash this long [18]
+    AuthConfig auth;
     LogOptions log;
     std::string remark;  // for the log, about what the file says
 

@@ -4,6 +4,7 @@
 
 #include "chunkd/config.h"
 #include "chunkd/server.h"
+#include "common/auth/key_file.h"
 #include "common/config/daemon_program.h"
 #include "common/rpc/detour.h"
 #include "common/rpc/nng_transport.h"
@@ -14,15 +15,21 @@ int main(int argc, char** argv) {
     DaemonProgram program("lumeofs-chunkd", chunkd::load_chunkd_config);
     if (!program.begin(argc, argv)) return program.exit_status();
 
+    const AuthConfig& login = program.config().auth;
+    const auto keys = auth::open_keyring<auth::TokenKeys>(
+        login.key_file, {Role::chunkd}, program.config().node_id);
+    if (!keys) return program.fail(login.explained(keys.status(), "lumeofs join TOKEN"));
+    if (*keys) (*keys)->optional = login.optional;
     RealLoop loop;
-    DetourTransport transport(loop, std::make_unique<NngTransport>(loop), Prng(system_random()));
+    DetourTransport transport(
+        loop, std::make_unique<NngTransport>(loop, *keys), Prng(system_random()));
     auto fail = [&](const Status& why) {
         program.fail(why);
         loop.stop();
     };
     if (!program.config().remark.empty()) LFS_LOG(warn, "{}", program.config().remark);
     HttpCompanion http(loop);
-    chunkd::ChunkdEnv env{loop, program.fs(), transport, system_random(), fail, &http};
+    chunkd::ChunkdEnv env{loop, program.fs(), transport, system_random(), fail, &http, *keys};
     auto server = std::make_unique<chunkd::ChunkdServer>(env, program.config());
     Status started;
     loop.run_and_wait([&] { started = server->start(); });

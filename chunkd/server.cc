@@ -72,8 +72,9 @@ Status ChunkdServer::start() {
                                                          [this](NodeId node) {
                                                              if (driver_) driver_->peer_down(node);
                                                          }});
+    admission_ = std::make_unique<Admission>(env_.loop, env_.keys, config_.node_id);
     LFS_TRY(listen());
-    if (env_.http) LFS_TRY(env_.http->start("chunkd", address(), config_.http_port));
+    if (env_.http) LFS_TRY(start_http());
     MetadLinkEvents on;
     on.fill_register = [this](wire::RegisterT* message) {
         message->node = config_.node_id.value;
@@ -92,15 +93,11 @@ Status ChunkdServer::start() {
     on.fill_heartbeat = [this](wire::HeartbeatT* beat) {
         duties_->fill_heartbeat(beat);
         beat->obeyed = obeyed_by(*identity_);
+        if (env_.keys) beat->keys = env_.keys->held();
         if (upkeep_) beat->damaged_copies = upkeep_->damaged_copies();
         if (requests_.lately().count > 0) beat->disk_p99_ns = store_->disk_p99();
     };
-    on.on_beat = [this](const wire::HeartbeatReplyT& reply) {
-        if (const auto& told = reply.standing)
-            identity_->obey({told->generation(), told->term(), told->index(), told->reign()},
-                            env_.loop.now());
-        duties_->on_beat(reply);
-    };
+    on.on_beat = [this](const wire::HeartbeatReplyT& reply) { beaten(reply); };
     on.on_beat_lost = [this] { duties_->on_beat_lost(); };
     on.on_configs = [this](const wire::ConfigReplyT& made) {
         for (const auto& grant : made.grants) {
@@ -120,9 +117,27 @@ Status ChunkdServer::start() {
                                                  chunkd_name(config_.node_id),
                                                  requests_,
                                                  *metad_,
-                                                 env_.http});
+                                                 env_.http,
+                                                 config_.auth.is_open});
     metad_->start();
     return Status();
+}
+
+Status ChunkdServer::start_http() {
+    if (const auto keys = env_.keys; keys && !keys->optional)
+        env_.http->key = [keys] { return auth::token_line(keys->own_admin()); };
+    env_.http->tls_files = config_.auth.tls_files;
+    return env_.http->start("chunkd", address(), config_.http_port);
+}
+
+void ChunkdServer::beaten(const wire::HeartbeatReplyT& reply) {
+    if (const auto& told = reply.standing)
+        identity_->obey({told->generation(), told->term(), told->index(), told->reign()},
+                        env_.loop.now());
+    admission_->set_time(reply.cluster_time_ns);
+    admission_->hear(reply.keys.get(), *server_);
+    env_.transport.keep_clients_straight(reply.straight_clients);
+    duties_->on_beat(reply);
 }
 
 Status ChunkdServer::open_store() {
@@ -160,7 +175,8 @@ Status ChunkdServer::open_store() {
         env_.loop,
         *store_,
         outside,
-        replication::DriverOptions{config_.node_id, config_.max_concurrent_writes});
+        replication::DriverOptions{
+            config_.node_id, config_.max_concurrent_writes, env_.keys == nullptr});
     duties_ = std::make_unique<MetadDuties>(
         env_.loop,
         *store_,
@@ -197,7 +213,7 @@ Status ChunkdServer::listen() {
         if (!driver_ || stopped_) {
             return request.responder.reply(Status(Errc::unavailable, "this chunkd is starting"));
         }
-        serve_request(*driver_, requests_, peer.hello(), std::move(request));
+        serve_request(*driver_, *admission_, requests_, peer.hello(), std::move(request));
     };
     on.on_push = [this](RpcPeer& peer, const RpcPush& push) {
         if (driver_ && !stopped_) serve_push(*driver_, peer.hello(), push);
@@ -233,6 +249,7 @@ void ChunkdServer::registered(const wire::RegisterReplyT& reply) {
     }
     if (!store_->usable()) return fail(Status(Errc::io, "no usable disk is left"));
     LFS_LOG(info, "registered: incarnation {}", incarnation_.value);
+    admission_->hear(reply.keys.get(), *server_);
     duties_->start(reply);
     driver_->start(incarnation_, reply.min_write_replicas, ChunkId{reply.last_chunk});
     peers_->learn(reply.nodes);

@@ -26,6 +26,9 @@
 
 namespace lumeofs {
 class RpcServer;
+namespace auth {
+class TokenKeys;
+}
 namespace replication {
 class Driver;
 }
@@ -34,6 +37,7 @@ class Driver;
 namespace lumeofs::chunkd {
 
 class AdminService;
+class Admission;
 class MetadDuties;
 class MetadLink;
 class NodeIdentity;
@@ -47,6 +51,7 @@ struct ChunkdEnv {
     uint64_t seed = 0;  // from the system's random source; the simulator's is its own
     std::function<void(const Status&)> on_failure;  // the process must end with this error
     HttpCompanion* http = nullptr;
+    std::shared_ptr<auth::TokenKeys> keys = {};  // those of the transport; null: in clear
 };
 
 class ChunkdServer final : private replication::Outside {
@@ -77,6 +82,8 @@ private:
     std::vector<std::string> store_dirs() const;
     Status open_store();
     Status listen();
+    Status start_http();
+    void beaten(const wire::HeartbeatReplyT& reply);
     void registered(const wire::RegisterReplyT& reply);
     Hello hello() const;
     void end_upkeep();
@@ -109,6 +116,7 @@ private:
     std::unique_ptr<MetadLink> metad_;
     std::unique_ptr<replication::Driver> driver_;
     std::unique_ptr<MetadDuties> duties_;
+    std::unique_ptr<Admission> admission_;
     std::unique_ptr<RpcServer> server_;
     std::unique_ptr<Upkeep> upkeep_;
     std::unique_ptr<AdminService> admin_;

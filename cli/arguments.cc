@@ -43,8 +43,6 @@ void add_word(CLI::App& parser, std::string spelled, Json& given) {
     });
 }
 
-bool is_local(const Command& command) { return command.name.starts_with("dev"); }
-
 // The command that was given is remembered; a command within a group before its group.
 void add_commands(CLI::App& app, Arguments* out) {
     for (const Command& command : commands()) {
@@ -54,7 +52,8 @@ void add_commands(CLI::App& app, Arguments* out) {
             grouped ? app.get_subcommand(std::string(command.name.substr(0, space))) : &app;
         const std::string name(grouped ? command.name.substr(space + 1) : command.name);
         CLI::App* parser = group->add_subcommand(name, command.help);
-        const char* common = is_local(command) ? " --dir=DIR" : " --metads=LIST --dir=DIR --json";
+        const char* common =
+            command.is_local() ? " --dir=DIR" : " --metads=LIST --dir=DIR --key=FILE --json";
         // Only when it is named: the words of all commands would take a third of a short run.
         parser->preparse_callback([=, &command](size_t) {
             std::istringstream takes(command.run ? std::string(command.takes) + common : "");
@@ -99,7 +98,7 @@ Arguments parse_arguments(const std::vector<std::string>& args) {
         }
         out.text = "lumeofs: " + what + " (see lumeofs" + reached + " --help)\n";
     }
-    if (out.exit_status >= 0 || is_local(*out.command)) return out;
+    if (out.exit_status >= 0 || out.command->is_local()) return out;
     std::string metads = out.given["metads"].text();
     if (metads.empty() && out.given["dir"].is_null()) {
         if (const char* known = std::getenv("LUMEOFS_METADS")) metads = known;

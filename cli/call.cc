@@ -9,25 +9,45 @@
 #include "cli/dev_layout.h"
 #include "cli/format.h"
 #include "cli/process.h"
+#include "common/auth/key_file.h"
+#include "common/config/addresses.h"
 #include "common/env/daemon.h"
 
 namespace lumeofs::cli {
 
 Call::Call(const Json& given, std::vector<std::string> metads)
     : given_(given), metads_(std::move(metads)) {
+    key_file_ = given["key"].text();
     if (!metads_.empty()) return;
     const std::string dir = given["dir"].text();
-    const auto shape = load_shape(dir.empty() ? default_dev_dir() : absolute_path(dir));
+    const std::string place = dir.empty() ? default_dev_dir() : absolute_path(dir);
+    const auto shape = load_shape(place);
     if (shape) {
         metads_ = metads_of(*shape);
+        if (key_file_.empty()) key_file_ = shape->secure ? dev_key_file(place, "admin") : "none";
         return;
     }
     guess_ = shape.status().text();
     // An order for a mistyped directory must not reach another cluster.
-    if (dir.empty()) metads_ = {"127.0.0.1:9100"};
+    if (!dir.empty()) return;
+    const auto noted = read_whole_file(metads_file(auth::kKeyDirectory));
+    const auto known = parse_metads(noted ? noted->substr(0, noted->find('\n')) : "");
+    metads_ = known ? *known : std::vector<std::string>{"127.0.0.1:9100"};
 }
 
-AdminClient& Call::admin() { return admin_ ? *admin_ : admin_.emplace(metads_); }
+Status Call::read_key() {
+    const auto roles = {Role::admin, Role::metad, Role::metrics, Role::client};
+    const char* of_environment = std::getenv("LUMEOFS_KEY_FILE");
+    if (key_file_.empty() && of_environment) key_file_ = of_environment;
+    key_file_ = auth::choose_key_file(key_file_, metads_, roles);
+    if (key_file_.empty()) return ok_status();
+    LFS_ASSIGN(const auth::Tokens tokens, auth::read_key_file(key_file_, roles));
+    const bool is_of_cluster = tokens[0].role == Role::metad;
+    key_ = is_of_cluster ? auth::ClusterKeys(tokens).token_for(Role::admin, {}, 0) : tokens[0];
+    return ok_status();
+}
+
+AdminClient& Call::admin() { return admin_ ? *admin_ : admin_.emplace(metads_, key_); }
 
 ApiRequest Call::request(std::string_view route) const {
     ApiRequest out;

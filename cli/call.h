@@ -22,6 +22,11 @@ public:
     Json operator[](std::string_view name) const { return given_[name]; }
     bool as_json() const { return given_["json"].flag(); }
     AdminClient& admin();
+    // Before all else: the key of --key, or else of $LUMEOFS_KEY_FILE, of the local cluster, or of
+    // this host. The cluster key stands for an administrator.
+    Status read_key();
+    const std::string& key_file() const { return key_file_; }  // "": none
+    const std::optional<auth::Token>& key() const { return key_; }
 
     // `route` as in the daemons' tables: "POST /nodes/*/maintenance hours". The * and the arguments
     // are filled from what was typed.
@@ -45,6 +50,8 @@ private:
     const Json given_;
     std::vector<std::string> metads_;
     std::string guess_;  // why metads_ is only a guess
+    std::string key_file_;
+    std::optional<auth::Token> key_;
     std::optional<AdminClient> admin_;
 };
 

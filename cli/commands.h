@@ -12,9 +12,17 @@ namespace lumeofs::cli {
 struct Command {
     std::string_view name;  // "raft members" is one of the group "raft", which stands before it
     const char* help;
-    // Rows of words(); [WORD] may be left out. All take --dir; all but `dev` --metads and --json.
+    // Rows of words(); [WORD] may be left out. All take --dir; all but `dev` --metads,
+    // --key and --json.
     const char* takes = "";
     int (*run)(Call&) = nullptr;  // null: only a group
+
+    bool is_local() const { return name.starts_with("dev"); }
+    // With the key of this host.
+    bool asks() const {
+        return !is_local() && name != "init" && name != "join" && name != "sync" &&
+               name != "explain";
+    }
 };
 
 struct Word {

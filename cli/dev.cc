@@ -8,6 +8,7 @@
 #include <cstdio>
 #include <filesystem>
 
+#include "cli/dev_keys.h"
 #include "cli/dev_layout.h"
 #include "cli/dev_mount.h"
 #include "cli/process.h"
@@ -77,7 +78,7 @@ Result<Place> plan_place(const DevOptions& options) {
     if (known) place.shape = *known;
     DevShape& shape = place.shape;
     const DevShape before = shape;
-    if (!known) shape.embedded = options.embedded;
+    if (!known) shape.embedded = options.embedded, shape.secure = options.secure;
     shape.metads = options.metads.value_or(shape.embedded ? 1 : shape.metads);
     shape.chunkds = options.chunkds.value_or(shape.chunkds);
     shape.base_port = options.base_port.value_or(shape.base_port);
@@ -87,9 +88,9 @@ Result<Place> plan_place(const DevOptions& options) {
     if (shape.embedded && shape.metads != 1) {
         return Status(Errc::config, "--embedded has one metad");
     }
-    const bool other = (options.embedded && !shape.embedded) || shape.metads != before.metads ||
-                       shape.chunkds != before.chunkds || shape.base_port != before.base_port ||
-                       shape.mount != before.mount;
+    const bool other = (options.embedded && !shape.embedded) || (options.secure && !shape.secure) ||
+                       shape.metads != before.metads || shape.chunkds != before.chunkds ||
+                       shape.base_port != before.base_port || shape.mount != before.mount;
     if (known && other) {
         return Status(Errc::config,
                       place.dir + " holds a cluster of " + std::to_string(before.metads) +
@@ -166,7 +167,7 @@ Health health_of(AdminClient& admin, const Place& place, Nanos patience) {
 
 Status wait_until_online(const Place& place) {
     const Nanos deadline = time_now() + kHealthPatience;
-    AdminClient admin(metads_of(place.shape));
+    AdminClient admin(metads_of(place.shape), admin_key(place.dir, place.shape));
     for (;;) {
         const Health health = health_of(admin, place, kSecond);
         if (health.all_online) return ok_status();
@@ -198,6 +199,7 @@ Status write_files(const Place& place) {
                           manifest_text(own_path(), place.dir, place.shape))) {
         return Status(Errc::io, "cannot write " + place.dir + "/daemons.json");
     }
+    LFS_TRY(make_metad_keys(place.dir, place.shape));
     return store_shape(place.dir, place.shape);
 }
 
@@ -234,12 +236,16 @@ Status bring_up(const Place& place, std::vector<DevDaemon>* started) {
         LFS_TRY(mount_cluster(place.dir, place.shape, kMountPatience));
         return wait_until_online(place);
     }
+    const Nanos deadline = time_now() + kStartPatience;
     for (const DevDaemon& daemon : place.daemons) {
+        if (place.shape.secure && daemon.node == kFirstChunkdNode) {
+            for (const DevDaemon& metad : *started) LFS_TRY(wait_until_it_listens(metad, deadline));
+            LFS_TRY(make_other_keys(place.dir, place.shape, kStartPatience));
+        }
         if (pid_of(daemon) != 0) continue;
         LFS_TRY(spawn_daemon(daemon));
         started->push_back(daemon);
     }
-    const Nanos deadline = time_now() + kStartPatience;
     for (const DevDaemon& daemon : *started) LFS_TRY(wait_until_it_listens(daemon, deadline));
     LFS_TRY(wait_until_online(place));
     return mount_cluster(place.dir, place.shape, kMountPatience);
@@ -314,9 +320,15 @@ int dev_down(const DevOptions& options) {
             std::filesystem::remove_all(daemon.data_dir, error);
             std::filesystem::remove(daemon.config_file, error);
             std::filesystem::remove(daemon.log_file, error);
+            std::filesystem::remove(dev_key_file(place->dir, daemon.name), error);
         }
-        for (const char* name :
-             {"/daemons.json", "/mount.log", "/mount.status", "/lock", "/cluster.json"}) {
+        for (const char* name : {"/daemons.json",
+                                 "/mount.log",
+                                 "/mount.status",
+                                 "/lock",
+                                 "/cluster.json",
+                                 "/admin.key",
+                                 "/mount.key"}) {
             std::filesystem::remove(place->dir + name, error);
         }
         std::filesystem::remove(place->shape.mount, error);
@@ -331,7 +343,7 @@ int dev_status(const DevOptions& options) {
     if (!place) return trouble(place.status());
     Health health;
     {
-        AdminClient admin(metads_of(place->shape));
+        AdminClient admin(metads_of(place->shape), admin_key(place->dir, place->shape));
         health = health_of(admin, *place, AdminClient::kElectionPatience);
     }
     const pid_t mount = mount_pid(place->dir, place->shape);
@@ -406,7 +418,7 @@ int dev_stop(const DevOptions& options) {
 int dev_leader(const DevOptions& options) {
     auto place = find_place(options);
     if (!place) return trouble(place.status());
-    AdminClient admin(metads_of(place->shape));
+    AdminClient admin(metads_of(place->shape), admin_key(place->dir, place->shape));
     const Health health = health_of(admin, *place, AdminClient::kElectionPatience);
     if (health.leader.empty()) return trouble(Status(Errc::unavailable, health.text));
     std::printf("%s\n", health.leader.c_str());
@@ -416,7 +428,7 @@ int dev_leader(const DevOptions& options) {
 int dev_healthy(const DevOptions& options) {
     auto place = find_place(options);
     if (!place) return trouble(place.status());
-    AdminClient admin(metads_of(place->shape));
+    AdminClient admin(metads_of(place->shape), admin_key(place->dir, place->shape));
     const Health health = health_of(admin, *place, 2 * kSecond);
     if (!health.whole) trouble(Status(Errc::unavailable, health.text));
     return health.whole ? 0 : kTrouble;

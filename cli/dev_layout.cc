@@ -66,8 +66,8 @@ DevDaemon daemon_of(const std::string& dir,
     daemon.pid_file = stem + ".pid";
     daemon.log_file = stem + ".log";
     daemon.data_dir = stem;
-    const Json config =
-        role == "metad" ? metad_config(shape, daemon) : chunkd_config(shape, daemon);
+    Json config = role == "metad" ? metad_config(shape, daemon) : chunkd_config(shape, daemon);
+    if (shape.secure) config.set("auth", {{"key_file", dev_key_file(dir, daemon.name)}});
     daemon.config = config.indented() + "\n";
     return daemon;
 }
@@ -84,6 +84,8 @@ Status check_shape(const DevShape& shape) {
                       "--chunkds " + std::to_string(shape.chunkds) + ": from 1 to " +
                           std::to_string(kMaxDevChunkds) + " are possible");
     }
+    if (shape.embedded && shape.secure)
+        return Status(Errc::config, "--embedded has no network, so no --secure");
     if (shape.base_port < 1'024 || shape.base_port > 64'000) {
         return Status(
             Errc::config,
@@ -132,7 +134,8 @@ std::string shape_text(const DevShape& shape) {
                       {"chunkds", shape.chunkds},
                       {"base_port", shape.base_port},
                       {"mount", shape.mount},
-                      {"embedded", shape.embedded}};
+                      {"embedded", shape.embedded},
+                      {"secure", shape.secure}};
     return out.indented() + "\n";
 }
 
@@ -149,6 +152,7 @@ Result<DevShape> parse_shape(const std::string& text, const std::string& file_na
     shape.base_port = static_cast<uint16_t>(in["base_port"].number());
     shape.mount = in["mount"].text();
     shape.embedded = in["embedded"].flag();
+    shape.secure = in["secure"].flag();
     LFS_TRY(check_shape(shape).with_context(file_name));
     return shape;
 }

@@ -25,6 +25,7 @@ struct DevShape {
     uint16_t base_port = 19'000;
     std::string mount;  // absolute
     bool embedded = false;
+    bool secure = false;
 };
 
 struct DevDaemon {
@@ -49,6 +50,13 @@ Result<DevShape> parse_shape(const std::string& text, const std::string& file_na
 // Errc::noent if DIR holds no local cluster.
 Result<DevShape> load_shape(const std::string& dir);
 Status store_shape(const std::string& dir, const DevShape& shape);
+
+// With `secure`: of a daemon, of "admin" or of "mount".
+inline std::string dev_key_file(const std::string& dir, const std::string& name) {
+    return dir + "/" + name + ".key";
+}
+// Of any cluster: where `init` and `join` note its metads.
+inline std::string metads_file(std::string_view etc) { return std::string(etc) + "/metads"; }
 
 // Absolute, without "." and trailing '/'; symbolic links stay.
 std::string absolute_path(const std::string& path);

@@ -6,6 +6,7 @@
 
 #include "cli/arguments.h"
 #include "common/base/log.h"
+#include "common/config/json_config.h"
 
 using namespace lumeofs;
 
@@ -20,5 +21,9 @@ int main(int argc, char** argv) {
     log.program = "lumeofs";
     init_log(log);
     cli::Call call(typed.given, typed.metads);
+    if (const Status key = typed.command->asks() ? call.read_key() : Status(); !key.is_ok()) {
+        std::fprintf(stderr, "lumeofs: %s\n", std::string(key.text()).c_str());
+        return kExitConfig;
+    }
     return typed.command->run(call);
 }

@@ -305,9 +305,10 @@ int with_remote(Call& call, const std::function<Result<int>(RemoteFs&, const std
     options.mount_path = "lumeofs";
     // Only a caller whose rights need no check is answered from memory: the clone of a tree.
     options.deferred = [] { return client::Deferred{true, true}; };
-    RemoteFs fs;
+    RemoteFs fs(call.key());
     if (const Status up = fs.connect(options); !up.is_ok())
-        return call.complain(api_error(503, "no_leader", up.text()));
+        return call.complain(up.code() == Errc::acces ? api_error(up)
+                                                      : api_error(503, "no_leader", up.text()));
     const Result<int> result = work(fs, call["remote"].is_null() ? "/" : call["remote"].text());
     return result ? *result : call.complain(api_error(500, "failed", result.status().to_string()));
 }

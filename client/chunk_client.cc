@@ -64,7 +64,6 @@ bool adopt_configuration(wire::ChunkGrantT& grant, const wire::ChunkGrantT& newe
     grant.joiner = newer.joiner;
     if (newer.stripe) grant.stripe = std::make_unique<wire::StripeT>(*newer.stripe);
     grant.marks = newer.marks;
-    grant.mac = newer.mac;
     if (newer.session == grant.session) {
         grant.write_limit = std::max(grant.write_limit, newer.write_limit);
         grant.valid_to = newer.valid_to;
@@ -88,6 +87,7 @@ void ChunkClient::stop() {
     writes_.clear();
     reads_.clear();
     reports_.clear();
+    renewals_.clear();
     for (auto& [id, node] : nodes_) {
         node.connector->stop();
     }
@@ -273,6 +273,7 @@ void ChunkClient::on_written(uint64_t number,
     // The answer to another write has brought the newer epoch already.
     if (code == Errc::stale_epoch && write.chunk->grant.epoch > write.epoch)
         return retry_write(number, 0);
+    if (code == Errc::no_capability) return renew_for_write(number);
     if (code == Errc::fenced || code == Errc::no_session) {
         events_.doubt_session();
         return retry_write(number, kRetryMax);
@@ -290,6 +291,18 @@ void ChunkClient::on_written(uint64_t number,
             return finish_write(number, told);
         }
         retry_write(number, backoff(again->second.tries));
+    });
+}
+
+// Without a capability that reaches so far, Allocate must give the right again.
+void ChunkClient::renew_for_write(uint64_t number) {
+    const Write& write = writes_.at(number);
+    renew(write.ino, write.chunk, write.offset + write.length, true, [=, this](const Status& told) {
+        const auto again = writes_.find(number);
+        if (again == writes_.end()) return;
+        if (told.code() == Errc::noent) again->second.chunk->grant.write_limit = 0;
+        if (!told.is_ok() && told.code() != Errc::noent) return finish_write(number, told);
+        retry_write(number, again->second.tries > 1 ? backoff(again->second.tries) : 0);
     });
 }
 
@@ -357,6 +370,26 @@ void ChunkClient::report(
             reports_.erase(chunk->grant.chunk);
             for (StatusDone& call : told) call(answer.status());
         });
+}
+
+void ChunkClient::renew(
+    InodeId ino, const ChunkPtr& chunk, uint64_t end, bool writes, StatusDone next) {
+    auto& waiting = renewals_[chunk];
+    waiting.push_back([chunk, end, writes, next = std::move(next)](const Status& told) {
+        const wire::CapabilityT* given = chunk->grant.capability.get();
+        const bool reaches = given && end <= (writes ? given->write_limit : given->read_limit);
+        next(told.is_ok() && !reaches ? Status(Errc::noent) : told);
+    });
+    if (waiting.size() > 1) return;
+    auto fetched = [this, chunk, alive = std::weak_ptr(alive_)](Result<wire::ChunkGrantT> now) {
+        if (alive.expired()) return;
+        if (now && now->chunk != chunk->grant.chunk) now = Errc::noent;
+        if (now) adopt_configuration(chunk->grant, *now);  // only its members have a seal
+        if (now) chunk->grant.capability = std::move(now->capability);
+        for (const StatusDone& call : std::vector(std::move(renewals_.extract(chunk).mapped())))
+            call(now.status());
+    };
+    events_.fetch_grant(ino, chunk->grant.index, std::move(fetched));
 }
 
 std::string ChunkClient::waits_for(InodeId ino) const {

@@ -54,6 +54,8 @@ struct ChunkEvents {
     // Tells metad; the answer carries the configuration to use now (or why there is none).
     std::function<void(const wire::ReportChunkT&, std::function<void(Result<wire::ChunkGrantT>)>)>
         report;
+    // The file's grant at this index now, for its capability. noent: it has no chunk there.
+    std::function<void(InodeId, uint32_t index, Done<wire::ChunkGrantT>)> fetch_grant;
     // A chunkd says that our session is fenced or unknown.
     std::function<void()> doubt_session;
     Nanos link_silence = 0;  // 0: links are kept
@@ -135,6 +137,7 @@ private:
                     uint64_t try_number,
                     const Status& status,
                     wire::ChunkReplyT reply);
+    void renew_for_write(uint64_t number);
     void retry_write(uint64_t number, Nanos wait);
     void finish_write(uint64_t number, Result<WriteName> result);
 
@@ -160,6 +163,9 @@ private:
 
     // `next` gets the status of the report; the chunk has the newest configuration by then.
     void report(InodeId ino, const ChunkPtr& chunk, uint64_t node, Errc why, StatusDone next);
+    // The chunk gets a new capability. `next`: noent if the file does not give one that reaches
+    // `end`, or the error of the question.
+    void renew(InodeId ino, const ChunkPtr& chunk, uint64_t end, bool writes, StatusDone next);
     void later(Nanos wait, Task task);
 
     Loop& loop_;
@@ -172,10 +178,11 @@ private:
     std::map<uint64_t, Write> writes_;   // outstanding, by write number
     std::map<uint64_t, ReadPtr> reads_;  // by serial number
     std::map<uint64_t, std::vector<StatusDone>>
-        reports_;                           // by chunk: those who wait for the answer
-    std::shared_ptr<char> alive_;           // timers and links look at it
-    Nanos usual_read_ = 10 * kMillisecond;  // moving average of answered reads
-    uint64_t read_count_ = 0;               // also the serial numbers
+        reports_;  // by chunk: those who wait for the answer
+    std::map<ChunkPtr, std::vector<StatusDone>> renewals_;  // likewise; never gone through
+    std::shared_ptr<char> alive_;                           // timers and links look at it
+    Nanos usual_read_ = 10 * kMillisecond;                  // moving average of answered reads
+    uint64_t read_count_ = 0;                               // also the serial numbers
     uint64_t hedge_count_ = 0;
     uint64_t requests_sent_ = 0;
     uint64_t retries_ = 0;

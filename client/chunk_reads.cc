@@ -29,6 +29,11 @@ Buffer padded(Buffer bytes, uint64_t length) {
     return all;
 }
 
+bool ends_reading(const Status& of_metad) {
+    const Errc code = of_metad.code();
+    return code == Errc::noent || code == Errc::stale || code == Errc::acces;
+}
+
 }  // namespace
 
 void ChunkClient::read(InodeId ino,
@@ -181,6 +186,14 @@ void ChunkClient::on_read(const ReadPtr& read,
         const bool lost = code == Errc::nodata;
         return finish_read(read, lost ? every_copy_lost(read->chunk->grant.chunk) : status);
     }
+    // A chunkd with an old time or key refuses a new one, too: then another is asked.
+    if (code == Errc::no_capability && !std::exchange(read->is_renewed, true)) {
+        read->slow.stop();
+        return renew(
+            read->ino, read->chunk, read->offset + read->length, false, [=, this](auto told) {
+                if (read->done) told.is_ok() ? start_read(read) : finish_read(read, told);
+            });
+    }
     if (reply.grant && adopt_configuration(read->chunk->grant, *reply.grant)) {
         ++read->rounds;
         return start_read(read);
@@ -210,13 +223,12 @@ void ChunkClient::next_round(const ReadPtr& read, Errc why) {
         return finish_read(read, every_copy_damaged(read->chunk->grant.chunk));
     }
     const int rounds = ++read->rounds;
+    read->is_renewed = false;
     const Nanos wait = std::min<Nanos>(5 * kMillisecond << std::min(rounds, 6), 200 * kMillisecond);
     read->slow.stop();
     auto again = [this, read, wait](const Status& told) {
         if (!read->done) return;
-        if (told.code() == Errc::noent || told.code() == Errc::stale) {
-            return finish_read(read, told);
-        }
+        if (ends_reading(told)) return finish_read(read, told);
         later(wait, [this, read] {
             if (read->done) start_read(read);
         });
@@ -274,15 +286,15 @@ void ChunkClient::ask_extents(InodeId ino,
              }
              auto again =
                  [this, ino, chunk, what, done = std::move(done)](const Status& told) mutable {
-                     if (told.code() == Errc::noent || told.code() == Errc::stale) {
-                         return done(told);
-                     }
+                     if (ends_reading(told)) return done(told);
                      later(50 * kMillisecond,
                            [=, this]() mutable { extents(ino, chunk, what, std::move(done)); });
                  };
              if (reply.grant && adopt_configuration(chunk->grant, *reply.grant)) {
                  return again(ok_status());
              }
+             if (status.code() == Errc::no_capability)
+                 return renew(ino, chunk, what.range.end(), false, std::move(again));
              report(ino, chunk, node, status.code(), std::move(again));
          });
 }

@@ -121,6 +121,11 @@ uint64_t MetaClient::submit(Request request, std::optional<InodeId> behind_log) 
     const uint64_t id = ++last_number_;
     if (phase_ == Phase::stopped) return id;  // after stop() nothing is answered any more
     const auto left = [this, id](const Status& status) { log_has_left(id, status); };
+    if (!refusal_.is_ok() && !refusing_timer_.running()) {
+        refusing_timer_.start(kBackoffMin, [this] {
+            if (!refusal_.is_ok()) refused(Status(refusal_));
+        });
+    }
     request.behind_log = behind_log && events_.wait_for_log(*behind_log, left);
     requests_.emplace(id, std::move(request));
     if (ready()) try_send(id);
@@ -304,6 +309,7 @@ void MetaClient::resend_all() {
 }
 
 std::string MetaClient::waits_for() const {
+    if (!refusal().empty()) return "a metad that lets it in: " + refusal();
     if (!ready()) {
         return session_.number == 0
                    ? "a metadata leader that opens a session"

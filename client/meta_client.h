@@ -15,6 +15,8 @@
 //
 // When the leader says that the session is gone: on_session_lost, then every request in doubt or
 // bound to the session ends with Errc::no_session, and a new session is opened for the rest.
+// When it says that our key has ended, or that nothing is exported to us: the same, and the rest
+// ends with Errc::acces. A refusal before the login could be forged, and ends nothing [92].
 // States: stopped -> searching <-> ready; searching covers OpenSession and Attach.
 // single-thread: the loop.
 #pragma once
@@ -81,6 +83,7 @@ enum class Change {
     leased,
 };
 
+// MetaClient is large on purpose: requests and the search for a leader end with one session.
 class MetaClient {
 public:
     MetaClient(Loop& loop,
@@ -126,6 +129,8 @@ public:
     uint64_t session() const { return session_.number; }
     // The session's name at the chunkds.
     uint64_t writer() const { return session_.writer; }
+    const wire::ExportT* exported() const { return exported_.get(); }  // null: everything
+    std::string refusal() const;
     const Hello& hello() const { return hello_; }
     // The cluster's time, never behind what any answer has shown [35].
     int64_t cluster_now() const { return loop_.now() + clock_.offset; }
@@ -216,6 +221,7 @@ private:
     void become_ready(size_t at, Nanos sent, const wire::MetaReplyT& reply);
     Session new_session();
     void session_lost();
+    void refused(const Status& why);
     void renew();
     void on_renewed(uint64_t link, Nanos sent, RpcReply reply);
     void learn(const wire::MetaReplyT& reply);
@@ -232,10 +238,13 @@ private:
     Timer probe_timer_;
     Timer renew_timer_;
     Timer stop_timer_;
+    Timer refusing_timer_{loop_};
 
     Hello hello_;
     Session session_;
-    Metads metads_;  // one may be named at first: the others are learnt from it
+    std::unique_ptr<wire::ExportT> exported_;
+    Status refusal_;  // by the leader itself: every request fails, until one lets us in
+    Metads metads_;   // one may be named at first: the others are learnt from it
     Clock clock_;
     uint64_t nodes_version_ = 0;
     SlotTable slots_;

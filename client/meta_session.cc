@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "client/meta_client.h"
+#include "common/auth/keyrings.h"
 #include "common/base/cluster_time.h"
 #include "common/base/log.h"
 #include "common/wire/codec.h"
@@ -213,6 +214,10 @@ void MetaClient::on_probe(size_t at, uint64_t number, bool attach, Nanos sent, R
         LFS_LOG(info, "session {} opened at {}", session_.number, metads_.address(at));
         return probe(at);
     }
+    if (code == Errc::acces) {
+        refused(answer.status);
+        return probe_timer_.start(kBeat, [this] { probe_next(); });
+    }
     if (attach && (code == Errc::no_session || code == Errc::fenced)) {
         metads_.guess(at);
         return session_lost();
@@ -238,6 +243,8 @@ void MetaClient::on_probe(size_t at, uint64_t number, bool attach, Nanos sent, R
 void MetaClient::become_ready(size_t at, Nanos sent, const wire::MetaReplyT& reply) {
     const bool expired = !lease_valid();
     phase_ = Phase::ready;
+    refusal_ = {};
+    exported_ = reply.exported ? std::make_unique<wire::ExportT>(*reply.exported) : nullptr;
     leader_ = at;
     session_.extend(sent, reply);
     renew_timer_.repeat(kBeat, [this] { renew(); });
@@ -295,6 +302,17 @@ void MetaClient::session_lost() {
     }
 }
 
+void MetaClient::refused(const Status& why) {
+    const bool is_news = std::exchange(refusal_, why).is_ok();
+    if (is_news) LFS_LOG(error, "{}", why.text());
+    if (is_news && session_.number != 0) session_lost();
+    for (auto& [id, request] : std::exchange(requests_, {})) request.done({why, {}, 0});
+}
+
+std::string MetaClient::refusal() const {
+    return refusal_.is_ok() ? metads_.refusal() : std::string(refusal_.text());
+}
+
 void MetaClient::renew_now() {
     if (ready()) renew();
 }
@@ -303,6 +321,7 @@ void MetaClient::renew() {
     if (leader_link() == nullptr) return;
     wire::RenewT op;
     op.nodes_version = nodes_version_;
+    if (options_.keys) op.keys = options_.keys->held();
     wire::SessionOpUnion request;
     request.Set(std::move(op));
     ask(leader_,
@@ -324,6 +343,8 @@ void MetaClient::on_renewed(uint64_t link, Nanos sent, RpcReply reply) {
         if (expired) events_.on_lease();
     } else if (code == Errc::no_session || code == Errc::fenced) {
         session_lost();
+    } else if (code == Errc::acces) {
+        refused(answer.status);
     } else if (code == Errc::not_leader || code == Errc::timeout || code == Errc::disconnected ||
                code == Errc::unavailable) {
         // A leader that does not answer may hang: ask the others (and then it again).
@@ -345,6 +366,7 @@ void MetaClient::learn(const wire::MetaReplyT& reply) {
         clock_.offset = follows ? std::max(offset, clock_.offset - 100 * kMicrosecond) : offset;
         clock_.known = true;
     }
+    if (reply.keys && options_.keys) options_.keys->take(*reply.keys);
     if (reply.nodes_version != 0) nodes_version_ = reply.nodes_version;
     for (const auto& node : reply.nodes) {
         if (node->role == static_cast<uint8_t>(Role::metad)) {

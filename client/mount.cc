@@ -208,6 +208,17 @@ ChunkEvents Mount::chunk_events() {
             done(*answer.reply.grants.front());
         });
     };
+    on.fetch_grant = [this](InodeId ino, uint32_t index, Done<wire::ChunkGrantT> done) {
+        wire::GetLayoutT op;
+        op.ino = ino.value;
+        op.first = index;
+        op.count = 1;
+        const auto answered = [done = std::move(done)](const MetaAnswer& answer) {
+            if (!answer.status.is_ok()) return done(answer.status);
+            answer.reply.grants.empty() ? done(Errc::noent) : done(*answer.reply.grants.front());
+        };
+        meta_.query({}, op, answered, true);
+    };
     on.doubt_session = [this] { meta_.renew_now(); };
     on.link_silence = options_.link_silence;
     return on;
@@ -302,6 +313,7 @@ std::string Mount::waits_for(InodeId ino) const {
 ClientStatus Mount::status() const {
     ClientStatus status;
     status.session = meta_.session();
+    status.refusal = meta_.refusal();
     status.sessions_lost =
         meta_.counts().sessions_lost + leases_.files_lost() + known_names_.log().losses();
     status.late_errors = inodes_.untold().data_told();

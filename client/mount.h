@@ -33,6 +33,7 @@ public:
     void start(StatusDone done);
     void stop(Nanos patience, StatusDone done);
     ClientStatus status() const;
+    const wire::ExportT* exported() const { return meta_.exported(); }
     std::vector<OpStatus> waiting() const;
     bool may_defer_close(InodeId ino) const {
         return options_.deferred().close && !locks.has_any(ino);

@@ -20,6 +20,10 @@
 #include "common/base/lock.h"
 #include "common/base/result.h"
 
+namespace lumeofs::auth {
+class TokenKeys;
+}
+
 namespace lumeofs::client {
 
 // Every callback comes exactly once, on the loop; it may come from inside the call that was given
@@ -65,6 +69,7 @@ struct Caller {
     FatePtr fate = {};                                       // set by Vfs
     bool (*has_group)(int32_t pid, uint32_t gid) = nullptr;  // beside `gid`; it is slow
     bool (*lacks_fsetid)(int32_t pid) = nullptr;             // the root of a container may
+    bool is_squashed = false;  // his kernel has checked for another one than he is now
 
     bool waits() const { return is_waited_for(fate); }
 
@@ -257,6 +262,8 @@ struct ClientOptions {
     Nanos link_silence = kLinkSilence;  // then the link to a chunkd is closed
     uint64_t cluster_id_high = 0;       // 0,0 = whichever answers
     uint64_t cluster_id_low = 0;
+    std::shared_ptr<auth::TokenKeys> keys;  // those of the transport; null: in clear
+    bool subdir_is_in_export = false;       // else it is a path from the root of all
 };
 
 // The client's work at this moment, for people (`lumeofs-fuse` status file, SIGUSR2, the
@@ -278,6 +285,7 @@ struct ClientStatus {
     uint64_t changes_lost = 0;
     uint64_t recalls_waited_out = 0;  // the kernel did not obey before its time was over
     std::string leader;               // address, "" = not known now
+    std::string refusal;              // why the metads do not let it in; "" = they do
     bool lease_valid = false;
     uint64_t open_inodes = 0;
     uint64_t open_handles = 0;

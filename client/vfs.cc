@@ -9,6 +9,7 @@
 #include "client/mount.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/footprint.h"
+#include "common/wire/id_map.h"
 
 namespace lumeofs::client {
 namespace {
@@ -70,6 +71,16 @@ void sync_file(
         mount.changes.sync(
             caller, file->ino, [=](const Status& names) { done(data.is_ok() ? names : data); });
     });
+}
+
+void open_checked(
+    Mount& mount, const Caller& caller, InodeId ino, uint32_t flags, Done<Opened> done) {
+    if (ViewNumbers::is_view(ino)) return mount.view_files.open(caller, ino, flags, done);
+    auto open = [=, &mount, done = std::move(done)]() mutable {
+        mount.files.open(caller, ino, flags, std::move(done));
+    };
+    (flags & OpenMode::kAccess) == 0 ? open()
+                                     : mount.files.after_late_close(caller, std::move(open));
 }
 
 wire::MakeT make_of(InodeId parent, std::string name, uint32_t mode) {
@@ -227,6 +238,21 @@ void Vfs::rename(Caller caller,
     mount_->names.rename(caller, std::move(op), std::move(done));
 }
 
+// --- exports
+
+const wire::ExportT* Vfs::exported() const { return mount_->exported(); }
+
+Caller Vfs::as_exported(Caller caller) const {
+    const wire::IdMap* ids = exported() ? exported()->ids.get() : nullptr;
+    if (!ids) return caller;
+    if (!wire::is_mapped(*ids, caller.gid)) caller.gid = ids->other_gid();
+    if (wire::is_mapped(*ids, caller.uid)) return caller;
+    caller.uid = ids->other_uid();
+    caller.has_group = nullptr;
+    caller.check = caller.is_squashed = true;
+    return caller;
+}
+
 // --- attributes
 
 void Vfs::getattr(Caller caller, InodeId ino, HandleId handle, Done<Attr> done) {
@@ -318,12 +344,10 @@ void Vfs::open(Caller caller, InodeId ino, uint32_t flags, Done<Opened> done) {
         mount_->tracker.track<Opened>(caller, "open", ino, std::move(done), [this](Opened& opened) {
             mount_->files.release(opened.handle);
         });
-    if (ViewNumbers::is_view(ino)) return mount_->view_files.open(caller, ino, flags, done);
-    auto open = [=, this, done = std::move(done)]() mutable {
-        mount_->files.open(caller, ino, flags, std::move(done));
-    };
-    (flags & OpenMode::kAccess) == 0 ? open()
-                                     : mount_->files.after_late_close(caller, std::move(open));
+    if (!caller.is_squashed) return open_checked(*mount_, caller, ino, flags, std::move(done));
+    mount_->attributes.check_open(caller, ino, flags, [=, this](const Status& allowed) {
+        allowed.is_ok() ? open_checked(*mount_, caller, ino, flags, done) : done(allowed);
+    });
 }
 
 void Vfs::read(

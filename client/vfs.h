@@ -38,6 +38,7 @@
 #include "common/base/prng.h"
 #include "common/env/request_stats.h"
 #include "common/env/transport.h"
+#include "common/wire/messages.h"
 
 namespace lumeofs::client {
 
@@ -59,6 +60,9 @@ public:
     void stop(Nanos patience, StatusDone done);
 
     InodeId root() const;
+    const wire::ExportT* exported() const;  // null: everything
+    // Who he is under the export. Metad checks the rights of one who is squashed.
+    Caller as_exported(Caller caller) const;
     // A fresh number for Caller::op.
     OpId new_op();
     // The operation's caller was signalled. It is answered Errc::intr as soon as it has waited for

@@ -4,9 +4,6 @@ target_compile_options(lumeo_base PRIVATE -fexceptions)  # spdlog catches its ow
 lumeo_room(coding common/coding LINKS lumeo_base ${ISAL_LIBRARY})
 lumeo_room(env common/env LINKS lumeo_base Threads::Threads)
 lumeo_room(wire common/wire LINKS lumeo_env lumeo_schema)
-if(LUMEO_FUZZ)
-    target_compile_options(lumeo_wire PRIVATE -fno-sanitize=alignment)  # tests/fuzz/README.md
-endif()
 
 file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/precompiled.cc CONTENT "// A target needs a source.\n")
 foreach(target lumeo_precompiled lumeo_precompiled_for_doctest)
@@ -22,6 +19,6 @@ lumeo_room(rpc common/rpc LINKS lumeo_auth ${NNG_LIBRARY})
 lumeo_room(config common/config LINKS lumeo_base lumeo_env)
 lumeo_room(admin common/admin LINKS lumeo_rpc)
 lumeo_room(prometheus common/prometheus LINKS lumeo_admin ${PROMETHEUS_LIBRARY})
-lumeo_speaks_messages(lumeo_admin)
+lumeo_speaks_messages(lumeo_auth lumeo_admin)
 lumeo_serves_people(lumeo_admin)
 lumeo_seldom_runs(lumeo_config lumeo_prometheus)

@@ -70,6 +70,7 @@ int to_errno(Errc code) {
         case Errc::config:
         case Errc::shutting_down:
         case Errc::not_found:
+        case Errc::no_capability:
         case Errc::superseded: return EIO;
     }
     return EIO;

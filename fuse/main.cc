@@ -21,6 +21,7 @@
 #include <thread>
 
 #include "client/vfs.h"
+#include "common/auth/key_file.h"
 #include "common/env/await.h"
 #include "common/env/daemon.h"
 #include "common/rpc/detour.h"
@@ -153,6 +154,25 @@ void say_waiting(const MountOptions& options, std::chrono::milliseconds waited) 
     LFS_LOG(warn, "{}", line);
 }
 
+// A metad may hear of a new key a moment late.
+Status look_for_refusal(RealLoop& loop, client::Vfs& vfs, int* looks) {
+    constexpr int kLooksMax = 10;
+    std::string why;
+    loop.run_and_wait([&] { why = vfs.status().refusal; });
+    *looks = why.empty() ? 0 : *looks + 1;
+    return *looks < kLooksMax ? ok_status() : Status(Errc::acces, why);
+}
+
+// mount(8) asks for suid and dev unless it is told not to. Under a squash they go, as a file that
+// one client makes would run as another user on the next.
+void follow_export(RealLoop& loop, client::Vfs& vfs, MountOptions* options) {
+    loop.run_and_wait([&] {
+        const wire::ExportT* exported = vfs.exported();
+        if (exported && exported->read_only) options->mount_flags |= MS_RDONLY;
+        if (exported && exported->ids) options->mount_flags |= MS_NOSUID | MS_NODEV;
+    });
+}
+
 // Starts the client and waits for the cluster, for as long as that takes or somebody wants to wait.
 Status start_client(RealLoop& loop,
                     client::Vfs& vfs,
@@ -173,11 +193,17 @@ Status start_client(RealLoop& loop,
     });
     constexpr std::chrono::milliseconds kLook{100};
     std::chrono::milliseconds waited{0}, next_line{2'000};
+    int refused_looks = 0;
     std::unique_lock lock(answer->mutex);
     auto answered = [&] { return answer->status.has_value(); };
     while (!answer->changed.wait_for(lock, kLook, answered)) {
         if (wait_is_over(signals)) return Status(Errc::canceled, "interrupted");
-        if ((waited += kLook) < next_line) continue;
+        waited += kLook;
+        lock.unlock();
+        const Status let_in = look_for_refusal(loop, vfs, &refused_looks);
+        lock.lock();
+        LFS_TRY(let_in);
+        if (waited < next_line) continue;
         lock.unlock();
         say_waiting(options, waited);
         lock.lock();
@@ -207,32 +233,49 @@ Status stop_client(RealLoop& loop, client::Vfs& vfs, Nanos patience) {
     return await<Status>(loop, [&](auto done) { vfs.stop(patience, done); });
 }
 
-int run(const MountOptions& options) {
-    init_log(options.log);
-    // As for every file system, mount(8) says nothing when all goes well.
-    if (!options.foreground && options.log.file.empty() && options.log.level == LogLevel::info)
-        set_log_level(LogLevel::warn);
-    raise_file_limit();
+sigset_t take_signals() {
     sigset_t signals;
     sigemptyset(&signals);
     for (int number : {SIGTERM, SIGINT, SIGHUP, SIGUSR1, SIGUSR2}) sigaddset(&signals, number);
     pthread_sigmask(SIG_BLOCK, &signals, nullptr);
     signal(SIGPIPE, SIG_IGN);
     signal(SIGXFSZ, SIG_IGN);  // an error of the log's file, not our end
+    return signals;
+}
+
+client::ClientOptions options_of_this_host(const MountOptions& options) {
+    client::ClientOptions ours = options.client;
+    ours.host = host_name();
+    ours.mount_path = options.mount_point;
+    ours.is_dying = is_dying;
+    ours.belongs_to = belongs_to;
+    ours.waits_as_process = waits_as_process;
+    return ours;
+}
+
+int run(MountOptions options) {
+    init_log(options.log);
+    // As for every file system, mount(8) says nothing when all goes well.
+    if (!options.foreground && options.log.file.empty() && options.log.level == LogLevel::info)
+        set_log_level(LogLevel::warn);
+    raise_file_limit();
+    const sigset_t signals = take_signals();
+
+    const auto keys = auth::open_keyring<auth::TokenKeys>(
+        auth::choose_key_file(options.key_file, options.client.metads, {Role::client, Role::admin}),
+        {Role::client, Role::admin});
+    if (!keys) return fail(keys.status());
 
     const uint64_t seed = system_random();
     RealLoop loop;
-    DetourTransport transport(loop, std::make_unique<NngTransport>(loop), Prng(seed).fork("ways"));
-    client::ClientOptions client_options = options.client;
-    client_options.host = host_name();
-    client_options.mount_path = options.mount_point;
-    client_options.is_dying = is_dying;
-    client_options.belongs_to = belongs_to;
+    DetourTransport transport(
+        loop, std::make_unique<NngTransport>(loop, *keys), Prng(seed).fork("ways"));
+    client::ClientOptions client_options = options_of_this_host(options);
+    client_options.keys = *keys;
     std::atomic<dev_t> device = 0;
     client_options.has_open = [&](pid_t pid, InodeId ino) {
         return has_open(pid, device, ino.value);
     };
-    client_options.waits_as_process = waits_as_process;
     MountFlags flags(options);
     client_options.atime = [&flags](bool directory) { return atime_rule(flags.now(), directory); };
     client_options.deferred = [&] { return deferred_by(flags.now(), options); };
@@ -248,6 +291,7 @@ int run(const MountOptions& options) {
     loop.run_and_wait(
         [&] { vfs = std::make_unique<client::Vfs>(loop, transport, Prng(seed), client_options); });
     Status started = start_client(loop, *vfs, options, signals);
+    if (started.is_ok()) follow_export(loop, *vfs, &options);
     Session session(loop, *vfs, options);
     started = started.is_ok() ? session.mount() : explained(started, options);
     if (!started.is_ok()) {

@@ -184,6 +184,12 @@ constexpr Text kTexts[] = {
          to.kernel_cache = text != "0";
          return text == "0" || text == "1";
      }},
+    {"key_file",
+     "an absolute path instead of /etc/lumeofs/client.key, or none",
+     [](MountOptions& to, const std::string& text) {
+         to.key_file = text;
+         return text.starts_with('/') || text == "none";
+     }},
     {"log_level",
      "one of trace, debug, info, warn, error, off",
      [](MountOptions& to, const std::string& text) {

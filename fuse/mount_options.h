@@ -42,6 +42,7 @@ struct MountOptions {
     bool help = false;
     bool version = false;
     LogOptions log;
+    std::string key_file;     // "": the usual one
     std::string status_file;  // written on SIGUSR2: what the client is doing
 };
 

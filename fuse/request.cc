@@ -21,6 +21,7 @@ Request::Request(Session& session, fuse_req_t req, const char* name)
     caller_.has_group = has_group;
     caller_.lacks_fsetid = lacks_fsetid;
     caller_.op = session.vfs().new_op();
+    caller_ = session.vfs().as_exported(std::move(caller_));
 }
 
 Request::~Request() {

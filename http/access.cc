@@ -62,6 +62,23 @@ bool is_own_host(const std::string& header, const std::vector<std::string>& own_
            is("localhost") || std::any_of(own_names.begin(), own_names.end(), is);
 }
 
+std::optional<ApiAnswer> refusal_by_key(bool guarded, const Visitor& visitor) {
+    if (!visitor.local && !visitor.is_sealed) {
+        return api_error(
+            403,
+            "forbidden",
+            "other hosts need a token and TLS: give this daemon \"tls\" with cert_file "
+            "and key_file. A token that was sent in clear should be revoked");
+    }
+    if (visitor.role) {
+        if (right_of(*visitor.role) >= (guarded ? Right::admin : Right::view)) return std::nullopt;
+        return api_error(403, "forbidden", "this is not for the role of that token");
+    }
+    if (visitor.local && (!guarded || visitor.is_trusted)) return std::nullopt;
+    return api_error(
+        401, "token_required", "add -H \"Authorization: Bearer $(lumeofs token)\" to curl");
+}
+
 }  // namespace
 
 Result<ApiRequest> parse_request(std::string_view method, std::string_view uri) {
@@ -77,7 +94,7 @@ Result<ApiRequest> parse_request(std::string_view method, std::string_view uri) 
     for (const auto& [from, to] : kShortPaths) {
         if (path == from) request.path = to;
     }
-    if (request.path.empty())
+    if (request.path.empty() || request.is_about_login())
         return Status(Errc::noent, "nothing is served here: see /api/v1/openapi.json");
     if (path == "/datanodes") request.arguments = {{"state", "online"}, {"role", "chunkd"}};
     while (!uri.empty()) {
@@ -95,15 +112,18 @@ bool is_about_files(const ApiRequest& request) { return request.path.starts_with
 std::optional<ApiAnswer> refusal(const ApiRequest& request,
                                  const Visitor& visitor,
                                  const std::vector<std::string>& own_names) {
-    if (!is_own_host(visitor.host, own_names)) {
+    // Over TLS the certificate has said that the name is ours.
+    if (!visitor.is_sealed && !is_own_host(visitor.host, own_names)) {
         return api_error(
             421, "wrong_host", "ask by an address, by localhost, or by the name of this host");
     }
     const bool guarded = request.needs_more_than_view() || is_about_files(request);
-    const bool other_origin = !visitor.origin.empty() && visitor.origin != "http://" + visitor.host;
+    const std::string scheme = visitor.is_sealed ? "https://" : "http://";
+    const bool other_origin = !visitor.origin.empty() && visitor.origin != scheme + visitor.host;
     if (other_origin || (guarded && visitor.fetch_site.ends_with("-site"))) {
         return api_error(403, "forbidden", "pages of other sites may not ask here");
     }
+    if (visitor.needs_key) return refusal_by_key(guarded, visitor);
     if (guarded && !visitor.local) {
         return api_error(
             403,

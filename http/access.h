@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // What a request means, and who may make it. Pure.
 //
-// There is no login yet. Programs on this host may do everything. Others may ask questions, but
-// give no orders, and get neither files nor profiles. A browser on this host must not become a
-// stranger's tool: the Host must be ours (against DNS rebinding), and a page of another site gets
-// nothing.
+// Without keys, programs on this host may do everything. Others may ask questions, but give no
+// orders, and get neither files nor profiles. With keys a token decides, and others need one, over
+// TLS. Programs on this host may still ask questions without one, and those of root, the daemon's
+// user and the group lumeofs may do everything.
+// A browser on this host must not become a stranger's tool: the Host must be ours (against DNS
+// rebinding), and a page of another site gets nothing.
 #pragma once
 
 #include <optional>
@@ -19,6 +21,11 @@ struct Visitor {
     std::string address;
     bool local = false;
     std::string host, origin, fetch_site;  // the headers
+    bool is_sealed = false;                // by TLS
+    // With keys:
+    bool needs_key = false;
+    bool is_trusted = false;        // a local user
+    std::optional<Role> role = {};  // of his token
 };
 
 // The URI is decoded here, and only once. Short paths of manuals become those below /api/v1.

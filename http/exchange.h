@@ -23,6 +23,7 @@ struct Reply {
                 answer.raw ? "application/octet-stream" : "application/json",
                 answer.raw ? *answer.raw : answer.json.by_lines()) {
         if (status == 503 || status == 429) headers["Retry-After"] = "1";
+        if (status == 401) headers["WWW-Authenticate"] = "Bearer";
     }
 
     int status;

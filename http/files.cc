@@ -200,7 +200,7 @@ Result<Files::Use> Files::use() {
     options.soft = true;
     options.read_ahead_max = 4 * kPiece;
     options.dirty_limit = options.cache_limit = 8 * kPiece;
-    use.fs = std::make_shared<client::RemoteFs>();
+    use.fs = std::make_shared<client::RemoteFs>(forward_.key);
     LFS_TRY(use.fs->connect(options));
     fs_ = use.fs;
     return use;

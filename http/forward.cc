@@ -50,14 +50,21 @@ std::unique_ptr<Exchange> Forward::exchange(ApiRequest request,
     return std::make_unique<Question>(*this, std::move(request), std::move(uri), announced);
 }
 
+ApiAnswer Forward::check(const std::string& token, const std::string& address) {
+    const auto place = take_place(places_);
+    if (!place) return api_error(429, "busy", "too many questions at once");
+    const Json arguments = {{"token", token.substr(0, 200)}, {"address", address + ":0"}};
+    return admin_.ask(admin_.metads()[0], {"POST", "/login/check", arguments});
+}
+
 Reply Forward::ask(const ApiRequest& given, const std::string& uri) {
     if (given.path == "/openapi.json" && !given.is_order())
         return {200, "application/json", kOpenApi};
     const auto place = take_place(places_);
     if (!place) return api_error(429, "busy", "too many questions at once");
     ApiRequest request{given.method, given.path, {}, given.caller};
-    for (const std::string& key : given.arguments.keys()) {
-        if (key != "redirect") request.arguments.set(key, given.arguments[key]);
+    for (const std::string& name : given.arguments.keys()) {
+        if (name != "redirect") request.arguments.set(name, given.arguments[name]);
     }
     const ApiAnswer own = admin_.ask(admin_.metads()[0], request);
     if (request.path == "/metrics" && own.is_ok()) {

@@ -12,7 +12,12 @@ namespace lumeofs::http {
 
 class Forward {
 public:
-    explicit Forward(const std::string& daemon) : admin_({daemon}) {}
+    Forward(const std::string& daemon, const std::optional<auth::Token>& own_key, bool is_chunkd)
+        : key(own_key), admin_({daemon}, key, is_chunkd) {}
+
+    const std::optional<auth::Token> key;  // none: the daemon has no keys
+    // The "role" and the "name" of a visitor's token.
+    ApiAnswer check(const std::string& token, const std::string& address);
 
     // Reads the arguments of the body, then asks.
     std::unique_ptr<Exchange> exchange(ApiRequest request, std::string uri, const Header& header);

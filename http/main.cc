@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// lumeofs-http ROLE HOST:PORT SOCKETS: the HTTP server beside a daemon, which starts it
+// lumeofs-http ROLE HOST:PORT SOCKETS [CERTIFICATE KEY]: the HTTP server beside a daemon, which starts it
 // (common/env/http_companion.h). Wiring only.
 #include <malloc.h>
 #include <signal.h>
@@ -8,6 +8,10 @@
 #include <cstdio>
 
 #include <poll.h>
+#include <cstring>
+#include <fstream>
+
+#include "common/auth/key_file.h"
 #include "common/base/log.h"
 #include "common/base/words.h"
 #include "common/env/daemon.h"
@@ -15,8 +19,17 @@
 
 using namespace lumeofs;
 
+namespace {
+
+std::string text_of(const char* path) {
+    std::ifstream file(path);
+    return {std::istreambuf_iterator<char>(file), {}};
+}
+
+}  // namespace
+
 int main(int argc, char** argv) {
-    const auto sockets = argc == 4 ? parse_number(argv[3]) : std::nullopt;
+    const auto sockets = argc == 4 || argc == 6 ? parse_number(argv[3]) : std::nullopt;
     if (!sockets) {
         std::fputs("lumeofs-http is started by lumeofs-metad and lumeofs-chunkd: see http_port\n",
                    stderr);
@@ -31,13 +44,24 @@ int main(int argc, char** argv) {
     init_log({LogLevel::error, "", false, "lumeofs-http"});
 
     const std::string daemon = argv[2];
-    http::Forward forward(daemon);
+    const bool is_metad = std::string_view(argv[1]) == "metad";
+    char read[256] = "";
+    if (!std::fgets(read, sizeof read, stdin)) return kExitFailure;
+    const std::string line(read, std::strcspn(read, "\n"));
+    const Result<auth::Token> key = auth::parse_token(line);
+    if (!key && !line.empty()) return kExitFailure;
+    if (key || argc == 6) auth::forbid_cores();
+    http::Forward forward(daemon, key ? std::optional(*key) : std::nullopt, !is_metad);
     http::Files files(daemon, forward);
-    http::Server server{forward,
-                        std::string_view(argv[1]) == "metad" ? &files : nullptr,
-                        {host_name(), host_of(daemon)}};
+    http::Server server{forward, is_metad ? &files : nullptr, {host_name(), host_of(daemon)}};
+    const auto tls =
+        argc == 6 ? http::Server::Tls{text_of(argv[4]), text_of(argv[5])} : http::Server::Tls();
+    // The first socket has the daemon's address, the second is on loopback.
     for (int i = 1; i <= static_cast<int>(*sockets); ++i) {
-        if (!server.serve(STDERR_FILENO + i)) _exit(kExitFailure);
+        if (server.serve(STDERR_FILENO + i, argc == 6 && i == 1 ? &tls : nullptr)) continue;
+        if (argc == 6)
+            std::fputs("lumeofs-http: tls needs a certificate and its key, as PEM\n", stderr);
+        _exit(kExitFailure);
     }
     pollfd daemon_ends = {STDIN_FILENO, POLLIN, 0};
     while (poll(&daemon_ends, 1, 1'000) <= 0) server.stragglers.a_second_has_passed();

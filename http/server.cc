@@ -4,7 +4,10 @@
 #include <microhttpd.h>
 #include <netdb.h>
 
+#include "common/auth/token.h"
+#include "common/wire/frame.h"
 #include "http/access.h"
+#include "http/local_user.h"
 
 namespace lumeofs::http {
 namespace {
@@ -48,7 +51,32 @@ Visitor visitor_of(MHD_Connection* connection, const Header& header) {
     const std::string from = address_of(socket, getpeername);
     const bool local =
         from.starts_with("127.") || (!from.empty() && from == address_of(socket, getsockname));
-    return {from, local, header("Host"), header("Origin"), header("Sec-Fetch-Site")};
+    const bool sealed =
+        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_PROTOCOL) != nullptr;
+    return {from, local, header("Host"), header("Origin"), header("Sec-Fetch-Site"), sealed};
+}
+
+// `name` is for the audit.
+std::optional<ApiAnswer> identify(Forward& forward,
+                                  int socket,
+                                  const std::string& authorization,
+                                  Visitor* visitor,
+                                  std::string* name) {
+    constexpr std::string_view kBearer = "Bearer ";
+    visitor->needs_key = true;
+    if (strncasecmp(authorization.c_str(), kBearer.data(), kBearer.size()) != 0) {
+        const std::optional<uid_t> user = visitor->local ? user_of_peer(socket) : std::nullopt;
+        visitor->is_trusted = user && is_trusted(*user);
+        if (user) *name = "uid " + std::to_string(*user) + " at " + *name;
+    } else if (visitor->local || visitor->is_sealed) {
+        const ApiAnswer known = forward.check(
+            auth::without_metads(authorization.substr(kBearer.size())), visitor->address);
+        const auto role = std::ranges::find(kRoles, known.json["role"].text(), role_name);
+        if (role == std::end(kRoles)) return known;
+        visitor->role = *role;
+        *name = known.json["name"].text() + " at " + *name;
+    }
+    return std::nullopt;
 }
 
 MHD_Response* streamed(MHD_Connection* connection, const Reply& reply) {
@@ -91,9 +119,17 @@ std::optional<Reply> begin_visit(Server& server,
     };
     auto request = parse_request(method, visit.uri);
     if (!request) return api_error(request.status());
-    const Visitor visitor = visitor_of(connection, header);
-    if (const auto refused = refusal(*request, visitor, server.own_names)) return *refused;
+    Visitor visitor = visitor_of(connection, header);
     request->caller = visitor.address + " by HTTP";
+    if (server.forward.key) {
+        const auto unknown = identify(server.forward,
+                                      socket_of(connection),
+                                      header("Authorization"),
+                                      &visitor,
+                                      &request->caller);
+        if (unknown) return *unknown;
+    }
+    if (const auto refused = refusal(*request, visitor, server.own_names)) return *refused;
     if (is_about_files(*request)) server.stragglers.forget(socket_of(connection));
     visit.exchange = server.files != nullptr && is_about_files(*request)
                          ? server.files->exchange(*request, visit.uri, header)
@@ -144,7 +180,11 @@ void on_connection(void* server,
 
 }  // namespace
 
-bool Server::serve(int socket) {
+bool Server::serve(int socket, const Tls* tls) {
+    const auto text = [tls](MHD_OPTION option, const std::string Tls::*pem) {
+        return tls ? MHD_OptionItem{option, 0, const_cast<char*>((tls->*pem).c_str())}
+                   : MHD_OptionItem{MHD_OPTION_END, 0, nullptr};
+    };
     const MHD_OptionItem options[] = {
         {MHD_OPTION_LISTEN_SOCKET, socket, nullptr},
         {MHD_OPTION_CONNECTION_LIMIT, 256, nullptr},
@@ -154,10 +194,12 @@ bool Server::serve(int socket) {
         {MHD_OPTION_URI_LOG_CALLBACK, reinterpret_cast<intptr_t>(on_uri), nullptr},
         {MHD_OPTION_NOTIFY_COMPLETED, reinterpret_cast<intptr_t>(on_end), this},
         {MHD_OPTION_NOTIFY_CONNECTION, reinterpret_cast<intptr_t>(on_connection), this},
+        text(MHD_OPTION_HTTPS_MEM_CERT, &Tls::certificate),
+        text(MHD_OPTION_HTTPS_MEM_KEY, &Tls::key),
         {MHD_OPTION_END, 0, nullptr},
     };
-    const unsigned flags =
-        MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_THREAD_PER_CONNECTION | MHD_USE_ITC;
+    const unsigned flags = MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_THREAD_PER_CONNECTION |
+                           MHD_USE_ITC | (tls ? MHD_USE_TLS : 0);
     return MHD_start_daemon(flags,
                             0,
                             nullptr,

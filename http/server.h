@@ -16,8 +16,11 @@ struct Server {
     std::vector<std::string> own_names;
     Stragglers stragglers = {};
 
-    // On a socket that listens. False: it cannot.
-    bool serve(int socket);
+    struct Tls {  // as PEM
+        std::string certificate, key;
+    };
+    // On a socket that listens. `tls` may be null, and must stay. False: it cannot.
+    bool serve(int socket, const Tls* tls);
 };
 
 }  // namespace lumeofs::http

@@ -4,8 +4,10 @@
 #include <algorithm>
 #include <set>
 
+#include "common/auth/key_file.h"
 #include "common/base/words.h"
 #include "common/config/json_config.h"
+#include "common/wire/id_map.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -24,7 +26,10 @@ void read_peers(JsonConfig& json, MetadConfig* config) {
         config->peers.push_back({config->node_id, config->listen_address()});
     }
     const size_t count = config->peers.size();
-    if (count == 2 || count > 7) json.refuse("peers", "1 metad, or 3 to 7: two bear no failure");
+    // The second of a group that grows by `lumeofs join` knows no third yet.
+    const bool joins = json.flag("joins", false);
+    if ((count == 2 && !joins) || count > 7)
+        json.refuse("peers", "1 metad, or 3 to 7: two bear no failure");
     const auto self = std::find_if(config->peers.begin(),
                                    config->peers.end(),
                                    [&](const PeerConfig& p) { return p.node == config->node_id; });
@@ -45,16 +50,22 @@ void read_reserved(JsonConfig& json) {
     if (json.number("chunk_size", kChunkSize, 0, UINT64_MAX) != kChunkSize) {
         json.refuse("chunk_size", "67108864");
     }
-    JsonConfig auth = json.section("auth");
-    if (auth.choice("mode", "none", {"none", "key"}) != "none") {
-        auth.refuse("mode", "\"none\"; \"key\" is not available in this release");
+}
+
+ExportRules read_exports(JsonConfig& json) {
+    ExportRules rules;
+    for (JsonConfig& line : json.sections("exports")) {
+        ExportRule& rule = rules.emplace_back(ExportRule{line.required_text("network")});
+        if (!Network::parse(rule.network)) line.refuse("network", Network::kExpected);
+        rule.path = line.text("path", "/");
+        if (!rule.path.starts_with('/')) line.refuse("path", "an absolute path");
+        rule.read_only = line.choice("access", "rw", {"rw", "ro"}) == "ro";
+        const std::string squash = line.choice("squash", "root", {"none", "root", "all"});
+        if (squash == "root") rule.ids = wire::squashing_root();
+        if (squash == "all") rule.ids = wire::squashing_all(wire::kNobodyId, wire::kNobodyId);
     }
-    auth.text("key_file", "");
-    for (const char* key : {"tls", "exports"}) {
-        if (json.has(key)) {
-            json.refuse(key, "left out: it is not available in this release");
-        }
-    }
+    if (json.has("exports") && rules.empty()) json.refuse("exports", "left out, or not empty");
+    return rules;
 }
 
 Result<MetadConfig> read(JsonConfig json) {
@@ -104,6 +115,8 @@ Result<MetadConfig> read(JsonConfig json) {
     config.log.file = log.text("file", "");
     config.log.json = log.choice("format", "text", {"text", "json"}) == "json";
     config.log.program = metad_name(config.node_id);
+    config.auth = read_auth(json, config.address, auth::key_file_of(Role::metad));
+    config.exports = read_exports(json);
     read_reserved(json);
     LFS_TRY(json.finish());
     return config;

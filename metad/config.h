@@ -11,8 +11,10 @@
 #include "common/base/limits.h"
 #include "common/base/log.h"
 #include "common/base/result.h"
+#include "common/config/auth_config.h"
 #include "common/env/file_system.h"
 #include "common/env/http_companion.h"
+#include "metad/service/exports.h"
 
 namespace lumeofs::metad {
 
@@ -37,6 +39,8 @@ struct MetadConfig {
     Nanos node_timeout = 30 * kSecond;
     uint64_t recovery_rate_mbps = 200;  // of each chunkd; 0 = no limit
     uint64_t coded_min_bytes = 0;       // for tests, no key of the file; 0 = as usual
+    AuthConfig auth;
+    ExportRules exports;
     LogOptions log;
 
     std::string listen_address() const { return address + ":" + std::to_string(port); }

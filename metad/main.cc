@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <memory>
 
+#include "common/auth/key_file.h"
 #include "common/config/daemon_program.h"
 #include "common/env/side_threads.h"
 #include "common/rpc/detour.h"
@@ -37,8 +38,13 @@ int main(int argc, char** argv) {
     if (!program.begin(argc, argv)) return program.exit_status();
 
     metad::Db::tune_library();
+    const AuthConfig& login = program.config().auth;
+    const auto keys = auth::open_keyring<auth::ClusterKeys>(login.key_file, {Role::metad});
+    if (!keys) return program.fail(login.explained(keys.status(), "lumeofs init"));
+    if (*keys) (*keys)->optional = login.optional;
     RealLoop loop;
-    DetourTransport transport(loop, std::make_unique<NngTransport>(loop), Prng(system_random()));
+    DetourTransport transport(
+        loop, std::make_unique<NngTransport>(loop, *keys), Prng(system_random()));
     SideThreads side(loop);
     HttpCompanion http(loop);
     Status failure;
@@ -52,8 +58,17 @@ int main(int argc, char** argv) {
         return status;
     };
     auto end_now = [&](const Status& why) { std::_Exit(end(why)); };
-    metad::MetadEnv env{
-        loop, program.fs(), transport, system_random(), "", false, fail, end_now, &side, &http};
+    metad::MetadEnv env{loop,
+                        program.fs(),
+                        transport,
+                        system_random(),
+                        "",
+                        false,
+                        fail,
+                        end_now,
+                        &side,
+                        &http,
+                        *keys};
     std::unique_ptr<metad::MetadServer> server;
     const Status started = start_with_room([&] {
         Status status;
@@ -72,12 +87,13 @@ int main(int argc, char** argv) {
             "metad {} listens on {}",
             program.config().node_id.value,
             program.config().listen_address());
-    program.run(loop, [&] {
+    const auto stop = [&] {
         server->step_aside([&] {
             server->stop();
             loop.stop();
         });
-    });
+    };
+    program.run(loop, stop, [&](const auto& config) { server->set_exports(config.exports); });
     server.reset();
     return failure.is_ok() ? program.exit_status() : end(failure);
 }

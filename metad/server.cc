@@ -14,8 +14,8 @@
 #include "metad/admin/admin_service.h"
 #include "metad/consensus/driver.h"
 #include "metad/namespace/damaged_state.h"
-#include "metad/namespace/state_machine.h"
 #include "metad/service/metad_service.h"
+#include "metad/service/porter.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -29,8 +29,9 @@ uint32_t ticks(Nanos time) { return static_cast<uint32_t>(std::max<Nanos>(1, tim
 
 // A node lease must outlive the longest election, a client's must not be shorter than a node's
 // [36].
-ServiceSettings settings_of(const MetadConfig& config) {
+ServiceSettings settings_of(const MetadConfig& config, const MetadEnv& env) {
     ServiceSettings settings;
+    settings.keys = env.keys;
     settings.self = config.node_id;
     settings.default_replicas = config.default_replicas;
     settings.min_write_replicas = config.min_write_replicas;
@@ -163,8 +164,11 @@ Status MetadServer::listen() {
         // At the first start of all the cluster gets its id later than this begins to listen.
         return check_hello(own_hello(), hello);
     };
-    events.allows = [](const Hello& peer, uint16_t method) {
-        return auth::check_role(peer.role, Role::metad, method);
+    events.allows = [this](const Hello& peer, uint16_t method) {
+        LFS_TRY(auth::check_role(peer.role, Role::metad, method));
+        // A mount gives up on this answer: so not from a metad that only says who leads.
+        const bool serves = service_->leading() || method == static_cast<uint16_t>(Method::admin);
+        return porter_ && serves ? porter_->check(peer) : ok_status();
     };
     events.on_request = [this](RpcPeer& peer, RpcRequest request) {
         if (request.method == static_cast<uint16_t>(Method::snapshot_piece)) {
@@ -180,9 +184,67 @@ Status MetadServer::listen() {
     };
     events.on_gone = [this](RpcPeer& peer, const Status&) { service_->on_gone(peer); };
     server_ = std::make_unique<RpcServer>(env_.loop, env_.transport, std::move(events));
+    if (env_.keys) porter_ = std::make_unique<Porter>(env_.loop, *state_, *env_.keys, *server_);
     service_->set_peers(
         [this](const std::function<void(RpcPeer&)>& visit) { server_->for_each_peer(visit); });
     return server_->listen(config_.listen_address(), [this] { return own_hello(); });
+}
+
+Status MetadServer::check_key() const {
+    if (!env_.keys || !state_->is_bootstrapped()) return ok_status();
+    const auth::Token& key = env_.keys->current();
+    const ClusterRow own = state_->cluster();
+    if (key.cluster_id_high == own.cluster_id_high && key.cluster_id_low == own.cluster_id_low)
+        return ok_status();
+    return Status(Errc::config,
+                  fmt::format("{} is the key of another cluster than {}. Copy it from another "
+                              "metad; or, for a cluster without keys, start it as before, and "
+                              "run lumeofs init --metads {}",
+                              config_.auth.key_file,
+                              config_.data_dir,
+                              config_.listen_address()));
+}
+
+// With keys the id of a cluster is that of its key. An emptied metad that knows no others would
+// found it a second time, and the true metads would believe it [98 founded twice].
+Status MetadServer::check_first_start() {
+    if (config_.auth.key_file.empty()) return ok_status();
+    const std::string mark = config_.auth.key_file + ".used";
+    LFS_ASSIGN(const bool has_disk, env_.fs.exists(config_.data_dir + "/raft/identity"));
+    LFS_ASSIGN(const bool is_used, env_.fs.exists(mark));
+    if (is_used && !has_disk && config_.peers.size() == 1) {
+        return Status(
+            Errc::config,
+            fmt::format("{} is empty, but this key has a cluster already ({}). Is its disk "
+                        "mounted? If there are other metads, name all in \"peers\". For a "
+                        "new cluster move {} away, and run lumeofs init",
+                        config_.data_dir,
+                        mark,
+                        parent_dir(mark)));
+    }
+    if (const auto made = is_used ? Status() : env_.fs.open(mark, {.create = true}).status();
+        !made.is_ok())
+        LFS_LOG(
+            warn, "cannot make {}, which guards against an emptied disk: {}", mark, made.text());
+    return ok_status();
+}
+
+// Its key is of the oldest generation, so that it is started anew only when that is retired.
+// While keys are optional it has none: other metads may take none yet.
+Status MetadServer::start_http() {
+    if (const auto keys = env_.keys; keys && !keys->optional) {
+        env_.http->key = [keys] {
+            return auth::token_line(keys->token_for(Role::admin, {}, 0, keys->oldest().generation));
+        };
+    }
+    env_.http->tls_files = config_.auth.tls_files;
+    return env_.http->start("metad", config_.listen_address(), config_.http_port);
+}
+
+void MetadServer::set_exports(const ExportRules& rules) {
+    if (!service_) return;
+    env_.transport.keep_clients_straight(!rules.empty());
+    service_->set_exports(rules);
 }
 
 Hello MetadServer::own_hello() const {
@@ -192,6 +254,9 @@ Hello MetadServer::own_hello() const {
     if (state_->is_bootstrapped()) {
         hello.cluster_id_high = state_->cluster().cluster_id_high;
         hello.cluster_id_low = state_->cluster().cluster_id_low;
+    } else if (env_.keys) {
+        hello.cluster_id_high = env_.keys->current().cluster_id_high;
+        hello.cluster_id_low = env_.keys->current().cluster_id_low;
     }
     return hello;
 }
@@ -200,10 +265,13 @@ Status MetadServer::start() {
     LFS_ASSIGN(lock_, consensus::lock_data_dir(files_, config_.data_dir));
     LFS_TRY(open_ballast());
     LFS_TRY(open_state());
+    LFS_TRY(check_key());
+    LFS_TRY(check_first_start());
     LFS_TRY(open_raft());
     LFS_TRY(keep_last_state());
     service_ = std::make_unique<MetadService>(
-        env_.loop, *raft_, *state_, settings_of(config_), prng_.fork("service"));
+        env_.loop, *raft_, *state_, settings_of(config_, env_), prng_.fork("service"));
+    set_exports(config_.exports);
     service_->set_cold(true);
     cold_timer_.repeat(kRaftTick, [this] {
         if (!raft_->leader() || raft_->leader() == config_.node_id) return;
@@ -212,6 +280,8 @@ Status MetadServer::start() {
     });
     std::vector<std::string> peers;
     for (const PeerConfig& peer : config_.peers) peers.push_back(peer.address);
+    std::optional<AuditFile> audit;
+    if (env_.keys) audit.emplace(env_.fs, config_.data_dir + "/audit.log");
     admin_ = std::make_unique<AdminService>(AdminService::Parts{env_.loop,
                                                                 env_.transport,
                                                                 *raft_,
@@ -219,9 +289,11 @@ Status MetadServer::start() {
                                                                 *service_,
                                                                 env_.http,
                                                                 shared_keys(config_),
-                                                                peers});
+                                                                peers,
+                                                                config_.auth.is_open,
+                                                                audit});
     LFS_TRY(listen());
-    if (env_.http) LFS_TRY(env_.http->start("metad", config_.listen_address(), config_.http_port));
+    if (env_.http) LFS_TRY(start_http());
     raft_->start();
     checkpoint_timer_.repeat(kCheckpointEvery, [this] {
         Status status = find_directory();
@@ -311,6 +383,7 @@ void MetadServer::stop() {
     checkpoint_timer_.stop();
     if (server_) server_->stop();
     if (raft_) raft_->stop();
+    porter_.reset();
     server_.reset();
     service_.reset();
     raft_.reset();

@@ -22,6 +22,9 @@
 namespace lumeofs {
 class Router;
 class RpcServer;
+namespace auth {
+class ClusterKeys;
+}
 namespace consensus {
 class RaftDriver;
 }
@@ -31,6 +34,7 @@ namespace lumeofs::metad {
 
 class AdminService;
 class MetadService;
+class Porter;
 class StateMachine;
 
 struct MetadEnv {
@@ -47,6 +51,7 @@ struct MetadEnv {
     std::function<void(const Status&)> on_unreadable_state;
     SideWork* side = nullptr;  // null: long work is done on the loop
     HttpCompanion* http = nullptr;
+    std::shared_ptr<auth::ClusterKeys> keys = {};  // those of the transport; null: in clear
 };
 
 class MetadServer {
@@ -62,6 +67,7 @@ public:
     // Before a clean stop: a leader hands over, so that nobody waits for an election.
     void step_aside(std::function<void()> done);
     void stop();
+    void set_exports(const ExportRules& rules);
 
     // For status, tests and the simulator's checkers; valid between start() and stop().
     StateMachine& state() { return *state_; }
@@ -77,7 +83,10 @@ private:
     std::string suspect_file() const;
     Status open_raft();
     Status keep_last_state();
+    Status check_key() const;
+    Status check_first_start();
     Status listen();
+    Status start_http();
     Hello own_hello() const;
     Status find_directory();
     Status measure_disk();
@@ -94,6 +103,7 @@ private:
     std::unique_ptr<MetadService> service_;
     std::unique_ptr<AdminService> admin_;
     std::unique_ptr<RpcServer> server_;
+    std::unique_ptr<Porter> porter_;  // with keys
     Timer checkpoint_timer_;
     Timer aside_timer_;
     Timer cold_timer_{env_.loop};

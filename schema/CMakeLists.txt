@@ -6,7 +6,7 @@ foreach(name common meta chunk cluster raft)
     set(source ${CMAKE_CURRENT_SOURCE_DIR}/${name}.fbs)
     set(header ${LUMEO_GENERATED}/${name}_generated.h)
     add_custom_command(OUTPUT ${header}
-        COMMAND ${FLATC} --cpp --cpp-std c++17 --scoped-enums --gen-object-api
+        COMMAND ${FLATC} --cpp --cpp-std c++17 --scoped-enums --gen-object-api --reflect-types
             --filename-suffix _generated -o ${LUMEO_GENERATED} ${source}
         DEPENDS ${source} ${CMAKE_CURRENT_SOURCE_DIR}/common.fbs
         VERBATIM)

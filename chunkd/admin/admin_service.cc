@@ -70,6 +70,7 @@ void status(Here& here, const ApiRequest&, const ApiDone& done) {
     done({200,
           process_json(here.name, here.loop, here.http)
               .merge({{"role", "chunkd"},
+                      {"is_open", here.is_open},
                       {"chunks", store.chunk_count()},
                       {"bad_blocks", bad.size()},
                       {"first_bad_blocks", first_bad},
@@ -253,7 +254,18 @@ constexpr Route kRoutes[] = {
 
 AdminService::AdminService(Loop& loop, Transport& transport, Here here)
     : here_(std::move(here)),
-      router_([](const std::string& line) { LFS_LOG(info, "ORDER: {}", line); }) {
+      asker_(loop, transport),
+      router_([](const ApiRequest& request, const std::string& what) {
+          return [what, who = request.caller](const std::string& result) {
+              LFS_LOG(info, "ORDER: {} from {}: {}", what, who, result);
+          };
+      }) {
+    // For its lumeofs-http: only a metad knows the tokens of visitors.
+    router_.add("POST /login/check token address",
+                Right::admin,
+                [this](const ApiRequest& request, const ApiDone& done) {
+                    asker_.ask(here_.metad.address(), request, kRpcTimeout, done);
+                });
     for (const Route& route : kRoutes) {
         router_.add(
             route.text,

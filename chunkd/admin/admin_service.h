@@ -6,6 +6,7 @@
 
 #include "chunkd/service/metad_link.h"
 #include "chunkd/service/upkeep.h"
+#include "common/admin/asker.h"
 #include "common/admin/router.h"
 #include "common/env/http_companion.h"
 #include "common/env/request_stats.h"
@@ -20,6 +21,7 @@ struct Here {
     const RequestStats& requests;
     const MetadLink& metad;
     const HttpCompanion* http = nullptr;
+    bool is_open = false;  // others can reach it without a key
     // Null until it has registered, and when it stops.
     replication::Driver* driver = nullptr;
     Upkeep* upkeep = nullptr;
@@ -35,6 +37,7 @@ public:
 
 private:
     Here here_;
+    Asker asker_;
     Router router_;
 };
 

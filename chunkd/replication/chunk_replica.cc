@@ -78,6 +78,13 @@ void ChunkReplica::cannot_adopt(const Configuration& config, const Status& statu
     requests_.run_waiting();
 }
 
+bool ChunkReplica::learn_from_peer(const wire::ChunkGrantT* grant) {
+    if (host_.believes_peers()) return learn_from(grant);
+    if (grant && Epoch{grant->epoch} > copy_.config().epoch)
+        host_.outbox().ask_config(copy_.chunk());
+    return false;
+}
+
 bool ChunkReplica::learn_from(const wire::ChunkGrantT* grant) {
     if (grant == nullptr || grant->chunk != copy_.chunk().value) return false;
     auto config = from_wire(*grant);

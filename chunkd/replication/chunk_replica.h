@@ -40,6 +40,8 @@ public:
     void adopt(const Configuration& config, bool from_metad, StatusDone done);
     // A refusal carried a configuration: true if it was newer and is ours now.
     bool learn_from(const wire::ChunkGrantT* grant);
+    // Likewise, from another chunkd. With keys it only makes us ask metad, and is false (I29).
+    bool learn_from_peer(const wire::ChunkGrantT* grant);
     // The primary says so, under the epoch that we knew already.
     void become_joiner();
     // A new primaryship begins.

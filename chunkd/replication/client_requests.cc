@@ -69,6 +69,15 @@ void ClientRequests::ask_metad(const std::shared_ptr<Request>& request) {
     if (asking_.size() == 1) host_.outbox().ask_config(copy_.chunk());
 }
 
+void ClientRequests::after_metad(Epoch named, Task go) {
+    if (host_.believes_peers() || named <= copy_.config().epoch || asking_.size() >= kWaitingMax)
+        return go();
+    asking_.add(host_.loop().now() + kRpcTimeout,
+                [go = std::move(go), self = replica_.shared_from_this()](bool) { go(); });
+    host_.wake(copy_.chunk());
+    host_.outbox().ask_config(copy_.chunk());
+}
+
 void ClientRequests::expire(Nanos now) {
     waiting_.expire(now);
     asking_.expire(now);

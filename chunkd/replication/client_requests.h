@@ -74,6 +74,9 @@ public:
     // Metad has answered about this chunk, and what it said was adopted; not ok: it could not be
     // asked. Or a newer configuration has come by another way.
     void metad_answered(const Status& status) { asking_.run(!status.is_ok()); }
+    // For a message of another chunkd: `go` comes when metad has been asked about this epoch, or
+    // at once if there is no need. Messages keep their order, unless too many wait.
+    void after_metad(Epoch named, Task go);
     void expire(Nanos now);
 
 private:

@@ -62,7 +62,7 @@ void Confirmation::answered(NodeId node, const RpcReply& rpc) {
     asking_ = false;
     if (!rpc.status.is_ok()) return;
     auto reply = wire::decode<wire::CompareReply>(rpc.body);
-    if (!reply.is_ok() || replica_.learn_from(reply->config.get()) || reply->errc != 0) return;
+    if (!reply.is_ok() || replica_.learn_from_peer(reply->config.get()) || reply->errc != 0) return;
     if (from_wire(reply->applied.get()) == copy_.applied()) return replica_.confirmed();
     // One of us lacks a write that is on its way, or more.
     LFS_LOG(info,

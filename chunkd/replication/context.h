@@ -83,6 +83,9 @@ public:
     virtual Incarnation incarnation() const = 0;
     // Of the cluster: writes wait while the configuration has fewer members.
     virtual uint32_t min_write_replicas() const = 0;
+    //   I29  With keys a chunkd takes epochs and members from metad alone. Another chunkd's word
+    //        only makes it ask.
+    virtual bool believes_peers() const = 0;
     virtual bool session_fenced(SessionId session) const = 0;
     // The chunk was removed here by an order of this epoch or a later one: a late message of a
     // primary must not make it again.

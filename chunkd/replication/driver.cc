@@ -251,19 +251,20 @@ void Driver::answer_gather(NodeId sender, const wire::GatherT& message, Responde
             finish_one();
             continue;
         }
-        (*one)->following().on_gather(sender,
-                                      Incarnation{message.incarnation},
-                                      *config,
-                                      [open, i, finish_one](wire::GatheredChunkT chunk) {
-                                          open->bytes += 100 + 64 * chunk.in_doubt.size();
-                                          if (open->bytes > kGatherReplyBytes && i > 0) {
-                                              // Too much for one message: asked again on its own.
-                                              chunk.in_doubt.clear();
-                                              chunk.errc = static_cast<uint16_t>(Errc::busy);
-                                          }
-                                          *open->reply.chunks[i] = std::move(chunk);
-                                          finish_one();
-                                      });
+        const auto gathered = [open, i, finish_one](wire::GatheredChunkT chunk) {
+            open->bytes += 100 + 64 * chunk.in_doubt.size();
+            if (open->bytes > kGatherReplyBytes && i > 0) {
+                // Too much for one message: asked again on its own.
+                chunk.in_doubt.clear();
+                chunk.errc = static_cast<uint16_t>(Errc::busy);
+            }
+            *open->reply.chunks[i] = std::move(chunk);
+            finish_one();
+        };
+        const Incarnation start{message.incarnation};
+        (*one)->requests().after_metad(config->epoch, [=, one = *one, config = *config] {
+            one->following().on_gather(sender, start, config, gathered);
+        });
     }
     finish_one();
 }
@@ -282,7 +283,12 @@ void Driver::on_peer_request(NodeId sender, RpcRequest request) {
         if (!config.is_ok()) return to.reply(config.status());
         auto one = table_.get(ChunkId{message->config->chunk});
         if (!one.is_ok()) return to.reply(one.status());
-        act(**one, std::move(config).value(), std::move(message).value());
+        if (options_.believes_peers || config->epoch <= (*one)->config().epoch)
+            return act(**one, *config, *message);
+        (*one)->requests().after_metad(config->epoch,
+                                       [act, one = *one, config = *config, message = *message] {
+                                           act(*one, config, message);
+                                       });
     };
     auto replica_answer = [to](const wire::ReplicaReplyT& reply, const Buffer&) {
         to.reply_ok(wire::encode<wire::ReplicaReply>(reply));
@@ -291,23 +297,21 @@ void Driver::on_peer_request(NodeId sender, RpcRequest request) {
         case Method::replicate:
             return with_chunk(
                 wire::decode<wire::Replicate>(request.body),
-                [&](ChunkReplica& one,
-                    const Configuration& config,
-                    const wire::ReplicateT& message) {
-                    one.following().on_replicate(
-                        sender, config, message, std::move(request.payload), replica_answer);
+                [=, payload = std::move(request.payload)](
+                    ChunkReplica& one, const Configuration& config, const auto& message) {
+                    one.following().on_replicate(sender, config, message, payload, replica_answer);
                 });
         case Method::copy_blocks:
             return with_chunk(
                 wire::decode<wire::CopyBlocks>(request.body),
-                [&](ChunkReplica& one, Configuration config, wire::CopyBlocksT message) {
-                    one.following().on_copy(
-                        sender, config, message, std::move(request.payload), replica_answer);
+                [=, payload = std::move(request.payload)](
+                    ChunkReplica& one, const Configuration& config, const auto& message) {
+                    one.following().on_copy(sender, config, message, payload, replica_answer);
                 });
         case Method::compare_blocks:
             return with_chunk(
                 wire::decode<wire::CompareBlocks>(request.body),
-                [&](ChunkReplica& one, Configuration config, wire::CompareBlocksT message) {
+                [=](ChunkReplica& one, const Configuration& config, const auto& message) {
                     one.on_compare(sender,
                                    config,
                                    message,

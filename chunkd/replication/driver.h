@@ -29,6 +29,7 @@ struct DriverOptions {
     NodeId self;
     uint32_t max_concurrent_writes =
         100;                          // more are answered busy; as many again may wait for service
+    bool believes_peers = true;       // else it learns epochs from metad alone (I29)
     size_t replicas_max = 64 * 1024;  // idle state machines beyond this are forgotten
 };
 
@@ -91,6 +92,7 @@ public:
     NodeId self() const override { return options_.self; }
     Incarnation incarnation() const override { return incarnation_; }
     uint32_t min_write_replicas() const override { return min_write_replicas_; }
+    bool believes_peers() const override { return options_.believes_peers; }
     bool session_fenced(SessionId session) const override { return fenced_.contains(session); }
     bool was_removed(ChunkId chunk, Epoch epoch) const override {
         return table_.was_removed(chunk, epoch);

@@ -86,7 +86,7 @@ void Filling::compared(bool start, const RpcReply& rpc) {
     if (!rpc.status.is_ok()) return lead_.filling_broke_off(rpc.status.code());
     auto reply = wire::decode<wire::CompareReply>(rpc.body);
     if (!reply.is_ok()) return lead_.filling_broke_off(Errc::protocol);
-    if (lead_.learn_from(reply->config.get())) return;
+    if (lead_.learn_from_peer(reply->config.get())) return;
     if (reply->errc != 0) return lead_.filling_broke_off(static_cast<Errc>(reply->errc));
     if (start) {
         joiner.emplace();
@@ -216,7 +216,7 @@ void Filling::copied(const Run& run, const RpcReply& rpc) {
     --copies_;
     wire::ReplicaReplyT reply;
     const Errc errc = open_reply(rpc, &reply);
-    if (lead_.learn_from(reply.config.get())) return;
+    if (lead_.learn_from_peer(reply.config.get())) return;
     if (errc == Errc::busy) return runs_.push_back(run);  // tick() goes on
     if (errc != Errc::ok) return lead_.filling_broke_off(errc);
     copy();

@@ -29,6 +29,12 @@ Status Following::follow(NodeId sender,
     facts.promised = followed_.name;
     facts.to_joiner = joiner;
     Plan<ReplicaStep> plan = plan_replica(copy_.facts({}), facts);
+    if (!host_.believes_peers() && plan.step != ReplicaStep::refuse) {
+        if (plan.step == ReplicaStep::adopt)
+            return Status(Errc::unavailable, "not by metad's word");
+        if (copy_.config().primary() != sender)
+            return Status(Errc::perm, "you are not the primary");
+    }
     if (plan.step == ReplicaStep::adopt) {
         replica_.adopt(config, false, {});
         if (copy_.config().epoch < config.epoch) {

@@ -112,6 +112,9 @@ void Primaryship::begin_anew() {
     if (!is_joining()) replica_.lead();
 }
 
+bool Primaryship::learn_from_peer(const wire::ChunkGrantT* grant) {
+    return replica_.learn_from_peer(grant);
+}
 bool Primaryship::learn_from(const wire::ChunkGrantT* grant) { return replica_.learn_from(grant); }
 
 void Primaryship::when_checked(StatusDone done) {
@@ -284,7 +287,7 @@ void Primaryship::replicated(const Sent& sent, const RpcReply& rpc) {
         other->told = std::max(other->told, sent.commit_point);
         return send_and_answer();
     }
-    if (!current || learn_from(reply.config.get())) return;
+    if (!current || learn_from_peer(reply.config.get())) return;
     if (filling_ && filling_->joiner && other == &*filling_->joiner) {
         return filling_broke_off(errc);
     }
@@ -424,7 +427,7 @@ void Primaryship::measure(OtherCopy& other) {
             // It may have been started as we were, and not be registered yet: tick() asks again.
             const auto errc = static_cast<Errc>(result->errc);
             if (errc == Errc::unavailable || errc == Errc::busy) return;
-            if (learn_from(result->config.get())) return;
+            if (learn_from_peer(result->config.get())) return;
             const bool whole = errc == Errc::ok && from_wire(result->applied.get()) >= had;
             if (!whole && is_joining()) return;
             member.unsure = false;

@@ -92,6 +92,7 @@ public:
     OtherCopy* find(NodeId node);
     void failed(OtherCopy& other, Errc why);
     bool learn_from(const wire::ChunkGrantT* grant);
+    bool learn_from_peer(const wire::ChunkGrantT* grant);
     void begin_anew();
     // If it was away: does it still have what it had answered for?
     void measure(OtherCopy& other);

@@ -55,7 +55,7 @@ void Recovery::gathered(NodeId node, const Result<wire::GatheredChunkT>& result)
     member.asking = false;
     if (!result.is_ok()) return lead_.failed(member, result.code());
     if (const Errc errc = static_cast<Errc>(result->errc); errc != Errc::ok) {
-        if (lead_.learn_from(result->config.get())) return;
+        if (lead_.learn_from_peer(result->config.get())) return;
         return lead_.failed(member, errc);
     }
     if (settling_) return lead_.begin_anew();  // without it: its list counts too

@@ -23,9 +23,28 @@ replication::ChunkAnswer answer_to(const RpcRequest& request,
     };
 }
 
+// Answers what is not to be served.
+template <typename Message>
+bool is_admitted(Admission& admission,
+                 const Hello& peer,
+                 const Result<Message>& message,
+                 const Responder& to) {
+    constexpr bool kWrites = std::is_same_v<Message, wire::WriteChunkT>;
+    Status status = message.status();
+    if (message &&
+        !admission.allows(
+            peer,
+            {message->grant.get(), message->session, message->offset, message->length, kWrites})) {
+        status = Status(Errc::no_capability);
+    }
+    if (!status.is_ok()) to.reply(status);
+    return status.is_ok();
+}
+
 }  // namespace
 
 void serve_request(replication::Driver& driver,
+                   Admission& admission,
                    RequestStats& stats,
                    const Hello& peer,
                    RpcRequest request) {
@@ -34,7 +53,7 @@ void serve_request(replication::Driver& driver,
     switch (static_cast<Method>(request.method)) {
         case Method::write_chunk: {
             auto message = wire::decode<wire::WriteChunk>(request.body);
-            if (!message.is_ok()) return to.reply(message.status());
+            if (!is_admitted(admission, peer, message, to)) return;
             auto answer = answer_to(request, stats, "write", *message);
             return driver.write(std::move(message).value(),
                                 std::move(request.payload),
@@ -44,13 +63,13 @@ void serve_request(replication::Driver& driver,
         }
         case Method::read_chunk: {
             auto message = wire::decode<wire::ReadChunk>(request.body);
-            if (!message.is_ok()) return to.reply(message.status());
+            if (!is_admitted(admission, peer, message, to)) return;
             return driver.read(
                 *message, request.deadline, answer_to(request, stats, "read", *message));
         }
         case Method::chunk_extents: {
             auto message = wire::decode<wire::ChunkExtents>(request.body);
-            if (!message.is_ok()) return to.reply(message.status());
+            if (!is_admitted(admission, peer, message, to)) return;
             return driver.extents(
                 *message, request.deadline, answer_to(request, stats, "extents", *message));
         }

@@ -6,6 +6,7 @@
 #pragma once
 
 #include "chunkd/replication/driver.h"
+#include "chunkd/service/admission.h"
 #include "common/env/request_stats.h"
 #include "common/rpc/peer.h"
 
@@ -13,6 +14,7 @@ namespace lumeofs::chunkd {
 
 // `peer` is who sent it; its role decides what it may ask for.
 void serve_request(replication::Driver& driver,
+                   Admission& admission,
                    RequestStats& stats,
                    const Hello& peer,
                    RpcRequest request);

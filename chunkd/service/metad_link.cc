@@ -165,6 +165,11 @@ void MetadLink::registered(Result<wire::RegisterReplyT> reply) {
     if (registered_ && !stopping_) beat();
 }
 
+std::string MetadLink::address() const {
+    const std::optional<size_t> at = metads_.to_ask();
+    return at ? metads_.address(*at) : "";
+}
+
 void MetadLink::beat_soon() {
     if (!registered_ || stopping_) return;
     if (beating_) {

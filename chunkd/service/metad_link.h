@@ -61,6 +61,7 @@ public:
         uint64_t answered = 0, failed = 0;
     };
     const Beats& beats() const { return beats_; }
+    std::string address() const;  // of a metad that is connected; "" if none is
     void beat_soon();
     // One operation, repeated at whoever leads until `timeout`. `done` exactly once unless stopped.
     void call(wire::NodeOpUnion op,

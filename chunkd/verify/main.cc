@@ -6,6 +6,7 @@
 
 #include "chunkd/server.h"
 #include "common/admin/admin_client.h"
+#include "common/auth/key_file.h"
 #include "common/base/words.h"
 #include "common/env/daemon.h"
 #include "common/env/posix_file_system.h"
@@ -51,7 +52,11 @@ Result<Found> read_disks(FileSystem& fs, const chunkd::ChunkdConfig& config) {
 }
 
 Result<Found> verify(FileSystem& fs, const chunkd::ChunkdConfig& config) {
-    AdminClient admin({});
+    LFS_ASSIGN(
+        const auto keys,
+        auth::open_keyring<auth::TokenKeys>(config.auth.key_file, {Role::chunkd}, config.node_id));
+    AdminClient admin(
+        {config.listen_address()}, keys ? std::optional(keys->own_admin()) : std::nullopt, true);
     ApiAnswer answer = admin.ask(config.listen_address(), {"POST", "/verify/all"});
     if (answer.error_code() == "unreachable") return read_disks(fs, config);
     // Once more when it is done: the last bad blocks are being mended then.

@@ -88,6 +88,8 @@ Status Cluster::listen_for_questions(const std::string& address, NodeId metad) {
 Status Cluster::start_on_loop(const std::vector<std::string>& files) {
     Parts& parts = *parts_;
     LFS_ASSIGN(const auto metad_config, metad::load_metad_config(parts.fs, files[0]));
+    if (!metad_config.auth.key_file.empty() || !metad_config.exports.empty())
+        return Status(Errc::config, files[0] + ": an embedded cluster has no keys and no exports");
     parts.metad = std::make_unique<metad::MetadServer>(metad::MetadEnv{parts.loop,
                                                                        parts.fs,
                                                                        parts.inside,

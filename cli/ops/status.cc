@@ -24,13 +24,14 @@ std::string coloured(const std::string& health) {
 }
 
 std::string service_text(const Json& status) {
-    if (status["raft"].is_null()) return "all programs wait";
+    if (status["raft"].is_null() && !status["can_read"].flag()) return "all programs wait";
     for (const Json& problem : status["problems"].items()) {
         if (problem["code"].text() == "METADATA_OLD") return "all programs wait";
     }
     if (!status["can_read"].flag()) return "some files cannot be read";
     if (!status["can_write"].flag()) return "files can be read; some writes wait or fail";
     const Json spare = status["tolerates"];
+    if (spare.is_null()) return "files can be read and written";  // a mount's key is told no more
     return format("files can be read and written; {} may fail without a stop, {} without a loss",
                   count_text(spare["metads"].number(), "master"),
                   count_text(spare["chunkds"].number(), "datanode"));
@@ -231,9 +232,10 @@ int mute(Call& call) {
 }
 
 int list_clients(Call& call) {
-    return call.tell("GET /sessions",
-                     as_table("SESSION=id HOST=host MOUNT=mount STATE=state CONNECTED=connected "
-                              "OPEN=open_files OPS/S=ops_per_s SILENT=last_heard_ms OWES=owes"));
+    return call.tell(
+        "GET /sessions",
+        as_table("SESSION=id HOST=host MOUNT=mount KEY=key STATE=state CONNECTED=connected "
+                 "OPEN=open_files OPS/S=ops_per_s SILENT=last_heard_ms OWES=owes"));
 }
 
 int evict_client(Call& call) { return call.tell("DELETE /sessions/*", record_text); }
@@ -277,7 +279,7 @@ int break_locks(Call& call) { return tell_locks(call, "DELETE /locks host"); }
 
 int show_config(Call& call) {
     const ApiAnswer all = call.ask("GET /cluster/config");
-    const std::string key = call["key"].text();
+    const std::string key = call["setting"].text();
     if (all.is_ok() && !key.empty()) {
         if (all.json[key].is_null())
             return call.complain(

@@ -220,4 +220,12 @@ void Attributes::statfs(const Caller& caller, InodeId ino, Done<StatFs> done) {
     });
 }
 
+void Attributes::check_open(const Caller& caller, InodeId ino, uint32_t flags, StatusDone done) {
+    constexpr uint32_t kWanted[] = {4, 2, 6, 6};  // as access(2) has them, by O_ACCMODE
+    wire::GetAttrT op;
+    op.ino = ino.value;
+    op.wanted = kWanted[flags & OpenMode::kAccess];
+    meta_.query(caller, op, [done](const MetaAnswer& answer) { done(answer.status); });
+}
+
 }  // namespace lumeofs::client

@@ -37,6 +37,8 @@ public:
 
     void getattr(const Caller& caller, InodeId ino, Done<Attr> done);
     void setattr(const Caller& caller, InodeId ino, const SetAttrs& attrs, Done<Attr> done);
+    // For a caller whose kernel has not checked for him.
+    void check_open(const Caller& caller, InodeId ino, uint32_t flags, StatusDone done);
     void statfs(const Caller& caller, InodeId ino, Done<StatFs> done);
     void was_read(InodeId ino);
     const Atimes& atimes() const { return atimes_; }

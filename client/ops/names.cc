@@ -47,17 +47,42 @@ DirEntry dot(InodeId ino, const char* name, uint64_t cookie) {
     return entry;
 }
 
+// The rest of `path` after the names of `top`.
+std::optional<std::string> path_below(std::string_view top, std::string_view path) {
+    const auto next_name = [](std::string_view& rest) {
+        rest.remove_prefix(std::min(rest.find_first_not_of('/'), rest.size()));
+        const std::string_view name = rest.substr(0, rest.find('/'));
+        rest.remove_prefix(name.size());
+        return name;
+    };
+    for (std::string_view name; !(name = next_name(top)).empty();) {
+        if (name != next_name(path)) return std::nullopt;
+    }
+    return std::string(path);
+}
+
 }  // namespace
 
+// The export is known only when the first answer comes.
 void Names::start(const std::string& subdir, StatusDone done) {
-    resolve(
-        {}, kRootInode, subdir, true, 0, [this, done = std::move(done)](const Result<Attr>& attr) {
-            if (!attr.is_ok()) return done(attr.status());
-            if (!S_ISDIR(attr->mode)) return done(Status(Errc::notdir));
-            root_ = attr->ino;
-            if (root_ != kRootInode) known_.keep_places();
-            done(ok_status());
-        });
+    resolve({}, root_, subdir, true, 0, [=, this](const Result<Attr>& attr) {
+        const wire::ExportT* exported = meta_.exported();
+        if (exported && exported->root != root_.value && attr.code() == Errc::stale) {
+            root_ = InodeId{exported->root};
+            const auto inside =
+                options_.subdir_is_in_export ? subdir : path_below(exported->path, subdir);
+            if (inside) return start(*inside, done);
+            const std::string& path = exported->path;
+            return done(Status(
+                Errc::acces,
+                fmt::format("{} opens {}: mount HOST:{} or below it", exported->of, path, path)));
+        }
+        if (!attr.is_ok()) return done(attr.status());
+        if (!S_ISDIR(attr->mode)) return done(Status(Errc::notdir));
+        root_ = attr->ino;
+        if (root_ != kRootInode) known_.keep_places();
+        done(ok_status());
+    });
 }
 
 std::optional<Attr> Names::known(const Caller& caller, InodeId parent, const std::string& name) {

@@ -4,6 +4,7 @@
 
 #include "client/remote/remote_fs.h"
 #include "client/vfs.h"
+#include "common/auth/keyrings.h"
 #include "common/env/await.h"
 #include "common/env/daemon.h"
 #include "common/rpc/detour.h"
@@ -12,8 +13,16 @@
 namespace lumeofs::client {
 
 struct RemoteFs::Inside {
+    explicit Inside(const std::optional<auth::Token>& key)
+        : keys(key ? std::make_shared<auth::TokenKeys>(auth::Tokens{*key}) : nullptr) {
+        // A newer generation would go with this program, and the cluster believe it to be on disk.
+        if (keys) keys->save = [](const auth::Tokens&) { return Status(Errc::rofs); };
+    }
+
     RealLoop loop;
-    DetourTransport transport{loop, std::make_unique<NngTransport>(loop), Prng(system_random())};
+    std::shared_ptr<auth::TokenKeys> keys;
+    DetourTransport transport{
+        loop, std::make_unique<NngTransport>(loop, keys), Prng(system_random())};
     std::unique_ptr<Vfs> vfs;
     Caller caller;
 

@@ -17,7 +17,7 @@ constexpr uint32_t kPageBytes = 128 * 1024;
 
 }  // namespace
 
-RemoteFs::RemoteFs() : inside_(std::make_unique<Inside>()) {
+RemoteFs::RemoteFs(const std::optional<auth::Token>& key) : inside_(std::make_unique<Inside>(key)) {
     Caller& caller = inside_->caller;
     caller.uid = geteuid();
     caller.gid = getegid();
@@ -38,17 +38,24 @@ RemoteFs::~RemoteFs() {
 
 Status RemoteFs::connect(ClientOptions options) {
     // The client waits for ever; a person wants to know.
-    const ApiAnswer leads = AdminClient(options.metads).ask_leader({"GET", "/raft/members"});
-    if (!leads.is_ok()) return Status(Errc::unavailable, leads.error_text());
+    Inside& in = *inside_;
+    const auto key = in.keys ? std::optional(in.keys->current()) : std::nullopt;
+    const ApiAnswer leads = AdminClient(options.metads, key).ask_leader({"GET", "/raft/members"});
+    if (!leads.is_ok())
+        return Status(leads.status == 403 ? Errc::acces : Errc::unavailable, leads.error_text());
     for (const Json& member : leads.json["members"].items()) {
         const std::string address = member["address"].text();
         if (std::ranges::count(options.metads, address) == 0) options.metads.push_back(address);
     }
-    Inside& in = *inside_;
     options.host = host_name();
+    options.subdir_is_in_export = true;
+    options.keys = in.keys;
     return await<Status>(in.loop, [&](auto done) {
         in.vfs = std::make_unique<Vfs>(in.loop, in.transport, Prng(system_random()), options);
-        in.vfs->start(done);
+        in.vfs->start([&in, done](const Status& status) {
+            in.caller = in.vfs->as_exported(in.caller);
+            done(status);
+        });
     });
 }
 

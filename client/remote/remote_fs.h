@@ -9,18 +9,21 @@
 #include <vector>
 
 #include "client/types.h"
+#include "common/auth/token.h"
 #include "common/base/result.h"
 
 namespace lumeofs::client {
 
 class RemoteFs {
 public:
-    RemoteFs();
+    // Without a key in clear. Paths begin at the root of its export.
+    explicit RemoteFs(const std::optional<auth::Token>& key = {});
     ~RemoteFs();  // writes back; errors of that were shown by close_written()
     RemoteFs(const RemoteFs&) = delete;
     RemoteFs& operator=(const RemoteFs&) = delete;
 
-    // Errc::unavailable, with each host's reason, if no leader can be asked now.
+    // Errc::acces: the key is refused. Errc::unavailable, with each host's reason, if no leader can
+    // be asked now.
     Status connect(ClientOptions options);
 
     Result<Attr> find(const std::string& path);  // symbolic links are followed

@@ -5,8 +5,11 @@
 #include <utility>
 
 #include "common/admin/asker.h"
+#include "common/auth/keyrings.h"
 #include "common/env/await.h"
 #include "common/rpc/nng_transport.h"
+#include "common/wire/codec.h"
+#include "common/wire/messages.h"
 
 namespace lumeofs {
 namespace {
@@ -20,10 +23,13 @@ struct AdminClient::Found {
     Json leader;
     std::string reasons;
     bool anybody = false;
+    std::optional<ApiAnswer> refusal = {};  // of our key
 };
 
 struct AdminClient::Running {
     RealLoop loop;
+    std::shared_ptr<auth::TokenKeys> keys;
+    Nanos tickets_due = 0;
     NngTransport transport{loop};
     std::optional<Asker> asker{std::in_place, loop, transport};
 };
@@ -35,8 +41,15 @@ struct AdminClient::Search {
     Found found;
 };
 
-AdminClient::AdminClient(std::vector<std::string> metads)
-    : metads_(std::move(metads)), running_(std::make_unique<Running>()) {}
+AdminClient::AdminClient(std::vector<std::string> metads,
+                         const std::optional<auth::Token>& key,
+                         bool is_ticket)
+    : metads_(std::move(metads)), running_(std::make_unique<Running>()) {
+    if (!key) return;
+    const auto keys = running_->keys = std::make_shared<auth::TokenKeys>(auth::Tokens{*key});
+    if (is_ticket) keys->keep_ticket(metads_[0], {{key->generation}, key->secret, Role::chunkd});
+    running_->transport.use_keys(keys);
+}
 
 AdminClient::~AdminClient() {
     running_->loop.run_and_wait([this] { running_->asker.reset(); });
@@ -49,9 +62,37 @@ ApiAnswer AdminClient::ask(const std::string& address, const ApiRequest& request
 
 std::vector<ApiAnswer> AdminClient::ask_all(const std::vector<std::string>& addresses,
                                             const ApiRequest& request) {
+    fetch_tickets(addresses);
+    return send(addresses, request);
+}
+
+std::vector<ApiAnswer> AdminClient::send(const std::vector<std::string>& addresses,
+                                         const ApiRequest& request) {
     return await<std::vector<ApiAnswer>>(running_->loop, [&](auto done) {
         running_->asker->ask_all(addresses, request, request.patience(), done);
     });
+}
+
+// Any of them may be a chunkd. Without a ticket the question says what is wrong.
+void AdminClient::fetch_tickets(const std::vector<std::string>& addresses) {
+    Running& running = *running_;
+    const auto is_metad = [this](const auto& one) { return std::ranges::count(metads_, one) != 0; };
+    if (!running.keys || std::ranges::all_of(addresses, is_metad)) return;
+    bool is_due = false;
+    running.loop.run_and_wait([&] { is_due = running.loop.now() >= running.tickets_due; });
+    if (!is_due) return;
+    const ApiRequest request{"GET", "/login/tickets"};
+    std::vector<ApiAnswer> answers = {ask_leader(request, 0)};
+    if (!answers[0].raw) answers = send(metads_, request);
+    for (const ApiAnswer& answer : answers) {
+        const std::string raw = answer.raw.value_or("");
+        const auto given = wire::decode<wire::KeysGiven>(Bytes(raw.begin(), raw.end()));
+        if (!given) continue;
+        running.loop.run_and_wait([&] {
+            running.keys->take(*given);
+            running.tickets_due = running.loop.now() + kMinute;
+        });
+    }
 }
 
 void AdminClient::seek(const std::shared_ptr<Search>& search, const std::string& address) {
@@ -63,6 +104,7 @@ void AdminClient::seek(const std::shared_ptr<Search>& search, const std::string&
         Found& found = search->found;
         const bool metad = answer.error_code() == "no_leader";
         found.anybody |= metad;
+        if (answer.status == 403) found.refusal = answer;
         if (!found.reasons.empty()) found.reasons += "; ";
         found.reasons += metad                  ? address + " does not lead"
                          : answer.status == 404 ? address + " is no metad"
@@ -88,11 +130,13 @@ ApiAnswer AdminClient::ask_leader(const ApiRequest& request, Nanos patience, Jso
         });
         if (!found.address.empty()) {
             if (leader != nullptr) *leader = found.leader;
-            const ApiAnswer answer = ask(found.address, request);
+            const ApiAnswer answer = send({found.address}, request)[0];
             // Each order may be given twice: it says what is to be.
             const bool gone =
                 answer.error_code() == "no_leader" || answer.error_code() == "unreachable";
             if (!gone || loop.now() > deadline) return answer;
+        } else if (!found.anybody && found.refusal) {
+            return *found.refusal;
         } else if (!found.anybody || loop.now() + kSeekAgain > deadline) {
             return api_error(503,
                              "no_leader",

@@ -9,6 +9,7 @@
 #include <memory>
 
 #include "common/admin/api.h"
+#include "common/auth/token.h"
 
 namespace lumeofs {
 
@@ -16,7 +17,10 @@ class AdminClient {
 public:
     static constexpr Nanos kElectionPatience = 4 * kSecond;
 
-    explicit AdminClient(std::vector<std::string> metads);
+    // Without a key in clear. With `is_ticket` that opens the one address, which is a chunkd's.
+    explicit AdminClient(std::vector<std::string> metads,
+                         const std::optional<auth::Token>& key = {},
+                         bool is_ticket = false);
     ~AdminClient();
 
     const std::vector<std::string>& metads() const { return metads_; }
@@ -33,6 +37,9 @@ private:
     struct Found;
     struct Running;
     struct Search;
+    std::vector<ApiAnswer> send(const std::vector<std::string>& addresses,
+                                const ApiRequest& request);
+    void fetch_tickets(const std::vector<std::string>& addresses);
     void seek(const std::shared_ptr<Search>& search, const std::string& address);
 
     const std::vector<std::string> metads_;

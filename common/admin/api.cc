@@ -10,6 +10,18 @@
 
 namespace lumeofs {
 
+Right right_of(Role role) {
+    switch (role) {
+        case Role::admin: return Right::admin;
+        case Role::metrics: return Right::view;
+        case Role::client: return Right::glance;
+        case Role::metad:
+        case Role::chunkd:
+        case Role::join: break;
+    }
+    return Right::any;
+}
+
 Result<uint64_t> ApiRequest::number(std::string_view key,
                                     uint64_t usual,
                                     uint64_t low,

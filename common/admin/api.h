@@ -14,24 +14,39 @@
 #include "common/admin/json.h"
 #include "common/base/limits.h"
 #include "common/base/result.h"
+#include "common/env/transport.h"
 
 namespace lumeofs {
 
 inline constexpr size_t kMaxArgumentBytes = 16 * 1024;
 
-// The least that a caller must have. Until there is a login, HTTP gives other hosts `view` only.
-enum class Right : uint8_t { view, operate, admin };
+// The least that a caller must have. Each role has one: right_of().
+enum class Right : uint8_t {
+    any,
+    glance,  // of a mount
+    view,
+    operate,
+    admin,
+};
+Right right_of(Role role);
 
 struct ApiRequest {
     std::string method;
     std::string path;          // below /api/v1: "/nodes/datanode-1"
     Json arguments = {};       // of the query and of the body alike
-    std::string caller = {};   // for the log, as the door says
+    std::string caller = {};   // for the log; with keys a router knows who it is
     std::string subject = {};  // what stands for the * of its route
+    Hello from = {.role = Role::admin, .node = {}, .incarnation = {}, .login = {}};
+    std::string address = {};
 
     bool is_order() const { return method != "GET"; }
+    // Between programs, and with secrets: HTTP passes none of these on, and no log shows them.
+    bool is_about_login() const { return path.starts_with("/login/"); }
     // For a door, which has no table. Router::add() holds each route's right against it.
-    bool needs_more_than_view() const { return is_order() || path.starts_with("/debug/"); }
+    bool needs_more_than_view() const {
+        return is_order() || path.starts_with("/debug/") || path == "/tokens" || path == "/keys" ||
+               path == "/audit";
+    }
     // Errc::inval says what was expected.
     Result<uint64_t> number(std::string_view key,
                             uint64_t usual,

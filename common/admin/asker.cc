@@ -16,7 +16,10 @@ constexpr Nanos kDialPatience = 2 * kSecond;
 ApiAnswer unreachable(const std::string& address, const Status& why) {
     const std::string text = why.text().empty() ? errc_name(why.code()) : std::string(why.text());
     const bool named = text.find(address) != std::string::npos;
-    return api_error(503, "unreachable", named ? text : address + ": " + text);
+    const bool refused = why.code() == Errc::acces || why.code() == Errc::perm;
+    return api_error(refused ? 403 : 503,
+                     refused ? "forbidden" : "unreachable",
+                     named ? text : address + ": " + text);
 }
 
 ApiAnswer answer_of(const std::string& address, const RpcReply& reply, Nanos patience) {

@@ -280,6 +280,13 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "The cluster was founded with default_replicas 1.",
      "The loss of one disk loses data.",
      "Keep a backup, or use a cluster with three copies."},
+    {"AUTH_OFF",
+     Severity::info,
+     Concern::advice,
+     "Others can reach a daemon, and it has auth.mode none or auth.optional.",
+     "Whoever reaches its port can read, change and delete everything.",
+     "Give the cluster keys, as SECURITY.md says. On a network where you trust everybody it may "
+     "stay so."},
     {"DEBUG_LOG",
      Severity::info,
      Concern::advice,

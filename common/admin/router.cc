@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "common/wire/codec.h"
+#include "common/wire/frame.h"
 #include "common/wire/messages.h"
 
 namespace lumeofs {
@@ -39,7 +40,10 @@ std::string tamed(std::string text) {
 Router::Router(Note note) : note_(std::move(note)) {
     add("GET /routes", Right::view, [this](const ApiRequest&, const ApiDone& done) {
         std::vector<Json> items;
-        for (const Route& route : routes_) items.emplace_back(route.text);
+        for (const Route& route : routes_) {
+            if (!ApiRequest{"", std::string(route.words[1])}.is_about_login())
+                items.emplace_back(route.text);
+        }
         done(api_list(items));
     });
 }
@@ -50,8 +54,8 @@ void Router::add(std::string_view route, Right right, Handler handler) {
         words.push_back(route.substr(at, route.find(' ', at) - at));
     }
     const ApiRequest sample{std::string(words[0]), std::string(words[1])};
-    LFS_ASSERT(sample.needs_more_than_view() == (right != Right::view));
-    routes_.push_back({route, std::move(words), std::move(handler)});
+    LFS_ASSERT(sample.is_about_login() || sample.needs_more_than_view() == (right > Right::view));
+    routes_.push_back({route, std::move(words), right, std::move(handler)});
 }
 
 void Router::on_request(const RpcRequest& request, const RpcPeer& from) {
@@ -60,13 +64,18 @@ void Router::on_request(const RpcRequest& request, const RpcPeer& from) {
     }
     const auto message = wire::decode<wire::AdminRequest>(request.body);
     if (!message) return request.responder.reply(message.status());
-    const bool is_status = message->method == "GET" && message->path == "/cluster/status";
-    if (from.hello().role != Role::admin && !is_status)
-        return request.responder.reply(Status(Errc::perm, "this is for administrators"));
+    // With keys only the daemons themselves speak for others.
+    const Login& login = from.hello().login;
+    const std::string who = login.credential != 0     ? name_of_key(login.credential)
+                            : message->caller.empty() ? from.address()
+                                                      : message->caller;
     answer({message->method,
             message->path,
             Json::parse(message->arguments),
-            message->caller.empty() ? from.address() : message->caller},
+            tamed(who),
+            "",
+            from.hello(),
+            from.address()},
            [responder = request.responder](const ApiAnswer& answer) {
                wire::AdminReplyT reply;
                reply.status = static_cast<uint16_t>(answer.status);
@@ -107,18 +116,19 @@ void Router::run(const Route& route, const ApiRequest& request, const ApiDone& d
                                           known.empty() ? "none" : "",
                                           fmt::join(known, ", "))));
     }
-    if (!request.is_order()) return route.handler(request, done);
+    if (right_of(request.from.role) < route.right) {
+        const std::string_view role = role_name(request.from.role);
+        return done(api_error(
+            403, "forbidden", fmt::format("{} is not for the role {}", request.path, role)));
+    }
+    if (!request.is_order() || request.is_about_login()) return route.handler(request, done);
     const bool bare = request.arguments.keys().empty();
     const std::string order = tamed(fmt::format(
         "{} {}{}", request.method, request.path, bare ? "" : " " + request.arguments.compact()));
-    route.handler(
-        request, [note = note_, order, who = tamed(request.caller), done](const ApiAnswer& answer) {
-            if (answer.error_code() != "no_leader") {
-                note(fmt::format(
-                    "{} from {}: {}", order, who, answer.is_ok() ? "ok" : answer.error_code()));
-            }
-            done(answer);
-        });
+    route.handler(request, [noted = note_(request, order), done](const ApiAnswer& answer) {
+        noted(answer.is_ok() ? "ok" : answer.error_code());
+        done(answer);
+    });
 }
 
 }  // namespace lumeofs

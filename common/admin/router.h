@@ -12,16 +12,21 @@ namespace lumeofs {
 class Router {
 public:
     using Handler = std::function<void(const ApiRequest&, const ApiDone&)>;
-    using Note = std::function<void(const std::string& line)>;
+    // Is told of each order before it is carried out. The result is told what came of
+    // it. `what` and `request.caller` are fit for a log.
+    using Noted = std::function<void(const std::string& result)>;
+    using Note = std::function<Noted(const ApiRequest& request, const std::string& what)>;
 
-    // `note` is told of each order: what, from whom, and what came of it.
     explicit Router(Note note);
     Router(const Router&) = delete;
     Router& operator=(const Router&) = delete;
 
+    std::function<std::string(uint64_t credential)> name_of_key = [](uint64_t credential) {
+        return "key " + std::to_string(credential);
+    };
+
     // `route` is a literal: "METHOD /path/*/more ARGUMENT ARGUMENT…".
     void add(std::string_view route, Right right, Handler handler);
-    // A caller that is no administrator is a mount, and may ask for the status alone.
     void on_request(const RpcRequest& request, const RpcPeer& from);
     void answer(ApiRequest request, const ApiDone& done);
 
@@ -29,6 +34,7 @@ private:
     struct Route {
         std::string_view text;
         std::vector<std::string_view> words;  // method, pattern, arguments
+        Right right;
         Handler handler;
     };
     void run(const Route& route, const ApiRequest& request, const ApiDone& done);

@@ -4,7 +4,8 @@
 //   cluster key, of one generation     on the metads only
 //   ├─ of a metad                      with which it calls the others
 //   └─ of a credential                 in the key file of one client, administrator or chunkd
-//      └─ of a ticket                  of a chunkd's credential: opens that chunkd for one caller
+//      ├─ of a ticket                  of a chunkd's credential: opens that chunkd for one caller
+//      └─ for seals                    of a chunkd's credential: capability.h
 //
 // A secret is bound to all that its holder may claim in a hello: with another claim the listener
 // derives another secret, and the login fails. A change here locks everybody out. Pure.
@@ -23,6 +24,8 @@ inline Secret metad_secret(const Secret& cluster_key, NodeId caller) {
 inline Secret credential_secret(const Secret& cluster_key, Role role, NodeId node, uint64_t id) {
     return cluster_key.derive("credential", packed(role, node.value, id));
 }
+
+inline Secret seal_secret(const Secret& of_chunkd) { return of_chunkd.derive("seal"); }
 
 inline Secret ticket_secret(const Secret& of_chunkd, const Hello& caller) {
     const Login& login = caller.login;

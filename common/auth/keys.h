@@ -25,6 +25,8 @@ class Keys {
 public:
     virtual ~Keys() = default;
 
+    // A program with a token calls in the token's role, whatever it is about to ask.
+    virtual Hello as_caller(const Hello& own) const = 0;
     virtual Result<Pass> pass_for(const std::string& address, const Hello& own) = 0;
     // The secret that a caller must have, if his hello is true. Nothing of it is proven yet.
     virtual std::optional<Secret> secret_of(const Hello& caller) = 0;

@@ -11,7 +11,8 @@ namespace {
 
 constexpr unsigned bit_of(Role role) { return 1u << static_cast<unsigned>(role); }
 constexpr unsigned kMetads = bit_of(Role::metad), kChunkds = bit_of(Role::chunkd),
-                   kAdmins = bit_of(Role::admin), kUsers = bit_of(Role::client) | kAdmins;
+                   kAdmins = bit_of(Role::admin), kUsers = bit_of(Role::client) | kAdmins,
+                   kViewers = bit_of(Role::metrics) | kAdmins;
 
 struct Callers {
     unsigned of_metad = 0;
@@ -26,8 +27,10 @@ Callers callers_of(Method method) {
         case Method::node: return {.of_metad = kChunkds};
         case Method::raft:
         case Method::snapshot_piece: return {.of_metad = kMetads};
-        // A mount asks for the status; the router allows it nothing else.
-        case Method::admin: return {.of_metad = kUsers, .of_chunkd = kAdmins};
+        // Each route has its own right besides (common/admin/api.h).
+        case Method::admin:
+            return {.of_metad = kUsers | kViewers | kChunkds | bit_of(Role::join),
+                    .of_chunkd = kViewers};
         // A chunkd forwards writes, and reads the origin of a clone.
         case Method::write_chunk:
         case Method::read_chunk:

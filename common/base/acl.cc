@@ -76,4 +76,20 @@ bool Acl::allows(uint32_t wanted,
     return !member && (entries_.back().bits & wanted) == wanted;
 }
 
+bool Acl::allows_one_of(uint32_t wanted, uint32_t group, const Is& may_be) const {
+    for (const Entry& entry : entries_) {
+        if (entry.tag != kUser && entry.tag != kOwnGroup && entry.tag != kGroup) continue;
+        const bool enough = (entry.bits & entries_.end()[-2].bits & wanted) == wanted;
+        if (enough && may_be(entry.tag == kOwnGroup ? group : entry.id, entry.tag != kUser))
+            return true;
+    }
+    return (entries_.back().bits & wanted) == wanted;
+}
+
+void Acl::map_ids(const std::function<uint32_t(uint32_t id, bool is_group)>& to) {
+    for (Entry& entry : entries_) {
+        if (entry.tag == kUser || entry.tag == kGroup) entry.id = to(entry.id, entry.tag == kGroup);
+    }
+}
+
 }  // namespace lumeofs

@@ -30,6 +30,10 @@ public:
                 uint32_t uid,
                 uint32_t group,
                 const std::function<bool(uint32_t)>& in_group) const;
+    using Is = std::function<bool(uint32_t id, bool is_group)>;
+    // For anybody who is not the owner, and may take any of these ids.
+    bool allows_one_of(uint32_t wanted, uint32_t group, const Is& may_be) const;
+    void map_ids(const std::function<uint32_t(uint32_t id, bool is_group)>& to);
 
 private:
     struct Entry {

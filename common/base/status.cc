@@ -77,6 +77,7 @@ constexpr std::array kRows = {
     Row{Errc::shutting_down, "shutting_down"},
     Row{Errc::not_found, "not_found"},
     Row{Errc::superseded, "superseded"},
+    Row{Errc::no_capability, "no_capability"},
 };
 
 const Row* find(uint16_t number) {

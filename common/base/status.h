@@ -81,6 +81,7 @@ enum class Errc : uint16_t {
     shutting_down = 1018,  // the daemon is stopping
     not_found = 1019,      // internal look-up without a POSIX meaning (chunk, node, key)
     superseded = 1020,     // a newer request of the same slot was seen; this one is dropped
+    no_capability = 1021,  // the request's capability is old, or not for this; metad has a new one
 };
 
 // The stable lower-case name ("noent", "stale_epoch"); "errc_N" for a number we do not know.

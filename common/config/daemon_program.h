@@ -50,12 +50,19 @@ public:
     FileSystem& fs() { return fs_; }
     int exit_status() const { return exit_status_; }
 
-    // `stop` is called on the loop when a signal asks for it. SIGHUP sets the log level anew.
-    void run(RealLoop& loop, std::function<void()> stop) {
-        auto reload = [this] {
+    // `stop` is called on the loop when a signal asks for it. SIGHUP sets the log level anew, and
+    // gives the configuration to `changed`.
+    void run(RealLoop& loop,
+             std::function<void()> stop,
+             std::function<void(const Config&)> changed = {}) {
+        auto reload = [this, changed] {
             const auto again = load_(fs_, file_);
-            if (again.is_ok()) return set_log_level(again->log.level);
-            LFS_LOG(error, "not reloaded: {}", again.status().text());
+            if (!again.is_ok()) {
+                LFS_LOG(error, "not reloaded: {}", again.status().text());
+                return;
+            }
+            set_log_level(again->log.level);
+            if (changed) changed(*again);
         };
         run_daemon(loop, {reload, std::move(stop)});
     }

@@ -98,6 +98,11 @@ Status HttpCompanion::start(const std::string& role, const std::string& daemon, 
     if (port.number == 0) return ok_status();
     LFS_TRY(listen(host_of(daemon), port));
     arguments_ = {companion_path(), role, daemon, std::to_string(sockets_.size())};
+    for (const std::string& file : tls_files) {
+        if (access(file.c_str(), R_OK) != 0)
+            return Status(Errc::config, fmt::format("tls: {}: {}", file, std::strerror(errno)));
+        arguments_.push_back(file);
+    }
     LFS_LOG(info, "HTTP on {}", address_);
     spawn();
     return ok_status();
@@ -107,6 +112,8 @@ void HttpCompanion::spawn() {
     started_ = loop_.now();
     int ends[2];
     if (pipe2(ends, O_CLOEXEC) != 0) return try_again(std::strerror(errno));
+    const std::string line = (given_key_ = key()) + "\n";
+    if (write(ends[1], line.data(), line.size()) < 0) LFS_LOG(warn, "lumeofs-http gets no key");
     posix_spawn_file_actions_t files;
     posix_spawn_file_actions_init(&files);
     posix_spawn_file_actions_adddup2(&files, ends[0], STDIN_FILENO);
@@ -126,6 +133,12 @@ void HttpCompanion::spawn() {
 
 void HttpCompanion::look() {
     int status = 0;
+    if (key() != given_key_) {
+        close(std::exchange(life_line_, -1));
+        kill(pid_, SIGKILL);
+        waitpid(pid_, nullptr, 0);
+        return spawn();
+    }
     // Any child: a metad that has begun anew has the one of its former self, too.
     if (waitpid(-1, &status, WNOHANG) != pid_) return trouble_.clear();
     try_again(WIFSIGNALED(status) ? fmt::format("it ended by signal {}", WTERMSIG(status))

@@ -3,7 +3,8 @@
 //
 // The daemon opens the port, so that a port in use refuses its start, and hands the sockets on as
 // descriptors 3 and 4. The companion's standard input is a pipe from the daemon: it ends when that
-// closes, however the daemon has died. A companion that ends is started again after 1, 2, 4 … 30 s.
+// closes, however the daemon has died. Its first line is the companion's key, or empty.
+// A companion that ends is started again after 1, 2, 4 … 30 s.
 // single-thread: the loop.
 #pragma once
 
@@ -25,6 +26,10 @@ public:
     explicit HttpCompanion(Loop& loop) : loop_(loop), timer_(loop) {}
     ~HttpCompanion();
 
+    // Both before start(). The companion is started anew when its key changes.
+    std::function<std::string()> key = [] { return std::string(); };
+    std::vector<std::string> tls_files;  // certificate and key; none: in clear
+
     // `role`: "metad" or "chunkd"; `daemon`: HOST:PORT of its RPC. Listens on that host and on
     // 127.0.0.1. Errc::config says why it cannot.
     Status start(const std::string& role, const std::string& daemon, HttpPort port);
@@ -43,7 +48,7 @@ private:
     Timer timer_;
     std::vector<int> sockets_;
     std::vector<std::string> arguments_;
-    std::string address_, trouble_;
+    std::string address_, trouble_, given_key_;
     int pid_ = 0;
     int life_line_ = -1;
     Nanos started_ = 0;

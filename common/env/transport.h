@@ -23,8 +23,10 @@
 
 namespace lumeofs {
 
-enum class Role : uint8_t { metad = 1, chunkd = 2, client = 3, admin = 4 };
-inline constexpr Role kRoles[] = {Role::metad, Role::chunkd, Role::client, Role::admin};
+// metrics may ask the questions of administrators; join may enrol a daemon.
+enum class Role : uint8_t { metad = 1, chunkd = 2, client = 3, admin = 4, metrics = 5, join = 6 };
+inline constexpr Role kRoles[] = {
+    Role::metad, Role::chunkd, Role::client, Role::admin, Role::metrics, Role::join};
 
 // The newest and the oldest protocol that this program speaks.
 inline constexpr uint16_t kProtocolRevision = 1;
@@ -112,6 +114,8 @@ public:
     virtual ~Transport() = default;
     // Somebody listens there who may know a way to others of this role.
     virtual void learn(const std::string& /*address*/, Role /*role*/) {}
+    // From true to false no client is passed on to a metad, which would not see its address.
+    virtual void keep_clients_straight(bool /*straight*/) {}
     // "host:port". `done` is called exactly once on the loop: a link whose hello was checked, or
     // why not. The deadline, a point of time of now(), covers connecting and the hello.
     virtual void connect(const std::string& address,

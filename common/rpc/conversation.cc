@@ -146,7 +146,9 @@ Status Conversation::hear_answer(View hello) {
     peer_.login = {};
     LFS_TRY(check_hello(own_, peer_));
     if (!pass_ && message.refusal == Errc::acces)
-        return Status(Errc::acces, describe(peer_) + " wants a key, and this program has none");
+        return Status(
+            Errc::acces,
+            describe(peer_) + " wants a key, and this program has none: lumeofs join TOKEN");
     if (message.refusal != Errc::ok) return refused(message.refusal, own_, peer_);
     if (pass_ && (peer_.role != pass_->role || (pass_->node && peer_.node != pass_->node)))
         return Status(Errc::protocol, "another one answers than was called: " + describe(peer_));

@@ -351,7 +351,10 @@ void DetourTransport::pass_on(const WatchedLinkPtr& asker, const std::string& ad
     // If its own connection has ended for want of use it tries.
     const bool reached =
         own && own->open() ? !own->silent() : place != places_.end() && place->second.met;
-    if (!reached) return Pipes::refuse(link);
+    const Role role = asker->peer().role;
+    if (!reached || (role != Role::metad && role != Role::chunkd && role != Role::client) ||
+        (role == Role::client && straight_clients_ && place->second.role == Role::metad))
+        return Pipes::refuse(link);
     pipes_.open(link, asker->peer(), address);
 }
 

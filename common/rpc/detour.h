@@ -43,6 +43,7 @@ public:
     ~DetourTransport() override;
 
     void learn(const std::string& address, Role role) override;
+    void keep_clients_straight(bool straight) override { straight_clients_ = straight; }
     void connect(const std::string& address,
                  const Hello& hello,
                  Nanos deadline,
@@ -93,6 +94,7 @@ private:
     std::vector<std::weak_ptr<WatchedLink>> watched_;  // with a question open
     Pipes pipes_;
     Timer timer_;
+    bool straight_clients_ = false;
 };
 
 }  // namespace lumeofs

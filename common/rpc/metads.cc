@@ -43,6 +43,7 @@ size_t Metads::add(const std::string& address) {
     ConnectorEvents on;
     on.on_up = [this, at](RpcPeer&) {
         metads_[at].link = ++last_link_;
+        metads_[at].refusal.clear();
         if (events_.on_up) events_.on_up(at);
     };
     on.on_down = [this, at](const Status&) {
@@ -52,7 +53,11 @@ size_t Metads::add(const std::string& address) {
     on.on_push = [this, at](const RpcPush& push) {
         if (events_.on_push) events_.on_push(at, push);
     };
-    on.on_failure = [address](const Status& why) {
+    on.on_failure = [this, at, address](const Status& why) {
+        const bool refuses = why.code() == Errc::acces || why.code() == Errc::nosys;
+        const std::string text(refuses ? why.text() : "");
+        if (std::exchange(metads_[at].refusal, text) != text && refuses)
+            LFS_LOG(error, "{}: {}", address, text);
         LFS_LOG(debug, "metad {} cannot be reached: {}", address, why.to_string());
     };
     metads_.push_back({std::make_unique<Connector>(
@@ -60,6 +65,15 @@ size_t Metads::add(const std::string& address) {
                        0});
     metads_[at].connector->start();
     return at;
+}
+
+std::string Metads::refusal() const {
+    std::string why;
+    for (const Metad& metad : metads_) {
+        if (metad.link != 0) return "";
+        if (why.empty()) why = metad.refusal;
+    }
+    return why;
 }
 
 void Metads::pass(size_t at) {

@@ -48,6 +48,10 @@ public:
     // Whom a refusal or a list of nodes names. Nothing: it said too little, or there are too many.
     std::optional<size_t> learn(uint64_t node, const std::string& address);
 
+    // Why they do not let this program in; "" if one does, or none has refused. Anybody can forge
+    // it [92].
+    std::string refusal() const;
+
     // --- the search
     // The one that is guessed to lead, if it is up; else the next one in a circle. None: all are
     // down.
@@ -61,6 +65,7 @@ private:
     struct Metad {
         std::unique_ptr<Connector> connector;
         uint64_t link = 0;
+        std::string refusal = {};  // of the last try
     };
     size_t add(const std::string& address);
 

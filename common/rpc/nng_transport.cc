@@ -227,7 +227,8 @@ void NngTransport::connect(const std::string& address,
              std::move(then));
     };
     if (!keys_) return in_clear(std::move(done));
-    const Result<auth::Pass> pass = keys_->pass_for(address, hello);
+    const Hello caller = keys_->as_caller(hello);
+    const Result<auth::Pass> pass = keys_->pass_for(address, caller);
     if (keys_->is_optional()) {
         if (!pass) return in_clear(std::move(done));
         // A transport that goes calls nobody back.
@@ -236,7 +237,7 @@ void NngTransport::connect(const std::string& address,
         };
     }
     if (!pass) return fail_later(std::move(done), pass.status());
-    dial(address, std::make_unique<Conversation>(hello, *pass), deadline, std::move(done));
+    dial(address, std::make_unique<Conversation>(caller, *pass), deadline, std::move(done));
 }
 
 void NngTransport::connect_relay(const std::string& address, Nanos deadline, Done done) {
@@ -248,9 +249,10 @@ void NngTransport::connect_through(std::shared_ptr<Link> pipe,
                                    const Hello& hello,
                                    Nanos deadline,
                                    Done done) {
-    const Result<auth::Pass> pass = keys_->pass_for(address, hello);
+    const Hello caller = keys_->as_caller(hello);
+    const Result<auth::Pass> pass = keys_->pass_for(address, caller);
     if (!pass) return fail_later(std::move(done), pass.status());
-    auto speaker = std::make_unique<Conversation>(hello, *pass);
+    auto speaker = std::make_unique<Conversation>(caller, *pass);
     speak_through(loop_, std::move(pipe), std::move(speaker), deadline, std::move(done));
 }
 

@@ -38,6 +38,9 @@ public:
     explicit NngTransport(Loop& loop,
                           Nanos handshake_timeout = kHandshakeTimeout,
                           bool loop_reads = true);
+    NngTransport(Loop& loop, std::shared_ptr<auth::Keys> keys) : NngTransport(loop) {
+        use_keys(std::move(keys));
+    }
     ~NngTransport() override;
     NngTransport(const NngTransport&) = delete;
     NngTransport& operator=(const NngTransport&) = delete;

@@ -59,6 +59,12 @@ void RpcServer::for_each_peer(const std::function<void(RpcPeer&)>& visit) {
     for (auto& peer : peers) visit(*peer);
 }
 
+void RpcServer::close_if(const std::function<bool(const RpcPeer&)>& must_go) {
+    for_each_peer([&must_go](RpcPeer& peer) {
+        if (must_go(peer)) peer.close();
+    });
+}
+
 void RpcServer::accepted(std::shared_ptr<Link> link) {
     const uint64_t id = ++last_peer_;
     auto events = events_;

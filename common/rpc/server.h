@@ -51,6 +51,7 @@ public:
     // The address that is really listened on, "" when not listening.
     const std::string& address() const { return address_; }
     size_t peer_count() const { return peers_.size(); }
+    void close_if(const std::function<bool(const RpcPeer&)>& must_go);
     void for_each_peer(const std::function<void(RpcPeer&)>& visit);
 
 private:

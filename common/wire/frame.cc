@@ -50,6 +50,8 @@ std::string_view role_name(Role role) {
         case Role::chunkd: return "chunkd";
         case Role::client: return "client";
         case Role::admin: return "admin";
+        case Role::metrics: return "metrics";
+        case Role::join: return "join";
     }
     return "unknown";
 }

@@ -45,7 +45,7 @@ void get_attributes(fuse_req_t req, fuse_ino_t ino, fuse_file_info* info) {
 // setgid bit.
 client::Caller with_groups(Request& request) {
     client::Caller caller = request.caller();
-    if (caller.uid == 0) return caller;
+    if (caller.uid == 0 || caller.is_squashed) return caller;
     constexpr int kGroupsMax = 1'024;
     caller.groups.resize(kGroupsMax);
     const int count = fuse_req_getgroups(request.raw(), kGroupsMax, caller.groups.data());

@@ -3,6 +3,7 @@
 
 #include "common/admin/process_routes.h"
 #include "metad/admin/routes.h"
+#include "metad/service/porter.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -31,9 +32,15 @@ AdminService::AdminService(const Parts& parts)
             parts.http,
             parts.config,
             parts.peers,
-            [this] { return office(); }},
-      router_([this](const std::string& line) { here_.note(LogLevel::info, "ORDER", "", line); }),
+            [this] { return office(); },
+            parts.is_open},
+      router_([this](const ApiRequest& request, const auto& what) { return note(request, what); }),
+      audit_(parts.audit),
       ticker_(parts.loop) {
+    router_.name_of_key = [this, plain = router_.name_of_key](uint64_t credential) {
+        const wire::CredentialT* key = here_.state.credential(credential);
+        return key ? name_of(*key) : plain(credential);
+    };
     for (const Route& route : kRoutes) {
         router_.add(route.text,
                     route.right,
@@ -45,7 +52,18 @@ AdminService::AdminService(const Parts& parts)
     ticker_.repeat(kBeat, [this] { tick(); });
 }
 
+Router::Noted AdminService::note(const ApiRequest& request, const std::string& what) {
+    Office* open = here_.service.settings().keys ? office() : nullptr;
+    const Router::Noted audited = open ? begin_audit(open->leader, request, what) : nullptr;
+    return [this, audited, what, who = request.caller](const std::string& result) {
+        if (audited) audited(result);
+        if (result != "no_leader")
+            here_.note(LogLevel::info, "ORDER", "", what + " from " + who + ": " + result);
+    };
+}
+
 void AdminService::tick() {
+    if (audit_) ignore(audit_->follow(here_.state, loop_.wall_now()), "again with the next beat");
     if (!here_.consensus.leader()) return;
     const Nanos now = here_.leader_known_at = loop_.now();
     if (Office* open = office()) return open->tick();

@@ -6,6 +6,7 @@
 
 #include "common/admin/router.h"
 #include "common/env/own_loop.h"
+#include "metad/admin/audit.h"
 #include "metad/admin/here.h"
 
 namespace lumeofs::metad {
@@ -21,6 +22,8 @@ public:
         const HttpCompanion* http = nullptr;
         Json config = {};
         std::vector<std::string> peers = {};
+        bool is_open = false;
+        std::optional<AuditFile> audit = {};
     };
     explicit AdminService(const Parts& parts);
 
@@ -28,6 +31,7 @@ public:
 
 private:
     Office* office();
+    Router::Noted note(const ApiRequest& request, const std::string& what);
     void tick();
 
     OwnLoop loop_;
@@ -35,6 +39,7 @@ private:
     Here here_;
     Router router_;
     std::weak_ptr<Office> office_;
+    std::optional<AuditFile> audit_;
     Timer ticker_;
     Nanos copied_at_ = 0;
 };

@@ -121,8 +121,16 @@ Json status_json(const Leader& leader, const Report& report) {
 
 }  // namespace
 
-void cluster_status(Office& at, const ApiRequest&, const ApiDone& done) {
-    at.report([&at, done](const Report& report) { done({200, status_json(at.leader, report)}); });
+// Problems name files and hosts, which a mount may not be meant to know.
+void cluster_status(Office& at, const ApiRequest& request, const ApiDone& done) {
+    const bool is_brief = request.from.role == Role::client &&
+                          (request.from.login.is_set() || !at.leader.settings.exports->empty());
+    at.report([&at, done, is_brief](const Report& report) {
+        const Json all = status_json(at.leader, report);
+        Json brief;
+        for (const char* key : {"health", "can_read", "can_write"}) brief.set(key, all[key]);
+        done({200, is_brief ? brief : all});
+    });
 }
 
 // Answered without a leader, too: that there is none is the answer then.
@@ -183,12 +191,15 @@ void own_status(Here& here, const ApiRequest&, const ApiDone& done) {
     Json ages = Json::object();
     for (const auto& [key, since] : here.problems_since)
         ages.set(key, (here.loop.now() - since) / kSecond);
+    const auto& keys = here.service.settings().keys;
     const Histogram syncs = here.consensus.figures().syncs.times.lately(here.loop.now());
     done({200,
           process_json(metad_name(here.self()), here.loop, here.http)
               .merge({{"role", "metad"},
                       {"io_latency_ms", as_ms(syncs.quantile(0.99))},
                       {"config", here.config},
+                      {"is_open", here.is_open},
+                      {"key_generation", keys ? Json(keys->current().generation) : Json()},
                       {"problem_ages_seconds", ages}})});
 }
 
@@ -271,9 +282,11 @@ void list_sessions(Office& at, const ApiRequest& request, const ApiDone& done) {
         const auto& [id, live] = *it;
         const auto row = leader.state.session(id);
         if (!row) continue;
+        const wire::CredentialT* key = leader.state.credential(row->credential);
         items.push_back({{"id", id.to_string()},
                          {"host", row->host},
                          {"mount", row->mount},
+                         {"key", key ? Json(key->name) : Json()},
                          {"state", live.ending ? "fenced" : "live"},
                          {"connected", live.peer != nullptr},
                          {"last_heard_ms", (now - live.last_renewed) / kMillisecond},

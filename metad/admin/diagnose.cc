@@ -351,6 +351,7 @@ void look_at_daemon(const std::string& name,
                          "",
                          bad});
     }
+    if (own["is_open"].flag()) found.push_back({"AUTH_OFF", name, name + " lets everybody in"});
     if (own["debug_log"].flag()) {
         found.push_back({"DEBUG_LOG", name, name + " logs at the level debug"});
         found.back().told_after = kHour;

@@ -36,6 +36,7 @@ struct Here {
     Json config;                      // the keys that all metads are to have alike
     std::vector<std::string> peers;   // the addresses in its configuration
     std::function<Office*()> office;  // null: it does not lead
+    bool is_open = false;             // others can reach it without a key
     std::deque<Event> events = {};    // the newest first
     // By code and subject. Followers copy it, so that a new leader knows since when.
     std::map<std::string, Nanos> problems_since = {};

@@ -32,6 +32,7 @@ public:
     const LeaderParts parts;
     Leader& leader;
     Progress optimizing{"optimize"};
+    bool is_rotating = false;  // the cluster key
 
     // `then` may come from inside. Like all callbacks of a leader, it is dropped with it.
     void report(std::function<void(const Report&)> then);

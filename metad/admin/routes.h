@@ -39,6 +39,11 @@ AskLeader list_trash, restore_trash, purge_trash;
 // upkeep.cc: work on the whole cluster
 AskLeader recovery_status, start_recovery, set_speed, rebalance_status, start_rebalance,
     stop_rebalance, ask_about_garbage, optimize;
+// tokens.cc, keys.cc, audit.cc: who may come in
+AskHere hold_key, give_tickets, check_token;
+AskLeader list_tokens, create_token, revoke_token, enrol, show_keys, rotate_key, retire_keys,
+    renew_key, list_audit;
+Result<auth::ClusterKeys*> keys_of(const Here& here);
 // monitoring.cc: figures
 AskHere metrics, stats;
 AskLeader slow_requests, scrape_targets;
@@ -50,7 +55,7 @@ struct Route {
 };
 
 inline constexpr Route kRoutes[] = {
-    {"GET /cluster/status", Right::view, cluster_status},
+    {"GET /cluster/status", Right::glance, cluster_status},
     {"GET /cluster/health strict", Right::view, cluster_health},
     {"GET /cluster/config", Right::view, cluster_config},
     {"GET /health", Right::view, own_health},
@@ -75,8 +80,8 @@ inline constexpr Route kRoutes[] = {
     {"POST /nodes/*/readmit", Right::admin, readmit_node},
 
     {"GET /raft/status", Right::view, group_status},
-    {"GET /raft/leader", Right::view, who_leads},
-    {"GET /raft/members", Right::view, list_members},
+    {"GET /raft/leader", Right::any, who_leads},
+    {"GET /raft/members", Right::glance, list_members},
     {"POST /raft/members id address role", Right::admin, add_member},
     {"POST /raft/members/*/promote", Right::admin, promote_member},
     {"POST /raft/members/*/readmit", Right::admin, readmit_member},
@@ -118,6 +123,22 @@ inline constexpr Route kRoutes[] = {
     {"POST /gc/run now", Right::admin, ask_about_garbage},
     {"GET /optimize", Right::view, optimize},
     {"POST /optimize", Right::operate, optimize},
+
+    {"GET /tokens limit after", Right::admin, list_tokens},
+    {"POST /tokens name role export ro root as uids net expires max_ops uses",
+     Right::admin,
+     create_token},
+    {"DELETE /tokens/*", Right::admin, revoke_token},
+    {"GET /keys", Right::admin, show_keys},
+    {"POST /keys/rotate", Right::admin, rotate_key},
+    {"POST /keys/retire", Right::admin, retire_keys},
+    {"GET /audit limit after", Right::admin, list_audit},
+    {"GET /login/join", Right::any, enrol},
+    {"POST /login/join node", Right::any, enrol},
+    {"POST /login/renew", Right::any, renew_key},
+    {"POST /login/check token address", Right::any, check_token},
+    {"POST /login/hold key", Right::admin, hold_key},
+    {"GET /login/tickets", Right::view, give_tickets},
 
     {"GET /metrics", Right::view, metrics},
     {"GET /stats own", Right::view, stats},

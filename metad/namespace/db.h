@@ -40,7 +40,7 @@ struct DbOptions {
 
 class Db {
 public:
-    static constexpr int kRevision = 11;  // of tables, columns and their contents: user_version
+    static constexpr int kRevision = 12;  // of tables, columns and their contents: user_version
     static constexpr int kOldestRevision = 6;  // that can be brought up to date
 
     // Before any other use of SQLite: it counts no memory, which takes a mutex for each allocation.

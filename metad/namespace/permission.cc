@@ -5,7 +5,29 @@
 
 #include <algorithm>
 
+#include "common/wire/id_map.h"
+
 namespace lumeofs::metad {
+namespace {
+
+// An owner can give himself any right.
+bool may_at_best(const wire::IdMap& ids, const InodeRow& inode, uint32_t wanted) {
+    const auto may_be = [&ids](uint32_t id, bool group) { return wire::may_be(ids, id, group); };
+    if (may_be(inode.uid, false) || (inode.mode & wanted) == wanted) return true;
+    if (inode.acl) return inode.acl->with_mode(inode.mode).allows_one_of(wanted, inode.gid, may_be);
+    return may_be(inode.gid, true) && (inode.mode >> 3 & wanted) == wanted;
+}
+
+}  // namespace
+
+bool is_privileged(const wire::CallerT& caller) {
+    return !caller.ids && (!caller.check || caller.uid == 0);
+}
+
+bool keeps_setgid(const wire::CallerT& caller, uint32_t gid) {
+    if (!caller.check && caller.ids) return wire::may_be(*caller.ids, gid, true);
+    return is_privileged(caller) || in_group(caller, gid);
+}
 
 bool in_group(const wire::CallerT& caller, uint32_t gid) {
     return caller.gid == gid ||
@@ -13,7 +35,7 @@ bool in_group(const wire::CallerT& caller, uint32_t gid) {
 }
 
 bool may(const wire::CallerT& caller, const InodeRow& inode, uint32_t wanted) {
-    if (!caller.check) return true;
+    if (!caller.check) return !caller.ids || may_at_best(*caller.ids, inode, wanted);
     if (caller.uid == 0) {
         return (wanted & kMayExecute) == 0 || inode.is_dir() || (inode.mode & 0111) != 0;
     }
@@ -30,7 +52,8 @@ bool may(const wire::CallerT& caller, const InodeRow& inode, uint32_t wanted) {
 }
 
 bool owns(const wire::CallerT& caller, const InodeRow& inode) {
-    return !caller.check || caller.uid == 0 || caller.uid == inode.uid;
+    if (!caller.check && caller.ids) return wire::may_be(*caller.ids, inode.uid, false);
+    return is_privileged(caller) || caller.uid == inode.uid;
 }
 
 Errc may_add(const wire::CallerT& caller, const InodeRow& dir) {

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // POSIX permission rules on inode rows, for callers whose kernel has not checked already.
 //
-// Every function says "allowed" when caller.check is false. Pure functions; thread-safe.
+// Without caller.check everything is allowed, unless the caller has `ids`. Root on his host can
+// claim any of them, and leave `check` out. So he is allowed what the best of them is, and no more.
+// That refuses nothing that an honest kernel has let a user do. Pure functions; thread-safe.
 #pragma once
 
 #include <cstdint>
@@ -12,10 +14,9 @@
 
 namespace lumeofs::metad {
 
-inline constexpr uint32_t kMayExecute = 1;
-inline constexpr uint32_t kMayWrite = 2;
-inline constexpr uint32_t kMayRead = 4;
-
+bool is_privileged(const wire::CallerT& caller);
+// A setgid bit for this group stays.
+bool keeps_setgid(const wire::CallerT& caller, uint32_t gid);
 bool in_group(const wire::CallerT& caller, uint32_t gid);
 // All bits of `wanted` by the file's mode; root may all (execute a file: if anybody may).
 bool may(const wire::CallerT& caller, const InodeRow& inode, uint32_t wanted);

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -18,6 +19,10 @@
 #include "common/wire/stripe.h"
 
 namespace lumeofs::metad {
+
+inline constexpr uint32_t kMayExecute = 1;
+inline constexpr uint32_t kMayWrite = 2;
+inline constexpr uint32_t kMayRead = 4;
 
 // State of a session as apply sees it. `none`: never opened, or ended.
 enum class SessionState : uint8_t { none = 0, live = 1, fenced = 2 };
@@ -40,6 +45,17 @@ struct SessionRow {
     // Log index of its first lapse that it may not know of; 0 = none. It has lost what was taken
     // since then (InodeRow::taken).
     uint64_t lapsed = 0;
+    uint64_t credential = 0;  // 0: in clear, or a metad's own
+};
+
+using Credentials = std::map<uint64_t, wire::CredentialT>;  // by id
+
+struct AuditRow {
+    uint64_t number = 0;
+    uint64_t index = 0;  // in the log
+    Nanos time = 0;
+    std::string who, address, what;
+    std::string result;  // "": not known
 };
 
 // One line of the list that chunkds acknowledge: number = log index of the fence.
@@ -75,6 +91,7 @@ struct NodeRow {
 //   speed                                                Speed of metad/placement/pace.h
 //   outdated                                             the newest generation that chunkds know
 //   adoption                                             the generation that begins
+//   keys                  see porter.h                   a generation of the cluster key
 struct DirectiveRow {
     wire::DirectiveKind kind = {};
     NodeId node = {};

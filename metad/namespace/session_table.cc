@@ -12,7 +12,7 @@ SessionTable::SessionTable(Db& db, Totals& totals)
                       " AND state=1 ORDER BY id LIMIT 1"),
       all_(db, "SELECT * FROM session WHERE state<>3 ORDER BY id"),
       next_ending_(db, "SELECT id FROM session WHERE state=3 AND id>?1 ORDER BY id LIMIT 1"),
-      insert_(db, "INSERT INTO session VALUES(?1,?2,?3,?4,?5,?6,?7,?8)"),
+      insert_(db, "INSERT INTO session VALUES(?1,?2,?3,?4,?5,?6,?7,?8,?9)"),
       set_state_(db, "UPDATE session SET state=?2, fence=?3 WHERE id=?1"),
       set_lapsed_(db, "UPDATE session SET fence=?2, lapsed=?3 WHERE id=?1"),
       delete_(db, "DELETE FROM session WHERE id=?1"),
@@ -39,6 +39,7 @@ SessionRow read_session(const Statement::Cursor& cursor) {
     row.state = cursor.u32(5) == kSessionLive ? SessionState::live : SessionState::fenced;
     row.fence_number = cursor.u64(6);
     row.lapsed = cursor.u64(7);
+    row.credential = cursor.u64(8);
     return row;
 }
 }  // namespace
@@ -84,7 +85,8 @@ void SessionTable::insert(const SessionRow& row) {
                 row.mount,
                 kSessionLive,
                 row.fence_number,
-                row.lapsed);
+                row.lapsed,
+                row.credential);
     ++totals_.sessions;
 }
 

@@ -28,7 +28,8 @@ public:
     static constexpr const char* kCreate =
         "CREATE TABLE session(id INTEGER PRIMARY KEY, client_high INTEGER, client_low INTEGER,"
         " host BLOB,"
-        " mount BLOB, state INTEGER, fence INTEGER, lapsed INTEGER);"
+        " mount BLOB, state INTEGER, fence INTEGER, lapsed INTEGER,"
+        " credential INTEGER DEFAULT 0);"
         "CREATE INDEX session_client ON session(client_high, client_low);"
         "CREATE TABLE slot(session INTEGER, slot INTEGER, sequence INTEGER, reply BLOB,"
         " PRIMARY KEY(session, slot))"

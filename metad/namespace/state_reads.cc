@@ -19,7 +19,7 @@ Reply answer(const Moment& at, const wire::QueryT& query) {
     const wire::QueryOpUnion& op = query.op;
     switch (op.type) {
         case wire::QueryOp::Lookup: return lookup(at, caller, *op.AsLookup());
-        case wire::QueryOp::GetAttr: return get_attr(at, *op.AsGetAttr());
+        case wire::QueryOp::GetAttr: return get_attr(at, caller, *op.AsGetAttr());
         case wire::QueryOp::ReadLink: return read_link(at, *op.AsReadLink());
         case wire::QueryOp::ReadDir: return read_dir(at, caller, *op.AsReadDir());
         case wire::QueryOp::GetXattr: return get_xattr(at, caller, *op.AsGetXattr());
@@ -148,6 +148,12 @@ InodeId FileReads::directory_of(InodeId ino) {
     return !row ? InodeId{} : row->is_dir() ? ino : row->parent;
 }
 
+bool FileReads::may_make(SessionId session, InodeId ino) {
+    return std::ranges::any_of(tables().inode_ranges.load(session), [ino](const InodeRange& one) {
+        return one.next <= ino.value && ino.value <= one.last;
+    });
+}
+
 std::optional<wire::AttrT> FileReads::inode(InodeId ino) {
     const std::optional<InodeRow> row = tables().inodes.load(ino);
     if (!row) return std::nullopt;
@@ -273,6 +279,14 @@ bool ClusterReads::has_applied(const Reign& so_far) {
 }
 bool ClusterReads::has_directive(wire::DirectiveKind kind, NodeId node) {
     return tables().directives.has(kind, node);
+}
+const Credentials& ClusterReads::credentials() { return tables().credentials.all(); }
+const wire::CredentialT* ClusterReads::credential(uint64_t id) {
+    const auto found = credentials().find(id);
+    return found == credentials().end() ? nullptr : &found->second;
+}
+std::vector<AuditRow> ClusterReads::audit(uint64_t after, uint32_t limit) {
+    return tables().audit.page(after, limit);
 }
 bool ClusterReads::is_bootstrapped() const { return tables().state.bootstrapped; }
 ClusterRow ClusterReads::cluster() const { return tables().state.cluster; }

@@ -90,6 +90,7 @@ public:
     std::optional<Place> place_of(InodeId ino);  // one of its names
     // A directory itself; of anything else, the one that it is charged to. 0: it is gone.
     InodeId directory_of(InodeId ino);
+    bool may_make(SessionId session, InodeId ino);  // it has that number, and has not used it
     // The log index of the last ApplyTake of the file or directory, or of its creation.
     std::optional<uint64_t> taken(InodeId ino);
     // The session that may have written beyond the committed size.
@@ -118,6 +119,8 @@ public:
     // By any of its names, or it is the directory itself. `known` remembers it of directories, for
     // one `top` and one state.
     bool is_below(InodeId ino, InodeId top, std::map<InodeId, bool>* known);
+    // By the name that it was charged to.
+    bool was_below(InodeId ino, InodeId top, uint64_t snapshot);
     RuleRow rule(InodeId ino);
     std::optional<Nanos> trash_time_of(InodeId dir);             // by a rule there or above
     std::vector<RuleRow> quotas_over(InodeId dir);               // the nearest first
@@ -203,6 +206,9 @@ public:
     uint64_t nodes_version() const;          // log index of the last change, 0 = none
     std::vector<DirectiveRow> directives();  // a change raises nodes_version
     bool has_directive(wire::DirectiveKind kind, NodeId node);
+    const Credentials& credentials();  // until the next command
+    const wire::CredentialT* credential(uint64_t id);
+    std::vector<AuditRow> audit(uint64_t after, uint32_t limit);
     bool is_bootstrapped() const;
     ClusterRow cluster() const;
     Totals totals() const;

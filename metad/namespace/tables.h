@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include "metad/namespace/credential_table.h"
 #include "metad/namespace/directive_table.h"
 #include "metad/namespace/history.h"
 #include "metad/namespace/inode_range_table.h"
@@ -30,6 +31,7 @@ inline constexpr const char* kCreateStatements[] = {
     StateTable::kCreateReigns, DentryTable::kCreateByInode, InodeRangeTable::kCreate,
     StripeTable::kCreate,      TreeTable::kCreate,          RuleTable::kCreate,
     TrashTable::kCreate,       SnapshotTable::kCreate,      History::kCreate,
+    CredentialTable::kCreate,  AuditTable::kCreate,
 };
 // An older database is brought up to date when it is opened.
 struct Upgrade {
@@ -68,6 +70,9 @@ inline constexpr Upgrade kUpgrades[] = {
     {11, TrashTable::kCreate},
     {11, SnapshotTable::kCreate},
     {11, History::kCreate},
+    {12, "ALTER TABLE session ADD credential INTEGER DEFAULT 0"},
+    {12, CredentialTable::kCreate},
+    {12, AuditTable::kCreate},
 };
 
 // Table and what its rows are ordered by.
@@ -106,6 +111,8 @@ inline constexpr TableOrder kDigestOrder[] = {
     {"old_xattr", "ino, name, died"},
     {"old_inline_data", "ino, died"},
     {"old_map", "ino, idx, died"},
+    {"credential", "id"},
+    {"audit", "number"},
 };
 
 // Indexes over all rows of a table, with what makes their order unique.
@@ -122,6 +129,7 @@ inline constexpr TableOrder kIndexOrder[] = {
     {"trash INDEXED BY trash_name", "parent, name, entry"},
 };
 
+// Tables is large on purpose: it has one field for each table of the database.
 struct Tables {
     explicit Tables(Db& database)
         : db(database),
@@ -146,7 +154,9 @@ struct Tables {
           sessions(db, state.totals),
           nodes(db),
           directives(db),
-          inode_ranges(db) {}
+          inode_ranges(db),
+          credentials(db),
+          audit(db) {}
 
     // Something that only a mistake of ours can have brought about, on all nodes alike. Says
     // nothing after an error of the database, which explains it.
@@ -180,6 +190,8 @@ struct Tables {
     NodeTable nodes;
     DirectiveTable directives;
     InodeRangeTable inode_ranges;
+    CredentialTable credentials;
+    AuditTable audit;
 };
 
 }  // namespace lumeofs::metad

@@ -34,6 +34,16 @@ bool TreeReads::is_below(InodeId ino, InodeId top, std::map<InodeId, bool>* know
     return false;
 }
 
+bool TreeReads::was_below(InodeId ino, InodeId top, uint64_t snapshot) {
+    const Moment at(tables(), snapshot);
+    for (uint32_t depth = 0; ino != top && depth < kDirectoriesPassedMax; ++depth) {
+        const std::optional<InodeRow> row = ino == kRootInode ? std::nullopt : at.inode(ino);
+        if (!row) break;
+        ino = row->parent;
+    }
+    return ino == top;
+}
+
 RuleRow TreeReads::rule(InodeId ino) { return tables().rules.load(ino); }
 std::optional<Nanos> TreeReads::trash_time_of(InodeId dir) { return tables().rules.trash_of(dir); }
 std::vector<RuleRow> TreeReads::quotas_over(InodeId dir) { return tables().rules.quotas_over(dir); }

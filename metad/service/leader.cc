@@ -37,6 +37,7 @@ Leader::Leader(Loop& loop_in,
       requests(std::make_shared<RequestStats>(loop)) {
     for (const SessionRow& row : state.sessions()) {
         LiveSession& live = enroll(row.id);
+        live.credential = row.credential;
         live.ending = row.state == SessionState::fenced;
     }
     for (const NodeRow& row : node_rows()) {
@@ -210,6 +211,13 @@ void Leader::call(NodeId id) {
 LiveSession* Leader::session(SessionId id) {
     auto it = sessions.find(id);
     return it == sessions.end() || it->second.ending ? nullptr : &it->second;
+}
+
+// While a cluster changes over, a mount with a key may have opened its session in clear.
+LiveSession* Leader::session_of(const RpcPeer& caller, SessionId id) {
+    LiveSession* found = session(id);
+    if (!found || found->credential == caller.hello().login.credential) return found;
+    return found->credential == 0 && settings.keys && settings.keys->optional ? found : nullptr;
 }
 
 LiveNode* Leader::node(NodeId id) {

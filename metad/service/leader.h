@@ -28,6 +28,7 @@
 #include "metad/service/disk_logs.h"
 #include "metad/service/disk_room.h"
 #include "metad/service/lease_table.h"
+#include "metad/service/passes.h"
 #include "metad/service/read_leases.h"
 
 namespace lumeofs::metad {
@@ -45,6 +46,8 @@ struct ServiceSettings {
     uint64_t recovery_rate = 0;   // bytes a second that a node copies; 0 = no limit
     Nanos trash = 0;              // removed names are kept so long, unless a rule says otherwise
     uint64_t coded_min_bytes = uint64_t{1} << 20;  // shorter chunks would save no space
+    std::shared_ptr<auth::ClusterKeys> keys = {};  // null: it has none
+    std::shared_ptr<ExportRules> exports = std::make_shared<ExportRules>();
 };
 
 using Directive = wire::DirectiveKind;
@@ -73,6 +76,10 @@ struct LiveSession {
     uint64_t locks_serial = 0;  // of its last declaration of locks
     Rate operations;
     bool evicted = false;  // by a person: not renewed, and ended when its leases are over
+    uint64_t credential = 0;
+    uint16_t key_generation = 0;              // that it has on disk; 0: it has not said
+    SessionId writer;                         // its name at the chunkds, since its last attach
+    std::unique_ptr<wire::ExportT> exported;  // likewise; null: everything
 
     struct InFlight {  // a mutation that is being carried out
         uint64_t sequence = 0;
@@ -156,6 +163,7 @@ public:
     ReadLeases readers;
     DiskRoom disk;  // of this metad
     Pace pace;
+    Passes passes{*this};
     std::shared_ptr<RequestStats> requests;  // of all leaderships of this process
     Task on_recall_from_absent = [] {};      // of a session that is not attached
 
@@ -195,6 +203,8 @@ public:
     LiveSession& enroll(SessionId id);
     // nullptr if there is no such session, or it is ending.
     LiveSession* session(SessionId id);
+    // The same, if it is of this caller's credential.
+    LiveSession* session_of(const RpcPeer& caller, SessionId id);
     LiveNode* node(NodeId id);
     // Its lease runs and it has not said goodbye: it may be given work.
     bool usable(NodeId id) const;

@@ -69,6 +69,7 @@ struct MetadService::Leadership {
             housekeeper.tick();
             marks.tick();
             copies.tick();
+            leader->passes.tick();
             if (!may_plan()) return;
             housekeeper.shards().tick();
             planner.tick();
@@ -121,6 +122,13 @@ void MetadService::set_disk(const DiskRoom& disk) {
     if (leadership_) leadership_->leader->disk = disk;
 }
 
+// Each session gets its export anew when it attaches.
+void MetadService::set_exports(const ExportRules& rules) {
+    const bool were_none = std::exchange(*settings_.exports, rules).empty();
+    if (!leadership_ || (were_none && rules.empty())) return;
+    for (auto& [id, session] : leadership_->leader->sessions) session.attached = false;
+}
+
 Leader* MetadService::leader() { return leadership_ ? leadership_->leader.get() : nullptr; }
 
 std::optional<LeaderParts> MetadService::leadership() {
@@ -160,8 +168,9 @@ void MetadService::leadership_changed(bool ready) {
 
 void MetadService::bootstrap() {
     wire::ApplyBootstrapT command;
-    command.cluster_id_high = prng_.next();
-    command.cluster_id_low = prng_.next();
+    const auth::Token* key = settings_.keys ? &settings_.keys->current() : nullptr;
+    command.cluster_id_high = key ? key->cluster_id_high : prng_.next();
+    command.cluster_id_low = key ? key->cluster_id_low : prng_.next();
     command.default_replicas = settings_.default_replicas;
     command.min_write_replicas = settings_.min_write_replicas;
     wire::CommandOpUnion op;
@@ -177,6 +186,7 @@ void MetadService::bootstrap() {
 // contradict]. A client that came while this metad had no cluster, and knows another one, must not
 // take this one for it.
 void MetadService::greet() {
+    leadership_->leader->passes.tick();
     if (!for_each_peer_) return;
     wire::LeaderHelloT hello;
     hello.term = consensus_.term().value;
@@ -250,9 +260,9 @@ void MetadService::on_request(RpcPeer& peer, RpcRequest request) {
         if (leadership->early.empty()) serve_early();
         leadership->early.emplace_back(peer.shared_from_this(), std::move(request));
     } else if (method == Method::query) {
-        leadership->names.handle_query(request);
+        leadership->names.handle_query(peer, request);
     } else if (method == Method::mutation) {
-        leadership->names.handle_mutation(request);
+        leadership->names.handle_mutation(peer, request);
     } else if (method == Method::session) {
         leadership->sessions.handle(peer.shared_from_this(), request);
     } else if (method == Method::node) {

@@ -46,6 +46,7 @@ public:
     // Pushed to everybody when this metad starts to lead: the transport's list of peers.
     void set_peers(std::function<void(const std::function<void(RpcPeer&)>&)> for_each_peer);
 
+    void set_exports(const ExportRules& rules);
     void set_disk(const DiskRoom& disk);
     // The group goes on from one disk, which may lack the last changes: see old_metadata.h.
     void adopt_when_leading() { adopts_next_ = true; }

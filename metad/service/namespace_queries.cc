@@ -7,6 +7,7 @@
 #include "common/wire/codec.h"
 #include "common/wire/footprint.h"
 #include "common/wire/views.h"
+#include "metad/service/export_guard.h"
 #include "metad/service/namespace_service.h"
 
 namespace lumeofs::metad {
@@ -17,21 +18,17 @@ struct NamespaceService::Asked {
     Trace trace;
 };
 
-void NamespaceService::handle_query(const RpcRequest& request) {
+void NamespaceService::handle_query(const RpcPeer& peer, const RpcRequest& request) {
     auto message = wire::decode<wire::Query>(request.body);
     if (!message) {
         request.responder.reply_ok(error_reply(Errc::protocol, message.status().text()));
         return;
     }
-    LiveSession* session = leader_.session(SessionId{message->session});
-    if (!session) {
-        request.responder.reply_ok(error_reply(Errc::no_session, "the session was ended"));
-        return;
-    }
-    if (!session->attached) {
-        request.responder.reply_ok(error_reply(Errc::unavailable, "attach first"));
-        return;
-    }
+    LiveSession* session = asker_of(peer, SessionId{message->session}, request.responder);
+    if (!session) return;
+    if (!leader_.passes.may_work(session->credential, 1))
+        return request.responder.reply_ok(error_reply(Errc::busy, kOverLimit));
+    ExportGuard(leader_, session->id).take_in(&*message);
     const Trace trace =
         leader_.requests->begin(wire::EnumNameQueryOp(message->op.type), session->id);
     session->operations.add(1, trace.began);
@@ -69,9 +66,10 @@ InodeId NamespaceService::target_of(const wire::QueryT& query) {
 // buffered; else these must be in the state before anything is answered. A look-up whose name means
 // another inode after the wait starts over.
 void NamespaceService::query(const std::shared_ptr<Asked>& asked) {
+    const SessionId session{asked->query.session};
+    if (is_refused(*asked)) return;
     if (asked->query.view != wire::kLiveView)
         return send(*asked, leader_.state.query(asked->query));
-    const SessionId session{asked->query.session};
     const InodeId target = asked->trace.ino = target_of(asked->query);
     if (revoke_covers(asked, target)) return;
     if (!target || !leader_.leases.written_by_other(session, target)) {
@@ -82,7 +80,7 @@ void NamespaceService::query(const std::shared_ptr<Asked>& asked) {
         leader_.requests->mark(asked->trace, &TimeParts::recall);
         if (target_of(asked->query) != target) {
             query(asked);
-        } else if (!revoke_covers(asked, target)) {
+        } else if (!is_refused(*asked) && !revoke_covers(asked, target)) {
             answer_query(*asked, shown);
         }
     });
@@ -91,6 +89,16 @@ void NamespaceService::query(const std::shared_ptr<Asked>& asked) {
     }
     leader_.leases.claim(
         session, target, Claim::flush, leader_.loop.now(), [go_on]() mutable { go_on(nullptr); });
+}
+
+// True: it is answered. A session that has gone meanwhile has no export to be held to.
+bool NamespaceService::is_refused(const Asked& asked) {
+    const SessionId session{asked.query.session};
+    const Status no = leader_.sessions.contains(session)
+                          ? ExportGuard(leader_, session).check(asked.query)
+                          : Status(Errc::no_session, "the session was ended");
+    if (!no.is_ok()) send(asked, *wire::decode<wire::MetaReply>(error_reply(no.code(), no.text())));
+    return !no.is_ok();
 }
 
 // True: the query starts over when another session has sent its log.
@@ -134,7 +142,11 @@ void NamespaceService::answer_query(const Asked& asked, const wire::AttrT* shown
         reply.nodes_version = leader_.state.nodes_version();
     } else if (const auto* list = query.op.AsReadDir(); list && list->write) {
         const auto directory = leader_.state.inode(InodeId{list->ino});
-        if (directory && S_ISDIR(directory->mode) && leader_.session(session) &&
+        // A log would go past a limit of operations.
+        const LiveSession* asker = leader_.session(session);
+        if (directory && S_ISDIR(directory->mode) && asker &&
+            !leader_.passes.is_limited(asker->credential) &&
+            ExportGuard(leader_, session).check_data(InodeId{list->ino}, true).is_ok() &&
             sessions_.directories().grant(session, *directory, list->cookie == 0)) {
             reply = leader_.state.query(query);
             reply.lease = wire::LeaseMode::write;
@@ -146,10 +158,14 @@ void NamespaceService::answer_query(const Asked& asked, const wire::AttrT* shown
     if (const auto* op = query.op.AsStatFs(); op && reply.statfs)
         add_room(InodeId{op->ino}, reply.statfs.get());
     keep_answer(query, &reply);
-    send(asked, reply);
+    send(asked, std::move(reply));
 }
 
-void NamespaceService::send(const Asked& asked, const wire::MetaReplyT& reply) {
+void NamespaceService::send(const Asked& asked, wire::MetaReplyT reply) {
+    const SessionId session{asked.query.session};
+    if (const auto* op = asked.query.op.AsGetXattr())
+        ExportGuard(leader_, session).give_out_xattr(op->name, &reply.data);
+    dress(leader_, session, &reply);
     asked.responder.reply_ok(encoded(reply));
     leader_.requests->end(
         asked.trace, &TimeParts::queue, !is_failure(static_cast<Errc>(reply.errc)));

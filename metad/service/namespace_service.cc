@@ -11,6 +11,7 @@
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 #include "common/wire/footprint.h"
+#include "metad/service/export_guard.h"
 
 namespace lumeofs::metad {
 
@@ -24,6 +25,7 @@ struct NamespaceService::Running {
     std::vector<InodeId> touched;      // all inodes that it changes: read leases to recall
     std::vector<InodeId> directories;  // that it moves or removes: others are told afterwards
     bool readers_blocked = false;
+    bool is_repeat = false;
     size_t recalling = 0;  // of `touched`, not answered yet
     int attempts = 0;
     Gates::GatePtr gate;
@@ -43,17 +45,38 @@ Errc errc_of(const Bytes& reply) {
     return static_cast<Errc>(flatbuffers::GetRoot<wire::MetaReply>(reply.data())->errc());
 }
 
+bool has_grants(const wire::MetaReply& reply) {
+    for (flatbuffers::uoffset_t i = 0; reply.outcomes() && i < reply.outcomes()->size(); ++i) {
+        if (has_grants(*reply.outcomes()->Get(i))) return true;
+    }
+    return reply.grants() && reply.grants()->size() > 0;
+}
+
 // A mount that has lapsed may be dead, and its host at work again. If it lives, it asks anew.
-Status check_asker(Leader& leader, SessionId id) {
+Status check_asker(Leader& leader, SessionId id, const wire::MutationOpUnion& op) {
     const LiveSession* session = leader.session(id);
     if (!session) return Status(Errc::no_session, "the session was ended");
-    return session->lapse == Lapse::committed ? Status(Errc::unavailable, "attach first")
-                                              : Status();
+    if (session->lapse == Lapse::committed) return Status(Errc::unavailable, "attach first");
+    if (leader.passes.has_ended(session->credential)) return Status(Errc::acces);
+    return ExportGuard(leader, id).check(op);
 }
 
 }  // namespace
 
-void NamespaceService::handle_mutation(const RpcRequest& request) {
+// An export of the configuration is that of the address from which the session has attached.
+LiveSession* NamespaceService::asker_of(const RpcPeer& peer,
+                                        SessionId id,
+                                        const Responder& responder) {
+    LiveSession* session = leader_.session_of(peer, id);
+    const bool is_elsewhere =
+        session && !leader_.settings.exports->empty() && session->peer.get() != &peer;
+    if (session && session->attached && !is_elsewhere) return session;
+    responder.reply_ok(session ? error_reply(Errc::unavailable, "attach first")
+                               : error_reply(Errc::no_session, "the session was ended"));
+    return nullptr;
+}
+
+void NamespaceService::handle_mutation(const RpcPeer& peer, const RpcRequest& request) {
     auto message = wire::decode<wire::Mutation>(request.body);
     if (!message) {
         request.responder.reply_ok(error_reply(Errc::protocol, message.status().text()));
@@ -62,15 +85,8 @@ void NamespaceService::handle_mutation(const RpcRequest& request) {
     auto run = std::make_shared<Running>();
     run->mutation = std::move(*message);
     run->session = SessionId{run->mutation.session};
-    LiveSession* session = leader_.session(run->session);
-    if (!session) {
-        request.responder.reply_ok(error_reply(Errc::no_session, "the session was ended"));
-        return;
-    }
-    if (!session->attached) {
-        request.responder.reply_ok(error_reply(Errc::unavailable, "attach first"));
-        return;
-    }
+    LiveSession* session = asker_of(peer, run->session, request.responder);
+    if (!session) return;
     const uint32_t slot = run->mutation.slot;
     if (slot >= kSlotsPerSession) {
         request.responder.reply_ok(error_reply(Errc::protocol, "no such slot"));
@@ -88,11 +104,16 @@ void NamespaceService::handle_mutation(const RpcRequest& request) {
         }
         return;
     }
+    const uint64_t count = run->mutation.batch ? run->mutation.batch->ops.size() : 1;
+    // A recall may wait for a write-back.
+    if (!leader_.passes.may_work(session->credential, count) &&
+        !wire::is_write_back(run->mutation.op))
+        return request.responder.reply_ok(error_reply(Errc::busy, kOverLimit));
+    ExportGuard(leader_, run->session).take_in(&run->mutation);
     const char* name =
         run->mutation.batch ? "Batch" : wire::EnumNameMutationOp(run->mutation.op.type);
     run->trace = leader_.requests->begin(name, run->session);
-    session->operations.add(run->mutation.batch ? run->mutation.batch->ops.size() : 1,
-                            run->trace.began);
+    session->operations.add(count, run->trace.began);
     session->in_flight[slot] = {run->mutation.sequence, {request.responder}};
     sessions_.when_recovered(leader_.guarded([this, run] { start(run); }));
 }
@@ -118,6 +139,7 @@ bool NamespaceService::is_answered(const RunningPtr& run) {
     const SlotCheck seen =
         leader_.state.check_slot(run->session, mutation.slot, mutation.sequence, &stored);
     if (seen == SlotCheck::fresh) return false;
+    run->is_repeat = true;
     if (seen == SlotCheck::superseded)
         return with(error_reply(Errc::superseded, "a later request used the slot"));
     const auto answered = session->answered.find(mutation.slot);
@@ -132,6 +154,8 @@ void NamespaceService::start(const RunningPtr& run) {
     if (!run->own && is_answered(run)) return;
     const wire::MutationT& mutation = run->mutation;
     if (mutation.batch) return propose_batch(run);
+    if (const Status no = ExportGuard(leader_, run->session).check(mutation.op); !no.is_ok())
+        return finish(run, error_reply(no.code(), no.text()));
     if (!leader_.consensus.has_room() && leader_.state.needs_room(mutation)) {
         return finish(run, error_reply(Errc::nospc, "the disks of the metadata are full"));
     }
@@ -168,6 +192,7 @@ void NamespaceService::propose_batch(const RunningPtr& run) {
     command.mutation = std::make_unique<wire::MutationT>(run->mutation);
     command.trash_ns = leader_.settings.trash;
     sessions_.directories().check(run->session, command.mutation->batch.get());
+    ExportGuard(leader_, run->session).check(command.mutation->batch.get());
     std::map<uint64_t, InodeId> heirs;  // inodes of this batch, and whose policy they get
     const auto like = [&heirs](uint64_t ino) {
         return heirs.contains(ino) ? heirs[ino] : InodeId{ino};
@@ -240,7 +265,8 @@ void NamespaceService::recall_readers(const RunningPtr& run) {
 
 void NamespaceService::propose(const RunningPtr& run) {
     leader_.requests->mark(run->trace, &TimeParts::recall);
-    if (const Status gone = run->own ? Status() : check_asker(leader_, run->session);
+    if (const Status gone =
+            run->own ? Status() : check_asker(leader_, run->session, run->mutation.op);
         !gone.is_ok()) {
         unblock(run);
         return finish(run, error_reply(gone.code(), gone.text()));
@@ -352,6 +378,8 @@ Bytes NamespaceService::with_volatile_parts(const RunningPtr& run, Bytes reply) 
     if (!now) return reply;
     message->attr = std::make_unique<wire::AttrT>(std::move(*now));
     const bool writer = (make->open_flags & static_cast<uint32_t>(wire::OpenFlags::write)) != 0;
+    if (const Status no = ExportGuard(leader_, run->session).check_data(ino, writer); !no.is_ok())
+        return error_reply(no.code(), no.text());
     // If it was there already its lease may have to be recalled first: complete_open() grants none
     // then, and the client asks for it when it needs it.
     sessions_.complete_open(*session, ino, writer, &*message);
@@ -407,7 +435,7 @@ void NamespaceService::keep(LiveSession& session,
     reply->kept.push_back(ino.value);
 }
 
-void NamespaceService::finish(const RunningPtr& run, const Bytes& reply) {
+void NamespaceService::finish(const RunningPtr& run, Bytes reply) {
     const auto& inodes = run->targets.empty() ? run->touched : run->targets;
     if (!inodes.empty()) run->trace.ino = inodes.front();
     leader_.requests->end(run->trace, &TimeParts::peers, !is_failure(errc_of(reply)));
@@ -419,6 +447,14 @@ void NamespaceService::finish(const RunningPtr& run, const Bytes& reply) {
     if (flight == it->second.in_flight.end()) return;
     const std::vector<Responder> waiting = std::move(flight->second.waiting);
     it->second.in_flight.erase(flight);
+    // The grants of a repeat may be old, and get no capabilities [97 a repeat for ever].
+    const bool seals = leader_.settings.keys && !run->is_repeat &&
+                       has_grants(*flatbuffers::GetRoot<wire::MetaReply>(reply.data()));
+    if (const ExportGuard guard(leader_, run->session); seals || guard.hides_ids()) {
+        wire::MetaReplyT message = *wire::decode<wire::MetaReply>(reply);
+        seals ? dress(leader_, run->session, &message) : guard.give_out(&message);
+        reply = encoded(message);
+    }
     for (const Responder& responder : waiting) responder.reply_ok(reply);
 }
 

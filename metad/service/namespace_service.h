@@ -30,17 +30,21 @@ public:
     NamespaceService(Leader& leader, SessionService& sessions, std::function<void()> cut)
         : leader_(leader), sessions_(sessions), cut_(std::move(cut)) {}
 
-    void handle_mutation(const RpcRequest& request);
-    void handle_query(const RpcRequest& request);
+    void handle_mutation(const RpcPeer& peer, const RpcRequest& request);
+    void handle_query(const RpcPeer& peer, const RpcRequest& request);
     // For an administrator, without a session. If the leader changes it may be done or not.
     using OwnDone = std::function<void(const wire::MetaReplyT&)>;
     void carry_out(wire::MutationOpUnion op, OwnDone done);
 
 private:
+    static constexpr std::string_view kOverLimit = "this key has had its operations of this second";
+
     struct Running;  // one mutation on its way
     struct Asked;    // one query
     using RunningPtr = std::shared_ptr<Running>;
 
+    // Null: the request is answered.
+    LiveSession* asker_of(const RpcPeer& peer, SessionId id, const Responder& responder);
     bool is_answered(const RunningPtr& run);
     void start(const RunningPtr& run);
     bool revoke_covers(const RunningPtr& run, const std::vector<InodeId>& inodes);
@@ -53,15 +57,16 @@ private:
     Bytes with_changes(const RunningPtr& run, Bytes reply, bool read_leases);
     void keep(LiveSession& session, InodeId ino, uint32_t mode, wire::MetaReplyT* reply);
     void keep_changed(LiveSession& session, const wire::AttrT& attr, wire::MetaReplyT* reply);
-    void finish(const RunningPtr& run, const Bytes& reply);
+    void finish(const RunningPtr& run, Bytes reply);
     void unblock(const RunningPtr& run);
 
     // namespace_queries.cc
     void query(const std::shared_ptr<Asked>& asked);
     bool revoke_covers(const std::shared_ptr<Asked>& asked, InodeId target);
+    bool is_refused(const Asked& asked);
     // `shown`: attributes of its target that are not committed, good for this answer; or null.
     void answer_query(const Asked& asked, const wire::AttrT* shown);
-    void send(const Asked& asked, const wire::MetaReplyT& reply);
+    void send(const Asked& asked, wire::MetaReplyT reply);
     void add_room(InodeId ino, wire::StatFsInfoT* info) const;
     static void lay_over(const wire::AttrT& shown, wire::AttrT* attr);
     void answer_listing(LiveSession& session, const wire::ReadDirT& op, wire::MetaReplyT* reply);

@@ -44,11 +44,14 @@ void announce_chunks(Leader& leader, std::vector<std::unique_ptr<wire::ChunkGran
     std::map<NodeId, wire::ConfigReplyT> made;
     for (auto& grant : grants) {
         if (grant->reached || grant->members.empty()) continue;
-        const NodeId primary{grant->members.front()};
-        made[primary].grants.push_back(std::move(grant));
+        // With keys the other members do not believe the primary.
+        for (uint64_t member : grant->members) {
+            made[NodeId{member}].grants.push_back(std::make_unique<wire::ChunkGrantT>(*grant));
+            if (!leader.settings.keys) break;
+        }
     }
-    for (const auto& [primary, configs] : made) {
-        const LiveNode* node = leader.node(primary);
+    for (const auto& [member, configs] : made) {
+        const LiveNode* node = leader.node(member);
         if (!node || !node->peer) continue;
         node->peer->push(static_cast<uint16_t>(Method::adopt_config),
                          wire::encode<wire::ConfigReply>(configs));

@@ -45,6 +45,22 @@ wire::ApplyNodeT command_of(const wire::RegisterT& op) {
     return command;
 }
 
+// In whose name it is.
+NodeId sender_of(const wire::NodeOpUnion& op) {
+    switch (op.type) {
+        case wire::NodeOp::Register: return NodeId{op.AsRegister()->node};
+        case wire::NodeOp::Heartbeat: return NodeId{op.AsHeartbeat()->node};
+        case wire::NodeOp::ReportMembers: return NodeId{op.AsReportMembers()->node};
+        case wire::NodeOp::JoinDone: return NodeId{op.AsJoinDone()->node};
+        case wire::NodeOp::GetConfigs: return NodeId{op.AsGetConfigs()->node};
+        case wire::NodeOp::ChunkReport: return NodeId{op.AsChunkReport()->node};
+        case wire::NodeOp::ChunkDigest: return NodeId{op.AsChunkDigest()->node};
+        case wire::NodeOp::Cloned: return NodeId{op.AsCloned()->node};
+        case wire::NodeOp::NONE: break;
+    }
+    return {};
+}
+
 }  // namespace
 
 Bytes NodeService::error_for(const wire::NodeRequestT& request,
@@ -64,6 +80,13 @@ Bytes NodeService::error_for(const wire::NodeRequestT& request,
 void NodeService::handle(const std::shared_ptr<RpcPeer>& peer, const RpcRequest& request) {
     auto message = wire::decode<wire::NodeRequest>(request.body);
     if (!message) return request.responder.reply(message.status());
+    if (const Hello& caller = peer->hello(); caller.login.is_set()) {
+        // One that is removed is told so when it registers.
+        const bool is_out = leader_.directive(Directive::removed, caller.node) &&
+                            !message->op.AsRegister() && !message->op.AsHeartbeat();
+        if (is_out || sender_of(message->op) != caller.node)
+            return request.responder.reply(Status(Errc::perm, "this key is not of that node"));
+    }
     auto node_request = std::make_shared<wire::NodeRequestT>(std::move(*message));
     leader_.consensus.read_barrier(leader_.guarded(
         [this, peer, node_request, responder = request.responder](const Status& status) {
@@ -183,6 +206,7 @@ void NodeService::register_node(const std::shared_ptr<RpcPeer>& peer,
         reply.older_disks = std::move(*older);
         reply.incarnation = incarnation.value;
         fill_cluster(&reply);
+        reply.keys = leader_.passes.give(peer->hello(), nullptr);
         LFS_LOG(info, "chunkd {} registered, incarnation {}", id.value, incarnation.value);
         responder.reply_ok(wire::encode<wire::RegisterReply>(reply));
         events_.beat();
@@ -250,6 +274,8 @@ void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
     if (op.nodes_version != reply.nodes_version) {
         reply.nodes = node_addresses(leader_, op.nodes_version);
     }
+    reply.keys = leader_.passes.give(peer->hello(), op.keys.get());
+    reply.straight_clients = !leader_.settings.exports->empty();
     configs_.acknowledged(node->node, op.acked_removals);
     if (op.orders_term == leader_.term.value) finish_orders(*node, op);
     if (op.goodbye) {

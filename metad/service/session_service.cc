@@ -7,6 +7,7 @@
 #include "common/wire/codec.h"
 #include "metad/namespace/writer_name.h"
 #include "metad/service/config_service.h"
+#include "metad/service/export_guard.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -19,6 +20,10 @@ wire::MetaReplyT failed(Errc code, std::string_view text) {
     reply.errc = static_cast<uint16_t>(code);
     reply.text = text;
     return reply;
+}
+
+wire::MetaReplyT failed(const Status& status) {
+    return failed(status.code() == Errc::noent ? Errc::stale : status.code(), status.text());
 }
 
 }  // namespace
@@ -91,7 +96,7 @@ void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
                               const Answer& answer) {
     if (const auto* op = request.op.AsOpenSession()) return open_session(peer, *op, answer);
     const SessionId id{request.session};
-    LiveSession* session = leader_.session(id);
+    LiveSession* session = leader_.session_of(*peer, id);
     if (!session) return answer(failed(Errc::no_session, "the session was ended or never opened"));
     if (session->evicted) return answer(failed(Errc::unavailable, "the session is being ended"));
     if (const auto* op = request.op.AsAttach()) return attach(peer, id, *op, answer);
@@ -113,7 +118,10 @@ void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
         when_recovered(
             [this, id, ino = InodeId{pages->ino}, answer] { share_pages(id, ino, answer); });
     } else if (const auto* locks = request.op.AsLocks()) {
-        answer(locks_.declare(*session, *locks));
+        // A file may leave the export while it is open: its locks can still be given up.
+        const bool is_open = leader_.leases.has_open(id, InodeId{locks->ino});
+        const Status inside = ExportGuard(leader_, id).check_inside(InodeId{locks->ino});
+        answer(is_open || inside.is_ok() ? locks_.declare(*session, *locks) : failed(inside));
     } else if (const auto* back = request.op.AsGiveBack()) {
         leader_.leases.give_back(id, InodeId{back->ino}, leader_.loop.now());
         for (uint64_t ino : back->others)
@@ -136,7 +144,7 @@ void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
             DirectoryNews::shown(*leader_.session(id), InodeId{ino});
         answer({});
     } else if (const auto* shown = request.op.AsShow()) {
-        if (shown->attr) leader_.leases.show(id, shown->look, *shown->attr, leader_.loop.now());
+        if (shown->attr) show(id, shown->look, *shown->attr);
         answer({});
     } else if (const auto* obeying = request.op.AsObeying()) {
         for (uint64_t ino : obeying->inodes) {
@@ -158,7 +166,15 @@ void SessionService::open_session(const std::shared_ptr<RpcPeer>& peer,
     if (!leader_.state.is_bootstrapped()) {
         return answer(failed(Errc::unavailable, "the cluster is being set up"));
     }
+    if (const auto exported = export_of(*peer); !exported)
+        return answer(failed(Errc::acces, exported.status().text()));
     wire::ApplyOpenSessionT command;
+    command.credential = peer->hello().login.credential;
+    const auto is_his = [&command](const auto& one) {
+        return command.credential != 0 && one.second.credential == command.credential;
+    };
+    if (std::ranges::count_if(leader_.sessions, is_his) >= kMaxSessions / 2)
+        return answer(failed(Errc::busy, "this key has half of all sessions"));
     command.client_id_high = op.client_id_high;
     command.client_id_low = op.client_id_low;
     command.host = op.host;
@@ -175,15 +191,25 @@ void SessionService::open_session(const std::shared_ptr<RpcPeer>& peer,
             const bool is_new = !leader_.sessions.contains(id);
             LiveSession& session = leader_.enroll(id);
             if (is_new) {
+                auto exported = export_of(*peer);
                 session.peer = peer;
-                session.attached = session.known = true;
+                session.credential = peer->hello().login.credential;
+                session.writer = id;
+                session.known = true;
+                session.attached = exported.is_ok();
+                if (exported) session.exported = std::move(*exported);
             }
+            reply.keys = leader_.passes.give(peer->hello(), nullptr);
             fill_nodes(&reply);
             check_recovered();
         }
         answer(reply);
     };
     leader_.propose(std::move(command_op), applied);
+}
+
+Result<std::unique_ptr<wire::ExportT>> SessionService::export_of(const RpcPeer& peer) const {
+    return export_for(leader_.state, *leader_.settings.exports, peer.hello(), peer.address());
 }
 
 // A lease that the session may have given back already: by what the state says of that commit.
@@ -205,6 +231,10 @@ void SessionService::attach(const std::shared_ptr<RpcPeer>& peer,
     if (op.number < session.last_attach) {
         return answer(failed(Errc::superseded, "a later attach came first"));
     }
+    auto exported = export_of(*peer);
+    if (exported.code() == Errc::noent)  // it would lose its writes over a slip of somebody else
+        return answer(failed(Errc::unavailable, exported.status().text()));
+    if (!exported) return answer(failed(exported.status()));
     if (op.number > session.last_attach) session.declared.clear();
     session.last_attach = op.number;
     session.last_renewed = leader_.loop.now();
@@ -220,10 +250,13 @@ void SessionService::attach(const std::shared_ptr<RpcPeer>& peer,
     }
     if (row->lapsed != 0) session.lapse = Lapse::told;
     session.peer = peer;
+    session.exported = std::move(*exported);
     session.news.wanted = op.directory_news;
     std::set<InodeId> lent;  // it has dropped the other read leases before it asked
-    std::erase_if(session.declared, [&lent](const wire::OpenRecordT& open) {
-        if (open.lent) lent.insert(InodeId{open.ino});
+    ExportGuard guard(leader_, id);
+    std::erase_if(session.declared, [&](const wire::OpenRecordT& open) {
+        if (open.lent && guard.may_declare(InodeId{open.ino}, false))
+            lent.insert(InodeId{open.ino});
         return open.lent;
     });
     leader_.readers.keep_only(id, lent, leader_.loop.now());
@@ -280,12 +313,17 @@ std::vector<InodeId> SessionService::declare(LiveSession& session) {
     LeaseTable& leases = leader_.leases;
     std::vector<InodeId> lost;
     std::set<InodeId> declared;
+    ExportGuard guard(leader_, id);
     for (const wire::OpenRecordT& open : std::exchange(session.declared, {})) {
         const InodeId ino{open.ino};
-        declared.insert(ino);
-        if (open.readers + open.writers > 0) leases.add_opener(id, ino, open.writers > 0);
-        locks_.attached(session, open);
         const Lease mode = declared_lease(id, open);
+        if (!guard.may_declare(ino, mode == Lease::write)) {
+            lost.push_back(ino);
+            continue;
+        }
+        if (open.readers + open.writers > 0) leases.add_opener(id, ino, open.writers > 0);
+        declared.insert(ino);
+        locks_.attached(session, open);
         if (mode == Lease::none) {
             leases.give_back(id, ino, now);
             continue;
@@ -326,7 +364,10 @@ void SessionService::end_attach(SessionId id,
     reply.lease_time_ns = static_cast<uint64_t>(leader_.settings.client_lease);
     reply.cluster_time_ns = leader_.cluster_time();
     reply.roomy = leader_.is_roomy();
-    reply.writer = writer_name(*leader_.state.session(id)).value;
+    session->writer = writer_name(*leader_.state.session(id));
+    reply.writer = session->writer.value;
+    if (session->exported) reply.exported = std::make_unique<wire::ExportT>(*session->exported);
+    if (session->peer) reply.keys = leader_.passes.give(session->peer->hello(), nullptr);
     fill_nodes(&reply);
     answer(reply);
     leader_.leases.resend(leader_.loop.now(), 0);
@@ -350,6 +391,8 @@ void SessionService::renew(LiveSession& session, const wire::RenewT& op, const A
     if (op.nodes_version != reply.nodes_version) {
         reply.nodes = node_addresses(leader_, op.nodes_version);
     }
+    reply.keys = leader_.passes.give(session.peer->hello(), op.keys.get());
+    if (op.keys) session.key_generation = op.keys->generation;
     answer(reply);
 }
 
@@ -370,10 +413,17 @@ void SessionService::close_session(SessionId id, const Answer& answer) {
     });
 }
 
+bool SessionService::is_allowed(SessionId id, InodeId ino, bool writes, const Answer& refuse) {
+    const Status allowed = ExportGuard(leader_, id).check_data(ino, writes);
+    if (!allowed.is_ok()) refuse(failed(allowed));
+    return allowed.is_ok();
+}
+
 void SessionService::open(SessionId id, const wire::OpenT& op, const Answer& answer) {
     const InodeId ino{op.ino};
     const bool writer = (op.flags & static_cast<uint32_t>(wire::OpenFlags::write)) != 0;
     if (!leader_.session(id)) return answer(failed(Errc::no_session, "the session was ended"));
+    if (!is_allowed(id, ino, writer, answer)) return;
     if (directories_.revoke_covers(id, {ino}, [=, this] { open(id, op, answer); })) return;
     if (!leader_.state.inode(ino)) return answer(failed(Errc::stale, "the inode is gone"));
     if (writer && gates_.bars_lease(id, ino))
@@ -389,10 +439,17 @@ void SessionService::open(SessionId id, const wire::OpenT& op, const Answer& ans
             close(id, ino);
             return answer(failed(Errc::stale, "the inode is gone"));
         }
+        if (!is_allowed(id, ino, writer, answer)) return;  // it may have been moved
         reply.attr = std::make_unique<wire::AttrT>(std::move(*attr));
         complete_open(*session, ino, writer, &reply);
+        dress(leader_, id, &reply);
         answer(reply);
     });
+}
+
+void SessionService::show(SessionId id, uint64_t look, wire::AttrT attr) {
+    ExportGuard(leader_, id).take_in_shown(&attr);
+    leader_.leases.show(id, look, attr, leader_.loop.now());
 }
 
 void SessionService::close(SessionId id, InodeId ino) {
@@ -403,6 +460,7 @@ void SessionService::close(SessionId id, InodeId ino) {
 
 // Readers of pages and writers take turns: each goes behind whoever waits already.
 void SessionService::share_pages(SessionId id, InodeId ino, const Answer& answer) {
+    if (!is_allowed(id, ino, false, answer)) return;
     auto claimed = [=, this] {
         LiveSession* session = leader_.session(id);
         if (!session) return answer(failed(Errc::no_session, "the session was ended"));
@@ -459,6 +517,7 @@ void SessionService::acquire(SessionId id, const wire::AcquireLeaseT& op, const 
     if (mode != Lease::read && mode != Lease::write) {
         return answer(failed(Errc::protocol, "a lease is taken in mode read or write"));
     }
+    if (!is_allowed(id, ino, mode == Lease::write, answer)) return;
     if (directories_.revoke_covers(id, {ino}, [=, this] { acquire(id, op, answer); })) return;
     if (!data_settled(ino)) {
         return when_data_settled(ino, [=, this] { acquire(id, op, answer); });
@@ -466,6 +525,7 @@ void SessionService::acquire(SessionId id, const wire::AcquireLeaseT& op, const 
     claim(id, ino, mode, [=, this] {
         LiveSession* session = leader_.session(id);
         if (!session) return answer(failed(Errc::no_session, "the session was ended"));
+        if (!is_allowed(id, ino, mode == Lease::write, answer)) return;  // it may be new, or moved
         if (!data_settled(ino)) return acquire(id, op, answer);  // the holder has lapsed meanwhile
         if (mode == Lease::write && gates_.bars_lease(id, ino))
             return gates_.wait(nullptr, [=, this] { acquire(id, op, answer); });
@@ -483,6 +543,7 @@ void SessionService::acquire(SessionId id, const wire::AcquireLeaseT& op, const 
         reply.lease = static_cast<wire::LeaseMode>(leader_.leases.held(id, ino));
         reply.grant_number = ++session->grants;
         fill_layout(id, ino, reply.lease == wire::LeaseMode::write, &reply);
+        dress(leader_, id, &reply);
         answer(reply);
     });
 }

@@ -74,6 +74,8 @@ private:
     void open_session(const std::shared_ptr<RpcPeer>& peer,
                       const wire::OpenSessionT& op,
                       const Answer& answer);
+    Result<std::unique_ptr<wire::ExportT>> export_of(const RpcPeer& peer) const;
+    bool is_allowed(SessionId id, InodeId ino, bool writes, const Answer& refuse);
     Lease declared_lease(SessionId id, const wire::OpenRecordT& open) const;
     std::vector<InodeId> declare(LiveSession& session);
     void cut_tails(SessionId id,
@@ -93,6 +95,7 @@ private:
     void acquire(SessionId id, const wire::AcquireLeaseT& op, const Answer& answer);
     void claim(SessionId id, InodeId ino, Lease mode, std::function<void()> go);
     void share_pages(SessionId id, InodeId ino, const Answer& answer);
+    void show(SessionId id, uint64_t look, wire::AttrT attr);
     void close(SessionId id, InodeId ino);
     void dispatch(const std::shared_ptr<RpcPeer>& peer,
                   const wire::SessionRequestT& request,

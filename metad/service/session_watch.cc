@@ -261,11 +261,13 @@ void SessionService::tick() {
     leader_.leases.resend(now, kSecond);
     leader_.readers.resend(now, kSecond);
     press(now);
-    std::vector<SessionId> silent, absent, ending;
+    std::vector<SessionId> silent, absent, ending, revoked;
     for (const auto& [id, session] : leader_.sessions) {
         const Nanos silent_for = silence(session.last_renewed);
         if (session.ending) {
             ending.push_back(id);
+        } else if (!session.evicted && leader_.passes.has_ended(session.credential)) {
+            revoked.push_back(id);
         } else if (silent_for > kSessionTimeout) {
             silent.push_back(id);
         } else if (session.lapse == Lapse::wanted ||
@@ -274,6 +276,7 @@ void SessionService::tick() {
             absent.push_back(id);
         }
     }
+    for (SessionId id : revoked) evict(id, [] {});
     for (SessionId id : silent) end(id, "it has been silent for too long");
     for (SessionId id : absent) {
         if (planted_bug("metad.absent_is_ended"))

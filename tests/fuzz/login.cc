@@ -25,7 +25,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     const bool listens = data[0] & 1, has_keys = data[0] & 2, begins_true = data[0] & 4,
                is_patch = data[0] & 8, is_summed = data[0] & 16;
     const auto keys = std::make_shared<auth::ClusterKeys>(
-        auth::Token{Role::metad, 0, 1, 0, 0, auth::Secret(Bytes(auth::Secret::kBytes))});
+        auth::Tokens{{Role::metad, 0, 1, 0, 0, auth::Secret(Bytes(auth::Secret::kBytes))}});
     Hello own;
     own.role = Role::metad;
     Conversation dialler(own, has_keys ? std::optional(*keys->pass_for("", own)) : std::nullopt);

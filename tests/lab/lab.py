@@ -24,7 +24,7 @@ with open(TOP + "/docs/api/openapi.json", encoding="utf-8") as described:
     OPENAPI = json.load(described)
 
 
-def run_apart(test):
+def run_apart(test, keys=True):
     """Runs test(Lab) as the first process of new namespaces: its end ends everything."""
     signal.signal(signal.SIGTERM, signal.default_int_handler)
     os.environ["BUILD"] = BUILD
@@ -44,7 +44,7 @@ def run_apart(test):
            cp -a /etc etc && rm -rf etc/lumeofs && mkdir -p etc/lumeofs log/lumeofs mnt
            mount --bind etc /etc && mount --bind log /var/log && ln -s /etc/lumeofs configs""")
     try:
-        test(Lab())
+        test(Lab(keys))
     finally:
         os.kill(-1, signal.SIGKILL)  # of this namespace: a load may hang in its mount
 
@@ -94,8 +94,17 @@ def http_port(name):
 
 
 class Lab:
-    def __init__(self):
-        self.running = {}
+    def __init__(self, keys):
+        self.running, self.keys = {}, keys
+
+    def give_key(self, name):
+        """Each chunkd has a directory for it, since all are on one host."""
+        if not os.path.exists("configs/cluster.key"):
+            sh("lumeofs init --address 10.0.1.1 --data unused")
+        if name.startswith("datanode") and not os.path.exists(f"configs/{name}/chunkd.key"):
+            token = until(lambda: sh("lumeofs token create --role chunkd")).split()[-1]
+            sh(f"""lumeofs join {token} --node 10{name[-1]} \
+                   --etc configs/{name} --address 10.0.2.{name[-1]} --data unused""")
 
     def configure(self, name, **more):
         number = int(name[-1])
@@ -103,6 +112,7 @@ class Lab:
             "node_id": name,
             "http_port": http_port(name),
             "data_dir": os.path.abspath(name),
+            "auth": None if self.keys else {"mode": "none"},
             "log": {
                 "file": f"/var/log/lumeofs/{name}.log"
             }
@@ -116,6 +126,8 @@ class Lab:
         else:
             config.update(address=f"10.0.2.{number}", master_address=os.environ["LUMEOFS_METADS"],
                           reserve_percent=1)
+            if self.keys:
+                config.update(auth={"key_file": f"/etc/lumeofs/{name}/chunkd.key"})
         with open(f"configs/{name}.json", "w", encoding="utf-8") as file:
             json.dump(
                 {key: value
@@ -127,6 +139,8 @@ class Lab:
     def start(self, name, **environment):
         if not os.path.exists(f"configs/{name}.json"):
             self.configure(name)
+        if self.keys:
+            self.give_key(name)
         program = "./bin/cluster-master" if name.startswith("master") else "./bin/datanode"
         self.running[name] = subprocess.Popen([program, "-config", f"configs/{name}.json"], env={
             **os.environ,
@@ -147,6 +161,8 @@ class Lab:
             if name not in self.running:
                 self.start(name)
         self.wait_until_stable(chunkds)
+        if self.keys and not os.path.exists("configs/client.key"):
+            sh("lumeofs token create --name lab --root | lumeofs join -")
         sh("lumeofs-fuse $LUMEOFS_METADS mnt -o log_file=/var/log/lumeofs/mount.log")
 
     def wait_until_stable(self, chunkds):

@@ -15,4 +15,5 @@ add_test(NAME sim_locks COMMAND lumeo_sim --seeds 20 --jobs 2 --faults only-lock
 add_test(NAME sim_names COMMAND lumeo_sim --seeds 20 --jobs 2 --faults only-namers)
 add_test(NAME sim_keepers COMMAND lumeo_sim --seeds 16 --jobs 2 --faults only-keepers)
 add_test(NAME sim_clones COMMAND lumeo_sim --seeds 10 --jobs 2 --faults clones)
+add_test(NAME sim_keys COMMAND lumeo_sim --seeds 16 --jobs 2 --faults keys)
 lumeo_speaks_messages(lumeo_sim)

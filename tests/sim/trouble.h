@@ -140,6 +140,7 @@ private:
     void orders();
     void only_moves();
     void coding();
+    void rotations();
     void ask(const ApiRequest& request);
 
     // --- what they are made of (trouble.cc)

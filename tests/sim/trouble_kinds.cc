@@ -82,6 +82,7 @@ const std::vector<Trouble::Row>& Trouble::kinds() {
         {"leaves-the-group", 10, false, &Trouble::leave_group, 0},
         {"orders", 3, true, &Trouble::orders, 0},
         {"only-moves", kAlone, true, &Trouble::only_moves, 0},
+        {"keys", kAlone, true, &Trouble::rotations, 0},  // with any others, too
         {"coding", 4, true, &Trouble::coding, 0},
         {"no-room", 10, false, &Trouble::no_room, kNoRoom | kEnds},
         {"long-life", 60, true, &Trouble::long_life, 0},

@@ -69,6 +69,12 @@ void Trouble::coding() {
     later(10 * kSecond, [this] { coding(); });
 }
 
+// No fault meanwhile may lock anybody out (I25).
+void Trouble::rotations() {
+    ask({"POST", random_.chance(1, 3) ? "/keys/rotate" : "/keys/retire"});
+    later(static_cast<Nanos>(random_.below(6 * kSecond)), [this] { rotations(); });
+}
+
 // Takes in whoever came back with an empty disk, or is no member. At the end all orders are undone.
 void Trouble::operate() {
     Process* leader = leading();
@@ -78,6 +84,11 @@ void Trouble::operate() {
         const NodeId node{cluster_.metad(i).id};
         const auto member = std::ranges::find(members, node, &ConsensusStatus::Member::node);
         if (member != members.end() && !member->came_back_empty) continue;
+        if (member == members.end() && cluster_.has_keys()) {  // it has missed rotations
+            Process& outside = cluster_.metad(i);
+            if (outside.key_file.front() != leader->key_file.front()) crash(outside, false);
+            outside.key_file = leader->key_file;
+        }
         ask({"POST", "/raft/members/" + metad_name(node) + "/readmit"});
     }
     metad::Leader* book = leader->metad->service().leader();

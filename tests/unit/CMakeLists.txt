@@ -44,6 +44,8 @@ lumeo_unit(http http LINKS lumeo_http)
 lumeo_unit(client client MESSAGES LINKS lumeo_simcluster)
 lumeo_unit(erasure erasure MESSAGES LINKS lumeo_simcluster)
 target_sources(unit_erasure PRIVATE client/fixture.cc)
+lumeo_unit(access access MESSAGES LINKS lumeo_simcluster)
+target_sources(unit_access PRIVATE client/fixture.cc)
 lumeo_unit(fuse fuse MESSAGES LINKS lumeo_fuse)
 lumeo_unit(cli cli LINKS lumeo_cli)
 

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tests/world/cluster.h"
 
+#include "common/admin/router.h"
 #include "common/base/log.h"
 #include "common/rpc/detour.h"
 #include "metad/consensus/driver.h"
+#include "metad/namespace/state_machine.h"
 
 namespace lumeofs::sim {
 
@@ -25,7 +27,60 @@ Cluster::Cluster(uint64_t seed, const Shape& shape)
         add(Kind::chunkd, 10 + i, "chunkd" + std::to_string(i));
     for (size_t i = 1; i <= shape_.clients; ++i)
         add(Kind::client, 20 + i, "client" + std::to_string(i));
+    if (shape_.keys) hand_out_keys();
     for (auto& process : processes_) start(*process);
+}
+
+// As `lumeofs init` and `join` do.
+void Cluster::hand_out_keys() {
+    const auth::Token key = auth::new_cluster_key();
+    for (size_t i = 0; i < shape_.metads; ++i) {
+        metad(i).key_file = {key};
+        start(metad(i));
+    }
+    ApiRequest join{"POST", "/login/join"};
+    join.from.role = Role::join;
+    join.from.login.credential = make_token({{"role", "chunkd"}, {"uses", shape_.chunkds}}).id;
+    for (size_t i = 0; i < shape_.chunkds; ++i) {
+        join.arguments = {{"node", chunkd(i).id}};
+        chunkd(i).key_file = {*auth::parse_token(order(join).json["keys"].items().at(0).text())};
+    }
+    for (size_t i = 0; i < shape_.clients; ++i)
+        client(i).key_file = {make_token({{"name", client(i).name}, {"root", true}})};
+}
+
+ApiAnswer Cluster::order(const ApiRequest& request) {
+    const auto answer = std::make_shared<std::optional<ApiAnswer>>();
+    metad::MetadServer* asked = nullptr;
+    for (const Nanos until = world.now() + 5 * kMinute; !*answer && world.now() < until;) {
+        world.run_until(world.now() + kMillisecond);
+        metad::MetadServer* server = leader();
+        if (!server || !server->state().is_bootstrapped()) asked = nullptr;
+        if (!server || !server->state().is_bootstrapped() || std::exchange(asked, server) == server)
+            continue;
+        of(server->raft().leader().value)->loop->post([=] {
+            server->admin().answer(request, [answer](const ApiAnswer& given) { *answer = given; });
+        });
+    }
+    return answer->value_or(api_error(Status(Errc::timedout)));
+}
+
+auth::Token Cluster::make_token(const Json& arguments) {
+    const std::string line = order({"POST", "/tokens", arguments}).json["token"].text();
+    return *auth::parse_token(auth::without_metads(line));
+}
+
+template <typename Ring, typename... More>
+std::shared_ptr<Ring> Cluster::read_key_file(Process& process, More... more) {
+    if (process.key_file.empty()) return nullptr;
+    const auto ring = std::make_shared<Ring>(process.key_file, more...);
+    ring->save = [&process](const auth::Tokens& renewed) {
+        if (process.power_lost) return Status(Errc::io);
+        process.key_file = renewed;
+        return ok_status();
+    };
+    network.keys[process.id] = ring;
+    return ring;
 }
 
 std::vector<std::string> Cluster::metad_addresses() const {
@@ -150,7 +205,9 @@ void Cluster::start_metad(Process& process) {
                             process.disk->kill_process();
                             ended_itself(process, why);
                         },
-                        process.side.get()};
+                        process.side.get(),
+                        nullptr,
+                        read_key_file<auth::ClusterKeys>(process)};
     process.metad = std::make_unique<metad::MetadServer>(env, config);
     const Status status = process.metad->start();
     process.up = status.is_ok();
@@ -175,7 +232,9 @@ void Cluster::start_chunkd(Process& process) {
                           *process.disk,
                           *process.transport,
                           random_.next(),
-                          [this, &process](const Status& why) { ended_itself(process, why); }};
+                          [this, &process](const Status& why) { ended_itself(process, why); },
+                          nullptr,
+                          read_key_file<auth::TokenKeys>(process, config.node_id)};
     ignore(process.disk->make_dirs("/data"), "the start says so");
     process.chunkd = std::make_unique<chunkd::ChunkdServer>(env, config);
     const Status status = process.chunkd->start();
@@ -187,6 +246,8 @@ void Cluster::start_client(Process& process) {
     client::ClientOptions options;
     options.metads = metad_addresses();
     options.host = process.name;
+    options.keys = read_key_file<auth::TokenKeys>(process);
+    options.subdir_is_in_export = true;
     options.mount_path = "/mnt";
     options.cache_limit = uint64_t{8} << 20;
     options.clone_min = 1;

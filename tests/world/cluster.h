@@ -13,6 +13,8 @@
 
 #include "chunkd/server.h"
 #include "client/vfs.h"
+#include "common/admin/api.h"
+#include "common/auth/keyrings.h"
 #include "metad/server.h"
 #include "tests/world/sim_disk.h"
 #include "tests/world/sim_loop.h"
@@ -30,6 +32,7 @@ struct Shape {
     size_t chunkds = 3;
     size_t clients = kClients;
     bool alike = false;  // all clocks agree, and work takes no time
+    bool keys = false;   // each client has one of its own, for everything
 };
 
 enum class Kind : uint8_t { metad, chunkd, client };
@@ -47,12 +50,14 @@ enum Excuse : uint8_t {
     kWrongClock = 64,  // by up to an hour each: times may differ from those shown, and go back
 };
 
+// Process is large on purpose: it is the one record of a program of any kind, across its starts.
 struct Process {
     Kind kind = Kind::metad;
     ProcessId id = 0;
     std::string name;
     std::unique_ptr<SimDisk> disk;  // servers
     std::unique_ptr<SimSqliteVfs> sqlite;
+    auth::Tokens key_file;  // it survives everything
     ClockSkew skew;
     Nanos step_cost = 0;      // of SimSqliteVfs::kSteps instructions
     Nanos sync_cost = 0;      // of one sync of its disk
@@ -110,6 +115,11 @@ public:
     // The leader's server, null if nobody is ready.
     metad::MetadServer* leader();
 
+    bool has_keys() const { return shape_.keys; }
+    // The world runs until a leader has answered.
+    ApiAnswer order(const ApiRequest& request);
+    auth::Token make_token(const Json& arguments);  // likewise, of POST /tokens
+
     // A machine's power failed by itself (SimDisk::fail_power_after): to crash it, from an event.
     void on_power_lost(std::function<void(Process&)> hook) { power_lost_ = std::move(hook); }
     // A daemon that is excused ended itself: to crash it, from an event.
@@ -129,6 +139,9 @@ public:
     uint64_t crashes() const { return crashes_; }
 
 private:
+    void hand_out_keys();
+    template <typename Ring, typename... More>
+    std::shared_ptr<Ring> read_key_file(Process& process, More... more);
     void start_metad(Process& process);
     void start_chunkd(Process& process);
     void start_client(Process& process);

@@ -326,12 +326,43 @@ Hello SimNetwork::as_said_by(ProcessId process, Hello hello) const {
     return hello;
 }
 
+// A hello that has a login already is passed on for another one, who would speak through a tunnel.
+std::optional<auth::Pass> SimNetwork::log_in(ProcessId from,
+                                             const std::string& address,
+                                             Hello* hello) {
+    if (hello->login.is_set()) from = holders_.at({hello->node, hello->login.credential});
+    const auto own = keys.find(from);
+    if (own == keys.end()) return std::nullopt;
+    *hello = own->second->as_caller(*hello);
+    const auth::Pass pass = *own->second->pass_for(address, *hello);
+    hello->login = pass.login;
+    holders_[{hello->node, pass.login.credential}] = from;
+    return pass;
+}
+
+Status SimNetwork::let_in(ProcessId listener,
+                          const Hello& own,
+                          const Hello& caller,
+                          const std::optional<auth::Pass>& pass,
+                          const std::string& from) {
+    if (!keys.contains(listener)) return ok_status();
+    auth::Keys& ring = *keys.at(listener);
+    if (!pass || ring.secret_of(caller) != pass->secret || own.role != pass->role ||
+        (pass->node && pass->node != own.node))
+        return Status(Errc::acces, "it does not know our key");
+    const Status admitted = ring.admit(caller, from);
+    return admitted.is_ok() ? admitted : Status(Errc::acces, admitted.text());
+}
+
 void SimNetwork::dial(ProcessId from,
                       Loop& loop,
                       const std::string& address,
-                      const Hello& hello,
+                      Hello hello,
                       Nanos deadline,
                       Done done) {
+    const std::optional<auth::Pass> pass = log_in(from, address, &hello);
+    const std::string origin =
+        keys.empty() ? "sim:" + std::to_string(from) : "10.0.0." + std::to_string(from) + ":1";
     // Held by the dialler's side, so that nothing is called in a process that has died.
     auto far = std::make_shared<Side>(*this, from, loop);
     auto over = std::make_shared<bool>(false);
@@ -347,25 +378,26 @@ void SimNetwork::dial(ProcessId from,
     world_.at(world_.now() + left,
               [fail, address] { fail(Status(Errc::timeout, "no answer from " + address)); });
     if (target != 0 && (is_blocked(from, target) || is_blocked(target, from))) return;
-    world_.at(there, [this, from, far, over, address, hello, done, fail] {
+    world_.at(there, [=, this] {
         auto port = ports_.find(address);
         if (port == ports_.end()) {
             return fail(Status(Errc::disconnected, "nobody listens on " + address));
         }
         auto listening = port->second;
-        listening->loop->post([this, listening, from, far, over, address, hello, done, fail] {
+        listening->loop->post([=, this] {
             if (*over) return;
             if (!listening->open || far->loop == nullptr) {
                 return fail(Status(Errc::disconnected, "nobody listens on " + address));
             }
             const Hello own = as_said_by(listening->process, listening->hello());
             Status status = check_hello(own, hello);
+            if (status.is_ok()) status = let_in(listening->process, own, hello, pass, origin);
             if (status.is_ok() && listening->check) status = listening->check(hello);
             if (!status.is_ok()) return fail(status.with_context("refused by " + address));
             *over = true;
             auto near = std::make_shared<Side>(*this, listening->process, *listening->loop);
             near->peer = hello;
-            near->peer_address = "sim:" + std::to_string(from);
+            near->peer_address = origin;
             near->other = far;
             near->other_process = from;
             far->peer = own;

@@ -19,6 +19,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/auth/keys.h"
 #include "common/env/transport.h"
 #include "tests/world/sim_loop.h"
 
@@ -56,6 +57,8 @@ public:
     NetworkFaults faults;
     // These processes are of the next release: they offer one more revision of the protocol.
     std::set<ProcessId> newer;
+    // Of each process, in a cluster with keys. Secrets are compared, and nothing is encrypted.
+    std::map<ProcessId, std::shared_ptr<auth::Keys>> keys;
     // Sees every frame that is sent, and may change it.
     std::function<Fate(ProcessId from, ProcessId to, Frame& frame)> inspect;
     void block(ProcessId from, ProcessId to) { blocked_.insert({from, to}); }
@@ -78,6 +81,12 @@ private:
     using SidePtr = std::shared_ptr<Side>;
 
     Hello as_said_by(ProcessId process, Hello hello) const;
+    std::optional<auth::Pass> log_in(ProcessId from, const std::string& address, Hello* hello);
+    Status let_in(ProcessId listener,
+                  const Hello& own,
+                  const Hello& caller,
+                  const std::optional<auth::Pass>& pass,
+                  const std::string& from);
     Nanos latency();
     void send(const SidePtr& from, const SidePtr& to, Frame frame, uint64_t bytes);
     void deliver(const SidePtr& to, Nanos when, Frame frame, uint64_t bytes);
@@ -89,7 +98,7 @@ private:
     void dial(ProcessId from,
               Loop& loop,
               const std::string& address,
-              const Hello& hello,
+              Hello hello,
               Nanos deadline,
               std::function<void(Result<std::shared_ptr<Link>>)> done);
 
@@ -98,7 +107,8 @@ private:
     std::set<std::pair<ProcessId, ProcessId>> blocked_;
     std::map<std::pair<ProcessId, ProcessId>, Nanos> slow_;
     std::map<std::string, std::shared_ptr<Port>> ports_;
-    std::vector<std::weak_ptr<Side>> sides_;  // in order of making
+    std::vector<std::weak_ptr<Side>> sides_;                    // in order of making
+    std::map<std::pair<NodeId, uint64_t>, ProcessId> holders_;  // by node and credential
     uint64_t fired_ = 0;
     uint64_t frames_ = 0;
 };

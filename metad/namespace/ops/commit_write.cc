@@ -70,7 +70,10 @@ static Reply commit_write(OpContext& ctx, const wire::CommitWriteT& op) {
         row.is_inline = false;
     }
     for (const auto& [chunk, by_client] : written) {
-        note_reached(ctx, chunk, from_wire(&by_client->reached()));
+        // Others have a frozen chunk too, and its writer has no say any more.
+        const std::optional<MapRow> map = ctx.t.map.load(row.ino, chunk.index);
+        if (map && map->chunk == chunk.id && !is_frozen(ctx.t, *map, chunk))
+            note_reached(ctx, chunk, from_wire(&by_client->reached()));
         const auto at = static_cast<size_t>(by_client - op.written.data());
         const uint32_t said = at < op.blocks.size() ? op.blocks[at] : UINT32_MAX;
         set_blocks(ctx.t, row, chunk.index, chunk.id, std::min<uint32_t>(said, kBlocksPerChunk));

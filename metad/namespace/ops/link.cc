@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // link(2): one more name of an inode that is no directory.
+#include "common/base/set_id.h"
 #include "metad/namespace/names.h"
 #include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/permission.h"
@@ -7,6 +8,12 @@
 #include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
+
+// fs.protected_hardlinks, which his kernel has waived if it took him for root.
+static bool may_pin(const wire::CallerT& caller, const InodeRow& row) {
+    return owns(caller, row) || (row.is_regular() && row.mode == without_set_id(row.mode, true) &&
+                                 may(caller, row, kMayRead | kMayWrite));
+}
 
 static Reply link(OpContext& ctx, const wire::LinkT& op) {
     InodeRow parent;
@@ -22,6 +29,7 @@ static Reply link(OpContext& ctx, const wire::LinkT& op) {
     const bool first_name = row->has(InodeFlags::kLinkable);
     if (parent.nlink == 0 || (row->nlink == 0 && !first_name)) return reply_error(Errc::noent);
     if (row->is_dir() || row->has(InodeFlags::kProtected)) return reply_error(Errc::perm);
+    if (ctx.caller.ids && !may_pin(ctx.caller, *row)) return reply_error(Errc::perm);
     if (row->nlink >= kMaxLinks) return reply_error(Errc::mlink);
     if (Errc e = may_add(ctx.caller, parent); e != Errc::ok) return reply_error(e);
     const Sums more = first_name ? TreeTable::own(*row) : Sums();

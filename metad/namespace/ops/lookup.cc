@@ -25,8 +25,9 @@ Reply lookup(const Moment& at, const wire::CallerT& caller, const wire::LookupT&
     return row ? reply_attr(*row) : reply_error(Errc::noent);  // ".." of a removed one
 }
 
-Reply get_attr(const Moment& at, const wire::GetAttrT& op) {
+Reply get_attr(const Moment& at, const wire::CallerT& caller, const wire::GetAttrT& op) {
     const std::optional<InodeRow> row = at.inode(InodeId{op.ino});
+    if (row && op.wanted != 0 && !may(caller, *row, op.wanted)) return reply_error(Errc::acces);
     return row ? reply_attr(*row) : reply_error(Errc::noent);
 }
 

@@ -47,8 +47,8 @@ InodeRow new_inode(OpContext& ctx, const wire::MakeT& op, const InodeRow& parent
     const InodeId ino = ctx.logged ? InodeId{ctx.logged->ino} : ctx.t.state.next_inode();
     const Birth birth{ino, op.mode, op.rdev, ctx.caller.uid, ctx.caller.gid, op.target.size()};
     InodeRow row = born_in(parent, birth, ctx.now_ns);
-    if (ctx.caller.check && !row.is_dir() && ctx.caller.uid != 0 &&
-        (row.mode & (S_ISGID | S_IXGRP)) == (S_ISGID | S_IXGRP) && !in_group(ctx.caller, row.gid)) {
+    if (!row.is_dir() && (row.mode & (S_ISGID | S_IXGRP)) == (S_ISGID | S_IXGRP) &&
+        !keeps_setgid(ctx.caller, row.gid)) {
         row.mode &= ~static_cast<uint32_t>(S_ISGID);
     }
     row.is_inline = row.is_regular();
@@ -93,6 +93,7 @@ static Reply make(OpContext& ctx, const wire::MakeT& op) {
     if (parent.nlink == 0) return reply_error(Errc::noent);  // removed, but still open
     if (Errc e = check_type(op); e != Errc::ok) return reply_error(e);
     if (Errc e = may_add(ctx.caller, parent); e != Errc::ok) return reply_error(e);
+    if (ctx.caller.ids && (S_ISCHR(op.mode) || S_ISBLK(op.mode))) return reply_error(Errc::perm);
     if (S_ISDIR(op.mode) && parent.nlink >= kMaxLinks) return reply_error(Errc::mlink);
     if (Errc e = check_quota(ctx, parent.ino, {.files = 1}); e != Errc::ok) return reply_error(e);
 

@@ -28,6 +28,8 @@ Reply open_session(OpContext& ctx, const wire::ApplyOpenSessionT& op) {
     if (!state.bootstrapped) return reply_error(Errc::unavailable);
     std::optional<SessionId> id =
         ctx.t.sessions.live_of_client(op.client_id_high, op.client_id_low);
+    if (id && ctx.t.sessions.load(*id).value_or(SessionRow()).credential != op.credential)
+        return reply_error(Errc::perm);
     if (!id) {
         if (state.totals.sessions >= kMaxSessions) return reply_error(Errc::busy);
         SessionRow row;
@@ -36,6 +38,7 @@ Reply open_session(OpContext& ctx, const wire::ApplyOpenSessionT& op) {
         row.client_low = op.client_id_low;
         row.host = op.host.substr(0, kMaxNameBytes);
         row.mount = op.mount.substr(0, kMaxPathBytes);
+        row.credential = op.credential;
         ctx.t.sessions.insert(row);
         id = row.id;
     }

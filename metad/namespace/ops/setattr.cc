@@ -4,6 +4,7 @@
 #include <sys/stat.h>
 
 #include "common/base/set_id.h"
+#include "common/wire/id_map.h"
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/names.h"
 #include "metad/namespace/ops/mutations.h"
@@ -24,9 +25,17 @@ bool has(const wire::SetAttrT& op, Bits bit) {
 Errc check_owner_changes(const wire::CallerT& caller,
                          const wire::SetAttrT& op,
                          const InodeRow& row) {
-    const bool privileged = !caller.check || caller.uid == 0;
     if (has(op, Bits::mode) && !owns(caller, row)) return Errc::perm;
-    if (privileged) return Errc::ok;
+    if (is_privileged(caller)) return Errc::ok;
+    if (!caller.check) {
+        const auto fits = [&](Bits bit, uint32_t id, uint32_t old) {
+            return !has(op, bit) ||
+                   (owns(caller, row) &&
+                    (id == old || wire::may_be(*caller.ids, id, bit == Bits::gid)));
+        };
+        const bool is_own = fits(Bits::uid, op.uid, row.uid) && fits(Bits::gid, op.gid, row.gid);
+        return is_own ? Errc::ok : Errc::perm;
+    }
     if (has(op, Bits::uid) && (op.uid != row.uid || caller.uid != row.uid)) return Errc::perm;
     if (has(op, Bits::gid)) {
         if (caller.uid != row.uid) return Errc::perm;
@@ -39,7 +48,7 @@ Errc check_owner_changes(const wire::CallerT& caller,
 Errc check_protection(const wire::CallerT& caller, const wire::SetAttrT& op, const InodeRow& row) {
     if (has(op, Bits::flags)) {
         if ((op.flags & ~InodeFlags::kOfChattr) != 0) return Errc::opnotsupp;
-        if (caller.check && caller.uid != 0) return Errc::perm;
+        if (!is_privileged(caller)) return Errc::perm;
     }
     Bits allowed = Bits::flags;
     if (!row.has(InodeFlags::kImmutable) && has(op, Bits::atime_now) == has(op, Bits::mtime_now))
@@ -128,8 +137,7 @@ void change_owner(OpContext& ctx, const wire::SetAttrT& op, InodeRow& row) {
 
 void change_mode(OpContext& ctx, const wire::SetAttrT& op, InodeRow& row) {
     row.mode = (row.mode & S_IFMT) | (op.mode & 07777);
-    if (ctx.caller.check && ctx.caller.uid != 0 && !row.is_dir() &&
-        !in_group(ctx.caller, row.gid)) {
+    if (!row.is_dir() && !keeps_setgid(ctx.caller, row.gid)) {
         row.mode &= ~static_cast<uint32_t>(S_ISGID);
     }
 }
@@ -158,7 +166,13 @@ Errc check_gathered(const wire::SetAttrT* attrs) {
 }
 
 void set_gathered(OpContext& ctx, const wire::SetAttrT* attrs, InodeRow& row) {
-    if (attrs != nullptr) set_plain(ctx, *attrs, row);
+    if (attrs == nullptr) return;
+    if (!ctx.caller.ids || (check_owner_changes(ctx.caller, *attrs, row) == Errc::ok &&
+                            check_times(ctx.caller, *attrs, row) == Errc::ok)) {
+        set_plain(ctx, *attrs, row);
+    } else {
+        row.mode = without_set_id(row.mode, false);  // as a write by one who is not the owner does
+    }
 }
 
 static Reply setattr(OpContext& ctx, const wire::SetAttrT& op) {

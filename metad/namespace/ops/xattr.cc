@@ -42,8 +42,7 @@ Errc check_access(const wire::CallerT& caller,
         }
         return may(caller, row, wanted) ? Errc::ok : Errc::acces;
     }
-    const bool privileged = !caller.check || caller.uid == 0;
-    if (!privileged && (wanted == kMayWrite || name.starts_with("trusted."))) {
+    if (!is_privileged(caller) && (wanted == kMayWrite || name.starts_with("trusted."))) {
         return wanted == kMayRead ? Errc::nodata : Errc::perm;
     }
     return Errc::ok;

@@ -2,6 +2,7 @@
 #include "tests/unit/client/fixture.h"
 
 #include "common/admin/router.h"
+#include "common/auth/keyrings.h"
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
 #include "common/wire/write_name.h"
@@ -106,7 +107,8 @@ sim::Fate Traffic::on_answer(sim::ProcessId server, const Asked& asked, Frame& f
     }
     if (is(asked, Method::write_chunk)) {
         const auto reply = wire::decode<wire::ChunkReply>(frame.body);
-        if (reply->errc == 0) last_write[asked.chunk] = from_wire(reply->commit_point.get());
+        if (reply && reply->errc == 0)
+            last_write[asked.chunk] = from_wire(reply->commit_point.get());
         world_.at(world_.now() + fate.late, [this, asked] {
             std::erase_if(under_way_, [&](const UnderWay& one) {
                 return one.session == asked.session && one.write == asked.write;
@@ -119,10 +121,10 @@ sim::Fate Traffic::on_answer(sim::ProcessId server, const Asked& asked, Frame& f
 // --- Cluster ------------------------------------------------------------------------------------
 
 Cluster::Cluster(uint64_t seed, size_t metads, size_t chunkds)
-    : Cluster(
-          std::make_unique<sim::Cluster>(
-              seed, sim::Shape{.metads = metads, .chunkds = chunkds, .clients = 0, .alike = true}),
-          seed) {}
+    : Cluster({.metads = metads, .chunkds = chunkds, .clients = 0, .alike = true}, seed) {}
+
+Cluster::Cluster(const sim::Shape& shape, uint64_t seed)
+    : Cluster(std::make_unique<sim::Cluster>(seed, shape), seed) {}
 
 Cluster::Cluster(std::unique_ptr<sim::Cluster> servers, uint64_t seed)
     : world(servers->world),
@@ -306,6 +308,7 @@ TestClient::TestClient(Cluster& c, uint64_t seed, ClientOptions options)
       loop(c.world, id, skew),
       transport(c.network.transport(id, loop)) {
     if (options.metads.empty()) options.metads = c.metads();
+    if (options.keys) c.network.keys[id] = options.keys;
     vfs = std::make_unique<Vfs>(loop, *transport, Prng(seed), options);
 }
 

@@ -24,7 +24,8 @@
 
 namespace lumeofs::sim {
 class Cluster;
-}
+struct Shape;
+}  // namespace lumeofs::sim
 namespace lumeofs::metad {
 class MetadServer;
 }
@@ -90,6 +91,7 @@ class Cluster {
 public:
     // One metad leads at once; of three another one takes over.
     explicit Cluster(uint64_t seed = 1, size_t metads = 1, size_t chunkds = kChunkds);
+    Cluster(const sim::Shape& shape, uint64_t seed);
     ~Cluster();
     Cluster(const Cluster&) = delete;
     Cluster& operator=(const Cluster&) = delete;

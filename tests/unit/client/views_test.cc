@@ -201,7 +201,8 @@ TEST_CASE("roles: a mount may ask for the status, and for nothing that is not it
             .status([&](auto done) {
                 peer->call(
                     static_cast<uint16_t>(method), body, {}, kMinute, [done](const auto& reply) {
-                        done(reply.status);
+                        const auto head = wire::decode<wire::AdminReply>(reply.body);
+                        done(head && head->status == 403 ? Status(Errc::perm) : reply.status);
                     });
             })
             .code();

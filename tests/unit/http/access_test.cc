@@ -42,4 +42,31 @@ TEST_CASE("ranges") {
         CHECK(!parse_range(other, 10));
 }
 
+TEST_CASE("with keys a token decides, and other hosts need one, over TLS") {
+    const auto status = [](const char* method, const char* path, Visitor visitor) {
+        visitor.needs_key = true;
+        return refusal({method, path}, visitor, {}).value_or(ApiAnswer()).status;
+    };
+    Visitor far{"10.0.0.9", false, "", "", ""};
+    far.role = Role::admin;
+    CHECK(status("GET", "/nodes", far) == 403);
+    far.is_sealed = true;
+    for (Role role : kRoles) {
+        far.role = role;
+        const bool is_admin = role == Role::admin;
+        CHECK(status("GET", "/nodes", far) == (is_admin || role == Role::metrics ? 200 : 403));
+        CHECK(status("POST", "/gc/run", far) == (is_admin ? 200 : 403));
+        CHECK(status("GET", "/files/a", far) == (is_admin ? 200 : 403));
+    }
+    far.role.reset();
+    CHECK(status("GET", "/nodes", far) == 401);
+    Visitor near{"127.0.0.1", true, "", "", ""};
+    CHECK(status("GET", "/nodes", near) == 200);
+    CHECK(status("GET", "/files/a", near) == 401);
+    CHECK(status("POST", "/gc/run", near) == 401);
+    near.is_trusted = true;
+    CHECK(status("POST", "/gc/run", near) == 200);
+    CHECK(parse_request("POST", "/api/v1/login/check").code() == Errc::noent);
+}
+
 }  // namespace lumeofs::http

@@ -26,7 +26,7 @@ TEST_CASE("chunkd configuration: defaults, and one clear line for each mistake")
     CHECK(error_of(R"(, "colour": 1)").find("unknown key") != std::string::npos);
     CHECK(error_of(R"(, "address": "h1:10101")").find("without a port; use \"port\"") !=
           std::string::npos);
-    CHECK(error_of(R"(, "tls": {"cert": "f"})").find("not available") != std::string::npos);
+    CHECK(error_of(R"(, "tls": {"cert_file": "/f"})").find("key_file") != std::string::npos);
     auto bad = chunkd::parse_chunkd_config(
         R"({"node_id": 11, "data_dir": "d", "master_address": "h1"})", "c.json");
     CHECK(bad.status().text().find("\"data_dir\"") != std::string::npos);

@@ -25,7 +25,10 @@ TEST_CASE("a copy of a value keeps its content when the value is changed") {
 
 TEST_CASE("a request finds its route, or is told why not; orders are noted") {
     std::vector<std::string> noted;
-    Router router([&](const std::string& line) { noted.push_back(line); });
+    Router router([&](const ApiRequest& request, const std::string& what) {
+        return
+            [&noted, line = what + request.caller](const std::string&) { noted.push_back(line); };
+    });
     router.add("POST /nodes/*/rest hours",
                Right::operate,
                [](const ApiRequest& request, const ApiDone& done) {
@@ -43,6 +46,11 @@ TEST_CASE("a request finds its route, or is told why not; orders are noted") {
     CHECK(ask({"POST", "/nodes/a/rest", {{"hours", 10}}}).status == 400);
     CHECK(ask({"POST", "/nodes/a/rest", {{"huors", 1}}}).status == 400);
     CHECK(ask({"GET", "/nodes/a/rest"}).status == 405);
+    for (Role role : kRoles) {
+        ApiRequest request{"POST", "/nodes/a/rest"};
+        request.from.role = role;
+        CHECK(ask(request).status == (role == Role::admin ? 200 : 403));
+    }
     CHECK(ask({"POST", "/nodes/a/b/rest"}).status == 404);
 }
 

@@ -14,7 +14,10 @@ TEST_CASE("each role may send only its own methods, and only to their listener")
     using enum Role;
     const std::map<std::pair<Role, Role>, std::set<int>> allowed = {
         {{metad, metad}, {60, 61}},
-        {{chunkd, metad}, {20}},
+        {{chunkd, metad}, {20, 30}},
+        {{metrics, metad}, {30}},
+        {{join, metad}, {30}},
+        {{metrics, chunkd}, {30}},
         {{client, metad}, {1, 2, 3, 30}},
         {{admin, metad}, {1, 2, 3, 30}},
         {{chunkd, chunkd}, {40, 41, 42, 50, 51, 52, 53, 54, 56, 57}},

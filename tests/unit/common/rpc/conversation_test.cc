@@ -66,17 +66,18 @@ const Hello kClient = hello_of(Role::client, 0);
 
 auth::Pass pass_of(const Hello& caller, uint8_t cluster = 1) {
     if (caller.role == Role::metad) return *cluster_keys(cluster)->pass_for("", caller);
-    auth::TokenKeys keys(cluster_keys(cluster)->token_for(caller.role, caller.node, 17));
+    auth::TokenKeys keys({cluster_keys(cluster)->token_for(caller.role, caller.node, 17)});
     return *keys.pass_for("", caller);
 }
 
 std::shared_ptr<auth::TokenKeys> chunkd_keys(NodeId node = kChunkd) {
-    return std::make_shared<auth::TokenKeys>(cluster_keys()->token_for(Role::chunkd, node, 5));
+    return std::make_shared<auth::TokenKeys>(
+        auth::Tokens{cluster_keys()->token_for(Role::chunkd, node, 5)}, node);
 }
 
 auth::Pass ticket_of(Hello caller) {
     caller.login = {0, 17, SessionId{9}, 1'000};
-    return cluster_keys()->ticket_for(kChunkd, 5, caller);
+    return cluster_keys()->ticket_for({kChunkd, 5, 1}, caller);
 }
 
 TEST_CASE("login: each role gets in, and the listener knows whose key it was") {
@@ -133,9 +134,6 @@ TEST_CASE("login: a secret opens nothing but its own door") {
     for (const Hello& claimed : {other, hello_of(Role::metad, 101)})
         CHECK(Call(kClient, ticket_of(kClient), chunkd_keys(), claimed).talk().code() ==
               Errc::protocol);
-    auth::TokenKeys of_client(cluster_keys()->token_for(Role::client, {}, 17));
-    CHECK(of_client.pass_for("", chunkd).status().text() ==
-          "key 17 is for the role client, and this program needs one for chunkd");
 }
 
 TEST_CASE("login: no byte of a hello can be changed on the way [90]") {
@@ -202,7 +200,8 @@ TEST_CASE("login: only the holder of a key hears why it is refused") {
 TEST_CASE("login: those with keys and those without") {
     Call without(kClient, std::nullopt, cluster_keys());
     CHECK(without.is_refused_early());
-    CHECK(without.dialler.status.text().ends_with("wants a key, and this program has none"));
+    CHECK(without.dialler.status.text().ends_with(
+        "wants a key, and this program has none: lumeofs join TOKEN"));
     CHECK(Call(kClient, pass_of(kClient), nullptr).talk().code() == Errc::nosys);
 
     // As an older release answers, or somebody on the path.

@@ -74,7 +74,7 @@ inline Bytes bytes_of(std::string_view text) { return Bytes(text.begin(), text.e
 
 inline std::shared_ptr<auth::ClusterKeys> cluster_keys(uint8_t which = 1) {
     const auth::Secret secret(Bytes(auth::Secret::kBytes, which));
-    return std::make_shared<auth::ClusterKeys>(auth::Token{Role::metad, 0, 1, 77, 1, secret});
+    return std::make_shared<auth::ClusterKeys>(auth::Tokens{{Role::metad, 0, 1, 77, 1, secret}});
 }
 
 // nng_waits: without the loop's own reading, as where the descriptor is not known.

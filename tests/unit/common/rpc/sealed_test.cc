@@ -200,11 +200,11 @@ TEST_CASE("a third passes a login on, with nothing of the asker's [93]") {
     Pair far(Kind::nng), near(Kind::nng);
     const auto keys_of = [](Role role, uint64_t node) {
         return std::make_shared<auth::TokenKeys>(
-            cluster_keys()->token_for(role, NodeId{node}, node));
+            auth::Tokens{cluster_keys()->token_for(role, NodeId{node}, node)}, NodeId{node});
     };
     const auto ticket = [](uint64_t chunkd, Hello caller, uint64_t credential) {
         caller.login.credential = credential;
-        return cluster_keys()->ticket_for(NodeId{chunkd}, chunkd, caller);
+        return cluster_keys()->ticket_for({NodeId{chunkd}, chunkd, 1}, caller);
     };
     const Hello asker = hello_of(Role::client, 0), third = hello_of(Role::chunkd, 102);
     const auto of_third = keys_of(Role::chunkd, 102), of_asker = keys_of(Role::client, 0);

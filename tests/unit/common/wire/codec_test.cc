@@ -48,4 +48,26 @@ TEST_CASE("a message that names an operation and lacks it is corrupt") {
     CHECK(decoded(out, mutation.Finish()) == Errc::corrupt);
 }
 
+TEST_CASE("a message that would unpack to more than it is, is corrupt") {
+    for (size_t times : {1, 2}) {
+        flatbuffers::FlatBufferBuilder out;
+        const auto write = CreateWriteInline(out, 1, 0, out.CreateVector(Bytes(1'000)));
+        const auto logged = CreateLoggedOp(out, MutationOp::WriteInline, write.Union());
+        const auto batch = CreateBatch(out, out.CreateVector(std::vector(times, logged)));
+        MutationBuilder mutation(out);
+        mutation.add_batch(batch);
+        CHECK(decoded(out, mutation.Finish()) == (times == 1 ? Errc::ok : Errc::corrupt));
+    }
+}
+
+TEST_CASE("numbers that are not aligned are corrupt") {
+    flatbuffers::FlatBufferBuilder out;
+    out.TrackMinAlign(8);
+    for (uint32_t word : {0, 0, 0, 1}) out.PushElement(word);  // from the end; a length of 1
+    const auto numbers = flatbuffers::Offset<flatbuffers::Vector<uint64_t>>(out.GetSize());
+    ConfigReplyBuilder reply(out);
+    reply.add_unknown(numbers);
+    CHECK(decoded(out, reply.Finish()) == Errc::corrupt);
+}
+
 }  // namespace lumeofs::wire

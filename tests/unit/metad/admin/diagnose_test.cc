@@ -42,6 +42,7 @@ const std::map<std::string_view, void (*)(Facts&)> kCauses = {
     {"METAD_DOWN", [](Facts& f) { f.group.members[1].silent_for = kMinute; }},
     {"METAD_REPLACED", [](Facts& f) { f.group.members[1].came_back_empty = true; }},
     {"METAD_FILLING", [](Facts& f) { f.group.members[1].learner = true; }},
+    {"AUTH_OFF", [](Facts& f) { said(f).set("is_open", true); }},
     {"METAD_TROUBLE", [](Facts& f) { f.group.trouble = "something"; }},
     {"LEADER_UNSTABLE", [](Facts& f) { f.leaders_fall_silent = true; }},
     {"NODE_DOWN", [](Facts& f) { f.chunkds[0].state = wire::NodeState::suspect; }},

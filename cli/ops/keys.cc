@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+// Tokens, the generations of the cluster key, and the audit.
+#include "cli/ops/ops.h"
+#include "common/auth/key_file.h"
+
+namespace lumeofs::cli {
+namespace {
+
+std::string generations_text(const Json& keys) {
+    const uint64_t current = keys["current"].number(), oldest = keys["oldest"].number();
+    std::string text = format("generation {} is in use\n", current);
+    if (oldest == current) return text;
+    text += format("those from {} on count until `lumeofs key retire`\n", oldest);
+    for (const Json& who : keys["behind"].items())
+        text += format("   not renewed yet: {}\n", printable(who.text()));
+    return text;
+}
+
+// The second question tells the cluster that the file is written.
+ApiAnswer renew_key_file(Call& call) {
+    if (!call.key() || call.key()->id == 0)
+        return api_error(400, "bad_request", "name the file of a token: --key FILE");
+    const ApiRequest request{"POST", "/login/renew"};
+    const ApiAnswer answer = call.ask(request);
+    const Result<auth::Token> key = auth::parse_token(answer.json["key"].text());
+    if (!key) return answer.is_ok() ? api_error(key.status()) : answer;
+    if (*key != *call.key()) {
+        const Status written = auth::write_key_file(call.key_file(), {*key});
+        if (!written.is_ok()) return api_error(500, "failed", written.text());
+    }
+    const ApiAnswer noted = AdminClient(call.admin().metads(), *key).ask_leader(request);
+    if (!noted.is_ok()) return noted;
+    return {200, {{"message", format("{} has generation {}", call.key_file(), key->generation)}}};
+}
+
+}  // namespace
+
+int print_token(Call& call) {
+    if (!call.key() || call.key()->id == 0) {
+        return call.complain(
+            api_error(404, "not_found", "this host has no token", "lumeofs join TOKEN"));
+    }
+    return call.tell({200, {{"token", auth::token_line(*call.key())}}},
+                     [](const Json& own) { return own["token"].text() + "\n"; });
+}
+
+// Only the token goes to standard output: that is a key file.
+int create_token(Call& call) {
+    const auto show = [](const Json& key) {
+        fmt::print(stderr,
+                   "key {} (\"{}\") is made. On its host: lumeofs join TOKEN\n",
+                   key["id"].text(),
+                   key["name"].text());
+        return key["token"].text() + "\n";
+    };
+    return call.tell("POST /tokens name role export ro root as uids net expires max_ops uses",
+                     show);
+}
+
+int list_tokens(Call& call) {
+    return call.tell("GET /tokens",
+                     as_table("ID=id NAME=name ROLE=role STATE=state EXPORT=export ACCESS=access "
+                              "IDS=ids NETWORKS=networks OPS/S=max_ops USES=uses_left "
+                              "GENERATION=generation EXPIRES=expires_at"));
+}
+
+int revoke_token(Call& call) {
+    return call.tell("DELETE /tokens/*", [](const Json& key) {
+        return format("key {} (\"{}\") is revoked\n", key["id"].text(), key["name"].text());
+    });
+}
+
+int show_keys(Call& call) { return call.tell("GET /keys", generations_text); }
+
+int rotate_key(Call& call) {
+    ApiAnswer answer = call.ask("POST /keys/rotate");
+    if (answer.is_ok() && call.key() && call.key()->id != 0) answer = renew_key_file(call);
+    return call.tell(answer.is_ok() ? call.ask("GET /keys") : answer, generations_text);
+}
+
+int renew_key(Call& call) { return call.tell(renew_key_file(call), message_text); }
+int retire_keys(Call& call) { return call.tell("POST /keys/retire", generations_text); }
+
+int show_audit(Call& call) {
+    return call.tell("GET /audit",
+                     as_table("TIME=at WHO=who FROM=address RESULT=result ORDER=order"));
+}
+
+}  // namespace lumeofs::cli

@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: Apache-2.0
+// The generations of the cluster key (metad/service/porter.h), and what programs ask about logins.
+#include "common/base/words.h"
+#include "common/wire/codec.h"
+#include "common/wire/frame.h"
+#include "metad/admin/routes.h"
+#include "metad/service/porter.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr size_t kHoldersNamed = 20;
+
+DirectiveRow generation_row(const char* word, uint16_t generation) {
+    return {Directive::keys, {}, word, 0, 0, generation};
+}
+
+// `then` gets a sentence for each of the other metads whose answer is not good.
+void ask_other_metads(Office& at,
+                      const ApiRequest& request,
+                      const std::function<bool(const ApiAnswer&)>& is_good,
+                      const std::function<void(std::vector<std::string>)>& then) {
+    std::vector<std::string> addresses, names;
+    for (const auto& member : at.leader.consensus.status().members) {
+        if (member.node == at.here.self()) continue;
+        addresses.push_back(member.address);
+        names.push_back(metad_name(member.node));
+    }
+    const auto answered = [=](const std::vector<ApiAnswer>& answers) {
+        std::vector<std::string> lacking;
+        for (size_t i = 0; i < answers.size(); ++i) {
+            if (!answers[i].is_ok()) {
+                lacking.push_back(fmt::format("{} ({})", names[i], answers[i].error_text()));
+            } else if (!is_good(answers[i])) {
+                lacking.push_back(names[i]);
+            }
+        }
+        then(lacking);
+    };
+    at.here.asker.ask_all(addresses, request, kRpcTimeout, at.leader.guarded(answered));
+}
+
+// Those who would be locked out if only the current generation counted.
+void find_behind(Office& at, const std::function<void(const std::vector<std::string>&)>& then) {
+    const uint16_t current = at.leader.settings.keys->current().generation;
+    const auto uses_it = [current](const ApiAnswer& metad) {
+        return metad.json["key_generation"].number() == current;
+    };
+    ask_other_metads(at, {"GET", "/status"}, uses_it, [=, &at](std::vector<std::string> behind) {
+        Leader& leader = at.leader;
+        for (const auto& [id, key] : leader.state.credentials()) {
+            if (key.generation < current && !leader.passes.has_ended(id))
+                behind.push_back(name_of(key));
+        }
+        // Several hosts may have one key.
+        for (const auto& [id, live] : leader.sessions) {
+            const wire::CredentialT* key = leader.state.credential(live.credential);
+            const auto row = leader.state.session(id);
+            if (row && key && key->generation == current && live.key_generation < current)
+                behind.push_back(fmt::format("{}:{}", row->host, row->mount));
+        }
+        then(behind);
+    });
+}
+
+Json generations_json(const auth::ClusterKeys& keys, const std::vector<std::string>& behind) {
+    return {{"current", keys.current().generation},
+            {"oldest", keys.oldest().generation},
+            {"behind", std::vector<Json>(behind.begin(), behind.end())}};
+}
+
+void commit_generation(Office& at, const char* word, uint16_t generation, const ApiDone& done) {
+    at.direct(generation_row(word, generation), false, done, [=, &at] {
+        const Status kept = follow_generations(at.leader.state, *at.leader.settings.keys);
+        kept.is_ok() ? show_keys(at, {}, done) : done(api_error(kept));
+    });
+}
+
+void spread(Office& at, const auth::Token& key, const ApiDone& done) {
+    if (const Status kept = at.leader.settings.keys->hold(key); !kept.is_ok())
+        return done(api_error(kept));
+    const ApiRequest hold{"POST", "/login/hold", {{"key", auth::token_line(key)}}};
+    const auto then = [=, &at](const std::vector<std::string>& lacking) {
+        if (lacking.empty()) return commit_generation(at, "current", key.generation, done);
+        done(api_error(409,
+                       "busy",
+                       fmt::format("nothing has changed: each metad must take the new key, and {} "
+                                   "did not",
+                                   fmt::join(lacking, ", ")),
+                       "lumeofs raft"));
+    };
+    ask_other_metads(at, hold, &ApiAnswer::is_ok, then);
+}
+
+ApiAnswer not_for_caller() { return api_error(Status(Errc::perm, "this is not for your key")); }
+
+}  // namespace
+
+void show_keys(Office& at, const ApiRequest&, const ApiDone& done) {
+    LFS_OR_ANSWER(auth::ClusterKeys* const keys, keys_of(at.here));
+    find_behind(at, [=](const auto& behind) { done({200, generations_json(*keys, behind)}); });
+}
+
+void rotate_key(Office& at, const ApiRequest&, const ApiDone& done) {
+    LFS_OR_ANSWER(auth::ClusterKeys* const keys, keys_of(at.here));
+    const uint16_t newest =
+        std::max(generation_called(at.leader.state, "newest"),
+                 std::ranges::max(keys->tokens(), {}, &auth::Token::generation).generation);
+    if (at.is_rotating || newest == UINT16_MAX)
+        return done(api_error(409, "busy", "a rotation is under way", "lumeofs key"));
+    at.is_rotating = true;
+    const ApiDone ended = [&at, done](const ApiAnswer& answer) {
+        at.is_rotating = false;
+        done(answer);
+    };
+    auth::Token key = keys->current();
+    key.generation = static_cast<uint16_t>(newest + 1);
+    key.secret = auth::Secret::random();
+    at.direct(generation_row("newest", key.generation), false, ended, [=, &at] {
+        spread(at, key, ended);
+    });
+}
+
+void retire_keys(Office& at, const ApiRequest&, const ApiDone& done) {
+    LFS_OR_ANSWER(auth::ClusterKeys* const keys, keys_of(at.here));
+    if (const Status kept = follow_generations(at.leader.state, *keys); !kept.is_ok())
+        return done(api_error(kept));
+    find_behind(at, [=, &at, current = keys->current().generation](const auto& behind) {
+        if (behind.empty()) return commit_generation(at, "oldest", current, done);
+        const std::span named(behind.begin(), std::min(behind.size(), kHoldersNamed));
+        done(api_error(409,
+                       "busy",
+                       fmt::format("an older key is still used by {}{}. Daemons and mounts renew "
+                                   "theirs when they run; one that is not needed may be revoked",
+                                   fmt::join(named, ", "),
+                                   named.size() < behind.size() ? " and others" : ""),
+                       "lumeofs key renew --key FILE"));
+    });
+}
+
+// --- between programs
+
+void hold_key(Here& here, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(auth::ClusterKeys* const keys, keys_of(here));
+    if (!request.from.login.is_set() || request.from.login.credential != 0)
+        return done(not_for_caller());
+    LFS_OR_ANSWER(const auth::Token key, auth::parse_token(request.arguments["key"].text()));
+    const Status kept = keys->hold(key);
+    done(kept.is_ok() ? ApiAnswer{200, Json::object()} : api_error(kept));
+}
+
+void give_tickets(Here& here, const ApiRequest& request, const ApiDone& done) {
+    if (!request.from.login.is_set()) return done(not_for_caller());
+    const auth::ClusterKeys& keys = *here.service.settings().keys;
+    wire::KeysGivenT given;
+    for (const auto& [address, chunkd] : chunkd_keys(here.state))
+        add_ticket(keys, address, chunkd, request.from, here.loop.wall_now(), &given);
+    done({200, {}, std::string(as_text(wire::encode<wire::KeysGiven>(given)))});
+}
+
+// The caller asks again with what he has got, when that is on his disk.
+void renew_key(Office& at, const ApiRequest& request, const ApiDone& done) {
+    const Hello& from = request.from;
+    if (from.login.credential == 0) return done(not_for_caller());
+    const auth::Token token =
+        at.leader.settings.keys->token_for(from.role, from.node, from.login.credential);
+    const ApiAnswer answer{200, {{"key", auth::token_line(token)}}};
+    at.leader.passes.note_generation(
+        token.id, from.login.generation, [done, answer] { done(answer); });
+}
+
+// For an HTTP door: whose token a visitor has shown.
+void check_token(Here& here, const ApiRequest& request, const ApiDone& done) {
+    const Hello& from = request.from;
+    if (!from.login.is_set() || (from.login.credential != 0 && from.role != Role::chunkd))
+        return done(not_for_caller());
+    auth::ClusterKeys& keys = *here.service.settings().keys;
+    const Result<auth::Token> shown = auth::parse_token(request.arguments["token"].text());
+    Status status = shown.status();
+    if (shown && (shown->id == 0 || !keys.of(shown->generation) ||
+                  *shown != keys.token_for(shown->role, {}, shown->id, shown->generation))) {
+        status = Status(Errc::acces, "this cluster does not know that key");
+    }
+    Hello visitor;
+    if (shown) visitor.login = {shown->generation, shown->id};
+    if (status.is_ok()) status = keys.admit(visitor, request.arguments["address"].text());
+    if (!status.is_ok()) return done(api_error(401, "token_required", status.text()));
+    const wire::CredentialT* key = here.state.credential(shown->id);
+    done({200, {{"role", role_name(shown->role)}, {"name", key ? name_of(*key) : "key 1"}}});
+}
+
+}  // namespace lumeofs::metad

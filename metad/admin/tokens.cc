@@ -1,0 +1,304 @@
+// SPDX-License-Identifier: Apache-2.0
+// Credentials: made, listed, revoked; and the enrolment of daemons.
+#include <algorithm>
+#include <cstring>
+
+#include "common/base/words.h"
+#include "common/wire/frame.h"
+#include "common/wire/id_map.h"
+#include "metad/admin/audit.h"
+#include "metad/admin/routes.h"
+#include "metad/service/porter.h"
+#include "metad/service/session_service.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr size_t kKeyNameMax = 64;
+constexpr Nanos kJoinTime = kDay;
+constexpr NodeId kFirstChunkd{101};
+
+Status wrong_argument(const ApiRequest& request, std::string_view key, std::string_view expected) {
+    return Status(
+        Errc::inval,
+        fmt::format("{} must be {}, not {}", key, expected, request.arguments[key].compact()));
+}
+
+// Numbers between these marks, in this order.
+std::optional<std::vector<uint32_t>> ids_in(std::string_view text, std::string_view marks) {
+    std::vector<uint32_t> ids;
+    for (size_t i = 0; i <= marks.size(); ++i) {
+        const size_t end = i < marks.size() ? text.find(marks[i]) : text.size();
+        const uint64_t id = parse_number(text.substr(0, end)).value_or(UINT64_MAX);
+        if (end == std::string_view::npos || id >= UINT32_MAX) return std::nullopt;
+        ids.push_back(static_cast<uint32_t>(id));
+        text.remove_prefix(std::min(end + 1, text.size()));
+    }
+    return ids;
+}
+
+Result<std::unique_ptr<wire::IdMap>> id_map_of(const ApiRequest& request) {
+    const Json as = request.arguments["as"], uids = request.arguments["uids"];
+    const bool root = request.arguments["root"].flag();
+    if (root + !as.is_null() + !uids.is_null() > 1)
+        return Status(Errc::inval, "give only one of root, as and uids");
+    if (root) return std::unique_ptr<wire::IdMap>();
+    if (!as.is_null()) {
+        const auto ids = ids_in(as.text(), ":");
+        if (!ids || (*ids)[0] == 0) return wrong_argument(request, "as", "UID:GID, and not root");
+        return std::make_unique<wire::IdMap>(wire::squashing_all((*ids)[0], (*ids)[1]));
+    }
+    if (uids.is_null()) return std::make_unique<wire::IdMap>(wire::squashing_root());
+    const auto ids = ids_in(uids.text(), "-=");
+    if (!ids || (*ids)[0] > (*ids)[1] || (*ids)[2] == 0 ||
+        (*ids)[1] - (*ids)[0] >= UINT32_MAX - (*ids)[2]) {
+        return wrong_argument(request, "uids", "FIRST-LAST=TO, such as 1000-1999=501000");
+    }
+    return std::make_unique<wire::IdMap>(wire::shifting((*ids)[0], (*ids)[1], (*ids)[2]));
+}
+
+std::string ids_text(const wire::IdMap* ids) {
+    if (!ids) return "root";
+    if (ids->hides()) return fmt::format("{}-{}={}", ids->first(), ids->last(), ids->to());
+    if (ids->first() <= ids->last()) return "root squashed";
+    return fmt::format("as {}:{}", ids->other_uid(), ids->other_gid());
+}
+
+Status read_export(StateMachine& state, const ApiRequest& request, wire::CredentialT* key) {
+    const Json& given = request.arguments;
+    if (Role{key->role} != Role::client) {
+        for (const char* name : {"export", "ro", "root", "as", "uids", "max_ops"}) {
+            if (!given[name].is_null())
+                return Status(Errc::inval, fmt::format("{} is for the role client only", name));
+        }
+        return {};
+    }
+    key->exported = std::make_unique<wire::ExportT>();
+    key->exported->path = given["export"].is_null() ? "/" : given["export"].text();
+    LFS_ASSIGN(const InodeId root, directory_at(state, key->exported->path));
+    key->exported->root = root.value;
+    key->exported->read_only = given["ro"].flag();
+    LFS_ASSIGN(key->exported->ids, id_map_of(request));
+    LFS_ASSIGN(const uint64_t most, request.number("max_ops", 0, 1, 100'000'000));
+    key->max_ops = static_cast<uint32_t>(most);
+    return {};
+}
+
+Status read_bounds(const ApiRequest& request, Nanos now, wire::CredentialT* key) {
+    const std::string networks = request.arguments["net"].text();
+    for (size_t at = 0; !request.arguments["net"].is_null() && at <= networks.size();) {
+        const auto& one =
+            key->networks.emplace_back(networks.substr(at, networks.find(',', at) - at));
+        if (!Network::parse(one)) return wrong_argument(request, "net", Network::kExpected);
+        at += one.size() + 1;
+    }
+    const bool joins = Role{key->role} == Role::join;
+    if (!joins && !request.arguments["uses"].is_null())
+        return Status(Errc::inval, "uses is for the roles chunkd and metad only");
+    LFS_ASSIGN(const uint64_t uses, request.number("uses", joins ? 1 : 0, 1, 10'000));
+    key->uses_left = static_cast<uint32_t>(uses);
+    if (joins) key->expires_ns = now + kJoinTime;
+    if (request.arguments["expires"].is_null()) return {};
+    const std::optional<Nanos> time = parse_time(request.arguments["expires"].text());
+    if (!time || *time <= 0 || *time > 36'500 * kDay)
+        return wrong_argument(request, "expires", "a time such as 12h or 90d");
+    key->expires_ns = now + *time;
+    return {};
+}
+
+wire::CredentialT new_key(Leader& leader, const ApiRequest& request, Role role) {
+    const Credentials& all = leader.state.credentials();
+    wire::CredentialT key;
+    // The id makes the secret, and older metadata would count to it again [99 an id comes back].
+    key.id = std::max({auth::kFirstAdmin + 1,
+                       all.empty() ? 0 : all.rbegin()->first + 1,
+                       static_cast<uint64_t>(leader.loop.wall_now() / kSecond)});
+    key.role = static_cast<uint8_t>(role);
+    key.generation = leader.settings.keys->current().generation;
+    key.made_ns = leader.loop.wall_now();
+    key.made_by = request.caller;
+    return key;
+}
+
+// By its id, or by its name if it is in force.
+const wire::CredentialT* find_key(Leader& leader, const std::string& text) {
+    for (const auto& [id, key] : leader.state.credentials()) {
+        if (parse_number(text) == id || (key.name == text && !leader.passes.has_ended(id)))
+            return &key;
+    }
+    return nullptr;
+}
+
+Status check_key_name(Leader& leader, const ApiRequest& request, const std::string& name) {
+    const auto is_plain = [](unsigned char c) { return std::isalnum(c) || strchr("._-@", c); };
+    if (name.empty() || name.size() > kKeyNameMax || parse_number(name) ||
+        name.find('\0') != std::string::npos || !std::ranges::all_of(name, is_plain)) {
+        return wrong_argument(request, "name", "a word of up to 64 letters, digits and ._-@");
+    }
+    const wire::CredentialT* other = find_key(leader, name);
+    if (!other) return {};
+    return Status(Errc::exist, name_of(*other) + " has that name: choose another, or revoke it");
+}
+
+Json key_json(const wire::CredentialT& key, Nanos now) {
+    const Role role{key.role};
+    const Status force = check_in_force(key, now);
+    const bool is_expired = key.expires_ns != 0 && key.expires_ns <= now;
+    const wire::ExportT* exported = key.exported.get();
+    return {{"id", std::to_string(key.id)},
+            {"name", key.name},
+            {"role", role_name(role == Role::join ? Role{key.enrols} : role)},
+            {"state",
+             force.is_ok()         ? "valid"
+             : key.revoked_ns != 0 ? "revoked"
+             : is_expired          ? "expired"
+                                   : "used"},
+            {"export", exported ? Json(exported->path) : Json()},
+            {"access", exported ? Json(exported->read_only ? "ro" : "rw") : Json()},
+            {"ids", exported ? Json(ids_text(exported->ids.get())) : Json()},
+            {"networks", Json::unless_empty(fmt::format("{}", fmt::join(key.networks, ",")))},
+            {"max_ops", key.max_ops == 0 ? Json() : Json(key.max_ops)},
+            {"uses_left", role == Role::join ? Json(key.uses_left) : Json()},
+            {"generation", key.generation},
+            {"made_at", date_text(key.made_ns)},
+            {"made_by", key.made_by},
+            {"expires_at", key.expires_ns == 0 ? Json() : Json(date_text(key.expires_ns))}};
+}
+
+// The whole order begins anew if another change has come first.
+void save_keys(Office& at,
+               std::vector<wire::CredentialT> rows,
+               AskLeader* order,
+               const ApiRequest& request,
+               const ApiDone& done,
+               const Task& then) {
+    at.leader.passes.save(std::move(rows), [=, &at](const Status& status) {
+        if (status.code() == Errc::conflict) return order(at, request, done);
+        status.is_ok() ? then() : done(api_error(status));
+    });
+}
+
+std::vector<Json> metads_json(Leader& leader) {
+    std::vector<Json> metads;
+    for (const auto& member : leader.consensus.status().members)
+        metads.push_back({{"node_id", member.node.value}, {"address", member.address}});
+    return metads;
+}
+
+Result<NodeId> node_to_enrol(Leader& leader, const ApiRequest& request) {
+    LFS_ASSIGN(const uint64_t named, request.number("node", 0, 1, kMaxNodeId));
+    NodeId next = kFirstChunkd;
+    if (!leader.nodes.empty())
+        next.value = std::max(next.value, leader.nodes.rbegin()->first.value + 1);
+    for (const auto& [id, key] : leader.state.credentials()) {
+        next.value = std::max(next.value, key.node + 1);
+        if (named == 0 || key.node != named || key.revoked_ns != 0) continue;
+        return Status(Errc::exist,
+                      fmt::format("{} has {}. If that is lost: lumeofs token revoke {}",
+                                  chunkd_name(NodeId{named}),
+                                  name_of(key),
+                                  id));
+    }
+    return named != 0 ? NodeId{named} : next;
+}
+
+// Answers when no session of the key is left that could write.
+void end_sessions_of(Office& at, uint64_t credential, const Task& then) {
+    for (const auto& [id, session] : at.leader.sessions) {
+        if (session.credential != credential || session.ending) continue;
+        at.leader.loop.after(
+            kLookAgain, at.leader.guarded([=, &at] { end_sessions_of(at, credential, then); }));
+        return;
+    }
+    then();
+}
+
+}  // namespace
+
+Result<auth::ClusterKeys*> keys_of(const Here& here) {
+    if (const auto& keys = here.service.settings().keys) return keys.get();
+    return Status(Errc::inval, "this cluster has no keys: SECURITY.md says how it gets them");
+}
+
+void list_tokens(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const uint64_t limit, request.limit());
+    LFS_OR_ANSWER(const uint64_t after, request.after());
+    const Credentials& all = at.leader.state.credentials();
+    std::vector<Json> items;
+    for (auto key = all.upper_bound(after); key != all.end(); ++key) {
+        if (items.size() == limit) return done(api_list(items, items.back()["id"].number()));
+        items.push_back(key_json(key->second, at.leader.loop.wall_now()));
+    }
+    done(api_list(items));
+}
+
+void create_token(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(auth::ClusterKeys* const keys, keys_of(at.here));
+    LFS_OR_ANSWER(const std::string named,
+                  request.choice("role", {"client", "admin", "metrics", "chunkd", "metad"}));
+    const Role role = named.empty() ? Role::client : *std::ranges::find(kRoles, named, role_name);
+    const bool joins = role == Role::chunkd || role == Role::metad;
+    wire::CredentialT key = new_key(at.leader, request, joins ? Role::join : role);
+    if (joins) key.enrols = static_cast<uint8_t>(role);
+    key.name = request.arguments["name"].text();
+    if (joins && key.name.empty()) key.name = fmt::format("join-{}", key.id);
+    Status status = check_key_name(at.leader, request, key.name);
+    if (status.is_ok()) status = read_export(at.leader.state, request, &key);
+    if (status.is_ok()) status = read_bounds(request, key.made_ns, &key);
+    if (!status.is_ok()) return done(api_error(status));
+    std::string token = auth::token_line(keys->token_for(Role{key.role}, {}, key.id));
+    for (const Json& metad : metads_json(at.leader))
+        token += (token.find('@') == std::string::npos ? "@" : ",") + metad["address"].text();
+    const Json answer = key_json(key, key.made_ns).set("token", token);
+    save_keys(at, {key}, create_token, request, done, [=] { done({201, answer}); });
+}
+
+void revoke_token(Office& at, const ApiRequest& request, const ApiDone& done) {
+    const wire::CredentialT* found = find_key(at.leader, request.subject);
+    if (!found) {
+        return done(api_error(
+            404, "not_found", "no valid key is called " + request.subject, "lumeofs token list"));
+    }
+    wire::CredentialT key = *found;
+    const Nanos now = at.leader.loop.wall_now();
+    if (key.revoked_ns == 0) key.revoked_ns = now, key.revoked_by = request.caller;
+    save_keys(at, {key}, revoke_token, request, done, [=, &at] {
+        at.leader.call_all();
+        end_sessions_of(at, key.id, [=] { done({200, key_json(key, now)}); });
+    });
+}
+
+void enrol(Office& at, const ApiRequest& request, const ApiDone& done) {
+    const wire::CredentialT* found = at.leader.state.credential(request.from.login.credential);
+    if (!found || request.from.role != Role::join)
+        return done(api_error(Status(Errc::perm, "this is for a token to join with")));
+    if (const Status over = check_in_force(*found, at.leader.loop.wall_now()); !over.is_ok())
+        return done(api_error(over));
+    const auth::ClusterKeys& keys = *at.leader.settings.keys;
+    const Role role{found->enrols};
+    if (!request.is_order()) return done({200, {{"role", role_name(role)}}});
+    std::vector<wire::CredentialT> rows = {*found};
+    --rows[0].uses_left;
+    auth::Tokens tokens = keys.tokens();
+    NodeId node;
+    if (role == Role::chunkd) {
+        LFS_OR_ANSWER(node, node_to_enrol(at.leader, request));
+        wire::CredentialT& key = rows.emplace_back(new_key(at.leader, request, role));
+        key.node = node.value;
+        key.name = chunkd_name(node);
+        tokens = {keys.token_for(role, node, key.id)};
+    }
+    std::vector<Json> lines;
+    for (const auth::Token& token : tokens) lines.emplace_back(auth::token_line(token));
+    const Json answer = {{"role", role_name(role)},
+                         {"node", node.value},
+                         {"keys", lines},
+                         {"metads", metads_json(at.leader)}};
+    save_keys(at, std::move(rows), enrol, request, done, [=, &at] {
+        const std::string who = node ? chunkd_name(node) : "a metad";
+        begin_audit(at.leader, request, who + " gets its key")("ok");
+        done({200, answer});
+    });
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,35 @@
+// SPDX-License-Identifier: Apache-2.0
+// Exports: what a session may use. Its credential says it, and so may a rule of the configuration
+// for its network. Both hold: the narrower one counts.
+// single-thread: the metad loop.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "common/base/network.h"
+#include "common/base/result.h"
+#include "common/env/transport.h"
+#include "common/wire/messages.h"
+
+namespace lumeofs::metad {
+
+class StateMachine;
+
+struct ExportRule {
+    std::string network;  // as it was written
+    std::string path = "/";
+    bool read_only = false;
+    std::optional<wire::IdMap> ids = {};  // none: root stays root
+};
+using ExportRules = std::vector<ExportRule>;  // the first that fits counts; none: no bounds
+
+// The directory at an absolute path. Links are not followed.
+Result<InodeId> directory_at(StateMachine& state, std::string_view path);
+// Null: everything. Errc::acces: nothing. noent: the directory of its rule is not there.
+Result<std::unique_ptr<wire::ExportT>> export_for(StateMachine& state,
+                                                  const ExportRules& rules,
+                                                  const Hello& caller,
+                                                  const std::string& address);
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+// Porter: whom a metad with keys lets in, whether it leads or not, by its own applied state.
+//
+// It also keeps the key file in step with three directives of the kind `keys`:
+//
+//   "newest"   a rotation has taken this number; so no two keys are ever of one generation
+//   "current"  every metad has it on disk: it is used, and holders are given theirs (I25)
+//   "oldest"   older ones are retired
+// single-thread: the metad loop.
+#pragma once
+
+#include "common/auth/keyrings.h"
+#include "common/rpc/server.h"
+#include "metad/namespace/state_reads.h"
+
+namespace lumeofs::metad {
+
+std::string name_of(const wire::CredentialT& key);  // key 17 ("web")
+// Errc::acces if it is revoked, expired or used up.
+Status check_in_force(const wire::CredentialT& key, Nanos now);
+// Of those that have not been revoked, by their addresses.
+std::map<std::string, auth::ChunkdKey> chunkd_keys(ClusterReads& state);
+uint16_t generation_called(ClusterReads& state, std::string_view word);  // 0: none
+Status follow_generations(ClusterReads& state, auth::ClusterKeys& keys);
+
+class Porter {
+public:
+    // It answers for `keys` while it lives.
+    Porter(Loop& loop, ClusterReads& state, auth::ClusterKeys& keys, RpcServer& server);
+    ~Porter();
+
+    // Of one who has logged in: his key still counts.
+    Status check(const Hello& caller);
+
+private:
+    Status admit(const Hello& caller, const std::string& address);
+    std::optional<auth::Pass> own_ticket(const std::string& address, Hello own);
+    void tick();
+
+    Loop& loop_;
+    ClusterReads& state_;
+    auth::ClusterKeys& keys_;
+    RpcServer& server_;
+    std::map<uint64_t, Nanos> refused_since_;  // credentials that are still connected
+    std::string trouble_;                      // with the key file, as it was logged
+    Timer timer_;
+};
+
+}  // namespace lumeofs::metad
