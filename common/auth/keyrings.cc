@@ -40,8 +40,9 @@ Status Keyring::hold(const Token& token) {
 Status Keyring::use(uint16_t generation) {
     if (generation <= current().generation) return ok_status();
     Tokens sorted = tokens_;
-    std::ranges::stable_partition(
-        sorted, [generation](const Token& one) { return one.generation == generation; });
+    std::stable_partition(sorted.begin(), sorted.end(), [generation](const Token& one) {
+        return one.generation == generation;
+    });
     return change(std::move(sorted));
 }
 

@@ -44,7 +44,8 @@ std::string end_cpu_profile() {
     return profile;
 }
 
-Result<std::string> heap_profile() {
+// A sanitizer would ask the linker for the type of a class that only tcmalloc has.
+__attribute__((no_sanitize("vptr"))) Result<std::string> heap_profile() {
     const auto instance = reinterpret_cast<MallocExtension* (*)()>(
         dlsym(RTLD_DEFAULT, "_ZN15MallocExtension8instanceEv"));
     if (instance == nullptr || std::getenv("TCMALLOC_SAMPLE_PARAMETER") == nullptr) {
