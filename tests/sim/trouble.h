@@ -181,7 +181,8 @@ private:
     bool quick_ = false;       // whoever dies is mostly back at once
     bool clients_too_ = true;  // else nothing happens to clients and their links
     bool healing_ = false;
-    Process* damaged_ = nullptr;  // the one whose disk was lost or damaged last
+    std::array<bool, kMetads> outside_ = {};  // was no member, and has no vote yet
+    Process* damaged_ = nullptr;              // the one whose disk was lost or damaged last
     Nanos damaged_at_ = 0;
     // Damage at home is met when somebody reads there, maybe never: one chunkd in a run has it.
     Process* damaged_at_home_ = nullptr;

@@ -83,13 +83,14 @@ void Trouble::operate() {
     for (size_t i = 0; i < kMetads; ++i) {
         const NodeId node{cluster_.metad(i).id};
         const auto member = std::ranges::find(members, node, &ConsensusStatus::Member::node);
-        if (member != members.end() && !member->came_back_empty) continue;
-        if (member == members.end() && cluster_.has_keys()) {  // it has missed rotations
+        if (member == members.end() || !member->learner) outside_[i] = member == members.end();
+        if (outside_[i] && cluster_.has_keys()) {  // it misses rotations, up to its readmission
             Process& outside = cluster_.metad(i);
             if (outside.key_file.front() != leader->key_file.front()) crash(outside, false);
             outside.key_file = leader->key_file;
         }
-        ask({"POST", "/raft/members/" + metad_name(node) + "/readmit"});
+        if (member == members.end() || member->came_back_empty)
+            ask({"POST", "/raft/members/" + metad_name(node) + "/readmit"});
     }
     metad::Leader* book = leader->metad->service().leader();
     if (book == nullptr) return;
