@@ -202,7 +202,7 @@ void ChunkReplica::on_compare(NodeId sender,
 }
 
 bool ChunkReplica::tick(Nanos now) {
-    requests_.expire(now);
+    requests_.tick(now);
     if (role() == Role::joiner) {
         following_.tick_joiner(now);
         return true;

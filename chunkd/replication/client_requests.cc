@@ -14,6 +14,8 @@ namespace lumeofs::replication {
 namespace {
 
 constexpr size_t kWaitingMax = 1024;
+// A recovery that takes longer lacks a member. The last copy of a snapshot is read all the same.
+constexpr Nanos kRecoveryPatience = kSecond;
 
 }  // namespace
 
@@ -78,9 +80,16 @@ void ClientRequests::after_metad(Epoch named, Task go) {
     host_.outbox().ask_config(copy_.chunk());
 }
 
-void ClientRequests::expire(Nanos now) {
+void ClientRequests::run_waiting(bool expired) {
+    waiting_.run(expired);
+    settling_.run(expired);
+}
+
+void ClientRequests::tick(Nanos now) {
     waiting_.expire(now);
     asking_.expire(now);
+    settling_.expire(now);
+    settling_.run(false);
 }
 
 // ----------------------------------------------------------------------------------------- answers
@@ -201,6 +210,9 @@ ReadFacts ClientRequests::facts(const ClientRead& read) const {
     facts.has_chunk = copy_.whole() || (copy_.has() && copy_.role() == Role::serving);
     facts.confirmed = (copy_.confirmed() && copy_.applied() >= read.reached) || trusts_its_disk();
     facts.shrunk_since_grant = shrunk_since(copy_.config(), read.grant.epoch);
+    facts.settled = read.settled;
+    if (const auto lead = replica_.primaryship())
+        facts.is_overdue = lead->age() >= kRecoveryPatience;
     if (!copy_.has()) return facts;
     auto undecided = host_.store().undecided(copy_.chunk(), read.offset, read.length);
     facts.undecided = !undecided.is_ok() || *undecided;
@@ -218,6 +230,10 @@ void ClientRequests::handle(const std::shared_ptr<ClientRead>& read) {
         case ReadStep::wait:
             if (waiting_.size() >= kWaitingMax) return answer(read->answer, Errc::busy);
             return wait(read->deadline, again(read));
+        case ReadStep::settle:
+            if (settling_.size() >= kWaitingMax) return answer(read->answer, Errc::busy);
+            settling_.add(read->deadline, again(read));
+            return host_.wake(copy_.chunk());
         case ReadStep::serve: return serve(*read);
         case ReadStep::from_origin:
             return replica_.primaryship()->cloning()->origin().ask(

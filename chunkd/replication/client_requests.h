@@ -37,6 +37,7 @@ struct ClientRead {
     uint64_t length = 0;
     bool extents = false;  // ranges instead of bytes
     bool reserved_too = false;
+    bool settled = false;
     WriteName reached;  // the asker knows that the chunk has got so far
     Nanos deadline = 0;
     ChunkAnswer answer;
@@ -68,16 +69,16 @@ public:
     void answer_ok(const ChunkAnswer& to) const;
     // Until run_waiting(). It takes none of the places of writes under way.
     void wait(const std::shared_ptr<ClientWrite>& write);
-    void run_waiting(bool expired = false) { waiting_.run(expired); }
+    void run_waiting(bool expired = false);
     bool any_waits() const { return waiting_.size() != 0; }
-    bool idle() const { return waiting_.size() + asking_.size() == 0; }
+    bool idle() const { return waiting_.size() + asking_.size() + settling_.size() == 0; }
     // Metad has answered about this chunk, and what it said was adopted; not ok: it could not be
     // asked. Or a newer configuration has come by another way.
     void metad_answered(const Status& status) { asking_.run(!status.is_ok()); }
     // For a message of another chunkd: `go` comes when metad has been asked about this epoch, or
     // at once if there is no need. Messages keep their order, unless too many wait.
     void after_metad(Epoch named, Task go);
-    void expire(Nanos now);
+    void tick(Nanos now);
 
 private:
     template <typename Request>
@@ -96,8 +97,9 @@ private:
     ReplicaHost& host_;
     ChunkReplica& replica_;
     LocalCopy& copy_;
-    WaitingList waiting_;  // for service
-    WaitingList asking_;   // for metad's word on the configuration
+    WaitingList waiting_;   // for service
+    WaitingList asking_;    // for metad's word on the configuration
+    WaitingList settling_;  // for a write to be decided; tried again with each tick
 };
 
 }  // namespace lumeofs::replication

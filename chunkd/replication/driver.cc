@@ -145,6 +145,7 @@ void Driver::read_as(const Request& request, Nanos deadline, ChunkAnswer answer)
     read->reached = from_wire(request.grant->reached.get());
     read->offset = request.offset;
     read->length = request.length;
+    read->settled = request.settled;
     if constexpr (std::is_same_v<Request, wire::ChunkExtentsT>) {
         read->extents = true;
         read->reserved_too = request.reserved_too;

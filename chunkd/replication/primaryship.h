@@ -50,6 +50,7 @@ public:
     void begin();
     void serve();
     void end();
+    Nanos age() const { return host_.loop().now() - began_; }
     bool is_serving() const { return copy_.role() == Role::serving; }
     bool is_over() const { return over_; }
 
@@ -140,6 +141,7 @@ private:
     LocalCopy& copy_;
     ClientRequests& requests_;
     const Epoch epoch_;
+    const Nanos began_ = host_.loop().now();
     bool over_ = false;
     std::vector<OtherCopy> others_;  // the members without ourselves
     Window window_;

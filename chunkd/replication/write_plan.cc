@@ -87,6 +87,12 @@ Plan<ReadStep> plan_read(const OwnFacts& own, const ReadFacts& read) {
         if (own.role == Role::member) return ReadStep::redirect;
         if (own.role == Role::serving || own.role == Role::recovering) return ReadStep::from_origin;
     }
+    // A fenced session's write may be under way still, and only the primary knows [100].
+    if (read.settled) {
+        if (own.role == Role::member) return ReadStep::redirect;
+        if (own.role == Role::serving && read.undecided) return ReadStep::settle;
+        if (own.role == Role::recovering && !read.is_overdue) return ReadStep::settle;
+    }
     switch (own.role) {
         case Role::outside:
         case Role::joiner: return refuse(Errc::not_member, true);

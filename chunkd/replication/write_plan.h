@@ -37,6 +37,7 @@ enum class ReadStep : uint8_t {
     ask,
     redirect,
     wait,
+    settle,       // wait, and look again at each tick
     serve,        // answer from here
     from_origin,  // the chunk has no bytes of its own yet (cloning.h)
 };
@@ -111,6 +112,8 @@ struct ReadFacts {
     bool undecided = false;           // a write to the range may or may not be committed
     // Our copy is as new as what we and the asker know of (confirmation.h)
     bool confirmed = true;
+    bool settled = false;     // the asker wants what can never change: it reads a snapshot
+    bool is_overdue = false;  // our recovery should have ended by now
 };
 Plan<ReadStep> plan_read(const OwnFacts& own, const ReadFacts& read);
 

@@ -225,8 +225,12 @@ private:
         if (all->left.empty() || ++all->inodes > kInodesRead) {
             if (one->seen.empty()) one->seen = all->text;
             if (one->seen == all->text) return rest();
-            return cluster_.fail(
-                fmt::format("I18: snapshot {} was {}and is {}", one->path, one->seen, all->text));
+            const auto alike = std::ranges::mismatch(one->seen, all->text).in1 - one->seen.begin();
+            const auto from = static_cast<size_t>(std::max<ptrdiff_t>(alike - 100, 0));
+            return cluster_.fail(fmt::format("I18: snapshot {} was {} and is {}",
+                                             one->path,
+                                             one->seen.substr(from, 200),
+                                             all->text.substr(from, 200)));
         }
         const Attr attr = all->left.front();
         all->left.pop_front();

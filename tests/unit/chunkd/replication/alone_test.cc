@@ -35,6 +35,7 @@ TEST_CASE("the last write before all died is read from one member if a client ha
         leave_alone(c, 12);
         c.metad.change_members(1, {12, 11});
         CHECK((c.read(12, 1, 0, 4096).bytes == block_of('b')));
+        CHECK((c.read(12, 1, 0, 4096, nullptr, true).bytes == block_of('b')));  // in a snapshot
     }
     SUBCASE("only the one before: who is away may know better") {
         c.metad.commit(1, {name.epoch, name.incarnation, name.sequence - 1});

@@ -28,3 +28,23 @@ TEST_CASE("a fence does not wait for members; what had a name lies below what co
     for (uint64_t node : c.metad.rows[kX].members) CHECK((c.raw(node, kX, 0, 6000) == both));
     CHECK((c.read(11, kX, 0, 6000).bytes == both));
 }
+
+TEST_CASE("a snapshot's reader does not see the bytes from before a fenced session's last write") {
+    Cluster c;
+    c.metad.chunk(kX, {11, 12, 13});
+    REQUIRE(c.write(kX, 0, fill('a'), 200) == Errc::ok);
+    c.run_for(kSecond);
+    const auto settled = [&](uint64_t node) { return c.read(node, kX, 0, 6000, nullptr, true); };
+    CHECK((settled(11).bytes == fill('a')));
+    CHECK(settled(12).redirect == 11);
+    c.kill(12);
+    c.kill(13);
+    auto named = c.send(11, c.grant(kX, 200), 0, fill('b'));
+    c.run_for(kSecond);
+    c.metad.fence(200);
+    REQUIRE(c.loop.run_until([&] { return c.metad.nodes[11].acked_fence == 1; }, 2 * kSecond));
+    CHECK(settled(11).errc == Errc::unavailable);
+    for (uint64_t node : {12, 13}) c.start(node);
+    c.run_for(10 * kSecond);
+    CHECK((settled(11).bytes == fill('b')));
+}

@@ -478,8 +478,10 @@ struct Cluster {
               uint64_t chunk,
               uint64_t offset,
               uint64_t length,
-              const wire::ChunkGrantT* with = nullptr) {
+              const wire::ChunkGrantT* with = nullptr,
+              bool settled = false) {
         wire::ReadChunkT request;
+        request.settled = settled;
         request.grant =
             std::make_unique<wire::ChunkGrantT>(with != nullptr ? *with : grant(chunk, 100));
         request.session = 100;

@@ -180,6 +180,17 @@ TEST_CASE("reads: undecided ranges only at the primary, older epochs if nothing 
     CHECK(f.plan_a_read().errc == Errc::unavailable);
 }
 
+TEST_CASE("a settled read waits for a recovery, and then takes what nobody can doubt") {
+    Facts f;
+    f.read.settled = true;
+    f.own.role = replication::Role::recovering;
+    CHECK(f.plan_a_read().step == ReadStep::settle);
+    f.read.is_overdue = true;
+    CHECK(f.plan_a_read().step == ReadStep::serve);
+    f.read.undecided = true;
+    CHECK(f.plan_a_read().step == ReadStep::wait);
+}
+
 TEST_CASE("messages of a primary") {
     const Configuration ours = config_of(5);
     OwnFacts own{NodeId{2}, &ours, replication::Role::member, false, false};
