@@ -58,6 +58,7 @@ struct ChunkEvents {
     std::function<void(InodeId, uint32_t index, Done<wire::ChunkGrantT>)> fetch_grant;
     // A chunkd says that our session is fenced or unknown.
     std::function<void()> doubt_session;
+    std::function<bool(InodeId)> is_in_snapshot = [](InodeId) { return false; };
     Nanos link_silence = 0;  // 0: links are kept
 };
 

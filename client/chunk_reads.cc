@@ -5,7 +5,6 @@
 
 #include "client/chunk_client.h"
 #include "client/chunk_read.h"
-#include "client/view_numbers.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
@@ -29,9 +28,6 @@ Buffer padded(Buffer bytes, uint64_t length) {
         std::ranges::copy(bytes.view(), all.mutable_data()).out, all.mutable_data() + length, 0);
     return all;
 }
-
-// A snapshot never changes. The primary answers for that [100].
-bool must_be_settled(InodeId ino) { return ViewNumbers::is_view(ino); }
 
 bool ends_reading(const Status& of_metad) {
     const Errc code = of_metad.code();
@@ -63,7 +59,8 @@ void ChunkClient::read(InodeId ino,
     read->wanted = std::move(wanted);
     // The same megabytes go to the same member, which may have them in memory.
     read->start = read->chunk->grant.chunk + offset / (uint64_t{4} << 20);
-    if (must_be_settled(ino) && !read->chunk->grant.stripe) read->start = 0;
+    read->settled = events_.is_in_snapshot(ino) && !read->chunk->grant.stripe;
+    if (read->settled) read->start = 0;
     read->serial = ++read_count_;
     reads_.emplace(read->serial, read);
     start_read(read);
@@ -125,7 +122,7 @@ void ChunkClient::ask_next(const ReadPtr& read) {
     request.session = events_.writer();
     request.offset = read->offset;
     request.length = read->length;
-    request.settled = must_be_settled(read->ino);
+    request.settled = read->settled;
     const Nanos sent = loop_.now();
     const uint64_t round = read->round_number;
     const bool hedges = read->asked.size() == 1 && !read->chunk->grant.stripe && !request.settled;
@@ -209,6 +206,8 @@ void ChunkClient::on_read(const ReadPtr& read,
     else if (code != Errc::corrupt) {
         read->all_corrupt = false;
     }
+    // The primary has got as far as reading: the range is settled, and others may have it whole.
+    if (code == Errc::corrupt) read->settled = false;
     // The node of a shard has asked all others before it says so.
     if (code == Errc::corrupt && read->chunk->grant.stripe) {
         read->beyond_repair = true;
@@ -271,7 +270,7 @@ void ChunkClient::ask_extents(InodeId ino,
     request.offset = what.range.offset;
     request.length = what.range.length;
     request.reserved_too = what.reserved_too;
-    request.settled = must_be_settled(ino);
+    request.settled = events_.is_in_snapshot(ino);
     call(node,
          static_cast<uint16_t>(Method::chunk_extents),
          wire::encode<wire::ChunkExtents>(request),

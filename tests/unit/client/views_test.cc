@@ -137,6 +137,26 @@ TEST_CASE("snapshot: an open file whose chunks have gone with it is stale, not z
     CHECK(b.read(old.handle, 0, 100).code() == Errc::stale);
 }
 
+TEST_CASE("snapshot: it is read at the primary, and elsewhere if that has damage [100]") {
+    Cluster c;
+    Keeper a(c, 1), b(c, 2);
+    const InodeId f = a.written("f", pattern(1, 100'000));
+    a.snapshot("", "x");
+    const uint64_t primary = c.chunks(f).at(0).members.at(0);
+    std::vector<std::pair<uint64_t, bool>> asked;
+    c.network.inspect = [&](sim::ProcessId from, sim::ProcessId to, Frame& frame) {
+        if (from == primary && frame.payload.size() > 0)
+            frame.payload = Buffer::copy_of(Bytes(frame.payload.size(), 7));
+        if (frame.kind == FrameKind::request &&
+            frame.method == static_cast<uint16_t>(Method::read_chunk))
+            asked.emplace_back(to, wire::decode<wire::ReadChunk>(frame.body)->settled);
+        return sim::Fate();
+    };
+    const Result<Bytes> read = b.contents(".snap/x/f");
+    CHECK((read && *read == pattern(1, 100'000)));
+    CHECK((asked.at(0) == std::pair(primary, true)));
+}
+
 TEST_CASE("snapshot: a file that moves in at the same time is in it with its data, or not [79]") {
     std::set<bool> outcomes;
     for (Nanos later = -2 * kMillisecond; later < 4 * kMillisecond; later += kMillisecond / 4) {
