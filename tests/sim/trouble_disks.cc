@@ -355,6 +355,7 @@ void Trouble::lying_disk() {
     if (process.loop == nullptr || !may_damage(process)) return;
     excuse(process);
     process.disk->set_lying(true);
+    process.has_lied = true;
     lying_ = &process;
     later(static_cast<Nanos>(random_.between(1, 500)) * kMillisecond, [this, &process] {
         crash(process, true);

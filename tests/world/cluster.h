@@ -70,6 +70,7 @@ struct Process {
     bool up = false;          // servers: start() has succeeded
     bool power_lost = false;  // its disk has failed in the middle of a change
     bool gone = false;        // for good: it is not started again
+    bool has_lied = false;    // its disk, about syncs: blocks may be bad until they are read
     uint8_t excuses = 0;      // of Excuse
     struct Refusal {          // when it ended itself last
         std::string text;

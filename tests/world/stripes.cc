@@ -32,6 +32,11 @@ Status check_row(Cluster& cluster, const Stripe& stripe, uint32_t first, uint32_
         store::ChunkStore* store = running_store(cluster, stripe.nodes[shard]);
         if (store == nullptr) continue;
         const ShardRange range{shard, first, count};
+        const auto is_bad = [&](const ShardRange& part) {
+            return ShardStore(*store).read(stripe, part).code() == Errc::corrupt;
+        };
+        const bool has_lied = cluster.of(stripe.nodes[shard].value)->has_lied;
+        if (has_lied && (is_bad(table_for(stripe, range)) || is_bad(range))) continue;
         LFS_ASSIGN(const auto table, ShardStore(*store).read(stripe, table_for(stripe, range)));
         const replication::ShardSums sums = sums_in(table, stripe, range);
         LFS_ASSIGN(const auto blocks, ShardStore(*store).read(stripe, range));
