@@ -69,6 +69,7 @@ struct TlsChannel::Hooks {
         LFS_ASSERT(context != nullptr && SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) &&
                    SSL_CTX_set_ciphersuites(context, kCiphers) &&
                    SSL_CTX_set1_groups_list(context, "X25519") &&
+                   SSL_CTX_set_max_send_fragment(context, kRecordBytes) &&
                    SSL_CTX_set_num_tickets(context, 0));
         SSL_CTX_clear_options(context, SSL_OP_ENABLE_MIDDLEBOX_COMPAT | SSL_OP_ALLOW_NO_DHE_KEX);
         SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
@@ -146,7 +147,7 @@ Status TlsChannel::seal(View plain, Bytes* out) {
         sealed = SSL_key_update(ssl_.get(), SSL_KEY_UPDATE_NOT_REQUESTED) == 1;
         records_ = 0;
     }
-    records_ += plain.size() / SSL3_RT_MAX_PLAIN_LENGTH + 1;
+    records_ += plain.size() / kRecordBytes + 1;
     output_ = out;
     size_t written = 0;
     sealed = sealed && SSL_write_ex(ssl_.get(), plain.data(), plain.size(), &written) == 1;

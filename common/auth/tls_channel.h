@@ -20,6 +20,9 @@ namespace lumeofs::auth {
 class TlsChannel {
 public:
     enum class Side { dialler, listener };
+    // A little less than TLS allows. With whole pages in each record, OpenSSL always copies from
+    // the start of a page to just behind the start of another. AMD's Zen 3 is very slow at that.
+    static constexpr size_t kRecordBytes = 16 * 1024 - 64;
     // AES-GCM must not see 2^24 records under one key.
     static constexpr uint64_t kRecordsPerKey = uint64_t{1} << 23;
 

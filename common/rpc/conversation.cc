@@ -13,7 +13,7 @@ namespace {
 // the refusal would be lost.
 constexpr size_t kFirstBytes = 1024;
 constexpr size_t kHintBytesMax = 400;
-constexpr size_t kSealedAtOnce = 256 * 1024;  // each way
+constexpr size_t kSealedAtOnce = 16 * auth::TlsChannel::kRecordBytes;  // each way
 
 // In the dialler's words: the other side's are in its own log.
 Status refused(Errc why, const Hello& own, const Hello& peer) {
