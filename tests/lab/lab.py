@@ -17,6 +17,8 @@ import time
 
 import jsonschema
 
+import leaks
+
 CLONE_FILES = 0x400
 TOP = os.path.realpath(os.path.dirname(__file__) + "/../..")
 BUILD = os.path.realpath(os.environ.get("BUILD", TOP + "/build"))
@@ -45,8 +47,14 @@ def run_apart(test, keys=True):
            mount --bind etc /etc && mount --bind log /var/log && ln -s /etc/lumeofs configs""")
     try:
         test(Lab(keys))
+        search_for_secrets()
     finally:
         os.kill(-1, signal.SIGKILL)  # of this namespace: a load may hang in its mount
+
+
+def search_for_secrets():
+    here, pids = os.getcwd(), filter(str.isdigit, os.listdir("/proc"))
+    print("no leak: %d secrets, %d files" % leaks.check(here + "/etc/lumeofs", here, pids))
 
 
 def sh(command, sees="", status=0):

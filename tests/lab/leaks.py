@@ -1,0 +1,60 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The search for secrets. Each suite whose cluster has keys ends with it."""
+import base64
+import glob
+import os
+import re
+
+TOKEN = re.compile(rb"lfs1\.[a-z]+\.\d+\.\d+\.[\w-]{22}\.([\w-]{43})")
+PIECE, OVERLAP = 1 << 22, 256
+
+
+def spellings(keys):
+    """Each secret of the key files below `keys`: as in a token, as its bytes, and in hex."""
+    for path in glob.glob(keys + "/**/*.key", recursive=True):
+        with open(path, "rb") as file:
+            for text in TOKEN.findall(file.read()):
+                raw = base64.urlsafe_b64decode(text + b"=")
+                yield from (text, raw, raw.hex().encode())
+
+
+def files_below(top, left_out):
+    for directory, inner, names in os.walk(top):
+        inner[:] = [name for name in inner if f"{directory}/{name}" not in left_out]
+        paths = (f"{directory}/{name}" for name in names)
+        yield from (path for path in paths
+                    if path not in left_out and not os.path.islink(path) and os.path.isfile(path))
+
+
+def pieces(path):
+    """Without the holes. Daemons run meanwhile, so a file or a process may be gone."""
+    try:
+        with open(path, "rb", 0) as file:
+            if path.startswith("/proc/"):
+                yield file.read()
+                return
+            at = 0
+            while True:
+                at = file.seek(at, os.SEEK_DATA)  # fails behind the last byte
+                yield os.pread(file.fileno(), PIECE + OVERLAP, at)
+                at += PIECE
+    except OSError:
+        return
+
+
+def holds(path, secrets):
+    return any(TOKEN.search(piece) or any(secret in piece for secret in secrets)
+               for piece in pieces(path))
+
+
+def check(keys, top, pids, left_out=()):
+    """Only the directory `keys` may hold a secret: no log, data, core or backup below `top`, and no
+    command line, environment or mount table of these processes."""
+    secrets = set(spellings(keys))
+    with open("/proc/mounts", encoding="utf-8") as table:
+        mounts = [row.split()[1] for row in table if row.split()[2].startswith("fuse")]
+    paths = [f"/proc/{pid}/{name}" for pid in pids for name in ("cmdline", "environ", "mountinfo")]
+    paths += files_below(top, {keys, *mounts, *left_out})
+    found = [path for path in paths if holds(path, secrets)]
+    assert not found, f"a secret lies in {found}"
+    return len(secrets) // 3, len(paths)
