@@ -44,7 +44,10 @@ elseif(LUMEO_PROFILE STREQUAL "use")
     add_compile_options(-fno-pie -fprofile-use -w)
     add_link_options(-no-pie)
 else()
-    add_compile_options(-fno-omit-frame-pointer -fstack-protector-strong -fPIE)
+    add_compile_options(-fno-omit-frame-pointer -fstack-protector-strong)
+    # The rooms go into liblumeofs too, and a precompiled header fits one kind of code only. With
+    # hidden names that nobody may replace, a program is linked to the same code as with -fPIE.
+    add_compile_options(-fPIC -fvisibility=hidden -fno-semantic-interposition)
     add_link_options(-pie)
 endif()
 # The code for unwinding would take a tenth of the compiler's time. Three libraries need it, and get it:
@@ -148,6 +151,11 @@ foreach(room schema common metad chunkd client fuse mount-helper http cli tests/
     endif()
 endforeach()
 
+if(NOT LUMEO_PROFILE AND NOT LUMEO_FUZZ)
+    add_subdirectory(sdk)
+    add_subdirectory(tests/sdk)
+endif()
+
 # Sanitizers bring an allocator of their own.
 if(NOT LUMEO_SANITIZE)
     foreach(program lumeofs-metad lumeofs-chunkd lumeofs-fuse lumeo_sim)
@@ -185,3 +193,6 @@ endforeach()
 install(DIRECTORY ${CMAKE_BINARY_DIR}/aliases/ DESTINATION lib/lumeofs/bin)
 # What runs a cluster, without tests and benchmarks.
 add_custom_target(programs DEPENDS ${programs} lumeofs-http mount.fuse.lumeofs umount.fuse.lumeofs)
+if(TARGET liblumeofs)
+    add_dependencies(programs liblumeofs)  # `cmake --install` wants it
+endif()

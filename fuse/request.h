@@ -9,8 +9,8 @@
 #include <string_view>
 
 #include "client/vfs.h"
+#include "common/env/errno_map.h"
 #include "fuse/convert.h"
-#include "fuse/errno_map.h"
 #include "fuse/known_nodes.h"
 
 namespace lumeofs::fusefs {

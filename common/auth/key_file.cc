@@ -56,6 +56,10 @@ void forbid_cores() {
 
 Result<Tokens> read_key_file(const std::string& path, std::initializer_list<Role> roles) {
     forbid_cores();
+    return read_key_file_as_guest(path, roles);
+}
+
+Result<Tokens> read_key_file_as_guest(const std::string& path, std::initializer_list<Role> roles) {
     LFS_ASSIGN(const std::string text, read_private_file(path));
     std::istringstream words(text);
     std::optional<ClusterKeys> all;  // it takes generations of one key only

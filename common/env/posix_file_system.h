@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The real FileSystem: plain system calls. Every error names the call, the path and the errno, and
 // carries that errno one to one as its Errc (io for those that Errc does not know); this file and
-// fuse/errno_map are the only places that know errno.
+// errno_map are the only places that know errno.
 //
 // O_DIRECT is used when asked for; where the file system refuses it (tmpfs of older kernels, some
 // network file systems) the file is opened without, with the same rules of alignment, so that a

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fuse/errno_map.h"
+#include "common/env/errno_map.h"
 
 #include <cerrno>
 
-namespace lumeofs::fusefs {
+namespace lumeofs {
 
 bool is_internal(Errc code) { return static_cast<uint16_t>(code) >= 1000; }
 
@@ -76,4 +76,4 @@ int to_errno(Errc code) {
     return EIO;
 }
 
-}  // namespace lumeofs::fusefs
+}  // namespace lumeofs

@@ -5,11 +5,11 @@
 
 #include "common/base/status.h"
 
-namespace lumeofs::fusefs {
+namespace lumeofs {
 
 // The positive errno of a POSIX code; EIO for internal codes, which should never come here.
 int to_errno(Errc code);
 // True for codes that the client's retries should have consumed.
 bool is_internal(Errc code);
 
-}  // namespace lumeofs::fusefs
+}  // namespace lumeofs

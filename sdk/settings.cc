@@ -1,0 +1,118 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "sdk/settings.h"
+
+#include <fmt/format.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdio>
+#include <filesystem>
+
+#include "common/auth/key_file.h"
+#include "common/base/words.h"
+#include "common/config/addresses.h"
+#include "common/env/daemon.h"
+
+namespace lumeofs::sdk {
+namespace {
+
+constexpr uint64_t kTimeoutSecondsMax = 86'400;
+constexpr size_t kGroupsMax = 1'024;  // as of a mount
+
+Status take_source(const char* text, client::ClientOptions* options) {
+    constexpr std::string_view kExpected = "HOST[:PORT][,HOST...][:/PATH] is expected";
+    if (text == nullptr) return Status(Errc::inval, fmt::format("source is null; {}", kExpected));
+    const std::string_view source = text;
+    const size_t path = source.find(":/");
+    if (path != source.npos) options->subdir = source.substr(path + 1);
+    if (options->subdir.size() >= kMaxPathBytes) return Status(Errc::nametoolong);
+    auto metads = parse_metads(source.substr(0, path));
+    if (!metads) {
+        return Status(
+            Errc::inval,
+            fmt::format("source '{}': {}; {}", source, metads.status().text(), kExpected));
+    }
+    options->metads = std::move(*metads);
+    return ok_status();
+}
+
+Status take_option(std::string_view option, Settings* settings) {
+    const size_t sign = option.find('=');
+    const std::string_view name = option.substr(0, sign);
+    const std::string_view value = sign == option.npos ? "" : option.substr(sign + 1);
+    const uint64_t seconds = parse_number(value).value_or(UINT64_MAX);
+    if ((name != "timeout" && name != "connect_timeout") || seconds > kTimeoutSecondsMax) {
+        return Status(Errc::inval,
+                      fmt::format("option '{}': timeout=SECONDS or connect_timeout=SECONDS is "
+                                  "expected, with 0 to {} seconds",
+                                  option,
+                                  kTimeoutSecondsMax));
+    }
+    const Nanos time = static_cast<Nanos>(seconds) * kSecond;
+    if (name == "connect_timeout") {
+        settings->connect_timeout = time;
+    } else {
+        settings->client.soft = time != 0;
+        settings->client.timeo = time;
+    }
+    return ok_status();
+}
+
+// As a mount does, it renews its file at a rotation.
+Status take_key(const char* named, client::ClientOptions* options) {
+    const std::initializer_list<Role> roles = {Role::client, Role::admin};
+    const std::string chosen = auth::choose_key_file(named ? named : "", options->metads, roles);
+    if (chosen.empty()) return ok_status();
+    std::error_code error;
+    const std::string path = std::filesystem::absolute(chosen, error);
+    if (error) return Status(Errc::acces, chosen + ": " + error.message());
+    Result<auth::Tokens> tokens = auth::read_key_file_as_guest(path, roles);
+    if (!tokens) return Status(Errc::acces, tokens.status().text());
+    options->keys = std::make_shared<auth::TokenKeys>(std::move(*tokens));
+    options->keys->save = [path](const auth::Tokens& renewed) {
+        return auth::write_key_file(path, renewed);
+    };
+    return ok_status();
+}
+
+// umask(2) tells it only by changing it, under the feet of other threads.
+uint32_t own_umask() {
+    unsigned mask = 022;
+    FILE* status = std::fopen("/proc/thread-self/status", "re");
+    if (status == nullptr) return mask;
+    char line[256];
+    while (std::fgets(line, sizeof line, status) && std::sscanf(line, "Umask: %o", &mask) != 1) {
+    }
+    std::fclose(status);
+    return mask;
+}
+
+client::Caller this_process() {
+    client::Caller caller{geteuid(), getegid(), own_umask(), getpid()};
+    const int room = std::max(getgroups(0, nullptr), 0);
+    caller.groups.resize(static_cast<size_t>(room));
+    const int count = std::clamp(getgroups(room, caller.groups.data()), 0, room);
+    caller.groups.resize(std::min(static_cast<size_t>(count), kGroupsMax));
+    return caller;
+}
+
+}  // namespace
+
+Result<Settings> settings_of(const char* source, const char* key_file, const char* options) {
+    Settings settings;
+    LFS_TRY(take_source(source, &settings.client));
+    for (std::string_view rest = options ? options : ""; !rest.empty();) {
+        const std::string_view option = rest.substr(0, rest.find(','));
+        LFS_TRY(take_option(option, &settings));
+        rest.remove_prefix(std::min(option.size() + 1, rest.size()));
+    }
+    LFS_TRY(take_key(key_file, &settings.client));
+    settings.caller = this_process();
+    settings.client.host = host_name();
+    settings.client.mount_path =
+        fmt::format("liblumeofs:{:.64}[{}]", program_invocation_short_name, getpid());
+    return settings;
+}
+
+}  // namespace lumeofs::sdk
