@@ -51,6 +51,7 @@ void open_place(const CallPtr& call, Opening how, const Place& place) {
             place.attr ? is_gone(file.code()) : file.code() == Errc::exist && !how.has(O_EXCL);
         if (raced && how.tries > 0) return try_open(call, how);
         if (!file) return call->end(file.status());
+        call->vfs.kernel_counts(file->attr.ino, 1);  // it may be of a snapshot
         const int64_t number = new_number();
         call->files[number] =
             std::make_shared<OpenFile>(OpenFile{file->handle, file->attr.ino, how.flags, 0, {}});
@@ -180,8 +181,9 @@ Result<Work> close(lumeofs_file file) {
         const FilePtr open = find_file(*call, file);
         if (!open) return;
         call->files.erase(file);
-        const Task flush = call->step([call, handle = open->handle] {
+        const Task flush = call->step([call, handle = open->handle, ino = open->ino] {
             call->vfs.flush(call->caller, handle, call->step([=](const Status& flushed) {
+                call->vfs.kernel_counts(ino, -1);
                 call->vfs.release(handle, [=](const Status&) { call->end(flushed); });
             }));
         });

@@ -194,7 +194,9 @@ Result<Work> remove(const char* path) {
         walk(call, where, Last::unseen, [=](const Place& place) {
             if (place.is_dots()) return call->end(Errc::inval);
             const auto as_directory = [=](const Status& as_file) {
-                if (as_file.code() != Errc::isdir) return call->end(as_file);
+                // In .snap only an rmdir is allowed.
+                if (as_file.code() != Errc::isdir && as_file.code() != Errc::rofs)
+                    return call->end(as_file);
                 call->vfs.rmdir(call->caller, place.directory, place.name, call->last());
             };
             if (place.ends_in_slash) return as_directory(Status(Errc::isdir));

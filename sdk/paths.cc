@@ -11,48 +11,62 @@ namespace {
 
 constexpr int kLinksFollowedMax = 40;
 
+// The walk remembers its way, as a kernel does: the leader knows no ".." of a snapshot.
 struct Walk {
     CallPtr call;
     Last last;
     std::function<void(const Place&)> next;
+    std::vector<InodeId> directories;  // from the root to the one in which it stands
     int links = 0;
 };
 using WalkPtr = std::shared_ptr<Walk>;
 
-void walk_from(const WalkPtr& way, InodeId directory, const std::string& path);
+void walk_on(const WalkPtr& way, const std::string& path);
+
+// The client keeps the number of an inode of a snapshot only while it is counted.
+void hold(Call& call, InodeId ino) {
+    call.vfs.kernel_counts(ino, 1);
+    call.at_end([&vfs = call.vfs, ino](const Outcome&) { vfs.kernel_counts(ino, -1); });
+}
 
 void follow(const WalkPtr& way, const Place& link, const std::string& rest) {
     Call& call = *way->call;
     if (++way->links > kLinksFollowedMax) return call.end(Errc::loop);
     const auto go_on = [=](const Result<std::string>& target) {
-        if (is_gone(target.code())) return walk_from(way, link.directory, link.name + rest);
+        if (is_gone(target.code())) return walk_on(way, link.name + rest);
         if (!target) return way->call->end(target.status());
-        walk_from(
-            way, target->starts_with('/') ? way->call->vfs.root() : link.directory, *target + rest);
+        if (target->starts_with('/')) way->directories.resize(1);
+        walk_on(way, *target + rest);
     };
     call.vfs.readlink(call.caller, link.attr->ino, call.step(go_on));
 }
 
-void walk_from(const WalkPtr& way, InodeId directory, const std::string& path) {
+void walk_on(const WalkPtr& way, const std::string& path) {
     const size_t from = std::min(path.find_first_not_of('/'), path.size());
     const size_t to = std::min(path.find('/', from), path.size());
     const std::string name = from == to ? "." : path.substr(from, to - from);
     const std::string rest = path.substr(to);
     const bool is_last = rest.find_first_not_of('/') == std::string::npos;
     const bool must_be_directory = !rest.empty();
-    const Place unseen{directory, name, must_be_directory, std::nullopt};
+    if (name == ".." && way->directories.size() > 1) way->directories.pop_back();
+    const Place unseen{way->directories.back(), name, must_be_directory, std::nullopt};
     if (is_last && way->last == Last::unseen) return way->next(unseen);
-    const auto go_on = [=](const Result<client::Attr>& found) {
+    Call& call = *way->call;
+    const auto go_on = call.step([=](const Result<client::Attr>& found) {
         if (is_last && found.code() == Errc::noent) return way->next(unseen);
         if (!found) return way->call->end(found.status());
+        hold(*way->call, found->ino);
         Place place = unseen;
         place.attr = *found;
         if (S_ISLNK(found->mode) && (must_be_directory || way->last == Last::followed))
             return follow(way, place, rest);
         if (must_be_directory && !S_ISDIR(found->mode)) return way->call->end(Errc::notdir);
-        is_last ? way->next(place) : walk_from(way, found->ino, rest);
-    };
-    way->call->vfs.lookup(way->call->caller, directory, name, way->call->step(go_on));
+        if (is_last) return way->next(place);
+        if (!place.is_dots()) way->directories.push_back(found->ino);
+        walk_on(way, rest);
+    });
+    if (unseen.is_dots()) return call.vfs.getattr(call.caller, unseen.directory, 0, go_on);
+    call.vfs.lookup(call.caller, unseen.directory, name, go_on);
 }
 
 }  // namespace
@@ -69,7 +83,7 @@ void walk(const CallPtr& call,
           std::string path,
           Last last,
           std::function<void(const Place&)> next) {
-    walk_from(std::make_shared<Walk>(Walk{call, last, std::move(next)}), call->vfs.root(), path);
+    walk_on(std::make_shared<Walk>(Walk{call, last, std::move(next), {call->vfs.root()}}), path);
 }
 
 void find(const CallPtr& call,

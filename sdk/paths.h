@@ -14,7 +14,8 @@ namespace lumeofs::sdk {
 // A copy of a program's argument, if it can be a path.
 Result<std::string> path_from(const char* text);
 
-// The last name of a path, which need not exist. That of "/" is ".".
+// The last name of a path, which need not exist. That of "/" is ".". With dots, `directory` is
+// the one that they mean.
 struct Place {
     InodeId directory;
     std::string name;

@@ -236,6 +236,20 @@ TEST_CASE("files are those of POSIX") {
     CHECK((lumeofs_fstat(fs, reader, &attr) == 0 && attr.nlink == 0 && attr.mtime_ns == -7));
 }
 
+TEST_CASE("a snapshot is read through .snap, with its links") {
+    const Connected c(new_directory("snapshot"));
+    CHECK((c.put("f", "old") == 0 && lumeofs_mkdir(c.fs, "d", 0755) == 0));
+    CHECK(lumeofs_symlink(c.fs, "../f", "d/link") == 0);
+    CHECK(lumeofs_mkdir(c.fs, ".snap/then", 0755) == 0);
+    CHECK(c.put("f", "new") == 0);
+    CHECK(c.get(".snap/then/d/link") == "old");
+    CHECK(c.get(".snap/then/./../../f") == "new");
+    CHECK(c.put(".snap/then/f", "") == -EROFS);
+    CHECK(lumeofs_remove(c.fs, ".snap/then/f") == -EROFS);
+    CHECK(lumeofs_remove(c.fs, ".snap/then") == 0);
+    CHECK(c.get(".snap/then/f") == error(ENOENT));
+}
+
 TEST_CASE("a listing has each name once, with the size that its writer has") {
     const Connected c(new_directory("list"));
     REQUIRE(shell("cd mnt/list; for n in $(seq 300); do head -c $n /dev/zero > $n; done"));
@@ -321,9 +335,10 @@ TEST_CASE("a revoked key ends the work; the log says why, and only to its functi
 
 TEST_CASE("a rotation renews the key file") {
     const Connected c("/", "configs/reader/client.key");
-    CHECK(shell("cp configs/reader/client.key old.key && lumeofs key rotate > /dev/null &&"
-                "timeout 60 sh -c 'while cmp -s old.key configs/reader/client.key;"
-                "do sleep 0.1; done'"));
+    CHECK(
+        shell("cp configs/reader/client.key old.key && lumeofs key rotate > /dev/null &&"
+              "timeout 60 sh -c 'while cmp -s old.key configs/reader/client.key;"
+              "do sleep 0.1; done'"));
     CHECK(S_ISDIR(Connected("/", "configs/reader/client.key").attr("/").mode));
 }
 
