@@ -258,8 +258,9 @@ void print_place(const Place& place, const char* what) {
                 place.shape.chunkds,
                 place.shape.mount.c_str());
     if (!place.shape.embedded) {
-        std::printf("HTTP:    curl http://127.0.0.1:%d/api/v1/cluster/status\n",
-                    place.daemons[0].port + kDevHttpOffset);
+        std::printf(
+            "Web:     http://127.0.0.1:%d/ is the dashboard, /api/v1/cluster/status its API\n",
+            place.daemons[0].port + kDevHttpOffset);
     }
     const std::string dir = place.dir == default_dev_dir() ? "" : " --dir " + place.dir;
     std::printf(

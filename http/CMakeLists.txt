@@ -10,6 +10,15 @@ target_sources(lumeo_http PRIVATE ${CMAKE_BINARY_DIR}/generated/openapi.cc)
 set_source_files_properties(${CMAKE_BINARY_DIR}/generated/openapi.cc PROPERTIES
     COMPILE_OPTIONS -Wno-overlength-strings)
 
+find_file(DYGRAPHS dygraph.min.js PATHS /usr/share/javascript/dygraphs REQUIRED)  # libjs-dygraphs
+set(web ${CMAKE_SOURCE_DIR}/web)
+file(GLOB web_files CONFIGURE_DEPENDS ${web}/*.html ${web}/*.css ${web}/*.js ${web}/*.svg)
+set(embedded ${CMAKE_BINARY_DIR}/generated/web_files.cc)
+add_custom_command(OUTPUT ${embedded} DEPENDS ${web}/embed.cmake ${web_files} ${DYGRAPHS} VERBATIM
+    COMMAND ${CMAKE_COMMAND} -DOUT=${embedded} "-DFILES=${web_files};${DYGRAPHS}" -P ${web}/embed.cmake)
+target_sources(lumeo_http PRIVATE ${embedded})
+set_source_files_properties(${embedded} PROPERTIES COMPILE_OPTIONS -Wno-overlength-strings)
+
 add_executable(lumeofs-http main.cc)
 target_link_libraries(lumeofs-http PRIVATE lumeo_http)
 lumeo_seldom_runs(lumeo_http lumeofs-http)

@@ -7,6 +7,7 @@
 #include "common/auth/token.h"
 #include "common/wire/frame.h"
 #include "http/access.h"
+#include "http/dashboard.h"
 #include "http/local_user.h"
 
 namespace lumeofs::http {
@@ -117,6 +118,9 @@ std::optional<Reply> begin_visit(Server& server,
         const char* value = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, name);
         return value == nullptr ? "" : value;
     };
+    if (server.files != nullptr) {  // of a metad
+        if (auto file = dashboard_file(method, visit.uri)) return file;
+    }
     auto request = parse_request(method, visit.uri);
     if (!request) return api_error(request.status());
     Visitor visitor = visitor_of(connection, header);

@@ -5,6 +5,7 @@
 
 #include "cli/call.h"
 #include "cli/format.h"
+#include "common/admin/judge_group.h"
 
 namespace lumeofs::cli {
 
@@ -43,8 +44,6 @@ inline Show as_table(std::string_view columns) {
     return [columns](const Json& list) { return table_text(list["items"], columns); };
 }
 std::string problems_text(const Json& problems);
-// The status of a cluster without a leader, from the answers of Call::ask_metads(). Pure.
-Json judge_group(const std::vector<ApiAnswer>& metads);
 std::vector<std::string> addresses_of(const Json& nodes);
 
 }  // namespace lumeofs::cli

@@ -132,44 +132,6 @@ std::string problems_text(const Json& problems) {
     return text;
 }
 
-Json judge_group(const std::vector<ApiAnswer>& metads) {
-    constexpr ProblemCode kKind = "NO_LEADER";
-    std::vector<Json> next;
-    uint64_t age = 0;
-    for (const ApiAnswer& metad : metads) {
-        const Json& own = metad.json;
-        const bool has_log = own["last_index"].number() != 0;
-        if (has_log) age = std::max(age, own["leaderless_seconds"].number());
-        if (!metad.is_ok()) {
-            next.push_back(
-                {{"text",
-                  "start the metad at " + own["address"].text() + ", or see why it is silent"},
-                 {"command", "ssh " + host_of(own["address"].text()) + " pgrep -a lumeofs"}});
-        } else if (!own["trouble"].is_null()) {
-            // A metad that has the data knows what comes first.
-            next.insert(has_log ? next.begin() : next.end(),
-                        Json{{"text", own["node_id"].text() + ": " + own["trouble"].text()},
-                             {"command", Json()}});
-        }
-    }
-    if (next.empty())
-        next.push_back({{"text", "they may not reach each other"}, {"command", "lumeofs doctor"}});
-    const Json problem = {{"code", kKind->code},
-                          {"severity", "critical"},
-                          {"title",
-                           format("no metad leads; {} of {} answer",
-                                  std::ranges::count_if(metads, &ApiAnswer::is_ok),
-                                  metads.size())},
-                          {"age_seconds", age},
-                          {"impact", kKind->impact},
-                          {"next", next}};
-    return {{"health", "damaged"},
-            {"can_read", false},
-            {"can_write", false},
-            {"stable", false},
-            {"problems", std::vector<Json>(1, problem)}};
-}
-
 int show_status(Call& call) {
     for (const bool watch = call["watch"].flag();; look_again_later(2 * kSecond)) {
         const ApiAnswer answer = ask_status(call);

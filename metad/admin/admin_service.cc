@@ -19,6 +19,17 @@ void serve(Here& here, const Route& route, const ApiRequest& request, const ApiD
     }));
 }
 
+void copy_series(Here& here) {
+    here.asker.ask(here.consensus.leader_address(),
+                   {"GET", "/stats/series", {{"after", here.series.newest_ms()}}},
+                   kRpcTimeout,
+                   [&here](const ApiAnswer& leader) {
+                       if (here.office() != nullptr) return;
+                       for (const Json& point : leader.json["items"].items())
+                           here.series.add(point);
+                   });
+}
+
 }  // namespace
 
 AdminService::AdminService(const Parts& parts)
@@ -69,6 +80,7 @@ void AdminService::tick() {
     if (Office* open = office()) return open->tick();
     if (now - copied_at_ < kSurveyEvery) return;
     copied_at_ = now;
+    if (here_.http != nullptr) copy_series(here_);  // else nobody can ask for the dashboard here
     asker_.ask(here_.consensus.leader_address(),
                {"GET", "/status"},
                kRpcTimeout,

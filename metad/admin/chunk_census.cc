@@ -122,6 +122,7 @@ void ChunkCensus::count(const ChunkRow& row) {
 
 void ChunkCensus::count_short(const ChunkRow& row, size_t online) {
     ++count_.by_copies[online];
+    if (row.stripe) ++(online > 0 ? count_.coded_short : count_.coded_missing);
     if (row.stripe && online > 0 && online < leader_.state.cluster().min_write_replicas)
         ++count_.coded_few;
     count_.short_bytes += row.bytes_per_holder() * (row.copies_wanted() - online);

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The cluster in one look: status, health, mutes, events, clients.
+#include "common/admin/judge_group.h"
 #include "common/admin/process_routes.h"
 #include "common/base/words.h"
 #include "metad/admin/node_names.h"
@@ -15,7 +16,7 @@ Json problem_json(const Problem& one, Nanos wall) {
     if (!one.about.empty()) subjects.emplace_back(one.about);
     std::vector<Json> next;
     for (const auto& step : one.next)
-        next.push_back({{"text", step.text}, {"command", step.command}});
+        next.push_back({{"text", step.text}, {"command", Json::unless_empty(step.command)}});
     if (next.empty()) next.push_back({{"text", one.kind->help}, {"command", Json()}});
     return {{"code", one.kind->code},
             {"severity", severity_name(one.kind->severity)},
@@ -24,6 +25,7 @@ Json problem_json(const Problem& one, Nanos wall) {
             {"age_seconds", one.age / kSecond},
             {"count", one.count},
             {"subjects", subjects},
+            {"cause", one.kind->cause},
             {"impact", one.impact.empty() ? one.kind->impact : one.impact},
             {"task", one.task ? one.task->json() : Json()},
             {"next", next},
@@ -119,6 +121,31 @@ Json status_json(const Leader& leader, const Report& report) {
     return out.set("as_of", date_text(leader.loop.wall_now()));
 }
 
+// All members are asked, so that the problem names those who are missing, as `lumeofs status` does.
+void report_without_leader(Here& here,
+                           const Facts& facts,
+                           const std::function<void(const Report&)>& tell) {
+    std::vector<std::string> others;
+    for (const auto& member : facts.group.members) {
+        if (member.node != here.self()) others.push_back(member.address);
+    }
+    const ApiRequest own{"GET", "/raft/status"};
+    here.asker.ask_all(others, own, kSecond, [=, &here](std::vector<ApiAnswer> answers) {
+        for (size_t i = 0; i < answers.size(); ++i) answers[i].json.set("address", others[i]);
+        group_status(here, own, [&answers](const ApiAnswer& mine) { answers.push_back(mine); });
+        const Json judged = judge_group(answers)["problems"].items()[0];
+        Report report{facts, diagnose(facts)};
+        Problem& problem = report.problems[0];
+        problem.title = judged["title"].text();
+        problem.age = static_cast<uint32_t>(judged["age_seconds"].number()) * kSecond;
+        std::vector<Problem::Step> steps;
+        for (const Json& step : judged["next"].items())
+            steps.push_back({step["text"].text(), step["command"].text()});
+        problem.next.insert(problem.next.begin(), steps.begin(), steps.end());
+        tell(report);
+    });
+}
+
 }  // namespace
 
 // Problems name files and hosts, which a mount may not be meant to know.
@@ -149,9 +176,7 @@ void cluster_health(Here& here, const ApiRequest& request, const ApiDone& done) 
         std::ranges::count(members, here.self(), &ConsensusStatus::Member::node) == 0;
     if (outside || (leader && leader != here.self()))
         return done(not_leader(here.consensus.leader_address()));
-    Report report{facts, diagnose(facts)};
-    report.problems[0].age = here.loop.now() - here.leader_known_at;
-    tell(report);
+    report_without_leader(here, facts, tell);
 }
 
 void cluster_config(Office& at, const ApiRequest&, const ApiDone& done) {

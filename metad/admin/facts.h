@@ -24,6 +24,7 @@ struct ChunkCount {
     std::map<size_t, uint64_t> by_copies;  // chunks that are short, by their copies online
     uint64_t short_bytes = 0;
     uint64_t coded_few = 0;  // of them: below min_write_replicas, but a write needs no shards
+    uint64_t coded_short = 0, coded_missing = 0;  // of them: K shards are online, or fewer
     // Of those that are short and have a copy online:
     uint64_t awaited = 0;          // wait for a node that is expected back
     uint64_t planned = 0;          // of them: for one in maintenance

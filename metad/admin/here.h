@@ -9,6 +9,7 @@
 #include "common/admin/asker.h"
 #include "common/base/log.h"
 #include "common/env/http_companion.h"
+#include "metad/admin/series.h"
 #include "metad/service/metad_service.h"
 
 namespace lumeofs::metad {
@@ -41,6 +42,7 @@ struct Here {
     // By code and subject. Followers copy it, so that a new leader knows since when.
     std::map<std::string, Nanos> problems_since = {};
     Nanos leader_known_at = loop.now();
+    Series series = {};
 
     NodeId self() const { return service.settings().self; }
     void note(LogLevel level,

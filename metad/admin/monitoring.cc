@@ -116,6 +116,11 @@ void stats(Here& here, const ApiRequest& request, const ApiDone& done) {
     done({200, stats_json(here.service.requests()).set("ns_stats", std::vector<Json>(1, volume))});
 }
 
+void stats_series(Here& here, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const uint64_t after, request.after());
+    done(api_list(here.series.after(after)));
+}
+
 void slow_requests(Office& at, const ApiRequest&, const ApiDone& done) {
     Paths paths(at.leader.state);
     std::vector<Json> items;

@@ -18,13 +18,27 @@ Office::Office(Here& here_in, const LeaderParts& parts_in)
       leader(parts.leader),
       census_(leader, [this](const ChunkCount& count) { counted(count); }),
       repair_due_since_(leader.loop.now()) {
+    here.series.stop_measuring();  // the step of an earlier leadership
     const std::string name = metad_name(here.self());
     here.note(LogLevel::info, "LEADER", name, name + " leads term " + leader.term.to_string());
 }
 
 void Office::tick() {
     survey();
+    measure();
     if (!may_hear_more()) census_.ask(false);
+}
+
+void Office::measure() {
+    Series::Reading reading{leader.loop.now(), leader.loop.wall_now(), {}};
+    for (const auto& [name, one] : here.service.requests().operations())
+        reading.requests.add(one.times.ever());
+    for (const auto& [name, seen] : seen_) {
+        if (!seen.fresh) continue;
+        reading.read_mbps += seen.status["read_mbps"].real();
+        reading.write_mbps += seen.status["write_mbps"].real();
+    }
+    here.series.measure(reading);
 }
 
 // Right after an election all chunkds would look dead: each has a beat's time to be heard.

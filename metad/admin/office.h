@@ -55,6 +55,7 @@ private:
     };
     bool may_hear_more() const;
     void survey();
+    void measure();
     void counted(const ChunkCount& count);
     void find_stuck_moves(Facts& facts);
     void follow(std::vector<Problem>& problems);

@@ -38,14 +38,14 @@ AskLeader show_sums, show_or_set_policy, list_quotas, set_quota, show_or_set_tra
 AskLeader list_trash, restore_trash, purge_trash;
 // upkeep.cc: work on the whole cluster
 AskLeader recovery_status, start_recovery, set_speed, rebalance_status, start_rebalance,
-    stop_rebalance, ask_about_garbage, optimize;
+    stop_rebalance, ask_about_garbage, optimize, rebuild_shards;
 // tokens.cc, keys.cc, audit.cc: who may come in
 AskHere hold_key, give_tickets, check_token;
 AskLeader list_tokens, create_token, revoke_token, enrol, show_keys, rotate_key, retire_keys,
     renew_key, list_audit;
 Result<auth::ClusterKeys*> keys_of(const Here& here);
 // monitoring.cc: figures
-AskHere metrics, stats;
+AskHere metrics, stats, stats_series;
 AskLeader slow_requests, scrape_targets;
 
 struct Route {
@@ -94,6 +94,7 @@ inline constexpr Route kRoutes[] = {
     {"GET /chunks node state limit after", Right::view, list_chunks},
     {"GET /chunks/*", Right::view, show_chunk},
     {"POST /chunks/*/repair", Right::operate, repair_chunk},
+    {"POST /chunks/*/ec-repair", Right::operate, repair_chunk},
     {"GET /file path inode after", Right::view, show_file},
 
     {"GET /dirstat path", Right::view, show_sums},
@@ -115,6 +116,7 @@ inline constexpr Route kRoutes[] = {
 
     {"GET /recovery/status", Right::view, recovery_status},
     {"POST /recovery/start", Right::operate, start_recovery},
+    {"POST /recovery/erasure-code", Right::operate, rebuild_shards},
     {"POST /recovery/speed speed", Right::operate, set_speed},
     {"GET /rebalance/status", Right::view, rebalance_status},
     {"POST /rebalance/start", Right::operate, start_rebalance},
@@ -142,6 +144,7 @@ inline constexpr Route kRoutes[] = {
 
     {"GET /metrics", Right::view, metrics},
     {"GET /stats own", Right::view, stats},
+    {"GET /stats/series after", Right::view, stats_series},
     {"GET /stats/slow-requests", Right::view, slow_requests},
     {"GET /prometheus/targets", Right::view, scrape_targets},
 };

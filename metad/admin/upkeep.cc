@@ -4,6 +4,7 @@
 #include "metad/admin/gather.h"
 #include "metad/admin/routes.h"
 #include "metad/service/mover.h"
+#include "metad/service/shard_keeper.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -56,6 +57,24 @@ void optimize_next(Office& at, std::vector<Daemon> left) {
                       }));
 }
 
+// `silent`: a chunkd with shards that may have died, and is not counted as away yet.
+ApiAnswer shards_answer(const Office& at, const Facts& facts, bool any_coded, NodeId silent) {
+    const uint64_t can = facts.count.coded_short + at.parts.shards.doubted();
+    const uint64_t cannot = facts.count.coded_missing + at.parts.shards.lost().size();
+    Progress task = facts.repair;
+    if (can > 0 || !facts.count.whole) {
+        if (task.state == "idle" || task.state == "done") task.state = "running";
+    } else if (silent) {
+        task = {"repair", "running", chunkd_name(silent) + " has just fallen silent: ask again"};
+    } else if (cannot > 0) {
+        task = {"repair", "stuck", "too few good shards are online"};
+    } else {
+        task = {"repair", "done", any_coded ? "no shard is missing" : "no chunk is erasure coded"};
+    }
+    return {task.state == "done" ? 200 : 202,
+            task.json().merge({{"rebuildable", can}, {"not_rebuildable", cannot}})};
+}
+
 }  // namespace
 
 void recovery_status(Office& at, const ApiRequest& request, const ApiDone& done) {
@@ -83,6 +102,25 @@ void start_recovery(Office& at, const ApiRequest& request, const ApiDone& done) 
             if (!node.online() || node.late) at.leader.nodes.at(node.id).given_up = true;
         }
         recovery_status(at, request, done);
+    });
+}
+
+// As start_recovery, for the chunkds that hold shards. Their plain copies are made anew, too.
+void rebuild_shards(Office& at, const ApiRequest&, const ApiDone& done) {
+    at.report([=, &at](const Report& before) {
+        bool any_coded = false;
+        NodeId silent;
+        for (const ChunkdFacts& node : before.facts.chunkds) {
+            const bool may_be_away = !node.online() || node.late;
+            if (any_coded && !may_be_away) continue;
+            if (at.leader.state.stripes_of_node(node.id, {}, 1).empty()) continue;
+            any_coded = true;
+            if (may_be_away) at.leader.nodes.at(node.id).given_up = true;
+            if (node.late) silent = node.id;
+        }
+        at.report([=, &at](const Report& report) {
+            done(shards_answer(at, report.facts, any_coded, silent));
+        });
     });
 }
 

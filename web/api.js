@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+// Questions to /api/v1. A view says `ask(path)` while it is drawn, and gets the last answer at once.
+// Each path that the last drawing has asked for is kept fresh, on its own: a slow answer holds up
+// no other. Only GET is ever sent.
+
+const EVERY_MS = 2000;
+const HIDDEN_EVERY_MS = 10000; // a tab in the background needs only its title
+const OVERDUE_MS = 7000; // the server itself gives up on its daemon after 5 s
+const GIVE_UP_MS = 15000;
+
+let questions = new Map(); // by path: {value, error, at}, and what the timer needs
+let before = new Map();
+let draw;
+
+// The token lives as long as the tab, and goes nowhere but into a header.
+export const hasToken = () => sessionStorage.getItem("token") != null;
+export function setToken(token) {
+  if (token) sessionStorage.setItem("token", token);
+  else sessionStorage.removeItem("token");
+  questions.clear();
+  redraw();
+}
+
+export function ask(path, every = EVERY_MS) {
+  const question = questions.get(path) ?? before.get(path) ?? { ended: -Infinity };
+  question.every = questions.has(path) ? Math.min(every, question.every) : every;
+  questions.set(path, question);
+  return question;
+}
+
+// A list of up to so many pages. `value.next` is set if more would follow.
+export function askPages(path, { pages = 10, after, every } = {}) {
+  const page = ask(after ? `${path}&after=${encodeURIComponent(after)}` : path, every);
+  if (!page.value?.next || pages === 1) return page;
+  const rest = askPages(path, { pages: pages - 1, after: page.value.next, every });
+  if (!rest.value) return rest;
+  const items = [...page.value.items, ...rest.value.items];
+  return { ...page, value: { items, next: rest.value.next } };
+}
+
+// No answer came, so the last one is the best there is. Any other error is an answer.
+export const isSilence = (error) => ["silent", "unreachable", "busy"].includes(error?.code);
+
+async function send(path, question) {
+  question.sent = performance.now();
+  let error;
+  try {
+    const response = await fetch(`api/v1${path}`, {
+      headers: hasToken() ? { Authorization: `Bearer ${sessionStorage.getItem("token")}` } : {},
+      cache: "no-store",
+      signal: AbortSignal.timeout(GIVE_UP_MS),
+    });
+    const body = await response.json();
+    if (response.ok) Object.assign(question, { value: body, at: new Date() });
+    else error = { code: body.error.code, message: body.error.message, next: body.error.next };
+  } catch {
+    error = { code: "silent", message: `${location.host} does not answer` };
+  }
+  if (error && !isSilence(error)) question.value = undefined;
+  Object.assign(question, { error, sent: undefined, ended: performance.now() });
+  redraw();
+}
+
+function sendDue() {
+  const now = performance.now();
+  for (const [path, question] of questions) {
+    if (question.sent === undefined) {
+      const every = document.hidden ? HIDDEN_EVERY_MS : question.every;
+      if (now - question.ended >= every) send(path, question);
+    } else if (now - question.sent > OVERDUE_MS && !isSilence(question.error)) {
+      question.error = { code: "silent", message: `${location.host} does not answer` };
+      return redraw();
+    }
+  }
+}
+
+export function redraw() {
+  [before, questions] = [questions, new Map()];
+  draw();
+  sendDue();
+}
+
+export function watch(drawing) {
+  draw = drawing;
+  setInterval(sendDue, 100);
+  redraw();
+}

@@ -1,0 +1,131 @@
+// SPDX-License-Identifier: Apache-2.0
+// The frame of all pages: addresses, the verdict on the cluster, and the way in with a token.
+// An address is #/PAGE[/SUBJECT][?QUERY]. A page is a function from the cluster to elements.
+import { hasToken, redraw, setToken, watch } from "./api.js";
+import { cluster } from "./cluster.js";
+import { data } from "./data.js";
+import { h, patch } from "./dom.js";
+import { nodes } from "./nodes.js";
+import { now } from "./now.js";
+import { command, note, problemTone, prose, state, toneOf } from "./parts.js";
+import { paintPlots } from "./plots.js";
+import { clients, events, raft, slow } from "./tables.js";
+import { capital, clock, service, share, size } from "./words.js";
+
+const PAGES = { now, nodes, data, clients, raft, slow, events };
+
+function route() {
+  const [, page, subject, query] = location.hash.match(/^#?\/?([^/?]*)\/?([^?]*)\??(.*)/s);
+  const decoded = new URLSearchParams(`s=${subject}`).get("s"); // this never throws
+  return { page: page || "now", subject: decoded, query: new URLSearchParams(query) };
+}
+
+function header(page, { status, at, stale }) {
+  const link = (name) =>
+    h("a", { href: `#/${name}`, "aria-current": name === page && "page" }, capital(name));
+  return h("header.top-bar", h("div.inside",
+    h("a.brand", { href: "#/now" }, h("img", { src: "web/icon.svg", alt: "Home" }), "LumeoFS"),
+    h("nav.pages", { "aria-label": "Pages" }, Object.keys(PAGES).map(link)),
+    h("span.pulse", stale ? state("stale", "warn") : status && `live · ${clock(at)}`)));
+}
+
+// The first page has the problems in full; all others have a line for each.
+function verdict({ status, at, stale }, page) {
+  const line = (one) =>
+    h("li", h("a", { href: "#/now" }, state(one.code, problemTone(one)), h("span", one.title)));
+  return h(`div.verdict.${toneOf(status.health)}${page === "now" && !stale ? ".large" : ""}`,
+    h("div.words", { role: "status" },
+      h("h1", stale ? `At ${clock(at)}: ${status.health}` : capital(status.health)),
+      h("p", `${capital(service(status))}.`)),
+    page !== "now" && h("ul", status.problems.map(line)));
+}
+
+function staleNotice({ stale, at, metads }) {
+  const link = (one) =>
+    h("a", { href: `${location.protocol}//${one.http_address}/${location.hash}` }, one.id);
+  const others = metads.filter((one) => one.http_address !== location.host);
+  return h("div.card.notice", { role: "alert" },
+    h("h2", "This page is stale"),
+    h("p", `${capital(stale.message)}. `, at && `All below is as it was at ${clock(at)}. `,
+      "The cluster may well go on without this master. The page keeps trying."),
+    others.length > 0 && h("p.links", "Every master has this page:", others.map(link)),
+    command("lumeofs status"));
+}
+
+// A token is never sent in clear over a network.
+function refused({ code, message }) {
+  const wantsToken = code === "token_required" || code === "forbidden";
+  if (!wantsToken || !isSecureContext) {
+    const port = location.port || 80;
+    return h("div.card.door", h("h1", "This master does not tell"),
+      h("p", prose(wantsToken
+        ? "The cluster has keys, so other hosts need a token and TLS: see `tls` in SECURITY.md."
+        : `${capital(message)}.`)),
+      h("p", `Or look through a tunnel, at localhost:${port}:`),
+      command(`ssh -L ${port}:localhost:${port} ${location.hostname}`));
+  }
+  return h("form.card.door", h("h1", "This cluster wants a token"),
+    h("p", "One that may only look is enough. It is kept in this tab, until the tab is closed."),
+    command("lumeofs token create --role metrics --name dashboard"),
+    h("label", "Token",
+      h("input", { type: "password", required: "", autocomplete: "off", pattern: "\\s*[!-~]+\\s*" })),
+    h("button.primary", "Open"),
+    hasToken() && h("p", { role: "alert" }, state("refused", "bad"), ` ${capital(message)}`));
+}
+
+function footer({ status }) {
+  const { metads, chunkds, capacity, cluster: about } = status ?? {};
+  return h("footer.inside",
+    about && [
+      h("span", `masters ${share(metads)}`),
+      h("span", `datanodes ${share(chunkds)}`),
+      h("span", `${size(capacity.usable_free_bytes)} free`),
+      h("span", { title: about.id }, `cluster ${about.id.slice(0, 8)}`),
+      h("span", `release ${about.release}`),
+    ],
+    h("a", { href: "api/v1/openapi.json" }, "API"),
+    hasToken() && h("button.forget", "Forget the token"));
+}
+
+function content(known, where) {
+  if (known.refusal) return refused(known.refusal);
+  if (!known.status) return !known.stale && h("p.note.asking", "Asking the cluster…");
+  const page = Object.hasOwn(PAGES, where.page)
+    ? PAGES[where.page](known, where)
+    : note(`There is no page ${where.page}.`);
+  return [verdict(known, where.page), page];
+}
+
+function draw() {
+  const where = route();
+  const known = cluster();
+  const word = known.stale ? "stale" : known.status?.health;
+  document.title = [word && capital(word), capital(where.page), "LumeoFS"]
+    .filter(Boolean).join(" · ");
+  patch(document.getElementById("app"), h("div",
+    header(where.page, known),
+    h("main.inside",
+      h("div", known.stale && staleNotice(known)),
+      h(known.stale ? "div.stale" : "div", content(known, where))),
+    footer(known)));
+  paintPlots(redraw);
+}
+
+// The clipboard's newer interface is not there on plain HTTP.
+function copy(button) {
+  getSelection().selectAllChildren(button.previousSibling);
+  if (document.execCommand("copy")) button.firstChild.data = "Copied";
+}
+
+addEventListener("click", ({ target }) => {
+  if (target.matches("button.copy")) copy(target);
+  if (target.matches("button.forget")) setToken(null);
+});
+addEventListener("submit", (event) => {
+  event.preventDefault();
+  setToken(event.target.querySelector("input").value.trim());
+});
+addEventListener("hashchange", () => redraw());
+addEventListener("resize", () => redraw());
+matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => redraw());
+watch(draw);

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+// The daemons: all of them, and one with its disks and the commands for its maintenance.
+import { isLate } from "./cluster.js";
+import { h } from "./dom.js";
+import {
+  answer, fields, fill, nodeLink, note, problem, section, state, step, table, task, time, toneOf,
+} from "./parts.js";
+import { count, figure, millis, size, span, whole } from "./words.js";
+
+const isUp = (node) => node.running ?? node.state === "online";
+
+function stateWord(node, status) {
+  if (isLate(node)) return "silent";
+  return node.id === status.raft?.leader_id ? "leader" : node.state;
+}
+
+const flow = (node) => `read ${figure(node.read_mbps)}, write ${figure(node.write_mbps)} MB/s`;
+const space = (node) =>
+  h("div.space", fill(`Space used on ${node.id}`, node.used_percent),
+    h("span", `${size(node.used_bytes)} used, ${size(node.free_bytes)} free`));
+
+// A node that is away has stopped already.
+function mayStop(node) {
+  if (!isUp(node)) return null;
+  if (node.safe_to_stop) return state("yes", "good");
+  return [state("no", "warn"), h("div.small", node.stop_reason)];
+}
+
+export function nodeTile(node, status) {
+  const word = stateWord(node, status);
+  const isChunkd = node.role === "chunkd";
+  const away = !isUp(node) && `silent for ${span(node.last_heard_ms / 1000)}`;
+  return h(`a.card.node.${toneOf(word)}`, { href: `#/nodes/${encodeURIComponent(node.id)}` },
+    h("div.top", h("b", node.id), state(word)),
+    h("div.small", node.host, node.zone && ` · ${node.zone}`),
+    isChunkd && fill(`Space used on ${node.id}`, node.used_percent),
+    h("div.small", away || (isChunkd && flow(node))));
+}
+
+function allNodes(items, status) {
+  const of = (role) => items.filter((node) => node.role === role);
+  const first = {
+    Node: (node) => nodeLink(node.id),
+    State: (node) => state(stateWord(node, status)),
+    Address: (node) => [node.address, node.zone && h("div.small", node.zone)],
+  };
+  const latency = (node) => (isUp(node) ? millis(node.io_latency_ms) : null);
+  return [
+    section("Datanodes", table(of("chunkd"), {
+      ...first,
+      Space: space,
+      "#Chunks": (node) => whole(node.chunks),
+      "#Disks": ({ disks }) => {
+        const failed = disks.filter((disk) => disk.state !== "ok").length;
+        return failed ? state(`${failed} of ${disks.length} failed`, "bad") : disks.length || null;
+      },
+      "#Disk p99": latency,
+      "May stop": mayStop,
+    }, "No datanode has joined yet.")),
+    section("Masters", table(of("metad"), {
+      ...first,
+      Release: (node) => node.release,
+      "#Disk p99": latency,
+      "May stop": mayStop,
+    })),
+  ];
+}
+
+function steps(node) {
+  const first = step("ask again just before you stop it", `lumeofs node can-stop ${node.id}`);
+  if (node.role === "metad") return [first, step("move the leader", "lumeofs raft transfer")];
+  return [
+    first,
+    node.until_at
+      ? step("end its maintenance", `lumeofs node maintenance ${node.id} --end`)
+      : step("work on it for longer", `lumeofs node maintenance ${node.id} --hours 4`),
+    step("retire it", `lumeofs node decommission ${node.id} --wait`),
+  ];
+}
+
+function oneNode(node, status) {
+  const isChunkd = node.role === "chunkd";
+  const chunks = `#/data?state=all&node=${encodeURIComponent(node.id)}`;
+  return [
+    h("div.problems",
+      status.problems.filter((one) => one.subjects.includes(node.id)).map(problem)),
+    h("div.pair",
+      section(node.id, h("div.card", fields(
+        ["State", state(stateWord(node, status))],
+        ["Address", node.address],
+        ["HTTP", node.http_address],
+        ["Zone", node.zone],
+        ["Release", node.release],
+        ["Since", node.since_at && time(node.since_at)],
+        ["Heard", `${span(node.last_heard_ms / 1000)} ago`],
+        ["Space", isChunkd && space(node)],
+        ["Holds", isChunkd && h("a", { href: chunks }, count(node.chunks, "chunk"))],
+        ["Disks", isUp(node) &&
+          `${isChunkd ? `${flow(node)}; ` : ""}p99 ${millis(node.io_latency_ms)}`]))),
+      section("Maintenance", h("div.card", fields(
+        ["May stop", mayStop(node) ?? "it is away"],
+        ["Until", node.until_at && time(node.until_at)],
+        ["Now", node.migration && task(node.migration)],
+        ["How to", steps(node)])))),
+    isChunkd && section("Disks", table(node.disks, {
+      Path: (disk) => h("span.path", disk.path),
+      State: (disk) => state(isUp(node) ? disk.state : "unknown"),
+      "#Size": (disk) => size(disk.total_bytes),
+      "#Free": (disk) => size(disk.free_bytes),
+      "#Chunks": (disk) => whole(disk.chunks),
+    }, "The leader has not heard of its disks.")),
+  ];
+}
+
+export function nodes(cluster, { subject }) {
+  return answer(cluster.nodes, ({ items }) => {
+    if (!subject) return allNodes(items, cluster.status);
+    const node = items.find((one) => one.id === subject);
+    return node ? oneNode(node, cluster.status) : note(`The cluster has no node ${subject}.`);
+  });
+}

@@ -1,0 +1,42 @@
+// SPDX-License-Identifier: Apache-2.0
+// The first page: what is wrong, the figures of `lumeofs status`, the load, and each node.
+import { ask } from "./api.js";
+import { h } from "./dom.js";
+import { nodeTile } from "./nodes.js";
+import { answer, fill, problem, section, tile } from "./parts.js";
+import { plots } from "./plots.js";
+import { memberTable } from "./tables.js";
+import { count, share, size, span, whole } from "./words.js";
+
+function figures({ capacity, metads, chunkds, raft, clients, data, trash, snapshots }) {
+  const small = (text) => h("div.small", text);
+  const kept = trash.files + snapshots > 0;
+  return h("div.tiles",
+    tile("Masters", share(metads),
+      small(`${raft.leader_id} leads for ${span(raft.leads_seconds)}`)),
+    tile("Datanodes", share(chunkds),
+      small(`hold ${count(data.chunks, "chunk")}`)),
+    tile("Clients", whole(clients.total),
+      small(clients.waiting ? `others wait for ${clients.waiting}` : "none holds others up")),
+    tile("Stored", size(data.bytes),
+      small(`in ${count(data.files, "inode")}`),
+      kept && small(`${count(snapshots, "snapshot")}; ${count(trash.files, "inode")} ` +
+        `with ${size(trash.bytes)} in the trash`)),
+    tile("Free", size(capacity.usable_free_bytes),
+      small(`of ${size(capacity.usable_bytes)} after copies`),
+      fill("Space used", capacity.used_percent)));
+}
+
+export function now({ status, nodes }) {
+  const machines = status.raft
+    ? section("Nodes", answer(nodes, ({ items }) =>
+      ["metad", "chunkd"].map((role) => h("div.nodes",
+        items.filter((node) => node.role === role).map((node) => nodeTile(node, status))))))
+    : section("Masters", answer(ask("/raft/status"), ({ members }) => memberTable(members)));
+  return [
+    h("div.problems", status.problems.map(problem)),
+    h("div", status.raft && figures(status)),
+    plots(),
+    machines,
+  ];
+}

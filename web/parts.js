@@ -1,0 +1,102 @@
+// SPDX-License-Identifier: Apache-2.0
+// The parts that pages are made of. A state is always a word and a shape, never a colour alone.
+import { isSilence } from "./api.js";
+import { h } from "./dom.js";
+import { capital, clock, progress, span } from "./words.js";
+
+const TONES = {
+  good: "healthy online ok live leader done holds",
+  warn: "degraded warning suspect silent short paused waits",
+  bad: "damaged critical offline failed missing lost stuck fenced broken",
+  info: "info maintenance decommissioning running learner candidate",
+};
+export const toneOf = (word) =>
+  Object.keys(TONES).find((tone) => TONES[tone].split(" ").includes(word)) ?? "plain";
+
+export const state = (word, tone = toneOf(word)) => h(`span.state.${tone}`, word);
+export const time = (moment) => h("time", { datetime: moment, title: moment }, clock(moment));
+export const note = (...text) => h("p.note", text);
+export const nodeLink = (id) => h("a.name", { href: `#/nodes/${encodeURIComponent(id)}` }, id);
+
+// A line breaks between words, not after the dashes of an option.
+export const command = (text) =>
+  h("span.command", h("code", text.split(" ").map((word, i) => [i > 0 && " ", h("span", word)])),
+    h("button.copy", { type: "button", "aria-label": `Copy ${text}` }, "Copy"));
+
+// The cluster marks commands within its sentences by backticks.
+export const prose = (text) => text.split("`").map((part, i) => (i % 2 ? h("code", part) : part));
+
+export function section(title, ...content) {
+  const [name, ...aside] = [title].flat();
+  return h("section", h("div.heading", h("h2", name), aside), content);
+}
+
+// [label, value] each; one without a value is left out.
+export const fields = (...rows) =>
+  h("dl.fields", rows.filter((row) => row[1]).map(([k, v]) => [h("dt", k), h("dd", v)]));
+
+export const tile = (label, value, ...more) =>
+  h("div.tile", h("div.label", label), h("div.value", value), more);
+
+export const bar = (label, value, max, tone = "info") =>
+  h(`progress.${tone}`, { value, max: max || 1, "aria-label": label });
+
+export const fill = (label, percent) =>
+  bar(label, percent, 100, percent >= 90 ? "bad" : percent >= 80 ? "warn" : "info");
+
+export function task(one) {
+  const isOver = one.state === "idle" || one.state === "done";
+  const shown = !isOver && bar(one.kind, one.done, one.done + one.left, toneOf(one.state));
+  return h("div.task", shown, h("span", capital(progress(one))));
+}
+
+// `columns`: {heading: cell of an item}. A heading that begins with # is of figures.
+// On a narrow screen each row becomes a card, and each cell shows its heading.
+export function table(items, columns, empty) {
+  if (!items.length) return note(empty);
+  const all = Object.entries(columns).map(([heading, cell]) => ({
+    label: heading.replace("#", ""),
+    kind: heading.startsWith("#") ? ".figure" : "",
+    cell,
+  }));
+  const row = (item) =>
+    all.map(({ label, kind, cell }) =>
+      h(`td${kind}`, { "data-label": label }, h("div", cell(item) ?? "–")));
+  const head = h("thead", h("tr", all.map(({ label, kind }) => h(`th${kind}`, label))));
+  return h("div.card.rows", h("table", head, h("tbody", items.map((item) => h("tr", row(item))))));
+}
+
+// Links that choose what a page shows: [text, address] each.
+export const choices = (label, chosen, links) =>
+  h("nav.choices", { "aria-label": label },
+    links.map(([text, href]) => h("a", { href, "aria-current": text === chosen && "true" }, text)));
+
+// `show(value)` if the question has an answer, else why it has none.
+export function answer({ value, error, at }, show) {
+  if (value) return [show(value), isSilence(error) && h("p.old", `As it was at ${clock(at)}.`)];
+  if (!error) return h("p.note.asking", "Asking…");
+  if (error.code === "no_leader") return note("Only a leader knows this, and there is none.");
+  return note(capital(error.message), error.next && [": ", h("code", error.next)]);
+}
+
+export const problemTone = (one) => (one.muted_until_at ? "plain" : toneOf(one.severity));
+
+export const step = (text, line) =>
+  h("div.step", h("span", prose(capital(text))), line && command(line));
+
+export function problem(one) {
+  const files = one.code.startsWith("CHUNKS_") ? one.subjects : [];
+  return h(`article.card.problem.${problemTone(one)}`,
+    h("header",
+      h("h2", one.title),
+      h("span.tags", state(one.muted_until_at ? "muted" : one.severity), h("code", one.code))),
+    one.muted_until_at
+      ? fields(["Muted", ["until ", time(one.muted_until_at)]])
+      : fields(
+        ["Since", one.since_at && [`${span(one.age_seconds)} ago, at `, time(one.since_at)]],
+        ["Cause", one.cause && prose(one.cause)],
+        ["Impact", capital(one.impact)],
+        ["Files", files.length && files.map((file) => h("div.path", file))],
+        ["Now", one.task && task(one.task)],
+        ["Next", one.next.map((next) => step(next.text, next.command))]));
+}

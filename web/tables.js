@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+// The pages that are lists: Clients, Raft, Slow and Events.
+import { ask, askPages } from "./api.js";
+import { h } from "./dom.js";
+import { answer, choices, nodeLink, prose, section, state, table, tile, time } from "./parts.js";
+import { millis, size, span, whole } from "./words.js";
+
+const path = (text) => text && h("span.path", text);
+const ago = (ms) => (ms == null ? null : `${span(ms / 1000)} ago`);
+
+export function clients() {
+  const sessions = ({ items }) => table(
+    [...items].sort((a, b) => (b.owes != null) - (a.owes != null)),
+    {
+      Host: (one) => h("b.text", one.host),
+      Mount: (one) => path(one.mount),
+      State: (one) => (one.connected ? state(one.state) : state("not connected", "warn")),
+      Key: (one) => one.key && h("span.text", one.key),
+      "#Open files": (one) => whole(one.open_files),
+      "#Requests/s": (one) => whole(one.ops_per_s),
+      "#Heard": (one) => ago(one.last_heard_ms),
+      "Others wait for": (one) => path(one.owes),
+      "#Session": (one) => one.id,
+    }, "No client is there.");
+  const locks = ({ items, count }) => [
+    table(items, {
+      File: (one) => path(one.file),
+      State: (one) => state(one.state),
+      Who: (one) => [`pid ${one.pid} on `, path(`${one.host}:${one.mount}`)],
+      Lock: (one) => h("span.short", `${one.kind}, ${one.type}`),
+      "#Range": (one) => one.range,
+      "#Since": (one) => one.since_at && time(one.since_at),
+    }, "No program holds a lock or waits for one."),
+    count > items.length && h("p.more", `And ${whole(count - items.length)} more.`),
+  ];
+  return [
+    section("Clients", answer(askPages("/sessions?limit=200"), sessions)),
+    section("Locks", answer(ask("/locks"), locks)),
+  ];
+}
+
+// Only a leader knows how far the others are.
+export function memberTable(members) {
+  const known = members.some((one) => one.match_index != null);
+  return table(members, {
+    Master: (one) => nodeLink(one.id),
+    Role: (one) => (one.came_back_empty ? state("has another disk", "warn") : state(one.role)),
+    Address: (one) => one.address,
+    ...(known && {
+      "#Has up to": (one) => (one.match_index == null ? null : whole(one.match_index)),
+      "#Behind by": (one) => (one.lag == null ? null : whole(one.lag)),
+      "#Heard": (one) => ago(one.last_heard_ms),
+    }),
+  }, "This master belongs to no group yet.");
+}
+
+export function raft({ status }) {
+  const own = ask("/raft/status");
+  const small = (text) => h("div.small", text);
+  const view = (one) => [
+    h("div.tiles",
+      tile("Leader", one.leader_id ?? state("none", "bad"),
+        small(one.leader_address ?? `for ${span(one.leaderless_seconds)}`)),
+      tile("This master", one.node_id, small(one.role)),
+      tile("Term", whole(one.term)),
+      tile("Committed", whole(one.commit_index), small(`${whole(one.applied_index)} applied`)),
+      tile("Log", size(one.log_bytes),
+        small(`entries ${whole(one.first_index)} to ${whole(one.last_index)}`))),
+    one.trouble && h("p.note", state("trouble", "warn"), " ", prose(one.trouble)),
+  ];
+  const group = status.raft ? ask("/raft/members") : own;
+  return [
+    h("div", answer(own, view)),
+    section("Members", answer(group, ({ members }) => memberTable(members))),
+  ];
+}
+
+const PARTS = { queue_ms: "queue", recall_ms: "recall", disk_ms: "disk", peers_ms: "peers" };
+
+// Where the time went: a bar, and the largest part in words.
+function parts(times) {
+  const all = Object.keys(PARTS).reduce((sum, key) => sum + times[key], 0);
+  if (!all) return null;
+  const said = (key) => `${PARTS[key]} ${whole((100 * times[key]) / all)} %`;
+  let x = 0;
+  const pieces = Object.keys(PARTS).map((key) => {
+    x += times[key];
+    return h(`rect.${PARTS[key]}`, { x: x - times[key], width: times[key], height: 1 });
+  });
+  const largest = Object.keys(PARTS).reduce((a, b) => (times[b] > times[a] ? b : a));
+  const label = Object.keys(PARTS).map(said).join(", ");
+  return h("div.space", { title: label },
+    h("svg.parts",
+      { viewBox: `0 0 ${all} 1`, preserveAspectRatio: "none", role: "img", "aria-label": label },
+      pieces),
+    said(largest));
+}
+
+export function slow() {
+  const requests = ({ items }) => table(items, {
+    When: (one) => time(one.timestamp),
+    Request: (one) => h("b", one.method),
+    "#Took": (one) => millis(one.duration_ms),
+    "Spent in": (one) => parts(one.parts),
+    File: (one) => path(one.path ?? (one.inode && `inode ${one.inode}`)),
+    Client: (one) => path(one.client),
+  }, "This leader has seen no slow request.");
+  const lately = (key) => (one) => (one.max_ms ? millis(one[key]) : null);
+  const kinds = ({ operations }) => table([...operations].sort((a, b) => b.total_ms - a.total_ms), {
+    Request: (one) => h("b", one.name),
+    "#Count": (one) => whole(one.count),
+    "#Errors": (one) => whole(one.errors),
+    "#p50": lately("p50_ms"),
+    "#p99": lately("p99_ms"),
+    "#Longest": lately("max_ms"),
+    "Spent in": (one) => parts(one.parts),
+  }, "This leader has answered no request yet.");
+  const aside = (text) => h("span.aside", text);
+  return [
+    section(["Slow requests", aside("recall: waiting for another client; peers: for other nodes")],
+      answer(ask("/stats/slow-requests"), requests)),
+    section(["All requests of the leader", aside("times are of the last minute")],
+      answer(ask("/stats"), kinds)),
+  ];
+}
+
+export function events(cluster, { query }) {
+  const kinds = {
+    all: () => true,
+    problems: (one) => !["ORDER", "LEADER"].includes(one.code),
+    orders: (one) => one.code === "ORDER",
+    leaders: (one) => one.code === "LEADER",
+  };
+  const chosen = Object.hasOwn(kinds, query.get("only")) ? query.get("only") : "all";
+  const links = Object.keys(kinds).map((kind) => [kind, `#/events?only=${kind}`]);
+  const list = ({ items }) => table(items.filter(kinds[chosen]), {
+    When: (one) => time(one.at),
+    Kind: (one) => h("code", one.code),
+    What: (one) => h("span.text", one.text),
+  }, "Nothing of this kind is among the last 300 events.");
+  return section(["Events", choices("Kind of events", chosen, links)],
+    answer(ask("/events?limit=300"), list));
+}
