@@ -145,7 +145,7 @@ endfunction()
 
 enable_testing()
 foreach(room schema common metad chunkd client fuse mount-helper http cli tests/world tests/unit tests/posix tests/sim
-        tests/fault tests/tidy tests/formats tests/fuzz bench)
+        tests/fault tests/tidy tests/formats tests/fuzz tests/upgrade bench)
     if(EXISTS ${CMAKE_SOURCE_DIR}/${room}/CMakeLists.txt)
         add_subdirectory(${room})
     endif()
@@ -182,6 +182,8 @@ install(TARGETS ${programs} RUNTIME DESTINATION bin)
 install(TARGETS mount.fuse.lumeofs umount.fuse.lumeofs RUNTIME DESTINATION sbin)
 install(TARGETS lumeofs-http RUNTIME DESTINATION libexec/lumeofs)
 install(DIRECTORY packaging/monitoring packaging/logrotate DESTINATION share/lumeofs)
+install(PROGRAMS scripts/vip/check DESTINATION share/lumeofs/vip)
+configure_file(scripts/vip/check share/lumeofs/vip/check COPYONLY)  # beside bin, as when installed
 # The names that manuals of such systems use. They are too common for anybody's PATH.
 set(aliases cluster-master datanode datanode-verify client)
 set(meant lumeofs-metad lumeofs-chunkd lumeofs-chunkd-verify lumeofs)

@@ -44,5 +44,5 @@ int main(int argc, char** argv) {
             program.config().listen_address());
     program.run(loop, [&] { server->stop([&] { loop.stop(); }); });
     server.reset();
-    return program.exit_status();
+    return program.end(argv);
 }

@@ -11,6 +11,7 @@
 #include "common/auth/roles.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
+#include "common/base/release.h"
 #include "common/base/words.h"
 #include "common/rpc/server.h"
 #include "common/wire/frame.h"
@@ -84,7 +85,7 @@ Status ChunkdServer::start() {
         const std::string http = env_.http ? env_.http->address() : "";
         message->http_address = http.empty() ? config_.address + ":0" : http;
         message->zone = config_.zone;
-        message->release = LUMEO_VERSION;
+        message->release = own_release().name;
         message->obeyed = obeyed_by(*identity_);
         if (duties_) message->disks = duties_->disks();
     };
@@ -131,6 +132,8 @@ Status ChunkdServer::start_http() {
 }
 
 void ChunkdServer::beaten(const wire::HeartbeatReplyT& reply) {
+    if (const Status fits = own_release().check_format(reply.format); !fits.is_ok())
+        return fail(fits);
     if (const auto& told = reply.standing)
         identity_->obey({told->generation(), told->term(), told->index(), told->reign()},
                         env_.loop.now());
@@ -239,7 +242,9 @@ Hello ChunkdServer::hello() const {
 // A start of ours is known to the cluster: fences and addresses first, then the chunks.
 void ChunkdServer::registered(const wire::RegisterReplyT& reply) {
     incarnation_ = Incarnation{reply.incarnation};
-    Status status = identity_->join_cluster(reply.cluster_id_high, reply.cluster_id_low);
+    Status status = own_release().check_format(reply.format);
+    if (status.is_ok())
+        status = identity_->join_cluster(reply.cluster_id_high, reply.cluster_id_low);
     if (status.is_ok() && !store_) status = open_store();
     if (!status.is_ok()) return fail(status);
     for (const auto& older : reply.older_disks) {

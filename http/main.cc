@@ -2,6 +2,7 @@
 // lumeofs-http ROLE HOST:PORT SOCKETS [CERTIFICATE KEY]: the HTTP server beside a daemon, which starts it
 // (common/env/http_companion.h). Wiring only.
 #include <malloc.h>
+#include <netinet/in.h>
 #include <signal.h>
 #include <unistd.h>
 
@@ -24,6 +25,13 @@ namespace {
 std::string text_of(const char* path) {
     std::ifstream file(path);
     return {std::istreambuf_iterator<char>(file), {}};
+}
+
+bool is_on_loopback(int socket) {
+    sockaddr_in own = {};
+    socklen_t size = sizeof own;
+    return getsockname(socket, reinterpret_cast<sockaddr*>(&own), &size) == 0 &&
+           own.sin_family == AF_INET && own.sin_addr.s_addr == htonl(INADDR_LOOPBACK);
 }
 
 }  // namespace
@@ -56,9 +64,10 @@ int main(int argc, char** argv) {
     http::Server server{forward, is_metad ? &files : nullptr, {host_name(), host_of(daemon)}};
     const auto tls =
         argc == 6 ? http::Server::Tls{text_of(argv[4]), text_of(argv[5])} : http::Server::Tls();
-    // The first socket has the daemon's address, the second is on loopback.
+    // The first socket has the daemon's address, the last may be on loopback.
     for (int i = 1; i <= static_cast<int>(*sockets); ++i) {
-        if (server.serve(STDERR_FILENO + i, argc == 6 && i == 1 ? &tls : nullptr)) continue;
+        const bool is_sealed = argc == 6 && (i == 1 || !is_on_loopback(STDERR_FILENO + i));
+        if (server.serve(STDERR_FILENO + i, is_sealed ? &tls : nullptr)) continue;
         if (argc == 6)
             std::fputs("lumeofs-http: tls needs a certificate and its key, as PEM\n", stderr);
         _exit(kExitFailure);

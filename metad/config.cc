@@ -5,6 +5,7 @@
 #include <set>
 
 #include "common/auth/key_file.h"
+#include "common/base/network.h"
 #include "common/base/words.h"
 #include "common/config/json_config.h"
 #include "common/wire/id_map.h"
@@ -68,11 +69,20 @@ ExportRules read_exports(JsonConfig& json) {
     return rules;
 }
 
+// On loopback a metad asks for no key: a virtual address must not open it to others.
+bool is_vip(const std::string& vip, const std::string& own) {
+    return Network::parse(vip) && vip.find_first_of(":/") == std::string::npos && vip != own &&
+           vip != "0.0.0.0" && is_loopback(vip + ":0") == is_loopback(own + ":0");
+}
+
 Result<MetadConfig> read(JsonConfig json) {
     MetadConfig config;
     config.node_id = json.required_node("node_id");
     config.address = json.text("address", config.address);
     if (has_port(config.address)) json.refuse("address", kNoPort);
+    config.vip_address = json.text("vip_address", "");
+    if (json.has("vip_address") && !is_vip(config.vip_address, config.address))
+        json.refuse("vip_address", "an IPv4 address of no single host, such as 10.1.2.140");
     config.port = static_cast<uint16_t>(json.number("port", config.port, 1, 65535));
     if (config.port == 9000) json.refuse("port", "another one, such as 9100: 9000 is for HTTP");
     config.http_port = {

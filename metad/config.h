@@ -26,6 +26,7 @@ struct PeerConfig {
 struct MetadConfig {
     NodeId node_id;
     std::string address = "127.0.0.1";
+    std::string vip_address;  // it listens there too, whenever this host has it; "": none
     uint16_t port = 9100;
     HttpPort http_port = {9000, true};
     std::string data_dir;

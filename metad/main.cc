@@ -95,5 +95,5 @@ int main(int argc, char** argv) {
     };
     program.run(loop, stop, [&](const auto& config) { server->set_exports(config.exports); });
     server.reset();
-    return failure.is_ok() ? program.exit_status() : end(failure);
+    return failure.is_ok() ? program.end(argv) : end(failure);
 }

@@ -22,6 +22,7 @@ namespace {
 
 constexpr uint64_t kCheckpointBytes = uint64_t{64} << 20;
 constexpr Nanos kCheckpointEvery = 2 * kSecond;
+constexpr Nanos kLookForVipEvery = 200 * kMillisecond;
 // Two WALs of a checkpoint, two segments of the Raft log; of a small disk a quarter.
 constexpr uint64_t kKeptBytes = 2 * kCheckpointBytes + 2 * kRaftSegmentBytes;
 
@@ -49,7 +50,8 @@ Json shared_keys(const MetadConfig& config) {
             {"trash_days", config.trash / kDay},
             {"heartbeat_interval", config.heartbeat_interval / kMillisecond},
             {"node_timeout", config.node_timeout / kMillisecond},
-            {"recovery_rate_mbps", config.recovery_rate_mbps}};
+            {"recovery_rate_mbps", config.recovery_rate_mbps},
+            {"vip_address", config.vip_address.empty() ? "none" : config.vip_address}};
 }
 
 }  // namespace
@@ -117,6 +119,7 @@ std::string MetadServer::suspect_file() const { return config_.data_dir + "/stat
 // The next start looks at all pages first: else the same damage would be met again, as soon as
 // somebody reads the page.
 void MetadServer::state_unreadable(const Status& why) {
+    if (why.code() == Errc::config) return env_.on_unreadable_state(why);  // of a later release
     LFS_LOG(error, "the metadata database cannot be used: {}", why.to_string());
     if (why.code() == Errc::conflict && !env_.in_memory) {
         // Each page is good, and something is wrong all the same.
@@ -190,6 +193,18 @@ Status MetadServer::listen() {
     return server_->listen(config_.listen_address(), [this] { return own_hello(); });
 }
 
+// Nobody can listen on an address that is not there. Once bound, a socket outlives its going and
+// coming.
+void MetadServer::listen_on_vip() {
+    if (config_.vip_address.empty()) return;
+    vip_timer_.repeat(kLookForVipEvery, [this] {
+        const std::string address = fmt::format("{}:{}", config_.vip_address, config_.port);
+        if (!server_->listen(address, [this] { return own_hello(); }).is_ok()) return;
+        LFS_LOG(info, "listens on the virtual address {}", address);
+        vip_timer_.stop();
+    });
+}
+
 Status MetadServer::check_key() const {
     if (!env_.keys || !state_->is_bootstrapped()) return ok_status();
     const auth::Token& key = env_.keys->current();
@@ -238,6 +253,7 @@ Status MetadServer::start_http() {
         };
     }
     env_.http->tls_files = config_.auth.tls_files;
+    env_.http->vip = config_.vip_address;
     return env_.http->start("metad", config_.listen_address(), config_.http_port);
 }
 
@@ -293,6 +309,7 @@ Status MetadServer::start() {
                                                                 config_.auth.is_open,
                                                                 audit});
     LFS_TRY(listen());
+    listen_on_vip();
     if (env_.http) LFS_TRY(start_http());
     raft_->start();
     checkpoint_timer_.repeat(kCheckpointEvery, [this] {
@@ -380,6 +397,7 @@ void MetadServer::step_aside(std::function<void()> done) {
 void MetadServer::stop() {
     aside_timer_.stop();
     cold_timer_.stop();
+    vip_timer_.stop();
     checkpoint_timer_.stop();
     if (server_) server_->stop();
     if (raft_) raft_->stop();

@@ -86,6 +86,7 @@ private:
     Status check_key() const;
     Status check_first_start();
     Status listen();
+    void listen_on_vip();
     Status start_http();
     Hello own_hello() const;
     Status find_directory();
@@ -107,6 +108,7 @@ private:
     Timer checkpoint_timer_;
     Timer aside_timer_;
     Timer cold_timer_{env_.loop};
+    Timer vip_timer_{env_.loop};
     DiskRoom disk_;
     bool was_low_ = false;
 };

@@ -5,6 +5,7 @@
 #include "common/admin/figures.h"
 #include "common/admin/process_routes.h"
 #include "common/base/log.h"
+#include "common/base/release.h"
 #include "common/base/words.h"
 
 namespace lumeofs::chunkd {
@@ -39,7 +40,7 @@ void health(Here& here, const ApiRequest&, const ApiDone& done) {
                                       : "not_registered"},
            {"node_id", here.name},
            {"serving", serving},
-           {"release", LUMEO_VERSION},
+           {"release", own_release().name},
            {"lease_ms", here.metad.lease_left() / kMillisecond},
            {"disks", {{"ok", good}, {"failed", std::ssize(disks) - good}}}}});
 }
@@ -278,7 +279,7 @@ AdminService::AdminService(Loop& loop, Transport& transport, Here here)
                                here_.name + " is not registered with a metad: its log says why"));
             });
     }
-    add_process_routes(router_, loop, transport);
+    add_process_routes(router_, here_.name, loop, transport);
 }
 
 void AdminService::begin_serving(replication::Driver& driver, Upkeep& upkeep) {

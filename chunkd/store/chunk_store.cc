@@ -51,6 +51,7 @@ Result<std::unique_ptr<ChunkStore>> ChunkStore::open(FileSystem& fs,
         auto disk = std::make_unique<Disk>(
             fs, loop, store->options_, number, std::move(item), store->stats_);
         const Status status = disk->open();
+        if (status.code() == Errc::config) return status;  // of another release: no failed disk
         if (!status.is_ok()) {
             if (first_error.is_ok()) first_error = status;
             disk->health().take_out(

@@ -110,12 +110,12 @@ Status Disk::open() {
                         "start again: its chunks are then copied from the other chunkds",
                         identity.dir));
     }
+    if (found.code() != Errc::not_found) LFS_TRY(found);
     if (std::exchange(identity.older, false)) LFS_TRY(write_identity(fs_, identity));
     if (found.code() == Errc::not_found) {
         LFS_TRY(wal_.start(WalHead{}, {}, 0));
         LFS_TRY(index_writer_.write(wal_.head(), wal_.last_synced()));
     } else {
-        LFS_TRY(found);
         LFS_ASSIGN(const bool lost, recovery.replay());
         if (lost) LFS_TRY(note_loss());
     }

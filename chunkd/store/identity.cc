@@ -11,11 +11,14 @@
 #include "common/base/checksum.h"
 #include "common/base/log.h"
 #include "common/base/prng.h"
+#include "common/base/release.h"
 
 namespace lumeofs::store {
 namespace {
 
 constexpr uint64_t kSmallFileMax = 1 << 20;
+static_assert(kDiskRevision == kDiskRevisionAtStart,
+              "a start would end the way back: see docs/UPGRADE.md");
 
 std::string hex128(uint64_t high, uint64_t low) { return fmt::format("{:016x}{:016x}", high, low); }
 
@@ -145,7 +148,7 @@ Result<Identity> identity_from_records(FileSystem& fs,
             continue;
         }
         LFS_LOG(warn, "{}/identity was lost or damaged and is written again: disk {}", dir, uuid);
-        LFS_TRY(write_identity(fs, identity));
+        identity.older = true;  // as far as is known: the index has the last word
         return identity;
     }
     return Status(Errc::not_found, "no record of " + dir);
@@ -326,7 +329,7 @@ Status prepare_dir(FileSystem& fs, const Identity& identity) {
     LFS_TRY(fs.sync_dir(dir));
     LFS_TRY(fs.sync_dir(parent_dir(dir)));
     LFS_ASSIGN(bool known, fs.exists(dir + "/identity"));
-    return known ? ok_status() : write_identity(fs, identity);
+    return known || identity.older ? ok_status() : write_identity(fs, identity);
 }
 
 bool same_disk(const ClaimedDisk& a, const ClaimedDisk& b) {

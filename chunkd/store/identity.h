@@ -32,7 +32,7 @@ struct Identity {
     uint64_t cluster_low = 0;
     NodeId node;
     bool ready = false;
-    bool older = false;  // in its revision
+    bool older = false;  // in its revision, or lost: it is written when the index was read
 
     std::string uuid_text() const;
 };

@@ -27,11 +27,17 @@ Status Recovery::visit_index(const IndexLog::Record& record) {
             ByteReader in(record.body);
             const auto revision = in.get<uint32_t>();
             in.get<uint32_t>();
-            if (revision > kDiskRevision || revision < kOldestDiskRevision ||
-                in.get<uint64_t>() != identity_.uuid_high ||
+            if (revision > kDiskRevision || revision < kOldestDiskRevision) {
+                return Status(Errc::config,
+                              fmt::format("{}/index: format revision {}, this program knows {}: "
+                                          "start the release of lumeofs-chunkd that has written it",
+                                          identity_.dir,
+                                          revision,
+                                          kDiskRevision));
+            }
+            if (in.get<uint64_t>() != identity_.uuid_high ||
                 in.get<uint64_t>() != identity_.uuid_low) {
-                return Status(Errc::corrupt,
-                              identity_.dir + ": the index is of another disk or version");
+                return Status(Errc::corrupt, identity_.dir + ": the index is of another disk");
             }
             return ok_status();
         }

@@ -86,6 +86,46 @@ void look_at_disks(Visit& visit) {
     }
 }
 
+// The leader tells of it only after a day.
+void look_at_releases(Visit& visit) {
+    const auto is_told = [](const Json& one) { return one["code"].text() == "VERSIONS_MIXED"; };
+    std::map<std::string, std::vector<std::string>> nodes;
+    for (const Json& node : visit.nodes) nodes[node["release"].text()].push_back(node["id"].text());
+    if (nodes.size() < 2 || std::ranges::any_of(visit.findings, is_told)) return;
+    std::vector<std::string> parts;
+    for (const auto& [release, names] : nodes)
+        parts.push_back(format("{} on {}", release, fmt::join(names, ", ")));
+    visit.find("VERSIONS_MIXED",
+               format("the releases differ: {}", fmt::join(parts, "; ")),
+               "The format of the cluster does not rise.",
+               "install one release on all nodes, and restart them",
+               "lumeofs upgrade");
+}
+
+void look_at_vip(Call& call, Visit& visit) {
+    const std::string leader =
+        call.admin().ask_leader({"GET", "/raft/leader"}, 0).json["leader_id"].text();
+    for (const Json& node : visit.nodes) {
+        const std::string vip = node["config"]["vip_address"].text();
+        if (node["id"].text() != leader || vip.empty() || vip == "none") continue;
+        const std::string address = node["address"].text();
+        const ApiAnswer there =
+            call.admin().ask(format("{}:{}", vip, lumeofs::port_of(address)), {"GET", "/status"});
+        if (there.json["id"].text() == leader) continue;
+        visit.find("advice",
+                   there.is_ok()
+                       ? format("the virtual address {} is at {}, and {} leads",
+                                vip,
+                                there.json["id"].text(),
+                                leader)
+                       : format("no metad answers at the virtual address: {}", there.error_text()),
+                   there.is_ok() ? "It does not follow the leader."
+                                 : "Programs that know only this address cannot start.",
+                   "see that keepalived runs on each metad's host",
+                   "ssh " + host_of(address) + " systemctl status keepalived");
+    }
+}
+
 }  // namespace
 
 int doctor(Call& call) {
@@ -115,6 +155,8 @@ int doctor(Call& call) {
     }
     try_links(call, visit);
     look_at_disks(visit);
+    look_at_releases(visit);
+    look_at_vip(call, visit);
     const Json found = {{"nodes", visit.nodes},
                         {"links", visit.links},
                         {"can_mount", access("/dev/fuse", R_OK | W_OK) == 0},

@@ -21,6 +21,8 @@ Run list_nodes, show_node, can_stop, set_maintenance, decommission, remove_node,
 // group.cc: the metads
 Run show_raft, show_members, add_member, promote_member, remove_member, transfer_leadership,
     compact_log, readmit_member, recover_group, adopt_metadata;
+// upgrade.cc: other releases; vip.cc: one address for all metads
+Run upgrade, show_upgrade, finish_upgrade, vip_config;
 // upkeep.cc: work that takes time
 Run show_recovery, start_recovery, set_speed, show_rebalance, start_rebalance, stop_rebalance,
     show_garbage, collect_garbage, show_scrub, start_scrub;

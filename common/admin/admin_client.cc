@@ -30,6 +30,7 @@ struct AdminClient::Running {
     RealLoop loop;
     std::shared_ptr<auth::TokenKeys> keys;
     Nanos tickets_due = 0;
+    std::vector<Json> members;  // as the last leader said: a virtual address may be on its way
     NngTransport transport{loop};
     std::optional<Asker> asker{std::in_place, loop, transport};
 };
@@ -99,8 +100,10 @@ void AdminClient::seek(const std::shared_ptr<Search>& search, const std::string&
     if (address.empty() || !search->asked.insert(address).second) return;
     auto answered = [this, search, address](const ApiAnswer& answer) {
         if (!search->done) return;
-        if (answer.is_ok())
+        if (answer.is_ok()) {
+            running_->members = answer.json["peers"].items();
             return std::exchange(search->done, {})({address, answer.json, "", true});
+        }
         Found& found = search->found;
         const bool metad = answer.error_code() == "no_leader";
         found.anybody |= metad;
@@ -111,6 +114,9 @@ void AdminClient::seek(const std::shared_ptr<Search>& search, const std::string&
                                                 : answer.error_text();
         seek(search, answer.json["leader_address"].text());
         for (const Json& peer : answer.json["peers"].items()) seek(search, peer.text());
+        if (answer.error_code() == "unreachable") {
+            for (const Json& member : running_->members) seek(search, member.text());
+        }
         if (++search->answered == search->asked.size()) search->done(found);
     };
     running_->asker->ask(address, {"GET", "/raft/leader"}, kRpcTimeout, std::move(answered));

@@ -3,6 +3,7 @@
 
 #include <cctype>
 
+#include "common/base/release.h"
 #include "common/base/words.h"
 
 namespace lumeofs {
@@ -64,7 +65,7 @@ Json slow_json(const RequestStats::Slow& slow) {
 }
 
 Metrics::Metrics(std::string node, const RequestStats& requests) : node_(std::move(node)) {
-    gauge("build_info", "The release that runs", 1, {{"release", LUMEO_VERSION}});
+    gauge("build_info", "The release that runs", 1, {{"release", own_release().name}});
     uint64_t errors = 0;
     for (const auto& [name, one] : requests.operations()) {
         const std::string op = operation_name(name);

@@ -3,9 +3,12 @@
 
 #include "common/base/log.h"
 #include "common/env/profiler.h"
+#include "common/env/restart.h"
 
 namespace lumeofs {
 namespace {
+
+constexpr Nanos kAnswerLeaves = 50 * kMillisecond;
 
 void take_profile(Loop& loop, const ApiRequest& request, const ApiDone& done) {
     const auto seconds = request.number("seconds", 30, 1, 300);
@@ -34,18 +37,59 @@ void try_link(Loop& loop, Transport& transport, const ApiRequest& request, const
     transport.connect(address, hello, began + kRpcTimeout, std::move(dialled));
 }
 
+Json release_json(const Release& release) {
+    return {{"release", release.name},
+            {"oldest_format", release.oldest_format},
+            {"newest_format", release.newest_format}};
+}
+
+Json running_json(const std::string& name) {
+    return Json{{"id", name}}
+        .merge(release_json(own_release()))
+        .merge({{"start", std::to_string(start_id())}, {"restart_needed", is_program_replaced()}});
+}
+
+void tell_release(Loop& loop, const std::string& name, const ApiDone& done) {
+    find_installed(loop, [name, done](const Result<Release>& found) {
+        done({200,
+              running_json(name).merge(
+                  {{"installed", found ? release_json(*found) : Json()},
+                   {"trouble", found ? Json() : Json(found.status().text())}})});
+    });
+}
+
+// With `start` the order may be given twice: only that start ends.
+void restart(Loop& loop, const ApiRequest& request, const ApiDone& done) {
+    if (start_id() == 0)
+        return done(api_error(409, "conflict", "this daemon has no process of its own"));
+    const Json start = request.arguments["start"];
+    if (!start.is_null() && start.text() != std::to_string(start_id()))
+        return done({200, {{"message", "that start has ended already"}}});
+    find_installed(loop, [&loop, done](const Result<Release>& found) {
+        if (!found) return done(api_error(409, "conflict", found.status().text()));
+        done({202, {{"message", "it ends, and starts again as release " + found->name}}});
+        loop.after(kAnswerLeaves, ask_for_restart);
+    });
+}
+
 }  // namespace
 
 Json process_json(const std::string& name, const Loop& loop, const HttpCompanion* http) {
-    return {{"id", name},
-            {"release", LUMEO_VERSION},
-            {"clock_ms", loop.wall_now() / kMillisecond},
-            {"debug_log", log_enabled(LogLevel::debug)},
-            {"http_address", Json::unless_empty(http ? http->address() : "")},
-            {"http_trouble", Json::unless_empty(http ? http->trouble() : "")}};
+    return running_json(name).merge(
+        {{"clock_ms", loop.wall_now() / kMillisecond},
+         {"debug_log", log_enabled(LogLevel::debug)},
+         {"http_address", Json::unless_empty(http ? http->address() : "")},
+         {"http_trouble", Json::unless_empty(http ? http->trouble() : "")}});
 }
 
-void add_process_routes(Router& router, Loop& loop, Transport& transport) {
+void add_process_routes(Router& router, const std::string& name, Loop& loop, Transport& transport) {
+    router.add("GET /release", Right::view, [name, &loop](const ApiRequest&, const ApiDone& done) {
+        tell_release(loop, name, done);
+    });
+    router.add(
+        "POST /restart start",
+        Right::admin,
+        [&loop](const ApiRequest& request, const ApiDone& done) { restart(loop, request, done); });
     router.add("GET /debug/pprof/profile seconds",
                Right::operate,
                [&loop](const ApiRequest& request, const ApiDone& done) {

@@ -11,6 +11,6 @@ namespace lumeofs {
 // The fields of GET /status that metads and chunkds share. `http` may be null.
 Json process_json(const std::string& name, const Loop& loop, const HttpCompanion* http);
 // `loop` and `transport` outlive the daemon.
-void add_process_routes(Router& router, Loop& loop, Transport& transport);
+void add_process_routes(Router& router, const std::string& name, Loop& loop, Transport& transport);
 
 }  // namespace lumeofs

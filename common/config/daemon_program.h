@@ -6,7 +6,7 @@
 //     if (!program.begin(argc, argv)) return program.exit_status();
 //     …                                          // loop, transport, server
 //     program.run(loop, [&] { server.stop(); });  // until a signal, or the end of the loop
-//     return program.exit_status();
+//     return program.end(argv);
 //
 // single-thread: main; fail() from any thread, once.
 #pragma once
@@ -21,6 +21,7 @@
 #include "common/config/json_config.h"
 #include "common/env/daemon.h"
 #include "common/env/posix_file_system.h"
+#include "common/env/restart.h"
 
 namespace lumeofs {
 
@@ -43,12 +44,15 @@ public:
         init_log(config_->log);
         block_daemon_signals();
         raise_file_limit();
+        allow_restart();
         return true;
     }
 
     const Config& config() const { return *config_; }
     FileSystem& fs() { return fs_; }
     int exit_status() const { return exit_status_; }
+    // After run(), when the server is gone. After the order `restart` it may not return.
+    int end(char** argv) { return exit_status_ == kExitOk ? restart_if_asked(argv) : exit_status_; }
 
     // `stop` is called on the loop when a signal asks for it. SIGHUP sets the log level anew, and
     // gives the configuration to `changed`.

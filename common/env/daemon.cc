@@ -15,6 +15,7 @@
 
 #include "common/base/assert.h"
 #include "common/base/log.h"
+#include "common/env/restart.h"
 
 namespace lumeofs {
 namespace {
@@ -37,7 +38,10 @@ DaemonArgs parse_daemon_args(const char* program, int argc, char** argv) {
         } else if (std::strcmp(arg, "-check-config") == 0) {
             args.check_only = true;
         } else if (std::strcmp(arg, "--version") == 0) {
-            std::printf("%s %s\n", program, LUMEO_VERSION);
+            std::printf("%s %s\n", program, own_release().name.c_str());
+            args.exit_status = kExitOk;
+        } else if (std::strcmp(arg, "-formats") == 0) {
+            print_formats();
             args.exit_status = kExitOk;
         } else if (std::strcmp(arg, "--help") == 0 || std::strcmp(arg, "-h") == 0) {
             std::printf("usage: %s -config FILE.json [-check-config]\n", program);
@@ -108,10 +112,10 @@ bool pause_daemon(Nanos time) {
     return number != SIGTERM && number != SIGINT;
 }
 
-void begin_anew(char** argv) {
+void begin_anew(char** argv, const char* program) {
     constexpr unsigned int kFirst = 3;
     close_range(kFirst, UINT32_MAX, CLOSE_RANGE_CLOEXEC);
-    execv("/proc/self/exe", argv);
+    execv(program, argv);
     std::perror("lumeofs: cannot begin anew");
     _exit(kExitFailure);
 }

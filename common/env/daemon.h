@@ -41,7 +41,7 @@ void run_daemon(RealLoop& loop, const DaemonSignals& signals);
 bool pause_daemon(Nanos time);
 // The same program with the same arguments takes the place of this one, in the same process: all
 // files, connections and threads are gone at once. From any thread.
-[[noreturn]] void begin_anew(char** argv);
+[[noreturn]] void begin_anew(char** argv, const char* program = "/proc/self/exe");
 
 // 64 bits from the kernel's random source.
 uint64_t system_random();

@@ -3,6 +3,7 @@
 
 #include <fcntl.h>
 #include <netdb.h>
+#include <netinet/in.h>
 #include <poll.h>
 #include <signal.h>
 #include <spawn.h>
@@ -28,7 +29,7 @@ constexpr int kLooksForPort = 50;  // 10 ms apart
 constexpr Nanos kLongestPause = 30 * kSecond;
 
 // A descriptor, or -errno.
-int listen_on(const std::string& host, uint16_t port) {
+int listen_on(const std::string& host, uint16_t port, bool may_come_later = false) {
     addrinfo wanted = {};
     wanted.ai_socktype = SOCK_STREAM;
     addrinfo* found = nullptr;
@@ -40,6 +41,7 @@ int listen_on(const std::string& host, uint16_t port) {
     const int low = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
     const int yes = 1;
     setsockopt(low, SOL_SOCKET, SO_REUSEADDR, &yes, sizeof yes);
+    if (may_come_later) setsockopt(low, IPPROTO_IP, IP_FREEBIND, &yes, sizeof yes);
     const bool good = bind(low, found->ai_addr, found->ai_addrlen) == 0 && ::listen(low, 256) == 0;
     // Away from the numbers that the companion gets.
     const int result = good ? fcntl(low, F_DUPFD_CLOEXEC, 2 * kFirstSocket) : -errno;
@@ -64,11 +66,17 @@ HttpCompanion::~HttpCompanion() {
     waitpid(pid_, nullptr, 0);
 }
 
-// 0, or errno. Loopback comes second: `host` may cover it, or be one of several on this machine.
+// 0, or errno. Loopback comes last: `host` may cover it, or be one of several on this machine.
 int HttpCompanion::open_sockets(const std::string& host, uint16_t port) {
     const int own = listen_on(host, port);
     if (own < 0) return -own;
+    const int shared = vip.empty() ? 0 : listen_on(vip, port, true);
+    if (shared < 0) {
+        close(own);
+        return -shared;
+    }
     sockets_ = {own};
+    if (!vip.empty()) sockets_.push_back(shared);
     if (const int local = listen_on("127.0.0.1", port); local >= 0) sockets_.push_back(local);
     address_ = host + ":" + std::to_string(port);
     return 0;

@@ -2,7 +2,7 @@
 // HttpCompanion: the lumeofs-http beside a daemon. No HTTP runs in a process that votes or stores.
 //
 // The daemon opens the port, so that a port in use refuses its start, and hands the sockets on as
-// descriptors 3 and 4. The companion's standard input is a pipe from the daemon: it ends when that
+// descriptors 3 and up. The companion's standard input is a pipe from the daemon: it ends when that
 // closes, however the daemon has died. Its first line is the companion's key, or empty.
 // A companion that ends is started again after 1, 2, 4 … 30 s.
 // single-thread: the loop.
@@ -29,6 +29,7 @@ public:
     // Both before start(). The companion is started anew when its key changes.
     std::function<std::string()> key = [] { return std::string(); };
     std::vector<std::string> tls_files;  // certificate and key; none: in clear
+    std::string vip;                     // it listens there too, whenever this host has it
 
     // `role`: "metad" or "chunkd"; `daemon`: HOST:PORT of its RPC. Listens on that host and on
     // 127.0.0.1. Errc::config says why it cannot.

@@ -91,10 +91,12 @@ std::optional<size_t> Metads::to_ask() const {
 }
 
 std::optional<size_t> Metads::learn(uint64_t node, const std::string& address) {
+    // By its address first: a link to a virtual one may lead to a host that has lost it since.
+    for (size_t i = 0; i < metads_.size() && !address.empty(); ++i) {
+        if (metads_[i].connector->address() == address) return i;
+    }
     for (size_t i = 0; i < metads_.size(); ++i) {
-        const Connector& known = *metads_[i].connector;
-        if (!address.empty() && known.address() == address) return i;
-        const RpcPeer* peer = known.peer();
+        const RpcPeer* peer = metads_[i].connector->peer();
         if (node != 0 && peer != nullptr && peer->hello().node.value == node) return i;
     }
     if (address.empty() || metads_.size() >= kMetadsMax) return std::nullopt;

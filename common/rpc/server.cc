@@ -35,14 +35,15 @@ Status RpcServer::listen(const std::string& address, std::function<Hello()> hell
     auto on_link = [this, alive](std::shared_ptr<Link> link) {
         if (!alive.expired()) accepted(std::move(link));
     };
-    LFS_ASSIGN(listener_, transport_.listen(address, std::move(hello), check, on_link));
-    address_ = listener_->address();
+    LFS_ASSIGN(auto listener, transport_.listen(address, std::move(hello), check, on_link));
+    if (listeners_.empty()) address_ = listener->address();
+    listeners_.push_back(std::move(listener));
     return ok_status();
 }
 
 void RpcServer::stop() {
     alive_ = std::make_shared<char>();  // what is still under way from before is not ours any more
-    listener_.reset();
+    listeners_.clear();
     address_.clear();
     std::map<uint64_t, std::shared_ptr<RpcPeer>> peers = std::move(peers_);
     peers_.clear();

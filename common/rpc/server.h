@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// RpcServer: listens on one address and keeps the peers that came.
+// RpcServer: listens on an address, or several, and keeps the peers that came.
 //
 // on_peer comes before any frame of that peer, on_gone once and last. A request or push names the
 // peer that sent it; whoever wants to push to a peer later keeps a weak_ptr (RpcPeer has
@@ -12,6 +12,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "common/env/loop.h"
 #include "common/env/transport.h"
@@ -41,14 +42,14 @@ public:
     RpcServer& operator=(const RpcServer&) = delete;
 
     // "host:port"; port 0 takes a free one, see address(). May be called again after stop().
-    // `hello` is asked for each peer.
+    // Without stop() between, it listens on both. `hello` is asked for each peer.
     Status listen(const std::string& address, std::function<Hello()> hello);
     Status listen(const std::string& address, const Hello& hello) {
         return listen(address, [hello] { return hello; });
     }
     // Stops listening and drops all peers without events; their askers see a disconnect.
     void stop();
-    // The address that is really listened on, "" when not listening.
+    // The first address that is really listened on, "" when not listening.
     const std::string& address() const { return address_; }
     size_t peer_count() const { return peers_.size(); }
     void close_if(const std::function<bool(const RpcPeer&)>& must_go);
@@ -61,7 +62,7 @@ private:
     Transport& transport_;
     std::shared_ptr<RpcServerEvents> events_;
     std::shared_ptr<char> alive_;
-    std::unique_ptr<Listener> listener_;
+    std::vector<std::unique_ptr<Listener>> listeners_;
     std::string address_;
     uint64_t last_peer_ = 0;
     std::map<uint64_t, std::shared_ptr<RpcPeer>> peers_;  // by arrival

@@ -2,6 +2,7 @@
 #include "metad/admin/admin_service.h"
 
 #include "common/admin/process_routes.h"
+#include "common/base/words.h"
 #include "metad/admin/routes.h"
 #include "metad/service/porter.h"
 
@@ -59,7 +60,7 @@ AdminService::AdminService(const Parts& parts)
                         serve(here_, route, request, done);
                     });
     }
-    add_process_routes(router_, parts.loop, parts.transport);
+    add_process_routes(router_, metad_name(here_.self()), parts.loop, parts.transport);
     ticker_.repeat(kBeat, [this] { tick(); });
 }
 

@@ -2,6 +2,7 @@
 // The cluster in one look: status, health, mutes, events, clients.
 #include "common/admin/judge_group.h"
 #include "common/admin/process_routes.h"
+#include "common/base/release.h"
 #include "common/base/words.h"
 #include "metad/admin/node_names.h"
 #include "metad/admin/paths.h"
@@ -94,7 +95,7 @@ Json status_json(const Leader& leader, const Report& report) {
     out.set("tasks", tasks_json(facts));
     out.set("cluster",
             {{"id", fmt::format("{:016x}{:016x}", cluster.cluster_id_high, cluster.cluster_id_low)},
-             {"release", LUMEO_VERSION},
+             {"release", own_release().name},
              {"copies", facts.wanted}});
     out.set("raft",
             {{"leader_id", metad_name(facts.group.leader)},
@@ -209,7 +210,7 @@ void own_health(Here& here, const ApiRequest&, const ApiDone& done) {
                     : "no_leader"},
            {"node_id", metad_name(here.self())},
            {"serving", serving},
-           {"release", LUMEO_VERSION}}});
+           {"release", own_release().name}}});
 }
 
 void own_status(Here& here, const ApiRequest&, const ApiDone& done) {

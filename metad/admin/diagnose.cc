@@ -356,6 +356,12 @@ void look_at_daemon(const std::string& name,
         found.push_back({"DEBUG_LOG", name, name + " logs at the level debug"});
         found.back().told_after = kHour;
     }
+    if (own["restart_needed"].flag()) {
+        found.push_back({"RESTART_NEEDED",
+                         name,
+                         name + " runs a program that was replaced",
+                         {{"restart the nodes in turn", "lumeofs upgrade"}}});
+    }
     if (leader.is_null()) return;
     if (own["release"].text() != leader["release"].text()) {
         found.push_back({"VERSIONS_MIXED",

@@ -96,8 +96,11 @@ void who_leads(Here& here, const ApiRequest&, const ApiDone& done) {
             other.json.set("peers", std::vector<Json>(here.peers.begin(), here.peers.end()));
         return done(other);
     }
+    std::vector<Json> members;
+    for (const auto& member : here.consensus.status().members) members.emplace_back(member.address);
     done({200,
           {{"leader_id", metad_name(here.self())},
+           {"peers", members},
            {"http_address", Json::unless_empty(here.http ? here.http->address() : "")}}});
 }
 

@@ -26,6 +26,7 @@ Office::Office(Here& here_in, const LeaderParts& parts_in)
 void Office::tick() {
     survey();
     measure();
+    watch_format();
     if (!may_hear_more()) census_.ask(false);
 }
 

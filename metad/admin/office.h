@@ -11,6 +11,7 @@
 #include "metad/admin/chunk_census.h"
 #include "metad/admin/diagnose.h"
 #include "metad/admin/here.h"
+#include "metad/admin/upgrade.h"
 
 namespace lumeofs::metad {
 
@@ -33,6 +34,7 @@ public:
     Leader& leader;
     Progress optimizing{"optimize"};
     bool is_rotating = false;  // the cluster key
+    FormatClock format_clock;
 
     // `then` may come from inside. Like all callbacks of a leader, it is dropped with it.
     void report(std::function<void(const Report&)> then);
@@ -56,6 +58,7 @@ private:
     bool may_hear_more() const;
     void survey();
     void measure();
+    void watch_format();  // upgrade.cc
     void counted(const ChunkCount& count);
     void find_stuck_moves(Facts& facts);
     void follow(std::vector<Problem>& problems);

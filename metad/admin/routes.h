@@ -39,6 +39,8 @@ AskLeader list_trash, restore_trash, purge_trash;
 // upkeep.cc: work on the whole cluster
 AskLeader recovery_status, start_recovery, set_speed, rebalance_status, start_rebalance,
     stop_rebalance, ask_about_garbage, optimize, rebuild_shards;
+// upgrade.cc: releases, and the format of the cluster
+AskLeader upgrade_status, finish_upgrade;
 // tokens.cc, keys.cc, audit.cc: who may come in
 AskHere hold_key, give_tickets, check_token;
 AskLeader list_tokens, create_token, revoke_token, enrol, show_keys, rotate_key, retire_keys,
@@ -125,6 +127,8 @@ inline constexpr Route kRoutes[] = {
     {"POST /gc/run now", Right::admin, ask_about_garbage},
     {"GET /optimize", Right::view, optimize},
     {"POST /optimize", Right::operate, optimize},
+    {"GET /upgrade", Right::view, upgrade_status},
+    {"POST /upgrade/finish", Right::admin, finish_upgrade},
 
     {"GET /tokens limit after", Right::admin, list_tokens},
     {"POST /tokens name role export ro root as uids net expires max_ops uses",

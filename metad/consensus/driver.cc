@@ -504,6 +504,9 @@ void RaftDriver::on_request(const Hello& from, RpcRequest request) {
     if (status.is_ok()) status = storage_->check_disk(head->sender.cluster, head->to_disk);
     if (status.is_ok() && head->term < term()) status = Status(Errc::stale, "an old leader");
     if (!status.is_ok()) return request.responder.reply(status);
+    // Before its own state is given up for one that it cannot read.
+    if (head->offset == 0) status = raft_.state().check_snapshot(request.payload.view());
+    if (!status.is_ok()) return fail(status.with_context("the state that the leader sends"));
     snapshots_.take(*head, request.payload.view(), request.responder);
 }
 

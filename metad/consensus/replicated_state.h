@@ -52,6 +52,8 @@ public:
     // Of the state as it is now, or of the pinned one if there is any. Takes long unless a
     // checkpoint has just been done.
     virtual Result<std::unique_ptr<PinnedSnapshot>> pin_snapshot() = 0;
+    // A snapshot names its revision in its first bytes. An error: this program cannot read it.
+    virtual Status check_snapshot(View /*start*/) const { return ok_status(); }
     // Replaces the whole state by the snapshot file at `path` (same disk), which was
     // checked and synced; the file is moved. All caches and read transactions are dropped
     // first [31 cache filled late].

@@ -9,6 +9,7 @@
 #include "common/base/cluster_time.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
+#include "metad/namespace/format.h"
 #include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/quotas.h"
 #include "metad/namespace/replies.h"
@@ -144,6 +145,11 @@ Bytes apply(Tables& t, LogIndex index, View command) {
         command = aligned;
     }
     const Result<wire::CommandT> decoded = wire::decode<wire::Command>(command);
+    if (const Status known = decoded ? check_known(decoded->op, own_release()) : ok_status();
+        !known.is_ok()) {
+        t.db.fail(known.code(), known.text());  // nothing of this transaction is committed
+        return {};
+    }
     Reply reply = decoded ? apply_command(t, index.value, *decoded) : reply_error(Errc::corrupt);
     Bytes encoded = wire::encode<wire::MetaReply>(reply);
     state.history = checksum_seeded(encoded, state.history ^ index.value);

@@ -3,7 +3,8 @@
 // whatever is not deterministic stands in the command.
 //
 // Every command is answered with an encoded wire::MetaReply; bytes that are no Command get
-// Errc::corrupt and change nothing. A POSIX error changes nothing but the slot that remembers it.
+// Errc::corrupt and change nothing. A command of a later release fails the database (format.h).
+// A POSIX error changes nothing but the slot that remembers it.
 // Errc::recall and Errc::busy mean "the leader looked at another state" and "the marks of a chunk
 // are full, trim them": nothing changed, not even the slot, and the leader starts over with the
 // same request.

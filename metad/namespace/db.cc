@@ -42,6 +42,14 @@ Errc errc_of(int code) {
     return Errc::io;
 }
 
+Status other_revision(int64_t revision) {
+    return Status(Errc::config,
+                  fmt::format("format revision {}, this program knows {}: start the release of "
+                              "lumeofs-metad that has written it",
+                              revision,
+                              Db::kRevision));
+}
+
 }  // namespace
 
 void Db::tune_library() { sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0); }
@@ -71,6 +79,7 @@ Result<std::unique_ptr<Db>> Db::open(const DbOptions& options) {
 }
 
 Status Db::configure(const DbOptions& options) {
+    if (sums_) LFS_TRY(check_not_newer(PageSums::revision_in_file(handle_)));
     // Closing must not write the main file: something may be pinned.
     sqlite3_db_config(handle_, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, nullptr);
     sqlite3_db_config(handle_, SQLITE_DBCONFIG_DEFENSIVE, 1, nullptr);
@@ -96,11 +105,7 @@ Status Db::configure(const DbOptions& options) {
     } else if (revision >= kOldestRevision && revision < kRevision) {
         found_revision_ = static_cast<int>(revision);
     } else if (revision != kRevision) {
-        return Status(Errc::config,
-                      fmt::format("format revision {}, this program knows {}: start the release of "
-                                  "lumeofs-metad that has written it",
-                                  revision,
-                                  kRevision));
+        return other_revision(revision);
     }
     if (!in_memory_) exec("PRAGMA journal_mode=WAL");
     exec("PRAGMA synchronous=NORMAL");
@@ -109,6 +114,10 @@ Status Db::configure(const DbOptions& options) {
     exec(fmt::format("PRAGMA cache_size=-{}", options.page_cache_bytes >> 10).c_str());
     sqlite3_wal_hook(handle_, on_wal_commit, &wal_pages_);
     return error_;
+}
+
+Status Db::check_not_newer(int revision) {
+    return revision > kRevision ? other_revision(revision) : ok_status();
 }
 
 void Db::set_revision() { exec(fmt::format("PRAGMA user_version={}", kRevision).c_str()); }

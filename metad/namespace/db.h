@@ -60,7 +60,8 @@ public:
     void exec(const char* sql);
     bool is_new() const { return is_new_; }  // had no tables when it was opened
     int found_revision() const { return found_revision_; }
-    void set_revision();  // to kRevision
+    static Status check_not_newer(int revision);  // Errc::config
+    void set_revision();                          // to kRevision
 
     // Writes happen inside begin()..commit(); reads anywhere. Outside, reads share a read
     // transaction that is opened on the first one and closed by the next begin() or checkpoint

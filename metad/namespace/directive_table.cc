@@ -6,6 +6,7 @@ namespace lumeofs::metad {
 DirectiveTable::DirectiveTable(Db& db)
     : all_(db, "SELECT * FROM directive ORDER BY kind, node, word"),
       has_(db, "SELECT 1 FROM directive WHERE kind=?1 AND node=?2"),
+      amount_(db, "SELECT amount FROM directive WHERE kind=?1"),
       replace_(db,
                "INSERT INTO directive VALUES(?1,?2,?3,?4,?5,?6) ON CONFLICT(kind, node, word)"
                " DO UPDATE SET since=?4, until=?5, amount=?6"),
@@ -27,6 +28,11 @@ std::vector<DirectiveRow> DirectiveTable::all() {
 
 bool DirectiveTable::has(wire::DirectiveKind kind, NodeId node) {
     return has_.start(static_cast<uint32_t>(kind), node).next();
+}
+
+uint64_t DirectiveTable::format() {
+    Statement::Cursor cursor = amount_.start(static_cast<uint32_t>(wire::DirectiveKind::format));
+    return cursor.next() ? cursor.u64(0) : 0;
 }
 
 void DirectiveTable::save(const DirectiveRow& row) {

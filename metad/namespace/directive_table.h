@@ -18,12 +18,14 @@ public:
     explicit DirectiveTable(Db& db);
     std::vector<DirectiveRow> all();
     bool has(wire::DirectiveKind kind, NodeId node);
+    uint64_t format();  // of the cluster
     void save(const DirectiveRow& row);
     void remove(wire::DirectiveKind kind, NodeId node, const std::string& word = "");
 
 private:
     Statement all_;
     Statement has_;
+    Statement amount_;
     Statement replace_;
     Statement delete_;
 };

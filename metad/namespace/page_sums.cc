@@ -314,6 +314,31 @@ PageSums::PageSums(const std::string& below, std::function<bool(uint64_t)> make_
     sqlite3_vfs_register(vfs_.get(), 0);
 }
 
+int PageSums::revision_named(View start) {
+    constexpr size_t kRevisionAt = 60, kApplicationAt = 68;
+    if (start.size() < size_t{kPage} || std::memcmp(&start[kApplicationAt], "LUME", 4) != 0)
+        return 0;
+    const uint32_t named = get_be(&start[kRevisionAt]);
+    if (named > UINT8_MAX) return 0;
+    std::array<uint8_t, kPage> page;
+    std::memcpy(page.data(), start.data(), kPage);
+    for (uint8_t written = 0; written < named; ++written) {
+        page[kRevisionAt + 3] = written;
+        if (sum_of(page.data(), 0) == get_le<uint64_t>(&page[kSummed])) return written;
+    }
+    return static_cast<int>(named);
+}
+
+int PageSums::revision_in_file(sqlite3* connection) {
+    sqlite3_file* file = nullptr;
+    sqlite3_file_control(connection, "main", SQLITE_FCNTL_FILE_POINTER, &file);
+    std::array<uint8_t, kPage> page;
+    const bool is_read =
+        file && file->pMethods &&
+        below(file)->pMethods->xRead(below(file), page.data(), kPage, 0) == SQLITE_OK;
+    return is_read ? revision_named(page) : 0;
+}
+
 Result<bool> PageSums::drop_void_wal(sqlite3* connection, bool is_new) {
     sqlite3_file* file = nullptr;
     sqlite3_file_control(connection, "main", SQLITE_FCNTL_FILE_POINTER, &file);

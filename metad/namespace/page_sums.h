@@ -20,6 +20,7 @@
 #include <memory>
 #include <string>
 
+#include "common/base/bytes.h"
 #include "common/base/result.h"
 
 struct sqlite3;
@@ -41,6 +42,12 @@ public:
     PageSums& operator=(const PageSums&) = delete;
 
     const std::string& name() const { return name_; }
+
+    // The user_version in the header of a database, which may be of any release; 0 if `start` is
+    // none. A damaged header of this release is not taken for a later one.
+    static int revision_named(View start);
+    // The same of the main file, before a page is read: a later release may have other sums.
+    static int revision_in_file(sqlite3* connection);
 
     // After the first read of a database: does its WAL fit it (copy_witness.h)? True: the WAL was
     // removed, and the database must be opened anew. Errc::corrupt: it is damaged.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/assert.h"
+#include "common/base/release.h"
 #include "common/env/file_system.h"
 #include "common/env/side_work.h"
 #include "metad/namespace/apply.h"
@@ -20,6 +21,8 @@ namespace {
 constexpr uint64_t kShortCopyBytes = uint64_t{2} << 20;
 constexpr int kMaxCopies = 10;
 constexpr int kFirstWithSums = 11;  // revision
+static_assert(Db::kRevision == kDatabaseRevisionAtStart,
+              "open_database() would end the way back: see docs/UPGRADE.md");
 
 }  // namespace
 
@@ -65,6 +68,10 @@ Status StateMachine::open_database() {
     if (!tables_->state_row.load(&tables_->state) && !db_->is_new()) {
         db_->fail(Errc::corrupt, "the database has no state row");
     }
+    if (tables_->state.bootstrapped) {
+        const uint64_t format = tables_->directives.format();
+        if (!db_->failed()) LFS_TRY(own_release().check_format(format));
+    }
     pins_ = nullptr;
     if (!db_->failed()) db_->on_error(options_.on_failure);
     return db_->error();
@@ -84,7 +91,7 @@ Result<std::vector<Bytes>> StateMachine::apply(LogIndex first, const std::vector
     std::vector<Bytes> replies;
     replies.reserve(commands.size());
     if (!db_->writing()) db_->begin();
-    for (size_t i = 0; i < commands.size(); ++i) {
+    for (size_t i = 0; i < commands.size() && !db_->failed(); ++i) {
         replies.push_back(metad::apply(*tables_, LogIndex{first.value + i}, commands[i]));
     }
     uncommitted_ += commands.size();
@@ -222,6 +229,10 @@ Result<std::unique_ptr<PinnedSnapshot>> StateMachine::pin_snapshot() {
     LFS_ASSIGN(const uint64_t bytes, db_->file_bytes());
     if (!pins_) pins_ = std::make_shared<Pins>(Pins{db_.get(), 0});
     return std::unique_ptr<PinnedSnapshot>(std::make_unique<FilePin>(pins_, checkpointed_, bytes));
+}
+
+Status StateMachine::check_snapshot(View start) const {
+    return Db::check_not_newer(PageSums::revision_named(start));
 }
 
 Status StateMachine::install_snapshot(const std::string& path) {

@@ -65,6 +65,7 @@ public:
     Result<std::vector<Bytes>> apply(LogIndex first, const std::vector<View>& commands) override;
     void checkpoint(CheckpointDone done) override;
     Result<std::unique_ptr<PinnedSnapshot>> pin_snapshot() override;
+    Status check_snapshot(View start) const override;
     Status install_snapshot(const std::string& path) override;
     Result<Compared> compare(View place) override;
     uint64_t comparison_revision() const override;

@@ -8,6 +8,7 @@
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
+#include "metad/namespace/format.h"
 
 namespace lumeofs::metad {
 
@@ -98,6 +99,14 @@ int64_t Leader::cluster_time() {
 }
 
 void Leader::propose_raw(wire::CommandOpUnion op, std::function<void(Result<Bytes>)> done) {
+    if (const uint32_t needed = needed_format(op); needed > 0 && needed > format()) {
+        const Status refusal(Errc::nosys,
+                             fmt::format("this needs the cluster's format {}, and it has {}: see "
+                                         "`lumeofs upgrade status`",
+                                         needed,
+                                         format()));
+        return loop.post(guarded([done, refusal] { done(refusal); }));
+    }
     wire::CommandT command;
     command.now_ns = cluster_time();
     if (state.reign().id != reign) command.reign = reign;
@@ -166,6 +175,11 @@ const DirectiveRow* Leader::directive(Directive kind, NodeId node, std::string_v
     if (found == all.end() || key(*found) != sought) return nullptr;
     const bool ends = kind == Directive::maintenance || kind == Directive::mute;
     return ends && found->until <= loop.wall_now() ? nullptr : &*found;
+}
+
+uint64_t Leader::format() const {
+    const DirectiveRow* row = directive(Directive::format);
+    return row ? row->amount : 0;
 }
 
 void Leader::direct(const DirectiveRow& row, std::function<void(Status)> done, bool withdraw) {

@@ -171,6 +171,8 @@ public:
     void propose(wire::CommandOpUnion op, std::function<void(Result<wire::MetaReplyT>)> done);
     // The same, for a reply that is passed on as it is.
     void propose_raw(wire::CommandOpUnion op, std::function<void(Result<Bytes>)> done);
+    // Of the cluster. A command that it lacks is not proposed: Errc::nosys.
+    uint64_t format() const;
 
     // Wraps a callback so that it does nothing once this leadership is over.
     template <typename F>

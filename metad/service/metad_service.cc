@@ -2,6 +2,7 @@
 #include "metad/service/metad_service.h"
 
 #include "common/base/log.h"
+#include "common/base/release.h"
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
 #include "metad/service/config_service.h"
@@ -173,6 +174,7 @@ void MetadService::bootstrap() {
     command.cluster_id_low = key ? key->cluster_id_low : prng_.next();
     command.default_replicas = settings_.default_replicas;
     command.min_write_replicas = settings_.min_write_replicas;
+    command.format = own_release().newest_format;
     wire::CommandOpUnion op;
     op.Set(std::move(command));
     leadership_->leader->propose(std::move(op), [this](const Result<wire::MetaReplyT>& reply) {

@@ -218,6 +218,7 @@ void NodeService::fill_cluster(wire::RegisterReplyT* reply) {
     reply->cluster_id_high = cluster.cluster_id_high;
     reply->cluster_id_low = cluster.cluster_id_low;
     reply->min_write_replicas = cluster.min_write_replicas;
+    reply->format = static_cast<uint32_t>(leader_.format());
     reply->last_chunk = leader_.state.last_chunk().value;
     reply->default_replicas = cluster.default_replicas;
     reply->nodes = node_addresses(leader_, 0);
@@ -275,6 +276,7 @@ void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
         reply.nodes = node_addresses(leader_, op.nodes_version);
     }
     reply.keys = leader_.passes.give(peer->hello(), op.keys.get());
+    reply.format = static_cast<uint32_t>(leader_.format());
     reply.straight_clients = !leader_.settings.exports->empty();
     configs_.acknowledged(node->node, op.acked_removals);
     if (op.orders_term == leader_.term.value) finish_orders(*node, op);

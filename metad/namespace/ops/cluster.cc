@@ -37,6 +37,10 @@ Reply bootstrap(OpContext& ctx, const wire::ApplyBootstrapT& op) {
         state.inode_counter = kRootInode.value;
         state.totals.inodes = 1;
         state.bootstrapped = true;
+        if (op.format != 0) {
+            ctx.t.directives.save({wire::DirectiveKind::format, {}, "", ctx.now_ns, 0, op.format});
+            state.nodes_version = ctx.index;
+        }
     }
     return Reply();
 }
@@ -109,6 +113,10 @@ Reply direct(OpContext& ctx, const wire::ApplyDirectiveT& op) {
     using Kind = wire::DirectiveKind;
     if (op.word.size() > kTextMax) return reply_error(Errc::toobig);
     const NodeId node{op.node};
+    if (op.kind == Kind::format &&
+        (op.withdraw || node || !op.word.empty() || op.amount < ctx.t.directives.format())) {
+        return reply_error(Errc::inval);  // there is one, and it never falls
+    }
     if (op.kind == Kind::removed && !op.withdraw) {
         std::optional<NodeRow> row = ctx.t.nodes.load(node);
         if (!row) return reply_error(Errc::noent);

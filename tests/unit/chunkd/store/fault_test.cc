@@ -2,6 +2,8 @@
 // Disks that fail or are full, and directories that belong to somebody else.
 #include <doctest/doctest.h>
 
+#include "chunkd/store/index_format.h"
+#include "common/base/checksum.h"
 #include "tests/unit/chunkd/store/oracle.h"
 
 namespace lumeofs::store {
@@ -235,6 +237,27 @@ TEST_CASE("a directory with somebody's files, or a damaged identity, is refused 
     REQUIRE(f.disk.flip_bit("/disk/identity", 30, 0));
     REQUIRE(f.disk.remove("/disk/disks").is_ok());  // it would tell
     CHECK(f.open().code() == Errc::corrupt);
+}
+
+TEST_CASE("a disk without its identity has the revision that its index names") {
+    Quiet quiet;
+    StoreFixture f;
+    REQUIRE(f.open().is_ok());
+    const uint64_t seed = std::stoull(f.store->disks()[0].uuid.substr(16), nullptr, 16);
+    f.store.reset();
+    const std::string index = "/disk/index/" + f.disk.list("/disk/index")->back();
+    const Bytes own = *read_file(f.disk, index, 1 << 30);
+    Bytes later = own;
+    put_le(&later[kIndexHeaderBytes], kDiskRevision + 1);
+    put_le(&later[32], checksum_seeded(View(later).subspan(kIndexHeaderBytes, 24), seed));
+    put_le(&later[32], checksum_seeded(View(later).first(kIndexHeaderBytes), seed));
+    REQUIRE(replace_file(f.disk, index, later).is_ok());
+    REQUIRE(f.disk.remove("/disk/identity").is_ok());
+    CHECK(f.open().code() == Errc::config);
+    CHECK(!*f.disk.exists("/disk/identity"));
+    REQUIRE(replace_file(f.disk, index, own).is_ok());
+    CHECK(f.open().is_ok());
+    CHECK(*f.disk.exists("/disk/identity"));
 }
 
 // As umount and mount would.

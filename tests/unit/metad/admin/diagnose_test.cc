@@ -82,6 +82,7 @@ const std::map<std::string_view, void (*)(Facts&)> kCauses = {
     {"BLOCKS_CORRUPT", [](Facts& f) { said(f).set("bad_blocks", 1); }},
     {"DEBUG_LOG", [](Facts& f) { said(f).set("debug_log", true); }},
     {"VERSIONS_MIXED", [](Facts& f) { said(f).set("release", "2"); }},
+    {"RESTART_NEEDED", [](Facts& f) { said(f).set("restart_needed", true); }},
     {"CONFIG_DIFFERS",
      [](Facts& f) {
          said(f).set("config", {{"a", 2}});

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Exactly-once slots [21], sessions, malformed commands, checkpoints and snapshots [12, 31].
 #include "metad/namespace/state_machine.h"
+#include "metad/namespace/format.h"
 
 #include <cstdlib>
 #include <filesystem>
@@ -118,6 +119,8 @@ TEST_CASE("commands: damaged bytes are answered corrupt and change nothing but t
         Bytes bad = good;
         if (round % 3 == 0) bad.resize(1 + prng.below(bad.size()));
         for (int i = 0; i < 4; ++i) bad[prng.below(bad.size())] = static_cast<uint8_t>(prng.next());
+        const auto whole = wire::decode<wire::Command>(bad);
+        if (whole && needed_format(whole->op) > kNewestFormat) continue;  // format_test.cc
         if (errc(fs.raw(bad)) == Errc::corrupt) ++corrupt;
     }
     CHECK(corrupt > 100);

@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+// `lumeofs upgrade`: the daemons whose program was replaced start again, one after the other.
+//
+// The command keeps no state: the nodes say what they run and what is installed. So it may be
+// interrupted and repeated, and it serves for the way back, too.
+#include "cli/ops/ops.h"
+#include "cli/process.h"
+
+namespace lumeofs::cli {
+namespace {
+
+constexpr Nanos kPatienceForNode = 5 * kMinute;
+constexpr Nanos kLookAtNodeEvery = 100 * kMillisecond;
+constexpr Nanos kSayWhyAfter = 10 * kSecond;
+
+// One node's turn. Each condition gives "" if it holds, and else what is awaited.
+class Turn {
+public:
+    Turn(Call& call, const Json& node)
+        : call_(call), node_(node), name_(node["id"].text()), address_(node["address"].text()) {}
+
+    // "" or the trouble.
+    std::string run() {
+        for (const auto step : {&Turn::may_stop, &Turn::has_started_again, &Turn::has_caught_up}) {
+            if (const std::string why = wait_for(step); !why.empty()) return name_ + ": " + why;
+        }
+        return "";
+    }
+
+private:
+    std::string wait_for(std::string (Turn::*condition)()) {
+        const Nanos began = time_now();
+        for (bool told = false;; look_again_later(kLookAtNodeEvery)) {
+            const std::string why = (this->*condition)();
+            if (why.empty() || is_final_ || time_now() > deadline_) return why;
+            if (time_now() - began > kSayWhyAfter && !std::exchange(told, true))
+                fmt::print(stderr, "lumeofs: waiting for {}: {}\n", name_, why);
+        }
+    }
+
+    bool is_metad() const { return node_["role"].text() == "metad"; }
+
+    std::string may_stop() {
+        const ApiAnswer cluster = call_.ask("GET /cluster/status");
+        if (!cluster.is_ok()) return cluster.error_text();
+        short_before_ = cluster.json["data"]["short"].number();
+        const ApiAnswer now = call_.ask(ApiRequest{"GET", "/nodes/" + name_});
+        if (!now.is_ok()) return now.error_text();
+        if (now.json["safe_to_stop"].flag()) {
+            if (cluster.json["raft"]["leader_id"].text() != name_) return "";
+            const ApiAnswer handed = call_.ask("POST /raft/transfer-leadership");
+            return handed.is_ok() ? "it has just handed over" : handed.error_text();
+        }
+        if (call_["anyway"].flag()) return "";
+        return now.json["stop_reason"].text() + " (with --anyway programs wait for it)";
+    }
+
+    std::string has_started_again() {
+        const ApiAnswer now = call_.admin().ask(address_, {"GET", "/release"});
+        if (now.is_ok() && now.json["start"].text() != node_["start"].text()) return "";
+        if (now.is_ok()) {
+            ApiRequest order = call_.request("POST /restart");
+            order.arguments.set("start", node_["start"]);
+            const ApiAnswer given = is_told_ ? ApiAnswer() : call_.admin().ask(address_, order);
+            is_told_ = given.is_ok();
+            is_final_ = given.status == 403 || given.status == 409;
+            return given.is_ok() ? "it has not ended" : given.error_text();
+        }
+        return format("it has not come back: see its log on {}", host_of(address_));
+    }
+
+    // A metad has applied all that was committed when it came back. A chunkd has got the writes
+    // that it missed.
+    std::string has_caught_up() {
+        const ApiAnswer health = call_.admin().ask(address_, {"GET", "/health"});
+        if (!health.is_ok()) return "it does not serve: see its log on " + host_of(address_);
+        if (is_metad()) {
+            if (committed_ == 0)
+                committed_ = call_.ask("GET /raft/status").json["commit_index"].number();
+            const Json own = call_.admin().ask(address_, {"GET", "/raft/status"}).json;
+            const bool is_there = committed_ != 0 && own["applied_index"].number() >= committed_;
+            return is_there ? "" : "it is behind the leader";
+        }
+        const ApiAnswer cluster = call_.ask("GET /cluster/status");
+        if (!cluster.is_ok()) return cluster.error_text();
+        const uint64_t lacking = cluster.json["data"]["short"].number();
+        return lacking <= short_before_ ? ""
+                                        : "copies are lacking of " + count_text(lacking, "chunk");
+    }
+
+    Call& call_;
+    const Json node_;
+    const std::string name_, address_;
+    const Nanos deadline_ = time_now() + kPatienceForNode;
+    uint64_t short_before_ = 0, committed_ = 0;
+    bool is_told_ = false, is_final_ = false;
+};
+
+std::string format_text(const Json& cluster) {
+    const uint64_t now = cluster["format"].number(), newest = cluster["newest_format"].number();
+    const std::string has = format("the cluster has format {}", now);
+    if (newest == now) return has + "\n";
+    if (!cluster["hindrance"].is_null())
+        return format("{}; {} waits: {}\n", has, newest, cluster["hindrance"].text());
+    return format("{}, so you can still go back. It gets {} in {}, or by: lumeofs upgrade finish\n",
+                  has,
+                  newest,
+                  time_text(static_cast<Nanos>(cluster["rises_in_seconds"].number()) * kSecond));
+}
+
+// By order: one that was merely stopped has that state, too.
+bool is_in_maintenance(Call& call, const Json& node) {
+    const ApiAnswer now = call.ask(ApiRequest{"GET", "/nodes/" + node["id"].text()});
+    return !now.json["until_at"].is_null() && !now.json["running"].flag();
+}
+
+int stop_upgrade(Call& call, const std::string& why) {
+    return call.complain(api_error(409,
+                                   "conflict",
+                                   "no further node is restarted. " + why,
+                                   "lumeofs upgrade status; mend it, and repeat this command"));
+}
+
+}  // namespace
+
+int show_upgrade(Call& call) {
+    return call.tell("GET /upgrade", [](const Json& cluster) {
+        std::vector<Json> nodes = cluster["nodes"].items();
+        for (Json& node : nodes) {
+            if (node["release"].is_null()) continue;
+            node.set("formats", node["oldest_format"].text() + "-" + node["newest_format"].text());
+        }
+        const auto is_due = [](const Json& node) { return node["restart_needed"].flag(); };
+        return table_text(nodes,
+                          "NODE=id RUNS=release FORMATS=formats INSTALLED=installed.release "
+                          "RESTART=restart_needed TROUBLE=trouble") +
+               "\n" + format_text(cluster) +
+               (std::ranges::any_of(nodes, is_due) ? "next: lumeofs upgrade\n" : "");
+    });
+}
+
+int finish_upgrade(Call& call) { return call.tell("POST /upgrade/finish", message_text); }
+
+int upgrade(Call& call) {
+    const ApiAnswer before = call.ask("GET /upgrade");
+    if (!before.is_ok()) return call.complain(before);
+    std::vector<Json> due;
+    for (const Json& node : before.json["nodes"].items()) {
+        if (node["trouble"].is_null()) {
+            if (node["restart_needed"].flag() || call["all"].flag()) due.push_back(node);
+        } else if (!is_in_maintenance(call, node)) {
+            return stop_upgrade(call, node["id"].text() + ": " + node["trouble"].text());
+        }
+    }
+    std::ranges::stable_sort(due, {}, [leader = before.json["leader_id"].text()](const Json& node) {
+        return std::pair(node["role"].text() != "metad", node["id"].text() == leader);
+    });
+    for (const Json& node : due) {
+        const Nanos began = time_now();
+        if (const std::string why = Turn(call, node).run(); !why.empty())
+            return stop_upgrade(call, why);
+        if (call.as_json()) continue;
+        print(format("{} runs {}, and has caught up ({})\n",
+                     node["id"].text(),
+                     node["installed"]["release"].text(),
+                     time_text(time_now() - began)));
+    }
+    return call.tell("GET /upgrade", [&due](const Json& cluster) {
+        return (due.empty() ? "each node runs what is installed on it\n" : "") +
+               format_text(cluster);
+    });
+}
+
+}  // namespace lumeofs::cli

@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+// The one function of release.h that differs from release to release. It is compiled alone, so
+// that a linker leaves it out where another one is given.
+// thread-safe.
+#include "common/base/release.h"
+
+namespace lumeofs {
+
+const Release& own_release() {
+    static const Release release{LUMEO_VERSION, kOldestFormat, kNewestFormat};
+    return release;
+}
+
+}  // namespace lumeofs

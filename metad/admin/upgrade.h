@@ -1,0 +1,45 @@
+// SPDX-License-Identifier: Apache-2.0
+// When the format of the cluster may rise (common/base/release.h).
+//
+// It rises to the newest that all nodes can work in: each metad, and each chunkd that was not
+// removed. A node that does not answer may be old, and one whose program was replaced may be on its
+// way back: both hold it up. It rises by itself when nothing has done so for kFormatPatience of one
+// leadership, or by order. All nodes are asked again just before. One that goes back in the moment
+// between is told by its next start that it is too late.
+// Pure.
+#pragma once
+
+#include "common/admin/api.h"
+
+namespace lumeofs::metad {
+
+inline constexpr Nanos kFormatPatience = 10 * kMinute;
+
+struct NodeRelease {
+    std::string name;
+    Json said;  // its answer to GET /release or GET /status; null: none
+};
+
+struct FormatOutlook {
+    uint64_t newest = 0;         // that the cluster has, or any node can work in
+    std::string hindrance = {};  // "": all nodes can
+};
+
+FormatOutlook judge_format(uint64_t format, const std::vector<NodeRelease>& nodes);
+
+// For how long nothing has held the format up.
+class FormatClock {
+public:
+    void note(bool may_rise, Nanos now) {
+        since_ = may_rise ? std::optional(since_.value_or(now)) : std::nullopt;
+    }
+    std::optional<Nanos> left(Nanos now) const {
+        if (!since_) return std::nullopt;
+        return std::max<Nanos>(0, *since_ + kFormatPatience - now);
+    }
+
+private:
+    std::optional<Nanos> since_;
+};
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+// The format of the cluster, and what a metad does with the work of a later release.
+#include "metad/namespace/format.h"
+
+#include <fstream>
+
+#include "metad/namespace/db.h"
+#include "tests/unit/metad/namespace/fixture.h"
+
+namespace lumeofs::metad {
+namespace {
+
+wire::ApplyDirectiveT format_order(uint64_t format) {
+    wire::ApplyDirectiveT op;
+    op.kind = wire::DirectiveKind::format;
+    op.amount = format;
+    return op;
+}
+
+// A later release has a further member in the union.
+Bytes command_of_later_release() {
+    flatbuffers::FlatBufferBuilder out;
+    const auto later = static_cast<wire::CommandOp>(static_cast<int>(wire::CommandOp::MAX) + 1);
+    out.Finish(wire::CreateCommand(out, 1, later, wire::CreateApplyAudit(out).Union()));
+    return {out.GetBufferPointer(), out.GetBufferPointer() + out.GetSize()};
+}
+
+}  // namespace
+
+TEST_CASE("format: it never falls") {
+    Cluster fs;
+    CHECK(fs.command(format_order(kNewestFormat)).errc == 0);
+    CHECK_ERRC(fs.command(format_order(kNewestFormat - 1)), inval);
+    wire::ApplyDirectiveT end = format_order(kNewestFormat);
+    end.withdraw = true;
+    CHECK_ERRC(fs.command(end), inval);
+    REQUIRE(fs.sm->directives().size() == 1);
+    CHECK(fs.sm->directives()[0].amount == kNewestFormat);
+}
+
+TEST_CASE("format: an entry of a later release is not passed over, nor is any behind it") {
+    const Folder folder;
+    StateMachineOptions options;
+    options.path = folder.path + "/db";
+    options.commands_per_commit = 1;
+    Machine fs(options);
+    fs.boot();
+    wire::ApplyDirectiveT unknown;
+    unknown.kind = static_cast<wire::DirectiveKind>(static_cast<int>(wire::DirectiveKind::MAX) + 1);
+    const Bytes harmless = fs.encode_command(wire::ApplyCleanupT());
+    for (const Bytes& later : {command_of_later_release(),
+                               fs.encode_command(unknown),
+                               fs.encode_command(format_order(kNewestFormat + 1))}) {
+        const LogIndex before = fs.sm->applied();
+        const auto replies = fs.sm->apply(before + 1, {later, harmless});
+        CHECK(replies.code() == Errc::config);
+        CHECK(replies.status().text().find("install the release") != std::string::npos);
+        fs.reopen();
+        CHECK(fs.sm->applied() == before);
+    }
+}
+
+TEST_CASE("format: a release names the step that is missing") {
+    const Release release{"3.0", 2, 3};
+    CHECK(release.check_format(2).is_ok());
+    CHECK(release.check_format(3).is_ok());
+    CHECK(release.check_format(1).text().find("release in between") != std::string::npos);
+    CHECK(release.check_format(4).text().find("no way back") != std::string::npos);
+}
+
+TEST_CASE("format: a later database with other sums is not damaged, a damaged one not later") {
+    const Folder folder;
+    StateMachineOptions options;
+    options.path = folder.path + "/db";
+    Machine fs(options);
+    fs.boot();
+    Bytes start = *(*fs.sm->pin_snapshot())->read(0, Db::kPageBytes);
+    CHECK(fs.sm->check_snapshot(start).is_ok());
+    const auto open_with = [&](const Bytes& page) {
+        fs.sm.reset();
+        std::filesystem::remove(options.path + "-wal");
+        std::fstream(options.path, std::ios::in | std::ios::out) << as_text(page);
+        return StateMachine::open(options).code();
+    };
+    ++start[63];  // user_version
+    Bytes later = start;
+    ++later.back();
+    CHECK(fs.sm->check_snapshot(later).code() == Errc::config);
+    CHECK(open_with(later) == Errc::config);
+    CHECK(open_with(start) == Errc::corrupt);
+}
+
+}  // namespace lumeofs::metad
