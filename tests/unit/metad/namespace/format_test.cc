@@ -52,7 +52,7 @@ TEST_CASE("format: an entry of a later release is not passed over, nor is any be
                                fs.encode_command(unknown),
                                fs.encode_command(format_order(kNewestFormat + 1))}) {
         const LogIndex before = fs.sm->applied();
-        const auto replies = fs.sm->apply(before + 1, {later, harmless});
+        const auto replies = fs.sm->apply(LogIndex{before.value + 1}, {later, harmless});
         CHECK(replies.code() == Errc::config);
         CHECK(replies.status().text().find("install the release") != std::string::npos);
         fs.reopen();
