@@ -12,7 +12,7 @@
 #include "common/wire/frame.h"
 #include "common/wire/method.h"
 #include "metad/admin/admin_service.h"
-#include "metad/consensus/driver.h"
+#include "metad/backup/keeper.h"
 #include "metad/namespace/damaged_state.h"
 #include "metad/service/metad_service.h"
 #include "metad/service/porter.h"
@@ -153,6 +153,7 @@ Status MetadServer::open_raft() {
     options.is_retired = [this](NodeId node) {
         return state_->has_directive(Directive::retired, node);
     };
+    options.copied = [this] { return backups_ ? backups_->copied() : std::nullopt; };
     options.on_no_room = [this] {
         ignore(remove_damaged_state(files_, state_file()), "tried again with the next state");
     };
@@ -220,6 +221,14 @@ Status MetadServer::check_key() const {
                               config_.listen_address()));
 }
 
+// The mark is there while metad/tool/refound.h exchanges log and state.
+Status MetadServer::check_restore() const {
+    LFS_ASSIGN(const bool is_mixed, env_.fs.exists(config_.data_dir + "/restoring"));
+    if (!is_mixed) return ok_status();
+    return Status(Errc::config,
+                  "a restore into " + config_.data_dir + " has not come to its end: run it again");
+}
+
 // With keys the id of a cluster is that of its key. An emptied metad that knows no others would
 // found it a second time, and the true metads would believe it [98 founded twice].
 Status MetadServer::check_first_start() {
@@ -279,6 +288,7 @@ Hello MetadServer::own_hello() const {
 
 Status MetadServer::start() {
     LFS_ASSIGN(lock_, consensus::lock_data_dir(files_, config_.data_dir));
+    LFS_TRY(check_restore());
     LFS_TRY(open_ballast());
     LFS_TRY(open_state());
     LFS_TRY(check_key());
@@ -308,6 +318,9 @@ Status MetadServer::start() {
                                                                 peers,
                                                                 config_.auth.is_open,
                                                                 audit});
+    backups_ = std::make_unique<backup::Keeper>(
+        backup::Metad{env_.loop, *raft_, *state_, config_.node_id}, env_.fs, env_.side);
+    admin_->use(*backups_);
     LFS_TRY(listen());
     listen_on_vip();
     if (env_.http) LFS_TRY(start_http());
@@ -404,6 +417,7 @@ void MetadServer::stop() {
     porter_.reset();
     server_.reset();
     service_.reset();
+    backups_.reset();
     raft_.reset();
     admin_.reset();
     state_.reset();

@@ -25,6 +25,9 @@ class RpcServer;
 namespace auth {
 class ClusterKeys;
 }
+namespace backup {
+class Keeper;
+}
 namespace consensus {
 class RaftDriver;
 }
@@ -84,6 +87,7 @@ private:
     Status open_raft();
     Status keep_last_state();
     Status check_key() const;
+    Status check_restore() const;
     Status check_first_start();
     Status listen();
     void listen_on_vip();
@@ -103,6 +107,7 @@ private:
     std::unique_ptr<consensus::RaftDriver> raft_;
     std::unique_ptr<MetadService> service_;
     std::unique_ptr<AdminService> admin_;
+    std::unique_ptr<backup::Keeper> backups_;
     std::unique_ptr<RpcServer> server_;
     std::unique_ptr<Porter> porter_;  // with keys
     Timer checkpoint_timer_;

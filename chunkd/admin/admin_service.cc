@@ -2,6 +2,9 @@
 #include "chunkd/admin/admin_service.h"
 
 #include "chunkd/admin/verify_copy.h"
+#include "chunkd/replication/configuration.h"
+#include "chunkd/replication/shard_store.h"
+#include "chunkd/store/remains.h"
 #include "common/admin/figures.h"
 #include "common/admin/process_routes.h"
 #include "common/base/log.h"
@@ -213,6 +216,36 @@ void garbage(Here& here, const ApiRequest& request, const ApiDone& done) {
                              {"quarantined_bytes", store.quarantine().size() * kBlockSize}})});
 }
 
+// For files out of a backup: what is left of a chunk; with `length` its bytes.
+void remains(Here& here, const ApiRequest& request, const ApiDone& done) {
+    store::ChunkStore& store = here.driver->store();
+    const ChunkId chunk{parse_number(request.subject).value_or(0)};
+    LFS_OR_ANSWER(const uint64_t trash, request.number("trash", 0, 0, INT64_MAX));
+    LFS_OR_ANSWER(const uint64_t offset, request.number("offset", 0, 0, kChunkSize));
+    LFS_OR_ANSWER(const uint64_t length, request.number("length", 0, 1, kMaxIoBytes));
+    if (length != 0) {
+        LFS_OR_ANSWER(const auto blocks, store::Remains::read(store, chunk, trash, offset, length));
+        const View bytes = blocks.data.view().subspan(offset % kBlockSize, length);
+        return done({200, {}, std::string(as_text(bytes))});
+    }
+    const auto found = store::Remains::find(store, chunk);
+    if (!found) return done(api_error(404, "not_found", found.status().text()));
+    const store::ChunkMeta& meta = found->meta;
+    if (const auto copy = replication::decode_record(meta.blob);
+        copy && (!copy->complete || copy->config.origin))
+        return done(api_error(404, "not_found", "this copy was never filled"));
+    const std::optional<uint32_t> shard = replication::shard_in(meta);
+    done({200,
+          {{"trash", found->trash},
+           {"length_bytes", meta.length},
+           {"shard", shard ? Json(*shard) : Json()},
+           {"epoch", meta.epoch.to_string()},
+           {"shrink_epoch", meta.shrink_epoch.to_string()},
+           {"write_epoch", meta.applied.epoch.to_string()},
+           {"write_incarnation", meta.applied.incarnation.to_string()},
+           {"write_sequence", meta.applied.sequence}}});
+}
+
 void await_checkpoint(Here& here, uint64_t was, const ApiDone& done) {
     const store::ChunkStore& store = here.driver->store();
     if (store.is_checkpointing()) {
@@ -248,6 +281,7 @@ constexpr Route kRoutes[] = {
     {"GET /verify/status", Right::view, verify},
     {"POST /gc/run now", Right::admin, garbage},
     {"GET /gc/status", Right::view, garbage},
+    {"GET /backup/remains/* trash offset length", Right::admin, remains},
     {"POST /wal/cleanup", Right::operate, clean_wal},
 };
 

@@ -71,11 +71,15 @@ ShardSums sums_in(const store::BlockData& table, const Stripe& stripe, const Sha
     return sums;
 }
 
+std::optional<uint32_t> shard_in(const store::ChunkMeta& meta) {
+    if (meta.blob.size() != kShardRecordBytes || meta.blob[0] != kShardRevision)
+        return std::nullopt;
+    return meta.blob[1];
+}
+
 std::optional<uint32_t> ShardStore::shard(ChunkId id) {
     const auto meta = store_.meta(id);
-    if (!meta || meta->blob.size() != kShardRecordBytes || meta->blob[0] != kShardRevision)
-        return std::nullopt;
-    return meta->blob[1];
+    return meta ? shard_in(*meta) : std::nullopt;
 }
 
 void ShardStore::describe(wire::HeldChunkT* held) {

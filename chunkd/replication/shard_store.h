@@ -41,6 +41,8 @@ ShardRange table_of(const Stripe& stripe, uint32_t shard);
 ShardRange table_for(const Stripe& stripe, const ShardRange& range);
 ShardSums sums_in(const store::BlockData& table, const Stripe& stripe, const ShardRange& range);
 
+std::optional<uint32_t> shard_in(const store::ChunkMeta& meta);  // nothing for a chunk's copy
+
 class ShardStore {
 public:
     explicit ShardStore(store::ChunkStore& store) : store_(store) {}

@@ -201,6 +201,8 @@ public:
     bool is_checkpointing() const;
 
 private:
+    friend struct Remains;
+
     ChunkStore(FileSystem& fs, Loop& loop, StoreOptions options);
     Disk* find(ChunkId chunk) const;
     Status absent(ChunkId chunk) const;

@@ -152,6 +152,13 @@ void ChunkTable::trim(uint64_t carried) {
 
 // --- trash ---------------------------------------------------------------------------------------
 
+uint64_t ChunkTable::last_in_trash(ChunkId id) const {
+    for (auto it = trash_.rbegin(); it != trash_.rend(); ++it) {
+        if (it->first.id == id) return it->first.trash;
+    }
+    return 0;
+}
+
 void ChunkTable::move_to_trash(ChunkId id, uint64_t number, Nanos wall) {
     auto it = living_.find({0, id});
     LFS_ASSERT(it != living_.end() && it->second.chunk && !has({number, id}));

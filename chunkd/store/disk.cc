@@ -322,10 +322,14 @@ Result<uint32_t> Disk::purge_trash(Nanos before, uint32_t max, Done done) {
 
 // --- reads ---------------------------------------------------------------------------------------
 
-Result<BlockData> Disk::read(
-    ChunkId id, uint64_t offset, uint64_t length, ReadView view, std::vector<uint32_t>* bad) {
+Result<BlockData> Disk::read(ChunkId id,
+                             uint64_t offset,
+                             uint64_t length,
+                             ReadView view,
+                             std::vector<uint32_t>* bad,
+                             uint64_t trash) {
     LFS_TRY(check_range(offset, length, kMaxIoBytes));
-    LFS_ASSIGN(Chunk * chunk, chunks_.load({0, id}));
+    LFS_ASSIGN(Chunk * chunk, chunks_.load({trash, id}));
     BlockData out;
     const auto first = static_cast<uint32_t>(offset / kBlock);
     const auto end = static_cast<uint32_t>((offset + length + kBlock - 1) / kBlock);

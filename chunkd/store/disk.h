@@ -49,8 +49,12 @@ public:
     Status checkpoint_now() { return checkpoints_.now(); }
     Status expect_log(uint64_t synced_upto);
 
-    Result<BlockData> read(
-        ChunkId chunk, uint64_t offset, uint64_t length, ReadView view, std::vector<uint32_t>* bad);
+    Result<BlockData> read(ChunkId chunk,
+                           uint64_t offset,
+                           uint64_t length,
+                           ReadView view,
+                           std::vector<uint32_t>* bad,
+                           uint64_t trash = 0);
     Result<std::vector<uint64_t>> block_checksums(ChunkId chunk, uint32_t first, uint32_t count);
     Result<Buffer> read_block_raw(ChunkId chunk, uint32_t block);
     Result<std::vector<Extent>> extents(ChunkId chunk,

@@ -32,6 +32,9 @@ Run list_chunks, show_chunk, repair_chunk, show_file, verify;
 Run show_sums, show_policy, set_policy, remove_policy, list_quotas, set_quota, remove_quota,
     list_snapshots, create_snapshot, delete_snapshot, rename_snapshot, list_trash, keep_trash,
     restore_trash, purge_trash;
+// backups.cc: copies of the metadata
+Run show_backups, fetch_backup, schedule_backups, list_backups, show_backup, restore_backup,
+    extract_backup;
 // keys.cc: who may come in
 Run print_token, create_token, list_tokens, revoke_token, show_keys, rotate_key, renew_key,
     retire_keys, show_audit;

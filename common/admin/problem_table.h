@@ -240,6 +240,21 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "The metads have different values for a key that counts for the whole cluster.",
      "The cluster behaves differently when another one leads.",
      "Make the files equal, and start the changed metads again, one at a time."},
+    {"BACKUP_FAILED",
+     Severity::warning,
+     Concern::advice,
+     "A metad could not write a backup, or the copy of its log: the folder is full, or not there, "
+     "or not for its user.",
+     "A restore from that folder would lose more. Programs are not affected.",
+     "Mend the folder: a schedule tries again each minute. `lumeofs backup` shows each metad; "
+     "`lumeofs backup schedule` sets another folder, or ends it."},
+    {"BACKUP_OLD",
+     Severity::warning,
+     Concern::advice,
+     "There is a schedule, and a metad has written no full backup for 26 hours.",
+     "A restore from its folder would lose more. Programs are not affected.",
+     "`lumeofs backup` shows each metad. See whether its folder hangs, and take one by `lumeofs "
+     "backup now --to DIR`."},
     {"HTTP_DOWN",
      Severity::warning,
      Concern::advice,

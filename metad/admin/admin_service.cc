@@ -4,6 +4,7 @@
 #include "common/admin/process_routes.h"
 #include "common/base/words.h"
 #include "metad/admin/routes.h"
+#include "metad/backup/keeper.h"
 #include "metad/service/porter.h"
 
 namespace lumeofs::metad {
@@ -75,6 +76,7 @@ Router::Noted AdminService::note(const ApiRequest& request, const std::string& w
 }
 
 void AdminService::tick() {
+    if (here_.backups) here_.backups->tick();
     if (audit_) ignore(audit_->follow(here_.state, loop_.wall_now()), "again with the next beat");
     if (!here_.consensus.leader()) return;
     const Nanos now = here_.leader_known_at = loop_.now();

@@ -28,6 +28,7 @@ public:
     explicit AdminService(const Parts& parts);
 
     Router& router() { return router_; }
+    void use(backup::Keeper& backups) { here_.backups = &backups; }
 
 private:
     Office* office();

@@ -109,6 +109,7 @@ Json status_json(const Leader& leader, const Report& report) {
     const Sums trash = leader.state.in_trash();
     out.set("trash", {{"files", trash.inodes()}, {"bytes", trash.bytes}});
     out.set("snapshots", leader.state.snapshot_count());
+    out.set("restored_to_at", restored_to(leader));
     out.set("data",
             {{"files", totals.inodes - trash.inodes() - 1},  // the root is none
              {"bytes", totals.bytes - trash.bytes},
@@ -223,6 +224,7 @@ void own_status(Here& here, const ApiRequest&, const ApiDone& done) {
           process_json(metad_name(here.self()), here.loop, here.http)
               .merge({{"role", "metad"},
                       {"io_latency_ms", as_ms(syncs.quantile(0.99))},
+                      {"backup", own_backups(here)},
                       {"config", here.config},
                       {"is_open", here.is_open},
                       {"key_generation", keys ? Json(keys->current().generation) : Json()},

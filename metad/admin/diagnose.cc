@@ -329,6 +329,10 @@ void look_at_daemon(const std::string& name,
         found.push_back(
             {"HTTP_DOWN", name, name + " answers no HTTP: " + own["http_trouble"].text()});
     }
+    if (const Json why = own["backup"]["trouble"]; !why.is_null())
+        found.push_back({"BACKUP_FAILED", name, name + " cannot write a backup: " + why.text()});
+    if (own["backup"]["is_late"].flag())
+        found.push_back({"BACKUP_OLD", name, name + " has written no backup for over 26 hours"});
     if (std::abs(seen.clock_ahead) > kSecond) {
         found.push_back({"CLOCK_SKEW",
                          name,

@@ -12,6 +12,10 @@
 #include "metad/admin/series.h"
 #include "metad/service/metad_service.h"
 
+namespace lumeofs::backup {
+class Keeper;
+}
+
 namespace lumeofs::metad {
 
 inline constexpr Nanos kLookAgain = 200 * kMillisecond;  // for a handler that waits
@@ -43,6 +47,7 @@ struct Here {
     std::map<std::string, Nanos> problems_since = {};
     Nanos leader_known_at = loop.now();
     Series series = {};
+    backup::Keeper* backups = nullptr;
 
     NodeId self() const { return service.settings().self; }
     void note(LogLevel level,

@@ -93,6 +93,9 @@ void metrics(Here& here, const ApiRequest&, const ApiDone& done) {
                   "From a proposal to its answer",
                   figures.commits.times.ever());
     out.gauge("metadata_count", "Inodes", totals.inodes);
+    out.gauge("backup_last_success_seconds",
+              "When this metad has written its last full backup, since 1970; 0: never",
+              last_backup(here) / kSecond);
     out.gauge("clients", "Sessions", totals.sessions);
     out.gauge(
         "garbage_copies", "Copies of deleted chunks that are in no trash yet", totals.garbage);

@@ -41,6 +41,12 @@ AskLeader recovery_status, start_recovery, set_speed, rebalance_status, start_re
     stop_rebalance, ask_about_garbage, optimize, rebuild_shards;
 // upgrade.cc: releases, and the format of the cluster
 AskLeader upgrade_status, finish_upgrade;
+// backups.cc: copies of the metadata
+AskHere show_or_write_backup, open_backup_stream, read_backup_stream;
+AskLeader set_backup_schedule;
+Json own_backups(const Here& here);
+Nanos last_backup(const Here& here);
+Json restored_to(const Leader& leader);
 // tokens.cc, keys.cc, audit.cc: who may come in
 AskHere hold_key, give_tickets, check_token;
 AskLeader list_tokens, create_token, revoke_token, enrol, show_keys, rotate_key, retire_keys,
@@ -129,6 +135,15 @@ inline constexpr Route kRoutes[] = {
     {"POST /optimize", Right::operate, optimize},
     {"GET /upgrade", Right::view, upgrade_status},
     {"POST /upgrade/finish", Right::admin, finish_upgrade},
+
+    {"GET /backup", Right::view, show_or_write_backup},
+    {"POST /backup to", Right::admin, show_or_write_backup},
+    {"PUT /backup/schedule to daily keep keep_full log log_every",
+     Right::admin,
+     set_backup_schedule},
+    {"DELETE /backup/schedule", Right::admin, set_backup_schedule},
+    {"POST /backup/streams", Right::admin, open_backup_stream},
+    {"GET /backup/streams/* piece", Right::admin, read_backup_stream},
 
     {"GET /tokens limit after", Right::admin, list_tokens},
     {"POST /tokens name role export ro root as uids net expires max_ops uses",

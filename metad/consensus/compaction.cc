@@ -37,12 +37,13 @@ void Compaction::start_if_long() {
     if (raft_.storage().log->live_bytes() >= long_at_bytes_) start(false);
 }
 
-void Compaction::cut(const SnapshotSenders* senders) {
+void Compaction::cut(const SnapshotSenders* senders, std::optional<LogIndex> copied) {
     // With orders that are not carried out there is more to come at once: let the batch end first.
     if (!done_ || raft_.has_orders()) return;
     const Checkpoint done = *std::exchange(done_, std::nullopt);
     LogStore& log = *raft_.storage().log;
-    const LogIndex end = end_of_cut(done, senders);
+    LogIndex end = end_of_cut(done, senders);
+    if (copied && log.live_bytes() < 4 * bytes_max_) end = std::min(end, *copied);
     if (end > log.floor().index) {
         const Status status = log.cut(raft_.describe(end));
         if (!status.is_ok()) return raft_.fail(status.with_context("compacting the log"));

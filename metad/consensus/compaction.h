@@ -29,8 +29,8 @@ public:
     // `then` is called after the next cut.
     void start(bool everything, std::function<void()> then = {});
     void start_if_long();
-    // `senders`: of this metad, if it leads.
-    void cut(const SnapshotSenders* senders);
+    // `senders`: of this metad, if it leads. `copied`: backups want the entries behind it.
+    void cut(const SnapshotSenders* senders, std::optional<LogIndex> copied);
 
 private:
     struct Checkpoint {

@@ -212,7 +212,9 @@ void RaftDriver::work() {
     publish_leadership();
     changes_.care_for_learners();
     compaction_.start_if_long();
-    compaction_.cut(leadership_ ? &leadership_->snapshots : nullptr);
+    const bool waits = options_.copied && !group_.disk_full(options_.node);
+    compaction_.cut(leadership_ ? &leadership_->snapshots : nullptr,
+                    waits ? options_.copied() : std::nullopt);
     flush_links();
     // Updates that the steps above or callbacks have caused are the next batch.
     work_scheduled_ = false;

@@ -54,6 +54,8 @@ struct DriverOptions {
     std::function<void(const Status&)> on_failure;  // once; the process should exit with this error
     std::function<void()> on_no_room;               // for the state that the leader sends
     std::function<bool(NodeId)> is_retired;  // of `peers`, and removed on purpose; may be empty
+    // Backups have the log up to there, and want the rest; may be empty.
+    std::function<std::optional<LogIndex>()> copied;
 };
 
 // The largest command that propose() takes.
@@ -126,6 +128,8 @@ public:
     const Status& failure() const { return failure_; }
     uint64_t frames_sent() const { return links_.frames_sent(); }  // since the start, to all metads
     const LogStore& log() const { return *storage_->log; }
+    // At least `first`, and about `bytes` of those up to `last`. stale: the log begins later.
+    Result<std::vector<raft::Entry>> load_entries(LogIndex first, LogIndex last, uint64_t bytes);
 
 private:
     RaftDriver(const Env& env,

@@ -86,6 +86,14 @@ void RaftDriver::set_disk_full(bool full) {
     ignore(transfer_leadership(next), "tried again when the disk is measured next");
 }
 
+Result<std::vector<raft::Entry>> RaftDriver::load_entries(LogIndex first,
+                                                          LogIndex last,
+                                                          uint64_t bytes) {
+    if (first <= log().floor().index || last > log().last())
+        return Status(Errc::stale, "the log does not have these entries any more");
+    return storage_->log->load_entries(first, last, bytes);
+}
+
 std::string RaftDriver::leader_address() const {
     const raft::Member* member = group_.find(leader());
     return member == nullptr ? "" : member->address;

@@ -6,9 +6,9 @@ add_custom_command(OUTPUT ${schemas}.done
     COMMAND ${FLATC} --schema --binary -o ${schemas} ${sources}
     COMMAND ${CMAKE_COMMAND} -E touch ${schemas}.done
     DEPENDS ${sources} VERBATIM)
-add_executable(lumeo_formats main.cc numbers.cc wire.cc metad.cc chunkd.cc ${schemas}.done)
+add_executable(lumeo_formats main.cc numbers.cc wire.cc metad.cc chunkd.cc backup.cc ${schemas}.done)
 target_link_libraries(lumeo_formats PRIVATE lumeo_chunkd_service lumeo_consensus lumeo_namespace
-    lumeo_simsqlite)
+    lumeo_simsqlite lumeo_backup)
 target_compile_definitions(lumeo_formats PRIVATE LUMEO_SCHEMAS="${schemas}"
     LUMEO_FIXTURES="${CMAKE_CURRENT_SOURCE_DIR}/fixtures")
 lumeo_doctest(lumeo_formats MESSAGES)

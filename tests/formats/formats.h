@@ -36,6 +36,7 @@ extern const Format kMembership;
 extern const Format kMetadRaft;
 extern const Format kMetadDatabase;
 extern const Format kMetadTables;
+extern const Format kBackup;
 extern const Format kChunkdIdentity;
 extern const Format kChunkdDisk;
 extern const Format kChunkdRecords;

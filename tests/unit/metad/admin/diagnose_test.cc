@@ -77,6 +77,14 @@ const std::map<std::string_view, void (*)(Facts&)> kCauses = {
     {"CONVERTING", [](Facts& f) { f.to_convert[Planner::kTurn] = 1; }},
     {"CONVERSION_BLOCKED", [](Facts& f) { f.to_convert[Planner::kNodes] = 1; }},
     {"HTTP_DOWN", [](Facts& f) { said(f).set("http_trouble", "it has ended"); }},
+    {"BACKUP_FAILED",
+     [](Facts& f) {
+         said(f).set("backup", {{"trouble", "it is full"}});
+     }},
+    {"BACKUP_OLD",
+     [](Facts& f) {
+         said(f).set("backup", {{"is_late", true}});
+     }},
     {"CLOCK_SKEW", [](Facts& f) { f.seen["master-2"].clock_ahead = -2 * kSecond; }},
     {"DISK_SLOW", [](Facts& f) { said(f).set("io_latency_ms", 1'500); }},
     {"BLOCKS_CORRUPT", [](Facts& f) { said(f).set("bad_blocks", 1); }},

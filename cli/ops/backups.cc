@@ -1,0 +1,274 @@
+// SPDX-License-Identifier: Apache-2.0
+// Backups of the metadata. All that needs the database is done by lumeofs-metad-tool.
+#include <unistd.h>
+
+#include <set>
+
+#include "cli/dev_layout.h"
+#include "cli/ops/ops.h"
+#include "cli/process.h"
+#include "common/backup/folder.h"
+#include "common/env/daemon.h"
+#include "common/env/posix_file_system.h"
+
+namespace lumeofs::cli {
+namespace {
+
+constexpr Nanos kBackupPatience = 30 * kSecond;  // for a metad that is busy, or catches up
+
+Json stored_json(const backup::Stored& one) {
+    if (!one.trouble.is_ok()) return {{"file", one.path}, {"kind", "damaged"}};
+    const backup::Head& head = one.head;
+    return {{"file", one.path},
+            {"kind", head.kind == backup::Kind::full ? "full" : "log"},
+            {"taken_at", date_text(head.taken_at)},
+            {"changed_at", date_text(head.at.time)},
+            {"size_bytes", one.bytes},
+            {"node_id", metad_name(head.node)},
+            {"cluster", head.cluster()},
+            {"generation", head.generation},
+            {"term", head.term.value},
+            {"index", head.at.index},
+            {"inodes", head.inodes},
+            {"format_revision", backup::kRevision},
+            {"database_revision", head.database_revision}};
+}
+
+Result<uint64_t> rate_of(std::string text) {
+    if (text.empty()) return 50 * kMegabyte;
+    uint64_t unit = 1;
+    if (const size_t mark = std::string_view("KMG").find(text.back()); mark != std::string::npos) {
+        for (size_t i = 0; i <= mark; ++i) unit *= 1'000;
+        text.pop_back();
+    }
+    const uint64_t count = parse_number(text).value_or(0);
+    if (count <= UINT32_MAX && count * unit >= 100'000) return count * unit;
+    return Status(Errc::inval, "--rate must be bytes in a second, such as 50M; at least 100K");
+}
+
+// One that has all that was committed when this began, and does not lead, if there is such a one.
+// Without a leader it is the one that has most.
+Result<std::string> choose_metad(Call& call, const std::set<std::string>& busy, uint64_t* wanted) {
+    const std::string named = call["from"].text();
+    std::vector<ApiAnswer> metads = call.ask_metads();
+    if (*wanted == 0) {
+        for (const ApiAnswer& one : metads)
+            *wanted = std::max(*wanted, one.json["applied_index"].number());
+    }
+    const std::string refusal = metads.empty() ? "none is known" : metads[0].error_text();
+    std::erase_if(metads, [&named](const ApiAnswer& one) {
+        const NodeId id = parse_node_name(one.json["node_id"].text());
+        return !one.is_ok() || (!named.empty() && id != parse_node_name(named));
+    });
+    if (metads.empty()) {
+        return Status(Errc::unavailable,
+                      named.empty() ? "no metad answers: " + refusal : named + " does not answer");
+    }
+    const auto rank = [&](const ApiAnswer& one) {
+        return std::tuple(one.json["applied_index"].number() >= *wanted,
+                          !busy.contains(one.json["address"].text()),
+                          one.json["role"].text() != "leader");
+    };
+    const ApiAnswer best = std::ranges::max(metads, {}, rank);
+    if (!std::get<0>(rank(best))) return Status(Errc::busy, named + " lags behind the others");
+    if (best.json["leader_id"].is_null())
+        fmt::print(stderr, "lumeofs: nobody leads: this backup may lack the last changes\n");
+    return best.json["address"].text();
+}
+
+// The metad's address, and the id of the stream.
+Result<std::pair<std::string, std::string>> open_stream(Call& call) {
+    std::set<std::string> busy;
+    uint64_t wanted = 0;
+    for (const Nanos deadline = time_now() + kBackupPatience;; look_again_later(kSecond / 2)) {
+        const Result<std::string> metad = choose_metad(call, busy, &wanted);
+        if (!metad && (metad.code() != Errc::busy || time_now() > deadline)) return metad.status();
+        if (!metad) continue;
+        const ApiAnswer opened = call.admin().ask(*metad, call.request("POST /backup/streams"));
+        if (opened.is_ok()) return std::pair(*metad, opened.json["id"].text());
+        if (opened.error_code() != "busy" || time_now() > deadline)
+            return Status(Errc::io, opened.error_text());
+        busy.insert(*metad);
+    }
+}
+
+Result<backup::Stored> fetch_into(Call& call, const std::string& dir) {
+    LFS_ASSIGN(const uint64_t rate, rate_of(call["rate"].text()));
+    const Nanos keep = parse_time(call["keep"].text()).value_or(0);
+    if (!call["keep"].is_null() && keep <= 0)
+        return Status(Errc::inval, "--keep must be a time such as 30d");
+    PosixFileSystem fs;
+    LFS_TRY(fs.make_dirs(dir));
+    LFS_ASSIGN(const auto stream, open_stream(call));
+    backup::NewFile file(fs, dir);
+    for (uint64_t piece = 0;; ++piece) {
+        const Nanos due = time_now() + static_cast<Nanos>(backup::kPieceBytes * kSecond / rate);
+        const ApiRequest request{"GET", "/backup/streams/" + stream.second, {{"piece", piece}}};
+        ApiAnswer answer = call.admin().ask(stream.first, request);
+        if (answer.error_code() == "unreachable") answer = call.admin().ask(stream.first, request);
+        if (!answer.raw) return Status(Errc::io, "the backup broke off: " + answer.error_text());
+        if (answer.raw->empty()) break;
+        LFS_TRY(file.append(as_view(*answer.raw)));
+        if (const Nanos left = due - time_now(); left > 0) look_again_later(left);
+    }
+    LFS_ASSIGN(const backup::Stored stored, file.finish());
+    if (keep > 0) LFS_TRY(backup::prune(fs, stored, {keep}, false));
+    return stored;
+}
+
+int backup_failed(const Call& call, const Status& why) {
+    return call.complain(why.code() == Errc::unavailable ? api_error(503, "unreachable", why.text())
+                                                         : api_error(why));
+}
+
+std::string schedule_text(const Json& answer) {
+    const Json plan = answer["schedule"];
+    if (plan.is_null()) return "there is no schedule: lumeofs backup schedule --to DIR\n";
+    return format(
+        "each metad writes into {} on its host, daily from {} UTC on, an hour apart; kept {}, and "
+        "at least {} full; {}\n",
+        printable(plan["to"].text()),
+        plan["daily"].text(),
+        plan["keep"].text(),
+        plan["keep_full"].text(),
+        plan["log_every"].is_null() ? "no log" : "the log every " + plan["log_every"].text());
+}
+
+int run_metad_tool(const Call& call, const char* command, const std::vector<std::string>& more) {
+    std::vector<std::string> words = {
+        own_directory() + "/lumeofs-metad-tool", command, call["backup"].text()};
+    words.insert(words.end(), more.begin(), more.end());
+    if (!call["until"].is_null()) words.insert(words.end(), {"--until", call["until"].text()});
+    std::vector<char*> arguments;
+    for (std::string& word : words) arguments.push_back(word.data());
+    arguments.push_back(nullptr);
+    if (!call.as_json()) execv(arguments[0], arguments.data());
+    return backup_failed(
+        call,
+        call.as_json()
+            ? Status(Errc::inval, "this command has no --json")
+            : Status(Errc::noent, words[0] + " is missing: it comes with lumeofs-metad"));
+}
+
+}  // namespace
+
+int show_backups(Call& call) {
+    const ApiAnswer leader = call.ask("GET /backup");
+    std::vector<Json> items;
+    bool is_good = true;
+    for (const ApiAnswer& metad : leader.is_ok() ? call.ask_metads() : std::vector<ApiAnswer>()) {
+        const ApiAnswer own = call.admin().ask(metad.json["address"].text(), {"GET", "/backup"});
+        Json item = own.is_ok() ? own.json["backup"] : Json().set("trouble", own.error_text());
+        is_good &= item["trouble"].is_null() && !item["is_late"].flag();
+        items.push_back(item.set("node_id", own.json["node_id"]));
+    }
+    if (!leader.is_ok()) return call.complain(leader);
+    const auto show = [](const Json& all) {
+        return schedule_text(all) +
+               table_text(all["items"],
+                          "METAD=node_id STATE=state FULL=taken_at LOG=log_until_at FILE=file "
+                          "TROUBLE=trouble");
+    };
+    return call.tell(
+        {200, {{"schedule", leader.json["schedule"]}, {"items", items}}}, show, is_good);
+}
+
+int fetch_backup(Call& call) {
+    const auto stored =
+        fetch_into(call, absolute_path(call["to"].is_null() ? "." : call["to"].text()));
+    if (!stored) return backup_failed(call, stored.status());
+    return call.tell({200, stored_json(*stored)},
+                     [](const Json& one) { return one["file"].text() + "\n"; });
+}
+
+int schedule_backups(Call& call) {
+    if (call["end"].flag()) return call.tell("DELETE /backup/schedule", schedule_text);
+    const ApiRequest order =
+        call.request("PUT /backup/schedule to daily keep keep_full log log_every");
+    const ApiAnswer now = call.ask("GET /backup");
+    if (order.arguments.keys().empty() || !now.is_ok()) return call.tell(now, schedule_text);
+    // The folder stays unless another is given.
+    Json arguments = {{"to", now.json["schedule"]["to"]}};
+    return call.tell(
+        call.ask({order.method, order.path, arguments.merge(order.arguments), order.caller}),
+        schedule_text);
+}
+
+// For people the logs between two full backups are one line.
+int list_backups(Call& call) {
+    std::string dir = call["folder"].text();
+    if (dir.empty()) {
+        const ApiAnswer now = call.ask("GET /backup");
+        if (!now.is_ok()) return call.complain(now);
+        dir = now.json["schedule"]["to"].text();
+    }
+    if (dir.empty())
+        return backup_failed(call, Status(Errc::inval, "there is no schedule: name a folder"));
+    PosixFileSystem fs;
+    const auto files = backup::list_folder(fs, dir);
+    if (!files) return backup_failed(call, files.status());
+    std::vector<Json> items;
+    uint64_t logs = 0, log_bytes = 0;
+    bool is_good = true;
+    for (const backup::Stored& one : *files) {
+        Json item = stored_json(one);
+        is_good &= one.trouble.is_ok();
+        if (one.head.kind == backup::Kind::log && !call.as_json()) {
+            if (logs++ > 0) items.pop_back();
+            item.set("file", count_text(logs, "file")).set("size_bytes", log_bytes += one.bytes);
+        } else {
+            logs = log_bytes = 0;
+        }
+        items.push_back(item);
+    }
+    return call.tell(api_list(items),
+                     as_table("KIND=kind UNTIL=taken_at ENTRY=index INODES=inodes SIZE=size_bytes "
+                              "FILE=file"),
+                     is_good);
+}
+
+int show_backup(Call& call) {
+    PosixFileSystem fs;
+    const std::string path = call["backup"].text();
+    if (fs.list(path))
+        return backup_failed(call,
+                             Status(Errc::inval, "a folder: see lumeofs backup list " + path));
+    if (const auto whole = backup::read_through(fs, path); !whole)
+        return backup_failed(call, whole.status());
+    return call.tell({200, stored_json(backup::look_at(fs, path)).set("is_whole", true)},
+                     record_text);
+}
+
+// Of a local cluster the first metad gets it, and the others are emptied.
+int restore_backup(Call& call) {
+    if (call["dir"].is_null() || !call["config"].is_null()) {
+        const Json named = call["config"];
+        return run_metad_tool(
+            call,
+            "restore",
+            {"--config", named.is_null() ? "/etc/lumeofs/metad.json" : named.text()});
+    }
+    const std::string dir = absolute_path(call["dir"].text());
+    const Result<DevShape> shape = load_shape(dir);
+    if (!shape) return backup_failed(call, shape.status());
+    std::vector<std::string> configs;
+    for (const DevDaemon& daemon : daemons_of(dir, *shape)) {
+        if (daemon.role == "metad") configs.insert(configs.end(), {"--config", daemon.config_file});
+    }
+    return run_metad_tool(call, "restore", configs);
+}
+
+int extract_backup(Call& call) {
+    return run_metad_tool(call,
+                          "extract",
+                          {"--path",
+                           call["remote"].text(),
+                           "--to",
+                           call["to"].is_null() ? "." : call["to"].text(),
+                           "--metads",
+                           format("{}", fmt::join(call.admin().metads(), ",")),
+                           "--key",
+                           call.key_file().empty() ? "none" : call.key_file()});
+}
+
+}  // namespace lumeofs::cli

@@ -1,0 +1,221 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/backup/keeper.h"
+
+#include "common/base/log.h"
+#include "common/base/words.h"
+
+namespace lumeofs::backup {
+namespace {
+
+constexpr Nanos kRestPerPiece = 20 * kMillisecond;  // at most 50 MB/s
+constexpr Nanos kTryAgain = kMinute;
+constexpr Nanos kStreamPatience = 20 * kSecond;
+
+}  // namespace
+
+Keeper::Keeper(const Metad& metad, FileSystem& fs, SideWork* side)
+    : loop_(metad.loop), metad_(metad), fs_(fs), side_(side) {}
+
+Json Keeper::status() const {
+    const Nanos last = std::max(scheduled_at_, schedule_ ? schedule_->since : 0);
+    return {{"state", job_ && job_->kind == Kind::full ? "running" : "idle"},
+            {"file", last_ ? Json(last_->path) : Json()},
+            {"taken_at", last_ ? Json(date_text(last_->head.taken_at)) : Json()},
+            {"log_until_at", copied() ? Json(date_text(chain_->taken_at)) : Json()},
+            {"is_late",
+             schedule_ && (has_looked_ || aside_ || !trouble_.empty()) &&
+                 loop_.wall_now() - last > kLateAfter},
+            {"trouble", Json::unless_empty(trouble_)}};
+}
+
+std::optional<LogIndex> Keeper::copied() const {
+    if (!schedule_ || schedule_->log_every == 0 || !chain_) return std::nullopt;
+    return LogIndex{chain_->at.index};
+}
+
+// --- files on this host --------------------------------------------------------------------------
+
+void Keeper::tick() {
+    if (stream_ && loop_.now() - stream_->used_at > kStreamPatience) stream_.reset();
+    if (job_ || aside_) return;
+    metad::StateMachine& state = metad_.state;
+    if (std::exchange(version_, state.nodes_version()) != state.nodes_version()) read_schedule();
+    const Nanos since_failure = loop_.now() - failed_at_;
+    if (since_failure > kDay) trouble_.clear();  // of an order that nobody has repeated
+    if (!schedule_ || is_outdated_ || (!trouble_.empty() && since_failure < kTryAgain)) return;
+    const ConsensusStatus raft = metad_.raft.status();
+    if (!raft.leader || raft.applied < raft.commit) return;
+    has_looked_ ? follow_schedule(raft) : look_into_folder();
+}
+
+void Keeper::read_schedule() {
+    metad::StateMachine& state = metad_.state;
+    is_outdated_ = state.has_directive(wire::DirectiveKind::outdated, {}) ||
+                   state.has_directive(wire::DirectiveKind::adoption, {});
+    const auto before = std::exchange(schedule_, schedule_in(state.directives()));
+    const bool is_same = (before ? before->since : 0) == (schedule_ ? schedule_->since : 0);
+    if (is_same && (!chain_ || chain_->generation == state.cluster().generation)) return;
+    has_looked_ = false;
+    chain_.reset();
+    scheduled_at_ = 0;
+    trouble_.clear();
+}
+
+void Keeper::follow_schedule(const ConsensusStatus& raft) {
+    const auto rank = std::ranges::count_if(
+        raft.members, [this](const auto& member) { return member.node < metad_.self; });
+    const Nanos now = loop_.wall_now();
+    const bool has_gap = schedule_->log_every != 0 && !can_go_on();
+    if (has_gap || scheduled_at_ < schedule_->last_due(now, static_cast<size_t>(rank)))
+        return begin({Kind::full, schedule_->to, schedule_->retention});
+    // Half a beat early rather than late.
+    if (copied() && metad_.state.reign().last_command > chain_->at.index &&
+        std::abs(now - chain_->taken_at) + kBeat / 2 >= schedule_->log_every) {
+        begin({Kind::log, schedule_->to, schedule_->retention});
+    }
+}
+
+bool Keeper::can_go_on() const {
+    return chain_ && chain_->at.index >= metad_.raft.log().floor().index.value;
+}
+
+// The logs go on past a full backup, so that the times just before it stay in reach.
+void Keeper::note_scheduled(const Stored& file) {
+    if (file.head.kind == Kind::log || !can_go_on()) chain_ = file.head;
+    if (file.head.kind == Kind::log) return;
+    last_ = file;
+    scheduled_at_ = file.head.taken_at;
+}
+
+void Keeper::look_into_folder() {
+    const auto files = std::make_shared<std::vector<Stored>>();
+    const auto list = [&fs = fs_, dir = schedule_->to, files]() -> Status {
+        LFS_TRY(fs.make_dirs(dir));
+        LFS_ASSIGN(*files, list_folder(fs, dir));
+        return {};
+    };
+    aside(list, [this, files](const Status& status) {
+        if (!status.is_ok()) return end(status);
+        has_looked_ = true;
+        metad::StateMachine& state = metad_.state;
+        for (const Stored& one : *files) {
+            const Head& head = one.head;
+            if (!one.trouble.is_ok() || head.node != metad_.self ||
+                head.generation != state.cluster().generation ||
+                head.at.index > state.applied().value || head.taken_at > loop_.wall_now() ||
+                !state.has_applied({head.at.reign, head.at.last_command})) {
+                continue;
+            }
+            note_scheduled(one);
+        }
+    });
+}
+
+Status Keeper::write_to(const std::string& dir) {
+    if (job_ || aside_) return Status(Errc::busy, "this metad is writing a backup: ask again");
+    begin({Kind::full, dir, std::nullopt});
+    return {};
+}
+
+void Keeper::begin(Job job) {
+    job_ = std::move(job);
+    job_->file = std::make_shared<NewFile>(fs_, job_->dir);
+    auto made = [this, alive = std::weak_ptr(alive_)](Result<std::shared_ptr<Source>> source) {
+        if (alive.expired()) return;
+        if (source.code() == Errc::busy && job_->retention) return job_.reset();  // the next tick
+        if (!source) return end(source.status());
+        job_->source = *source;
+        write_piece();
+    };
+    if (job_->kind == Kind::log) return made(Source::log(metad_, chain_->at));
+    Source::full(metad_, made);
+}
+
+void Keeper::write_piece() {
+    Result<Bytes> bytes = job_->source->next();
+    if (!bytes) return end(bytes.status());
+    if (bytes->empty()) return finish();
+    aside([file = job_->file, piece = std::move(*bytes)] { return file->append(piece); },
+          [this](const Status& status) {
+              if (!status.is_ok()) return end(status);
+              // A snapshot is pinned for a limited time: the try after a failure takes no rest.
+              const bool hurries = job_->kind == Kind::log || !trouble_.empty();
+              loop_.after(hurries ? 0 : kRestPerPiece, [this] { write_piece(); });
+          });
+}
+
+void Keeper::finish() {
+    const auto stored = std::make_shared<std::optional<Stored>>();
+    const auto work = [&fs = fs_, file = job_->file, retention = job_->retention, stored] {
+        Result<Stored> done = file->finish();
+        if (!done) return done.status();
+        *stored = *done;
+        return retention && done->head.kind == Kind::full ? prune(fs, *done, *retention, true)
+                                                          : Status();
+    };
+    aside(work, [this, stored](const Status& status) {
+        if (*stored && job_->retention) note_scheduled(**stored);
+        if (*stored && job_->kind == Kind::full) {
+            last_ = *stored;
+            LFS_LOG(info, "backup done: {} ({})", last_->path, size_text(last_->bytes));
+        }
+        end(status);
+    });
+}
+
+void Keeper::end(const Status& status) {
+    const std::string was = std::exchange(trouble_, status.is_ok() ? "" : status.to_string());
+    if (!status.is_ok() && was != trouble_) LFS_LOG(error, "backup failed: {}", trouble_);
+    failed_at_ = loop_.now();
+    auto file = job_ ? std::move(job_->file) : nullptr;
+    job_.reset();
+    if (!file || status.is_ok()) return;
+    aside([file] { return file->abandon(), Status(); }, [](const Status&) {});
+}
+
+void Keeper::aside(std::function<Status()> work, std::function<void(const Status&)> then) {
+    if (side_ == nullptr) return then(work());
+    const auto status = std::make_shared<Status>();
+    aside_ = side_->start([work = std::move(work), status] { *status = work(); },
+                          [this, then, status] {
+                              const auto go_on = [then, status] { then(*status); };
+                              aside_.reset();
+                              go_on();
+                          });
+}
+
+// --- the stream ----------------------------------------------------------------------------------
+
+void Keeper::open_stream(std::function<void(Result<uint64_t>)> opened) {
+    const auto is_busy = [this] { return stream_ && stream_->source; };
+    const Status busy(Errc::busy, "somebody else is fetching a backup from this metad");
+    if (is_busy()) return opened(busy);
+    auto made = [=, this, alive = std::weak_ptr(alive_)](Result<std::shared_ptr<Source>> source) {
+        if (alive.expired()) return;
+        if (!source || is_busy()) return opened(source ? busy : source.status());
+        stream_ = Stream{static_cast<uint64_t>(loop_.wall_now()), *source, loop_.now()};
+        opened(stream_->id);
+    };
+    Source::full(metad_, made);
+}
+
+Result<Bytes> Keeper::read_stream(uint64_t id, uint64_t piece) {
+    if (!stream_ || stream_->id != id)
+        return Status(Errc::noent, "this metad has no such stream, or no longer: begin anew");
+    Stream& stream = *stream_;
+    stream.used_at = loop_.now();
+    if (stream.given != 0 && piece == stream.given - 1) return stream.last;
+    if (piece != stream.given || !stream.source)
+        return Status(Errc::inval,
+                      fmt::format("piece must be {}, or the one before", stream.given));
+    Result<Bytes> bytes = stream.source->next();
+    if (!bytes) {
+        stream_.reset();
+        return bytes;
+    }
+    ++stream.given;
+    if (bytes->empty()) stream.source.reset();
+    return stream.last = std::move(*bytes);
+}
+
+}  // namespace lumeofs::backup

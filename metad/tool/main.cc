@@ -1,0 +1,288 @@
+// SPDX-License-Identifier: Apache-2.0
+// lumeofs-metad-tool: the metadata without a metad, in a backup or in a data_dir.
+// `lumeofs backup restore` and `extract` run it. Exit status: 0 good; 1 not; 64 wrong arguments.
+#include <cstdlib>
+#include <ctime>
+
+#include "common/auth/key_file.h"
+#include "common/base/words.h"
+#include "common/config/addresses.h"
+#include "common/env/daemon.h"
+#include "common/env/posix_file_system.h"
+#include "metad/config.h"
+#include "metad/tool/refound.h"
+#include "metad/tool/trees.h"
+
+using namespace lumeofs;
+using namespace lumeofs::metad;
+using namespace lumeofs::metad::tool;
+
+namespace {
+
+constexpr const char* kUsage = R"(usage: lumeofs-metad-tool COMMAND …
+  check SOURCE                      read all of it; exit status 0 if it is good
+  digest SOURCE                     a sum of all rows: equal for equal entries
+  dump SOURCE [--path PATH]         inode, mode, owner, group, size, mtime, path
+  extract SOURCE --path PATH --to DIR --metads HOST,… [--key FILE]
+  restore BACKUP --config FILE…     the first of these metads gets it, the others are set aside
+  set-aside DATA_DIR                empty it, and keep what it has in DATA_DIR/before-restore
+  force-single DATA_DIR             go on with this metad alone: the others are lost for good
+BACKUP is a file or a folder of backups, and takes --until WHEN: '2027-01-31 14:02:00' (local),
+2027-01-31T13:02:00Z, @SECONDS, or end. SOURCE is a BACKUP, or the data_dir of a stopped metad.
+A copy of the database is made in $TMPDIR (/var/tmp), or in the data_dir that is changed.
+)";
+constexpr std::string_view kConsent = "lose the rest";
+
+struct Given {
+    std::string source;
+    std::multimap<std::string, std::string> options;
+    std::optional<Nanos> until;
+
+    std::string operator[](const char* name) const {
+        return options.contains(name) ? options.find(name)->second : "";
+    }
+};
+
+PosixFileSystem fs;
+
+std::optional<Nanos> parse_moment(const std::string& text) {
+    if (text == "end") return kUntilEnd;
+    if (text.starts_with('@')) return parse_time(text.substr(1) + "s");
+    for (const char* form : {"%FT%T%z", "%F %T %z", "%FT%T", "%F %T", "%F %R"}) {
+        tm parts{};
+        parts.tm_isdst = -1;
+        const char* end = strptime(text.c_str(), form, &parts);
+        if (end == nullptr || *end != '\0' || parts.tm_year < 70 || parts.tm_year > 300) continue;
+        const long offset = parts.tm_gmtoff;
+        const bool has_zone = std::string_view(form).ends_with('z');
+        return (has_zone ? timegm(&parts) - offset : mktime(&parts)) * kSecond;
+    }
+    return std::nullopt;
+}
+
+Result<std::unique_ptr<HeldDataDir>> hold_used(const std::string& dir) {
+    LFS_ASSIGN(const bool is_used, fs.exists(dir + "/raft"));
+    if (!is_used) return Status(Errc::noent, dir + " is no data_dir of a metad");
+    return HeldDataDir::take(fs, dir);
+}
+
+Result<Image> open_source(const Given& given) {
+    const char* temporary = std::getenv("TMPDIR");
+    const auto scratch = fmt::format("{}/lumeofs-metadata-", temporary ? temporary : "/var/tmp");
+    if (!fs.list(given.source + "/raft"))
+        return image_of_backup(fs, given.source, given.until, scratch);
+    if (given.until) return Status(Errc::inval, "--until is for backups, not for a data_dir");
+    LFS_ASSIGN(const auto held, hold_used(given.source));
+    return image_of_data_dir(fs, given.source, scratch);
+}
+
+void describe(const Image& image) {
+    const Totals totals = image.state->totals();
+    fmt::print("{}: the state of {} ({} ago), entry {}; replayed {} entries\n{}, {}, {}\n",
+               image.origin,
+               date_text(image.as_of),
+               time_text(std::max<Nanos>(0, wall_time() - image.as_of)),
+               image.state->applied().value,
+               image.replayed,
+               count_text(totals.inodes, "inode"),
+               size_text(totals.bytes),
+               count_text(totals.chunks, "chunk"));
+}
+
+void tell_aside(const std::string& aside) {
+    if (!aside.empty()) fmt::print("the old metadata is in {}\n", aside);
+}
+
+Status check(const Given& given) {
+    LFS_ASSIGN(const Image image, open_source(given));
+    describe(image);
+    const std::vector<std::string> broken = image.state->check_invariants();
+    LFS_TRY(image.state->digest());
+    for (const std::string& sentence : broken) fmt::print("broken: {}\n", sentence);
+    if (!broken.empty()) return Status(Errc::corrupt, "the tables contradict each other");
+    fmt::print("all pages and tables are good\n");
+    return {};
+}
+
+Status digest(const Given& given) {
+    LFS_ASSIGN(const Image image, open_source(given));
+    LFS_ASSIGN(const uint64_t sum, image.state->digest());
+    fmt::print("{:016x} at entry {}\n", sum, image.state->applied().value);
+    return {};
+}
+
+Status dump(const Given& given) {
+    LFS_ASSIGN(Image image, open_source(given));
+    return dump_tree(image, given["--path"]);
+}
+
+Status extract(const Given& given) {
+    if (given["--to"].empty() || given["--path"].empty() || given["--metads"].empty())
+        return Status(Errc::inval, "extract needs --path, --to and --metads");
+    LFS_ASSIGN(const auto metads, parse_metads(given["--metads"]));
+    std::optional<auth::Token> key;
+    const auto roles = {Role::admin, Role::metad};
+    if (const auto file = auth::choose_key_file(given["--key"], metads, roles); !file.empty()) {
+        LFS_ASSIGN(const auth::Tokens tokens, auth::read_key_file(file, roles));
+        key = tokens[0].role == Role::admin
+                  ? tokens[0]
+                  : auth::ClusterKeys(tokens).token_for(Role::admin, {}, 0);
+    }
+    LFS_ASSIGN(Image image, open_source(given));
+    AdminClient admin(metads, key);
+    // The ids of chunks repeat from cluster to cluster.
+    const ClusterRow own = image.state->cluster();
+    const std::string id = fmt::format("{:016x}{:016x}", own.cluster_id_high, own.cluster_id_low);
+    const ApiAnswer asked = admin.ask_leader({"GET", "/cluster/status"});
+    if (!asked.is_ok()) return Status(Errc::unavailable, asked.error_text());
+    if (asked.json["cluster"]["id"].text() != id)
+        return Status(Errc::config, image.origin + " is of another cluster than these metads");
+    Remains remains(*image.state, admin);
+    return extract_tree(image, remains, given["--path"], given["--to"]);
+}
+
+Status check_key_fits(const MetadConfig& config, const Image& image) {
+    const char* const help = "; a backup holds no key: bring back the cluster.key that it had";
+    const auto tokens = auth::read_key_file(config.auth.key_file, {Role::metad});
+    if (!tokens) return Status(Errc::config, std::string(tokens.status().text()) + help);
+    const ClusterRow own = image.state->cluster();
+    if (tokens->front().cluster_id_high == own.cluster_id_high &&
+        tokens->front().cluster_id_low == own.cluster_id_low)
+        return {};
+    return Status(Errc::config, config.auth.key_file + " is of another cluster" + help);
+}
+
+void tell_next(const std::string& name, const char* others) {
+    fmt::print(
+        "next: start {}. From then on there is no way back: what is newer than this state is given "
+        "up.\n{}\n`lumeofs status` says when it serves, and names files whose data is gone.\n",
+        name,
+        others);
+}
+
+Status restore(const Given& given) {
+    std::vector<MetadConfig> configs;
+    std::vector<std::unique_ptr<HeldDataDir>> held;
+    for (const auto& [name, file] : given.options) {
+        if (name != "--config") continue;
+        LFS_ASSIGN(configs.emplace_back(), load_metad_config(fs, file));
+        LFS_ASSIGN(held.emplace_back(), HeldDataDir::take(fs, configs.back().data_dir));
+    }
+    if (configs.empty()) return Status(Errc::inval, "restore needs the --config of a metad");
+    const MetadConfig& config = configs[0];
+    std::vector<raft::Member> others;
+    for (const PeerConfig& peer : config.peers) {
+        if (peer.node != config.node_id) others.push_back({peer.node, {}, peer.address});
+    }
+    LFS_TRY(check_stopped(others));
+    LFS_ASSIGN(Image image, image_of_backup(fs, given.source, given.until, held[0]->scratch()));
+    image.member = {config.node_id, {}, config.listen_address()};
+    image.others = others;
+    LaterKeys keys;
+    if (!config.auth.key_file.empty()) {
+        LFS_TRY(check_key_fits(config, image));
+        keys = later_keys(fs, image, config.data_dir, held[0]->scratch());
+    }
+    describe(image);
+    LFS_ASSIGN(const std::string aside, held[0]->refound(std::move(image), keys.rows));
+    fmt::print("restored into {}\n", config.data_dir);
+    tell_aside(aside);
+    for (size_t i = 1; i < held.size(); ++i) {
+        LFS_ASSIGN(const std::string other, held[i]->set_aside());
+        tell_aside(other);
+    }
+    if (keys.as_of != 0) {
+        fmt::print(
+            "keys are as of {}: revoke again any that was revoked later (lumeofs token list)\n",
+            date_text(keys.as_of));
+    }
+    tell_next(metad_name(config.node_id),
+              "Start the other metads empty (lumeofs-metad-tool set-aside DATA_DIR): they join by "
+              "themselves.");
+    return {};
+}
+
+Status set_aside(const Given& given) {
+    LFS_ASSIGN(const auto held, hold_used(given.source));
+    LFS_ASSIGN(const std::string aside, held->set_aside());
+    tell_aside(aside);
+    return {};
+}
+
+Status force_single(const Given& given) {
+    LFS_ASSIGN(const auto held, hold_used(given.source));
+    LFS_ASSIGN(Image image, image_of_data_dir(fs, given.source, held->scratch()));
+    const std::string name = metad_name(image.member.id);
+    if (image.member.address.empty())
+        return Status(Errc::inval, name + " was removed from its group: take another one");
+    LFS_TRY(check_stopped(image.others));
+    describe(image);
+    fmt::print(
+        "{} will go on alone. Changes that only the other metads had are lost, and open files give "
+        "EIO.\nIf another disk is left, look at it first (check): take the one with the highest "
+        "entry.\nTo go on, type: {}\n",
+        name,
+        kConsent);
+    std::fflush(stdout);
+    char typed[64] = "";
+    if (!std::fgets(typed, sizeof typed, stdin) || !std::string_view(typed).starts_with(kConsent))
+        return Status(Errc::canceled, "nothing has changed");
+    image.others.clear();
+    LFS_ASSIGN(const std::string aside, held->refound(std::move(image), {}));
+    tell_aside(aside);
+    tell_next(name, "Add new metads with empty data_dirs: lumeofs join, then lumeofs raft add.");
+    return {};
+}
+
+struct Command {
+    std::string_view name, options;
+    Status (*run)(const Given&);
+};
+constexpr Command kCommands[] = {
+    {"check", "--until ", check},
+    {"digest", "--until ", digest},
+    {"dump", "--until --path ", dump},
+    {"extract", "--until --path --to --metads --key ", extract},
+    {"restore", "--until --config ", restore},
+    {"set-aside", "", set_aside},
+    {"force-single", "", force_single},
+};
+
+Status run(const std::vector<std::string>& words) {
+    const auto* command = std::ranges::find(kCommands, words[0], &Command::name);
+    if (command == std::end(kCommands) || words.size() % 2 != 0)
+        return Status(Errc::inval, "see lumeofs-metad-tool --help");
+    Given given{words[1], {}, {}};
+    for (size_t i = 2; i < words.size(); i += 2) {
+        if (!words[i].starts_with("--") ||
+            command->options.find(words[i] + " ") == std::string::npos)
+            return Status(Errc::inval, words[0] + " takes no " + words[i]);
+        given.options.emplace(words[i], words[i + 1]);
+    }
+    if (given.options.contains("--until") && !(given.until = parse_moment(given["--until"]))) {
+        return Status(Errc::inval,
+                      "--until must be a time such as '2027-01-31 14:02:00', or end; not " +
+                          given["--until"]);
+    }
+    return command->run(given);
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+    const std::vector<std::string> words(argv + 1, argv + argc);
+    if (words.empty() || words.back() == "--help") {
+        std::fputs(kUsage, words.empty() ? stderr : stdout);
+        return words.empty() ? kExitUsage : kExitOk;
+    }
+    if (words[0] == "--version") return std::puts("lumeofs-metad-tool " LUMEO_VERSION), kExitOk;
+    LogOptions log;
+    log.level = LogLevel::error;
+    log.program = "lumeofs-metad-tool";
+    init_log(log);
+    const Status status = run(words);
+    if (status.is_ok()) return kExitOk;
+    std::fflush(stdout);
+    fmt::print(stderr, "lumeofs-metad-tool: {}\n", status.text());
+    return status.code() == Errc::inval ? kExitUsage : kExitFailure;
+}

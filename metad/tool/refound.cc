@@ -1,0 +1,180 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/tool/refound.h"
+
+#include <netdb.h>
+#include <sys/socket.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <filesystem>
+
+#include "common/base/words.h"
+#include "common/env/daemon.h"
+#include "metad/backup/schedule.h"
+#include "metad/consensus/storage.h"
+
+namespace lumeofs::metad::tool {
+namespace {
+
+raft::Uuid new_uuid() { return {system_random(), system_random() | 1}; }
+
+Status order_adoption(Image& image, const Credentials& keys) {
+    const Nanos now = wall_time();
+    const uint64_t reign = system_random() | 1;
+    uint64_t generation = image.state->cluster().generation;
+    for (const DirectiveRow& row : image.state->directives()) {
+        if (row.kind == wire::DirectiveKind::outdated || row.kind == wire::DirectiveKind::adoption)
+            generation = std::max(generation, row.amount);
+    }
+    if (++generation >> kGenerationBits != 0)
+        return Status(Errc::conflict, "all 64 generations of this cluster are used up");
+    const auto direct = [&](wire::DirectiveKind kind, std::string_view word, uint64_t amount) {
+        wire::ApplyDirectiveT directive;
+        directive.kind = kind;
+        directive.word = word;
+        directive.amount = amount;
+        wire::CommandOpUnion op;
+        op.Set(std::move(directive));
+        return image.command(std::move(op), now, reign);
+    };
+    LFS_TRY(direct(wire::DirectiveKind::adoption, "", generation));
+    LFS_TRY(direct(backup::kDirective, backup::kRestored, static_cast<uint64_t>(image.as_of)));
+    for (auto [id, key] : keys) {
+        const wire::CredentialT* old = image.state->credential(id);
+        key.version = (old ? old->version : 0) + 1;
+        wire::ApplyCredentialsT change;
+        change.rows.push_back(std::make_unique<wire::EncodedCredentialT>());
+        change.rows[0]->bytes = wire::encode<wire::Credential>(key);
+        wire::CommandOpUnion op;
+        op.Set(std::move(change));
+        LFS_TRY(image.command(std::move(op), now, reign));
+    }
+    return image.state->checkpoint_now().status();
+}
+
+// An empty log that begins behind the state.
+Status write_raft(FileSystem& fs, const Image& image) {
+    const std::string dir = image.scratch->dir() + "/raft";
+    const raft::Uuid disk = new_uuid();
+    raft::SnapshotDescriptor floor{image.state->applied(), Term{image.term.value + 1}, {}};
+    auto& members = floor.membership.members;
+    members.push_back({image.member.id, raft::MemberRole::voter, image.member.address, disk});
+    for (const raft::Member& other : image.others)
+        members.push_back({other.id, raft::MemberRole::learner, other.address, new_uuid()});
+    std::ranges::sort(members, {}, &raft::Member::id);
+    const consensus::Identity own{
+        disk, image.member.id, disk, system_random(), {1, system_random()}, {}, true};
+    LFS_TRY(fs.make_dirs(dir + "/log"));
+    LFS_ASSIGN(const auto log, consensus::LogStore::create(fs, {dir + "/log", own.log_id}, floor));
+    LFS_ASSIGN(const auto vote,
+               consensus::HardStateStore::create(fs, dir + "/hard_state", own.log_id));
+    LFS_TRY(vote->save({floor.term, {}}, log->synced_batch()));
+    return consensus::save_identity(fs, dir + "/identity", own);
+}
+
+bool is_listened_at(const std::string& address) {
+    addrinfo wanted{};
+    wanted.ai_socktype = SOCK_STREAM;
+    addrinfo* found = nullptr;
+    if (getaddrinfo(host_of(address).c_str(), port_of(address).c_str(), &wanted, &found) != 0)
+        return false;
+    const int line = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    const timeval patience{2, 0};
+    setsockopt(line, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
+    const bool answers = connect(line, found->ai_addr, found->ai_addrlen) == 0;
+    close(line);
+    freeaddrinfo(found);
+    return answers;
+}
+
+}  // namespace
+
+Status check_stopped(const std::vector<raft::Member>& metads) {
+    for (const raft::Member& one : metads) {
+        if (!is_listened_at(one.address)) continue;
+        return Status(
+            Errc::busy,
+            fmt::format("{} runs at {}: stop all metads first", metad_name(one.id), one.address));
+    }
+    return {};
+}
+
+Result<std::unique_ptr<HeldDataDir>> HeldDataDir::take(FileSystem& fs, const std::string& dir) {
+    std::unique_ptr<HeldDataDir> held(new HeldDataDir(fs, dir));
+    struct stat owner {};
+    if (stat(dir.c_str(), &owner) == 0 || stat(parent_dir(dir).c_str(), &owner) == 0) {
+        held->uid_ = owner.st_uid;
+        held->gid_ = owner.st_gid;
+    }
+    LFS_ASSIGN(held->lock_, consensus::lock_data_dir(fs, dir));
+    LFS_ASSIGN(const std::vector<std::string> names, fs.list(dir));
+    for (const std::string& name : names) {  // of a run that was killed
+        std::error_code ignored;
+        if (name.starts_with("scratch-")) std::filesystem::remove_all(dir + "/" + name, ignored);
+    }
+    return held;
+}
+
+HeldDataDir::~HeldDataDir() {
+    if (geteuid() != 0 || uid_ == 0 || !lock_) return;
+    const auto give = [this](const std::string& path) {
+        if (lchown(path.c_str(), uid_, gid_) != 0) std::perror(path.c_str());
+    };
+    give(dir_);
+    for (const char* part : {"/raft", "/state"}) {
+        std::error_code error;
+        if (!std::filesystem::is_directory(std::filesystem::symlink_status(dir_ + part, error)))
+            continue;
+        give(dir_ + part);
+        for (std::filesystem::recursive_directory_iterator at(dir_ + part, error), end; at != end;
+             at.increment(error)) {
+            give(at->path());
+        }
+    }
+}
+
+Result<std::string> HeldDataDir::set_aside() { return exchange(""); }
+
+Result<std::string> HeldDataDir::refound(Image image, const Credentials& keys) {
+    LFS_TRY(order_adoption(image, keys));
+    LFS_TRY(write_raft(fs_, image));
+    image.state.reset();
+    LFS_TRY(fs_.sync_dir(image.scratch->dir() + "/state"));
+    return exchange(image.scratch->dir());
+}
+
+Result<std::string> HeldDataDir::exchange(const std::string& fresh) {
+    const std::string mark = dir_ + "/restoring";
+    LFS_TRY(fs_.open(mark, {.create = true}));
+    LFS_TRY(fs_.sync_dir(dir_));
+    LFS_ASSIGN(const std::vector<std::string> of_raft, fs_.list(dir_ + "/raft"));
+    LFS_ASSIGN(const bool has_state, fs_.exists(dir_ + "/state"));
+    std::string aside;
+    if (has_state || of_raft.size() > 1) {  // more than the lock
+        aside = dir_ + "/before-restore";
+        for (int number = 2; fs_.list(aside).is_ok(); ++number)
+            aside = fmt::format("{}/before-restore-{}", dir_, number);
+        LFS_TRY(fs_.make_dirs(aside + "/raft"));
+    }
+    // The folder `raft` stays, with the lock in it.
+    const auto move = [this](const std::string& from, const std::string& to) -> Status {
+        LFS_ASSIGN(std::vector<std::string> names, fs_.list(from + "/raft"));
+        std::erase(names, "lock");
+        for (std::string& name : names) name.insert(0, "raft/");
+        names.insert(names.end(), {"state", "audit.log"});
+        for (const std::string& name : names) {
+            const Status moved = fs_.rename(from + "/" + name, to + "/" + name);
+            if (moved.code() != Errc::noent) LFS_TRY(moved);
+        }
+        for (const std::string& dir : {to + "/raft", to, from + "/raft", from})
+            LFS_TRY(fs_.sync_dir(dir));
+        return {};
+    };
+    if (!aside.empty()) LFS_TRY(move(dir_, aside));
+    if (!fresh.empty()) LFS_TRY(move(fresh, dir_));
+    LFS_TRY(fs_.remove(mark));
+    LFS_TRY(fs_.sync_dir(dir_));
+    return aside;
+}
+
+}  // namespace lumeofs::metad::tool
