@@ -14,14 +14,16 @@ constexpr Nanos kStreamPatience = 20 * kSecond;
 }  // namespace
 
 Keeper::Keeper(const Metad& metad, FileSystem& fs, SideWork* side)
-    : loop_(metad.loop), metad_(metad), fs_(fs), side_(side) {}
+    : loop_(metad.loop), metad_(metad), fs_(fs), side_(side) {
+    read_schedule();
+}
 
 Json Keeper::status() const {
     const Nanos last = std::max(scheduled_at_, schedule_ ? schedule_->since : 0);
     return {{"state", job_ && job_->kind == Kind::full ? "running" : "idle"},
             {"file", last_ ? Json(last_->path) : Json()},
             {"taken_at", last_ ? Json(date_text(last_->head.taken_at)) : Json()},
-            {"log_until_at", copied() ? Json(date_text(chain_->taken_at)) : Json()},
+            {"log_until_at", chain_ && copied() ? Json(date_text(chain_->taken_at)) : Json()},
             {"is_late",
              schedule_ && (has_looked_ || aside_ || !trouble_.empty()) &&
                  loop_.wall_now() - last > kLateAfter},
@@ -29,8 +31,9 @@ Json Keeper::status() const {
 }
 
 std::optional<LogIndex> Keeper::copied() const {
-    if (!schedule_ || schedule_->log_every == 0 || !chain_) return std::nullopt;
-    return LogIndex{chain_->at.index};
+    if (!schedule_ || schedule_->log_every == 0) return std::nullopt;
+    if (!has_looked_) return LogIndex{};  // the folder may need any entry
+    return chain_ ? std::optional(LogIndex{chain_->at.index}) : std::nullopt;
 }
 
 // --- files on this host --------------------------------------------------------------------------
