@@ -152,11 +152,12 @@ void ChunkTable::trim(uint64_t carried) {
 
 // --- trash ---------------------------------------------------------------------------------------
 
-uint64_t ChunkTable::last_in_trash(ChunkId id) const {
-    for (auto it = trash_.rbegin(); it != trash_.rend(); ++it) {
-        if (it->first.id == id) return it->first.trash;
+std::vector<uint64_t> ChunkTable::numbers_in_trash(ChunkId id) const {
+    std::vector<uint64_t> numbers;
+    for (const auto& [key, entry] : trash_) {
+        if (key.id == id) numbers.push_back(key.trash);
     }
-    return 0;
+    return numbers;
 }
 
 void ChunkTable::move_to_trash(ChunkId id, uint64_t number, Nanos wall) {

@@ -37,7 +37,7 @@ public:
 
     // --- trash ----------------------------------------------------------------------------------
     uint64_t next_trash() const { return next_trash_; }
-    uint64_t last_in_trash(ChunkId id) const;  // its number, or 0; looks at all that are there
+    std::vector<uint64_t> numbers_in_trash(ChunkId id) const;     // looks at all that are there
     void move_to_trash(ChunkId id, uint64_t number, Nanos wall);  // it must be in memory
     std::vector<ChunkKey> removed_before(Nanos before, Nanos now, uint32_t max) const;
     // Returns the home units that it had.

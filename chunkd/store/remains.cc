@@ -9,16 +9,16 @@ namespace lumeofs::store {
 
 Result<Remains> Remains::find(ChunkStore& store, ChunkId chunk) {
     std::optional<Remains> best;
-    if (const auto living = store.meta(chunk); living && store.doubt(chunk) == Doubt::none) {
+    if (const auto living = store.meta(chunk); living && store.doubt(chunk) == Doubt::none)
         best = Remains{0, *living};
-        if (living->applied.sequence != 0) return *best;
-    }
+    // Of shards, which have no writes, a whole one has the higher epoch.
+    const auto rank = [](const ChunkMeta& meta) { return std::pair(meta.applied, meta.epoch); };
     for (const auto& disk : store.disks_) {
-        const uint64_t number = disk->chunks().last_in_trash(chunk);
-        if (number == 0) continue;
-        const Result<Chunk*> removed = disk->chunks().load({number, chunk});
-        if (removed && (!best || (*removed)->meta.applied > best->meta.applied))
-            best = Remains{number, (*removed)->meta};
+        for (const uint64_t number : disk->chunks().numbers_in_trash(chunk)) {
+            const Result<Chunk*> removed = disk->chunks().load({number, chunk});
+            if (removed && (!best || rank((*removed)->meta) > rank(best->meta)))
+                best = Remains{number, (*removed)->meta};
+        }
     }
     if (best) return *best;
     return Status(Errc::not_found, "nothing is left of chunk " + chunk.to_string());
