@@ -60,6 +60,9 @@ Result<ChunkdConfig> read(JsonConfig json) {
         !json.has("http_port")};
     read_data_dirs(json, &config);
     read_masters(json, &config);
+    config.metads_file = json.text("metads_file", "");
+    if (json.has("metads_file") && !config.metads_file.starts_with('/'))
+        json.refuse("metads_file", "an absolute path");
     // The beat that renews the node lease stays within kBeat; slower settings are accepted for
     // reports only [36].
     config.heartbeat_interval =

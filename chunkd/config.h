@@ -25,6 +25,7 @@ struct ChunkdConfig {
     HttpPort http_port = {10001, true};
     std::vector<std::string> data_dirs;  // each is one disk
     std::vector<std::string> masters;    // host:port of every metad
+    std::string metads_file;             // "": none
     Nanos heartbeat_interval = kBeat;
     Nanos link_silence = kLinkSilence;  // not in the file
     std::string zone;

@@ -6,6 +6,7 @@
 #include "chunkd/server.h"
 #include "common/auth/key_file.h"
 #include "common/config/daemon_program.h"
+#include "common/env/service_manager.h"
 #include "common/rpc/detour.h"
 #include "common/rpc/nng_transport.h"
 
@@ -38,6 +39,7 @@ int main(int argc, char** argv) {
         loop.stop();
         return program.fail(started);
     }
+    StateTeller teller(loop, [&] { return server->serving() ? "serving" : "waits for a leader"; });
     LFS_LOG(info,
             "chunkd {} listens on {}",
             program.config().node_id.value,

@@ -105,12 +105,13 @@ Status ChunkdServer::start() {
             if (grant) driver_->adopt(*grant, {});
         }
     };
-    metad_ = std::make_unique<MetadLink>(
-        env_.loop,
-        env_.transport,
-        prng_.fork("metad"),
-        MetadLinkOptions{config_.masters, config_.heartbeat_interval, [this] { return hello(); }},
-        std::move(on));
+    metad_ = std::make_unique<MetadLink>(env_.loop,
+                                         env_.transport,
+                                         prng_.fork("metad"),
+                                         MetadLinkOptions{metads_file_.with(config_.masters),
+                                                          config_.heartbeat_interval,
+                                                          [this] { return hello(); }},
+                                         std::move(on));
     admin_ = std::make_unique<AdminService>(env_.loop,
                                             env_.transport,
                                             Here{OwnLoop(env_.loop),
@@ -140,6 +141,8 @@ void ChunkdServer::beaten(const wire::HeartbeatReplyT& reply) {
     admission_->set_time(reply.cluster_time_ns);
     admission_->hear(reply.keys.get(), *server_);
     env_.transport.keep_clients_straight(reply.straight_clients);
+    if (reply.min_write_replicas != 0) driver_->set_min_write_replicas(reply.min_write_replicas);
+    metads_file_.learn(reply.nodes);
     duties_->on_beat(reply);
 }
 
@@ -258,6 +261,7 @@ void ChunkdServer::registered(const wire::RegisterReplyT& reply) {
     duties_->start(reply);
     driver_->start(incarnation_, reply.min_write_replicas, ChunkId{reply.last_chunk});
     peers_->learn(reply.nodes);
+    metads_file_.learn(reply.nodes);
     if (upkeep_) return;
     upkeep_ = std::make_unique<Upkeep>(env_.loop,
                                        *store_,

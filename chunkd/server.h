@@ -17,6 +17,7 @@
 #include <vector>
 
 #include "chunkd/config.h"
+#include "chunkd/metads_file.h"
 #include "chunkd/replication/context.h"
 #include "common/base/prng.h"
 #include "common/env/file_system.h"
@@ -106,6 +107,7 @@ private:
 
     ChunkdEnv env_;
     ChunkdConfig config_;
+    MetadsFile metads_file_{env_.fs, config_.metads_file};
     Prng prng_;
     RequestStats requests_;
     Incarnation incarnation_;

@@ -190,9 +190,12 @@ std::string own_directory() {
 
 bool write_whole_file(const std::string& path, const std::string& text) {
     const std::string fresh = path + ".new";
-    FILE* file = std::fopen(fresh.c_str(), "we");
+    // Others may write in the directory, and have left a link of that name.
+    unlink(fresh.c_str());
+    FILE* file = std::fopen(fresh.c_str(), "wxe");
     if (!file) return false;
     bool good = std::fwrite(text.data(), 1, text.size(), file) == text.size();
+    good = good && std::fflush(file) == 0 && fsync(fileno(file)) == 0;
     good = std::fclose(file) == 0 && good;
     return good && std::rename(fresh.c_str(), path.c_str()) == 0;
 }

@@ -113,6 +113,7 @@ Result<MetadConfig> read(JsonConfig json) {
     if (config.min_write_replicas > config.default_replicas) {
         json.refuse("min_write_replicas", "at most default_replicas");
     }
+    config.grow_replicas = json.flag("grow_replicas", false);
     config.trash = static_cast<Nanos>(json.number("trash_days", 0, 0, 3'650, "days")) * kDay;
     config.node_timeout =
         static_cast<Nanos>(json.number("node_timeout", 30'000, 5'000, 86'400'000, "milliseconds")) *

@@ -36,6 +36,7 @@ struct MetadConfig {
     uint64_t raft_log_max_size = uint64_t{256} << 20;
     uint32_t default_replicas = 3;
     uint32_t min_write_replicas = 2;
+    bool grow_replicas = false;
     Nanos trash = 0;
     Nanos node_timeout = 30 * kSecond;
     uint64_t recovery_rate_mbps = 200;  // of each chunkd; 0 = no limit

@@ -7,6 +7,7 @@
 
 #include "common/auth/key_file.h"
 #include "common/config/daemon_program.h"
+#include "common/env/service_manager.h"
 #include "common/env/side_threads.h"
 #include "common/rpc/detour.h"
 #include "common/rpc/nng_transport.h"
@@ -25,6 +26,7 @@ Status start_with_room(const std::function<Status()>& start) {
     Status status = start();
     if (status.code() == Errc::nospc) LFS_LOG(error, "{}", status.text());
     while (status.code() == Errc::nospc) {
+        tell_service_manager(status.text());
         if (!pause_daemon(kLookForRoomEvery)) return Status(Errc::intr, "told to end");
         status = start();
     }
@@ -87,6 +89,7 @@ int main(int argc, char** argv) {
             "metad {} listens on {}",
             program.config().node_id.value,
             program.config().listen_address());
+    StateTeller teller(loop, [&] { return server->state_line(); });
     const auto stop = [&] {
         server->step_aside([&] {
             server->stop();

@@ -36,6 +36,7 @@ ServiceSettings settings_of(const MetadConfig& config, const MetadEnv& env) {
     settings.self = config.node_id;
     settings.default_replicas = config.default_replicas;
     settings.min_write_replicas = config.min_write_replicas;
+    settings.grow_replicas = config.grow_replicas;
     settings.trash = config.trash;
     settings.node_timeout = config.node_timeout;
     settings.recovery_rate = config.recovery_rate_mbps * kMegabyte;
@@ -46,12 +47,13 @@ ServiceSettings settings_of(const MetadConfig& config, const MetadEnv& env) {
 }
 
 Json shared_keys(const MetadConfig& config) {
-    return {{"election_timeout", config.election_timeout / kMillisecond},
-            {"trash_days", config.trash / kDay},
-            {"heartbeat_interval", config.heartbeat_interval / kMillisecond},
-            {"node_timeout", config.node_timeout / kMillisecond},
-            {"recovery_rate_mbps", config.recovery_rate_mbps},
-            {"vip_address", config.vip_address.empty() ? "none" : config.vip_address}};
+    Json keys = {{"election_timeout", config.election_timeout / kMillisecond},
+                 {"trash_days", config.trash / kDay},
+                 {"heartbeat_interval", config.heartbeat_interval / kMillisecond},
+                 {"node_timeout", config.node_timeout / kMillisecond},
+                 {"recovery_rate_mbps", config.recovery_rate_mbps},
+                 {"vip_address", config.vip_address.empty() ? "none" : config.vip_address}};
+    return config.grow_replicas ? keys.set("grow_replicas", true) : keys;
 }
 
 }  // namespace
@@ -394,6 +396,8 @@ void MetadServer::checkpoint_if_due() {
 }
 
 Router& MetadServer::admin() { return admin_->router(); }
+
+std::string MetadServer::state_line() { return admin_ ? admin_->state_line() : "stopping"; }
 
 void MetadServer::step_aside(std::function<void()> done) {
     if (!raft_->transfer_leadership({}).is_ok()) return done();

@@ -77,6 +77,7 @@ public:
     consensus::RaftDriver& raft() { return *raft_; }
     MetadService& service() { return *service_; }
     Router& admin();
+    std::string state_line();  // for people; at any time
 
 private:
     Status open_ballast();

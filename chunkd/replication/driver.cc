@@ -70,6 +70,11 @@ void Driver::start(Incarnation incarnation, uint32_t min_write_replicas, ChunkId
     for (NodeId node : linked_) outbox_->ask_doubts(node);
 }
 
+void Driver::set_min_write_replicas(uint32_t least) {
+    if (std::exchange(min_write_replicas_, least) != least)
+        LFS_LOG(info, "a write needs {} copies from now on", least);
+}
+
 void Driver::stop() {
     started_ = false;
     table_.clear();

@@ -44,6 +44,7 @@ public:
     // Answers everything that waits with shutting_down; nothing is served any more.
     void stop();
     bool started() const { return started_; }
+    void set_min_write_replicas(uint32_t least);
     const std::set<ChunkId>& lost_chunks() const { return lost_; }
 
     // --- clients (ChunkReply); `forwarded`: it came through another chunkd

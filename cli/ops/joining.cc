@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // The first key of a host: `init` makes the cluster's, and `join` takes one for a token.
-// Neither replaces a key or a configuration that is there.
-#include <arpa/inet.h>
-#include <ifaddrs.h>
-#include <net/if.h>
-#include <sys/stat.h>
+// Somebody who names places (--etc, --data) or a node, or has a configuration already, gets the
+// files of one daemon here, and starts it himself. All others get a running host (host_setup.cc).
+// No key or configuration that is there is replaced here.
+#include "cli/ops/joining.h"
+
 #include <unistd.h>
 
 #include "cli/dev_layout.h"
+#include "cli/host.h"
 #include "cli/ops/ops.h"
 #include "cli/process.h"
 #include "common/auth/key_file.h"
@@ -19,93 +20,78 @@
 namespace lumeofs::cli {
 namespace {
 
-Status wrong_setup(const std::string& text) { return Status(Errc::config, text); }
-
-int finish_setup(Call& call, const Result<std::string>& said) {
-    if (said) return call.tell({200, {{"message", *said}}}, message_text);
-    fmt::print(stderr, "lumeofs: {}\n", said.status().text());
-    return said.code() == Errc::config ? kExitConfig : kExitTrouble;
+int finish_setup(Call& call, const Result<Json>& done) {
+    if (done) return call.tell({200, *done}, message_text);
+    fmt::print(stderr, "lumeofs: {}\n", done.status().text());
+    return done.code() == Errc::config ? kExitConfig : kExitTrouble;
 }
+
+Json saying(const std::string& text) { return {{"message", text}}; }
 
 Result<std::string> etc_of(Call& call) {
     const std::string etc = call["etc"].is_null() ? std::string(auth::kKeyDirectory)
                                                   : absolute_path(call["etc"].text());
-    LFS_TRY(make_directories(etc));
-    if (access(etc.c_str(), W_OK) == 0) return etc;
+    if (make_directories(etc).is_ok() && access(etc.c_str(), W_OK) == 0) return etc;
     return wrong_setup("cannot write in " + etc + ": be root, or give --etc DIR");
 }
 
-Status check_absent(const std::string& file) {
-    if (access(file.c_str(), F_OK) != 0) return ok_status();
-    return wrong_setup(file + " is there already, and stays. To replace it, move it away first");
+Status refuse_host_options(Call& call, std::string_view why) {
+    for (const char* option : {"disks", "metad", "learner", "replace"}) {
+        if (!call[option].is_null())
+            return wrong_setup(
+                format("--{} is for a host that is set up whole, but {}", option, why));
+    }
+    return ok_status();
 }
 
-Result<std::string> own_address(Call& call) {
-    if (has_port(call["address"].text()))
-        return wrong_setup("--address takes a host without a port");
-    if (!call["address"].is_null()) return call["address"].text();
-    std::vector<std::string> found;
-    ifaddrs* all = nullptr;
-    getifaddrs(&all);
-    for (const ifaddrs* one = all; one; one = one->ifa_next) {
-        const auto* address = reinterpret_cast<const sockaddr_in*>(one->ifa_addr);
-        if (address && address->sin_family == AF_INET &&
-            (one->ifa_flags & (IFF_UP | IFF_LOOPBACK)) == IFF_UP)
-            found.emplace_back(inet_ntoa(address->sin_addr));
+Result<bool> wants_files_only(Call& call, const std::string& etc, Role role) {
+    for (const char* option : {"etc", "data", "node"}) {
+        if (call[option].is_null()) continue;
+        LFS_TRY(refuse_host_options(call, format("with --{} only files are written", option)));
+        return true;
     }
-    freeifaddrs(all);
-    if (found.size() == 1) return found[0];
-    return wrong_setup(
-        format("under which address do others reach this host? It has {}: give "
-               "--address HOST",
-               found.empty() ? "none" : format("{}", fmt::join(found, ", "))));
+    const std::string file = config_file_of(role, etc);
+    if (is_setup_unfinished() || !call["replace"].is_null() || check_absent(file).is_ok())
+        return false;
+    LFS_TRY(refuse_host_options(call, file + " is there already"));
+    return true;
 }
 
 // The files of one daemon. All that can be refused is, before a token is used up.
 struct Daemon {
-    Role role;
-    std::string key_file, config_file;
+    std::string etc, config_file;
     std::string address = {}, data_dir = {};  // "": it has a configuration already
 
     static Result<Daemon> plan(Call& call, const std::string& etc, Role role) {
-        const std::string name(role_name(role));
-        Daemon daemon{role, auth::key_file_of(role, etc), etc + "/" + name + ".json"};
-        LFS_TRY(check_absent(daemon.key_file));
-        if (!check_absent(daemon.config_file).is_ok()) return daemon;
-        LFS_ASSIGN(daemon.address, own_address(call));
-        daemon.data_dir = call["data"].is_null() ? "/var/lib/lumeofs/" + name
+        Daemon daemon{etc, config_file_of(role, etc)};
+        LFS_TRY(check_absent(auth::key_file_of(role, etc)));
+        const std::string by_name =
+            etc + "/" + chunkd_name(NodeId{call["node"].number()}) + ".json";
+        if (!check_absent(daemon.config_file).is_ok() || !check_absent(by_name).is_ok())
+            return daemon;
+        LFS_ASSIGN(daemon.address, address_of(call, ""));
+        daemon.data_dir = call["data"].is_null() ? format("{}/{}", kDataDirectory, role_name(role))
                                                  : absolute_path(call["data"].text());
-        LFS_TRY(make_directories(parent_dir(daemon.data_dir)));
-        if (mkdir(daemon.data_dir.c_str(), 0700) == 0 || errno == EEXIST) return daemon;
-        return wrong_setup("cannot make " + daemon.data_dir + ": give --data DIR");
+        LFS_TRY(make_daemons_directory(daemon.data_dir, 0700));
+        return daemon;
     }
 
-    // It says the next step. Without `fields` the daemon has a configuration somewhere.
-    Result<std::string> write(const auth::Tokens& key, const Json& fields) const {
-        LFS_TRY(auth::write_key_file(key_file, key));
-        if (address.empty() || fields.is_null()) {
+    // It says the next step.
+    Result<std::string> write(const Enrolment& given) const {
+        const std::string key_file = auth::key_file_of(given.role, etc);
+        const std::string_view name = role_name(given.role);
+        if (address.empty()) {
+            LFS_TRY(write_daemon_files(given, etc, {}));
             return format(
-                "{} is written. The configuration of the {} needs \"auth\": "
-                "{{\"key_file\": \"{}\"}}",
+                "{0} is written. The configuration of the {1} needs \"auth\": "
+                "{{\"key_file\": \"{0}\"}}",
                 key_file,
-                role_name(role),
-                key_file);
+                name);
         }
-        Json config = fields;
-        config.merge({{"address", address},
-                      {"data_dir", data_dir},
-                      {"auth", {{"mode", "key"}, {"key_file", key_file}}}});
-        if (!write_whole_file(config_file, config.indented() + "\n"))
-            return Status(Errc::io, "cannot write " + config_file);
-        return format(
-            "{} is written. Start: lumeofs-{} -config {}", key_file, role_name(role), config_file);
+        LFS_TRY(write_daemon_files(given, etc, given.config(address).set("data_dir", data_dir)));
+        return format("{} is written. Start: lumeofs-{} -config {}", key_file, name, config_file);
     }
 };
-
-// `lumeofs` asks these when it is told no others.
-void note_metads(const std::string& etc, const std::vector<std::string>& metads) {
-    write_whole_file(metads_file(etc), format("{}\n", fmt::join(metads, ",")));
-}
 
 // A cluster that runs without keys keeps its id.
 Result<auth::Token> new_cluster_key(Call& call) {
@@ -119,97 +105,175 @@ Result<auth::Token> new_cluster_key(Call& call) {
     return key;
 }
 
-Result<std::string> init(Call& call) {
+Result<Json> init(Call& call) {
+    auth::forbid_cores();
     LFS_ASSIGN(const std::string etc, etc_of(call));
     const bool is_new = call["metads"].is_null();
-    const std::string admin_file = auth::key_file_of(Role::admin, etc);
+    if (!is_new) LFS_TRY(refuse_host_options(call, "with --metads only keys are written"));
+    LFS_ASSIGN(const bool files_only, is_new ? wants_files_only(call, etc, Role::metad) : true);
+    if (!files_only) return found_on_host(call);
     LFS_TRY(check_absent(auth::key_file_of(Role::metad, etc)));
-    LFS_TRY(check_absent(admin_file));
-    Daemon metad{Role::metad, auth::key_file_of(Role::metad, etc), ""};
+    LFS_TRY(check_absent(auth::key_file_of(Role::admin, etc)));
+    Daemon metad{etc, ""};
     if (is_new) {
         LFS_ASSIGN(metad, Daemon::plan(call, etc, Role::metad));
     }
     LFS_ASSIGN(const auth::Token key, new_cluster_key(call));
-    LFS_ASSIGN(const std::string next, metad.write({key}, {{"node_id", 1}}));
-    const auth::Token admin =
-        auth::ClusterKeys({key}).token_for(Role::admin, {}, auth::kFirstAdmin);
-    LFS_TRY(auth::write_key_file(admin_file, {admin}));
+    LFS_ASSIGN(const std::string next, metad.write({Role::metad, {key}, 1}));
+    LFS_TRY(write_first_admin({key}, etc));
     if (!is_new) note_metads(etc, call.admin().metads());
     if (!metad.address.empty()) note_metads(etc, *parse_metads(metad.address));
-    return next + "\nThen, for chunkds: lumeofs token create --role chunkd --uses 3";
+    return saying(next + "\nThen, for chunkds: lumeofs token create --role chunkd --uses 3");
 }
 
-Json metad_fields(const Json& members, const std::string& address) {
-    std::vector<Json> peers;
-    uint64_t id = 1;
-    for (const Json& member : members.items()) {
-        const std::string at = member["address"].text();
-        id = std::max(id, member["node_id"].number() + 1);
-        peers.push_back({{"node_id", member["node_id"]},
-                         {"address", host_of(at)},
-                         {"port", parse_number(lumeofs::port_of(at)).value_or(0)}});
-    }
-    peers.push_back({{"node_id", id}, {"address", address}});
-    return {{"node_id", id}, {"peers", peers}, {"joins", true}};
-}
-
-Result<std::string> join_daemon(Call& call,
-                                const std::string& etc,
-                                const auth::Token& token,
-                                const std::vector<std::string>& metads) {
-    AdminClient admin(metads, token);
-    const ApiAnswer offer = admin.ask_leader({"GET", "/login/join"});
-    if (!offer.is_ok()) return Status(Errc::acces, offer.error_text());
-    const Role role = offer.json["role"].text() == "metad" ? Role::metad : Role::chunkd;
+Result<Json> join_daemon(Call& call, const std::string& etc, const Invitation& invitation) {
+    // The token of a setup that was begun may be used up.
+    if (is_setup_unfinished() && call["etc"].is_null() && call["data"].is_null())
+        return join_with_host(call, invitation, {});
+    LFS_ASSIGN(const Json offer, ask_offer(invitation));
+    const Role role = offer["role"].text() == "metad" ? Role::metad : Role::chunkd;
+    LFS_ASSIGN(const bool files_only, wants_files_only(call, etc, role));
+    if (!files_only) return join_with_host(call, invitation, offer);
     LFS_ASSIGN(const Daemon daemon, Daemon::plan(call, etc, role));
     if (role == Role::chunkd && daemon.address.empty() && call["node"].is_null())
         return wrong_setup(daemon.config_file + " is there: give its node_id, as --node N");
-    const ApiAnswer answer = admin.ask_leader(call.request("POST /login/join node"));
-    if (!answer.is_ok()) return Status(Errc::acces, answer.error_text());
-    auth::Tokens key;
-    for (const Json& line : answer.json["keys"].items()) {
-        LFS_ASSIGN(const auth::Token one, auth::parse_token(line.text()));
-        key.push_back(one);
-    }
-    std::vector<std::string> all;
-    for (const Json& metad : answer.json["metads"].items()) all.push_back(metad["address"].text());
-    note_metads(etc, all);
-    if (role == Role::chunkd) {
-        return daemon.write(key,
-                            {{"node_id", answer.json["node"]},
-                             {"master_address", format("{}", fmt::join(all, ","))}});
-    }
-    const Json fields = metad_fields(answer.json["metads"], daemon.address);
-    LFS_ASSIGN(const std::string next, daemon.write(key, fields));
-    if (daemon.address.empty()) return next;
-    return format("{}\nThen, as an administrator: lumeofs raft add master-{}",
-                  next,
-                  fields["node_id"].text());
+    LFS_ASSIGN(const Enrolment given,
+               enrol_with(invitation, role == Role::chunkd ? call["node"] : Json()));
+    note_metads(etc, given.addresses());
+    LFS_ASSIGN(const std::string next, daemon.write(given));
+    if (role == Role::chunkd || daemon.address.empty()) return saying(next);
+    return saying(next + "\nThen, as an administrator: lumeofs raft add master-" +
+                  given.node.text());
 }
 
-Result<std::string> join(Call& call) {
-    auth::forbid_cores();
+Result<Invitation> read_invitation(Call& call) {
     std::string line = call["token"].text();
     if (char word[4096] = ""; line == "-") line = std::scanf("%4095s", word) == 1 ? word : "";
     const std::string bare = auth::without_metads(line);
     LFS_ASSIGN(const auth::Token token, auth::parse_token(bare));
-    LFS_ASSIGN(const std::string etc, etc_of(call));
-    std::vector<std::string> metads = call.admin().metads();
-    if (bare != line && call["metads"].is_null()) {
-        LFS_ASSIGN(metads, parse_metads(line.substr(bare.size() + 1)));
+    Invitation invitation{token, call.admin().metads(), bare != line};
+    if (invitation.names_metads && call["metads"].is_null()) {
+        LFS_ASSIGN(invitation.metads, parse_metads(line.substr(bare.size() + 1)));
     }
-    if (token.role == Role::join) return join_daemon(call, etc, token, metads);
+    return invitation;
+}
+
+Result<Json> join(Call& call) {
+    auth::forbid_cores();
+    LFS_ASSIGN(const Invitation invitation, read_invitation(call));
+    LFS_ASSIGN(const std::string etc, etc_of(call));
+    const auth::Token& token = invitation.token;
+    if (token.role == Role::join) return join_daemon(call, etc, invitation);
+    LFS_TRY(
+        refuse_host_options(call, format("this is a key of the role {}", role_name(token.role))));
     const std::string file = auth::key_file_of(token.role, etc);
     LFS_TRY(check_absent(file));
     // A host may be prepared while the cluster is out of its reach.
-    const ApiAnswer tried = AdminClient(metads, token).ask_leader({"GET", "/raft/leader"});
+    const ApiAnswer tried =
+        AdminClient(invitation.metads, token).ask_leader({"GET", "/raft/leader"});
     if (tried.status == 403) return Status(Errc::acces, tried.error_text());
     LFS_TRY(auth::write_key_file(file, {token}));
-    if (bare != line || tried.is_ok()) note_metads(etc, metads);
-    return file + " is written";
+    if (invitation.names_metads || tried.is_ok()) note_metads(etc, invitation.metads);
+    return saying(file + " is written");
+}
+
+Result<Json> ask_to_join(const Invitation& invitation, const ApiRequest& request) {
+    const ApiAnswer answer = AdminClient(invitation.metads, invitation.token).ask_leader(request);
+    if (answer.is_ok()) return answer.json;
+    const char* help = "";
+    if (answer.status == 503) {
+        help = "\nDoes the cluster run, and may this host connect to that port?";
+    } else if (answer.status == 403) {
+        help =
+            "\nFor a new token, on a metad's host: lumeofs token create --role chunkd (or metad)";
+    }
+    return Status(Errc::acces, answer.error_text() + help);
 }
 
 }  // namespace
+
+std::vector<std::string> Enrolment::addresses() const {
+    std::vector<std::string> all;
+    for (const Json& metad : metads.items()) all.push_back(metad["address"].text());
+    return all;
+}
+
+Json Enrolment::config(const std::string& address) const {
+    Json fields = {{"node_id", node}, {"address", address}};
+    if (role == Role::chunkd)
+        return fields.set("master_address", format("{}", fmt::join(addresses(), ",")));
+    if (metads.is_null()) return fields;
+    std::vector<Json> peers;
+    for (const Json& member : metads.items()) {
+        const std::string at = member["address"].text();
+        if (member["node_id"].number() == node.number()) continue;
+        peers.push_back({{"node_id", member["node_id"]},
+                         {"address", host_of(at)},
+                         {"port", parse_number(lumeofs::port_of(at)).value_or(0)}});
+    }
+    peers.push_back(fields);
+    fields.merge({{"peers", peers}, {"joins", true}});
+    return shared.is_object() ? fields.merge(shared) : fields;
+}
+
+Result<Json> ask_offer(const Invitation& invitation) {
+    return ask_to_join(invitation, {"GET", "/login/join"});
+}
+
+Result<Enrolment> enrol_with(const Invitation& invitation, const Json& node) {
+    ApiRequest request{"POST", "/login/join"};
+    if (!node.is_null()) request.arguments.set("node", node);
+    LFS_ASSIGN(const Json answer, ask_to_join(invitation, request));
+    const Role role = answer["role"].text() == "metad" ? Role::metad : Role::chunkd;
+    Enrolment given{role, {}, answer["node"], answer["metads"], answer["config"]};
+    for (const Json& line : answer["keys"].items()) {
+        LFS_ASSIGN(const auth::Token one, auth::parse_token(line.text()));
+        given.keys.push_back(one);
+    }
+    if (given.keys.empty() || given.node.number() == 0)
+        return Status(Errc::protocol,
+                      "the leader is of an older release: upgrade the cluster first");
+    return given;
+}
+
+Status check_absent(const std::string& file) {
+    if (access(file.c_str(), F_OK) != 0) return ok_status();
+    return wrong_setup(file + " is there already, and stays. To replace it, move it away first");
+}
+
+Result<std::string> address_of(Call& call, const std::string& peer) {
+    if (has_port(call["address"].text()))
+        return wrong_setup("--address takes a host without a port");
+    return call["address"].is_null() ? own_address(peer) : call["address"].text();
+}
+
+std::string config_file_of(Role daemon, const std::string& etc) {
+    return format("{}/{}.json", etc, role_name(daemon));
+}
+
+Status write_daemon_files(const Enrolment& daemon, const std::string& etc, Json config) {
+    const std::string key_file = auth::key_file_of(daemon.role, etc);
+    if (!config.is_null()) {
+        const std::string file = config_file_of(daemon.role, etc);
+        config.set("auth", {{"mode", "key"}, {"key_file", key_file}});
+        if (!write_whole_file(file, config.indented() + "\n"))
+            return Status(Errc::io, "cannot write " + file);
+    }
+    LFS_TRY(auth::write_key_file(key_file, daemon.keys));
+    give_to_daemons(key_file);
+    return ok_status();
+}
+
+Status write_first_admin(const auth::Tokens& cluster_key, const std::string& etc) {
+    return auth::write_key_file(
+        auth::key_file_of(Role::admin, etc),
+        {auth::ClusterKeys(cluster_key).token_for(Role::admin, {}, auth::kFirstAdmin)});
+}
+
+void note_metads(const std::string& etc, const std::vector<std::string>& metads) {
+    if (write_whole_file(metads_file(etc), format("{}\n", fmt::join(metads, ","))))
+        give_to_daemons(metads_file(etc));
+}
 
 int init_cluster(Call& call) { return finish_setup(call, init(call)); }
 int join_cluster(Call& call) { return finish_setup(call, join(call)); }

@@ -298,9 +298,10 @@ inline constexpr ProblemKind kProblemKinds[] = {
     {"ONE_COPY",
      Severity::info,
      Concern::advice,
-     "The cluster was founded with default_replicas 1.",
+     "The cluster has had one chunkd only, or was founded with default_replicas 1.",
      "The loss of one disk loses data.",
-     "Keep a backup, or use a cluster with three copies."},
+     "Let more hosts join: a cluster of `lumeofs init` then makes more copies. Else keep a "
+     "backup."},
     {"AUTH_OFF",
      Severity::info,
      Concern::advice,

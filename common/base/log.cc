@@ -7,6 +7,7 @@
 #include <spdlog/spdlog.h>
 
 #include <atomic>
+#include <cstdlib>
 #include <memory>
 #include <mutex>
 
@@ -38,6 +39,11 @@ std::shared_ptr<spdlog::logger> make_logger(const LogOptions& options) {
         sink = std::make_shared<spdlog::sinks::basic_file_sink_mt>(options.file);
     }
     auto logger = std::make_shared<spdlog::logger>(options.program, sink);
+    // Under systemd the journal has warnings and errors, too.
+    if (!options.file.empty() && options.file != "syslog:" && std::getenv("NOTIFY_SOCKET")) {
+        logger->sinks().push_back(std::make_shared<spdlog::sinks::stderr_sink_mt>());
+        logger->sinks().back()->set_level(spdlog::level::warn);
+    }
     logger->set_level(spdlog::level::trace);
     logger->flush_on(spdlog::level::info);
     if (options.json) {

@@ -75,6 +75,22 @@ Router::Noted AdminService::note(const ApiRequest& request, const std::string& w
     };
 }
 
+std::string AdminService::state_line() {
+    const ConsensusStatus now = here_.consensus.status();
+    if (!now.leader) return now.trouble.empty() ? "no leader" : "no leader: " + now.trouble;
+    if (now.leader != here_.self()) {
+        return fmt::format("{} of {} in term {}",
+                           now.role == RaftRole::learner ? "learner" : "follower",
+                           metad_name(now.leader),
+                           now.term.value);
+    }
+    const Office* open = office();
+    const bool knows = open != nullptr && open->last_report();
+    return fmt::format("leader of term {}, {}",
+                       now.term.value,
+                       knows ? health_of(open->last_report()->problems) : "taking over");
+}
+
 void AdminService::tick() {
     if (here_.backups) here_.backups->tick();
     if (audit_) ignore(audit_->follow(here_.state, loop_.wall_now()), "again with the next beat");

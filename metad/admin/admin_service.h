@@ -29,6 +29,7 @@ public:
 
     Router& router() { return router_; }
     void use(backup::Keeper& backups) { here_.backups = &backups; }
+    std::string state_line();  // "leader of term 7, healthy"
 
 private:
     Office* office();

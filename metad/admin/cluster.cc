@@ -187,8 +187,10 @@ void cluster_config(Office& at, const ApiRequest&, const ApiDone& done) {
         out.set(key, {{"value", value}, {"from", from}, {"live", false}});
     };
     const ClusterRow cluster = at.leader.state.cluster();
-    add("default_replicas", cluster.default_replicas, "the founding of the cluster");
-    add("min_write_replicas", cluster.min_write_replicas, "the founding of the cluster");
+    const char* origin = at.leader.settings.grow_replicas ? "the chunkds that have come so far"
+                                                          : "the founding of the cluster";
+    add("default_replicas", cluster.default_replicas, origin);
+    add("min_write_replicas", cluster.min_write_replicas, origin);
     for (const std::string& key : at.here.config.keys()) {
         add(key, at.here.config[key], "the configuration of " + metad_name(at.here.self()));
     }

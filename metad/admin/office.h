@@ -33,8 +33,10 @@ public:
     const LeaderParts parts;
     Leader& leader;
     Progress optimizing{"optimize"};
-    bool is_rotating = false;  // the cluster key
     FormatClock format_clock;
+    bool is_rotating = false;   // the cluster key
+    bool is_enrolling = false;  // one daemon at a time, so that each gets a number of its own
+    NodeId newest_metad;        // that was enrolled; it may be no member yet
 
     // `then` may come from inside. Like all callbacks of a leader, it is dropped with it.
     void report(std::function<void(const Report&)> then);

@@ -180,9 +180,22 @@ void save_keys(Office& at,
 
 std::vector<Json> metads_json(Leader& leader) {
     std::vector<Json> metads;
-    for (const auto& member : leader.consensus.status().members)
-        metads.push_back({{"node_id", member.node.value}, {"address", member.address}});
+    for (const auto& member : leader.consensus.status().members) {
+        metads.push_back({{"node_id", member.node.value},
+                          {"address", member.address},
+                          {"votes", !member.learner},
+                          {"answers", answers(member)}});
+    }
     return metads;
+}
+
+// A metad that names its number takes the place of a member.
+Result<NodeId> metad_to_enrol(Office& at, const ApiRequest& request) {
+    LFS_ASSIGN(const uint64_t named, request.number("node", 0, 1, kMaxNodeId));
+    NodeId last = at.newest_metad;
+    for (const auto& member : at.leader.consensus.status().members)
+        last = std::max(last, member.node);
+    return NodeId{named != 0 ? named : last.value + 1};
 }
 
 Result<NodeId> node_to_enrol(Leader& leader, const ApiRequest& request) {
@@ -276,13 +289,22 @@ void enrol(Office& at, const ApiRequest& request, const ApiDone& done) {
         return done(api_error(over));
     const auth::ClusterKeys& keys = *at.leader.settings.keys;
     const Role role{found->enrols};
-    if (!request.is_order()) return done({200, {{"role", role_name(role)}}});
+    Json answer = {{"role", role_name(role)}, {"metads", metads_json(at.leader)}};
+    if (!request.is_order()) return done({200, answer});
+    const auto again = [=, &at] { enrol(at, request, done); };
+    if (at.is_enrolling) {
+        at.leader.loop.after(kRaftTick, at.leader.guarded(again));
+        return;
+    }
     std::vector<wire::CredentialT> rows = {*found};
     --rows[0].uses_left;
     auth::Tokens tokens = keys.tokens();
-    NodeId node;
-    if (role == Role::chunkd) {
-        LFS_OR_ANSWER(node, node_to_enrol(at.leader, request));
+    const bool is_metad = role == Role::metad;
+    LFS_OR_ANSWER(const NodeId node,
+                  is_metad ? metad_to_enrol(at, request) : node_to_enrol(at.leader, request));
+    if (is_metad) {
+        answer.set("config", at.here.config);
+    } else {
         wire::CredentialT& key = rows.emplace_back(new_key(at.leader, request, role));
         key.node = node.value;
         key.name = chunkd_name(node);
@@ -290,12 +312,14 @@ void enrol(Office& at, const ApiRequest& request, const ApiDone& done) {
     }
     std::vector<Json> lines;
     for (const auth::Token& token : tokens) lines.emplace_back(auth::token_line(token));
-    const Json answer = {{"role", role_name(role)},
-                         {"node", node.value},
-                         {"keys", lines},
-                         {"metads", metads_json(at.leader)}};
-    save_keys(at, std::move(rows), enrol, request, done, [=, &at] {
-        const std::string who = node ? chunkd_name(node) : "a metad";
+    answer.merge({{"node", node.value}, {"keys", lines}});
+    at.is_enrolling = true;
+    at.leader.passes.save(std::move(rows), [=, &at](const Status& status) {
+        at.is_enrolling = false;
+        if (status.code() == Errc::conflict) return again();
+        if (!status.is_ok()) return done(api_error(status));
+        if (is_metad) at.newest_metad = std::max(at.newest_metad, node);
+        const std::string who = is_metad ? metad_name(node) : chunkd_name(node);
         begin_audit(at.leader, request, who + " gets its key")("ok");
         done({200, answer});
     });

@@ -37,6 +37,7 @@ struct ServiceSettings {
     NodeId self;
     uint32_t default_replicas = 3;  // until the cluster's own are in the state
     uint32_t min_write_replicas = 2;
+    bool grow_replicas = false;  // the two above are a goal (replica_growth.h)
     // Offline for this long: repair moves its replicas elsewhere.
     Nanos node_timeout = 30 * kSecond;
     Nanos maintenance = 600 * kSecond;  // the same after a clean stop

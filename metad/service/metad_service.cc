@@ -172,9 +172,9 @@ void MetadService::bootstrap() {
     const auth::Token* key = settings_.keys ? &settings_.keys->current() : nullptr;
     command.cluster_id_high = key ? key->cluster_id_high : prng_.next();
     command.cluster_id_low = key ? key->cluster_id_low : prng_.next();
-    command.default_replicas = settings_.default_replicas;
-    command.min_write_replicas = settings_.min_write_replicas;
     command.format = own_release().newest_format;
+    command.default_replicas = settings_.grow_replicas ? 1 : settings_.default_replicas;
+    command.min_write_replicas = settings_.grow_replicas ? 1 : settings_.min_write_replicas;
     wire::CommandOpUnion op;
     op.Set(std::move(command));
     leadership_->leader->propose(std::move(op), [this](const Result<wire::MetaReplyT>& reply) {

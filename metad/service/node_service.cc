@@ -279,6 +279,7 @@ void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
     reply.format = static_cast<uint32_t>(leader_.format());
     reply.straight_clients = !leader_.settings.exports->empty();
     configs_.acknowledged(node->node, op.acked_removals);
+    reply.min_write_replicas = leader_.state.cluster().min_write_replicas;
     if (op.orders_term == leader_.term.value) finish_orders(*node, op);
     if (op.goodbye) {
         node->lease_until = now;

@@ -18,6 +18,7 @@ constexpr int kLastChunkWaits = 24;  // times as long, up to a day
 }  // namespace
 
 void Planner::go_on() {
+    growth_.go_on();
     if (!cursor_ && leader_.loop.now() >= next_pass_) {
         const bool has_policies = leader_.state.has_policies();
         if (std::exchange(is_pass_due_, has_policies) || has_policies) read_page();

@@ -18,6 +18,7 @@
 #include "common/base/policy.h"
 #include "metad/service/config_service.h"
 #include "metad/service/errands.h"
+#include "metad/service/replica_growth.h"
 
 namespace lumeofs::metad {
 
@@ -59,6 +60,7 @@ private:
 
     Leader& leader_;
     ConfigService& configs_;
+    ReplicaGrowth growth_{leader_};
     bool is_pass_due_ = false;
     Nanos next_pass_ = 0;
     ChunkId cursor_;

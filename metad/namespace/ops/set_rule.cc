@@ -145,6 +145,8 @@ Result<std::string> rule_text(Tables& t, const InodeRow& row, std::string_view n
 Policy policy_of(Tables& t, InodeId ino) {
     Policy policy = t.rules.policy_of(ino).value_or(Policy());
     if (policy.replicas == 0) policy.replicas = std::max(1u, t.state.cluster.default_replicas);
+    // The policy may be older than the growth of the cluster.
+    policy.replicas = std::max(policy.replicas, t.state.cluster.min_write_replicas);
     return policy;
 }
 

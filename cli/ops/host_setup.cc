@@ -1,0 +1,428 @@
+// SPDX-License-Identifier: Apache-2.0
+// `init` and `join` for a whole host: files, daemons, a place in the group, a key to mount with.
+//
+// The token of a metad gives the cluster key, and with that the host does all else by itself.
+// Invariants:
+//   - All that can be refused is, before a token is used up or a file is written.
+//   - A setup that ends early leaves the file `unfinished`. The same line then goes on with it, as
+//     each step is passed over when it is done. Without that file no key is touched twice.
+//   - Two voters bear no more failures than one, so the second metad learns until a third comes.
+#include <unistd.h>
+
+#include <filesystem>
+#include <sstream>
+
+#include "cli/dev_layout.h"
+#include "cli/host.h"
+#include "cli/ops/joining.h"
+#include "cli/ops/ops.h"
+#include "cli/process.h"
+#include "common/auth/key_file.h"
+#include "common/base/network.h"
+#include "common/base/words.h"
+#include "common/config/addresses.h"
+#include "common/wire/frame.h"
+
+namespace lumeofs::cli {
+namespace {
+
+const std::string kEtc(auth::kKeyDirectory);
+const std::string kUnfinished = kEtc + "/unfinished";  // it names the role of the token
+constexpr uint16_t kChunkdPort = 10101;
+constexpr Nanos kSetupPatience = 60 * kSecond;
+
+bool has_key_of(Role role) { return !check_absent(auth::key_file_of(role)).is_ok(); }
+uint16_t usual_port(Role role) { return role == Role::metad ? kMetadPort : kChunkdPort; }
+
+Json configuration_of(Role role) {
+    const Result<std::string> text = read_whole_file(config_file_of(role, kEtc));
+    return text ? Json::parse(*text) : Json();
+}
+
+NodeId configured_node(Role role) {
+    return parse_node_name(configuration_of(role)["node_id"].text());
+}
+
+std::string configured_name(Role role) {
+    return (role == Role::metad ? metad_name : chunkd_name)(configured_node(role));
+}
+
+Result<auth::Token> token_of(const Json& made) {
+    return auth::parse_token(auth::without_metads(made["token"].text()));
+}
+
+// Asks until the answer is good, and `is_ready` by it.
+Result<Json> insist(const std::string& what,
+                    const std::function<ApiAnswer()>& ask,
+                    const std::function<bool(const Json&)>& is_ready = {}) {
+    for (const Nanos end = time_now() + kSetupPatience;; look_again_later(kSecond / 10)) {
+        const ApiAnswer answer = ask();
+        if (answer.is_ok() && (!is_ready || is_ready(answer.json))) return answer.json;
+        if (answer.status != 403 && time_now() < end) continue;
+        const std::string why = answer.error_text();
+        return Status(Errc::timeout, what + (why.empty() ? ": see lumeofs status" : ": " + why));
+    }
+}
+
+class HostSetup {
+public:
+    HostSetup(Call& call, Role role) : call_(call), role_(role) {}
+
+    // `offer`: of the cluster; null for a new one.
+    Status plan(const Json& offer, const std::string& peer);
+    Status write(const Enrolment& daemon) const;
+    // After the files of the token's daemon: all the rest.
+    Status bring_up(const std::vector<std::string>& metads);
+    Result<Json> report(bool is_first);
+
+private:
+    Status plan_metad(const Json& offer);
+    Status plan_daemon(Role role) const;
+    std::vector<std::string> data_dirs(Role role) const;
+    Result<HostDaemon> start(Role role) const;
+    Result<Json> ask(const std::string& what, const ApiRequest& request);
+    Status check_reached(const HostDaemon& daemon);
+    Status enter_group();
+    Status bring_up_chunkd();
+    Status give_mount_key();
+
+    bool replaces() const { return !call_["replace"].is_null(); }
+    bool runs_chunkd() const {
+        return role_ == Role::chunkd ||
+               !(call_["metad"].flag() || call_["learner"].flag() || replaces());
+    }
+
+    Call& call_;
+    const Role role_;  // of the token
+    std::string address_;
+    std::optional<AdminClient> admin_;  // with a metad
+};
+
+// --- before anything is changed ------------------------------------------------------------------
+
+// The directories of --disks are not ours: each gets one that is.
+std::vector<std::string> HostSetup::data_dirs(Role role) const {
+    if (role == Role::metad && replaces()) {
+        if (const Json old = configuration_of(role)["data_dir"]; !old.is_null())
+            return {old.text()};
+    }
+    if (role == Role::metad || call_["disks"].is_null())
+        return {format("{}/{}", kDataDirectory, role_name(role))};
+    std::vector<std::string> dirs;
+    std::istringstream list(call_["disks"].text());
+    for (std::string disk; std::getline(list, disk, ',');)
+        dirs.push_back(absolute_path(disk) + "/lumeofs");
+    return dirs;
+}
+
+Status HostSetup::plan_daemon(Role role) const {
+    LFS_TRY(check_installed(role));
+    if (!is_setup_unfinished() && !replaces()) {
+        LFS_TRY(check_absent(auth::key_file_of(role)));
+        LFS_TRY(check_absent(config_file_of(role, kEtc)));
+    }
+    // It may run already, also one that has come back empty.
+    if (has_key_of(role)) return ok_status();
+    LFS_TRY(check_can_listen(address_, usual_port(role)));
+    const std::vector<std::string> dirs = data_dirs(role);
+    const bool is_named = role == Role::chunkd && !call_["disks"].is_null();
+    if (dirs.empty()) return wrong_setup("--disks takes directories: /disk1,/disk2");
+    for (const std::string& dir : dirs) {
+        std::error_code absent;
+        if (is_named && !std::filesystem::is_directory(dir.substr(0, dir.rfind('/') + 1), absent))
+            return wrong_setup(dir.substr(0, dir.rfind('/')) + " is no directory: mount that disk");
+        if (std::ranges::count(dirs, dir) > 1) return wrong_setup("--disks takes each disk once");
+        if (!std::filesystem::is_empty(dir, absent) && !absent)
+            return wrong_setup(dir +
+                               " is not empty, and stays. For a new daemon move it away first");
+    }
+    return ok_status();
+}
+
+Status HostSetup::plan_metad(const Json& offer) {
+    const std::vector<Json> members = offer["metads"].items();
+    const uint64_t replaced = parse_node_name(call_["replace"].text()).value;
+    const auto votes = std::ranges::count_if(members, [replaced](const Json& one) {
+        return one["votes"].flag() && one["node_id"].number() != replaced;
+    });
+    if (call_["learner"].flag() && votes < 3)
+        return wrong_setup("--learner is for a further metad, when three others vote");
+    bool is_found = false;
+    for (const Json& member : members) {
+        const std::string name = metad_name(NodeId{member["node_id"].number()});
+        const std::string at = member["address"].text();
+        if (member["node_id"].number() == replaced) {
+            if (member["answers"].flag())
+                return wrong_setup(name + " runs, at " + at + ": only a lost metad is replaced");
+            is_found = true;
+        } else if (at == format("{}:{}", address_, kMetadPort)) {
+            return wrong_setup(
+                format("{} is at {}. If its disk is lost, add --replace {}", name, at, name));
+        }
+    }
+    if (replaces() && !is_found)
+        return wrong_setup("no metad is called " + call_["replace"].text() +
+                           ": lumeofs raft members");
+    return ok_status();
+}
+
+Status HostSetup::plan(const Json& offer, const std::string& peer) {
+    const bool goes_on = is_setup_unfinished() && has_key_of(role_);
+    LFS_ASSIGN(address_,
+               goes_on ? configuration_of(role_)["address"].text() : address_of(call_, peer));
+    if (is_loopback(address_ + ":0")) {
+        return wrong_setup(format(
+            "no other host reaches {}: give its --address. For a trial: lumeofs dev up", address_));
+    }
+    if (role_ == Role::chunkd && (call_["metad"].flag() || call_["learner"].flag() || replaces()))
+        return wrong_setup("this token is for a chunkd: lumeofs token create --role metad");
+    if (!runs_chunkd() && !call_["disks"].is_null())
+        return wrong_setup("--disks is for a chunkd, and this host is to have a metad alone");
+    if (role_ == Role::metad && !offer.is_null()) LFS_TRY(plan_metad(offer));
+    if (role_ == Role::metad) LFS_TRY(plan_daemon(Role::metad));
+    // A host with a chunkd may get a metad later.
+    const bool keeps_chunkd = role_ == Role::metad && has_key_of(Role::chunkd);
+    return runs_chunkd() && !keeps_chunkd ? plan_daemon(Role::chunkd) : ok_status();
+}
+
+// --- the steps -----------------------------------------------------------------------------------
+
+Status HostSetup::write(const Enrolment& daemon) const {
+    if (!write_whole_file(kUnfinished, std::string(role_name(role_))))
+        return Status(Errc::io, "cannot write " + kUnfinished);
+    const bool is_metad = daemon.role == Role::metad;
+    const std::vector<std::string> dirs = data_dirs(daemon.role);
+    for (const std::string& dir : dirs) LFS_TRY(make_daemons_directory(dir, 0700));
+    LFS_TRY(make_daemons_directory(std::string(kLogDirectory), 0750));
+    const NodeId node{daemon.node.number()};
+    // A metad that is replaced on its own host keeps its other settings.
+    Json config =
+        (replaces() ? configuration_of(daemon.role) : Json()).merge(daemon.config(address_));
+    const std::string name = is_metad ? metad_name(node) : chunkd_name(node);
+    if (config["log"].is_null())
+        config.set("log", {{"file", format("{}/{}.log", kLogDirectory, name)}});
+    config.set("data_dir",
+               is_metad ? Json(dirs[0]) : Json(std::vector<Json>(dirs.begin(), dirs.end())));
+    if (!is_metad) config.set("metads_file", metads_file(kEtc));
+    if (is_metad && daemon.metads.is_null()) config.set("grow_replicas", true);
+    std::vector<std::string> metads = daemon.addresses();
+    if (is_metad) metads.push_back(format("{}:{}", address_, kMetadPort));
+    note_metads(kEtc, metads);
+    return write_daemon_files(daemon, kEtc, config);
+}
+
+// By its configuration, which somebody may have mended since the last try.
+Result<HostDaemon> HostSetup::start(Role role) const {
+    const Json config = configuration_of(role);
+    const HostDaemon daemon{
+        role,
+        config_file_of(role, kEtc),
+        config["log"]["file"].is_null() ? "/dev/null" : config["log"]["file"].text(),
+        config["address"].text(),
+        config["port"].is_null() ? usual_port(role)
+                                 : static_cast<uint16_t>(config["port"].number())};
+    LFS_TRY(start_on_host(daemon));
+    return daemon;
+}
+
+Result<Json> HostSetup::ask(const std::string& what, const ApiRequest& request) {
+    return insist(what, [&] { return admin_->ask_leader(request); });
+}
+
+Status HostSetup::check_reached(const HostDaemon& daemon) {
+    const std::string address = format("{}:{}", daemon.address, daemon.port);
+    LFS_ASSIGN(const Json link,
+               ask("no leader answers", {"GET", "/debug/link", {{"address", address}}}));
+    if (link["reached"].flag()) return ok_status();
+    return Status(Errc::unavailable,
+                  format("the leader cannot reach {} ({}): open ports {} and {} of this host",
+                         address,
+                         link["why"].text(),
+                         kMetadPort,
+                         kChunkdPort));
+}
+
+// Each host adds its metad before it counts them, so of two that join at once one sees all three.
+Status HostSetup::enter_group() {
+    const std::string own = configured_name(Role::metad);
+    const ApiRequest entry{"POST", "/raft/members", {{"id", own}, {"role", "learner"}}};
+    LFS_ASSIGN(const Json group, ask(own + " is not taken in", entry));
+    std::vector<std::string> learners;
+    size_t voters = 0;
+    for (const Json& member : group["members"].items()) {
+        if (member["role"].text() != "learner") {
+            ++voters;
+        } else if (member["id"].text() != own) {
+            learners.push_back(member["id"].text());
+        }
+    }
+    if (call_["learner"].flag() || (voters == 1 && learners.empty())) return ok_status();
+    learners.resize(voters == 1 ? 1 : 0);
+    learners.push_back(own);
+    for (const std::string& name : learners)
+        LFS_TRY(
+            ask(name + " gets no vote", {"POST", "/raft/members/" + name + "/promote"}).status());
+    return ok_status();
+}
+
+Status HostSetup::bring_up_chunkd() {
+    if (!has_key_of(Role::chunkd)) {
+        LFS_ASSIGN(const Json made,
+                   ask("no token is made", {"POST", "/tokens", {{"role", "chunkd"}}}));
+        LFS_ASSIGN(const auth::Token token, token_of(made));
+        LFS_ASSIGN(const Enrolment chunkd, enrol_with({token, admin_->metads()}, {}));
+        LFS_TRY(write(chunkd));
+    }
+    LFS_ASSIGN(const HostDaemon daemon, start(Role::chunkd));
+    LFS_ASSIGN(const auth::Tokens keys,
+               auth::read_key_file(auth::key_file_of(Role::chunkd), {Role::chunkd}));
+    const NodeId node = configured_node(Role::chunkd);
+    const std::string address = format("{}:{}", daemon.address, daemon.port);
+    AdminClient own({address}, auth::TokenKeys(keys, node).own_admin(), true);
+    const auto health = [&] { return own.ask(address, {"GET", "/health"}); };
+    LFS_TRY(insist(chunkd_name(node) + " does not serve", health).status());
+    return admin_ ? check_reached(daemon) : ok_status();
+}
+
+// Root on this host has the cluster key, so the key of its mounts may as well let him be root.
+Status HostSetup::give_mount_key() {
+    if (has_key_of(Role::client)) return ok_status();
+    // An earlier host of this metad may still mount with a key of the plain name.
+    const std::string plain = "mounts-of-" + configured_name(Role::metad);
+    int number = 0;
+    const auto create = [&] {
+        const std::string name = ++number == 1 ? plain : format("{}.{}", plain, number);
+        return admin_->ask_leader({"POST", "/tokens", {{"name", name}, {"root", true}}});
+    };
+    LFS_ASSIGN(const Json made, insist("no key is made for mounts", create));
+    LFS_ASSIGN(const auth::Token key, token_of(made));
+    return auth::write_key_file(auth::key_file_of(Role::client), {key});
+}
+
+// `metads`: the others; none for the first.
+Status HostSetup::bring_up(const std::vector<std::string>& metads) {
+    if (role_ == Role::chunkd) return bring_up_chunkd();
+    LFS_ASSIGN(const auth::Tokens keys,
+               auth::read_key_file(auth::key_file_of(Role::metad), {Role::metad}));
+    if (metads.empty() && !has_key_of(Role::admin)) LFS_TRY(write_first_admin(keys, kEtc));
+    LFS_ASSIGN(const HostDaemon metad, start(Role::metad));
+    admin_.emplace(
+        metads.empty() ? std::vector{format("{}:{}", metad.address, metad.port)} : metads,
+        auth::ClusterKeys(keys).token_for(Role::admin, {}, 0));
+    if (!metads.empty()) {
+        LFS_TRY(check_reached(metad));
+        LFS_TRY(enter_group());
+    }
+    if (runs_chunkd()) LFS_TRY(bring_up_chunkd());
+    return give_mount_key();
+}
+
+Result<Json> HostSetup::report(bool is_first) {
+    std::string text;
+    for (const Role role : {Role::metad, Role::chunkd}) {
+        if (role == Role::metad ? role_ != role : !runs_chunkd()) continue;
+        text += format("{} runs at {}", configured_name(role), address_);
+        text += has_unit(role)
+                    ? "\n"
+                    : format(", but not under systemd. After a boot: lumeofs-{} -config {}\n",
+                             role_name(role),
+                             config_file_of(role, kEtc));
+    }
+    if (!admin_) {
+        return Json{{"message",
+                     text + "Old chunks get their share of it by `lumeofs rebalance start`. This "
+                            "host has no key to mount with: SECURITY.md says how it gets one."}};
+    }
+    const auto status = [this] { return admin_->ask_leader({"GET", "/cluster/status"}); };
+    const auto serves = [&](const Json& now) {
+        return !is_first || !runs_chunkd() || now["can_write"].flag();
+    };
+    LFS_TRY(insist("the cluster takes no writes", status, serves).status());
+    LFS_ASSIGN(const Json group, ask("no leader answers", {"GET", "/raft/members"}));
+    std::vector<std::string> voters;
+    for (const Json& member : group["members"].items()) {
+        const std::string at = member["address"].text();
+        if (member["role"].text() != "learner")
+            voters.push_back(at.ends_with(format(":{}", kMetadPort)) ? host_of(at) : at);
+    }
+    const std::string http = admin_->ask(format("{}:{}", address_, kMetadPort), {"GET", "/status"})
+                                 .json["http_address"]
+                                 .text();
+    Json out = {{"mount", format("mount -t fuse.lumeofs {}:/ /mnt", fmt::join(voters, ","))},
+                {"dashboard", http.empty() ? Json() : Json("http://" + http + "/")}};
+    text += voters.size() == 1 ? "One metad votes. With three hosts all do, and any may fail.\n"
+                               : format("{} metads vote.\n", voters.size());
+    if (is_first) {
+        const Json wanted = {{"role", "metad"}, {"uses", 2}};
+        LFS_ASSIGN(const Json made, ask("no token is made", {"POST", "/tokens", wanted}));
+        out.set("join", "lumeofs join " + made["token"].text());
+        text += format(
+            "\nOn two more hosts, within a day. Keep the line secret: it opens the whole cluster.\n"
+            "    {}\n",
+            out["join"].text());
+    }
+    if (!http.empty()) {
+        text += format(
+            "\nThe dashboard, for a browser on this host (from others: SECURITY.md):\n    {}\n",
+            out["dashboard"].text());
+    }
+    return out.set("message", text + "\nTo mount:\n    " + out["mount"].text());
+}
+
+Result<Json> finish_host(HostSetup& setup, const std::vector<std::string>& metads) {
+    const Status up = setup.bring_up(metads);
+    const Result<Json> done = up.is_ok() ? setup.report(metads.empty()) : up;
+    if (done) return unlink(kUnfinished.c_str()), done;
+    return Status(done.code(),
+                  format("{}\nWhen that is mended, the same command goes on from here.",
+                         done.status().text()));
+}
+
+Status check_same_cluster(Role role, const auth::Token& token) {
+    const std::string file = auth::key_file_of(role);
+    if (!has_key_of(role)) return ok_status();
+    LFS_ASSIGN(const auth::Tokens keys, auth::read_key_file(file, {role}));
+    if (keys[0].cluster_id_high == token.cluster_id_high &&
+        keys[0].cluster_id_low == token.cluster_id_low)
+        return ok_status();
+    return wrong_setup(file + " is of another cluster than this token, and stays");
+}
+
+}  // namespace
+
+bool is_setup_unfinished() { return !check_absent(kUnfinished).is_ok(); }
+
+Result<Json> found_on_host(Call& call) {
+    const bool goes_on = is_setup_unfinished() && has_key_of(Role::metad);
+    if (goes_on && configuration_of(Role::metad)["joins"].flag())
+        return wrong_setup("this host has begun to join a cluster: repeat its `lumeofs join`");
+    for (const Role role : {Role::metad, Role::admin, Role::chunkd, Role::client}) {
+        if (!goes_on) LFS_TRY(check_absent(auth::key_file_of(role)));
+    }
+    HostSetup setup(call, Role::metad);
+    LFS_TRY(setup.plan({}, ""));
+    if (!goes_on) LFS_TRY(setup.write({Role::metad, {auth::new_cluster_key()}, 1}));
+    return finish_host(setup, {});
+}
+
+Result<Json> join_with_host(Call& call, const Invitation& invitation, const Json& asked) {
+    for (const Role role : {Role::metad, Role::chunkd, Role::client})
+        LFS_TRY(check_same_cluster(role, invitation.token));
+    const auto role_of = [](const std::string& name) {
+        return name == "metad" ? Role::metad : Role::chunkd;
+    };
+    const Result<std::string> begun = read_whole_file(kUnfinished);
+    const bool goes_on = begun && has_key_of(role_of(*begun));
+    LFS_ASSIGN(const Json offer, goes_on || !asked.is_null() ? asked : ask_offer(invitation));
+    HostSetup setup(call, role_of(goes_on ? *begun : offer["role"].text()));
+    LFS_TRY(setup.plan(offer, invitation.metads[0]));
+    if (!goes_on) {
+        const NodeId replaced = parse_node_name(call["replace"].text());
+        LFS_ASSIGN(const Enrolment given,
+                   enrol_with(invitation, replaced ? Json(replaced.value) : Json()));
+        LFS_TRY(setup.write(given));
+    }
+    return finish_host(setup, invitation.metads);
+}
+
+}  // namespace lumeofs::cli

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+// The parts of `init` and `join`: tokens are changed for keys, and a daemon gets its files.
+// joining.cc does no more than that; host_setup.cc makes a running host of it.
+// Errors are Errc::config where this host is to be mended. Blocking; single-thread: main.
+#pragma once
+
+#include "cli/call.h"
+#include "common/auth/keyrings.h"
+
+namespace lumeofs::cli {
+
+// A token as it was typed.
+struct Invitation {
+    auth::Token token;
+    std::vector<std::string> metads;
+    bool names_metads = false;
+};
+
+// The answer to a token of the role `join`. The token has one use less then.
+struct Enrolment {
+    Role role;
+    auth::Tokens keys;
+    Json node;
+    Json metads = {};  // the members, each with node_id and address
+    Json shared = {};  // of a metad: the settings that all have alike
+
+    std::vector<std::string> addresses() const;
+    // All of a configuration but the places of files.
+    Json config(const std::string& address) const;
+};
+
+// The role and the metads of the cluster. It uses nothing up.
+Result<Json> ask_offer(const Invitation& invitation);
+// `node`: null for a new number.
+Result<Enrolment> enrol_with(const Invitation& invitation, const Json& node);
+
+inline Status wrong_setup(const std::string& text) { return Status(Errc::config, text); }
+Status check_absent(const std::string& file);
+Result<std::string> address_of(Call& call, const std::string& peer);
+std::string config_file_of(Role daemon, const std::string& etc);
+// The key comes last: a daemon that has one has all its files.
+Status write_daemon_files(const Enrolment& daemon, const std::string& etc, Json config);
+Status write_first_admin(const auth::Tokens& cluster_key, const std::string& etc);
+// `lumeofs` asks these when it is told no others.
+void note_metads(const std::string& etc, const std::vector<std::string>& metads);
+
+// host_setup.cc. The result has "message", and the same for programs.
+bool is_setup_unfinished();
+Result<Json> found_on_host(Call& call);
+Result<Json> join_with_host(Call& call, const Invitation& invitation, const Json& offer);
+
+}  // namespace lumeofs::cli
