@@ -129,8 +129,10 @@ class Host:
         self.running.wait(120)
 
     def lose_power(self):
+        self.running.kill()
+        self.running.wait()
         os.kill(self.pid, signal.SIGKILL)
-        self.running.wait(120)
+        os.waitpid(self.pid, 0)  # an orphan of this namespace
 
     def sh(self, command, sees="", status=0):
         within = ["nsenter", "-t", str(self.pid), "--all", "env", "-i", "-C", "/root", "HOME=/root",
