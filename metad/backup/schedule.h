@@ -14,7 +14,7 @@
 
 namespace lumeofs::backup {
 
-inline constexpr auto kDirective = static_cast<wire::DirectiveKind>(12);
+inline constexpr auto kDirective = wire::DirectiveKind::backup;
 inline constexpr std::string_view kRestored = "restored";
 inline constexpr Nanos kLateAfter = 26 * kHour;
 

@@ -257,11 +257,10 @@ void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
     std::sort(node->lost.begin(), node->lost.end());
     node->disks.clear();
     for (const auto& disk : op.disks) node->disks.push_back(*disk);
-    if (std::none_of(op.disks.begin(), op.disks.end(), [](const auto& disk) {
-            return !disk->failed && disk->free_bytes < kChunkSize;
-        })) {
-        node->full = false;
-    }
+    const auto is_full = [](const auto& disk) {
+        return !disk->failed && disk->free_bytes < kChunkSize;
+    };
+    if (std::ranges::none_of(op.disks, is_full)) node->full = false;
     learn_disk_logs(&node->disk_logs, op.disks);
     const bool leaves = op.goodbye && !std::exchange(node->goodbye, true);
     if (leaves || now - node->disk_logs_saved >= kSaveDiskLogs) save_for_next_leader(*node);

@@ -22,7 +22,9 @@ Status order_adoption(Image& image, const Credentials& keys) {
     const Nanos now = wall_time();
     const uint64_t reign = system_random() | 1;
     uint64_t generation = image.state->cluster().generation;
+    bool knows_backups = false;  // format 0 has no such directive
     for (const DirectiveRow& row : image.state->directives()) {
+        knows_backups |= row.kind == wire::DirectiveKind::format && row.amount > 0;
         if (row.kind == wire::DirectiveKind::outdated || row.kind == wire::DirectiveKind::adoption)
             generation = std::max(generation, row.amount);
     }
@@ -38,7 +40,8 @@ Status order_adoption(Image& image, const Credentials& keys) {
         return image.command(std::move(op), now, reign);
     };
     LFS_TRY(direct(wire::DirectiveKind::adoption, "", generation));
-    LFS_TRY(direct(backup::kDirective, backup::kRestored, static_cast<uint64_t>(image.as_of)));
+    if (knows_backups)
+        LFS_TRY(direct(backup::kDirective, backup::kRestored, static_cast<uint64_t>(image.as_of)));
     for (auto [id, key] : keys) {
         const wire::CredentialT* old = image.state->credential(id);
         key.version = (old ? old->version : 0) + 1;
