@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A cluster at the addresses and paths of the manuals, in namespaces of its own. See README.md."""
 import ctypes
+import glob
 import hashlib
 import http.client
 import json
@@ -54,7 +55,8 @@ def run_apart(test, keys=True):
 
 def search_for_secrets():
     here, pids = os.getcwd(), filter(str.isdigit, os.listdir("/proc"))
-    print("no leak: %d secrets, %d files" % leaks.check(here + "/etc/lumeofs", here, pids))
+    of_hosts = glob.glob(here + "/etc/netns/*/lumeofs")  # their /etc/lumeofs
+    print("no leak: %d secrets, %d files" % leaks.check(here + "/etc/lumeofs", here, pids, of_hosts))
 
 
 def sh(command, sees="", status=0):

@@ -336,8 +336,8 @@ TEST_CASE("a revoked key ends the work; the log says why, and only to its functi
 TEST_CASE("a rotation renews the key file") {
     const Connected c("/", "configs/reader/client.key");
     CHECK(
-        shell("cp configs/reader/client.key old.key && lumeofs key rotate > /dev/null &&"
-              "timeout 60 sh -c 'while cmp -s old.key configs/reader/client.key;"
+        shell("cp configs/reader/client.key configs/old && lumeofs key rotate > /dev/null &&"
+              "timeout 60 sh -c 'while cmp -s configs/old configs/reader/client.key;"
               "do sleep 0.1; done'"));
     CHECK(S_ISDIR(Connected("/", "configs/reader/client.key").attr("/").mode));
 }
