@@ -152,7 +152,7 @@ constexpr Command kCommands[] = {
     {"backup show", "Read all of one, and say what it is", "BACKUP", show_backup},
     {"backup restore",
      "Bring the metadata back; all metads must be stopped",
-     "BACKUP --until=WHEN --config=FILE",
+     "BACKUP --until=WHEN --config=FILE --lost",
      restore_backup},
     {"backup extract",
      "Copy a file or a tree out of one; the cluster goes on",

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/config.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <set>
 
@@ -80,8 +82,9 @@ Result<MetadConfig> read(JsonConfig json) {
     config.node_id = json.required_node("node_id");
     config.address = json.text("address", config.address);
     if (has_port(config.address)) json.refuse("address", kNoPort);
-    config.vip_address = json.text("vip_address", "");
-    if (json.has("vip_address") && !is_vip(config.vip_address, config.address))
+    if (const std::string vip = json.text("vip_address", "none"); is_vip(vip, config.address))
+        config.vip_address = vip;
+    else if (vip != "none")
         json.refuse("vip_address", "an IPv4 address of no single host, such as 10.1.2.140");
     config.port = static_cast<uint16_t>(json.number("port", config.port, 1, 65535));
     if (config.port == 9000) json.refuse("port", "another one, such as 9100: 9000 is for HTTP");
@@ -93,6 +96,9 @@ Result<MetadConfig> read(JsonConfig json) {
         json.refuse("data_dir", "an absolute path");
     }
     read_peers(json, &config);
+    config.peers_file = json.text("peers_file", "");
+    if (json.has("peers_file") && !config.peers_file.starts_with('/'))
+        json.refuse("peers_file", "an absolute path");
     config.election_timeout =
         static_cast<Nanos>(json.number("election_timeout", 1000, 200, 6000, "milliseconds")) *
         kMillisecond;
@@ -137,7 +143,26 @@ Result<MetadConfig> read(JsonConfig json) {
 
 Result<MetadConfig> load_metad_config(FileSystem& fs, const std::string& path) {
     LFS_ASSIGN(auto json, JsonConfig::load(fs, path));
-    return read(std::move(json));
+    LFS_ASSIGN(MetadConfig config, read(std::move(json)));
+    // A file that does not name this metad at its address is of an earlier place.
+    if (auto noted = JsonConfig::load(fs, config.peers_file); noted && noted->has("peers")) {
+        MetadConfig later = config;
+        later.peers.clear();
+        read_peers(*noted, &later);
+        if (noted->finish().is_ok()) return later;
+    }
+    return config;
+}
+
+std::string peers_file_text(const std::vector<PeerConfig>& peers) {
+    std::vector<std::string> lines;
+    for (const PeerConfig& peer : peers) {
+        lines.push_back(fmt::format(R"( {{"node_id": {}, "address": "{}", "port": {}}})",
+                                    peer.node.value,
+                                    host_of(peer.address),
+                                    port_of(peer.address)));
+    }
+    return fmt::format("{{\"peers\": [\n{}\n]}}\n", fmt::join(lines, ",\n"));
 }
 
 Result<MetadConfig> parse_metad_config(const std::string& text, const std::string& file_name) {

@@ -31,6 +31,7 @@ struct MetadConfig {
     HttpPort http_port = {9000, true};
     std::string data_dir;
     std::vector<PeerConfig> peers;  // all members at the first start, this one included
+    std::string peers_file;         // notes the group as it has become; at a start it gives `peers`
     Nanos election_timeout = kElectionTimeoutMin;
     Nanos heartbeat_interval = kRaftHeartbeat;
     uint64_t raft_log_max_size = uint64_t{256} << 20;
@@ -49,6 +50,7 @@ struct MetadConfig {
 };
 
 Result<MetadConfig> load_metad_config(FileSystem& fs, const std::string& path);
+std::string peers_file_text(const std::vector<PeerConfig>& peers);
 Result<MetadConfig> parse_metad_config(const std::string& text, const std::string& file_name);
 
 }  // namespace lumeofs::metad

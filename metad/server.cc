@@ -208,6 +208,27 @@ void MetadServer::listen_on_vip() {
     });
 }
 
+// A metad that has joined was told only of those before it. After the loss of its disk it must know
+// all, and so must a restore. A group that is still growing, or being mended, is not noted.
+void MetadServer::note_peers() {
+    if (config_.peers_file.empty()) return;
+    peers_timer_.repeat(kSecond, [this, noted = std::make_shared<std::string>()] {
+        std::vector<PeerConfig> voters;
+        for (const auto& member : raft_->status().members) {
+            if (member.learner && !member.standby) return;
+            if (!member.learner) voters.push_back({member.node, member.address});
+        }
+        if (voters.size() < 3 ||
+            std::ranges::count(voters, config_.node_id, &PeerConfig::node) == 0)
+            return;
+        const std::string text = peers_file_text(voters);
+        if (std::exchange(*noted, text) == text) return;
+        if (const Status put = replace_file(env_.fs, config_.peers_file, as_view(text));
+            !put.is_ok())
+            LFS_LOG(warn, "cannot note the metads in {}: {}", config_.peers_file, put.to_string());
+    });
+}
+
 Status MetadServer::check_key() const {
     if (!env_.keys || !state_->is_bootstrapped()) return ok_status();
     const auth::Token& key = env_.keys->current();
@@ -228,7 +249,9 @@ Status MetadServer::check_restore() const {
     LFS_ASSIGN(const bool is_mixed, env_.fs.exists(config_.data_dir + "/restoring"));
     if (!is_mixed) return ok_status();
     return Status(Errc::config,
-                  "a restore into " + config_.data_dir + " has not come to its end: run it again");
+                  "a restore into " + config_.data_dir +
+                      " has not come to its end: run it again. After force-single, first move all "
+                      "that is in its before-restore back");
 }
 
 // With keys the id of a cluster is that of its key. An emptied metad that knows no others would
@@ -325,6 +348,7 @@ Status MetadServer::start() {
     admin_->use(*backups_);
     LFS_TRY(listen());
     listen_on_vip();
+    note_peers();
     if (env_.http) LFS_TRY(start_http());
     raft_->start();
     checkpoint_timer_.repeat(kCheckpointEvery, [this] {
@@ -415,6 +439,7 @@ void MetadServer::stop() {
     aside_timer_.stop();
     cold_timer_.stop();
     vip_timer_.stop();
+    peers_timer_.stop();
     checkpoint_timer_.stop();
     if (server_) server_->stop();
     if (raft_) raft_->stop();

@@ -92,6 +92,7 @@ private:
     Status check_first_start();
     Status listen();
     void listen_on_vip();
+    void note_peers();
     Status start_http();
     Hello own_hello() const;
     Status find_directory();
@@ -115,6 +116,7 @@ private:
     Timer aside_timer_;
     Timer cold_timer_{env_.loop};
     Timer vip_timer_{env_.loop};
+    Timer peers_timer_{env_.loop};
     DiskRoom disk_;
     bool was_low_ = false;
 };

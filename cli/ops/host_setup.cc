@@ -204,6 +204,11 @@ Status HostSetup::write(const Enrolment& daemon) const {
     config.set("data_dir",
                is_metad ? Json(dirs[0]) : Json(std::vector<Json>(dirs.begin(), dirs.end())));
     if (!is_metad) config.set("metads_file", metads_file(kEtc));
+    if (is_metad) {
+        const std::string peers = format("{}/peers", kEtc);
+        std::remove(peers.c_str());  // of an earlier metad
+        config.set("peers_file", peers);
+    }
     if (is_metad && daemon.metads.is_null()) config.set("grow_replicas", true);
     std::vector<std::string> metads = daemon.addresses();
     if (is_metad) metads.push_back(format("{}:{}", address_, kMetadPort));

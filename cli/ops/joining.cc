@@ -5,6 +5,7 @@
 // No key or configuration that is there is replaced here.
 #include "cli/ops/joining.h"
 
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "cli/dev_layout.h"
@@ -256,7 +257,8 @@ Status write_daemon_files(const Enrolment& daemon, const std::string& etc, Json 
     if (!config.is_null()) {
         const std::string file = config_file_of(daemon.role, etc);
         config.set("auth", {{"mode", "key"}, {"key_file", key_file}});
-        if (!write_whole_file(file, config.indented() + "\n"))
+        // The daemon is another user, whom a umask must not keep out.
+        if (!write_whole_file(file, config.indented() + "\n") || chmod(file.c_str(), 0644) != 0)
             return Status(Errc::io, "cannot write " + file);
     }
     LFS_TRY(auth::write_key_file(key_file, daemon.keys));

@@ -20,6 +20,7 @@ namespace {
 
 constexpr std::string_view kDeleted = " (deleted)";  // so ends the link /proc/self/exe then
 constexpr Nanos kFormatsPatience = 3 * kSecond;
+constexpr unsigned kStopSeconds = 90;
 
 struct {
     uint64_t start = 0;
@@ -98,11 +99,14 @@ void find_installed(Loop& loop, std::function<void(Result<Release>)> done) {
 
 // Once: a second signal would end the process at once.
 void ask_for_restart() {
-    if (!std::exchange(restart_state.is_asked, true)) kill(getpid(), SIGTERM);
+    if (std::exchange(restart_state.is_asked, true)) return;
+    alarm(kStopSeconds);  // systemd bounds only the stops that it has asked for
+    kill(getpid(), SIGTERM);
 }
 
 int restart_if_asked(char** argv) {
     if (!restart_state.is_asked) return kExitOk;
+    alarm(0);
     LFS_LOG(info, "ends, to start again as {}", restart_state.program);
     const char* of_systemd = std::getenv("SYSTEMD_EXEC_PID");
     if (of_systemd && of_systemd == std::to_string(getpid())) return kExitRestart;

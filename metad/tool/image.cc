@@ -79,7 +79,9 @@ Result<bool> goes_on_from(FileSystem& fs, const Stored& log, const StateMachine&
     return last.id == state.reign().id && last.last_command == state.reign().last_command;
 }
 
-Status replay_log(FileSystem& fs, const Stored& log, Nanos until, Image* image) {
+// True: it has a command from after `until`. Only such a stamp is the leader's; `taken_at` is of
+// the writer's clock.
+Result<bool> replay_log(FileSystem& fs, const Stored& log, Nanos until, Image* image) {
     bool is_behind = false;
     LFS_TRY(each_command(fs, log, [&](uint64_t index, View bytes) {
         if (is_behind || index <= image->state->applied().value) return Status();
@@ -89,7 +91,7 @@ Status replay_log(FileSystem& fs, const Stored& log, Nanos until, Image* image) 
     }));
     image->as_of = is_behind ? until : std::max(image->as_of, log.head.taken_at);
     image->term = std::max(image->term, log.head.term);
-    return {};
+    return is_behind;
 }
 
 std::string name_in(const std::string& path) { return path.substr(path.rfind('/') + 1); }
@@ -100,7 +102,6 @@ Status replay_logs(FileSystem& fs, const backup::Head& full, Nanos until, Image*
     for (const Stored& log : files) {
         const backup::Head& head = log.head;
         const uint64_t applied = image->state->applied().value;
-        if (image->as_of >= until) break;
         if (!log.trouble.is_ok() || head.kind != Kind::log || head.cluster() != full.cluster() ||
             head.generation != full.generation || head.at.index <= applied) {
             continue;
@@ -108,7 +109,8 @@ Status replay_logs(FileSystem& fs, const backup::Head& full, Nanos until, Image*
         const Result<bool> fits =
             head.from.index <= applied ? goes_on_from(fs, log, *image->state) : Result(false);
         if (fits && *fits) {
-            LFS_TRY(replay_log(fs, log, until, image));
+            LFS_ASSIGN(const bool is_behind, replay_log(fs, log, until, image));
+            if (is_behind) break;
             last = backup::file_name(head);
             obstacle.clear();  // another metad's log has bridged it
         } else if (obstacle.empty()) {
@@ -253,7 +255,13 @@ Result<Image> image_of_backup(FileSystem& fs,
                                   date_text(full.head.at.time)));
     }
     LFS_ASSIGN(Image image, empty_image(fs, full.path, scratch));
-    LFS_TRY(unpack(fs, full.path, image.scratch->dir() + kDatabase));
+    const Status unpacked = unpack(fs, full.path, image.scratch->dir() + kDatabase);
+    if (is_folder && unpacked.code() == Errc::corrupt) {
+        return Status(Errc::corrupt,
+                      fmt::format("{}. Move it out of the folder: then the one before is taken",
+                                  unpacked.text()));
+    }
+    LFS_TRY(unpacked);
     LFS_TRY(open_copy(fs, &image));
     if (image.state->applied().value != full.head.at.index || !image.state->is_bootstrapped())
         return Status(Errc::corrupt, full.path + " has another database than its head says");

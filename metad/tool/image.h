@@ -38,6 +38,7 @@ struct Image {
     uint64_t replayed = 0;
     raft::Member member = {};  // of a data_dir: its metad, and the others
     std::vector<raft::Member> others = {};
+    std::vector<raft::Member> lost = {};  // nobody is to miss them
 
     // A command of the tool itself. Errc::conflict if it is refused.
     Status command(wire::CommandOpUnion op, Nanos now, uint64_t reign);

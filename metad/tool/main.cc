@@ -3,6 +3,7 @@
 // `lumeofs backup restore` and `extract` run it. Exit status: 0 good; 1 not; 64 wrong arguments.
 #include <cstdlib>
 #include <ctime>
+#include <fstream>
 
 #include "common/auth/key_file.h"
 #include "common/base/words.h"
@@ -25,6 +26,7 @@ constexpr const char* kUsage = R"(usage: lumeofs-metad-tool COMMAND …
   dump SOURCE [--path PATH]         inode, mode, owner, group, size, mtime, path
   extract SOURCE --path PATH --to DIR --metads HOST,… [--key FILE]
   restore BACKUP --config FILE…     the first of these metads gets it, the others are set aside
+          [--lost]                  hosts of other metads that do not answer will not come back
   set-aside DATA_DIR                empty it, and keep what it has in DATA_DIR/before-restore
   force-single DATA_DIR             go on with this metad alone: the others are lost for good
 BACKUP is a file or a folder of backups, and takes --until WHEN: '2027-01-31 14:02:00' (local),
@@ -37,6 +39,7 @@ struct Given {
     std::string source;
     std::multimap<std::string, std::string> options;
     std::optional<Nanos> until;
+    bool lost = false;
 
     std::string operator[](const char* name) const {
         return options.contains(name) ? options.find(name)->second : "";
@@ -160,12 +163,33 @@ void tell_next(const std::string& name, const char* others) {
         others);
 }
 
+// A restore would not see a metad run that `peers` lacks, and would not take it in again.
+Status check_peers_are_all(const MetadConfig& config, const std::string& config_file) {
+    const std::string noted = parent_dir(config_file) + "/metads";
+    std::string line;
+    std::ifstream(noted) >> line;
+    const auto metads = parse_metads(line);
+    if (!metads || metads->size() <= config.peers.size()) return {};
+    return Status(
+        Errc::config,
+        fmt::format(
+            "{0} names {1} metads ({2}), but \"peers\" of {3} only {4}. In the "
+            "configuration of each metad, name all: \"peers\": [{{\"node_id\": 1, "
+            "\"address\": \"HOST\"}}, …]. If there are to be fewer, take the others out of {0}",
+            noted,
+            metads->size(),
+            line,
+            config_file,
+            config.peers.size()));
+}
+
 Status restore(const Given& given) {
     std::vector<MetadConfig> configs;
     std::vector<std::unique_ptr<HeldDataDir>> held;
     for (const auto& [name, file] : given.options) {
         if (name != "--config") continue;
         LFS_ASSIGN(configs.emplace_back(), load_metad_config(fs, file));
+        LFS_TRY(check_peers_are_all(configs.back(), file));
         LFS_ASSIGN(held.emplace_back(), HeldDataDir::take(fs, configs.back().data_dir));
     }
     if (configs.empty()) return Status(Errc::inval, "restore needs the --config of a metad");
@@ -174,7 +198,7 @@ Status restore(const Given& given) {
     for (const PeerConfig& peer : config.peers) {
         if (peer.node != config.node_id) others.push_back({peer.node, {}, peer.address});
     }
-    LFS_TRY(check_stopped(others));
+    LFS_TRY(check_stopped(others, given.lost));
     LFS_ASSIGN(Image image, image_of_backup(fs, given.source, given.until, held[0]->scratch()));
     image.member = {config.node_id, {}, config.listen_address()};
     image.others = others;
@@ -215,7 +239,7 @@ Status force_single(const Given& given) {
     const std::string name = metad_name(image.member.id);
     if (image.member.address.empty())
         return Status(Errc::inval, name + " was removed from its group: take another one");
-    LFS_TRY(check_stopped(image.others));
+    LFS_TRY(check_stopped(image.others, true));
     describe(image);
     fmt::print(
         "{} will go on alone. Changes that only the other metads had are lost, and open files give "
@@ -227,10 +251,10 @@ Status force_single(const Given& given) {
     char typed[64] = "";
     if (!std::fgets(typed, sizeof typed, stdin) || !std::string_view(typed).starts_with(kConsent))
         return Status(Errc::canceled, "nothing has changed");
-    image.others.clear();
+    image.lost = std::exchange(image.others, {});
     LFS_ASSIGN(const std::string aside, held->refound(std::move(image), {}));
     tell_aside(aside);
-    tell_next(name, "Add new metads with empty data_dirs: lumeofs join, then lumeofs raft add.");
+    tell_next(name, "Add new metads by lumeofs join TOKEN --metad.");
     return {};
 }
 
@@ -248,11 +272,12 @@ constexpr Command kCommands[] = {
     {"force-single", "", force_single},
 };
 
-Status run(const std::vector<std::string>& words) {
+Status run(std::vector<std::string> words) {
+    const bool lost = words[0] == "restore" && std::erase(words, "--lost") != 0;
     const auto* command = std::ranges::find(kCommands, words[0], &Command::name);
     if (command == std::end(kCommands) || words.size() % 2 != 0)
         return Status(Errc::inval, "see lumeofs-metad-tool --help");
-    Given given{words[1], {}, {}};
+    Given given{words[1], {}, {}, lost};
     for (size_t i = 2; i < words.size(); i += 2) {
         if (!words[i].starts_with("--") ||
             command->options.find(words[i] + " ") == std::string::npos)

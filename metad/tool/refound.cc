@@ -30,18 +30,22 @@ Status order_adoption(Image& image, const Credentials& keys) {
     }
     if (++generation >> kGenerationBits != 0)
         return Status(Errc::conflict, "all 64 generations of this cluster are used up");
-    const auto direct = [&](wire::DirectiveKind kind, std::string_view word, uint64_t amount) {
-        wire::ApplyDirectiveT directive;
-        directive.kind = kind;
-        directive.word = word;
-        directive.amount = amount;
-        wire::CommandOpUnion op;
-        op.Set(std::move(directive));
-        return image.command(std::move(op), now, reign);
-    };
+    const auto direct =
+        [&](wire::DirectiveKind kind, std::string_view word, uint64_t amount, NodeId node = {}) {
+            wire::ApplyDirectiveT directive;
+            directive.node = node.value;
+            directive.kind = kind;
+            directive.word = word;
+            directive.amount = amount;
+            wire::CommandOpUnion op;
+            op.Set(std::move(directive));
+            return image.command(std::move(op), now, reign);
+        };
     LFS_TRY(direct(wire::DirectiveKind::adoption, "", generation));
     if (knows_backups)
         LFS_TRY(direct(backup::kDirective, backup::kRestored, static_cast<uint64_t>(image.as_of)));
+    for (const raft::Member& one : image.lost)
+        LFS_TRY(direct(wire::DirectiveKind::retired, "", 0, one.id));
     for (auto [id, key] : keys) {
         const wire::CredentialT* old = image.state->credential(id);
         key.version = (old ? old->version : 0) + 1;
@@ -75,26 +79,40 @@ Status write_raft(FileSystem& fs, const Image& image) {
     return consensus::save_identity(fs, dir + "/identity", own);
 }
 
-bool is_listened_at(const std::string& address) {
+enum class Found { running, stopped, no_answer };
+
+Found look_for_metad(const std::string& address) {
     addrinfo wanted{};
     wanted.ai_socktype = SOCK_STREAM;
     addrinfo* found = nullptr;
     if (getaddrinfo(host_of(address).c_str(), port_of(address).c_str(), &wanted, &found) != 0)
-        return false;
+        return Found::no_answer;
     const int line = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     const timeval patience{2, 0};
     setsockopt(line, SOL_SOCKET, SO_SNDTIMEO, &patience, sizeof patience);
     const bool answers = connect(line, found->ai_addr, found->ai_addrlen) == 0;
+    const bool refuses = !answers && errno == ECONNREFUSED;
     close(line);
     freeaddrinfo(found);
-    return answers;
+    return answers ? Found::running : refuses ? Found::stopped : Found::no_answer;
 }
 
 }  // namespace
 
-Status check_stopped(const std::vector<raft::Member>& metads) {
+Status check_stopped(const std::vector<raft::Member>& metads, bool lost) {
     for (const raft::Member& one : metads) {
-        if (!is_listened_at(one.address)) continue;
+        const Found found = look_for_metad(one.address);
+        if (found == Found::no_answer && !lost) {
+            return Status(
+                Errc::busy,
+                fmt::format(
+                    "the host of {} ({}) does not answer, so that metad may still serve: all "
+                    "that it has done since the backup would be given up. Stop it. If that host is "
+                    "gone for good, add --lost",
+                    metad_name(one.id),
+                    one.address));
+        }
+        if (found != Found::running) continue;
         return Status(
             Errc::busy,
             fmt::format("{} runs at {}: stop all metads first", metad_name(one.id), one.address));

@@ -38,6 +38,7 @@ private:
 };
 
 // busy if something listens where one of these metads would.
-Status check_stopped(const std::vector<raft::Member>& metads);
+// Only a host that refuses the connection has stopped its metad, unless the hosts are `lost`.
+Status check_stopped(const std::vector<raft::Member>& metads, bool lost);
 
 }  // namespace lumeofs::metad::tool

@@ -95,6 +95,9 @@ Status checked(int result, const std::string& path) {
 
 // A directory is its maker's alone until all that is in it is done.
 struct Extraction {
+    static constexpr int kDeepest = 500;  // the stack bears three times as many
+    static constexpr size_t kLongestDirectory = kMaxPathBytes - 258;  // any name fits below
+
     StateMachine& state;
     Remains& remains;
     PosixFileSystem fs = {};
@@ -163,6 +166,11 @@ struct Extraction {
         if (const auto first = linked.find(attr.ino); first != linked.end())
             return checked(link(first->second.c_str(), to.c_str()), to);
         if (S_ISDIR(attr.mode)) {
+            if (std::ranges::count(to, '/') > kDeepest || to.size() > kLongestDirectory) {
+                ++gone;
+                fmt::print("left out, as it lies too deep: {}\n", shown(path));
+                return {};
+            }
             LFS_TRY(checked(mkdir(to.c_str(), 0700), to));
             LFS_TRY(each_entry(state, attr, path, [&](const Attr& entry, const std::string& name) {
                 return make(entry, path + "/" + name, to + "/" + name);
