@@ -56,7 +56,8 @@ def run_apart(test, keys=True):
 def search_for_secrets():
     here, pids = os.getcwd(), filter(str.isdigit, os.listdir("/proc"))
     of_hosts = glob.glob(here + "/etc/netns/*/lumeofs")  # their /etc/lumeofs
-    print("no leak: %d secrets, %d files" % leaks.check(here + "/etc/lumeofs", here, pids, of_hosts))
+    counts = leaks.check(here + "/etc/lumeofs", here, pids, of_hosts)
+    print("no leak: %d secrets, %d files" % counts)
 
 
 def sh(command, sees="", status=0):
