@@ -14,8 +14,8 @@ include(GNUInstallDirs)
 install(TARGETS liblumeofs LIBRARY DESTINATION ${CMAKE_INSTALL_LIBDIR} COMPONENT sdk)
 install(FILES lumeofs.h DESTINATION include COMPONENT sdk)
 install(FILES lumeofs.3 DESTINATION share/man/man3 COMPONENT sdk)
-install(FILES examples/README.md examples/copy_tree.c DESTINATION share/doc/lumeofs/examples COMPONENT sdk)
-install(PROGRAMS examples/copy_tree.py DESTINATION share/doc/lumeofs/examples COMPONENT sdk)
+install(FILES examples/README.md examples/copy_tree.c DESTINATION share/doc/liblumeofs-dev/examples COMPONENT sdk)
+install(PROGRAMS examples/copy_tree.py DESTINATION share/doc/liblumeofs-dev/examples COMPONENT sdk)
 # The prefix is known only then: `cmake --install --prefix`.
 install(CODE "
     set(version ${PROJECT_VERSION})
