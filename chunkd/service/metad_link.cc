@@ -148,7 +148,8 @@ void MetadLink::registered(Result<wire::RegisterReplyT> reply) {
             return;
         }
         // Troubles that a person can mend while we wait are logged once.
-        const bool refused = errc == Errc::conflict || errc == Errc::busy || errc == Errc::perm;
+        const bool refused = errc == Errc::conflict || errc == Errc::busy || errc == Errc::perm ||
+                             errc == Errc::exist;
         if (!refused) {
             LFS_LOG(info, "not registered yet: {} {}", errc_name(errc), text);
         } else if (std::exchange(refusal_, text) != text) {

@@ -110,8 +110,10 @@ Status Conversation::hear_caller(View hello) {
         answer(Status(Errc::acces, describe(peer_) + " has a wrong key"));
     } else if (const Status in = keys->admit(peer_, listening_->caller_address); !in.is_ok()) {
         answer(in, in.text());
+    } else if (const auto& begin = listening_->begin_handshake;
+               begin && !begin(get_le<uint64_t>(&hello[kHelloProofAt]))) {
+        answer(Status(Errc::acces, "a hello of " + describe(peer_) + " is replayed"));
     } else {
-        if (listening_->on_handshake) listening_->on_handshake();
         tls_ = std::make_unique<auth::TlsChannel>(
             auth::TlsChannel::Side::listener, *secret, auth::vouched_part(hello));
         stage_ = Stage::handshake;

@@ -30,9 +30,9 @@ public:
     struct Listening {
         Hello own;
         std::string caller_address;
-        std::shared_ptr<auth::Keys> keys;           // null: in clear
-        std::function<Status(const Hello&)> check;  // both may be empty
-        Task on_handshake;
+        std::shared_ptr<auth::Keys> keys;                     // null: in clear
+        std::function<Status(const Hello&)> check;            // both may be empty
+        std::function<bool(uint64_t proof)> begin_handshake;  // as Doorway's
     };
     Conversation(const Hello& own, std::optional<auth::Pass> pass);  // dials; no pass: in clear
     explicit Conversation(Listening listening);

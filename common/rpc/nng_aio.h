@@ -66,8 +66,9 @@ public:
     bool held = false;
     std::vector<std::function<void()>> after_hold;
 
-    bool loop_reads = true;  // see nng_descriptor.h
-    Doorway doorway;         // on the loop
+    bool loop_reads = true;                       // see nng_descriptor.h
+    Doorway doorway;                              // on the loop
+    std::map<std::string, std::string> refusals;  // of our key, by address, as they were logged
 
 private:
     friend class NngAio;

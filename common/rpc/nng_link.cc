@@ -47,6 +47,14 @@ Status broken(int rv) {
     return Status(Errc::disconnected, nng_strerror(rv));
 }
 
+void give_turns(const std::shared_ptr<NngHub>& hub, bool is_awaited) {
+    const auto rest = hub->doorway.give_turns([&hub] { return hub->loop.now(); }, is_awaited);
+    if (!rest) return;
+    hub->loop.after(*rest, [weak = std::weak_ptr(hub)] {
+        if (const auto alive = weak.lock()) give_turns(alive, true);
+    });
+}
+
 }  // namespace
 
 void NngConnection::start(std::shared_ptr<NngHub> hub,
@@ -73,7 +81,7 @@ NngConnection::NngConnection(std::shared_ptr<NngHub> hub,
       stream_(std::move(stream)),
       handshake_(std::move(handshake)),
       speaker_(std::move(handshake_.speaker)),
-      receive_(hub_, [this](int rv, size_t count, const NngStreamPtr&) { on_received(rv, count); }),
+      receive_(hub_, [this](int rv, size_t count, const NngStreamPtr&) { on_arrived(rv, count); }),
       send_(hub_, [this](int rv, size_t count, const NngStreamPtr&) { on_sent(rv, count); }) {}
 
 NngConnection::~NngConnection() { hub_->remove(handshake_.number); }
@@ -84,6 +92,13 @@ NngConnection::~NngConnection() { hub_->remove(handshake_.number); }
 Nanos NngConnection::patience(Nanos when_open) const {
     if (state_ != State::hello) return when_open;
     return std::max<Nanos>(handshake_.deadline - hub_->loop.now(), kMillisecond);
+}
+
+void NngConnection::on_arrived(int rv, size_t count) {
+    if (state_ != State::hello || handshake_.dialler) return on_received(rv, count);
+    hub_->doorway.await_turn(handshake_.number,
+                             [=, self = shared_from_this()] { self->on_received(rv, count); });
+    give_turns(hub_, false);
 }
 
 void NngConnection::on_received(int rv, size_t count) {
@@ -129,6 +144,7 @@ void NngConnection::go_on_with_hello() {
 void NngConnection::opened() {
     state_ = State::open;
     hub_->doorway.leave(handshake_.number);
+    if (handshake_.dialler) hub_->refusals.erase(handshake_.peer_address);
     watch_socket();
     auto finished = std::exchange(handshake_.finished, nullptr);
     finished(std::shared_ptr<Link>(std::make_shared<NngLink>(shared_from_this())));
@@ -265,7 +281,11 @@ void NngConnection::failed(const Status& why) {
     shut();
     if (!told && (in_hello || why.code() == Errc::protocol || why.code() == Errc::corrupt)) {
         if (handshake_.dialler) {
-            hub_->complain("connection to " + handshake_.peer_address + ": " + why.to_string());
+            // A refusal of our key comes with each try.
+            const std::string text = why.to_string();
+            if (why.code() != Errc::acces ||
+                std::exchange(hub_->refusals[handshake_.peer_address], text) != text)
+                hub_->complain("connection to " + handshake_.peer_address + ": " + text);
         } else {
             hub_->complain("connection from " + handshake_.peer_address +
                            " closed: " + why.to_string());

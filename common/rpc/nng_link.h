@@ -63,6 +63,7 @@ private:
     void readable();
     void watch_socket();
     void speak();
+    void on_arrived(int rv, size_t count);
     void on_received(int rv, size_t count);
     void on_sent(int rv, size_t count);
     void fail_later(const Status& why);

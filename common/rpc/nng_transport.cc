@@ -166,11 +166,11 @@ private:
             }
             return self->check_ ? self->check_(peer) : ok_status();
         };
-        auto on_handshake = [hub = hub_, number = handshake.number] {
-            hub->doorway.begin_handshake(number);
+        auto begin = [hub = hub_, number = handshake.number](uint64_t proof) {
+            return hub->doorway.begin_handshake(number, proof);
         };
         handshake.speaker = std::make_unique<Conversation>(Conversation::Listening{
-            own_(), handshake.peer_address, keys_, std::move(check), std::move(on_handshake)});
+            own_(), handshake.peer_address, keys_, std::move(check), std::move(begin)});
         handshake.finished = [weak = weak_from_this()](Result<std::shared_ptr<Link>> link) {
             auto self = weak.lock();
             if (!self || self->closed_ || !link.is_ok()) return;

@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "common/base/assert.h"
+#include "common/rpc/allowance.h"
 #include "common/wire/frame.h"
 
 namespace lumeofs {
@@ -59,10 +60,13 @@ struct Responder::State {
     uint64_t id = 0;
     uint16_t method = 0;
     bool answered = false;
+    std::shared_ptr<Allowance> allowance;
+    uint64_t bytes = 0;  // that count against it
 
     void answer(const Status& status, Bytes body, Buffer payload) {
         if (answered) return;
         answered = true;
+        if (allowance) allowance->asked -= bytes;
         if (auto target = peer.lock()) {
             target->send_reply(id, method, status, std::move(body), std::move(payload));
         }
@@ -118,6 +122,12 @@ void RpcPeer::attach() {
 
 const Hello& RpcPeer::hello() const { return link_->peer(); }
 const std::string& RpcPeer::address() const { return link_->peer_address(); }
+
+uint64_t RpcPeer::bytes_buffered() const {
+    const uint64_t begun = link_->received() - std::min(framed_, link_->received());
+    return std::min<uint64_t>(begun, kMaxBodyBytes + kMaxPayloadBytes) + link_->waiting() +
+           replies_bytes_;
+}
 
 void RpcPeer::set_handlers(RpcHandlers handlers) {
     handlers_ = std::make_shared<RpcHandlers>(std::move(handlers));
@@ -257,6 +267,7 @@ void RpcPeer::finish(uint64_t id, RpcReply reply) {
 
 void RpcPeer::on_frame(Frame frame) {
     if (closed_) return;
+    if (allowance_) framed_ = link_->received();
     switch (frame.kind) {
         case FrameKind::request: on_request(std::move(frame)); break;
         case FrameKind::reply: {
@@ -279,7 +290,7 @@ void RpcPeer::on_request(Frame frame) {
     state->peer = weak_from_this();
     state->id = frame.request_id;
     state->method = frame.method;
-    Responder responder(std::move(state));
+    Responder responder(state);
     ++requests_pending_;
     auto handlers = handlers_;
     if (!handlers->on_request) {
@@ -290,6 +301,14 @@ void RpcPeer::on_request(Frame frame) {
         responder.reply(Status(Errc::busy, "too many requests of this peer are unanswered"));
         return;
     }
+    if (allowance_) {
+        if (allowance_->is_used_up())
+            return responder.reply(Status(Errc::busy, "this key has too much under way"));
+        state->allowance = allowance_;
+        state->bytes = Allowance::kBytesPerRequest + frame.body.size() + frame.payload.size();
+        allowance_->asked += state->bytes;
+    }
+    state.reset();
     RpcRequest request;
     request.method = frame.method;
     request.body = std::move(frame.body);
@@ -328,6 +347,8 @@ void RpcPeer::send_reply_frame(
         link_->send(std::move(frame));
         return;
     }
+    // Small requests that have waited may all be answered in one task, each with much.
+    if (allowance_ && replies_bytes_ > Allowance::kBytesMax) return close();
     // An answer must not be lost for want of room: the asker would wait for its deadline.
     replies_bytes_ += frame.body.size() + frame.payload.size();
     replies_.push_back(std::move(frame));

@@ -34,6 +34,7 @@
 namespace lumeofs {
 
 class RpcPeer;
+struct Allowance;
 
 struct RpcReply {
     Status status;
@@ -105,6 +106,11 @@ public:
     // Replaces the handlers, for example once it is known what the peer is.
     void set_handlers(RpcHandlers handlers);
 
+    // From now on its requests count against this.
+    void hold_to(std::shared_ptr<Allowance> allowance) { allowance_ = std::move(allowance); }
+    // Of a frame that has not come whole, and of those that wait to be sent.
+    uint64_t bytes_buffered() const;
+
     bool is_open() const { return !closed_; }
     const Hello& hello() const;          // the peer's
     const std::string& address() const;  // the peer's
@@ -145,7 +151,9 @@ private:
     size_t requests_pending_ = 0;
     std::deque<Frame> replies_;  // answers that the link had no room for
     uint64_t replies_bytes_ = 0;
-    Nanos watched_ = 0;  // what deadline_timer_ stands at, 0 = off
+    std::shared_ptr<Allowance> allowance_;  // null: it has no bound but those of one link
+    uint64_t framed_ = 0;                   // the link's received() at its last frame
+    Nanos watched_ = 0;                     // what deadline_timer_ stands at, 0 = off
     Timer deadline_timer_;
     Timer retry_timer_;
 };

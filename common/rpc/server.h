@@ -4,6 +4,7 @@
 // on_peer comes before any frame of that peer, on_gone once and last. A request or push names the
 // peer that sent it; whoever wants to push to a peer later keeps a weak_ptr (RpcPeer has
 // weak_from_this()). At most kMaxPeers are kept; the next one is refused with Errc::busy.
+// The peers of one key share an Allowance (allowance.h). Metads and chunkds have none.
 // Peers are listed in the order in which they came (no order of pointers or hashes).
 // single-thread: the loop.
 #pragma once
@@ -57,6 +58,8 @@ public:
 
 private:
     void accepted(std::shared_ptr<Link> link);
+    Status check_connections(const Hello& peer) const;
+    void count_allowances();
 
     Loop& loop_;
     Transport& transport_;
@@ -65,7 +68,9 @@ private:
     std::vector<std::unique_ptr<Listener>> listeners_;
     std::string address_;
     uint64_t last_peer_ = 0;
-    std::map<uint64_t, std::shared_ptr<RpcPeer>> peers_;  // by arrival
+    std::map<uint64_t, std::shared_ptr<RpcPeer>> peers_;         // by arrival
+    std::map<uint64_t, std::shared_ptr<Allowance>> allowances_;  // by credential
+    Timer count_timer_{loop_};
 };
 
 }  // namespace lumeofs

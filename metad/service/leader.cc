@@ -98,6 +98,10 @@ int64_t Leader::cluster_time() {
     return last_time_;
 }
 
+// A client has its time from the leaders, and an earlier one may have been ahead of this one (N8).
+// The margin counts from the clock: the cluster's time follows the clients [102 a ratchet of time].
+Nanos Leader::latest_time() { return std::max(cluster_time(), loop.wall_now() + kMinute); }
+
 void Leader::propose_raw(wire::CommandOpUnion op, std::function<void(Result<Bytes>)> done) {
     if (const uint32_t needed = needed_format(op); needed > 0 && needed > format()) {
         const Status refusal(Errc::nosys,

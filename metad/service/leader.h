@@ -69,6 +69,7 @@ struct LiveSession {
     bool attached = false;          // no: it must attach (again) before anything else
     uint64_t last_attach = 0;       // number of that declaration
     std::vector<wire::OpenRecordT> declared;  // so far, by an attach in pieces
+    uint64_t declared_bytes = 0;              // as KeyMemory counts them
     Lapse lapse = Lapse::none;
     bool overdue = false;       // it has not obeyed a recall for too long: not renewed [28]
     bool ending = false;        // being fenced or closed: refused
@@ -235,6 +236,8 @@ public:
     bool changed_since(NodeId id, uint64_t nodes_version) const;
     // Cluster time: what the replicated state was stamped with, or our wall clock if that is ahead.
     int64_t cluster_time();
+    // No later time is believed of a client.
+    Nanos latest_time();
 
     // They answer with a heartbeat, which fetches what there is to be told: the next beat
     // may be a second away.

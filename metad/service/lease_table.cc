@@ -269,6 +269,11 @@ std::vector<InodeId> LeaseTable::written(InodeId only) const {
     return result;
 }
 
+size_t LeaseTable::inodes_of(SessionId session) const {
+    const auto own = by_session_.find(session);
+    return own == by_session_.end() ? 0 : own->second.size();
+}
+
 std::vector<InodeId> LeaseTable::opened_by(SessionId session) const {
     std::vector<InodeId> result;
     auto own = by_session_.find(session);

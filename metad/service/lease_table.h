@@ -135,6 +135,7 @@ public:
     void resend(Nanos now, Nanos older_than);
 
     size_t inodes() const { return inodes_.size(); }
+    size_t inodes_of(SessionId session) const;  // opened or held
 
 private:
     struct Waiter {

@@ -58,7 +58,9 @@ uint64_t LockService::opened(LiveSession& session, InodeId ino) {
 
 void LockService::attached(LiveSession& session, const wire::OpenRecordT& open) {
     const InodeId ino{open.ino};
-    if (!open.lock_lease && !open.locks) return closed(session.id, ino);
+    // Locks end with the open: without one they would stay for ever.
+    if ((!open.lock_lease && !open.locks) || !leader_.leases.has_open(session.id, ino))
+        return closed(session.id, ino);
     File& file = files_[ino];
     take_over(file, session.id, open.locks ? *open.locks : wire::LocksT());
     if (open.lock_lease) {
@@ -93,6 +95,7 @@ wire::MetaReplyT LockService::declare(LiveSession& session, const wire::LocksT& 
     const bool calm = !file.queue.empty() && reply.verdicts.size() == file.queue.size() &&
                       leader_.loop.now() >= file.contended_until;
     if (calm && leader_.leases.only_opener(session.id, ino) && knows_all(ino)) {
+        take_over(file, session.id, {});
         files_.erase(ino);
         reply.verdicts.clear();
         reply.lock_lease = opened(session, ino);
@@ -107,6 +110,7 @@ void LockService::take_over(File& file, SessionId session, const wire::LocksT& s
         file.lessee = {};
         file.contended_until = now + kNoLockLeaseFor;
     }
+    const size_t before = file.held.size() + file.queue.size();
     if (said.closing) file.closing_until = now + kLastCloseLate;
     std::erase_if(file.held, [&](const Lock& one) { return one.session == session; });
     for (const wire::LockRow& row : said.held) file.held.push_back(lock_of(row, session));
@@ -120,6 +124,13 @@ void LockService::take_over(File& file, SessionId session, const wire::LocksT& s
         file.queue.push_back(
             {number, lock_of(one->row(), session), static_cast<LockWish>(one->wish()), now});
     }
+    if ((counts_[session] += file.held.size() + file.queue.size() - before) == 0)
+        counts_.erase(session);
+}
+
+size_t LockService::locks_of(SessionId session) const {
+    const auto own = counts_.find(session);
+    return own == counts_.end() ? 0 : own->second;
 }
 
 void LockService::closed(SessionId session, InodeId ino) {

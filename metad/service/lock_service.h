@@ -58,6 +58,7 @@ public:
     wire::MetaReplyT declare(LiveSession& session, const wire::LocksT& said);
     void closed(SessionId session, InodeId ino);
     void tick();
+    size_t locks_of(SessionId session) const;  // held and wanted
 
     // --- for people
     const std::map<InodeId, File>& files() const { return files_; }
@@ -77,6 +78,7 @@ private:
     bool all_attached_ = false;
     std::map<InodeId, File> files_;  // that are open
     std::set<InodeId> asked_;        // those with a queue
+    std::map<SessionId, size_t> counts_;
 };
 
 }  // namespace lumeofs::metad

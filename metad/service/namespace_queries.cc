@@ -27,7 +27,7 @@ void NamespaceService::handle_query(const RpcPeer& peer, const RpcRequest& reque
     LiveSession* session = asker_of(peer, SessionId{message->session}, request.responder);
     if (!session) return;
     if (!leader_.passes.may_work(session->credential, 1))
-        return request.responder.reply_ok(error_reply(Errc::busy, kOverLimit));
+        return request.responder.reply_ok(error_reply(Errc::busy, Passes::kOverLimit));
     ExportGuard(leader_, session->id).take_in(&*message);
     const Trace trace =
         leader_.requests->begin(wire::EnumNameQueryOp(message->op.type), session->id);

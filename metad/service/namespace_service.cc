@@ -108,7 +108,7 @@ void NamespaceService::handle_mutation(const RpcPeer& peer, const RpcRequest& re
     // A recall may wait for a write-back.
     if (!leader_.passes.may_work(session->credential, count) &&
         !wire::is_write_back(run->mutation.op))
-        return request.responder.reply_ok(error_reply(Errc::busy, kOverLimit));
+        return request.responder.reply_ok(error_reply(Errc::busy, Passes::kOverLimit));
     ExportGuard(leader_, run->session).take_in(&run->mutation);
     const char* name =
         run->mutation.batch ? "Batch" : wire::EnumNameMutationOp(run->mutation.op.type);
@@ -197,7 +197,9 @@ void NamespaceService::propose_batch(const RunningPtr& run) {
     const auto like = [&heirs](uint64_t ino) {
         return heirs.contains(ino) ? heirs[ino] : InodeId{ino};
     };
+    const Nanos latest = leader_.latest_time();
     for (const auto& logged : command.mutation->batch->ops) {
+        logged->time_ns = std::min(logged->time_ns, latest);
         logged->placements.clear();
         if (const auto* make = logged->op.AsMake(); make && leader_.state.has_policies())
             heirs[logged->ino] = like(make->parent);

@@ -37,8 +37,6 @@ public:
     void carry_out(wire::MutationOpUnion op, OwnDone done);
 
 private:
-    static constexpr std::string_view kOverLimit = "this key has had its operations of this second";
-
     struct Running;  // one mutation on its way
     struct Asked;    // one query
     using RunningPtr = std::shared_ptr<Running>;

@@ -10,6 +10,7 @@
 #include "common/base/planted_bug.h"
 #include "common/base/words.h"
 #include "common/wire/codec.h"
+#include "metad/service/porter.h"
 #include "metad/service/session_service.h"
 
 namespace lumeofs::metad {
@@ -59,6 +60,37 @@ NodeId sender_of(const wire::NodeOpUnion& op) {
         case wire::NodeOp::NONE: break;
     }
     return {};
+}
+
+// Everybody calls an address with the ticket for the chunkd that has registered it. So a chunkd
+// would cut off whoever is really there [103 the address of another]. A metad also goes by names
+// and a virtual address that the leader does not know, all with its port.
+Status check_address(Leader& leader, const wire::RegisterT& op, const std::string& from) {
+    const auto own = leader.state.node(NodeId{op.node});
+    if (own && own->address == op.address) return {};
+    const bool comes_from_there = host_of(op.address) == host_of(from);
+    for (const auto& metad : leader.consensus.status().members) {
+        if (metad.address != op.address &&
+            (comes_from_there || port_of(metad.address) != port_of(op.address)))
+            continue;
+        return Status(Errc::exist,
+                      fmt::format("{} says that it is at {}, which may lead to {} ({}): give it "
+                                  "another \"port\"",
+                                  chunkd_name(NodeId{op.node}),
+                                  op.address,
+                                  metad_name(metad.node),
+                                  metad.address));
+    }
+    const auto chunkds = chunkd_keys(leader.state);
+    const auto there = chunkds.find(op.address);
+    if (there == chunkds.end() || (comes_from_there && !leader.may_serve(there->second.node)))
+        return {};
+    return Status(Errc::exist,
+                  fmt::format("{0} says that it is at {1}, where {2} is: give it another "
+                              "\"address\" or \"port\". If {2} is gone: lumeofs node remove {2}",
+                              chunkd_name(NodeId{op.node}),
+                              op.address,
+                              chunkd_name(there->second.node)));
 }
 
 }  // namespace
@@ -174,6 +206,10 @@ void NodeService::register_node(const std::shared_ptr<RpcPeer>& peer,
     const bool taken_out = live && live->taken_out && !planted_bug("metad.no_way_back");
     if (leader_.directive(Directive::removed, id)) return refuse(Errc::perm, "");
     if (live && !taken_out && is_removed(id)) return refuse(Errc::busy, "");
+    if (const Status taken =
+            peer->hello().login.is_set() ? check_address(leader_, op, peer->address()) : Status();
+        !taken.is_ok())
+        return refuse(taken.code(), std::string(taken.text()));
     if (live) live->registering = true;
     leader_.propose(std::move(command_op), [=, this](Result<wire::MetaReplyT> applied) {
         if (LiveNode* earlier = leader_.node(id)) earlier->registering = false;
@@ -351,7 +387,7 @@ std::string NodeService::refusal(NodeId id,
                 chunkd_name(id),
                 chunkd_name(id));
         }
-    } else {
+    } else if (code != Errc::exist) {
         return text;
     }
     LiveNode* node = leader_.node(id);

@@ -27,6 +27,8 @@ void add_ticket(const auth::ClusterKeys& keys,
 
 class Passes {
 public:
+    static constexpr std::string_view kOverLimit = "this key has had its operations of this second";
+
     explicit Passes(Leader& leader) : leader_(leader) {}
 
     // Null for who has come in clear. Without `held` he gets all tickets.

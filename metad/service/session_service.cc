@@ -91,9 +91,24 @@ void SessionService::handle(const std::shared_ptr<RpcPeer>& peer, const RpcReque
         }));
 }
 
+// Others may wait for all else that a session says, or its lease depends on it.
+Status SessionService::check_share(const RpcPeer& peer, const wire::SessionRequestT& request) {
+    const uint64_t key = peer.hello().login.credential;
+    const wire::OpenT* open = request.op.AsOpen();
+    if (open && memory_.is_full(key) &&
+        !leader_.leases.has_open(SessionId{request.session}, InodeId{open->ino}))
+        return Status(Errc::nfile, "the mounts of this key have too many files open");
+    if ((request.op.AsAttach() || request.op.AsLocks()) && memory_.is_over(key))
+        return Status(Errc::busy, "this key has too much of the leader's memory");
+    if ((open || request.op.AsOpenSession()) && !leader_.passes.may_work(key, 1))
+        return Status(Errc::busy, Passes::kOverLimit);
+    return {};
+}
+
 void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
                               const wire::SessionRequestT& request,
                               const Answer& answer) {
+    if (const Status no = check_share(*peer, request); !no.is_ok()) return answer(failed(no));
     if (const auto* op = request.op.AsOpenSession()) return open_session(peer, *op, answer);
     const SessionId id{request.session};
     LiveSession* session = leader_.session_of(*peer, id);
@@ -235,10 +250,14 @@ void SessionService::attach(const std::shared_ptr<RpcPeer>& peer,
     if (exported.code() == Errc::noent)  // it would lose its writes over a slip of somebody else
         return answer(failed(Errc::unavailable, exported.status().text()));
     if (!exported) return answer(failed(exported.status()));
-    if (op.number > session.last_attach) session.declared.clear();
+    if (op.number > session.last_attach) {
+        session.declared = std::vector<wire::OpenRecordT>();
+        session.declared_bytes = 0;
+    }
     session.last_attach = op.number;
     session.last_renewed = leader_.loop.now();
-    for (const auto& open : op.opens) session.declared.push_back(*open);
+    for (const auto& open : op.opens)
+        session.declared_bytes += KeyMemory::bytes_of(session.declared.emplace_back(*open));
     if (op.more) return answer({});
     // Its writes from before a lapse must not land on those from now on [10], and a file that is
     // being taken from it is not its own any more.
@@ -314,6 +333,7 @@ std::vector<InodeId> SessionService::declare(LiveSession& session) {
     std::vector<InodeId> lost;
     std::set<InodeId> declared;
     ExportGuard guard(leader_, id);
+    session.declared_bytes = 0;
     for (const wire::OpenRecordT& open : std::exchange(session.declared, {})) {
         const InodeId ino{open.ino};
         const Lease mode = declared_lease(id, open);
@@ -449,6 +469,7 @@ void SessionService::open(SessionId id, const wire::OpenT& op, const Answer& ans
 
 void SessionService::show(SessionId id, uint64_t look, wire::AttrT attr) {
     ExportGuard(leader_, id).take_in_shown(&attr);
+    attr.ctime_ns = std::min(attr.ctime_ns, leader_.latest_time());  // other mounts go by it
     leader_.leases.show(id, look, attr, leader_.loop.now());
 }
 

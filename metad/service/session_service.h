@@ -33,6 +33,7 @@
 
 #include "metad/service/directory_leases.h"
 #include "metad/service/directory_news.h"
+#include "metad/service/key_memory.h"
 #include "metad/service/leader.h"
 #include "metad/service/lock_service.h"
 
@@ -62,6 +63,7 @@ public:
     DirectoryNews& news() { return news_; }
     DirectoryLeases& directories() { return directories_; }
     Gates& gates() { return gates_; }
+    KeyMemory& memory() { return memory_; }
 
     // Nothing can land any more of what sessions may have sent that have lost the inode, or that
     // this leader does not know.
@@ -75,6 +77,7 @@ private:
                       const wire::OpenSessionT& op,
                       const Answer& answer);
     Result<std::unique_ptr<wire::ExportT>> export_of(const RpcPeer& peer) const;
+    Status check_share(const RpcPeer& peer, const wire::SessionRequestT& request);
     bool is_allowed(SessionId id, InodeId ino, bool writes, const Answer& refuse);
     Lease declared_lease(SessionId id, const wire::OpenRecordT& open) const;
     std::vector<InodeId> declare(LiveSession& session);
@@ -125,6 +128,7 @@ private:
     Leader& leader_;
     ConfigService& configs_;
     LockService locks_;
+    KeyMemory memory_;
     DirectoryNews news_{leader_};
     Gates gates_{leader_, [this] { return all_known(); }};
     DirectoryLeases directories_{leader_, gates_};

@@ -277,6 +277,7 @@ void SessionService::tick() {
         }
     }
     for (SessionId id : revoked) evict(id, [] {});
+    for (SessionId id : memory_.count(leader_, locks_)) evict(id, [] {});
     for (SessionId id : silent) end(id, "it has been silent for too long");
     for (SessionId id : absent) {
         if (planted_bug("metad.absent_is_ended"))

@@ -101,7 +101,7 @@ wire::MetaReplyT Intruder::send(wire::MutationT mutation) {
 
 namespace {
 
-Errc errc_of(const RpcReply& reply) {
+Errc chunk_errc_of(const RpcReply& reply) {
     if (!reply.status.is_ok()) return reply.status.code();
     return static_cast<Errc>(wire::decode<wire::ChunkReply>(reply.body)->errc);
 }
@@ -113,7 +113,7 @@ Errc Intruder::read(uint64_t chunkd, const wire::ChunkGrantT& grant, uint64_t le
     read.grant = std::make_unique<wire::ChunkGrantT>(grant);
     read.session = writer;
     read.length = length;
-    return errc_of(
+    return chunk_errc_of(
         call(cluster_.address_of(chunkd), Method::read_chunk, wire::encode<wire::ReadChunk>(read)));
 }
 
@@ -126,10 +126,10 @@ Errc Intruder::write(const wire::ChunkGrantT& grant, uint64_t offset) {
     write.offset = offset;
     write.length = 1;
     write.checksums = piece_checksums(offset, byte);
-    return errc_of(call(cluster_.address_of(grant.members[0]),
-                        Method::write_chunk,
-                        wire::encode<wire::WriteChunk>(write),
-                        Buffer::copy_of(byte)));
+    return chunk_errc_of(call(cluster_.address_of(grant.members[0]),
+                              Method::write_chunk,
+                              wire::encode<wire::WriteChunk>(write),
+                              Buffer::copy_of(byte)));
 }
 
 InodeId made_directory(TestClient& client, InodeId parent, const std::string& name, uint32_t mode) {

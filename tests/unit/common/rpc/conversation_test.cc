@@ -44,7 +44,7 @@ struct Call {
                                  "10.0.0.9:1",
                                  std::move(keys),
                                  [this](const Hello&) { return ++checked, Status(); },
-                                 [this] { ++handshakes; }})} {}
+                                 [this](uint64_t) { return ++handshakes > 0; }})} {}
 
     Status talk() {
         for (int round = 0; round < 2; ++round) {

@@ -14,7 +14,7 @@ namespace lumeofs::rpctest {
 
 class RawClient {
 public:
-    explicit RawClient(const std::string& address) {
+    explicit RawClient(const std::string& address, const char* from = "127.0.0.1") {
         sockaddr_in to{};
         to.sin_family = AF_INET;
         to.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
@@ -23,6 +23,8 @@ public:
         fd_ = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
         timeval limit{20, 0};
         setsockopt(fd_, SOL_SOCKET, SO_RCVTIMEO, &limit, sizeof limit);
+        const sockaddr_in own{AF_INET, 0, {inet_addr(from)}, {}};
+        REQUIRE(bind(fd_, reinterpret_cast<const sockaddr*>(&own), sizeof own) == 0);
         REQUIRE(::connect(fd_, reinterpret_cast<sockaddr*>(&to), sizeof to) == 0);
     }
     ~RawClient() { close(fd_); }

@@ -130,19 +130,21 @@ TEST_CASE("strangers who say nothing keep nobody out [94]") {
     CHECK(pair.client.loop.now() - began < kHandshakeTimeout / 2);
 }
 
-TEST_CASE("nor do those who replay a hello and stop [94]") {
+// With its ClientHello.
+Bytes true_hello() {
+    Conversation real(hello_of(Role::client, 0),
+                      *cluster_keys()->pass_for("", hello_of(Role::client, 0)));
+    View pieces[FrameWriter::kMaxPieces];
+    real.gather(pieces);
+    return Bytes(pieces[0].begin(), pieces[0].end());
+}
+
+TEST_CASE("nor do those who begin a handshake and stop [94]") {
     Pair pair(Kind::sealed);
     pair.serve(echo());
-    const auth::Pass pass = *cluster_keys()->pass_for("", hello_of(Role::client, 0));
-    const auto recorded = [&] {
-        Conversation real(hello_of(Role::client, 0), pass);
-        View pieces[FrameWriter::kMaxPieces];
-        real.gather(pieces);
-        return Bytes(pieces[0].begin(), pieces[0].end());
-    }();
     std::deque<RawClient> crowd;
     for (size_t i = 0; i < Doorway::kMaxHandshakes; ++i) {
-        crowd.emplace_back(pair.listening).say(recorded);
+        crowd.emplace_back(pair.listening).say(true_hello());
         REQUIRE(crowd.back().hear(1) == Bytes{0x16});  // a record of the handshake
     }
     const Nanos began = pair.client.loop.now();
@@ -151,13 +153,80 @@ TEST_CASE("nor do those who replay a hello and stop [94]") {
     CHECK(pair.client.loop.now() - began < kHandshakeTimeout / 4);
 }
 
+TEST_CASE("1,024 hellos at once hold up no question and no login [94]") {
+    raise_file_limit();
+    for (const bool are_replayed : {true, false}) {
+        Pair pair(Kind::sealed);
+        pair.serve(echo());
+        std::vector<Bytes> hellos(Doorway::kMaxWaiting, true_hello());
+        if (!are_replayed) std::ranges::generate(hellos, true_hello);
+        std::deque<RawClient> crowd;
+        while (crowd.size() < hellos.size()) {
+            if (crowd.size() % 100 == 0) REQUIRE(pair.connect().is_ok());  // the backlog is short
+            crowd.emplace_back(pair.listening, "127.0.0.2");
+        }
+        const Loop& clock = pair.client.loop;
+        const Nanos began = clock.now();
+        Count go;
+        std::thread shouts([&] {
+            for (size_t i = 0; i < crowd.size(); ++i) crowd[i].say(hellos[i]);
+            go.add();
+        });
+        Nanos longest = 0, login = 0;
+        size_t questions = 0;
+        for (; login == 0 || (!crowd.back().has_something() && clock.now() - began < kMinute);
+             ++questions) {
+            const bool logs_in = login == 0 && go.get() == 1;
+            const Nanos asked = clock.now();
+            CHECK((logs_in ? pair.connect() : pair.ask(1, {}).status).is_ok());
+            Nanos& worst = logs_in ? login : longest;
+            worst = std::max(worst, clock.now() - asked);
+        }
+        shouts.join();
+        const Nanos whole = clock.now() - began;
+        if (!are_replayed) CHECK(std::max(longest, login) < whole / 3);
+        fmt::print("{} hellos, over in {} ms: the slowest of {} questions {} us, a login {} us\n",
+                   are_replayed ? "replayed" : "fresh",
+                   whole / kMillisecond,
+                   questions,
+                   longest / kMicrosecond,
+                   login / kMicrosecond);
+        const auto is_shaking = [](RawClient& one) { return one.hear(1) == Bytes{0x16}; };
+        const auto shaking = std::ranges::count_if(crowd, is_shaking);
+        CHECK((are_replayed ? shaking == 1 : shaking > 1'000));
+    }
+}
+
+TEST_CASE("turns have half of the loop, a slice in a row, and go round the hosts") {
+    constexpr Nanos kTurn = 200 * kMicrosecond;
+    Doorway doorway;
+    Nanos time = kSecond;
+    std::vector<uint64_t> order;
+    for (uint64_t number = 0; number < 1'000; ++number) {
+        doorway.enter(number, number == 999 ? "honest" : "greedy", [] {});
+        if (number == 998) doorway.begin_handshake(number, number);
+        doorway.await_turn(number, [&, number] { time += kTurn, order.push_back(number); });
+    }
+    doorway.leave(500);
+    const auto now = [&time] { return time; };
+    for (std::optional<Nanos> rest = 0; rest;) {
+        const Nanos began = time += *rest;
+        rest = doorway.give_turns(now, true);
+        CHECK(time - began <= Doorway::kSlice + kTurn);
+        CHECK(!doorway.give_turns(now, false));
+    }
+    REQUIRE(order.size() == 999);
+    CHECK(std::vector(order.begin(), order.begin() + 4) == std::vector<uint64_t>{998, 0, 999, 1});
+    CHECK(time - kSecond >= 2 * 997 * kTurn);
+}
+
 TEST_CASE("the host with the most handshakes gives its oldest up") {
     Doorway doorway;
     std::vector<uint64_t> gone;
     for (uint64_t number = 0; number < Doorway::kMaxHandshakes + 2; ++number) {
         doorway.enter(
             number, number < 5 ? "honest" : "greedy", [&gone, number] { gone.push_back(number); });
-        doorway.begin_handshake(number);
+        doorway.begin_handshake(number, number);
     }
     CHECK(gone == std::vector<uint64_t>{5, 6});
 }
