@@ -207,6 +207,8 @@ Status ChunkdServer::listen() {
         // At the first start of all the cluster is learnt later than this began to listen.
         LFS_TRY(check_hello(hello(), peer));
         if (peer.role == Role::metad) return Status(Errc::protocol, "a metad has no business here");
+        if (peer.role == Role::chunkd && !peer.node)
+            return Status(Errc::protocol, "a chunkd without a node id");
         return Status();
     };
     on.allows = [](const Hello& peer, uint16_t method) {
@@ -222,7 +224,7 @@ Status ChunkdServer::listen() {
         serve_request(*driver_, *admission_, requests_, peer.hello(), std::move(request));
     };
     on.on_push = [this](RpcPeer& peer, const RpcPush& push) {
-        if (driver_ && !stopped_) serve_push(*driver_, peer.hello(), push);
+        if (driver_ && !stopped_) driver_->on_peer_push(peer.hello().node, push);
     };
     server_ = std::make_unique<RpcServer>(env_.loop, env_.transport, std::move(on));
     Status status = server_->listen(config_.listen_address(), [this] { return hello(); });

@@ -49,7 +49,6 @@ void serve_request(replication::Driver& driver,
                    const Hello& peer,
                    RpcRequest request) {
     const Responder to = request.responder;
-    const bool chunkd = peer.role == Role::chunkd && peer.node;
     switch (static_cast<Method>(request.method)) {
         case Method::write_chunk: {
             auto message = wire::decode<wire::WriteChunk>(request.body);
@@ -57,7 +56,7 @@ void serve_request(replication::Driver& driver,
             auto answer = answer_to(request, stats, "write", *message);
             return driver.write(std::move(message).value(),
                                 std::move(request.payload),
-                                chunkd,
+                                peer.role == Role::chunkd,
                                 request.deadline,
                                 std::move(answer));
         }
@@ -78,9 +77,7 @@ void serve_request(replication::Driver& driver,
         case Method::copy_blocks:
         case Method::compare_blocks:
         case Method::read_shard:
-        case Method::put_shard:
-            if (!chunkd) return to.reply(Status(Errc::protocol, "a chunkd without a node id"));
-            return driver.on_peer_request(peer.node, std::move(request));
+        case Method::put_shard: return driver.on_peer_request(peer.node, std::move(request));
         case Method::mutation:
         case Method::query:
         case Method::session:
@@ -94,10 +91,6 @@ void serve_request(replication::Driver& driver,
         case Method::snapshot_piece: break;
     }
     to.reply(Status(Errc::nosys, "a chunkd does not answer this"));
-}
-
-void serve_push(replication::Driver& driver, const Hello& peer, const RpcPush& push) {
-    if (peer.role == Role::chunkd && peer.node) driver.on_peer_push(peer.node, push);
 }
 
 }  // namespace lumeofs::chunkd

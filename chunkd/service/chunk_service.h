@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // ChunkService: requests of clients (and forwarded ones of other chunkds) as frames: decoded,
 // handed to the driver, answered as ChunkReply. Everything wrong with a message is an answer, never
-// an assert. PeerService half: requests and pushes between chunkds go to the driver with the
+// an assert. PeerService half: requests between chunkds go to the driver with the
 // sender's node id. single-thread: the chunkd loop.
 #pragma once
 
@@ -12,12 +12,11 @@
 
 namespace lumeofs::chunkd {
 
-// `peer` is who sent it; its role decides what it may ask for.
+// `peer` is who sent it. Requires: common/auth/roles.h lets it send this method.
 void serve_request(replication::Driver& driver,
                    Admission& admission,
                    RequestStats& stats,
                    const Hello& peer,
                    RpcRequest request);
-void serve_push(replication::Driver& driver, const Hello& peer, const RpcPush& push);
 
 }  // namespace lumeofs::chunkd

@@ -4,6 +4,7 @@
 #include <openssl/core_names.h>
 #include <openssl/crypto.h>
 #include <openssl/evp.h>
+#include <openssl/kdf.h>
 #include <openssl/rand.h>
 
 #include <algorithm>
@@ -45,14 +46,24 @@ Secret Secret::random() {
     return secret;
 }
 
-// RFC 5869, 2.3, for one block. A secret is uniform already, and needs no extraction.
+// A secret is uniform already, and needs no extraction.
 Secret Secret::derive(std::string_view use, View context) const {
     Bytes info(use.begin(), use.end());
     info.push_back(0);
     info.insert(info.end(), context.begin(), context.end());
-    info.push_back(1);
-    Secret derived;
-    Signer(*this).digest(info, &derived.bytes_);
+    char hash[] = "SHA256", mode[] = "EXPAND_ONLY";
+    Secret derived = *this;
+    const OSSL_PARAM with[] = {
+        OSSL_PARAM_construct_utf8_string(OSSL_KDF_PARAM_DIGEST, hash, 0),
+        OSSL_PARAM_construct_utf8_string(OSSL_KDF_PARAM_MODE, mode, 0),
+        OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_KEY, derived.bytes_.data(), kBytes),
+        OSSL_PARAM_construct_octet_string(OSSL_KDF_PARAM_INFO, info.data(), info.size()),
+        OSSL_PARAM_construct_end()};
+    static EVP_KDF* const hkdf = EVP_KDF_fetch(nullptr, "HKDF", nullptr);
+    const std::unique_ptr<EVP_KDF_CTX, void (*)(EVP_KDF_CTX*)> kdf(EVP_KDF_CTX_new(hkdf),
+                                                                   EVP_KDF_CTX_free);
+    LFS_ASSERT(kdf && EVP_KDF_CTX_set_params(kdf.get(), with) == 1 &&
+               EVP_KDF_derive(kdf.get(), derived.bytes_.data(), kBytes, nullptr) == 1);
     return derived;
 }
 
