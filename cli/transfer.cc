@@ -19,6 +19,10 @@ namespace lumeofs::cli {
 namespace {
 
 namespace files = std::filesystem;
+
+std::string words_of(const Status& error) {
+    return errc_text(error.code()) + (error.text().empty() ? "" : ": ") + std::string(error.text());
+}
 using client::RemoteFs;
 
 constexpr size_t kPiece = size_t{1} << 20;
@@ -134,7 +138,7 @@ void upload_file(RemoteFs& remote,
     const LocalFile file = open_local(from, "re", report);
     if (!file) return;
     auto handle = remote.create(to, attr.st_mode & 07777);
-    if (!handle) return report.problem(handle.status().to_string());
+    if (!handle) return report.problem(words_of(handle.status()));
     Status status;
     uint64_t sum = 0;
     for (uint64_t offset = 0; status.is_ok();) {
@@ -149,7 +153,7 @@ void upload_file(RemoteFs& remote,
     }
     const Status synced = remote.close_written(*handle);
     if (status.is_ok()) status = synced;
-    if (!status.is_ok()) return report.problem(to + ": " + status.to_string());
+    if (!status.is_ok()) return report.problem(to + ": " + words_of(status));
     report.file_stored(to, sum);
 }
 
@@ -159,7 +163,7 @@ void upload_tree(RemoteFs& remote, const std::string& from, const std::string& t
     if (S_ISREG(attr.st_mode)) return upload_file(remote, from, to, attr, report);
     if (!S_ISDIR(attr.st_mode)) return report.problem(from + ": neither file nor directory");
     auto made = remote.make_directory(to, attr.st_mode & 07777);
-    if (!made) return report.problem(to + ": " + made.status().to_string());
+    if (!made) return report.problem(to + ": " + words_of(made.status()));
     for (const std::string& name : local_names(from, report)) {
         upload_tree(remote, below(from, name), below(to, name), report);
     }
@@ -192,11 +196,11 @@ void download_tree(RemoteFs& remote,
             return report.problem("cannot make " + to);
         }
         auto entries = remote.list(attr.ino);
-        if (!entries) return report.problem(from + ": " + entries.status().to_string());
+        if (!entries) return report.problem(from + ": " + words_of(entries.status()));
         for (const client::DirEntry& entry : *entries) {
             auto child = remote.find(below(from, entry.name));
             if (!child) {
-                report.problem(child.status().to_string());
+                report.problem(words_of(child.status()));
             } else {
                 download_tree(
                     remote, below(from, entry.name), *child, below(to, entry.name), report);
@@ -214,7 +218,7 @@ void download_tree(RemoteFs& remote,
         report.bytes_done(part.size());
     });
     good = std::fclose(file.release()) == 0 && good;
-    if (!status.is_ok()) report.problem(from + ": " + status.to_string());
+    if (!status.is_ok()) report.problem(from + ": " + words_of(status));
     if (!good) report.problem("cannot write " + to);
 }
 
@@ -266,7 +270,7 @@ void verify_file(RemoteFs& remote,
         there.add(part);
         report.bytes_done(part.size());
     });
-    if (!status.is_ok()) return report.problem(path + ": " + status.to_string());
+    if (!status.is_ok()) return report.problem(path + ": " + words_of(status));
     if (here.size() != there.size()) {
         report.problem(path + " differs: " + std::to_string(there.size()) + " bytes, " + local +
                        " has " + std::to_string(here.size()));
@@ -282,7 +286,7 @@ void verify_tree(RemoteFs& remote,
     struct stat here = {};
     if (stat(local.c_str(), &here) != 0) return report.problem("no " + local);
     auto attr = remote.find(path);
-    if (!attr) return report.problem(attr.status().to_string());
+    if (!attr) return report.problem(words_of(attr.status()));
     if (S_ISREG(here.st_mode) && is_file(*attr)) {
         return verify_file(remote, local, path, *attr, report);
     }
@@ -291,7 +295,7 @@ void verify_tree(RemoteFs& remote,
     }
     std::set<std::string> names = local_names(local, report);
     auto entries = remote.list(attr->ino);
-    if (!entries) return report.problem(path + ": " + entries.status().to_string());
+    if (!entries) return report.problem(path + ": " + words_of(entries.status()));
     for (const client::DirEntry& entry : *entries) names.insert(entry.name);
     for (const std::string& name : names) {
         verify_tree(remote, below(local, name), below(path, name), report);
@@ -310,7 +314,7 @@ int with_remote(Call& call, const std::function<Result<int>(RemoteFs&, const std
         return call.complain(up.code() == Errc::acces ? api_error(up)
                                                       : api_error(503, "no_leader", up.text()));
     const Result<int> result = work(fs, call["remote"].is_null() ? "/" : call["remote"].text());
-    return result ? *result : call.complain(api_error(500, "failed", result.status().to_string()));
+    return result ? *result : call.complain(api_error(500, "failed", words_of(result.status())));
 }
 
 std::string last_part(const std::string& path) {

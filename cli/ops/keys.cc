@@ -1,10 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 // Tokens, the generations of the cluster key, and the audit.
+#include <unistd.h>
+
 #include "cli/ops/ops.h"
+#include "cli/process.h"
 #include "common/auth/key_file.h"
 
 namespace lumeofs::cli {
 namespace {
+
+constexpr Nanos kFirstMetadPatience = 5 * kSecond;
+
+std::string copies_text(const Json& keys, std::string_view fate) {
+    if (keys["maybe_copied"].items().empty()) return "";
+    std::string text =
+        format("these were given out earlier, and one copy of each is renewed. {}:\n", fate);
+    for (const Json& who : keys["maybe_copied"].items())
+        text += format("   {}\n", printable(who.text()));
+    return text;
+}
 
 std::string generations_text(const Json& keys) {
     const uint64_t current = keys["current"].number(), oldest = keys["oldest"].number();
@@ -13,7 +27,7 @@ std::string generations_text(const Json& keys) {
     text += format("those from {} on count until `lumeofs key retire`\n", oldest);
     for (const Json& who : keys["behind"].items())
         text += format("   not renewed yet: {}\n", printable(who.text()));
-    return text;
+    return text + copies_text(keys, "Any other needs `lumeofs key renew --key FILE` first");
 }
 
 // The second question tells the cluster that the file is written.
@@ -46,6 +60,11 @@ int print_token(Call& call) {
 
 // Only the token goes to standard output: that is a key file.
 int create_token(Call& call) {
+    // It is the next command after the start of the first metad.
+    for (const Nanos end = time_now() + kFirstMetadPatience;
+         !call.admin().metads().empty() && time_now() < end &&
+         call.admin().ask_leader({"GET", "/raft/leader"}, 0).error_code() == "no_leader";)
+        look_again_later(kSecond / 5);
     const auto show = [](const Json& key) {
         fmt::print(stderr,
                    "key {} (\"{}\") is made. On its host: lumeofs join TOKEN\n",
@@ -79,7 +98,22 @@ int rotate_key(Call& call) {
 }
 
 int renew_key(Call& call) { return call.tell(renew_key_file(call), message_text); }
-int retire_keys(Call& call) { return call.tell("POST /keys/retire", generations_text); }
+
+// A copy that was not renewed is locked out for good, so whoever sits at a terminal is asked.
+int retire_keys(Call& call) {
+    if (isatty(STDIN_FILENO) == 1 && isatty(STDOUT_FILENO) == 1 && !call.as_json()) {
+        const Json keys = call.ask("GET /keys").json;
+        if (keys["oldest"].number() != keys["current"].number() && keys["behind"].items().empty() &&
+            !keys["maybe_copied"].items().empty()) {
+            fmt::print(stderr, "{}retire them now? [y/N] ", generations_text(keys));
+            if (std::tolower(std::getchar()) != 'y') return kExitTrouble;
+        }
+    }
+    return call.tell("POST /keys/retire", [](const Json& keys) {
+        return generations_text(keys) +
+               copies_text(keys, "Any other is locked out: replace it with that one");
+    });
+}
 
 int show_audit(Call& call) {
     return call.tell("GET /audit",

@@ -80,7 +80,7 @@ ApiAnswer api_error(const Status& status) {
         {Errc::mlink, 409, "conflict"},
     };
     const std::string text =
-        status.text().empty() ? status.to_string() : std::string(status.text());
+        status.text().empty() ? errc_text(status.code()) : std::string(status.text());
     for (const auto& row : kCodes) {
         if (row.errc == status.code()) return api_error(row.status, row.code, text);
     }

@@ -56,7 +56,9 @@ size_t Metads::add(const std::string& address) {
     on.on_failure = [this, at, address](const Status& why) {
         const bool refuses = why.code() == Errc::acces || why.code() == Errc::nosys;
         const std::string text(refuses ? why.text() : "");
-        if (std::exchange(metads_[at].refusal, text) != text && refuses)
+        // One alone may lag, and not know a new key yet.
+        if (std::exchange(metads_[at].refusal, text) != text &&
+            std::ranges::none_of(metads_, &std::string::empty, &Metad::refusal))
             LFS_LOG(error, "{}: {}", address, text);
         LFS_LOG(debug, "metad {} cannot be reached: {}", address, why.to_string());
     };

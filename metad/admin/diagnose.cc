@@ -311,6 +311,16 @@ void look_at_metads(const Facts& facts, Problems& found) {
                               {"if it is gone for good", "lumeofs raft remove " + name}},
                              impact});
             found.back().age = member.silent_for;
+        } else if (const auto seen = facts.seen.find(name);
+                   seen != facts.seen.end() && seen->second.refuses_key) {
+            found.push_back(
+                {"METAD_TROUBLE",
+                 name,
+                 place + "gets nothing: its cluster.key is from before a `lumeofs key rotate`",
+                 {{"give it that of another metad, and start it again",
+                   format("scp /etc/lumeofs/cluster.key {}:/etc/lumeofs/",
+                          host_of(member.address))}},
+                 impact});
         } else if (member.learner && !member.standby) {
             found.push_back(
                 {"METAD_FILLING", name, place + "is being filled and has no vote yet", {}, impact});

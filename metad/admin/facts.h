@@ -65,8 +65,9 @@ struct ChunkdFacts {
 // A daemon's account of itself (GET /status).
 struct Seen {
     Json status;
-    Nanos clock_ahead = 0;  // of the leader's, at least
-    bool fresh = true;      // it has answered the last round
+    Nanos clock_ahead = 0;     // of the leader's, at least
+    bool fresh = true;         // it has answered the last round
+    bool refuses_key = false;  // of a later generation than it has
 };
 
 struct StuckClient {

@@ -68,6 +68,14 @@ void order_group(Here& here, const GroupOrder& order, const ApiDone& done, int t
 // A directive changes the version of the nodes: so clients and chunkds hear of the new metad.
 void take_in(Here& here, const GroupOrder& order, const ApiDone& done) {
     order_group(here, order, [=, &here](const ApiAnswer& answer) {
+        // With a key that is retired it is not heard at all.
+        const auto& keys = here.service.settings().keys;
+        if (answer.status == 400 && keys && keys->oldest().generation > 1) {
+            return done(api_error(Status(
+                Errc::inval,
+                answer.error_text() + ". If it runs, its cluster.key may be from before a `lumeofs "
+                                      "key rotate`: give it that of another metad")));
+        }
         Office* office = answer.is_ok() ? here.office() : nullptr;
         if (office == nullptr) return done(answer);
         office->direct({Directive::retired, order.node}, true, done, [=] { done(answer); });
@@ -119,10 +127,11 @@ void add_member(Office& at, const ApiRequest& request, const ApiDone& done) {
     if (address.empty()) return add(request.arguments["id"].text());
     at.here.asker.ask(address, {"GET", "/status"}, kRpcTimeout, [=](const ApiAnswer& found) {
         if (found.is_ok()) return add(found.json["id"].text());
-        done(api_error(
-            409,
-            "conflict",
-            "start the new metad first, with an empty data_dir (" + found.error_text() + ")"));
+        const std::string advice =
+            found.status == 403
+                ? "give the new metad the cluster.key of another, and start it again ("
+                : "start the new metad first, with an empty data_dir (";
+        done(api_error(409, "conflict", advice + found.error_text() + ")"));
     });
 }
 

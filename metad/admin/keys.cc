@@ -63,10 +63,25 @@ void find_behind(Office& at, const std::function<void(const std::vector<std::str
     });
 }
 
-Json generations_json(const auth::ClusterKeys& keys, const std::vector<std::string>& behind) {
+// Tokens that were given out in an older generation, and of which one copy is renewed. Nobody can
+// know of further copies.
+std::vector<Json> find_copied(Leader& leader) {
+    const DirectiveRow* rotation = leader.directive(Directive::keys, {}, "current");
+    std::vector<Json> names;
+    for (const auto& [id, key] : leader.state.credentials()) {
+        if (rotation && key.made_ns < rotation->since && key.generation >= rotation->amount &&
+            key.node == 0 && !leader.passes.has_ended(id))
+            names.emplace_back(name_of(key));
+    }
+    return names;
+}
+
+Json generations_json(Leader& leader, const std::vector<std::string>& behind) {
+    const auth::ClusterKeys& keys = *leader.settings.keys;
     return {{"current", keys.current().generation},
             {"oldest", keys.oldest().generation},
-            {"behind", std::vector<Json>(behind.begin(), behind.end())}};
+            {"behind", std::vector<Json>(behind.begin(), behind.end())},
+            {"maybe_copied", find_copied(leader)}};
 }
 
 void commit_generation(Office& at, const char* word, uint16_t generation, const ApiDone& done) {
@@ -97,8 +112,10 @@ ApiAnswer not_for_caller() { return api_error(Status(Errc::perm, "this is not fo
 }  // namespace
 
 void show_keys(Office& at, const ApiRequest&, const ApiDone& done) {
-    LFS_OR_ANSWER(auth::ClusterKeys* const keys, keys_of(at.here));
-    find_behind(at, [=](const auto& behind) { done({200, generations_json(*keys, behind)}); });
+    if (const auto keys = keys_of(at.here); !keys) return done(api_error(keys.status()));
+    find_behind(at, [=, &at](const auto& behind) {
+        done({200, generations_json(at.leader, behind)});
+    });
 }
 
 void rotate_key(Office& at, const ApiRequest&, const ApiDone& done) {

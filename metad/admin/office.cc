@@ -156,6 +156,8 @@ void Office::survey() {
             [this, name = daemon.name, sent = leader.loop.wall_now()](const ApiAnswer& answer) {
                 Seen& seen = seen_[name];
                 seen.fresh = answer.json["id"].text() == name;
+                seen.refuses_key = answer.status == 403 && leader.settings.keys &&
+                                   leader.settings.keys->current().generation > 1;
                 if (!seen.fresh) return;
                 seen.status = answer.json;
                 const uint64_t ms =

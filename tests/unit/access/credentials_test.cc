@@ -178,6 +178,52 @@ TEST_CASE("a rotation locks nobody out, and a retired key is worth nothing") {
     CHECK(!writer.end);
 }
 
+TEST_CASE("tokens from before a rotation are named before their copies are locked out") {
+    Locked c;
+    const auto mount = c.mount(c.token({{"name", "shared"}}));
+    c.token({{"name", "in-a-drawer"}});
+    REQUIRE(c.order({"DELETE", "/tokens/admin"}).is_ok());
+    REQUIRE(c.order({"POST", "/keys/rotate"}).is_ok());
+    c.run_for(5 * kSecond);
+    c.token({{"name", "young"}});
+    const Json copied = c.order({"GET", "/keys"}).json["maybe_copied"];
+    REQUIRE(copied.items().size() == 1);
+    CHECK(copied.items()[0].text().ends_with("(\"shared\")"));
+    CHECK(c.order({"POST", "/keys/retire"}).error_text().find("in-a-drawer") != std::string::npos);
+    REQUIRE(c.order({"DELETE", "/tokens/in-a-drawer"}).is_ok());
+    CHECK(c.order({"POST", "/keys/retire"}).json["maybe_copied"].compact() == copied.compact());
+}
+
+TEST_CASE("a metad with the key from before a rotation is told as that") {
+    Locked c(1, 3);
+    const size_t late = (c.leader() + 1) % 3;
+    sim::Process& metad = c.servers().metad(late);
+    const auth::Tokens old = metad.key_file;
+    REQUIRE(c.order({"DELETE", "/tokens/admin"}).is_ok());
+    REQUIRE(c.order({"POST", "/keys/rotate"}).is_ok());
+    c.run_for(5 * kSecond);
+    const auto come_back_with = [&](const auth::Tokens& key) {
+        metad.key_file = key;
+        c.empty_metad(late);
+        c.run_for(5 * kSecond);
+        const ApiAnswer taken =
+            c.order({"POST", fmt::format("/raft/members/{}/readmit", late + 1)});
+        c.run_for(30 * kSecond);
+        return taken;
+    };
+    const auto problems = [&] { return c.order({"GET", "/cluster/status"}).json.compact(); };
+    REQUIRE(come_back_with(old).error_text() == "");
+    CHECK(problems().find("cluster.key is from before") != std::string::npos);
+    CHECK(problems().find("scp /etc/lumeofs/cluster.key") != std::string::npos);
+    CHECK(problems().find("METAD_FILLING") == std::string::npos);
+    REQUIRE(come_back_with(c.servers().metad(c.leader()).key_file).is_ok());
+    CHECK(problems().find("METAD_") == std::string::npos);
+    REQUIRE(c.order({"POST", "/keys/retire"}).is_ok());
+    c.run_for(5 * kSecond);
+    CHECK(come_back_with(old).error_text().find("cluster.key may be from before") !=
+          std::string::npos);
+}
+
 TEST_CASE("a key does no more in a second than it may") {
     Locked c;
     Intruder i(c, c.token({{"name", "i"}, {"max_ops", 10}}));
