@@ -159,6 +159,10 @@ constexpr Command kCommands[] = {
      "BACKUP REMOTE --to=DIR --until=WHEN",
      extract_backup},
 
+    {"synceronly", "The write fence: is it set?", "", show_write_fence},
+    {"synceronly on", "Bring all written data in; then programs get EROFS", "", set_write_fence},
+    {"synceronly off", "Let them write again", "", lift_write_fence},
+
     {"sessions", "All clients", "", list_clients},
     {"client", "Mounts, and other clients"},
     {"client list", "All of them", "", list_clients},

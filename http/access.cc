@@ -21,6 +21,7 @@ constexpr std::pair<std::string_view, std::string_view> kShortPaths[] = {
     {"/datanodes", "/nodes"},
     {"/raft/stats", "/raft/status"},
     {"/kv/optimize", "/optimize"},
+    {"/synceronly", "/synceronly"},
     {"/debug/pprof/profile", "/debug/pprof/profile"},
     {"/debug/pprof/heap", "/debug/pprof/heap"},
 };

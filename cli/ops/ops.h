@@ -35,6 +35,8 @@ Run show_sums, show_policy, set_policy, remove_policy, list_quotas, set_quota, r
 // backups.cc: copies of the metadata
 Run show_backups, fetch_backup, schedule_backups, list_backups, show_backup, restore_backup,
     extract_backup;
+// write_fence.cc: no client writes
+Run show_write_fence, set_write_fence, lift_write_fence;
 // keys.cc: who may come in
 Run print_token, create_token, list_tokens, revoke_token, show_keys, rotate_key, renew_key,
     retire_keys, show_audit;

@@ -95,6 +95,7 @@ Footprint footprint_of(const MutationOpUnion& op) {
             return print;
         case MutationOp::RenameSnapshot:
         case MutationOp::Purge:
+        case MutationOp::SetWriteFence:
         case MutationOp::Touch:
         case MutationOp::NONE: break;
     }

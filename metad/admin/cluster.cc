@@ -37,13 +37,14 @@ Json health_json(const Report& report, Nanos wall) {
     const Facts& facts = report.facts;
     std::vector<Json> problems;
     for (const Problem& one : report.problems) problems.push_back(problem_json(one, wall));
-    return {
-        {"health", health_of(report.problems)},
-        {"can_read",
-         facts.group.leader && facts.corrupt_files.empty() &&
-             facts.lost_chunks + facts.count.with_fewer_than(1) == 0},
-        {"can_write", problems.empty() || report.problems[0].kind->severity != Severity::critical},
-        {"problems", problems}};
+    return {{"health", health_of(report.problems)},
+            {"can_read",
+             facts.group.leader && facts.corrupt_files.empty() &&
+                 facts.lost_chunks + facts.count.with_fewer_than(1) == 0},
+            {"can_write",
+             !facts.fenced_for &&
+                 (problems.empty() || report.problems[0].kind->severity != Severity::critical)},
+            {"problems", problems}};
 }
 
 Json capacity_json(const Facts& facts) {

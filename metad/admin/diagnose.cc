@@ -397,6 +397,10 @@ void look_at_daemon(const std::string& name,
 }
 
 void look_at_clients(const Facts& facts, Problems& found) {
+    if (facts.fenced_for) {
+        found.push_back({"SYNCER_ONLY", "", "the volume takes no writes of clients"});
+        found.back().age = *facts.fenced_for;
+    }
     if (facts.clients_attach)
         found.push_back({"CLIENTS_ATTACH", "", "the new leader waits for clients to attach"});
     for (const StuckClient& client : facts.stuck_clients) {

@@ -97,6 +97,7 @@ struct Facts {
     Progress repair{"repair"}, rebalance{"rebalance"};
 
     bool clients_attach = false;
+    std::optional<Nanos> fenced_for;  // no client writes
     std::vector<StuckClient> stuck_clients;
 
     const ChunkdFacts* chunkd(NodeId id) const {

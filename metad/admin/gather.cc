@@ -242,6 +242,8 @@ Facts gather(const LeaderParts& at,
     facts.corrupt_files = files_of(leader, unreadable_chunks(leader, seen), paths);
     facts.repair = repair_of(leader, count, repair_due_since);
     facts.rebalance = rebalance_of(at);
+    if (const DirectiveRow* fence = leader.directive(Directive::write_fence))
+        facts.fenced_for = std::max<Nanos>(0, leader.loop.wall_now() - fence->since);
     facts.clients_attach = at.sessions.recovering();
     facts.stuck_clients = stuck_clients(leader, paths);
     return facts;

@@ -39,6 +39,8 @@ AskLeader list_trash, restore_trash, purge_trash;
 // upkeep.cc: work on the whole cluster
 AskLeader recovery_status, start_recovery, set_speed, rebalance_status, start_rebalance,
     stop_rebalance, ask_about_garbage, optimize, rebuild_shards;
+// write_fence.cc: no client writes
+AskLeader show_write_fence, set_write_fence;
 // upgrade.cc: releases, and the format of the cluster
 AskLeader upgrade_status, finish_upgrade;
 // backups.cc: copies of the metadata
@@ -133,6 +135,8 @@ inline constexpr Route kRoutes[] = {
     {"POST /gc/run now", Right::admin, ask_about_garbage},
     {"GET /optimize", Right::view, optimize},
     {"POST /optimize", Right::operate, optimize},
+    {"GET /synceronly", Right::view, show_write_fence},
+    {"POST /synceronly enable", Right::admin, set_write_fence},
     {"GET /upgrade", Right::view, upgrade_status},
     {"POST /upgrade/finish", Right::admin, finish_upgrade},
 

@@ -26,6 +26,7 @@ bool leaves_no_trace(const Reply& reply) {
 }
 
 Reply dispatch(OpContext& ctx, const wire::MutationT& mutation) {
+    if (Errc e = check_write_fence(ctx.t, mutation); e != Errc::ok) return reply_error(e);
     if (mutation.batch) return apply_batch(ctx, *mutation.batch);
     const MutationRules* rules = mutation_rules(mutation.op);
     return rules ? rules->apply(ctx, mutation.op) : reply_error(Errc::corrupt);

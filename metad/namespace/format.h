@@ -22,7 +22,9 @@ struct FormatRow {
 
 inline constexpr FormatRow kFormats[] = {
     {wire::CommandOp::ApplyAudit, wire::MutationOp::Purge, wire::DirectiveKind::keys},
-    {wire::CommandOp::ApplyAudit, wire::MutationOp::Purge, wire::DirectiveKind::backup},
+    {wire::CommandOp::ApplyAudit,
+     wire::MutationOp::SetWriteFence,
+     wire::DirectiveKind::write_fence},
 };
 static_assert(std::size(kFormats) == kNewestFormat + 1 &&
                   kFormats[kNewestFormat].last_command == wire::CommandOp::MAX &&

@@ -92,6 +92,7 @@ struct NodeRow {
 //   outdated                                             the newest generation that chunkds know
 //   adoption                                             the generation that begins
 //   keys                  see porter.h                   a generation of the cluster key
+//   write_fence
 struct DirectiveRow {
     wire::DirectiveKind kind = {};
     NodeId node = {};

@@ -15,6 +15,7 @@ namespace {
 
 Status outside() { return Status(Errc::stale, "that is outside of the export"); }
 Status read_only() { return Status(Errc::rofs, "the export is read-only"); }
+Status behind_fence() { return Status(Errc::rofs, "the volume takes no writes: synceronly"); }
 
 void map_acl(std::string_view name,
              Bytes* value,
@@ -59,6 +60,14 @@ ExportGuard::ExportGuard(Leader& leader, SessionId session) : leader_(leader), s
     if (export_) ids_ = export_->ids.get();
 }
 
+bool ExportGuard::is_fenced() const {
+    return session_ && leader_.directive(Directive::write_fence);
+}
+
+void ExportGuard::count(Errc answer) const {
+    if (answer == Errc::rofs && is_fenced()) ++leader_.refused_writes;
+}
+
 // An inode that is not there yet may be made outside while the request waits: it does not pass.
 Status ExportGuard::check_inside(InodeId ino, uint64_t view) {
     if (!export_ || made_.contains(ino)) return {};
@@ -92,6 +101,7 @@ bool ExportGuard::may(InodeId ino, uint64_t view, uint32_t wanted) const {
 
 // A client reads a file to run it, and to change a part of it.
 Status ExportGuard::check_data(InodeId ino, bool writes, uint64_t view) {
+    if (writes && is_fenced()) return behind_fence();
     if (!export_) return {};
     LFS_TRY(check_inside(ino, view));
     if (writes && export_->read_only) return read_only();
@@ -104,6 +114,7 @@ Status ExportGuard::check_data(InodeId ino, bool writes, uint64_t view) {
 
 // An inode that is not there may be in its log of names. Any other could be made outside.
 bool ExportGuard::may_declare(InodeId ino, bool writes) {
+    if (writes && is_fenced()) return false;
     if (!export_) return true;
     if (!leader_.state.directory_of(ino))
         return !export_->read_only && leader_.state.may_make(session_, ino);
@@ -125,6 +136,8 @@ Status ExportGuard::check(const wire::QueryT& query) {
 }
 
 Status ExportGuard::check(const wire::MutationOpUnion& op) {
+    if (session_ && op.AsSetWriteFence()) return Status(Errc::perm);
+    if (is_fenced()) return behind_fence();
     if (!export_) return {};
     if (export_->read_only) return read_only();
     if (op.AsRestore() || op.AsPurge()) return check_inside({}, wire::kTrashedView);

@@ -8,7 +8,8 @@
 // An inode outside is Errc::stale, as if it had never been there. Operations check their own
 // permissions when they are applied (metad/namespace/permission.h); those of data are checked here,
 // since leases and capabilities belong to sessions, not to callers.
-// Without an export everything passes at no cost. For one task; single-thread: the metad loop.
+// The write fence makes every session read-only (M0). Without both everything passes at no cost.
+// For one task; single-thread: the metad loop.
 #pragma once
 
 #include <set>
@@ -29,6 +30,8 @@ public:
     Status check_data(InodeId ino, bool writes, uint64_t view = 0);
     // An attach says that it has this open, or leased.
     bool may_declare(InodeId ino, bool writes);
+    // The session gets this answer: the write fence counts its refusals.
+    void count(Errc answer) const;
 
     // --- ids, from those of the client to those of the cluster, and back
     void take_in(wire::MutationT* mutation) const;
@@ -40,6 +43,7 @@ public:
     bool hides_ids() const { return ids_ && ids_->hides(); }
 
 private:
+    bool is_fenced() const;
     void take_in(std::unique_ptr<wire::CallerT>& caller) const;
     void take_in(wire::MutationOpUnion& op) const;
     bool may(InodeId ino, uint64_t view, uint32_t wanted) const;

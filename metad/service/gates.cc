@@ -36,6 +36,7 @@ std::vector<InodeId> Gates::tops_of(const wire::MutationT& mutation) const {
         if (nearest(rename->parent) == nearest(rename->new_parent)) return {};
         return leader_.state.lease_targets(op);
     }
+    if (const auto* fence = op.AsSetWriteFence(); fence && fence->enable) return {kRootInode};
     if (mutation.caller && mutation.caller->uid != 0) return {};
     if (const auto* make = op.AsMakeSnapshot()) return {InodeId{make->dir}};
     if (const auto* set = op.AsSetXattr(); set && is_limit(set->name)) return {InodeId{set->ino}};
@@ -44,6 +45,7 @@ std::vector<InodeId> Gates::tops_of(const wire::MutationT& mutation) const {
 
 bool Gates::is_behind_gate(InodeId ino) const {
     for (const GatePtr& gate : closed_) {
+        if (gate->holds_all) return true;
         for (InodeId top : gate->tops) {
             std::map<InodeId, bool> known;
             if (leader_.state.is_below(ino, top, &known)) return true;
@@ -53,6 +55,7 @@ bool Gates::is_behind_gate(InodeId ino) const {
 }
 
 std::vector<InodeId> Gates::leases_below(const Gate& gate) const {
+    if (gate.holds_all) return leader_.leases.written();
     std::vector<InodeId> found;
     for (InodeId top : gate.tops) {
         const std::optional<wire::AttrT> attr = leader_.state.inode(top);
@@ -86,6 +89,7 @@ bool Gates::stops(const wire::MutationT& mutation, GatePtr& gate) {
     }
     if (!gate) gate = std::make_shared<Gate>();
     gate->tops = tops;
+    gate->holds_all = mutation.op.AsSetWriteFence() != nullptr;
     const bool at_rest = all_known_() && leases_below(*gate).empty();
     if (at_rest && !std::exchange(gate->closed, true)) closed_.push_back(gate);
     const bool drains = at_rest && moves_ > 0 && !planted_bug("metad.gate_lets_names_in");

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Gates: some changes need a whole tree at rest. A snapshot must find no right to write below it.
 // A writer must learn of a quota that is set above him, or that a rename moves him under.
+// The write fence needs all files at rest, also those without a name.
 //
 //   1  All write leases below are flushed. Writers go on, also while a holder stands still.
 //   2  The gate closes: no write lease is given below, and no name moves in [78 a lease after the
@@ -26,6 +27,7 @@ class Gates {
 public:
     struct Gate {
         std::vector<InodeId> tops;
+        bool holds_all = false;
         bool closed = false;
         bool drains = false;  // step 3
     };

@@ -6,6 +6,7 @@
 //
 // Nothing in here is needed for safety after a crash of this node: what must survive is in the
 // replicated state. Callbacks that outlive the leader are cut off by guarded().
+// Leader is large on purpose: all services of a leadership meet in it.
 // single-thread: the metad loop.
 #pragma once
 
@@ -167,6 +168,7 @@ public:
     Pace pace;
     Passes passes{*this};
     std::shared_ptr<RequestStats> requests;  // of all leaderships of this process
+    uint64_t refused_writes = 0;             // by the write fence
     Task on_recall_from_absent = [] {};      // of a session that is not attached
 
     // Proposes with a fresh time stamp. `done` is not called any more once leadership is lost.

@@ -443,6 +443,7 @@ void NamespaceService::finish(const RunningPtr& run, Bytes reply) {
     leader_.requests->end(run->trace, &TimeParts::peers, !is_failure(errc_of(reply)));
     sessions_.gates().open(run->gate);
     if (run->own) return run->own(*wire::decode<wire::MetaReply>(reply));
+    if (!run->mutation.op.AsTouch()) ExportGuard(leader_, run->session).count(errc_of(reply));
     auto it = leader_.sessions.find(run->session);
     if (it == leader_.sessions.end()) return;
     auto flight = it->second.in_flight.find(run->mutation.slot);

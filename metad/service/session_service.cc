@@ -434,7 +434,9 @@ void SessionService::close_session(SessionId id, const Answer& answer) {
 }
 
 bool SessionService::is_allowed(SessionId id, InodeId ino, bool writes, const Answer& refuse) {
-    const Status allowed = ExportGuard(leader_, id).check_data(ino, writes);
+    ExportGuard guard(leader_, id);
+    const Status allowed = guard.check_data(ino, writes);
+    guard.count(allowed.code());
     if (!allowed.is_ok()) refuse(failed(allowed));
     return allowed.is_ok();
 }

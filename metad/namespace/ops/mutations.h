@@ -25,7 +25,10 @@ inline bool has_no_list(const wire::MutationOpUnion&) { return false; }
 
 extern const MutationRules kMake, kLink, kUnlink, kRename, kSetAttr, kSetXattr, kRemoveXattr,
     kWriteInline, kAllocate, kCommitWrite, kPunchChunks, kTouch, kClone, kMakeSnapshot,
-    kRemoveSnapshot, kRenameSnapshot, kRestore, kPurge;
+    kRemoveSnapshot, kRenameSnapshot, kRestore, kPurge, kSetWriteFence;
+
+// Errc::rofs: the write fence is set, and this mutation does not pass it.
+Errc check_write_fence(Tables& t, const wire::MutationT& mutation);
 
 // Null: the request names no operation that we know.
 inline const MutationRules* mutation_rules(const wire::MutationOpUnion& op) {
@@ -48,6 +51,7 @@ inline const MutationRules* mutation_rules(const wire::MutationOpUnion& op) {
         case wire::MutationOp::RenameSnapshot: return &kRenameSnapshot;
         case wire::MutationOp::Restore: return &kRestore;
         case wire::MutationOp::Purge: return &kPurge;
+        case wire::MutationOp::SetWriteFence: return &kSetWriteFence;
         case wire::MutationOp::NONE: break;
     }
     return nullptr;

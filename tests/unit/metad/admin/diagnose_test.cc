@@ -95,6 +95,7 @@ const std::map<std::string_view, void (*)(Facts&)> kCauses = {
      [](Facts& f) {
          said(f).set("config", {{"a", 2}});
      }},
+    {"SYNCER_ONLY", [](Facts& f) { f.fenced_for = 0; }},
     {"CLIENTS_ATTACH", [](Facts& f) { f.clients_attach = true; }},
     {"CLIENT_STUCK", [](Facts& f) { f.stuck_clients.emplace_back(); }},
 };
