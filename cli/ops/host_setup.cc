@@ -30,6 +30,7 @@ const std::string kEtc(auth::kKeyDirectory);
 const std::string kUnfinished = kEtc + "/unfinished";  // it names the role of the token
 constexpr uint16_t kChunkdPort = 10101;
 constexpr Nanos kSetupPatience = 60 * kSecond;
+constexpr Nanos kSilentPatience = 8 * kSecond;
 
 bool has_key_of(Role role) { return !check_absent(auth::key_file_of(role)).is_ok(); }
 uint16_t usual_port(Role role) { return role == Role::metad ? kMetadPort : kChunkdPort; }
@@ -55,12 +56,16 @@ Result<auth::Token> token_of(const Json& made) {
 Result<Json> insist(const std::string& what,
                     const std::function<ApiAnswer()>& ask,
                     const std::function<bool(const Json&)>& is_ready = {}) {
-    for (const Nanos end = time_now() + kSetupPatience;; look_again_later(kSecond / 10)) {
+    const Nanos began = time_now();
+    for (bool has_told = false;; look_again_later(kSecond / 10)) {
         const ApiAnswer answer = ask();
         if (answer.is_ok() && (!is_ready || is_ready(answer.json))) return answer.json;
-        if (answer.status != 403 && time_now() < end) continue;
         const std::string why = answer.error_text();
-        return Status(Errc::timeout, what + (why.empty() ? ": see lumeofs status" : ": " + why));
+        const std::string text = what + (why.empty() ? ": see lumeofs status" : ": " + why);
+        const Nanos waited = time_now() - began;
+        if (answer.status == 403 || waited >= kSetupPatience) return Status(Errc::timeout, text);
+        if (waited < kSilentPatience || std::exchange(has_told, true)) continue;
+        fmt::print(stderr, "lumeofs: waiting up to {}, as {}\n", time_text(kSetupPatience), text);
     }
 }
 
