@@ -129,17 +129,18 @@ Status replay_logs(FileSystem& fs, const backup::Head& full, Nanos until, Image*
                               obstacle.empty() ? ", or --until end" : ""));
 }
 
-Result<Stored> choose_full(FileSystem& fs, const std::string& dir, Nanos until) {
+// The oldest first; at least one.
+Result<std::vector<Stored>> fulls_before(FileSystem& fs, const std::string& dir, Nanos until) {
     LFS_ASSIGN(const auto files, backup::list_folder(fs, dir));
-    const Stored* chosen = nullptr;
+    std::vector<Stored> fulls;
     for (const Stored& one : files) {
         if (!one.trouble.is_ok() || one.head.kind != Kind::full || one.head.at.time > until)
             continue;
-        if (chosen && chosen->head.cluster() != one.head.cluster())
+        if (!fulls.empty() && fulls.back().head.cluster() != one.head.cluster())
             return Status(Errc::inval, dir + " has backups of several clusters: name a file");
-        chosen = &one;
+        fulls.push_back(one);
     }
-    if (chosen) return *chosen;
+    if (!fulls.empty()) return fulls;
     return Status(Errc::noent,
                   fmt::format("{0} has no full backup{1}: see lumeofs backup list {0}",
                               dir,
@@ -207,6 +208,38 @@ Status learn_from_log(FileSystem& fs, const Stored& log, Credentials* known) {
     });
 }
 
+// An older full backup stands in for a damaged one, if the logs lead as far. Else people decide.
+Result<Image> image_of_folder(FileSystem& fs,
+                              const std::string& dir,
+                              Nanos until,
+                              const std::string& scratch) {
+    LFS_ASSIGN(std::vector<Stored> fulls, fulls_before(fs, dir, until));
+    const Stored newest = fulls.back();
+    Result<Image> image = image_of_backup(fs, newest.path, until, scratch);
+    if (image.code() != Errc::corrupt) return image;
+    const std::string damage(image.status().text());
+    for (fulls.pop_back(); !fulls.empty() && image.code() == Errc::corrupt; fulls.pop_back())
+        image = image_of_backup(fs, fulls.back().path, until, scratch);
+    if (!image) {
+        return Status(
+            Errc::corrupt,
+            fmt::format(
+                "{}. No other backup stands in for it{}",
+                damage,
+                image.code() == Errc::corrupt ? "" : ": " + std::string(image.status().text())));
+    }
+    if (!image->state->has_applied({newest.head.at.reign, newest.head.at.last_command})) {
+        return Status(Errc::corrupt,
+                      fmt::format("{}. The backups before it reach up to {} only. To take that "
+                                  "state, name {} and give --until end",
+                                  damage,
+                                  date_text(image->as_of),
+                                  image->origin));
+    }
+    fmt::print(stderr, "{}. {} and the logs stand in for it\n", damage, image->origin);
+    return image;
+}
+
 }  // namespace
 
 Nanos wall_time() { return RealLoop().wall_now(); }
@@ -241,10 +274,8 @@ Result<Image> image_of_backup(FileSystem& fs,
                               const std::string& path,
                               std::optional<Nanos> until,
                               const std::string& scratch) {
-    const bool is_folder = fs.list(path).is_ok();
-    if (is_folder && !until) until = kUntilEnd;
-    LFS_ASSIGN(const Stored full,
-               is_folder ? choose_full(fs, path, *until) : Result(backup::look_at(fs, path)));
+    if (fs.list(path)) return image_of_folder(fs, path, until.value_or(kUntilEnd), scratch);
+    const Stored full = backup::look_at(fs, path);
     LFS_TRY(full.trouble);
     if (full.head.kind != Kind::full)
         return Status(Errc::inval, path + " is a log: name its folder, or a full backup");
@@ -255,13 +286,7 @@ Result<Image> image_of_backup(FileSystem& fs,
                                   date_text(full.head.at.time)));
     }
     LFS_ASSIGN(Image image, empty_image(fs, full.path, scratch));
-    const Status unpacked = unpack(fs, full.path, image.scratch->dir() + kDatabase);
-    if (is_folder && unpacked.code() == Errc::corrupt) {
-        return Status(Errc::corrupt,
-                      fmt::format("{}. Move it out of the folder: then the one before is taken",
-                                  unpacked.text()));
-    }
-    LFS_TRY(unpacked);
+    LFS_TRY(unpack(fs, full.path, image.scratch->dir() + kDatabase));
     LFS_TRY(open_copy(fs, &image));
     if (image.state->applied().value != full.head.at.index || !image.state->is_bootstrapped())
         return Status(Errc::corrupt, full.path + " has another database than its head says");

@@ -12,6 +12,7 @@
 #include "common/env/daemon.h"
 #include "metad/backup/schedule.h"
 #include "metad/consensus/storage.h"
+#include "metad/namespace/format.h"
 
 namespace lumeofs::metad::tool {
 namespace {
@@ -22,9 +23,9 @@ Status order_adoption(Image& image, const Credentials& keys) {
     const Nanos now = wall_time();
     const uint64_t reign = system_random() | 1;
     uint64_t generation = image.state->cluster().generation;
-    bool knows_backups = false;  // format 0 has no such directive
+    uint64_t format = 0;
     for (const DirectiveRow& row : image.state->directives()) {
-        knows_backups |= row.kind == wire::DirectiveKind::format && row.amount > 0;
+        if (row.kind == wire::DirectiveKind::format) format = row.amount;
         if (row.kind == wire::DirectiveKind::outdated || row.kind == wire::DirectiveKind::adoption)
             generation = std::max(generation, row.amount);
     }
@@ -39,11 +40,11 @@ Status order_adoption(Image& image, const Credentials& keys) {
             directive.amount = amount;
             wire::CommandOpUnion op;
             op.Set(std::move(directive));
-            return image.command(std::move(op), now, reign);
+            // Only the note of the restored time can be too new, and the cluster does without it.
+            return needed_format(op) > format ? Status() : image.command(std::move(op), now, reign);
         };
     LFS_TRY(direct(wire::DirectiveKind::adoption, "", generation));
-    if (knows_backups)
-        LFS_TRY(direct(backup::kDirective, backup::kRestored, static_cast<uint64_t>(image.as_of)));
+    LFS_TRY(direct(backup::kDirective, backup::kRestored, static_cast<uint64_t>(image.as_of)));
     for (const raft::Member& one : image.lost)
         LFS_TRY(direct(wire::DirectiveKind::retired, "", 0, one.id));
     for (auto [id, key] : keys) {

@@ -38,6 +38,7 @@ std::vector<Remains::Copy> Remains::copies_of(ChunkId id) {
             copies.push_back({addresses[i], said, last});
         } else if (answers[i].status != 404) {
             if (silent_.empty()) silent_ = answers[i].error_text();
+            if (answers[i].error_code() != "unreachable") continue;  // it may be registering
             std::erase_if(chunkds_, [&](const auto& one) { return one.second == addresses[i]; });
         }
     }
@@ -93,7 +94,10 @@ Result<bool> Remains::read(ChunkId chunk, uint64_t length, const Sink& sink) {
     };
     if (row->origin) return read(row->origin, std::min(length_after({}), row->origin_to), sink);
     if (row->is_coded() && row->stripe) {
-        LFS_TRY(read_shards(*row->stripe, length_after(row->stripe->sealed), sink));
+        // A shard has no other copy, and may go into the trash between question and read.
+        const uint64_t left = length_after(row->stripe->sealed);
+        const Status first = read_shards(*row->stripe, left, sink);
+        LFS_TRY(first.code() == Errc::nodata ? read_shards(*row->stripe, left, sink) : first);
         return false;
     }
     if (row->reached.sequence == 0) return false;
