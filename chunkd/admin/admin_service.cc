@@ -15,6 +15,7 @@ namespace lumeofs::chunkd {
 namespace {
 
 constexpr size_t kBadBlocksNamed = 50;
+constexpr uint32_t kOldCopiesPerPage = 200;
 constexpr uint32_t kTrashLookedAt = 2'000;  // the rest is taken to be like these
 
 std::vector<store::DiskInfo> disks_of(const Here& here) {
@@ -246,6 +247,31 @@ void remains(Here& here, const ApiRequest& request, const ApiDone& done) {
            {"write_sequence", meta.applied.sequence}}});
 }
 
+// For restored metadata: how far the copies with ids under `below` have gone.
+void old_copies(Here& here, const ApiRequest& request, const ApiDone& done) {
+    store::ChunkStore& store = here.driver->store();
+    LFS_OR_ANSWER(const uint64_t after, request.after());
+    LFS_OR_ANSWER(const uint64_t below, request.number("below", INT64_MAX, 0, INT64_MAX));
+    std::vector<Json> items;
+    for (const store::ChunkListing& copy : store.list(ChunkId{after}, kOldCopiesPerPage)) {
+        if (copy.chunk.value >= below) break;
+        const Result<store::ChunkMeta> meta = store.meta(copy.chunk);
+        wire::HeldChunkT held;
+        held.chunk = copy.chunk.value;
+        replication::ShardStore(store).describe(&held);
+        items.push_back({{"id", copy.chunk.to_string()},
+                         {"length_bytes", copy.length},
+                         {"shard_of", held.stripe ? std::to_string(held.stripe->chunk) : Json()},
+                         {"epoch", copy.epoch.to_string()},
+                         {"shrink_epoch", (meta ? meta->shrink_epoch : Epoch{}).to_string()},
+                         {"write_epoch", copy.applied.epoch.to_string()},
+                         {"write_incarnation", copy.applied.incarnation.to_string()},
+                         {"write_sequence", copy.applied.sequence}});
+    }
+    const uint64_t next = items.size() == kOldCopiesPerPage ? items.back()["id"].number() : 0;
+    done({200, api_list(items, next).json.set("id", here.name)});
+}
+
 void await_checkpoint(Here& here, uint64_t was, const ApiDone& done) {
     const store::ChunkStore& store = here.driver->store();
     if (store.is_checkpointing()) {
@@ -282,6 +308,7 @@ constexpr Route kRoutes[] = {
     {"POST /gc/run now", Right::admin, garbage},
     {"GET /gc/status", Right::view, garbage},
     {"GET /backup/remains/* trash offset length", Right::admin, remains},
+    {"GET /backup/copies after below", Right::admin, old_copies},
     {"POST /wal/cleanup", Right::operate, clean_wal},
 };
 

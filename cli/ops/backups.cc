@@ -151,6 +151,25 @@ int run_metad_tool(const Call& call, const char* command, const std::vector<std:
             : Status(Errc::noent, words[0] + " is missing: it comes with lumeofs-metad"));
 }
 
+// The leader asks all chunkds first. Only the last answer is fetched with all its pages.
+ApiAnswer ask_when_reviewed(Call& call, std::string_view route) {
+    for (int turn = 0;
+         call.admin().ask_leader(call.request(route)).json["state"].text() == "running";
+         ++turn) {
+        if (turn == 10)
+            fmt::print(stderr, "lumeofs: the chunkds are being asked for their copies\n");
+        look_again_later(kSecond / 4);
+    }
+    return call.ask(route);
+}
+
+std::string not_asked_text(const Json& review) {
+    std::string text;
+    for (const Json& name : review["not_asked"].items())
+        text += format("{} is away, and was not asked\n", name.text());
+    return text;
+}
+
 }  // namespace
 
 int show_backups(Call& call) {
@@ -270,6 +289,50 @@ int extract_backup(Call& call) {
                            format("{}", fmt::join(call.admin().metads(), ",")),
                            "--key",
                            call.key_file().empty() ? "none" : call.key_file()});
+}
+
+int list_newer(Call& call) {
+    const ApiAnswer newer = ask_when_reviewed(call, "GET /backup/newer");
+    if (newer.is_ok() && call["accept"].flag())
+        return call.tell("DELETE /backup/newer", message_text);
+    const auto show = [](const Json& list) {
+        std::string text;
+        for (const Json& file : list["items"].items())
+            text += printable(file["path"].text()) + "\n";
+        if (const uint64_t more = list["not_named"].number(); more > 0) {
+            text += format("and {} that an earlier leader found: written, coded or deleted since\n",
+                           count_text(more, "file"));
+        }
+        return (text.empty() ? "no file is known to have newer data\n" : text) +
+               not_asked_text(list);
+    };
+    return call.tell(newer, show);
+}
+
+int free_unknown(Call& call) {
+    const bool frees = !call["copies"].is_null();
+    const auto show = [frees](const Json& found) {
+        const uint64_t copies = found["copies"].number();
+        const std::string size = size_text(found["bytes"].number());
+        if (copies == 0) return "the metadata knows all copies\n" + not_asked_text(found);
+        if (frees) {
+            return format(
+                "copies: {}, with {}, go into the trash of their chunkds: see lumeofs gc\n",
+                copies,
+                size);
+        }
+        return format(
+            "copies that the metadata does not know: {0}, with {1}\n{2}They hold the files that "
+            "were "
+            "made after the restored time. Take what you need of them first, by `lumeofs backup "
+            "extract` of a later backup.\nNothing has changed. To free them: lumeofs gc resume "
+            "--copies {0}\n",
+            copies,
+            size,
+            not_asked_text(found));
+    };
+    const ApiAnswer found = ask_when_reviewed(call, "GET /gc/unknown");
+    return call.tell(frees && found.is_ok() ? call.ask("DELETE /gc/unknown copies") : found, show);
 }
 
 }  // namespace lumeofs::cli

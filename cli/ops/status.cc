@@ -138,6 +138,10 @@ int show_status(Call& call) {
         if (call["nagios"].flag()) return tell_nagios(answer);
         if (watch) begin_screen();
         const int failed = call.tell(answer, status_text);
+        if (answer.error_code() == "no_leader" && !call.admin().metads().empty()) {
+            fmt::print(stderr,
+                       "   next: start the metads. If all are lost for good, see docs/BACKUP.md\n");
+        }
         if (!watch)
             return std::max(failed, answer.json["health"].text() == "healthy" ? 0 : kExitTrouble);
     }

@@ -12,9 +12,12 @@ Json judge_group(const std::vector<ApiAnswer>& metads) {
     constexpr ProblemCode kKind = "NO_LEADER";
     std::vector<Json> next;
     uint64_t age = 0;
+    const auto has_metadata = [](const ApiAnswer& one) {
+        return one.json["last_index"].number() != 0;
+    };
     for (const ApiAnswer& metad : metads) {
         const Json& own = metad.json;
-        const bool has_log = own["last_index"].number() != 0;
+        const bool has_log = has_metadata(metad);
         if (has_log) age = std::max(age, own["leaderless_seconds"].number());
         if (!metad.is_ok()) {
             next.push_back(
@@ -30,6 +33,10 @@ Json judge_group(const std::vector<ApiAnswer>& metads) {
     }
     if (next.empty())
         next.push_back({{"text", "they may not reach each other"}, {"command", "lumeofs doctor"}});
+    if (2 * std::ranges::count_if(metads, has_metadata) <= std::ssize(metads)) {
+        next.push_back({{"text", "if most or all metads are lost for good, see docs/BACKUP.md"},
+                        {"command", Json()}});
+    }
     const Json problem = {{"code", kKind->code},
                           {"severity", "critical"},
                           {"title",

@@ -33,7 +33,8 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "Fewer than a majority of the metads run, reach each other and have a vote.",
      "Programs wait, and go on when there is a leader.",
      "Start the metads that are down, or mend the network between them. `lumeofs raft` shows "
-     "what each one waits for. Start one whose disk is lost with an empty data_dir."},
+     "what each one waits for. Start one whose disk is lost with an empty data_dir. If most or "
+     "all are lost for good, docs/BACKUP.md has the ways back."},
     {"CHUNKS_MISSING",
      Severity::critical,
      Concern::service,
@@ -83,7 +84,19 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "Stop all metads, bring their newer data_dirs back, and start them: nothing is lost. If those "
      "are gone, `lumeofs raft adopt --lost` goes on from this state. Names and sizes are then as "
      "they were: files made since are gone, those deleted since are CHUNKS_LOST, what was cut "
-     "off since reads as zeros, and open files give EIO."},
+     "off since reads as zeros, and open files give EIO. If the metads were emptied, or a "
+     "backup is newer, restore that instead: see docs/BACKUP.md."},
+    {"CHUNKS_NEWER",
+     Severity::warning,
+     Concern::advice,
+     "The metadata was restored or adopted, and the chunks of these files were written or cut "
+     "after "
+     "its time.",
+     "They show newer bytes, or zeros, in their old size. A clone or a snapshot shows what was "
+     "written to its original.",
+     "`lumeofs backup newer` names all of them. Check, replace or delete them; then `lumeofs "
+     "backup "
+     "newer --accept` ends this."},
     {"METAD_DOWN",
      Severity::warning,
      Concern::service,

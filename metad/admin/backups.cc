@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Backups of the metadata: the schedule, a file on this metad's host, or a stream to the asker.
+// And what a restore leaves to people: newer data, and copies that nobody knows.
 #include "common/base/words.h"
 #include "metad/admin/routes.h"
 #include "metad/backup/keeper.h"
@@ -26,6 +27,17 @@ void withdraw_schedules(Office& at, const std::string& kept, const ApiDone& done
     }
     if (!oldest) return done({200, {{"schedule", schedule_json(at.here)}}});
     at.direct(*oldest, true, done, [=, &at] { withdraw_schedules(at, kept, done); });
+}
+
+Json review_json(const Review& review, bool is_wanted) {
+    std::vector<Json> away;
+    for (const std::string& name : is_wanted ? review.not_asked() : std::vector<std::string>())
+        away.emplace_back(name);
+    return {{"state", is_wanted && !review.is_done() ? "running" : "done"}, {"not_asked", away}};
+}
+
+ApiAnswer still_looking(std::string_view next) {
+    return api_error(409, "busy", "the chunkds are still being asked: nothing has changed", next);
 }
 
 }  // namespace
@@ -69,6 +81,63 @@ void read_backup_stream(Here& here, const ApiRequest& request, const ApiDone& do
     LFS_OR_ANSWER(const Bytes bytes,
                   keeper->read_stream(parse_number(request.subject).value_or(0), piece));
     done({200, {}, std::string(as_text(bytes))});
+}
+
+// `after` counts the files, so a new leader may give others.
+void list_newer(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const uint64_t limit, request.limit());
+    LFS_OR_ANSWER(uint64_t next, request.after());
+    const Review& review = at.review;
+    const bool is_open = review.is_open();
+    const size_t count = is_open ? review.files().size() : 0;
+    std::vector<Json> items;
+    for (const uint64_t end = next + limit; next < std::min(end, count); ++next) {
+        const FileVersion& file = review.files()[next];
+        Paths paths(at.leader.state);
+        if (const std::string name = review.name_of(file, paths); !name.empty())
+            items.push_back({{"path", name}, {"in_snapshot", file.snapshot != 0}});
+    }
+    ApiAnswer page = api_list(items, next < count ? next : 0);
+    page.json.merge(review_json(review, is_open))
+        .set("not_named", is_open ? review.most_files() - count : 0);
+    done(page);
+}
+
+void accept_newer(Office& at, const ApiRequest&, const ApiDone& done) {
+    if (!at.review.is_open()) return done({200, {{"message", "there is nothing to accept"}}});
+    if (!at.review.is_done()) return done(still_looking("lumeofs backup newer"));
+    if (const auto away = at.review.not_asked(); !away.empty()) {
+        return done(api_error(409,
+                              "conflict",
+                              away[0] + " may know of more files: start it, or remove it",
+                              "lumeofs status"));
+    }
+    const std::string files = count_text(at.review.most_files(), "file");
+    at.review.accept([=](const Status& status) {
+        if (!status.is_ok()) return done(api_error(status));
+        done({200, {{"message", "accepted: " + files + " with newer data, named no more"}}});
+    });
+}
+
+// The order repeats the number that a person has seen.
+void show_or_free_unknown(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const uint64_t agreed, request.number("copies", 0, 0, INT64_MAX));
+    at.review.look_for_unknown();
+    const auto [copies, bytes] = at.review.unknown();
+    const Json found = review_json(at.review, true).merge({{"copies", copies}, {"bytes", bytes}});
+    if (!request.is_order()) return done({200, found});
+    if (!at.review.is_done()) return done(still_looking("lumeofs gc resume"));
+    if (agreed != copies) {
+        return done(api_error(
+            409,
+            "would_lose_data",
+            fmt::format(
+                "the number of unknown copies is {}, not {}: nothing has changed", copies, agreed),
+            "lumeofs gc resume"));
+    }
+    at.review.free_unknown([=](const Status& status) {
+        done(status.is_ok() ? ApiAnswer{200, found} : api_error(status));
+    });
 }
 
 }  // namespace lumeofs::metad

@@ -223,11 +223,13 @@ void own_status(Here& here, const ApiRequest&, const ApiDone& done) {
         ages.set(key, (here.loop.now() - since) / kSecond);
     const auto& keys = here.service.settings().keys;
     const Histogram syncs = here.consensus.figures().syncs.times.lately(here.loop.now());
+    const bool is_apart = here.state.is_bootstrapped() && !here.consensus.leader();
     done({200,
           process_json(metad_name(here.self()), here.loop, here.http)
               .merge({{"role", "metad"},
                       {"io_latency_ms", as_ms(syncs.quantile(0.99))},
                       {"backup", own_backups(here)},
+                      {"apart_in_generation", is_apart ? here.state.cluster().generation : Json()},
                       {"config", here.config},
                       {"is_open", here.is_open},
                       {"key_generation", keys ? Json(keys->current().generation) : Json()},

@@ -258,6 +258,20 @@ void look_at_chunks(const Facts& facts, Problems& found) {
     }
 }
 
+void look_at_newer(const Facts& facts, Problems& found) {
+    if (facts.newer.count == 0) return;
+    found.push_back({"CHUNKS_NEWER",
+                     "",
+                     format("{}{} with data that is newer than the restored metadata",
+                            facts.newer.whole ? "" : "at least ",
+                            count_text(facts.newer.count, "file")),
+                     {{"all of them", "lumeofs backup newer"},
+                      {"when they are checked or replaced", "lumeofs backup newer --accept"}},
+                     "",
+                     facts.newer.count,
+                     facts.newer.first});
+}
+
 void look_at_conversions(const Facts& facts, Problems& found) {
     for (const auto& [what, chunks] : facts.to_convert) {
         const std::string title =
@@ -269,6 +283,14 @@ void look_at_conversions(const Facts& facts, Problems& found) {
 }
 
 // --- metads --------------------------------------------------------------------------------------
+
+// A restore has begun a generation without it. It takes nothing from that leader.
+bool has_other_history(const Facts& facts, const std::string& metad) {
+    const auto seen = facts.seen.find(metad);
+    if (seen == facts.seen.end() || !seen->second.fresh) return false;
+    const Json own = seen->second.status["apart_in_generation"];
+    return !own.is_null() && own.number() != facts.generation;
+}
 
 void look_at_metads(const Facts& facts, Problems& found) {
     if (!facts.group_has_room) {
@@ -321,6 +343,14 @@ void look_at_metads(const Facts& facts, Problems& found) {
                    format("scp /etc/lumeofs/cluster.key {}:/etc/lumeofs/",
                           host_of(member.address))}},
                  impact});
+        } else if (member.learner && has_other_history(facts, name)) {
+            found.push_back({"METAD_TROUBLE",
+                             name,
+                             place + "still has the metadata from before the restore, and no vote",
+                             {{"waiting does not help: stop it, set that aside, and start it",
+                               "lumeofs-metad-tool set-aside DATA_DIR"},
+                              {"if the restore was a mistake, see docs/BACKUP.md", ""}},
+                             impact});
         } else if (member.learner && !member.standby) {
             found.push_back(
                 {"METAD_FILLING", name, place + "is being filled and has no vote yet", {}, impact});
@@ -432,16 +462,18 @@ std::vector<Problem> diagnose(const Facts& facts) {
     if (facts.adopting)
         return {{"METADATA_OLD",
                  "",
-                 "an earlier state of the metadata is being adopted; this ends by itself"}};
+                 "an earlier state of the metadata is being adopted",
+                 {{"nothing is to be done: this ends by itself", "lumeofs status --watch"}}}};
     if (facts.metadata_old) {
         return {{"METADATA_OLD",
                  "",
                  "the metads have an earlier state than the chunkds have obeyed",
-                 {{"the two ways on", "lumeofs explain METADATA_OLD"}}}};
+                 {{"the ways on", "lumeofs explain METADATA_OLD"}}}};
     }
     look_at_metads(facts, found);
     look_at_chunkds(facts, found);
     look_at_chunks(facts, found);
+    look_at_newer(facts, found);
     look_at_conversions(facts, found);
     look_at_places(facts, found);
     look_at_clients(facts, found);

@@ -76,6 +76,13 @@ struct StuckClient {
     Nanos since = 0;
 };
 
+// With data from after the restored time (review.h).
+struct NewerFiles {
+    uint64_t count = 0;
+    bool whole = true;  // else: at least so many
+    std::vector<std::string> first;
+};
+
 struct Facts {
     uint32_t wanted = 3, least = 2;  // copies
     std::vector<ChunkdFacts> chunkds;
@@ -86,6 +93,7 @@ struct Facts {
     DiskRoom leader_disk;
     bool group_has_room = true;
     bool leaders_fall_silent = false;
+    uint64_t generation = 0;
     bool metadata_old = false, adopting = false;
 
     uint64_t chunks = 0, lost_chunks = 0;
@@ -94,6 +102,7 @@ struct Facts {
     size_t fewest_by_policy = SIZE_MAX;               // copies, or shards that count as so many
     std::map<std::string_view, uint64_t> to_convert;  // chunks, by what they wait for
     std::vector<std::string> missing_files, lost_files, corrupt_files;
+    NewerFiles newer;
     Progress repair{"repair"}, rebalance{"rebalance"};
 
     bool clients_attach = false;

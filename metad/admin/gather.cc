@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/admin/gather.h"
 
+#include <ranges>
+
 #include "common/base/words.h"
 #include "metad/admin/paths.h"
 #include "metad/service/copy_checks.h"
@@ -192,6 +194,17 @@ std::string client_name(ClusterReads& state, SessionId session) {
     return row ? row->host + ":" + row->mount : "session " + session.to_string();
 }
 
+NewerFiles gather_newer(const Review& review, FileReads& files) {
+    if (!review.is_open()) return {};
+    NewerFiles newer{review.most_files(), review.is_done(), {}};
+    Paths paths(files, kRowsForNames);
+    for (const FileVersion& file : review.files() | std::views::take(kFilesNamed)) {
+        if (std::string name = review.name_of(file, paths); !name.empty())
+            newer.first.push_back(std::move(name));
+    }
+    return newer;
+}
+
 Facts gather(const LeaderParts& at,
              const ChunkCount& count,
              const std::map<std::string, Seen>& seen,
@@ -220,6 +233,7 @@ Facts gather(const LeaderParts& at,
     facts.group.leader = leader.consensus.leader();
     facts.leader_disk = leader.disk;
     facts.metadata_old = leader.directive(Directive::outdated) != nullptr;
+    facts.generation = leader.state.cluster().generation;
     facts.adopting = at.old.is_adopting();
     facts.group_has_room = leader.consensus.has_room();
     const auto& silences = leader.consensus.figures().silences;

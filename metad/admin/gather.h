@@ -4,6 +4,7 @@
 #pragma once
 
 #include "metad/admin/facts.h"
+#include "metad/admin/review.h"
 #include "metad/service/metad_service.h"
 
 namespace lumeofs::metad {
@@ -16,5 +17,6 @@ Facts gather(const LeaderParts& at,
 // Chunks that repair cannot help now, by the reason.
 std::vector<std::pair<std::string, uint64_t>> blocked_repairs(const ChunkCount& count);
 std::string client_name(ClusterReads& state, SessionId session);  // "web1:/mnt"
+NewerFiles gather_newer(const Review& review, FileReads& files);
 
 }  // namespace lumeofs::metad

@@ -27,6 +27,7 @@ void Office::tick() {
     survey();
     measure();
     watch_format();
+    review.tick();
     if (!may_hear_more()) census_.ask(false);
 }
 
@@ -94,6 +95,7 @@ void Office::counted(const ChunkCount& count) {
         leader.pace.forget({});
     Report report{gather(parts, count, seen_, repair_due_since_), {}};
     find_stuck_moves(report.facts);
+    report.facts.newer = gather_newer(review, leader.state);
     report.problems = diagnose(report.facts);
     follow(report.problems);
     last_ = report;

@@ -11,6 +11,7 @@
 #include "metad/admin/chunk_census.h"
 #include "metad/admin/diagnose.h"
 #include "metad/admin/here.h"
+#include "metad/admin/review.h"
 #include "metad/admin/upgrade.h"
 
 namespace lumeofs::metad {
@@ -32,6 +33,7 @@ public:
     Here& here;
     const LeaderParts parts;
     Leader& leader;
+    Review review{here, parts};
     Progress optimizing{"optimize"};
     FormatClock format_clock;
     bool is_rotating = false;   // the cluster key

@@ -45,7 +45,7 @@ AskLeader show_write_fence, set_write_fence;
 AskLeader upgrade_status, finish_upgrade;
 // backups.cc: copies of the metadata
 AskHere show_or_write_backup, open_backup_stream, read_backup_stream;
-AskLeader set_backup_schedule;
+AskLeader set_backup_schedule, list_newer, accept_newer, show_or_free_unknown;
 Json own_backups(const Here& here);
 Nanos last_backup(const Here& here);
 Json restored_to(const Leader& leader);
@@ -133,6 +133,8 @@ inline constexpr Route kRoutes[] = {
     {"POST /rebalance/stop", Right::operate, stop_rebalance},
     {"GET /gc/status", Right::view, ask_about_garbage},
     {"POST /gc/run now", Right::admin, ask_about_garbage},
+    {"GET /gc/unknown", Right::view, show_or_free_unknown},
+    {"DELETE /gc/unknown copies", Right::admin, show_or_free_unknown},
     {"GET /optimize", Right::view, optimize},
     {"POST /optimize", Right::operate, optimize},
     {"GET /synceronly", Right::view, show_write_fence},
@@ -148,6 +150,8 @@ inline constexpr Route kRoutes[] = {
     {"DELETE /backup/schedule", Right::admin, set_backup_schedule},
     {"POST /backup/streams", Right::admin, open_backup_stream},
     {"GET /backup/streams/* piece", Right::admin, read_backup_stream},
+    {"GET /backup/newer limit after", Right::admin, list_newer},
+    {"DELETE /backup/newer", Right::admin, accept_newer},
 
     {"GET /tokens limit after", Right::admin, list_tokens},
     {"POST /tokens name role export ro root as uids net expires max_ops uses",

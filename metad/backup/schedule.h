@@ -3,7 +3,8 @@
 // it needs no timer of the host.
 //
 // Its word is the schedule as JSON; of several the newest counts. The row kRestored of the same
-// kind says to which time a restore has brought the metadata back. Pure.
+// kind says to which time a restore has brought the metadata back; metad/admin/review.h has more.
+// Pure.
 #pragma once
 
 #include <optional>
@@ -33,7 +34,7 @@ struct Schedule {
 };
 
 inline bool is_schedule(const metad::DirectiveRow& row) {
-    return row.kind == kDirective && row.word != kRestored;
+    return row.kind == kDirective && row.word.starts_with('{');
 }
 std::optional<Schedule> schedule_in(const std::vector<metad::DirectiveRow>& directives);
 Json restored_to(const std::vector<metad::DirectiveRow>& directives);  // a date, or null

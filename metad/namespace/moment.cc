@@ -25,7 +25,14 @@ PastStatements::PastStatements(Db& db)
              " AND idx BETWEEN ?3 AND ?4 AND NOT EXISTS (SELECT 1 FROM cleanup k WHERE k.ino=?1"
              " AND kind=1 AND idx BETWEEN first AND last AND stamp>m.born AND stamp<=?2)"
              " UNION ALL SELECT idx, chunk, valid_to, born, blocks FROM old_map WHERE ino=?1"
-             " AND born<=?2 AND died>?2 AND idx BETWEEN ?3 AND ?4 ORDER BY idx LIMIT ?5") {}
+             " AND born<=?2 AND died>?2 AND idx BETWEEN ?3 AND ?4 ORDER BY idx LIMIT ?5"),
+      places(db, LFS_PAST("parent, name", "dentry", "ino=?1")),
+      live_pieces(db,
+                  "SELECT ino, idx, chunk, born, ?4, 0 FROM map WHERE (ino, idx)>(?1, ?2)"
+                  " ORDER BY ino, idx LIMIT ?3"),
+      old_pieces(db,
+                 "SELECT ino, idx, chunk, born, died, rowid FROM old_map WHERE rowid>?1"
+                 " ORDER BY rowid LIMIT ?2") {}
 
 bool is_in_snapshot(Tables& t, InodeId ino, uint64_t snapshot) {
     return t.snapshots.all().contains(snapshot) &&

@@ -26,6 +26,10 @@ struct PastStatements {
     Statement xattr_names;
     Statement inline_data;
     Statement pieces;
+    Statement places;
+    // Pages of all pieces, of any time: ino, idx, chunk, born, died, and the number of an old row.
+    Statement live_pieces;
+    Statement old_pieces;
 };
 
 bool is_in_snapshot(Tables& t, InodeId ino, uint64_t snapshot);

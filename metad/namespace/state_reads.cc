@@ -65,6 +65,7 @@ std::optional<wire::ChunkGrantT> FileReads::grant_for(InodeId ino,
 }
 
 bool ChunkReads::was_deleted(ChunkId chunk) { return is_deleted(tables(), chunk); }
+bool ChunkReads::is_unknown(ChunkId id) { return is_of_lost_history(tables(), id); }
 
 InodeId FileReads::last_inode() const {
     const State& state = tables().state;

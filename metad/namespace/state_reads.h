@@ -11,6 +11,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string_view>
 #include <vector>
 
@@ -33,6 +34,22 @@ inline constexpr uint32_t kMaxGrantsPerReply = 512;
 inline constexpr uint32_t kPurgedPerCommand = 48;
 // From one such command to the next. Without a rest they take all that the metads can do.
 inline constexpr Nanos kPurgeEvery = 4 * kMillisecond;
+
+// A file as it is, or as a snapshot shows it.
+struct FileVersion {
+    uint64_t snapshot = 0;  // 0: the live tree
+    InodeId ino;
+    auto operator<=>(const FileVersion&) const = default;
+};
+
+// A walk through all pieces: the live ones, and then those that only snapshots have. A piece that
+// becomes old meanwhile is met at least once.
+struct PieceWalk {
+    enum { live, old, ended } stage = live;
+    InodeId ino = {};
+    uint32_t index = 0;
+    uint64_t old_row = 0;
+};
 
 // Names, inodes and their data; and what the leader must know before it proposes a mutation.
 class FileReads {
@@ -129,6 +146,12 @@ public:
     std::vector<SnapshotRow> snapshots(uint64_t after, uint32_t limit, InodeId root = {});
     size_t snapshot_count();
     uint64_t old_rows();  // of the history; reads all of them
+    // The files with one of these chunks among the next `limit` pieces: no index leads to them.
+    std::vector<FileVersion> files_with(const std::set<ChunkId>& chunks,
+                                        PieceWalk* walk,
+                                        uint32_t limit);
+    // One of its names, from the root of the snapshot down. Nothing: the snapshot has none.
+    std::optional<std::string> path_in(const SnapshotRow& snapshot, InodeId ino);
 
     Sums in_trash();  // of the inodes that only the trash has
     std::vector<TrashRow> trash_before(uint64_t entry, uint32_t limit);  // the newest first
@@ -178,6 +201,8 @@ public:
     static wire::ChunkGrantT to_grant(const ChunkRow& row);
     // The chunk is not there and was surely deleted: a copy of it may be condemned.
     bool was_deleted(ChunkId chunk);
+    // The id is of an earlier generation, and no row has it. Only people condemn such a copy [19].
+    bool is_unknown(ChunkId id);
     // The newest chunk that was ever given; 0 = none.
     ChunkId last_chunk() const;
     std::vector<GarbageRow> garbage_of_node(NodeId node, ChunkId after, uint32_t limit);

@@ -66,6 +66,48 @@ std::vector<SnapshotRow> TreeReads::snapshots(uint64_t after, uint32_t limit, In
 size_t TreeReads::snapshot_count() { return tables().snapshots.all().size(); }
 uint64_t TreeReads::old_rows() { return tables().history.count(); }
 
+std::vector<FileVersion> TreeReads::files_with(const std::set<ChunkId>& chunks,
+                                               PieceWalk* walk,
+                                               uint32_t limit) {
+    Tables& t = tables();
+    const bool is_live = walk->stage == PieceWalk::live;
+    Statement::Cursor row =
+        is_live ? t.past.live_pieces.start(walk->ino, walk->index, limit, History::kNever)
+                : t.past.old_pieces.start(walk->old_row, limit);
+    std::vector<FileVersion> found;
+    for (; row.next(); --limit) {
+        *walk = {walk->stage, row.id<InodeId>(0), row.u32(1), row.u64(5)};
+        if (!chunks.contains(row.id<ChunkId>(2))) continue;
+        if (is_live) found.push_back({0, walk->ino});
+        for (uint64_t before = row.u64(4);
+             (before = t.history.cover(walk->ino, row.u64(3), before)) != 0;) {
+            found.push_back({before, walk->ino});
+        }
+    }
+    if (limit > 0) walk->stage = is_live ? PieceWalk::old : PieceWalk::ended;
+    return found;
+}
+
+std::optional<std::string> TreeReads::path_in(const SnapshotRow& snapshot, InodeId ino) {
+    const auto places_of = [&](InodeId one) {
+        std::vector<Place> places;
+        for (Statement::Cursor row = tables().past.places.start(one, snapshot.id); row.next();)
+            places.push_back({row.id<InodeId>(0), row.text(1)});
+        return places;
+    };
+    for (auto [dir, path] : places_of(ino)) {
+        while (dir != snapshot.root && path.size() < kMaxPathBytes) {
+            const std::vector<Place> above = places_of(dir);
+            if (above.empty()) break;
+            path = above[0].name + "/" + path;
+            dir = above[0].parent;
+        }
+        if (dir == snapshot.root) return path;
+        if (path.size() >= kMaxPathBytes) return "…/" + path;
+    }
+    return std::nullopt;
+}
+
 Sums TreeReads::in_trash() { return tables().tree.below(kTrashAccount); }
 std::vector<TrashRow> TreeReads::trash_before(uint64_t entry, uint32_t limit) {
     return tables().trash.newest_first(entry, limit);

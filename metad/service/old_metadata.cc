@@ -74,11 +74,22 @@ void OldMetadata::decide(Directive kind, uint64_t generation, std::function<void
     });
 }
 
+bool OldMetadata::is_unused_generation() const {
+    const uint64_t own = standing().generation();
+    return own > 0 && std::ranges::none_of(leader_.node_rows(), [own](const NodeRow& row) {
+               return generation_of(row.incarnation) == own;
+           });
+}
+
 void OldMetadata::tick() {
+    if (proposed_ > 0) return;
     const DirectiveRow* adoption = leader_.directive(Directive::adoption);
-    if (adoption == nullptr || proposed_ > 0) return;
-    // A chunkd has said since that this generation was begun once before.
     const DirectiveRow* found = leader_.directive(Directive::outdated);
+    if (adoption == nullptr) {
+        if (found && is_unused_generation()) adopt([](const Status&) {});
+        return;
+    }
+    // A chunkd has said since that this generation was begun once before.
     if (found && found->amount >= adoption->amount && found->amount < kLastGeneration)
         return decide(Directive::adoption, found->amount + 1, {});
     if (adoption->amount > standing().generation()) return begin_generation(adoption->amount);

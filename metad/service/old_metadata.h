@@ -11,7 +11,11 @@
 //   2. all sessions end, as their mounts remember what is no more;
 //   3. each chunk gets an epoch of that generation, a page in each command.
 // Each step may be repeated, and a new leader goes on. Chunks that this metadata does not know stay
-// on the disks. single-thread: the metad loop.
+// on the disks until a person frees them (metad/admin/review.h).
+//
+// An adoption lasts, in effect, until a chunkd has registered: one that says before then that this
+// generation was begun once already makes it begin the next, as nothing on the chunkds is of ours.
+// single-thread: the metad loop.
 #pragma once
 
 #include "metad/service/leader.h"
@@ -37,6 +41,7 @@ public:
     void tick();
 
 private:
+    bool is_unused_generation() const;
     void decide(Directive kind, uint64_t generation, std::function<void(Status)> done);
     void begin_generation(uint64_t generation);
     void raise_epochs();

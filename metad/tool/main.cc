@@ -158,7 +158,8 @@ Status check_key_fits(const MetadConfig& config, const Image& image) {
 void tell_next(const std::string& name, const char* others) {
     fmt::print(
         "next: start {}. From then on there is no way back: what is newer than this state is given "
-        "up.\n{}\n`lumeofs status` says when it serves, and names files whose data is gone.\n",
+        "up.\n{}\n`lumeofs status` says when it serves, and names files whose data is gone, or "
+        "newer.\n",
         name,
         others);
 }

@@ -74,6 +74,10 @@ bool is_deleted(Tables& t, ChunkId id) {
     return !stripe || (stripe->is_job() && planted_bug("ns.job_is_unknown"));
 }
 
+bool is_of_lost_history(Tables& t, ChunkId id) {
+    return id.value < t.state.id_of(0) && !t.chunks.load(id) && !t.stripes.load(id);
+}
+
 Reply begin_job(OpContext& ctx, const wire::ApplyJobT& op) {
     Tables& t = ctx.t;
     StripeRow stripe;

@@ -124,7 +124,7 @@ Reply condemn(OpContext& ctx, const wire::ApplyCondemnT& op) {
     for (size_t i = 0; i < count; ++i) {
         if (ctx.rows_used() + 2 > kMaxRowsPerCommand) break;
         const ChunkId chunk{op.chunks[i]};
-        if (!is_deleted(ctx.t, chunk)) continue;
+        if (!is_deleted(ctx.t, chunk) && !is_of_lost_history(ctx.t, chunk)) continue;
         ctx.t.garbage.insert({NodeId{op.node}, chunk, Epoch{op.epochs[i]}});
         ++condemned;
     }

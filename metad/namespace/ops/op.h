@@ -81,6 +81,8 @@ Reply set_wanted(OpContext& ctx, const wire::ApplyWantedT& op);
 void drop_stripe(Tables& t, const StripeRow& stripe);
 // The id was given by this history, and nothing that is stored under it is needed any more.
 bool is_deleted(Tables& t, ChunkId id);
+// The id is of an earlier generation, and no row has it: adopted metadata cannot say what it was.
+bool is_of_lost_history(Tables& t, ChunkId id);
 
 // --- queries
 Reply answer(const Moment& at, const wire::QueryT& query);

@@ -388,4 +388,26 @@ TEST_CASE("condemn: only copies of chunks that were given and deleted become gar
     CHECK(garbage[0].epoch == Epoch{5});
 }
 
+TEST_CASE("condemn: of an earlier generation only ids without a row, and only by people [18, 19]") {
+    Cluster fs;
+    const ChunkId live = fs.sm->chunk_at(InodeId{fs.big_file(kRoot, "kept", 100)}, 0)->id;
+    const ChunkId unknown{live.value + 1000};
+    const ClusterRow cluster = fs.sm->cluster();
+    wire::ApplyBootstrapT next;
+    next.cluster_id_high = cluster.cluster_id_high;
+    next.cluster_id_low = cluster.cluster_id_low;
+    next.generation = cluster.generation + 1;
+    next.default_replicas = cluster.default_replicas;
+    next.min_write_replicas = cluster.min_write_replicas;
+    REQUIRE(fs.command(next).errc == 0);
+    CHECK(fs.sm->is_unknown(unknown));
+    CHECK(!fs.sm->was_deleted(unknown));  // so no report condemns it
+    wire::ApplyCondemnT op;
+    op.node = 13;
+    op.chunks = {live.value, unknown.value, make_id(0, next.generation, 1000)};
+    op.epochs = {5, 5, 5};
+    CHECK(fs.command(op).changes == 1);
+    CHECK(fs.sm->is_garbage(unknown));
+}
+
 }  // namespace lumeofs::metad
