@@ -51,7 +51,6 @@ public:
     bool has_signed(View message, View signature);
 
 private:
-    friend class Secret;
     void digest(View message, std::array<uint8_t, Secret::kBytes>* out);
 
     std::unique_ptr<evp_mac_ctx_st, void (*)(evp_mac_ctx_st*)> context_;
