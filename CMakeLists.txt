@@ -145,7 +145,7 @@ function(lumeo_room name dir)
 endfunction()
 
 enable_testing()
-foreach(room schema common metad chunkd client fuse mount-helper http cli tests/world tests/unit tests/posix tests/sim
+foreach(room schema common metad chunkd client fuse mount-helper http cli mirror tests/world tests/unit tests/posix tests/sim
         tests/fault tests/tidy tests/formats tests/fuzz tests/upgrade bench)
     if(EXISTS ${CMAKE_SOURCE_DIR}/${room}/CMakeLists.txt)
         add_subdirectory(${room})
@@ -180,6 +180,7 @@ endif()
 # mount(8) looks for its helper in /sbin and /usr/sbin only: `cmake --install build --prefix /usr`.
 set(programs lumeofs lumeofs-metad lumeofs-chunkd lumeofs-chunkd-verify lumeofs-fuse)
 list(APPEND programs lumeofs-metad-tool)
+list(APPEND programs lumeofs-mirror)
 install(DIRECTORY scripts/ops/ DESTINATION share/lumeofs/scripts USE_SOURCE_PERMISSIONS FILES_MATCHING PATTERN *.sh)
 install(TARGETS ${programs} RUNTIME DESTINATION bin)
 install(TARGETS mount.fuse.lumeofs umount.fuse.lumeofs RUNTIME DESTINATION sbin)

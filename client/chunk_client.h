@@ -83,6 +83,9 @@ public:
               uint64_t length,
               Done<Buffer> done,
               std::function<bool()> wanted = {});
+    // As read(), but the buffer has the checksums of the bytes, 8 bytes for each block. It may end
+    // early. Requires: the range begins with a block, and ends below valid_to.
+    void sums(InodeId ino, ChunkPtr chunk, DataRange range, Done<Buffer> done);
     struct ExtentsOf {
         DataRange range;
         bool reserved_too = false;
@@ -142,6 +145,7 @@ private:
     void retry_write(uint64_t number, Nanos wait);
     void finish_write(uint64_t number, Result<WriteName> result);
 
+    ReadPtr new_read(InodeId ino, ChunkPtr chunk, DataRange range, Done<Buffer> done);
     void start_read(const ReadPtr& read);
     void finish_read(const ReadPtr& read, Result<Buffer> result);
     void ask_next(const ReadPtr& read);

@@ -28,7 +28,8 @@ struct ChunkClient::Read {
     uint64_t redirect = 0;        // the primary, if a member named it: asked next
     int under_way = 0;
     int rounds = 0;
-    bool settled = false;        // only the primary may answer [100]
+    bool settled = false;  // only the primary may answer [100]
+    bool sums_only = false;
     bool is_renewed = false;     // its capability, in this round
     bool all_corrupt = true;     // of this round's answers, but for those that name another member
     bool beyond_repair = false;  // one of them says that more than M shards are damaged

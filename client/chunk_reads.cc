@@ -50,20 +50,34 @@ void ChunkClient::read(InodeId ino,
         };
         return read(ino, std::move(chunk), offset, valid_to - offset, pad, std::move(wanted));
     }
+    const ReadPtr read = new_read(ino, std::move(chunk), {offset, length}, std::move(done));
+    read->wanted = std::move(wanted);
+    start_read(read);
+}
+
+void ChunkClient::sums(InodeId ino, ChunkPtr chunk, DataRange range, Done<Buffer> done) {
+    const ReadPtr read = new_read(ino, std::move(chunk), range, std::move(done));
+    read->sums_only = true;
+    start_read(read);
+}
+
+ChunkClient::ReadPtr ChunkClient::new_read(InodeId ino,
+                                           ChunkPtr chunk,
+                                           DataRange range,
+                                           Done<Buffer> done) {
     auto read = std::make_shared<Read>(loop_);
     read->ino = ino;
     read->chunk = std::move(chunk);
-    read->offset = offset;
-    read->length = length;
+    read->offset = range.offset;
+    read->length = range.length;
     read->done = std::move(done);
-    read->wanted = std::move(wanted);
     // The same megabytes go to the same member, which may have them in memory.
-    read->start = read->chunk->grant.chunk + offset / (uint64_t{4} << 20);
+    read->start = read->chunk->grant.chunk + range.offset / (uint64_t{4} << 20);
     read->settled = events_.is_in_snapshot(ino) && !read->chunk->grant.stripe;
     if (read->settled) read->start = 0;
     read->serial = ++read_count_;
     reads_.emplace(read->serial, read);
-    start_read(read);
+    return read;
 }
 
 void ChunkClient::finish_read(const ReadPtr& read, Result<Buffer> result) {
@@ -123,6 +137,7 @@ void ChunkClient::ask_next(const ReadPtr& read) {
     request.offset = read->offset;
     request.length = read->length;
     request.settled = read->settled;
+    request.sums_only = read->sums_only;
     const Nanos sent = loop_.now();
     const uint64_t round = read->round_number;
     const bool hedges = read->asked.size() == 1 && !read->chunk->grant.stripe && !request.settled;
@@ -171,6 +186,11 @@ void ChunkClient::on_read(const ReadPtr& read,
                           Status status,
                           wire::ChunkReplyT reply,
                           Buffer payload) {
+    if (status.is_ok() && read->sums_only) {
+        const View sums(reinterpret_cast<const uint8_t*>(reply.checksums.data()),
+                        reply.checksums.size() * sizeof(uint64_t));
+        return finish_read(read, Buffer::copy_of(sums));
+    }
     if (status.is_ok() && (payload.size() > read->length ||
                            !pieces_match(read->offset, payload.view(), reply.checksums))) {
         ++corrupt_replies_;

@@ -42,6 +42,8 @@ public:
     void sync_all(const Caller& caller, StatusDone done);
     void count_view(InodeId number, int64_t more) { meta_.views.count(number, more); }
     KernelView& kernel() { return known_names_.kernel(); }
+    MetaClient& meta() { return meta_; }
+    ChunkClient& chunks() { return chunks_; }
     HandlePtr handle(HandleId id) const { return inodes_.handle(id); }  // null if unknown
 
 private:

@@ -73,6 +73,7 @@ public:
     ClientStatus status() const;
     std::vector<OpStatus> waiting() const;  // that part of it alone
     const RequestStats& requests() const;
+    Mount& parts() { return *mount_; }  // for the mirror, which knows inodes and chunks by number
 
     // --- names ------------------------------------------------------------------------------
     // Whoever names inodes that he has not just looked up asks first whether they are still below

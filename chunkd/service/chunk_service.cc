@@ -63,8 +63,10 @@ void serve_request(replication::Driver& driver,
         case Method::read_chunk: {
             auto message = wire::decode<wire::ReadChunk>(request.body);
             if (!is_admitted(admission, peer, message, to)) return;
-            return driver.read(
-                *message, request.deadline, answer_to(request, stats, "read", *message));
+            auto answer = answer_to(request, stats, "read", *message);
+            if (message->sums_only)
+                answer = [answer](auto reply, const Buffer&) { answer(std::move(reply), {}); };
+            return driver.read(*message, request.deadline, std::move(answer));
         }
         case Method::chunk_extents: {
             auto message = wire::decode<wire::ChunkExtents>(request.body);

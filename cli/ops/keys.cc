@@ -60,6 +60,8 @@ int print_token(Call& call) {
 
 // Only the token goes to standard output: that is a key file.
 int create_token(Call& call) {
+    if (const std::string volume = call["volume"].text(); !volume.empty() && volume != "default")
+        return call.complain(api_error(404, "not_found", "there is no volume " + volume));
     // It is the next command after the start of the first metad.
     for (const Nanos end = time_now() + kFirstMetadPatience;
          !call.admin().metads().empty() && time_now() < end &&
@@ -67,13 +69,15 @@ int create_token(Call& call) {
         look_again_later(kSecond / 5);
     const auto show = [](const Json& key) {
         fmt::print(stderr,
-                   "key {} (\"{}\") is made. On its host: lumeofs join TOKEN\n",
+                   "key {} (\"{}\") is made. {}\n",
                    key["id"].text(),
-                   key["name"].text());
+                   key["name"].text(),
+                   key["role"].text() == "mirror" ? "At the other site: lumeofs mirror create TOKEN"
+                                                  : "On its host: lumeofs join TOKEN");
         return key["token"].text() + "\n";
     };
-    return call.tell("POST /tokens name role export ro root as uids net expires max_ops uses",
-                     show);
+    return call.tell(
+        "POST /tokens name role export ro root as uids net expires max_ops uses mirror", show);
 }
 
 int list_tokens(Call& call) {

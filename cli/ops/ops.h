@@ -37,6 +37,9 @@ Run show_backups, fetch_backup, schedule_backups, list_backups, show_backup, res
     extract_backup, list_newer, free_unknown;
 // write_fence.cc: no client writes
 Run show_write_fence, set_write_fence, lift_write_fence;
+// mirrors.cc: a second site
+Run show_mirror, create_mirror, switch_mirror, promote_mirror, list_lost_changes, list_conflicts,
+    rejoin_mirror, delete_mirror;
 // keys.cc: who may come in
 Run print_token, create_token, list_tokens, revoke_token, show_keys, rotate_key, renew_key,
     retire_keys, show_audit;

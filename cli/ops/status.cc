@@ -29,6 +29,9 @@ std::string service_text(const Json& status) {
         if (problem["code"].text() == "METADATA_OLD") return "all programs wait";
     }
     if (!status["can_read"].flag()) return "some files cannot be read";
+    for (const Json& problem : status["problems"].items()) {
+        if (problem["code"].text() == "SYNCER_ONLY") return "files can be read, but not written";
+    }
     if (!status["can_write"].flag()) return "files can be read; some writes wait or fail";
     const Json spare = status["tolerates"];
     if (spare.is_null()) return "files can be read and written";  // a mount's key is told no more

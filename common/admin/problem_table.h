@@ -308,12 +308,36 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "A new leader waits for the clients to say what they hold.",
      "Programs wait, for five seconds at most.",
      "Wait."},
+    {"MIRROR_SPLIT",
+     Severity::warning,
+     Concern::advice,
+     "One site was promoted by force. The other one may have changes that came after the last "
+     "common cut.",
+     "Nothing is mirrored. The site that was replaced takes no writes, and keeps all that it has.",
+     "On the host of lumeofs-mirror: `lumeofs mirror conflicts`, and again with --apply. Then "
+     "`lumeofs mirror rejoin` at the site that was replaced."},
+    {"MIRROR_STOPPED",
+     Severity::warning,
+     Concern::advice,
+     "lumeofs-mirror does not run, does not reach both sites, or fails.",
+     "The site that follows falls behind. The one that serves keeps the space of all that it "
+     "overwrites or deletes.",
+     "`lumeofs mirror status` at both sites says why. Start lumeofs-mirror, or mend the line. If "
+     "the other site is gone for good: `lumeofs mirror delete`."},
+    {"MIRROR_LATE",
+     Severity::warning,
+     Concern::advice,
+     "The last cut that both sites have is older than two intervals and a minute: more has "
+     "changed than the line carries.",
+     "A disaster would lose all that was written since.",
+     "`lumeofs mirror status` shows what is left to copy. Wait, or give the mirror a faster line."},
     {"SYNCER_ONLY",
      Severity::info,
      Concern::advice,
-     "An administrator has set the write fence.",
+     "An administrator has set the write fence, or this site follows another one.",
      "Programs get EROFS for every change. Reading goes on.",
-     "`lumeofs synceronly off` lets them write again."},
+     "`lumeofs synceronly off` lets them write again. Where a site follows: `lumeofs mirror "
+     "switch`."},
     {"ONE_COPY",
      Severity::info,
      Concern::advice,

@@ -4,6 +4,7 @@
 #include <flatbuffers/minireflect.h>
 
 #include "common/wire/messages.h"
+#include "common/wire/mirror.h"
 
 namespace lumeofs::wire {
 namespace {
@@ -140,5 +141,10 @@ LFS_MESSAGE(ShardBlocks);
 LFS_MESSAGE(CompareReply);
 LFS_MESSAGE(CopyBlocks);
 LFS_MESSAGE(CommitPoints);
+LFS_MESSAGE(MirrorState);
+LFS_MESSAGE(MirrorPage);
+LFS_MESSAGE(MirrorOrder);
+LFS_MESSAGE(MirrorQuestion);
+LFS_MESSAGE(MirrorView);
 
 }  // namespace lumeofs::wire

@@ -93,6 +93,10 @@ Footprint footprint_of(const MutationOpUnion& op) {
                 print.names.push_back({InodeId{one->parent}, one->name, After::unknown});
             }
             return print;
+        case MutationOp::MirrorStep:
+            for (uint64_t ino : op.AsMirrorStep()->inodes) print.inodes.emplace_back(ino);
+            print.takes_all_leases = true;
+            return print;
         case MutationOp::RenameSnapshot:
         case MutationOp::Purge:
         case MutationOp::SetWriteFence:
@@ -130,6 +134,7 @@ uint64_t* subject_field(QueryOpUnion& op) {
         case QueryOp::GetPath: return &op.AsGetPath()->ino;
         case QueryOp::StatFs:
         case QueryOp::GetNodes:
+        case QueryOp::AskMirror:
         case QueryOp::NONE: break;
     }
     return nullptr;

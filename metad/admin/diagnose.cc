@@ -427,10 +427,6 @@ void look_at_daemon(const std::string& name,
 }
 
 void look_at_clients(const Facts& facts, Problems& found) {
-    if (facts.fenced_for) {
-        found.push_back({"SYNCER_ONLY", "", "the volume takes no writes of clients"});
-        found.back().age = *facts.fenced_for;
-    }
     if (facts.clients_attach)
         found.push_back({"CLIENTS_ATTACH", "", "the new leader waits for clients to attach"});
     for (const StuckClient& client : facts.stuck_clients) {
@@ -477,6 +473,7 @@ std::vector<Problem> diagnose(const Facts& facts) {
     look_at_conversions(facts, found);
     look_at_places(facts, found);
     look_at_clients(facts, found);
+    diagnose_mirror(facts, found);
     const auto leader = facts.seen.find(metad_name(facts.group.leader));
     for (const auto& [name, seen] : facts.seen) {
         if (seen.fresh)

@@ -83,6 +83,17 @@ struct NewerFiles {
     std::vector<std::string> first;
 };
 
+struct MirrorFacts {
+    bool serves = false, is_deposed = false, is_split = false;
+    Nanos every = 0;
+    Nanos lag = 0;        // the age of the common cut; of the mirror, before the first one
+    std::string trouble;  // "": its program runs, and reaches both sites
+    Nanos trouble_for = 0;
+    uint64_t left_bytes = 0;
+    Nanos cut_stall = 0;
+};
+
+// Facts is large on purpose: it has a field for each thing that can be wrong.
 struct Facts {
     uint32_t wanted = 3, least = 2;  // copies
     std::vector<ChunkdFacts> chunkds;
@@ -107,6 +118,7 @@ struct Facts {
 
     bool clients_attach = false;
     std::optional<Nanos> fenced_for;  // no client writes
+    std::optional<MirrorFacts> mirror;
     std::vector<StuckClient> stuck_clients;
 
     const ChunkdFacts* chunkd(NodeId id) const {

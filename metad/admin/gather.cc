@@ -258,6 +258,7 @@ Facts gather(const LeaderParts& at,
     facts.rebalance = rebalance_of(at);
     if (const DirectiveRow* fence = leader.directive(Directive::write_fence))
         facts.fenced_for = std::max<Nanos>(0, leader.loop.wall_now() - fence->since);
+    facts.mirror = mirror_facts(at);
     facts.clients_attach = at.sessions.recovering();
     facts.stuck_clients = stuck_clients(leader, paths);
     return facts;

@@ -47,6 +47,16 @@ void add_cluster_metrics(const Report& report, Metrics& out) {
     }
     for (const auto& [kind, chunks] : left)
         out.gauge("task_left", "Chunks that a task has yet to copy", chunks, {{"kind", kind}});
+    if (!facts.mirror) return;
+    const Json of = {{"volume", "default"}};
+    const MirrorFacts& mirror = *facts.mirror;
+    out.gauge("mirror_serves", "1 at the site that serves", mirror.serves ? 1 : 0, of);
+    out.gauge("mirror_lag_seconds", "The age of the common cut", mirror.lag / kSecond, of);
+    out.gauge("mirror_left_bytes", "Of the present cut, at most", mirror.left_bytes, of);
+    out.gauge("mirror_cut_stall_ms",
+              "Writers waited for the last cut, at most",
+              as_ms(mirror.cut_stall),
+              of);
 }
 
 // Of so many quotas; `lumeofs quota list` has all.

@@ -41,6 +41,8 @@ AskLeader recovery_status, start_recovery, set_speed, rebalance_status, start_re
     stop_rebalance, ask_about_garbage, optimize, rebuild_shards;
 // write_fence.cc: no client writes
 AskLeader show_write_fence, set_write_fence;
+// mirrors.cc: the other site
+AskLeader list_mirrors, show_mirror, switch_mirror, promote_mirror, rejoin_mirror, delete_mirror;
 // upgrade.cc: releases, and the format of the cluster
 AskLeader upgrade_status, finish_upgrade;
 // backups.cc: copies of the metadata
@@ -139,6 +141,12 @@ inline constexpr Route kRoutes[] = {
     {"POST /optimize", Right::operate, optimize},
     {"GET /synceronly", Right::view, show_write_fence},
     {"POST /synceronly enable", Right::admin, set_write_fence},
+    {"GET /mirrors", Right::view, list_mirrors},
+    {"GET /mirrors/*", Right::view, show_mirror},
+    {"POST /mirrors/*/switch", Right::admin, switch_mirror},
+    {"POST /mirrors/*/promote force", Right::admin, promote_mirror},
+    {"POST /mirrors/*/rejoin", Right::admin, rejoin_mirror},
+    {"DELETE /mirrors/*", Right::admin, delete_mirror},
     {"GET /upgrade", Right::view, upgrade_status},
     {"POST /upgrade/finish", Right::admin, finish_upgrade},
 
@@ -154,7 +162,7 @@ inline constexpr Route kRoutes[] = {
     {"DELETE /backup/newer", Right::admin, accept_newer},
 
     {"GET /tokens limit after", Right::admin, list_tokens},
-    {"POST /tokens name role export ro root as uids net expires max_ops uses",
+    {"POST /tokens name role export ro root as uids net expires max_ops uses mirror",
      Right::admin,
      create_token},
     {"DELETE /tokens/*", Right::admin, revoke_token},

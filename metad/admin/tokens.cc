@@ -67,18 +67,26 @@ std::string ids_text(const wire::IdMap* ids) {
 Status read_export(StateMachine& state, const ApiRequest& request, wire::CredentialT* key) {
     const Json& given = request.arguments;
     if (Role{key->role} != Role::client) {
-        for (const char* name : {"export", "ro", "root", "as", "uids", "max_ops"}) {
+        for (const char* name : {"export", "ro", "root", "as", "uids", "max_ops", "mirror"}) {
             if (!given[name].is_null())
                 return Status(Errc::inval, fmt::format("{} is for the role client only", name));
         }
         return {};
     }
     key->exported = std::make_unique<wire::ExportT>();
+    key->mirror = given["mirror"].flag();
+    for (const char* name : {"export", "ro", "as", "uids"}) {
+        if (key->mirror && !given[name].is_null())
+            return Status(Errc::inval,
+                          fmt::format("a mirror needs everything: leave {} out", name));
+    }
     key->exported->path = given["export"].is_null() ? "/" : given["export"].text();
     LFS_ASSIGN(const InodeId root, directory_at(state, key->exported->path));
     key->exported->root = root.value;
     key->exported->read_only = given["ro"].flag();
-    LFS_ASSIGN(key->exported->ids, id_map_of(request));
+    if (!key->mirror) {
+        LFS_ASSIGN(key->exported->ids, id_map_of(request));
+    }
     LFS_ASSIGN(const uint64_t most, request.number("max_ops", 0, 1, 100'000'000));
     key->max_ops = static_cast<uint32_t>(most);
     return {};
@@ -147,7 +155,9 @@ Json key_json(const wire::CredentialT& key, Nanos now) {
     const wire::ExportT* exported = key.exported.get();
     return {{"id", std::to_string(key.id)},
             {"name", key.name},
-            {"role", role_name(role == Role::join ? Role{key.enrols} : role)},
+            {"role",
+             key.mirror ? Json("mirror")
+                        : Json(role_name(role == Role::join ? Role{key.enrols} : role))},
             {"state",
              force.is_ok()         ? "valid"
              : key.revoked_ns != 0 ? "revoked"
@@ -255,6 +265,8 @@ void create_token(Office& at, const ApiRequest& request, const ApiDone& done) {
     if (joins) key.enrols = static_cast<uint8_t>(role);
     key.name = request.arguments["name"].text();
     if (joins && key.name.empty()) key.name = fmt::format("join-{}", key.id);
+    if (request.arguments["mirror"].flag() && key.name.empty())
+        key.name = fmt::format("mirror-{}", key.id);
     Status status = check_key_name(at.leader, request, key.name);
     if (status.is_ok()) status = read_export(at.leader.state, request, &key);
     if (status.is_ok()) status = read_bounds(request, key.made_ns, &key);

@@ -22,9 +22,7 @@ struct FormatRow {
 
 inline constexpr FormatRow kFormats[] = {
     {wire::CommandOp::ApplyAudit, wire::MutationOp::Purge, wire::DirectiveKind::keys},
-    {wire::CommandOp::ApplyAudit,
-     wire::MutationOp::SetWriteFence,
-     wire::DirectiveKind::write_fence},
+    {wire::CommandOp::ApplyAudit, wire::MutationOp::MirrorStep, wire::DirectiveKind::mirror},
 };
 static_assert(std::size(kFormats) == kNewestFormat + 1 &&
                   kFormats[kNewestFormat].last_command == wire::CommandOp::MAX &&

@@ -77,13 +77,14 @@ constexpr Rule kRules[] = {
      " WHERE i.is_inline=1 AND i.dead_ranges=0 AND i.chunks>0 AND coalesce(g.moving_out,0)=0"},
     {"xattr of {}, which is no inode and has no clean-up",
      "SELECT DISTINCT x.ino, 0 FROM xattr x WHERE x.ino NOT IN (SELECT ino FROM inode)"
-     " AND x.ino NOT IN (SELECT ino FROM cleanup WHERE kind=2)"},
+     " AND x.ino NOT IN (SELECT ino FROM cleanup WHERE kind=2)"
+     " AND x.ino NOT IN (SELECT amount FROM directive WHERE kind=14)"},
     {"piece {1} of inode {0} leads to no chunk",
      "SELECT m.ino, m.idx FROM map m LEFT JOIN chunk c ON c.id=m.chunk WHERE c.id IS NULL"},
     {"piece {1} of {0}: no such inode, and no clean-up covers it",
      "SELECT m.ino, m.idx FROM map m WHERE m.ino NOT IN (SELECT ino FROM inode) AND NOT EXISTS"
      " (SELECT 1 FROM cleanup k WHERE k.kind=1 AND k.ino=m.ino AND m.idx BETWEEN k.first AND k.last"
-     " AND m.born<k.stamp)"},
+     " AND m.born<k.stamp) AND m.ino NOT IN (SELECT amount FROM directive WHERE kind=14)"},
     {"inode {} counts {} map rows, it has another number of them",
      "SELECT i.ino, i.chunks FROM inode i WHERE i.chunks<>"
      "(SELECT count(*) FROM map m WHERE m.ino=i.ino)"},
@@ -237,7 +238,10 @@ std::vector<std::string> broken_invariants(Db& db) {
         " UNION ALL SELECT chunk FROM old_map"
         " UNION ALL SELECT origin FROM chunk WHERE origin<>0) GROUP BY chunk");
     db.exec("CREATE INDEX temp.refs_chunk ON refs(chunk)");
-    for (const Rule& rule : kRules) check_rule(db, rule, &broken);
+    // While a mirror applies a cut, names and inodes do not agree (mirror_rows.h).
+    if (!DirectiveTable(db).has(wire::DirectiveKind::mirror, {})) {
+        for (const Rule& rule : kRules) check_rule(db, rule, &broken);
+    }
     check_tree(db, &broken);
     check_sums(db, &broken);
     db.exec("DROP TABLE temp.links");

@@ -93,6 +93,7 @@ struct NodeRow {
 //   adoption                                             the generation that begins
 //   keys                  see porter.h                   a generation of the cluster key
 //   write_fence
+//   mirror        see mirror_state.h
 struct DirectiveRow {
     wire::DirectiveKind kind = {};
     NodeId node = {};

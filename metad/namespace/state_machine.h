@@ -53,7 +53,8 @@ class StateMachine final : public ReplicatedState,
                            public FileReads,
                            public TreeReads,
                            public ChunkReads,
-                           public ClusterReads {
+                           public ClusterReads,
+                           public MirrorReads {
 public:
     // Opens or makes the database. Errors: config (not ours, of another program version), corrupt
     // (damaged), io.

@@ -32,6 +32,7 @@ Reply answer(const Moment& at, const wire::QueryT& query) {
         }
         case wire::QueryOp::GetPath: return get_path(t, *op.AsGetPath());
         case wire::QueryOp::GetNodes: return get_nodes(t, *op.AsGetNodes());
+        case wire::QueryOp::AskMirror:  // MirrorService has gone another way
         case wire::QueryOp::NONE: break;
     }
     return reply_error(Errc::corrupt);

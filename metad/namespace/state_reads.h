@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The read half of the state machine, by what is asked about: FileReads, TreeReads, ChunkReads,
-// ClusterReads. A reader takes the one that it needs.
+// ClusterReads, MirrorReads. A reader takes the one that it needs.
 //
 // They show applied state, between two calls of apply(). Their answers are plain values: if the
 // database cannot be read, StateMachineOptions::on_failure is called before one is given, and
@@ -16,11 +16,17 @@
 #include <vector>
 
 #include "common/base/ids.h"
-#include "common/base/status.h"
+#include "common/base/result.h"
 #include "common/wire/bounds.h"
 #include "common/wire/holdings.h"
 #include "common/wire/messages.h"
 #include "metad/namespace/rows.h"
+
+namespace lumeofs::wire {
+struct MirrorPageT;
+struct MirrorStateT;
+struct MirrorWalkT;
+}  // namespace lumeofs::wire
 
 namespace lumeofs::metad {
 
@@ -214,6 +220,22 @@ protected:
 private:
     virtual Tables& tables() const = 0;
     std::vector<ChunkRow> with_lengths(std::vector<ChunkRow> rows);
+};
+
+// The mirror (common/wire/mirror.h).
+class MirrorReads {
+public:
+    wire::MirrorStateT mirror();
+    wire::MirrorPageT staged_page(uint32_t page);
+    // One page of all that differs in two snapshots of the root; either may be the older one.
+    // `from` 0 is the empty volume. Errc::stale: there is no such snapshot.
+    Result<wire::MirrorPageT> difference(uint64_t from, uint64_t to, const wire::MirrorWalkT& walk);
+
+protected:
+    ~MirrorReads() = default;
+
+private:
+    virtual Tables& tables() const = 0;
 };
 
 // Sessions, nodes, and what holds for all.

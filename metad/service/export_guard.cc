@@ -8,6 +8,7 @@
 #include "common/base/set_id.h"
 #include "common/wire/footprint.h"
 #include "common/wire/id_map.h"
+#include "common/wire/mirror.h"
 #include "common/wire/views.h"
 
 namespace lumeofs::metad {
@@ -61,7 +62,8 @@ ExportGuard::ExportGuard(Leader& leader, SessionId session) : leader_(leader), s
 }
 
 bool ExportGuard::is_fenced() const {
-    return session_ && leader_.directive(Directive::write_fence);
+    return session_ && leader_.directive(Directive::write_fence) &&
+           leader_.state.mirror().holder != session_.value;
 }
 
 void ExportGuard::count(Errc answer) const {
@@ -137,7 +139,7 @@ Status ExportGuard::check(const wire::QueryT& query) {
 
 Status ExportGuard::check(const wire::MutationOpUnion& op) {
     if (session_ && op.AsSetWriteFence()) return Status(Errc::perm);
-    if (is_fenced()) return behind_fence();
+    if (!op.AsMirrorStep() && is_fenced()) return behind_fence();
     if (!export_) return {};
     if (export_->read_only) return read_only();
     if (op.AsRestore() || op.AsPurge()) return check_inside({}, wire::kTrashedView);

@@ -20,6 +20,11 @@ bool is_move(const wire::MutationOpUnion& op) {
     return op.AsLink() || op.AsRestore() || (rename && rename->parent != rename->new_parent);
 }
 
+bool holds_all(const wire::MutationOpUnion& op) {
+    return (op.AsSetWriteFence() && op.AsSetWriteFence()->enable) ||
+           (op.AsMirrorStep() && op.AsMirrorStep()->at_rest);
+}
+
 bool is_limit(std::string_view name) { return name == kQuotaBytesName || name == kQuotaInodesName; }
 
 }  // namespace
@@ -36,7 +41,7 @@ std::vector<InodeId> Gates::tops_of(const wire::MutationT& mutation) const {
         if (nearest(rename->parent) == nearest(rename->new_parent)) return {};
         return leader_.state.lease_targets(op);
     }
-    if (const auto* fence = op.AsSetWriteFence(); fence && fence->enable) return {kRootInode};
+    if (holds_all(op)) return {kRootInode};
     if (mutation.caller && mutation.caller->uid != 0) return {};
     if (const auto* make = op.AsMakeSnapshot()) return {InodeId{make->dir}};
     if (const auto* set = op.AsSetXattr(); set && is_limit(set->name)) return {InodeId{set->ino}};
@@ -89,7 +94,7 @@ bool Gates::stops(const wire::MutationT& mutation, GatePtr& gate) {
     }
     if (!gate) gate = std::make_shared<Gate>();
     gate->tops = tops;
-    gate->holds_all = mutation.op.AsSetWriteFence() != nullptr;
+    gate->holds_all = holds_all(mutation.op);
     const bool at_rest = all_known_() && leases_below(*gate).empty();
     if (at_rest && !std::exchange(gate->closed, true)) closed_.push_back(gate);
     const bool drains = at_rest && moves_ > 0 && !planted_bug("metad.gate_lets_names_in");

@@ -9,7 +9,7 @@
 #include "metad/service/copy_checks.h"
 #include "metad/service/housekeeper.h"
 #include "metad/service/mark_trimmer.h"
-#include "metad/service/namespace_service.h"
+#include "metad/service/mirror_service.h"
 #include "metad/service/node_service.h"
 #include "metad/service/planner.h"
 #include "metad/service/session_service.h"
@@ -33,7 +33,8 @@ struct MetadService::Leadership {
           sessions(*leader, configs),
           marks(*leader, configs),
           copies(*leader, configs),
-          names(*leader, sessions, [this] { marks.tick_soon(); }),
+          names(*leader, sessions, mirror, [this] { marks.tick_soon(); }),
+          mirror(*leader, sessions, names),
           old(*leader, sessions),
           nodes(*leader,
                 configs,
@@ -63,6 +64,7 @@ struct MetadService::Leadership {
             configs.tick();
             sessions.tick();
             old.tick();
+            if (may_plan()) mirror.go_on();
             housekeeper.move();
             if (may_plan()) planner.go_on();
         });
@@ -88,6 +90,7 @@ struct MetadService::Leadership {
     MarkTrimmer marks;
     CopyChecks copies;
     NamespaceService names;
+    MirrorService mirror;
     OldMetadata old;
     NodeService nodes;
     Housekeeper housekeeper;
@@ -141,7 +144,8 @@ std::optional<LeaderParts> MetadService::leadership() {
                        leadership_->copies,
                        leadership_->old,
                        leadership_->housekeeper.shards(),
-                       leadership_->planner};
+                       leadership_->planner,
+                       leadership_->mirror};
 }
 
 void MetadService::keep_with_leadership(std::shared_ptr<void> part) {

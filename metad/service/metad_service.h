@@ -14,6 +14,7 @@
 namespace lumeofs::metad {
 
 class CopyChecks;
+class MirrorService;
 class Mover;
 class OldMetadata;
 class Planner;
@@ -33,6 +34,7 @@ struct LeaderParts {
     OldMetadata& old;
     ShardKeeper& shards;
     const Planner& planner;
+    MirrorService& mirror;
 };
 
 class MetadService {

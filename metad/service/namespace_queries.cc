@@ -4,11 +4,12 @@
 
 #include <algorithm>
 
+#include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 #include "common/wire/footprint.h"
 #include "common/wire/views.h"
 #include "metad/service/export_guard.h"
-#include "metad/service/namespace_service.h"
+#include "metad/service/mirror_service.h"
 
 namespace lumeofs::metad {
 
@@ -57,6 +58,7 @@ InodeId NamespaceService::target_of(const wire::QueryT& query) {
         case wire::QueryOp::StatFs:
         case wire::QueryOp::GetPath:
         case wire::QueryOp::GetNodes:
+        case wire::QueryOp::AskMirror:
         case wire::QueryOp::NONE: break;
     }
     return InodeId{};
@@ -67,7 +69,7 @@ InodeId NamespaceService::target_of(const wire::QueryT& query) {
 // another inode after the wait starts over.
 void NamespaceService::query(const std::shared_ptr<Asked>& asked) {
     const SessionId session{asked->query.session};
-    if (is_refused(*asked)) return;
+    if (is_for_mirror(asked) || is_refused(*asked)) return;
     if (asked->query.view != wire::kLiveView)
         return send(*asked, leader_.state.query(asked->query));
     const InodeId target = asked->trace.ino = target_of(asked->query);
@@ -89,6 +91,27 @@ void NamespaceService::query(const std::shared_ptr<Asked>& asked) {
     }
     leader_.leases.claim(
         session, target, Claim::flush, leader_.loop.now(), [go_on]() mutable { go_on(nullptr); });
+}
+
+// True: the mirror has answered it, or it waits for a cut. A file that the asker still has a lease
+// of is as it was before; and the recall of that lease may wait for this very read [57].
+bool NamespaceService::is_for_mirror(const std::shared_ptr<Asked>& asked) {
+    const SessionId session{asked->query.session};
+    if (const auto* question = asked->query.op.AsAskMirror()) {
+        Result<Bytes> answer = mirror_.answer(session, *question);
+        wire::MetaReplyT reply;
+        reply.errc = static_cast<uint16_t>(answer.code());
+        reply.text = answer.status().text();
+        if (answer) reply.data = std::move(*answer);
+        send(*asked, std::move(reply));
+        return true;
+    }
+    const auto* layout = asked->query.op.AsGetLayout();
+    if (layout && (leader_.readers.has(session, InodeId{layout->ino}) ||
+                   leader_.leases.held(session, InodeId{layout->ino}) != Lease::none))
+        return false;
+    return !planted_bug("metad.half_a_cut_is_shown") &&
+           sessions_.holds_back([this, asked] { query(asked); });
 }
 
 // True: it is answered. A session that has gone meanwhile has no export to be held to.

@@ -12,6 +12,7 @@
 #include "common/wire/codec.h"
 #include "common/wire/footprint.h"
 #include "metad/service/export_guard.h"
+#include "metad/service/mirror_service.h"
 
 namespace lumeofs::metad {
 
@@ -154,6 +155,10 @@ void NamespaceService::start(const RunningPtr& run) {
     if (!run->own && is_answered(run)) return;
     const wire::MutationT& mutation = run->mutation;
     if (mutation.batch) return propose_batch(run);
+    if (wire::MirrorStepT* step = run->mutation.op.AsMirrorStep()) {
+        if (const Status no = mirror_.prepare(run->session, step); !no.is_ok())
+            return finish(run, error_reply(no.code(), no.text()));
+    }
     if (const Status no = ExportGuard(leader_, run->session).check(mutation.op); !no.is_ok())
         return finish(run, error_reply(no.code(), no.text()));
     if (!leader_.consensus.has_room() && leader_.state.needs_room(mutation)) {

@@ -23,12 +23,17 @@
 
 namespace lumeofs::metad {
 
+class MirrorService;
+
 class NamespaceService {
 public:
     // `cut` is called after each operation that may have cut a chunk, or found no room for the
     // mark.
-    NamespaceService(Leader& leader, SessionService& sessions, std::function<void()> cut)
-        : leader_(leader), sessions_(sessions), cut_(std::move(cut)) {}
+    NamespaceService(Leader& leader,
+                     SessionService& sessions,
+                     MirrorService& mirror,
+                     std::function<void()> cut)
+        : leader_(leader), sessions_(sessions), mirror_(mirror), cut_(std::move(cut)) {}
 
     void handle_mutation(const RpcPeer& peer, const RpcRequest& request);
     void handle_query(const RpcPeer& peer, const RpcRequest& request);
@@ -62,6 +67,7 @@ private:
     void query(const std::shared_ptr<Asked>& asked);
     bool revoke_covers(const std::shared_ptr<Asked>& asked, InodeId target);
     bool is_refused(const Asked& asked);
+    bool is_for_mirror(const std::shared_ptr<Asked>& asked);
     // `shown`: attributes of its target that are not committed, good for this answer; or null.
     void answer_query(const Asked& asked, const wire::AttrT* shown);
     void send(const Asked& asked, wire::MetaReplyT reply);
@@ -73,6 +79,7 @@ private:
 
     Leader& leader_;
     SessionService& sessions_;
+    MirrorService& mirror_;
     std::function<void()> cut_;
     int opening_ = 0;  // Makes that open what they make or find: proposed, and not noted yet
 };

@@ -445,6 +445,7 @@ void SessionService::open(SessionId id, const wire::OpenT& op, const Answer& ans
     const InodeId ino{op.ino};
     const bool writer = (op.flags & static_cast<uint32_t>(wire::OpenFlags::write)) != 0;
     if (!leader_.session(id)) return answer(failed(Errc::no_session, "the session was ended"));
+    if (holds_back([=, this] { open(id, op, answer); })) return;
     if (!is_allowed(id, ino, writer, answer)) return;
     if (directories_.revoke_covers(id, {ino}, [=, this] { open(id, op, answer); })) return;
     if (!leader_.state.inode(ino)) return answer(failed(Errc::stale, "the inode is gone"));
@@ -455,6 +456,7 @@ void SessionService::open(SessionId id, const wire::OpenT& op, const Answer& ans
     claim(id, ino, writer ? Lease::write : Lease::read, [=, this] {
         LiveSession* session = leader_.session(id);
         if (!session) return answer(failed(Errc::no_session, "the session was ended"));
+        if (holds_back([=, this] { open(id, op, answer); })) return;
         wire::MetaReplyT reply;
         auto attr = leader_.state.inode(ino);
         if (!attr) {
@@ -483,10 +485,12 @@ void SessionService::close(SessionId id, InodeId ino) {
 
 // Readers of pages and writers take turns: each goes behind whoever waits already.
 void SessionService::share_pages(SessionId id, InodeId ino, const Answer& answer) {
+    if (holds_back([=, this] { share_pages(id, ino, answer); })) return;
     if (!is_allowed(id, ino, false, answer)) return;
     auto claimed = [=, this] {
         LiveSession* session = leader_.session(id);
         if (!session) return answer(failed(Errc::no_session, "the session was ended"));
+        if (holds_back([=, this] { share_pages(id, ino, answer); })) return;
         if (!leader_.readers.grant_or_wait(id, ino, [=, this] { share_pages(id, ino, answer); }))
             return;
         wire::MetaReplyT reply;
@@ -548,6 +552,7 @@ void SessionService::acquire(SessionId id, const wire::AcquireLeaseT& op, const 
     claim(id, ino, mode, [=, this] {
         LiveSession* session = leader_.session(id);
         if (!session) return answer(failed(Errc::no_session, "the session was ended"));
+        if (holds_back([=, this] { acquire(id, op, answer); })) return;
         if (!is_allowed(id, ino, mode == Lease::write, answer)) return;  // it may be new, or moved
         if (!data_settled(ino)) return acquire(id, op, answer);  // the holder has lapsed meanwhile
         if (mode == Lease::write && gates_.bars_lease(id, ino))

@@ -52,6 +52,16 @@ public:
     bool recovering() const { return recovering_; }
     // Calls `go` when recovery is over, at once if it is.
     void when_recovered(std::function<void()> go);
+    // True: a mirror is applying a cut (M1), and `again` is called after that.
+    template <typename Again>
+    bool holds_back(Again again) {
+        if (!leader_.directive(Directive::mirror)) return false;
+        held_back_.emplace_back(std::move(again));
+        return true;
+    }
+    void let_through() {
+        for (const Task& again : std::exchange(held_back_, {})) again();
+    }
     // Registers the open and, if the session is alone, gives the lease: fills reply.lease,
     // grant_number, and grants and data of the layout. Requires: claimed for data, inode exists.
     void complete_open(LiveSession& session, InodeId ino, bool writer, wire::MetaReplyT* reply);
@@ -139,6 +149,7 @@ private:
     uint64_t strangers_fence_ = 0;
     std::map<InodeId, uint64_t> taken_;          // from sessions that have lapsed; by what fence
     std::deque<std::function<void()>> waiting_;  // for the end of the recovery
+    std::vector<Task> held_back_;
     std::deque<std::pair<InodeId, std::function<void()>>> data_waiting_;  // for data_settled()
     std::set<SessionId> proposed_;  // an entry about them is under way
 };

@@ -48,6 +48,8 @@ target_sources(unit_erasure PRIVATE client/fixture.cc)
 lumeo_unit(access access MESSAGES LINKS lumeo_simcluster)
 target_sources(unit_access PRIVATE client/fixture.cc)
 lumeo_unit(fuse fuse MESSAGES LINKS lumeo_fuse)
+lumeo_unit(mirror mirror MESSAGES LINKS lumeo_mirror lumeo_simcluster)
+target_sources(unit_mirror PRIVATE client/fixture.cc)
 lumeo_unit(cli cli LINKS lumeo_cli)
 
 file(GLOB_RECURSE tests CONFIGURE_DEPENDS *_test.cc)

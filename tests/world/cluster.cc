@@ -108,8 +108,8 @@ void Cluster::add(Kind kind, ProcessId id, const std::string& name) {
     if (kind != Kind::client) process->disk = std::make_unique<SimDisk>();
     if (kind == Kind::chunkd) process->disk->let_syncs_cover();
     if (kind == Kind::metad) {
-        process->sqlite =
-            std::make_unique<SimSqliteVfs>("sim-" + name, *process->disk, random_.next());
+        const std::string vfs = fmt::format("sim-{}-{}", seed_, name);  // there may be two sites
+        process->sqlite = std::make_unique<SimSqliteVfs>(vfs, *process->disk, random_.next());
     }
     Process* raw = process.get();
     if (raw->disk) {

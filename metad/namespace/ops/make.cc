@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include "metad/namespace/file_data.h"
+#include "metad/namespace/mirror_state.h"
 #include "metad/namespace/names.h"
 #include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/permission.h"
@@ -70,7 +71,10 @@ InodeRow add_named(OpContext& ctx, const wire::MakeT& op, InodeRow& parent) {
 
 Reply make_nameless(OpContext& ctx, const wire::MakeT& op, const InodeRow& parent) {
     if (!S_ISREG(op.mode)) return reply_error(Errc::inval);
-    if (Errc e = may_add(ctx.caller, parent); e != Errc::ok) return reply_error(e);
+    // A mirror needs its scratch files also below a root that has become immutable.
+    if (Errc e = may_add(ctx.caller, parent);
+        e != Errc::ok && load_mirror(ctx.t).holder != ctx.session.value)
+        return reply_error(e);
     InodeRow row = new_inode(ctx, op, parent);
     row.nlink = 0;
     if (!op.exclusive) row.flags |= InodeFlags::kLinkable;

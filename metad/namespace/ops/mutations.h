@@ -25,7 +25,7 @@ inline bool has_no_list(const wire::MutationOpUnion&) { return false; }
 
 extern const MutationRules kMake, kLink, kUnlink, kRename, kSetAttr, kSetXattr, kRemoveXattr,
     kWriteInline, kAllocate, kCommitWrite, kPunchChunks, kTouch, kClone, kMakeSnapshot,
-    kRemoveSnapshot, kRenameSnapshot, kRestore, kPurge, kSetWriteFence;
+    kRemoveSnapshot, kRenameSnapshot, kRestore, kPurge, kSetWriteFence, kMirrorStep;
 
 // Errc::rofs: the write fence is set, and this mutation does not pass it.
 Errc check_write_fence(Tables& t, const wire::MutationT& mutation);
@@ -52,6 +52,7 @@ inline const MutationRules* mutation_rules(const wire::MutationOpUnion& op) {
         case wire::MutationOp::Restore: return &kRestore;
         case wire::MutationOp::Purge: return &kPurge;
         case wire::MutationOp::SetWriteFence: return &kSetWriteFence;
+        case wire::MutationOp::MirrorStep: return &kMirrorStep;
         case wire::MutationOp::NONE: break;
     }
     return nullptr;

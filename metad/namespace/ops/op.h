@@ -46,6 +46,10 @@ Reply set_rule(OpContext& ctx, InodeRow row, std::string_view name, std::optiona
 Reply get_rule(Tables& t, const InodeRow& row, std::string_view name);
 Policy policy_of(Tables& t, InodeId ino);  // with its number of replicas
 void purge_entry(OpContext& ctx, const TrashRow& entry);
+// Its number is the index of this command.
+void add_snapshot(OpContext& ctx, InodeRow& dir, const std::string& name);
+void drop_snapshot(OpContext& ctx, InodeRow& dir, const SnapshotRow& snapshot);
+void switch_write_fence(OpContext& ctx, bool on);
 
 // Attributes that the holder of the write lease has gathered and commits with its data: its kernel
 // has checked them, and nobody else could change them meanwhile. Only mode, owner and times.

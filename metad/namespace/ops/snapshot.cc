@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Snapshots are made, renamed and removed: one row each time. history.h says how they keep what
 // they show; the leader has recalled every right to write below the directory first (gates.h).
+#include "metad/namespace/mirror_state.h"
 #include "metad/namespace/names.h"
 #include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/replies.h"
@@ -30,6 +31,10 @@ void flag_snapshots(OpContext& ctx, InodeRow& dir, bool any) {
     ctx.t.inodes.update(dir);
 }
 
+Reply of_mirror() {
+    return reply_error(Status(Errc::perm, "the mirror needs it: see `lumeofs mirror status`"));
+}
+
 Reply make_snapshot(OpContext& ctx, const wire::MakeSnapshotT& op) {
     InodeRow dir;
     if (Errc e = load_root(ctx, op.dir, &dir); e != Errc::ok) return reply_error(e);
@@ -37,8 +42,7 @@ Reply make_snapshot(OpContext& ctx, const wire::MakeSnapshotT& op) {
     if (ctx.t.snapshots.of(dir.ino).size() >= kSnapshotsPerDirectory)
         return reply_error(Status(Errc::mlink, "a directory has 4096 snapshots at most"));
 
-    flag_snapshots(ctx, dir, true);
-    ctx.t.snapshots.insert({ctx.index, dir.ino, op.name, ctx.now_ns, ctx.t.tree.below(dir.ino)});
+    add_snapshot(ctx, dir, op.name);
     Reply reply = reply_attr(dir);
     reply.changes = ctx.index;
     return reply;
@@ -49,9 +53,9 @@ Reply remove_snapshot(OpContext& ctx, const wire::RemoveSnapshotT& op) {
     if (Errc e = load_root(ctx, op.dir, &dir); e != Errc::ok) return reply_error(e);
     const std::optional<SnapshotRow> snapshot = ctx.t.snapshots.named(dir.ino, op.name);
     if (!snapshot) return reply_error(Errc::noent);
+    if (is_mirror_cut(ctx.t, snapshot->id)) return of_mirror();
 
-    ctx.t.snapshots.remove(*snapshot);
-    flag_snapshots(ctx, dir, !ctx.t.snapshots.of(dir.ino).empty());
+    drop_snapshot(ctx, dir, *snapshot);
     return reply_attr(dir);
 }
 
@@ -60,6 +64,7 @@ Reply rename_snapshot(OpContext& ctx, const wire::RenameSnapshotT& op) {
     if (Errc e = load_root(ctx, op.dir, &dir); e != Errc::ok) return reply_error(e);
     const std::optional<SnapshotRow> snapshot = ctx.t.snapshots.named(dir.ino, op.name);
     if (!snapshot) return reply_error(Errc::noent);
+    if (is_mirror_cut(ctx.t, snapshot->id)) return of_mirror();
     if (Errc e = check_free(ctx, dir, op.new_name); e != Errc::ok) return reply_error(e);
 
     ctx.t.snapshots.rename(snapshot->id, op.new_name);
@@ -67,6 +72,16 @@ Reply rename_snapshot(OpContext& ctx, const wire::RenameSnapshotT& op) {
 }
 
 }  // namespace
+
+void add_snapshot(OpContext& ctx, InodeRow& dir, const std::string& name) {
+    flag_snapshots(ctx, dir, true);
+    ctx.t.snapshots.insert({ctx.index, dir.ino, name, ctx.now_ns, ctx.t.tree.below(dir.ino)});
+}
+
+void drop_snapshot(OpContext& ctx, InodeRow& dir, const SnapshotRow& snapshot) {
+    ctx.t.snapshots.remove(snapshot);
+    flag_snapshots(ctx, dir, !ctx.t.snapshots.of(dir.ino).empty());
+}
 
 const MutationRules kMakeSnapshot = {
     .apply = [](OpContext& ctx,

@@ -96,6 +96,9 @@ const std::map<std::string_view, void (*)(Facts&)> kCauses = {
      [](Facts& f) {
          said(f).set("config", {{"a", 2}});
      }},
+    {"MIRROR_SPLIT", [](Facts& f) { f.mirror.emplace().is_split = true; }},
+    {"MIRROR_STOPPED", [](Facts& f) { f.mirror.emplace().trouble = "the line is down"; }},
+    {"MIRROR_LATE", [](Facts& f) { f.mirror.emplace().lag = 2 * kMinute; }},
     {"SYNCER_ONLY", [](Facts& f) { f.fenced_for = 0; }},
     {"CLIENTS_ATTACH", [](Facts& f) { f.clients_attach = true; }},
     {"CLIENT_STUCK", [](Facts& f) { f.stuck_clients.emplace_back(); }},

@@ -1,0 +1,141 @@
+// SPDX-License-Identifier: Apache-2.0
+// The mirror. The commands that need both sites are done by lumeofs-mirror.
+#include <unistd.h>
+
+#include <cstdio>
+#include <cstring>
+
+#include "cli/ops/ops.h"
+#include "cli/process.h"
+
+namespace lumeofs::cli {
+namespace {
+
+constexpr Nanos kWishAgain = 5 * kSecond;  // a leader keeps a wish in memory, and not for long
+
+std::string volume_of(const Call& call) {
+    return call["volume"].is_null() ? "default" : call["volume"].text();
+}
+
+ApiRequest about_mirror(const Call& call, const std::string& method, const char* verb = "") {
+    ApiRequest request = call.request(method + " /mirrors/" + (method == "POST" ? " force" : ""));
+    std::string volume = volume_of(call);
+    std::ranges::replace(volume, '/', '?');
+    request.path += volume + verb;
+    return request;
+}
+
+std::string cut_text(const Json& mirror) {
+    if (mirror["cut_at"].is_null()) return "none yet";
+    return format("{} of {}", mirror["cut"].text(), mirror["cut_at"].text());
+}
+
+std::string mirror_text(const Json& mirror) {
+    const std::string role = mirror["role"].text(), why = mirror["why"].text();
+    const auto time = [&](const char* key) {
+        return time_text(static_cast<Nanos>(mirror[key].number()) * kSecond);
+    };
+    Rows rows = {
+        {"this site",
+         role == "serving"     ? "serves"
+         : role == "following" ? "follows"
+                               : "was replaced"},
+        {"state", mirror["state"].text() + (why.empty() ? "" : ": " + printable(why))},
+        {"common cut",
+         cut_text(mirror) + (mirror["is_final"].flag() ? ", taken behind the write fence" : "")},
+        {"lag", format("{}; a cut every {}", time("lag_seconds"), time("every_seconds"))}};
+    if (mirror["runs_on"].is_null()) return table_text(rows);
+    rows.push_back({"lumeofs-mirror",
+                    format("on {}; {} copied since its start, up to {} left",
+                           printable(mirror["runs_on"].text()),
+                           size_text(mirror["copied_bytes"].number()),
+                           size_text(mirror["left_bytes"].number()))});
+    return table_text(rows);
+}
+
+// Until this site serves.
+int take_over(Call& call, const char* verb) {
+    const bool by_force = call["force"].flag();
+    ApiAnswer last;
+    for (Nanos next_wish = 0; last.is_ok() && last.json["role"].text() != "serving";) {
+        const bool wishes = time_now() >= next_wish;
+        if (!wishes) look_again_later(kSecond / 10);
+        last = call.ask(wishes ? about_mirror(call, "POST", verb) : about_mirror(call, "GET"));
+        if (!last.is_ok() && next_wish != 0)
+            fmt::print(stderr,
+                       "lumeofs: the other site may be fenced: repeat this, or run `lumeofs "
+                       "synceronly off` there\n");
+        if (wishes) next_wish = time_now() + kWishAgain;
+    }
+    return call.tell(last, [by_force](const Json& mirror) {
+        return format("this site serves; the common cut is {}\n{}",
+                      cut_text(mirror),
+                      by_force ? "   what the other site has changed since is only there. When it "
+                                 "is back: lumeofs mirror conflicts\n"
+                               : "");
+    });
+}
+
+int run_mirror(Call& call, const char* command) {
+    std::vector<std::string> words = {own_directory() + "/lumeofs-mirror",
+                                      "--do",
+                                      command,
+                                      "--volume",
+                                      volume_of(call),
+                                      "--metads",
+                                      format("{}", fmt::join(call.admin().metads(), ",")),
+                                      "--key",
+                                      call.key_file().empty() ? "none" : call.key_file()};
+    for (const std::string name : {"etc", "every"}) {
+        if (!call[name].is_null()) words.insert(words.end(), {"--" + name, call[name].text()});
+    }
+    std::vector<char*> arguments;
+    for (std::string& word : words) arguments.push_back(word.data());
+    arguments.push_back(nullptr);
+    if (call.as_json())
+        return call.complain(api_error(400, "bad_request", "this command has no --json"));
+    execv(arguments[0], arguments.data());
+    return call.complain(
+        api_error(404, "not_found", words[0] + " is missing: it comes with lumeofs-metad"));
+}
+
+}  // namespace
+
+int show_mirror(Call& call) {
+    const ApiAnswer answer = call.ask(about_mirror(call, "GET"));
+    const std::string state = answer.json["state"].text();
+    return call.tell(answer, mirror_text, state != "stopped" && state != "split");
+}
+
+int create_mirror(Call& call) {
+    std::string site = call["site"].text();
+    if (char line[4096] = ""; site == "-" && std::fgets(line, sizeof line, stdin))
+        site.assign(line, std::strcspn(line, "\r\n"));
+    setenv("LUMEOFS_MIRROR_TOKEN", site.c_str(), 1);
+    return run_mirror(call, "create");
+}
+
+int switch_mirror(Call& call) { return take_over(call, "/switch"); }
+int promote_mirror(Call& call) { return take_over(call, "/promote"); }
+int list_lost_changes(Call& call) { return run_mirror(call, "lost"); }
+int list_conflicts(Call& call) {
+    return run_mirror(call, call["apply"].flag() ? "apply" : "conflicts");
+}
+
+int rejoin_mirror(Call& call) {
+    return call.tell(call.ask(about_mirror(call, "POST", "/rejoin")), [](const Json& mirror) {
+        if (mirror["state"].text() == "waiting") return mirror_text(mirror);
+        return mirror_text(mirror) +
+               "what only this site had stays in a snapshot before-rejoin-N of its root, until you "
+               "delete that\n";
+    });
+}
+
+int delete_mirror(Call& call) {
+    return call.tell(call.ask(about_mirror(call, "DELETE")), [](const Json&) -> std::string {
+        return "the mirror has ended here: run this at the other site too, if that is there\n"
+               "   a write fence stays until `lumeofs synceronly off`\n";
+    });
+}
+
+}  // namespace lumeofs::cli

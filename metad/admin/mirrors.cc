@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: Apache-2.0
+// The mirror as one site sees it, and the orders that need no other (docs/MIRROR.md).
+// A planned change needs both sites: it is a wish here, which lumeofs-mirror carries out.
+#include "common/base/words.h"
+#include "metad/admin/gather.h"
+#include "metad/admin/routes.h"
+#include "metad/admin/tree_orders.h"
+#include "metad/service/mirror_service.h"
+
+namespace lumeofs::metad {
+namespace {
+
+using wire::MirrorRole;
+
+constexpr Nanos kMirrorTroubleTold = 15 * kSecond;
+
+Json mirror_json(Office& at) {
+    const wire::MirrorStateT mirror = at.leader.state.mirror();
+    const MirrorFacts facts = mirror_facts(at.parts).value_or(MirrorFacts());
+    const MirrorService& service = at.parts.mirror;
+    const bool is_heard = service.hears_program(), has_cut = mirror.common.snapshot() != 0;
+    const bool is_clean = mirror.pending.snapshot() == 0 || facts.serves;
+    const bool is_fenced = facts.serves ? at.leader.directive(Directive::write_fence) != nullptr
+                                        : is_heard && service.report().other_is_fenced;
+    return {{"volume", "default"},
+            {"role", wire::EnumNameMirrorRole(mirror.role)},
+            {"state",
+             mirror.role == MirrorRole::none                                         ? "idle"
+             : facts.is_split                                                        ? "split"
+             : mirror.pass != wire::MirrorPass::none                                 ? "applying"
+             : !facts.trouble.empty()                                                ? "stopped"
+             : !is_clean                                                             ? "returning"
+             : mirror.stage != 0 || (facts.serves && mirror.pending.snapshot() != 0) ? "copying"
+                                                                                     : "waiting"},
+            {"why", Json::unless_empty(facts.trouble)},
+            {"cut", mirror.common.number()},
+            {"cut_at", has_cut ? Json(date_text(mirror.common.taken_ns())) : Json()},
+            {"is_final", is_fenced && is_clean && mirror.common.fence_ns() != 0},
+            {"lag_seconds", facts.lag / kSecond},
+            {"every_seconds", facts.every / kSecond},
+            {"left_bytes", facts.left_bytes},
+            {"copied_bytes", service.report().copied_bytes},
+            {"cut_stall_ms", as_ms(facts.cut_stall)},
+            {"runs_on", is_heard ? Json(service.report().host) : Json()}};
+}
+
+// False: the request is answered.
+bool has_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
+    const bool is_volume = request.subject == "default";
+    if (is_volume && at.leader.state.mirror().role != MirrorRole::none) return true;
+    done(api_error(404,
+                   "not_found",
+                   is_volume ? "the volume has no mirror: docs/MIRROR.md says how it gets one"
+                             : "there is no volume " + request.subject));
+    return false;
+}
+
+// A cut that is being applied is finished first (M1).
+void order_mirror(Office& at, wire::MirrorVerb verb, const ApiDone& done) {
+    if (at.parts.sessions.holds_back([=, &at] { order_mirror(at, verb, done); })) return;
+    at.parts.mirror.order(verb, [=, &at](const wire::MetaReplyT& reply) {
+        if (reply.errc == 0) return done({200, mirror_json(at)});
+        if (at.leader.directive(Directive::mirror)) return order_mirror(at, verb, done);
+        done(refusal(reply, "the mirror"));
+    });
+}
+
+// A report may be a moment old, so a refusal waits for the next ones.
+void wish_to_serve(Office& at, wire::MirrorWish wish, const ApiDone& done, bool waited = false) {
+    const MirrorFacts facts = mirror_facts(at.parts).value_or(MirrorFacts());
+    const auto refuse = [&](const std::string& why, std::string_view next) {
+        if (waited) return done(api_error(409, "conflict", why, next));
+        at.leader.loop.after(2 * kSecond,
+                             at.leader.guarded([=, &at] { wish_to_serve(at, wish, done, true); }));
+    };
+    if (facts.is_split) return refuse("the sites are split", "lumeofs explain MIRROR_SPLIT");
+    if (facts.serves) return done({200, mirror_json(at)});
+    if (!facts.trouble.empty()) {
+        return refuse(facts.trouble, "if the other site is lost: lumeofs mirror promote --force");
+    }
+    const wire::MirrorReportT& report = at.parts.mirror.report();
+    if (wish == wire::MirrorWish::promote && !report.other_is_fenced)
+        return refuse("the other site takes writes", "lumeofs mirror switch");
+    at.parts.mirror.wish(wish);
+    done({202, mirror_json(at)});
+}
+
+}  // namespace
+
+std::optional<MirrorFacts> mirror_facts(const LeaderParts& at) {
+    const wire::MirrorStateT mirror = at.leader.state.mirror();
+    if (mirror.role == MirrorRole::none) return std::nullopt;
+    const bool is_heard = at.mirror.hears_program();
+    const wire::MirrorReportT report = is_heard ? at.mirror.report() : wire::MirrorReportT();
+    const Nanos since = mirror.common.snapshot() != 0 ? mirror.common.taken_ns() : mirror.since_ns;
+    MirrorFacts facts;
+    facts.serves = mirror.role == MirrorRole::serving;
+    facts.is_deposed = mirror.role == MirrorRole::deposed;
+    facts.is_split = facts.is_deposed || (facts.serves && report.is_split);
+    facts.every = mirror.every_ns;
+    facts.lag = std::max<Nanos>(0, at.leader.loop.wall_now() - since);
+    facts.trouble = is_heard ? report.trouble : "lumeofs-mirror is not heard";
+    facts.trouble_for = is_heard ? 0 : std::min(at.mirror.silent_for(), facts.lag);
+    facts.left_bytes = report.left_bytes;
+    facts.cut_stall = report.cut_stall_ns;
+    return facts;
+}
+
+void diagnose_mirror(const Facts& facts, std::vector<Problem>& found) {
+    const MirrorFacts mirror = facts.mirror.value_or(MirrorFacts());
+    if (facts.fenced_for) {
+        const bool follows = facts.mirror && !mirror.serves;
+        found.push_back({"SYNCER_ONLY",
+                         "",
+                         follows ? "the other site serves the volume"
+                                 : "the volume takes no writes of clients"});
+        found.back().age = *facts.fenced_for;
+    }
+    if (mirror.is_split) {
+        found.push_back({"MIRROR_SPLIT",
+                         "",
+                         mirror.is_deposed ? "the other site was promoted in the place of this one"
+                                           : "the site that this one has replaced is back"});
+    } else if (!mirror.trouble.empty()) {
+        found.push_back(
+            {"MIRROR_STOPPED",
+             "",
+             fmt::format("the mirror is {} behind: {}", time_text(mirror.lag), mirror.trouble)});
+        found.back().age = mirror.trouble_for;
+        found.back().told_after = kMirrorTroubleTold;
+    } else if (mirror.lag > 2 * mirror.every + kMinute) {
+        found.push_back({"MIRROR_LATE",
+                         "",
+                         fmt::format("the mirror is {} behind, with up to {} to copy",
+                                     time_text(mirror.lag),
+                                     size_text(mirror.left_bytes))});
+    }
+}
+
+void list_mirrors(Office& at, const ApiRequest&, const ApiDone& done) {
+    const bool has_one = at.leader.state.mirror().role != MirrorRole::none;
+    done(api_list(std::vector<Json>(has_one ? 1 : 0, mirror_json(at))));
+}
+
+void show_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
+    if (has_mirror(at, request, done)) done({200, mirror_json(at)});
+}
+
+void switch_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
+    if (has_mirror(at, request, done)) wish_to_serve(at, wire::MirrorWish::take_over, done);
+}
+
+void promote_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
+    if (!has_mirror(at, request, done)) return;
+    if (!request.arguments["force"].flag())
+        return wish_to_serve(at, wire::MirrorWish::promote, done);
+    if (mirror_facts(at.parts)->serves) return done({200, mirror_json(at)});
+    order_mirror(at, wire::MirrorVerb::force, done);
+}
+
+void rejoin_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
+    if (!has_mirror(at, request, done)) return;
+    const MirrorRole role = at.leader.state.mirror().role;
+    if (role == MirrorRole::deposed) return order_mirror(at, wire::MirrorVerb::rejoin, done);
+    if (role == MirrorRole::following) return done({200, mirror_json(at)});
+    done(api_error(409,
+                   "conflict",
+                   "this site serves. Only one that was replaced can rejoin, once lumeofs-mirror "
+                   "has reached both sites and told it so"));
+}
+
+void delete_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
+    if (has_mirror(at, request, done)) order_mirror(at, wire::MirrorVerb::forget, done);
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/service/mirror_service.h"
+
+#include "common/base/planted_bug.h"
+#include "common/wire/codec.h"
+
+namespace lumeofs::metad {
+
+// It sees and may replace everything, past all rights of users.
+Status MirrorService::check_right(SessionId asker) {
+    const LiveSession* session = leader_.session(asker);
+    if (!session) return Status(Errc::no_session, "the session was ended");
+    const wire::CredentialT* key = leader_.state.credential(session->credential);
+    if (key && !key->mirror && Role{key->role} != Role::admin)
+        return Status(Errc::perm, "this key is not a mirror's: lumeofs token create --mirror");
+    if (!session->exported) return {};
+    return Status(
+        Errc::perm,
+        "a mirror needs all of the volume, with root, and not only to read: see \"exports\"");
+}
+
+Status MirrorService::prepare(SessionId asker, wire::MirrorStepT* step) {
+    using Verb = wire::MirrorVerb;
+    if (asker) LFS_TRY(check_right(asker));
+    const Result<wire::MirrorOrderT> order = wire::decode<wire::MirrorOrder>(step->body);
+    if (!order) return Status(Errc::protocol, order.status().text());
+    const Verb verb = order->verb;
+    step->at_rest =
+        verb == Verb::follow || verb == Verb::cut || verb == Verb::fence || verb == Verb::depose;
+    std::set<uint64_t> inodes = {order->scratch};
+    if (const wire::MirrorStateT mirror = leader_.state.mirror();
+        verb == Verb::apply && mirror.pass == wire::MirrorPass::detach) {
+        // Names, xattrs and pieces come behind the row of their inode.
+        for (const auto& inode : leader_.state.staged_page(mirror.page).inodes)
+            inodes.insert(inode->attr->ino);
+    }
+    inodes.erase(0);
+    if (verb == Verb::apply && planted_bug("metad.cut_recalls_nothing")) inodes.clear();
+    step->inodes.assign(inodes.begin(), inodes.end());
+    return {};
+}
+
+wire::MirrorViewT MirrorService::view() {
+    wire::MirrorViewT view;
+    view.state = std::make_unique<wire::MirrorStateT>(leader_.state.mirror());
+    if (const DirectiveRow* fence = leader_.directive(Directive::write_fence))
+        view.fence_ns = fence->since;
+    view.now_ns = leader_.cluster_time();
+    if (leader_.loop.now() < wish_until_ && view.state->since_ns == wish_in_role_)
+        view.wish = wish_;
+    view.program = report_.program;
+    return view;
+}
+
+Result<Bytes> MirrorService::answer(SessionId asker, const wire::AskMirrorT& ask) {
+    LFS_TRY(check_right(asker));
+    const Result<wire::MirrorQuestionT> question = wire::decode<wire::MirrorQuestion>(ask.body);
+    if (!question) return Status(Errc::protocol, question.status().text());
+    if (question->to != 0) {
+        LFS_ASSIGN(
+            wire::MirrorPageT page,
+            leader_.state.difference(question->from,
+                                     question->to,
+                                     question->walk ? *question->walk : wire::MirrorWalkT()));
+        if (question->bytes_only)
+            page.inodes.clear(), page.xattrs.clear(), page.pieces.clear(), page.names.clear();
+        return wire::encode<wire::MirrorPage>(page);
+    }
+    wire::MirrorViewT answer = view();
+    if (!question->report) {
+        if (const uint32_t pages = answer.state->pages; pages > 0)
+            answer.resume = leader_.state.staged_page(pages - 1).rest;
+    } else if (question->report->program == report_.program || !hears_program()) {
+        report_ = *question->report;
+        heard_ = leader_.loop.now();
+        answer.program = report_.program;
+    }
+    return wire::encode<wire::MirrorView>(answer);
+}
+
+void MirrorService::go_on() {
+    if (applying_) return;
+    if (!leader_.directive(Directive::mirror)) return sessions_.let_through();
+    applying_ = true;
+    order(wire::MirrorVerb::apply, [this](const wire::MetaReplyT& reply) {
+        applying_ = false;
+        if (reply.errc == 0) leader_.loop.post(leader_.guarded([this] { go_on(); }));
+    });
+}
+
+void MirrorService::order(wire::MirrorVerb verb, const NamespaceService::OwnDone& done) {
+    wire::MirrorOrderT order;
+    order.verb = verb;
+    wire::MirrorStepT step;
+    step.body = wire::encode<wire::MirrorOrder>(order);
+    wire::MutationOpUnion op;
+    op.Set(std::move(step));
+    names_.carry_out(std::move(op), done);
+}
+
+void MirrorService::wish(wire::MirrorWish wish) {
+    wish_ = wish;
+    wish_until_ = leader_.loop.now() + kWishCounts;
+    wish_in_role_ = leader_.state.mirror().since_ns;
+}
+
+}  // namespace lumeofs::metad

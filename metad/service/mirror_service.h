@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+// MirrorService: the leader's part of a mirror (mirror/README.md).
+//
+// It lets the steps and questions of lumeofs-mirror in, and says what each step must recall.
+// It applies a cut that is staged, by itself: neither that program nor the line is needed for it.
+//
+//   M1  Nobody is shown anything of a cut before all of it is applied.
+//
+// So questions and opens wait meanwhile (SessionService::holds_back), and nobody gets a lease. The
+// first pass recalls the leases of all that changes; who still has one sees the cut before.
+// single-thread: the metad loop.
+#pragma once
+
+#include "common/wire/mirror.h"
+#include "metad/service/namespace_service.h"
+
+namespace lumeofs::metad {
+
+class MirrorService {
+public:
+    // Then another program may take over, and `status` says that none runs.
+    static constexpr Nanos kReportCounts = 5 * kSecond;
+    static constexpr Nanos kWishCounts = 20 * kSecond;
+
+    MirrorService(Leader& leader, SessionService& sessions, NamespaceService& names)
+        : leader_(leader), sessions_(sessions), names_(names) {}
+
+    Status prepare(SessionId asker, wire::MirrorStepT* step);
+    Result<Bytes> answer(SessionId asker, const wire::AskMirrorT& question);
+    void go_on();  // applying, if there is a cut for it
+
+    // --- for administrators
+    void order(wire::MirrorVerb verb, const NamespaceService::OwnDone& done);
+    void wish(wire::MirrorWish wish);
+    const wire::MirrorReportT& report() const { return report_; }  // the last one
+    Nanos silent_for() const { return leader_.loop.now() - std::max(heard_, leader_.since); }
+    bool hears_program() const { return heard_ != 0 && silent_for() < kReportCounts; }
+
+private:
+    Status check_right(SessionId asker);
+    wire::MirrorViewT view();
+
+    Leader& leader_;
+    SessionService& sessions_;
+    NamespaceService& names_;
+    bool applying_ = false;  // a step is on its way
+    wire::MirrorReportT report_;
+    Nanos heard_ = 0;
+    wire::MirrorWish wish_ = {};
+    Nanos wish_until_ = 0;
+    Nanos wish_in_role_ = 0;  // by its MirrorState.since_ns: a wish ends with the role
+};
+
+}  // namespace lumeofs::metad

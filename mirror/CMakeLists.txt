@@ -1,0 +1,6 @@
+# SPDX-License-Identifier: Apache-2.0
+lumeo_room(mirror mirror LINKS lumeo_client lumeo_config)
+add_executable(lumeofs-mirror main.cc)
+target_link_libraries(lumeofs-mirror PRIVATE lumeo_mirror)
+lumeo_speaks_messages(lumeo_mirror lumeofs-mirror)
+lumeo_seldom_runs(lumeo_mirror lumeofs-mirror)

@@ -1,0 +1,185 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "mirror/conflicts.h"
+
+#include <sys/stat.h>
+
+namespace lumeofs::mirror {
+namespace {
+
+class Scales {
+public:
+    Scales(const Changes& lost,
+           const Changes& since,
+           const std::function<InodeId(const Name&)>& find)
+        : lost_(lost), since_(since), find_(find) {}
+
+    // Names are freed before they are given, and directories go when they are empty.
+    std::vector<Item> weigh() {
+        sort_out();
+        for (const Item& item : removals_) {
+            if (!item.is_directory) remove(item);
+        }
+        for (const Item& item : makes_) {
+            if (item.is_directory) give_name(item);
+        }
+        move_all();
+        for (const Item& item : makes_) {
+            if (!item.is_directory) give_name(item);
+        }
+        for (InodeId ino : lost_.edited) {
+            if (!lost_.made.contains(ino)) edit(ino);
+        }
+        remove_directories();
+        return std::move(items_);
+    }
+
+private:
+    InodeId at(const Name& name) const {
+        if (const auto planned = planned_.find(name); planned != planned_.end())
+            return planned->second;
+        return lost_.made.contains(name.dir) ? InodeId{} : find_(name);
+    }
+    const char* obstacle(const Item& item) const {
+        const InodeId dir = item.at.dir;
+        if (lost_.made.contains(dir) ? !placed_.contains(dir) : since_.gone.contains(dir))
+            return "its directory is not there";
+        if (since_.gone.contains(item.ino)) return "it was removed there";
+        return at(item.at) ? "another one has that name there" : nullptr;
+    }
+    void note(Item item, const char* conflict) {
+        item.conflict = conflict ? conflict : "";
+        if (!conflict && item.kind == Item::move) planned_[item.from] = {};
+        if (!conflict && item.kind != Item::edit)
+            planned_[item.at] = item.kind == Item::remove ? InodeId{} : item.ino;
+        items_.push_back(std::move(item));
+    }
+
+    // A name that an inode has lost and one that it has got are a move.
+    void sort_out() {
+        std::multimap<InodeId, Name> old_names;
+        std::map<Name, InodeId> removed = lost_.removed, added;
+        std::vector<std::pair<Name, InodeId>> in_order;
+        for (const auto& [name, ino] : lost_.added) {
+            if (!added.emplace(name, ino).second) continue;
+            const auto same = removed.find(name);
+            same != removed.end() && same->second == ino ? void(removed.erase(same))
+                                                         : in_order.push_back({name, ino});
+        }
+        for (const auto& [name, ino] : removed) old_names.emplace(ino, name);
+        for (const auto& [name, ino] : in_order) {
+            Item item{lost_.made.contains(ino) ? Item::make : Item::link,
+                      ino,
+                      lost_.directories.contains(ino),
+                      name};
+            if (const auto old = old_names.extract(ino))
+                item.kind = Item::move, item.from = old.mapped();
+            (item.kind == Item::move ? moves_ : makes_).push_back(item);
+        }
+        for (const auto& [ino, name] : old_names)
+            removals_.push_back({Item::remove, ino, lost_.directories.contains(ino), name});
+    }
+
+    void remove(const Item& item) {
+        if (at(item.at) == item.ino) {
+            note(item, since_.edited.contains(item.ino) ? "it was changed there" : nullptr);
+        } else if (!since_.gone.contains(item.ino)) {
+            note(item, "it has another name there");
+        }
+    }
+
+    void give_name(Item item) {
+        if (at(item.at) == item.ino) return;
+        if (item.kind == Item::make && placed_.contains(item.ino)) item.kind = Item::link;
+        const char* why = obstacle(item);
+        if (!why) placed_.insert(item.ino);
+        note(item, why);
+    }
+
+    // One may free the name for another.
+    void move_all() {
+        const auto can_move = [this](const Item& item) {
+            return at(item.from) == item.ino && !obstacle(item);
+        };
+        for (size_t left = moves_.size() + 1; moves_.size() < std::exchange(left, moves_.size());) {
+            std::erase_if(moves_, [&](const Item& item) {
+                const bool can = can_move(item);
+                if (can) note(item, nullptr);
+                return can;
+            });
+        }
+        for (const Item& item : moves_) {
+            if (at(item.at) != item.ino)
+                note(item, obstacle(item) ? obstacle(item) : "it has another name there");
+        }
+    }
+
+    void edit(InodeId ino) {
+        note({Item::edit, ino, lost_.directories.contains(ino)},
+             since_.gone.contains(ino)     ? "it was removed there"
+             : since_.edited.contains(ino) ? "it was changed there too"
+                                           : nullptr);
+    }
+
+    // The deepest first. One that keeps a name keeps all above it.
+    void remove_directories() {
+        std::set<InodeId> kept;
+        for (const auto& [name, ino] : since_.added) kept.insert(name.dir);
+        for (const Item& item : items_) {
+            if (!item.conflict.empty())
+                kept.insert(item.kind == Item::move ? item.from.dir : item.at.dir);
+        }
+        std::multimap<InodeId, const Item*> inside;
+        std::set<InodeId> going;
+        for (const Item& item : removals_) {
+            if (item.is_directory) inside.emplace(item.at.dir, &item), going.insert(item.ino);
+        }
+        std::vector<const Item*> order;
+        for (const auto& [dir, item] : inside) {
+            if (!going.contains(dir)) order.push_back(item);
+        }
+        for (size_t i = 0; i < order.size(); ++i) {
+            for (auto [one, end] = inside.equal_range(order[i]->ino); one != end; ++one)
+                order.push_back(one->second);
+        }
+        for (auto one = order.rbegin(); one != order.rend(); ++one) {
+            const Item& item = **one;
+            const bool is_kept = kept.contains(item.ino) && at(item.at) == item.ino;
+            is_kept ? note(item, "it is not empty there") : remove(item);
+            if (at(item.at) == item.ino) kept.insert(item.at.dir);
+        }
+    }
+
+    const Changes &lost_, &since_;
+    const std::function<InodeId(const Name&)>& find_;
+    std::vector<Item> removals_, makes_, moves_, items_;
+    std::map<Name, InodeId> planned_;
+    std::set<InodeId> placed_;
+};
+
+}  // namespace
+
+void Changes::add(const wire::MirrorPageT& page) {
+    for (const auto& inode : page.inodes) {
+        if (!inode->attr) continue;
+        const InodeId ino{inode->attr->ino};
+        if (S_ISDIR(inode->attr->mode)) directories.insert(ino);
+        if (inode->attr->nlink == 0) gone.insert(ino);
+        if (inode->is_new) made.insert(ino);
+        if (inode->is_edited) edited.insert(ino);
+    }
+    for (const auto& xattr : page.xattrs) edited.emplace(xattr->ino);
+    for (const auto& piece : page.pieces) edited.emplace(piece->ino);
+    for (const auto& name : page.names) {
+        const InodeId dir{name->parent};
+        if (name->old_ino != 0) removed[{dir, name->old_name}] = InodeId{name->old_ino};
+        if (name->ino != 0) added.push_back({{dir, name->name}, InodeId{name->ino}});
+    }
+}
+
+std::vector<Item> weigh(const Changes& lost,
+                        const Changes& since,
+                        const std::function<InodeId(const Name&)>& find) {
+    return Scales(lost, since, find).weigh();
+}
+
+}  // namespace lumeofs::mirror

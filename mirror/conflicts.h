@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+// After a forced promotion: which changes of the site that was replaced can go to the one that
+// serves, and which are in conflict with changes there. The common cut decides, no clock does.
+//
+// Nothing that the serving site has changed since that cut is changed. Inodes are known by their
+// numbers, which are the same at both sites, and never the same for two that were made apart (M5).
+// Pure.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <set>
+
+#include "common/base/ids.h"
+#include "common/wire/mirror.h"
+
+namespace lumeofs::mirror {
+
+struct Name {
+    InodeId dir;
+    std::string name;
+    auto operator<=>(const Name&) const = default;
+};
+
+// Of one site, since the common cut.
+struct Changes {
+    void add(const wire::MirrorPageT& page);
+
+    std::set<InodeId> made, gone, edited, directories;
+    std::map<Name, InodeId> removed;
+    std::vector<std::pair<Name, InodeId>> added;  // a new directory before what is in it
+};
+
+struct Item {
+    enum Kind { remove, make, move, link, edit } kind;
+    InodeId ino;
+    bool is_directory = false;
+    Name at = {};               // the name that goes or comes
+    Name from = {};             // of a move
+    std::string conflict = {};  // why it cannot be done; "": it can
+};
+
+// In the order in which they are to be done. `find`: the inode that has this name at the serving
+// site; 0: none has.
+std::vector<Item> weigh(const Changes& lost,
+                        const Changes& since,
+                        const std::function<InodeId(const Name&)>& find);
+
+}  // namespace lumeofs::mirror

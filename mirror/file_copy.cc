@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "mirror/file_copy.h"
+
+#include <sys/stat.h>
+
+namespace lumeofs::mirror {
+
+using client::Attr;
+using client::HandleId;
+using client::Opened;
+using client::Vfs;
+
+Status FileCopy::copy_data(const Attr& from, const Opened& to) {
+    constexpr uint64_t kAtOnce = 1 << 20;
+    client::SetAttrs size;
+    size.size = from.size;
+    LFS_TRY(line_.call<Attr>(target_, &Vfs::setattr, to.attr.ino, to.handle, size));
+    LFS_ASSIGN(const Opened file,
+               line_.call<Opened>(source_, &Vfs::open, from.ino, client::OpenMode::kNoAtime));
+    for (uint64_t at = 0, end = 0; at < from.size;) {
+        if (at >= end) {
+            const auto data =
+                line_.call<uint64_t>(source_, &Vfs::lseek, file.handle, at, client::Seek::data);
+            if (data.code() == Errc::nxio) break;
+            LFS_ASSIGN(at, data);
+            LFS_ASSIGN(
+                end,
+                line_.call<uint64_t>(source_, &Vfs::lseek, file.handle, at, client::Seek::hole));
+        }
+        LFS_ASSIGN(client::ReadData read,
+                   line_.call<client::ReadData>(
+                       source_, &Vfs::read, file.handle, at, std::min(kAtOnce, end - at)));
+        if (read.size == 0) return Status(Errc::io, "it has become shorter");
+        read.join();
+        LFS_TRY(line_.wait<uint64_t>(
+            [&](auto done) { target_.vfs().write({}, to.handle, at, read.parts[0], done); }));
+        at += read.size;
+    }
+    line_.close(source_, file.handle);
+    return line_.call(target_, &Vfs::fsync, to.handle, false);
+}
+
+Result<std::set<std::string>> FileCopy::xattr_names(Site& site, InodeId ino) {
+    LFS_ASSIGN(const Bytes list, line_.call<Bytes>(site, &Vfs::listxattr, ino));
+    std::set<std::string> names;
+    for (auto at = list.begin(); at < list.end();) {
+        const auto end = std::find(at, list.end(), 0);
+        names.emplace(at, end);
+        at = end == list.end() ? end : end + 1;
+    }
+    return names;
+}
+
+// A new owner takes set-id bits and capabilities away, so he comes first.
+Status FileCopy::copy_attributes(const Attr& from, InodeId to) {
+    client::SetAttrs owner, rest;
+    owner.uid = from.uid;
+    owner.gid = from.gid;
+    if (!S_ISLNK(from.mode)) rest.mode = from.mode;
+    rest.atime = from.atime;
+    rest.mtime = from.mtime;
+    LFS_TRY(line_.call<Attr>(target_, &Vfs::setattr, to, HandleId{}, owner));
+    LFS_ASSIGN(const auto wanted, xattr_names(source_, from.ino));
+    LFS_ASSIGN(const auto there, xattr_names(target_, to));
+    for (const std::string& name : there) {
+        if (!wanted.contains(name)) LFS_TRY(line_.call(target_, &Vfs::removexattr, to, name));
+    }
+    for (const std::string& name : wanted) {
+        LFS_ASSIGN(const Bytes value, line_.call<Bytes>(source_, &Vfs::getxattr, from.ino, name));
+        LFS_TRY(line_.call(target_, &Vfs::setxattr, to, name, View(value), 0u));
+    }
+    return line_.call<Attr>(target_, &Vfs::setattr, to, HandleId{}, rest).status();
+}
+
+Result<InodeId> FileCopy::make(const Attr& from, InodeId dir, const std::string& name) {
+    if (S_ISREG(from.mode)) {
+        LFS_ASSIGN(
+            const Opened made,
+            line_.call<Opened>(
+                target_, &Vfs::create, dir, std::string(), 0600u, 1 | client::OpenMode::kNameless));
+        Status status = copy_data(from, made);
+        if (status.is_ok()) status = copy_attributes(from, made.attr.ino);
+        if (status.is_ok())
+            status = line_.call<Attr>(target_, &Vfs::link, made.attr.ino, dir, name).status();
+        line_.close(target_, made.handle);
+        LFS_TRY(status);
+        return made.attr.ino;
+    }
+    Result<Attr> made = Errc::io;
+    if (S_ISLNK(from.mode)) {
+        LFS_ASSIGN(const std::string text,
+                   line_.call<std::string>(source_, &Vfs::readlink, from.ino));
+        made = line_.call<Attr>(target_, &Vfs::symlink, dir, name, text);
+    } else if (S_ISDIR(from.mode)) {
+        made = line_.call<Attr>(target_, &Vfs::mkdir, dir, name, 0700u);
+    } else {
+        made = line_.call<Attr>(target_, &Vfs::mknod, dir, name, from.mode, from.rdev);
+    }
+    LFS_TRY(made);
+    LFS_TRY(copy_attributes(from, made->ino));
+    return made->ino;
+}
+
+Status FileCopy::overwrite(const Attr& from, InodeId to) {
+    if (S_ISREG(from.mode)) {
+        LFS_ASSIGN(const Opened file,
+                   line_.call<Opened>(target_, &Vfs::open, to, 1 | client::OpenMode::kTruncate));
+        const Status copied = copy_data(from, file);
+        line_.close(target_, file.handle);
+        LFS_TRY(copied);
+    }
+    return copy_attributes(from, to);
+}
+
+}  // namespace lumeofs::mirror

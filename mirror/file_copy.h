@@ -1,0 +1,29 @@
+// SPDX-License-Identifier: Apache-2.0
+// FileCopy: single files go from one site to the other as a program would copy them, with their
+// holes, owners, times and xattrs. Blocking; single-thread: main.
+#pragma once
+
+#include "mirror/line.h"
+
+namespace lumeofs::mirror {
+
+class FileCopy {
+public:
+    FileCopy(Line& line, Site& source, Site& target)
+        : line_(line), source_(source), target_(target) {}
+
+    // Errc::exist: the name is taken. A regular file gets its name when it is whole.
+    Result<InodeId> make(const client::Attr& from, InodeId dir, const std::string& name);
+    // `to` keeps its number and its names.
+    Status overwrite(const client::Attr& from, InodeId to);
+
+private:
+    Status copy_data(const client::Attr& from, const client::Opened& to);
+    Status copy_attributes(const client::Attr& from, InodeId to);
+    Result<std::set<std::string>> xattr_names(Site& site, InodeId ino);
+
+    Line& line_;
+    Site &source_, &target_;
+};
+
+}  // namespace lumeofs::mirror

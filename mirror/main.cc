@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+// lumeofs-mirror: the daemon, and the commands of `lumeofs mirror` that need both sites.
+// Wiring only. It keeps nothing, so it may be killed at any moment.
+#include <signal.h>
+#include <unistd.h>
+
+#include <cstdio>
+#include <map>
+
+#include "common/base/log.h"
+#include "common/base/words.h"
+#include "common/env/await.h"
+#include "common/env/daemon.h"
+#include "common/rpc/detour.h"
+#include "common/rpc/nng_transport.h"
+#include "mirror/reunion.h"
+#include "mirror/rounds.h"
+#include "mirror/settings.h"
+
+using namespace lumeofs;
+using namespace lumeofs::mirror;
+
+namespace {
+
+constexpr int kExitConfig = 78;
+constexpr Nanos kConnectPatience = 8 * kSecond;
+constexpr const char* kUsage =
+    "usage: lumeofs-mirror [--volume NAME] [--etc DIR] [--key FILE]\n"
+    "Keeps a volume of two sites alike. `lumeofs mirror create` sets it up.\n";
+
+volatile sig_atomic_t is_to_end = 0;
+
+struct Connected {
+    Connected(RealLoop& loop,
+              std::vector<std::string> metads,
+              const std::shared_ptr<auth::TokenKeys>& keys)
+        : transport(loop, std::make_unique<NngTransport>(loop, keys), Prng(system_random())) {
+        client::ClientOptions options;
+        options.metads = std::move(metads);
+        options.keys = keys;
+        options.host = host_name();
+        options.mount_path = "lumeofs-mirror";
+        loop.run_and_wait([&] { site.emplace(loop, transport, Prng(system_random()), options); });
+    }
+    DetourTransport transport;
+    std::optional<Site> site;
+};
+
+// A session that is left open would hold up the snapshots of the next leader.
+void leave(Line& line) {
+    for (Site* site : {&line.home, &line.away}) {
+        ignore(line.wait<bool>([&](auto done) {
+            site->vfs().stop(kSecond, [done](const Status&) { done(true); });
+        }),
+               "it ends by its silence");
+    }
+    std::fflush(nullptr);
+}
+
+int complain(const Status& status, int exit_status) {
+    fmt::print(stderr, "lumeofs-mirror: {}\n", words_of(status));
+    return exit_status;
+}
+
+// New keys or addresses on disk are taken by starting anew.
+[[noreturn]] void serve(Line& line, const Settings& settings, char** argv) {
+    for (int number : {SIGTERM, SIGINT}) signal(number, [](int) { is_to_end = 1, alarm(3); });
+    signal(SIGALRM, [](int) { _exit(kExitOk); });
+    Rounds rounds(line, system_random() | 1, host_name());
+    const std::string at_start = settings.as_on_disk();
+    while (!is_to_end && settings.as_on_disk() == at_start) rounds.make_one();
+    leave(line);
+    if (!is_to_end) begin_anew(argv, own_path().c_str());
+    _exit(kExitOk);
+}
+
+Status create(Line& line, const Settings& settings, Nanos every) {
+    LFS_TRY(pair_sites(line, system_random() | 1, every));
+    LFS_TRY(settings.write());
+    const bool has_unit =
+        settings.etc == auth::kKeyDirectory && access("/run/systemd/system", F_OK) == 0;
+    const bool runs =
+        has_unit && std::system("systemctl --quiet enable --now lumeofs-mirror.service") == 0;
+    fmt::print("this site and {} are mirrors\n   next: {}\n",
+               line.away.name(),
+               runs ? "lumeofs mirror status" : "start lumeofs-mirror on this host");
+    return {};
+}
+
+Status run_command(Line& line, const Settings& settings, const std::string& command, Nanos every) {
+    LFS_TRY(line.wait_until_up(line.home, kConnectPatience));
+    if (const Status up = line.wait_until_up(line.away, kConnectPatience); !up.is_ok())
+        return command == "create" ? up
+                                   : up.with_context("only the other site knows its last changes");
+    if (command == "create") return create(line, settings, every);
+    const Reunion what = command == "lost"    ? Reunion::lost
+                         : command == "apply" ? Reunion::apply
+                                              : Reunion::conflicts;
+    return reunite(line, what, [](const std::string& text) { fmt::print("{}\n", text); });
+}
+
+}  // namespace
+
+int main(int argc, char** argv) {
+    Settings settings;
+    std::string command, metads, every = "5m";
+    const std::map<std::string_view, std::string*> options = {{"--volume", &settings.volume},
+                                                              {"--etc", &settings.etc},
+                                                              {"--key", &settings.home_key_file},
+                                                              {"--do", &command},
+                                                              {"--metads", &metads},
+                                                              {"--every", &every}};
+    for (int i = 1; i < argc; i += 2) {
+        const std::string_view word = argv[i];
+        if (word == "--version") return fmt::print("lumeofs-mirror {}\n", LUMEO_VERSION), kExitOk;
+        if (word == "--help") return std::fputs(kUsage, stdout), kExitOk;
+        if (!options.contains(word) || i + 1 == argc) return std::fputs(kUsage, stderr), kExitUsage;
+        *options.at(word) = argv[i + 1];
+    }
+    const Nanos interval = parse_time(every).value_or(0);
+    if (interval < kSecond || interval > kDay)
+        return complain(Status(Errc::inval, "--every must be from 1s to 1d, not " + every),
+                        kExitUsage);
+    if (settings.volume != "default")
+        return complain(Status(Errc::noent, "there is no volume " + settings.volume), kExitFailure);
+    // Other users can read arguments, but not the environment.
+    const char* token = std::getenv("LUMEOFS_MIRROR_TOKEN");
+    const Status read =
+        command == "create" ? settings.take(metads, token ? token : "") : settings.read();
+    if (!read.is_ok()) return complain(read, command.empty() ? kExitConfig : kExitFailure);
+    unsetenv("LUMEOFS_MIRROR_TOKEN");
+    signal(SIGPIPE, SIG_IGN);
+    init_log({command.empty() ? LogLevel::info : LogLevel::error, "", false, "lumeofs-mirror"});
+
+    RealLoop loop;
+    Connected home(loop, settings.home, settings.home_keys),
+        away(loop, settings.away, settings.away_keys);
+    const auto in_thread = [&loop](const std::function<void(Task)>& start) {
+        await<bool>(loop, [&](auto done) { start([done] { done(true); }); });
+    };
+    Line line(loop, in_thread, *home.site, *away.site);
+    if (command.empty()) serve(line, settings, argv);
+    const Status status = run_command(line, settings, command, interval);
+    leave(line);
+    _exit(status.is_ok() ? kExitOk : complain(status, kExitFailure));
+}

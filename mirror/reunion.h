@@ -1,0 +1,15 @@
+// SPDX-License-Identifier: Apache-2.0
+// `mirror lost` and `mirror conflicts`: the changes of the site that was replaced, one on a line.
+// With `apply` they are carried out at the site that serves, as conflicts.h has weighed them, and
+// each file in conflict is laid aside there. Blocking; single-thread: main.
+#pragma once
+
+#include "mirror/line.h"
+
+namespace lumeofs::mirror {
+
+enum class Reunion { lost, conflicts, apply };
+
+Status reunite(Line& line, Reunion what, const std::function<void(const std::string&)>& say);
+
+}  // namespace lumeofs::mirror

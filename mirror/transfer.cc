@@ -1,0 +1,265 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "mirror/transfer.h"
+
+#include <cstring>
+
+namespace lumeofs::mirror {
+namespace {
+
+constexpr uint64_t kComparedAtOnce = 1 << 20;
+constexpr uint64_t kFetchedAtOnce = 256 << 10;
+
+// `take` gets the range in parts that end at multiples of `size`.
+void in_parts(DataRange range, uint64_t size, const std::function<void(DataRange)>& take) {
+    for (uint64_t at = range.offset, end = 0; at < range.end(); at = end) {
+        end = std::min(range.end(), (at / size + 1) * size);
+        take({at, end - at});
+    }
+}
+
+// The parts of `ranges` that are not in `without`.
+std::vector<DataRange> outside(const std::vector<DataRange>& ranges,
+                               const std::vector<DataRange>& without) {
+    std::vector<DataRange> left;
+    auto other = without.begin();
+    for (const DataRange& range : ranges) {
+        for (uint64_t at = range.offset; at < range.end();) {
+            while (other != without.end() && other->end() <= at) ++other;
+            const uint64_t stop =
+                other == without.end() ? range.end() : std::min(range.end(), other->offset);
+            if (stop > at) left.push_back({at, stop - at});
+            at = stop == range.end() ? stop : other->end();
+        }
+    }
+    return left;
+}
+
+Status during(std::string_view work, const Status& status) {
+    if (status.is_ok() || status.code() == Errc::timedout) return status;
+    return Status(status.code(), std::string(work) + ": " + words_of(status));
+}
+
+class PageData {
+public:
+    PageData(Line& line,
+             const Transfer& transfer,
+             const wire::MirrorPageT& page,
+             const client::Opened& scratch)
+        : line_(line), source_(transfer.source), target_(transfer.target), scratch_(scratch) {
+        line_.on_loop([&] {
+            for (size_t i = 0; i < page.pieces.size(); ++i) {
+                const wire::MirrorPieceT& sent = *page.pieces[i];
+                if (sent.length == 0) continue;
+                const InodeId file =
+                    source_.meta().views.number({transfer.to, InodeId{sent.ino}, {}});
+                source_.meta().views.count(file, 1);
+                pieces_.push_back({sent, file, static_cast<uint32_t>(i)});
+            }
+        });
+    }
+    ~PageData() {
+        line_.on_loop([&] {
+            for (const Piece& piece : pieces_) source_.meta().views.count(piece.file, -1);
+        });
+    }
+
+    // The bytes that have crossed the line.
+    Result<uint64_t> copy() {
+        LFS_TRY(during("looking for the data", locate()));
+        LFS_TRY(during("comparing blocks", compare()));
+        LFS_TRY(during("making holes", punch()));
+        LFS_TRY(during("copying blocks", fetch()));
+        LFS_TRY(during("writing blocks",
+                       line_.call(target_, &client::Vfs::fsync, scratch_.handle, false)));
+        return fetched_;
+    }
+
+private:
+    struct Piece {
+        wire::MirrorPieceT sent;
+        InodeId file;   // as the snapshot shows it
+        uint32_t slot;  // in the scratch file
+        Located theirs = {}, ours = {};
+        std::vector<DataRange> wanted = {};
+
+        uint64_t in_scratch(uint64_t offset) const { return slot * kChunkSize + offset; }
+    };
+
+    Status locate();
+    Status compare();
+    void compare(Piece& piece, DataRange range, const StatusDone& done);
+    Status punch();
+    Status fetch();
+
+    Line& line_;
+    Site &source_, &target_;
+    const client::Opened& scratch_;
+    std::vector<Piece> pieces_;
+    uint64_t fetched_ = 0;
+};
+
+Status PageData::locate() {
+    std::vector<Line::Job> jobs;
+    const auto add = [&](Site& site, InodeId file, uint32_t index, uint64_t length, Located& into) {
+        jobs.push_back({0, [=, &site, &into](const StatusDone& done) {
+                            site.locate(
+                                file, index, length, [=, &into](const Result<Located>& found) {
+                                    if (found) into = *found;
+                                    done(found.status());
+                                });
+                        }});
+    };
+    for (Piece& piece : pieces_) {
+        add(source_, piece.file, piece.sent.index, piece.sent.length, piece.theirs);
+        if (piece.sent.had_some)
+            add(target_, scratch_.attr.ino, piece.slot, piece.sent.length, piece.ours);
+    }
+    return line_.run(std::move(jobs));
+}
+
+// A checksum that is missing differs.
+void PageData::compare(Piece& piece, DataRange range, const StatusDone& done) {
+    const auto with_both = [=, &piece](View theirs, View ours) {
+        size_t end = 0;
+        in_parts(range, kBlockSize, [&](DataRange block) {
+            const size_t at = std::exchange(end, end + sizeof(uint64_t));
+            if (end > std::min(theirs.size(), ours.size()) ||
+                std::memcmp(&theirs[at], &ours[at], end - at) != 0)
+                piece.wanted.push_back(block);
+        });
+    };
+    source_.chunks().sums(
+        piece.file, piece.theirs.chunk, range, [=, this, &piece](const Result<Buffer>& theirs) {
+            if (!theirs) return done(theirs.status());
+            target_.chunks().sums(
+                scratch_.attr.ino, piece.ours.chunk, range, [=](const Result<Buffer>& ours) {
+                    if (ours) with_both(theirs->view(), ours->view());
+                    done(ours.status());
+                });
+        });
+}
+
+Status PageData::compare() {
+    std::vector<Line::Job> jobs;
+    for (Piece& piece : pieces_) {
+        if (!piece.theirs.chunk) return Status(Errc::io, "a piece of the cut has no chunk");
+        piece.wanted = outside(piece.theirs.extents, piece.ours.extents);
+        for (const DataRange& both : outside(piece.theirs.extents, piece.wanted)) {
+            in_parts(both, kComparedAtOnce, [&](DataRange range) {
+                jobs.push_back({range.length / 8, [=, this, &piece](const StatusDone& done) {
+                                    compare(piece, range, done);
+                                }});
+            });
+        }
+    }
+    return line_.run(std::move(jobs));
+}
+
+Status PageData::punch() {
+    for (const Piece& piece : pieces_) {
+        for (const DataRange& hole : outside(piece.ours.extents, piece.theirs.extents)) {
+            LFS_TRY(line_.call(target_,
+                               &client::Vfs::fallocate,
+                               scratch_.handle,
+                               client::kFallocatePunchHole | client::kFallocateKeepSize,
+                               piece.in_scratch(hole.offset),
+                               hole.length));
+        }
+    }
+    return {};
+}
+
+Status PageData::fetch() {
+    std::vector<Line::Job> jobs;
+    const auto add = [&](const Piece& piece, DataRange range) {
+        const auto start = [=, this, &piece](const StatusDone& done) {
+            const auto write = [=, this, &piece](const Result<Buffer>& bytes) {
+                if (!bytes) return done(bytes.status());
+                target_.vfs().write(
+                    {},
+                    scratch_.handle,
+                    piece.in_scratch(range.offset),
+                    *bytes,
+                    [done](const Result<uint64_t>& written) { done(written.status()); });
+            };
+            source_.chunks().read(
+                piece.file, piece.theirs.chunk, range.offset, range.length, write);
+        };
+        jobs.push_back({range.length, start});
+        fetched_ += range.length;
+    };
+    for (Piece& piece : pieces_) {
+        std::ranges::sort(piece.wanted, {}, &DataRange::offset);
+        for (size_t i = 0; i < piece.wanted.size();) {
+            DataRange run = piece.wanted[i++];
+            while (i < piece.wanted.size() && piece.wanted[i].offset == run.end())
+                run.length += piece.wanted[i++].length;
+            in_parts(run, kFetchedAtOnce, [&](DataRange range) { add(piece, range); });
+        }
+    }
+    return line_.run(std::move(jobs));
+}
+
+// The bytes that have crossed the line.
+Result<uint64_t> stage_page(Line& line, const Transfer& transfer, wire::MirrorOrderT& order) {
+    Site& target = transfer.target;
+    order.verb = wire::MirrorVerb::stage;
+    if (order.page->bytes == 0) {
+        LFS_TRY(line.step(target, order));
+        return uint64_t{0};
+    }
+    LFS_ASSIGN(const client::Opened scratch,
+               line.call<client::Opened>(target,
+                                         &client::Vfs::create,
+                                         kRootInode,
+                                         std::string(),
+                                         0600u,
+                                         2 | client::OpenMode::kNameless));
+    const auto fill = [&]() -> Result<uint64_t> {
+        order.scratch = scratch.attr.ino.value;
+        order.verb = wire::MirrorVerb::base;
+        LFS_TRY(line.step(target, order));
+        LFS_ASSIGN(const uint64_t fetched, PageData(line, transfer, *order.page, scratch).copy());
+        order.verb = wire::MirrorVerb::stage;
+        LFS_TRY(line.step(target, order));
+        return fetched;
+    };
+    const Result<uint64_t> fetched = fill();
+    line.close(target, scratch.handle);
+    return fetched;
+}
+
+}  // namespace
+
+Status carry(Line& line, const Transfer& transfer) {
+    LFS_TRY(line.step(transfer.target, transfer.begin));
+    LFS_ASSIGN(wire::MirrorViewT begun, line.view(transfer.target));
+    uint32_t number = begun.state->pages;
+    // Another program may have begun or ended a cut since.
+    if (begun.state->staged.taken_ns() != transfer.begin.cut.taken_ns() ||
+        (number > 0 && !begun.resume))
+        return {};
+    wire::MirrorQuestionT question;
+    question.from = transfer.from;
+    question.to = transfer.to;
+    question.walk = std::move(begun.resume);
+    question.bytes_only = true;
+    uint64_t left = 0;
+    LFS_TRY(line.walk(transfer.source, question, [&](const wire::MirrorPageT& page) {
+        left += page.bytes;
+        return Status();
+    }));
+    if (left > 0) transfer.on_progress(left, 0);
+    question.bytes_only = false;
+    return line.walk(transfer.source, question, [&](wire::MirrorPageT& page) -> Status {
+        left -= std::min(left, page.bytes);
+        wire::MirrorOrderT order = transfer.begin;
+        order.number = number++;
+        order.page = std::make_unique<wire::MirrorPageT>(std::move(page));
+        LFS_ASSIGN(const uint64_t fetched, stage_page(line, transfer, order));
+        transfer.on_progress(left, fetched);
+        return {};
+    });
+}
+
+}  // namespace lumeofs::mirror

@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+// The way of one cut: page by page, each staged at the site that follows when its data is durable.
+//
+// The data of a page goes into a scratch file there. Piece N of it begins as a clone of what stands
+// in the place of the page's piece N. The chunkds of both sites give the checksums of the blocks,
+// and only blocks that differ cross the line. So the result is right whatever it has begun as.
+// A transfer that was broken off goes on behind the last page that is staged.
+// Blocking; single-thread: main.
+#pragma once
+
+#include "mirror/line.h"
+
+namespace lumeofs::mirror {
+
+struct Transfer {
+    Site& source;
+    Site& target;       // the same, for a site that goes back to the common cut
+    uint64_t from, to;  // snapshots of the source
+    wire::MirrorOrderT begin;
+    // After each page. `left` counts whole pieces.
+    std::function<void(uint64_t left_bytes, uint64_t more_copied_bytes)> on_progress;
+};
+
+Status carry(Line& line, const Transfer& transfer);
+
+}  // namespace lumeofs::mirror

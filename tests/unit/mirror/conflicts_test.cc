@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+// The changes of a replaced site against those of the one that serves.
+#include "mirror/conflicts.h"
+
+#include <doctest/doctest.h>
+#include <fmt/format.h>
+
+namespace lumeofs::mirror {
+namespace {
+
+constexpr InodeId kDir{2}, kInner{3}, kOne{4}, kTwo{5}, kNew{6};
+
+struct Split {
+    // "remove 4", and with a "!" if it is in conflict.
+    std::string weighed() {
+        constexpr const char* kKinds[] = {"remove", "make", "move", "link", "edit"};
+        std::vector<std::string> words;
+        for (const Item& item :
+             weigh(lost, since, [this](const Name& name) { return there[name]; }))
+            words.push_back(fmt::format(
+                "{} {}{}", kKinds[item.kind], item.ino.value, item.conflict.empty() ? "" : "!"));
+        return fmt::format("{}", fmt::join(words, ", "));
+    }
+    Changes lost, since;
+    const Name one{kDir, "one"}, two{kDir, "two"}, three{kDir, "three"};
+    std::map<Name, InodeId> there = {{one, kOne}, {two, kTwo}};
+};
+
+}  // namespace
+
+TEST_CASE_FIXTURE(Split, "conflicts: logs that were rotated are moved from the end") {
+    lost.removed = {{one, kOne}, {two, kTwo}};
+    lost.added = {{one, kNew}, {two, kOne}, {three, kTwo}};
+    lost.made = {kNew};
+    CHECK(weighed() == "move 5, move 4, make 6");
+    there[three] = InodeId{99};
+    CHECK(weighed() == "move 4!, move 5!, make 6!");
+}
+
+TEST_CASE_FIXTURE(Split, "conflicts: a file that an editor has replaced") {
+    lost.removed = {{one, kOne}};
+    lost.added = {{one, kNew}};
+    lost.made = {kNew};
+    CHECK(weighed() == "remove 4, make 6");
+    since.edited = {kOne};
+    CHECK(weighed() == "remove 4!, make 6!");
+    since = {
+        .made = {}, .gone = {kOne}, .edited = {}, .directories = {}, .removed = {}, .added = {}};
+    there[one] = InodeId{99};
+    CHECK(weighed() == "make 6!");
+}
+
+TEST_CASE_FIXTURE(Split, "conflicts: directories go from the inside, unless something stays") {
+    const Name outer{kRootInode, "outer"}, inner{kDir, "inner"}, deep{kInner, "deep"};
+    there = lost.removed = {{outer, kDir}, {inner, kInner}, {deep, kOne}};
+    lost.directories = {kDir, kInner};
+    CHECK(weighed() == "remove 4, remove 3, remove 2");
+    since.edited = {kOne};
+    CHECK(weighed() == "remove 4!, remove 3!, remove 2!");
+}
+
+}  // namespace lumeofs::mirror
