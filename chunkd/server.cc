@@ -4,44 +4,29 @@
 #include <algorithm>
 
 #include "chunkd/admin/admin_service.h"
-#include "chunkd/service/chunk_service.h"
-#include "chunkd/service/identity.h"
-#include "chunkd/service/metad_duties.h"
-#include "chunkd/service/peer_links.h"
+#include "chunkd/service/standings.h"
+#include "chunkd/service/tenants.h"
 #include "common/auth/roles.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
 #include "common/base/release.h"
 #include "common/base/words.h"
-#include "common/rpc/server.h"
 #include "common/wire/frame.h"
 
 namespace lumeofs::chunkd {
-namespace {
-
-std::unique_ptr<wire::Standing> obeyed_by(const NodeIdentity& node) {
-    const auto [generation, term, index, reign] = node.obeyed();
-    return std::make_unique<wire::Standing>(generation, term, index, reign);
-}
-
-}  // namespace
 
 ChunkdServer::ChunkdServer(const ChunkdEnv& env, const ChunkdConfig& config)
     : env_(env),
       config_(config),
       prng_(env.seed),
-      requests_(env.loop, [this] { return store_->disk_time(); }) {}
+      requests_(env.loop, [this] { return store_->disk_time(); }),
+      stats_(std::make_shared<replication::ReplicationStats>()),
+      lanes_(std::make_unique<Lanes>(env.loop, env.transport)),
+      admission_(std::make_unique<Admission>(env.loop, env.keys, config.node_id)) {}
 
 ChunkdServer::~ChunkdServer() {
     alive_.reset();
-    admin_.reset();
-    upkeep_.reset();
-    server_.reset();
-    duties_.reset();
-    metad_.reset();
-    driver_.reset();
-    peers_.reset();
-    store_.reset();
+    lanes_->stop();
 }
 
 std::vector<std::string> ChunkdServer::store_dirs() const {
@@ -56,72 +41,26 @@ Status ChunkdServer::open_disks() {
         dirs.push_back(parent_dir(dir));
     }
     LFS_ASSIGN(identity_, NodeIdentity::open(env_.fs, dirs, config_.node_id, prng_));
+    standings_ = std::make_unique<Standings>(env_.loop, env_.fs, dirs);
     return identity_->has_cluster() ? open_store() : Status();
 }
 
 Status ChunkdServer::start() {
     LFS_TRY(open_disks());
-    peers_ = std::make_unique<PeerLinks>(env_.loop,
-                                         env_.transport,
-                                         prng_.fork("peers"),
-                                         config_.node_id,
-                                         PeerLinksEvents{[this] { return hello(); },
-                                                         config_.link_silence,
-                                                         [this](NodeId node) {
-                                                             if (driver_) driver_->peer_up(node);
-                                                         },
-                                                         [this](NodeId node) {
-                                                             if (driver_) driver_->peer_down(node);
-                                                         }});
-    admission_ = std::make_unique<Admission>(env_.loop, env_.keys, config_.node_id);
+    first_ = make_tenant(0, env_.loop, env_.transport);
+    if (store_) first_->use(*store_);
     LFS_TRY(listen());
     if (env_.http) LFS_TRY(start_http());
-    MetadLinkEvents on;
-    on.fill_register = [this](wire::RegisterT* message) {
-        message->node = config_.node_id.value;
-        message->uuid_high = identity_->uuid_high;
-        message->uuid_low = identity_->uuid_low;
-        message->address = address();
-        const std::string http = env_.http ? env_.http->address() : "";
-        message->http_address = http.empty() ? config_.address + ":0" : http;
-        message->zone = config_.zone;
-        message->release = own_release().name;
-        message->obeyed = obeyed_by(*identity_);
-        if (duties_) message->disks = duties_->disks();
-    };
-    on.on_registered = [this](const wire::RegisterReplyT& reply) { registered(reply); };
-    on.on_refused = [this](const Status& status) { fail(status); };
-    on.fill_heartbeat = [this](wire::HeartbeatT* beat) {
-        duties_->fill_heartbeat(beat);
-        beat->obeyed = obeyed_by(*identity_);
-        if (env_.keys) beat->keys = env_.keys->held();
-        if (upkeep_) beat->damaged_copies = upkeep_->damaged_copies();
-        if (requests_.lately().count > 0) beat->disk_p99_ns = store_->disk_p99();
-    };
-    on.on_beat = [this](const wire::HeartbeatReplyT& reply) { beaten(reply); };
-    on.on_beat_lost = [this] { duties_->on_beat_lost(); };
-    on.on_configs = [this](const wire::ConfigReplyT& made) {
-        for (const auto& grant : made.grants) {
-            if (grant) driver_->adopt(*grant, {});
-        }
-    };
-    metad_ = std::make_unique<MetadLink>(env_.loop,
-                                         env_.transport,
-                                         prng_.fork("metad"),
-                                         MetadLinkOptions{metads_file_.with(config_.masters),
-                                                          config_.heartbeat_interval,
-                                                          [this] { return hello(); }},
-                                         std::move(on));
     admin_ = std::make_unique<AdminService>(env_.loop,
                                             env_.transport,
                                             Here{OwnLoop(env_.loop),
                                                  env_.fs,
                                                  chunkd_name(config_.node_id),
                                                  requests_,
-                                                 *metad_,
+                                                 first_->metad(),
                                                  env_.http,
                                                  config_.auth.is_open});
-    metad_->start();
+    first_->metad().start();
     return Status();
 }
 
@@ -130,20 +69,6 @@ Status ChunkdServer::start_http() {
         env_.http->key = [keys] { return auth::token_line(keys->own_admin()); };
     env_.http->tls_files = config_.auth.tls_files;
     return env_.http->start("chunkd", address(), config_.http_port);
-}
-
-void ChunkdServer::beaten(const wire::HeartbeatReplyT& reply) {
-    if (const Status fits = own_release().check_format(reply.format); !fits.is_ok())
-        return fail(fits);
-    if (const auto& told = reply.standing)
-        identity_->obey({told->generation(), told->term(), told->index(), told->reign()},
-                        env_.loop.now());
-    admission_->set_time(reply.cluster_time_ns);
-    admission_->hear(reply.keys.get(), *server_);
-    env_.transport.keep_clients_straight(reply.straight_clients);
-    if (reply.min_write_replicas != 0) driver_->set_min_write_replicas(reply.min_write_replicas);
-    metads_file_.learn(reply.nodes);
-    duties_->on_beat(reply);
 }
 
 Status ChunkdServer::open_store() {
@@ -166,41 +91,19 @@ Status ChunkdServer::open_store() {
     // The disk has said why. metad learns what is not held any more; the last disk takes us with
     // it, and what is on it may be whole when we are started again.
     options.on_disk_failed = [this](uint32_t, const Status&) {
-        if (stopped_ || !duties_) return;
+        if (stopped_ || !store_ || !first_) return;
         if (!store_->usable()) return fail(Status(Errc::io, "no usable disk is left"));
-        if (!driver_->started()) return;
-        driver_->disk_failed();
-        duties_->report_holdings();
+        for_each_tenant(&Tenant::disk_failed);
     };
     options.on_bad_block = [this](const store::BadBlock& bad) {
         if (upkeep_) upkeep_->mend(bad);
     };
     LFS_ASSIGN(store_, store::ChunkStore::open(env_.fs, env_.loop, std::move(options)));
-    replication::Outside& outside = *this;
-    driver_ = std::make_unique<replication::Driver>(
-        env_.loop,
-        *store_,
-        outside,
-        replication::DriverOptions{
-            config_.node_id, config_.max_concurrent_writes, env_.keys == nullptr});
-    duties_ = std::make_unique<MetadDuties>(
-        env_.loop,
-        *store_,
-        *driver_,
-        config_.node_id,
-        MetadDuties::Needs{[this] { metad_->beat_soon(); },
-                           [this](wire::NodeOpUnion op,
-                                  Nanos timeout,
-                                  std::function<void(Result<wire::ConfigReplyT>)> done) {
-                               metad_->call(std::move(op), timeout, std::move(done));
-                           },
-                           [this](const std::vector<std::unique_ptr<wire::NodeAddressT>>& nodes) {
-                               peers_->learn(nodes);
-                           }});
+    if (first_) first_->use(*store_);
     return Status();
 }
 
-Status ChunkdServer::listen() {
+RpcServerEvents ChunkdServer::door() {
     RpcServerEvents on;
     on.check = [this](const Hello& peer) {
         if (stopped_) return Status(Errc::shutting_down, "this chunkd is stopping");
@@ -214,19 +117,21 @@ Status ChunkdServer::listen() {
     on.allows = [](const Hello& peer, uint16_t method) {
         return auth::check_role(peer.role, Role::chunkd, method);
     };
+    return on;
+}
+
+Status ChunkdServer::listen() {
+    RpcServerEvents on = door();
     on.on_request = [this](RpcPeer& peer, RpcRequest request) {
         if (request.method == static_cast<uint16_t>(Method::admin)) {
             return admin_->router().on_request(request, peer);
         }
-        if (!driver_ || stopped_) {
-            return request.responder.reply(Status(Errc::unavailable, "this chunkd is starting"));
-        }
-        serve_request(*driver_, *admission_, requests_, peer.hello(), std::move(request));
+        first_->on_request(peer.hello(), std::move(request));
     };
     on.on_push = [this](RpcPeer& peer, const RpcPush& push) {
-        if (driver_ && !stopped_) driver_->on_peer_push(peer.hello().node, push);
+        first_->on_push(peer.hello(), push);
     };
-    server_ = std::make_unique<RpcServer>(env_.loop, env_.transport, std::move(on));
+    server_ = std::make_unique<RpcServer>(env_.loop, env_.transport, lanes_->beside(std::move(on)));
     Status status = server_->listen(config_.listen_address(), [this] { return hello(); });
     if (status.is_ok()) return status;
     return Status(Errc::config,
@@ -238,108 +143,197 @@ Hello ChunkdServer::hello() const {
     Hello hello;
     hello.role = Role::chunkd;
     hello.node = config_.node_id;
-    hello.incarnation = incarnation_;
+    hello.incarnation = incarnation();
     hello.cluster_id_high = identity_->cluster_high;
     hello.cluster_id_low = identity_->cluster_low;
     return hello;
 }
 
-// A start of ours is known to the cluster: fences and addresses first, then the chunks.
-void ChunkdServer::registered(const wire::RegisterReplyT& reply) {
-    incarnation_ = Incarnation{reply.incarnation};
+// --- the groups of metads ------------------------------------------------------------------------
+
+std::unique_ptr<Tenant> ChunkdServer::make_tenant(uint32_t group,
+                                                  Loop& loop,
+                                                  Transport& transport) {
+    Tenant::Options options;
+    options.driver = {config_.node_id, config_.max_concurrent_writes, env_.keys == nullptr};
+    options.driver.group = group;
+    options.driver.stats = stats_;
+    options.metads = {group == 0 ? metads_file_.with(config_.masters) : first_->metad().addresses(),
+                      config_.heartbeat_interval,
+                      [this] { return hello(); },
+                      group != 0};
+    options.link_silence = config_.link_silence;
+    const auto fill_register = [this, group](wire::RegisterT* message) {
+        message->node = config_.node_id.value;
+        message->uuid_high = identity_->uuid_high;
+        message->uuid_low = identity_->uuid_low;
+        message->address = address();
+        const std::string http = env_.http ? env_.http->address() : "";
+        message->http_address = http.empty() ? config_.address + ":0" : http;
+        message->zone = config_.zone;
+        message->release = own_release().name;
+        message->obeyed = obeyed(group);
+    };
+    const auto fill_heartbeat = [this, group](wire::HeartbeatT* beat) {
+        beat->obeyed = obeyed(group);
+        if (requests_.lately().count > 0) beat->disk_p99_ns = store_->disk_p99();
+        if (group != 0) return;
+        beat->last_volume = standings_->last_group();
+        if (env_.keys) beat->keys = env_.keys->held();
+        if (upkeep_) beat->damaged_copies = upkeep_->damaged_copies();
+    };
+    const Tenant::Host host{*admission_,
+                            requests_,
+                            fill_register,
+                            [this, group](const auto& reply) { return registered(group, reply); },
+                            [this] { begin_upkeep(); },
+                            [this](const Status& status) { fail(status); },
+                            fill_heartbeat,
+                            [this, group](const auto& reply) { return beaten(group, reply); }};
+    const Prng prng = group == 0 ? prng_ : prng_.fork(std::to_string(group));
+    return std::make_unique<Tenant>(loop, transport, prng, options, host);
+}
+
+Tenant* ChunkdServer::tenant(uint32_t group) {
+    return group == 0 ? first_.get() : others_ ? others_->find(group) : nullptr;
+}
+
+void ChunkdServer::for_each_tenant(const std::function<void(Tenant&)>& visit) {
+    if (first_) visit(*first_);
+    if (others_) others_->for_each(visit);
+}
+
+std::unique_ptr<wire::Standing> ChunkdServer::obeyed(uint32_t group) const {
+    const auto [generation, term, index, reign] =
+        group == 0 ? identity_->obeyed() : standings_->of(group);
+    return std::make_unique<wire::Standing>(generation, term, index, reign);
+}
+
+bool ChunkdServer::registered(uint32_t group, const wire::RegisterReplyT& reply) {
     Status status = own_release().check_format(reply.format);
     if (status.is_ok())
         status = identity_->join_cluster(reply.cluster_id_high, reply.cluster_id_low);
     if (status.is_ok() && !store_) status = open_store();
-    if (!status.is_ok()) return fail(status);
+    if (!status.is_ok()) return fail(status), false;
     for (const auto& older : reply.older_disks) {
         if (planted_bug("chunkd.older_disk_unnoticed")) break;
+        const bool is_news = std::ranges::any_of(store_->disks(), [&older](const auto& disk) {
+            return disk.uuid == older->uuid && disk.log < older->log;
+        });
         ignore(store_->expect_log(older->uuid, older->log),
                "the disk was taken out and has said why");
+        // The copies of all groups are in doubt, whichever has known it.
+        for_each_tenant([&](Tenant& other) {
+            if (is_news && &other != tenant(group)) other.metad().register_anew();
+        });
     }
-    if (!store_->usable()) return fail(Status(Errc::io, "no usable disk is left"));
-    LFS_LOG(info, "registered: incarnation {}", incarnation_.value);
+    if (!store_->usable()) return fail(Status(Errc::io, "no usable disk is left")), false;
+    if (group != 0) return true;
     admission_->hear(reply.keys.get(), *server_);
-    duties_->start(reply);
-    driver_->start(incarnation_, reply.min_write_replicas, ChunkId{reply.last_chunk});
-    peers_->learn(reply.nodes);
-    metads_file_.learn(reply.nodes);
+    learn(reply.nodes, reply.volumes.get());
+    return true;
+}
+
+bool ChunkdServer::beaten(uint32_t group, const wire::HeartbeatReplyT& reply) {
+    if (const Status fits = own_release().check_format(reply.format); !fits.is_ok())
+        return fail(fits), false;
+    if (const auto& told = reply.standing) {
+        const Standings::Standing newest{
+            told->generation(), told->term(), told->index(), told->reign()};
+        group == 0 ? identity_->obey(newest, env_.loop.now()) : standings_->obey(group, newest);
+    }
+    if (group != 0) return true;
+    admission_->hear(reply.keys.get(), *server_);
+    env_.transport.keep_clients_straight(reply.straight_clients);
+    learn(reply.nodes, reply.volumes.get());
+    return true;
+}
+
+void ChunkdServer::learn(const std::vector<std::unique_ptr<wire::NodeAddressT>>& nodes,
+                         const wire::VolumeListT* volumes) {
+    metads_file_.learn(nodes);
+    if (volumes == nullptr) return;
+    if (!others_) {
+        const auto make = std::bind_front(&ChunkdServer::make_tenant, this);
+        others_ =
+            std::make_unique<Tenants>(env_.loop, *lanes_, *store_, Tenants::Needs{make, door()});
+    }
+    others_->for_each([&nodes](Tenant& one) { one.metad().learn_metads(nodes); });
+    others_->learn(*volumes);
+}
+
+void ChunkdServer::begin_upkeep() {
     if (upkeep_) return;
-    upkeep_ = std::make_unique<Upkeep>(env_.loop,
-                                       *store_,
-                                       *driver_,
-                                       prng_.fork("upkeep"),
-                                       Upkeep::Options{config_.scrub_rate_mbps * kMegabyte,
-                                                       config_.gc_delay,
-                                                       config_.scrub_pause,
-                                                       [this] { duties_->report_holdings(); }});
-    admin_->begin_serving(*driver_, *upkeep_);
+    const Repair repair = [this](ChunkId chunk, const auto& blocks, replication::StatusDone done) {
+        replication::Driver* its = driver(group_of(chunk));
+        if (its == nullptr || !its->started()) return done(Status(Errc::unavailable));
+        its->repair(chunk, blocks, std::move(done));
+    };
+    upkeep_ = std::make_unique<Upkeep>(
+        env_.loop,
+        *store_,
+        *driver(),
+        prng_.fork("upkeep"),
+        Upkeep::Options{config_.scrub_rate_mbps * kMegabyte,
+                        config_.gc_delay,
+                        config_.scrub_pause,
+                        [this] { for_each_tenant(&Tenant::report_holdings); },
+                        repair});
+    admin_->begin_serving(*driver(), *upkeep_);
+}
+
+// --- the end -------------------------------------------------------------------------------------
+
+void ChunkdServer::stop_serving() {
+    stopped_ = true;
+    if (admin_) admin_->end_serving();
+    upkeep_.reset();
+    for_each_tenant(&Tenant::stop_serving);
 }
 
 void ChunkdServer::fail(const Status& status) {
     LFS_LOG(error, "{}", status.to_string());
-    stopped_ = true;
-    end_upkeep();
-    if (driver_) driver_->stop();
-    if (metad_) metad_->stop(false, {});
+    stop_serving();
+    for_each_tenant([](Tenant& one) { one.leave(false, {}); });
     env_.loop.post([this, status, alive = std::weak_ptr<char>(alive_)] {
         if (alive.expired()) return;
         if (env_.on_failure) env_.on_failure(status);
     });
 }
 
-void ChunkdServer::end_upkeep() {
-    if (admin_) admin_->end_serving();
-    upkeep_.reset();
-}
-
 void ChunkdServer::stop(std::function<void()> done) {
-    if (stopped_) {
+    const bool was_serving = !stopped_;
+    if (was_serving) {
+        stop_serving();
+        if (identity_) identity_->save_obeyed();
+        if (standings_) standings_->save();
+        if (store_) ignore(store_->flush(), "the disk was taken out; its log is replayed");
+    }
+    if (!was_serving || !admin_) {
         if (done) env_.loop.post(std::move(done));
         return;
     }
-    stopped_ = true;
-    end_upkeep();
-    if (driver_) driver_->stop();
-    if (duties_) duties_->stop();
-    if (identity_) identity_->save_obeyed();
-    if (store_) ignore(store_->flush(), "the disk was taken out; its log is replayed");
-    if (!metad_) {
-        if (done) env_.loop.post(std::move(done));
-        return;
-    }
-    const bool goodbye = driver_ != nullptr;
-    metad_->stop(goodbye, [this, done = std::move(done), alive = std::weak_ptr<char>(alive_)] {
-        if (alive.expired()) return;
-        peers_->stop();
+    const auto leaving = std::make_shared<size_t>(0);
+    const Task left = [=, this, alive = std::weak_ptr<char>(alive_)] {
+        if (alive.expired() || --*leaving > 0) return;
         server_->stop();
+        lanes_->stop();
         if (done) done();
-    });
+    };
+    for_each_tenant([&](Tenant&) { ++*leaving; });
+    for_each_tenant([&](Tenant& one) { one.leave(true, left); });
 }
 
 const std::string& ChunkdServer::address() const { return server_->address(); }
 
-bool ChunkdServer::lease_valid() const { return !stopped_ && metad_ && metad_->lease_valid(); }
-
-void ChunkdServer::call_node(
-    NodeId node, Method method, Bytes body, Buffer payload, Nanos timeout, RpcDone done) {
-    peers_->call(node, method, std::move(body), std::move(payload), timeout, std::move(done));
+replication::Driver* ChunkdServer::driver(uint32_t group) {
+    return tenant(group) ? tenant(group)->driver() : nullptr;
 }
 
-bool ChunkdServer::push_node(NodeId node, Method method, Bytes body) {
-    return peers_->push(node, method, std::move(body));
-}
+bool ChunkdServer::serving(uint32_t group) { return tenant(group) && tenant(group)->lease_valid(); }
 
-bool ChunkdServer::node_up(NodeId node) const { return peers_->is_up(node); }
-
-bool ChunkdServer::node_away(NodeId node, Nanos patience) const {
-    return peers_->is_away(node, patience);
-}
-
-void ChunkdServer::call_metad(wire::NodeOpUnion op,
-                              Nanos timeout,
-                              std::function<void(Result<wire::ConfigReplyT>)> done) {
-    metad_->call(std::move(op), timeout, std::move(done));
+Incarnation ChunkdServer::incarnation() const {
+    return first_ ? first_->incarnation() : Incarnation{};
 }
 
 }  // namespace lumeofs::chunkd

@@ -3,6 +3,7 @@
 //
 //   start  lock and identity -> store (at once if the cluster is known, else after the first
 //          registration names it) -> listen -> register with metad -> driver -> heartbeats
+//          -> the same for each further volume (service/tenant.h)
 //   stop   driver (nothing is served any more) -> store flushed -> goodbye to metad -> links closed
 //
 // Until it is registered every request is answered unavailable; until a heartbeat was answered it
@@ -26,7 +27,9 @@
 #include "common/env/transport.h"
 
 namespace lumeofs {
+class Lanes;
 class RpcServer;
+struct RpcServerEvents;
 namespace auth {
 class TokenKeys;
 }
@@ -39,10 +42,10 @@ namespace lumeofs::chunkd {
 
 class AdminService;
 class Admission;
-class MetadDuties;
-class MetadLink;
 class NodeIdentity;
-class PeerLinks;
+class Standings;
+class Tenant;
+class Tenants;
 class Upkeep;
 
 struct ChunkdEnv {
@@ -55,10 +58,10 @@ struct ChunkdEnv {
     std::shared_ptr<auth::TokenKeys> keys = {};  // those of the transport; null: in clear
 };
 
-class ChunkdServer final : private replication::Outside {
+class ChunkdServer {
 public:
     ChunkdServer(const ChunkdEnv& env, const ChunkdConfig& config);
-    ~ChunkdServer() override;
+    ~ChunkdServer();
     ChunkdServer(const ChunkdServer&) = delete;
     ChunkdServer& operator=(const ChunkdServer&) = delete;
 
@@ -73,52 +76,45 @@ public:
 
     // For status, tests and the simulator's checkers. driver() and store(): null
     // before the store is open.
-    replication::Driver* driver() { return driver_.get(); }
+    replication::Driver* driver(uint32_t group = 0);
     store::ChunkStore* store() { return store_.get(); }
     const std::string& address() const;
-    bool serving() const { return lease_valid(); }
-    Incarnation incarnation() const { return incarnation_; }
+    bool serving(uint32_t group = 0);
+    Incarnation incarnation() const;
 
 private:
     std::vector<std::string> store_dirs() const;
     Status open_store();
+    RpcServerEvents door();
     Status listen();
     Status start_http();
-    void beaten(const wire::HeartbeatReplyT& reply);
-    void registered(const wire::RegisterReplyT& reply);
+    std::unique_ptr<Tenant> make_tenant(uint32_t group, Loop& loop, Transport& transport);
+    Tenant* tenant(uint32_t group);
+    void for_each_tenant(const std::function<void(Tenant&)>& visit);
+    std::unique_ptr<wire::Standing> obeyed(uint32_t group) const;
+    bool registered(uint32_t group, const wire::RegisterReplyT& reply);
+    bool beaten(uint32_t group, const wire::HeartbeatReplyT& reply);
+    void learn(const std::vector<std::unique_ptr<wire::NodeAddressT>>& nodes,
+               const wire::VolumeListT* volumes);
+    void begin_upkeep();
     Hello hello() const;
-    void end_upkeep();
+    void stop_serving();
     void fail(const Status& status);
-
-    // replication::Outside
-    bool lease_valid() const override;
-    void call_node(NodeId node,
-                   Method method,
-                   Bytes body,
-                   Buffer payload,
-                   Nanos timeout,
-                   RpcDone done) override;
-    bool push_node(NodeId node, Method method, Bytes body) override;
-    bool node_up(NodeId node) const override;
-    bool node_away(NodeId node, Nanos patience) const override;
-    void call_metad(wire::NodeOpUnion op,
-                    Nanos timeout,
-                    std::function<void(Result<wire::ConfigReplyT>)> done) override;
 
     ChunkdEnv env_;
     ChunkdConfig config_;
     MetadsFile metads_file_{env_.fs, config_.metads_file};
     Prng prng_;
     RequestStats requests_;
-    Incarnation incarnation_;
     bool stopped_ = false;
     std::unique_ptr<NodeIdentity> identity_;
+    std::unique_ptr<Standings> standings_;
     std::unique_ptr<store::ChunkStore> store_;
-    std::unique_ptr<PeerLinks> peers_;
-    std::unique_ptr<MetadLink> metad_;
-    std::unique_ptr<replication::Driver> driver_;
-    std::unique_ptr<MetadDuties> duties_;
-    std::unique_ptr<Admission> admission_;
+    const std::shared_ptr<replication::ReplicationStats> stats_;
+    const std::unique_ptr<Lanes> lanes_;
+    const std::unique_ptr<Admission> admission_;
+    std::unique_ptr<Tenant> first_;  // of group 0, which speaks for the cluster
+    std::unique_ptr<Tenants> others_;
     std::unique_ptr<RpcServer> server_;
     std::unique_ptr<Upkeep> upkeep_;
     std::unique_ptr<AdminService> admin_;

@@ -47,7 +47,10 @@ Status Call::read_key() {
     return ok_status();
 }
 
-AdminClient& Call::admin() { return admin_ ? *admin_ : admin_.emplace(metads_, key_); }
+AdminClient& Call::admin() {
+    if (!admin_) admin_.emplace(metads_, key_).volume = given_["volume"].text();
+    return *admin_;
+}
 
 ApiRequest Call::request(std::string_view route) const {
     ApiRequest out;

@@ -307,12 +307,14 @@ int with_remote(Call& call, const std::function<Result<int>(RemoteFs&, const std
     client::ClientOptions options;
     options.metads = call.admin().metads();
     options.mount_path = "lumeofs";
+    options.volume = call["volume"].text();
     // Only a caller whose rights need no check is answered from memory: the clone of a tree.
     options.deferred = [] { return client::Deferred{true, true}; };
     RemoteFs fs(call.key());
     if (const Status up = fs.connect(options); !up.is_ok())
-        return call.complain(up.code() == Errc::acces ? api_error(up)
-                                                      : api_error(503, "no_leader", up.text()));
+        return call.complain(up.code() == Errc::acces || up.code() == Errc::not_found
+                                 ? api_error(up)
+                                 : api_error(503, "no_leader", up.text()));
     const Result<int> result = work(fs, call["remote"].is_null() ? "/" : call["remote"].text());
     return result ? *result : call.complain(api_error(500, "failed", words_of(result.status())));
 }

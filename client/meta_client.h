@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // MetaClient: the way to the metadata leader, whoever that is, and the session with it.
 //
+// Group 0 names the group of the volume, once; all that follows is about that group.
 // It keeps a link to every metad. *Searching* for the leader it asks one after the other (hints of
 // refusals and LeaderHello pushes go first); whom it finds it tells what the session holds (Attach)
 // before anything else, and then sends all requests that have no answer yet. Requests are never
@@ -62,6 +63,7 @@ struct MetaEvents {
     // The inodes that the session holds, for Attach; and one that it has lost by then to others.
     std::function<Declared()> declare;
     std::function<void(InodeId)> on_lease_gone;
+    std::function<void(uint32_t)> on_group;  // from now on all links are to lead to this one
     std::function<void()> on_attached;
     std::function<void()> on_beat;  // the session was renewed, or is being
     std::function<void(const wire::RecallT&)> on_recall;
@@ -218,6 +220,7 @@ private:
     void attach(size_t at, uint64_t number, const std::shared_ptr<Declared>& left);
     void ask(size_t at, wire::SessionOpUnion op, std::function<void(RpcReply)> done);
     void on_probe(size_t at, uint64_t number, bool attach, Nanos sent, RpcReply reply);
+    void go_to_group(const wire::MetaReplyT& reply);
     void become_ready(size_t at, Nanos sent, const wire::MetaReplyT& reply);
     Session new_session();
     void session_lost();
@@ -232,6 +235,7 @@ private:
     MetaEvents events_;
 
     Phase phase_ = Phase::stopped;
+    uint32_t group_ = 0;
     size_t leader_ = 0;  // with ready
     Search search_;
     Timer later_timer_;

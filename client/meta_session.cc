@@ -7,6 +7,7 @@
 #include "common/auth/keyrings.h"
 #include "common/base/cluster_time.h"
 #include "common/base/log.h"
+#include "common/base/words.h"
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
 
@@ -161,6 +162,7 @@ void MetaClient::probe(size_t at) {
     op.client_id_low = session_.client_id_low;
     op.host = options_.host;
     op.mount = options_.mount_path;
+    op.volume = options_.volume;
     wire::SessionOpUnion request;
     request.Set(std::move(op));
     ask(at, std::move(request), [this, at, number, sent = loop_.now()](RpcReply reply) {
@@ -206,6 +208,10 @@ void MetaClient::on_probe(size_t at, uint64_t number, bool attach, Nanos sent, R
     if (number != search_.question || phase_ != Phase::searching) return;
     search_.asking = false;
     MetaAnswer answer = to_answer(reply);
+    if (answer.status.is_ok() && answer.reply.group != 0) return go_to_group(answer.reply);
+    const bool wants_other = !options_.volume.empty() && options_.volume != kDefaultVolume;
+    if (answer.status.is_ok() && wants_other && group_ == 0)
+        answer.status = Status(Errc::not_found, "this cluster's release has no volumes");
     const Errc code = answer.status.code();
     if (answer.status.is_ok()) {
         learn(answer.reply);
@@ -214,7 +220,7 @@ void MetaClient::on_probe(size_t at, uint64_t number, bool attach, Nanos sent, R
         LFS_LOG(info, "session {} opened at {}", session_.number, metads_.address(at));
         return probe(at);
     }
-    if (code == Errc::acces) {
+    if (code == Errc::acces || code == Errc::not_found) {
         refused(answer.status);
         return probe_timer_.start(kBeat, [this] { probe_next(); });
     }
@@ -237,6 +243,16 @@ void MetaClient::on_probe(size_t at, uint64_t number, bool attach, Nanos sent, R
     const bool elsewhere = metads_.guess() && *metads_.guess() != at;
     if (elsewhere && ++search_.hint_hops <= metads_.size()) return probe_next();
     search_.hint_hops = 0;
+    probe_timer_.start(kProbePause, [this] { probe_next(); });
+}
+
+// A name may be given to another volume later: this mount stays with the group.
+void MetaClient::go_to_group(const wire::MetaReplyT& reply) {
+    if (group_ == 0) events_.on_group(group_ = reply.group);
+    search_.hello_term = 0;
+    refusal_ = {};
+    metads_.reconnect();
+    learn(reply);
     probe_timer_.start(kProbePause, [this] { probe_next(); });
 }
 

@@ -21,9 +21,10 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
     : loop_(loop),
       options_(std::move(options)),
       cache_budget_(std::make_shared<CacheBudget>(options_.cache_limit)),
+      lanes_(loop, transport),
       inodes_(cache_budget_),
-      meta_(loop, transport, prng.fork("meta"), options_, meta_events()),
-      chunks_(loop, transport, prng.fork("chunk"), chunk_events()),
+      meta_(loop, way_, prng.fork("meta"), options_, meta_events()),
+      chunks_(loop, way_, prng.fork("chunk"), chunk_events()),
       known_names_(
           loop_,
           meta_,
@@ -133,6 +134,7 @@ MetaEvents Mount::meta_events() {
         known_names_.log().lose_session();
         reader.resume();
     };
+    on.on_group = [this](uint32_t group) { way_.set_group(group); };
     on.on_node = [this](const wire::NodeAddressT& node) { chunks_.learn_node(node); };
     on.wait_for_log = [this](InodeId ino, StatusDone then) {
         NameLog& log = known_names_.log();

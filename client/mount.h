@@ -23,6 +23,7 @@
 #include "client/ops/view_files.h"
 #include "client/ops/writer.h"
 #include "client/ops/xattrs.h"
+#include "common/rpc/lanes.h"
 
 namespace lumeofs::client {
 
@@ -59,6 +60,8 @@ private:
     OwnLoop loop_;
     const ClientOptions options_;
     const std::shared_ptr<CacheBudget> cache_budget_;
+    Lanes lanes_;
+    LaneTransport way_{lanes_, 0};  // of the volume, once group 0 has named it
     Inodes inodes_;
     MetaClient meta_;
     ChunkClient chunks_;

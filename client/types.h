@@ -236,6 +236,7 @@ struct ClientOptions {
     std::vector<std::string> metads;  // "host:port", all of them; the first good one leads on
     std::string host;                 // for people: shown by `lumeofs sessions`
     std::string mount_path;           // for people
+    std::string volume;               // "" = that of the key, or else `default`
     std::string subdir;               // mount this directory as the root; "" or "/" = all
     std::string snapdir = ".snap";    // the name under which each directory has its snapshots
     uint64_t read_ahead_max = uint64_t{16} << 20;

@@ -264,18 +264,11 @@ Status apply_option(const std::string& option, MountOptions* options) {
 }  // namespace
 
 Status parse_source(const std::string& source, client::ClientOptions* options) {
-    std::string hosts = source;
-    const size_t path = source.find(":/");
-    if (path != std::string::npos) {
-        options->subdir = source.substr(path + 1);
-        hosts = source.substr(0, path);
-    }
-    auto metads = parse_metads(hosts);
-    if (!metads) {
-        return wrong("source '" + source + "': " + std::string(metads.status().text()) +
-                     "; HOST[:PORT][,HOST…][:/PATH] is expected");
-    }
-    options->metads = std::move(*metads);
+    auto named = lumeofs::parse_source(source);
+    if (!named) return wrong(std::string(named.status().text()));
+    options->metads = std::move(named->metads);
+    options->volume = named->volume;
+    if (!named->path.empty()) options->subdir = named->path;
     return ok_status();
 }
 
@@ -342,7 +335,8 @@ Result<MountOptions> parse_mount_options(const std::vector<std::string>& args) {
     if (options.help || options.version) return options;
     if (places.size() != 2) {
         return wrong(
-            "a source and a directory are expected: lumeofs-fuse HOST[,HOST…][:/PATH] DIR");
+            "a source and a directory are expected: lumeofs-fuse HOST[,HOST…][:[@VOLUME]/PATH] "
+            "DIR");
     }
     options.source = places[0];
     options.mount_point = places[1];
@@ -359,7 +353,9 @@ Result<MountOptions> parse_mount_options(const std::vector<std::string>& args) {
     if (!subdir.empty() && plain(named) != plain(subdir)) {
         // The kernel shows no option of ours, so the source says it.
         options.client.subdir = subdir;
-        options.source = options.source.substr(0, options.source.find(":/")) + ":" +
+        options.source = options.source.substr(
+                             0, std::min(options.source.find(":/"), options.source.find(":@"))) +
+                         (options.client.volume.empty() ? ":" : ":@" + options.client.volume) +
                          (std::filesystem::path("/") / subdir).string();
         options.source_differs = true;
     }

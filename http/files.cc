@@ -109,8 +109,11 @@ private:
 
 class Upload final : public Exchange {
 public:
-    Upload(Files& files, std::string path, bool may_replace)
-        : files_(files), path_(std::move(path)), may_replace_(may_replace) {}
+    Upload(Files& files, std::string volume, std::string path, bool may_replace)
+        : files_(files),
+          volume_(std::move(volume)),
+          path_(std::move(path)),
+          may_replace_(may_replace) {}
     ~Upload() override {
         if (handle_ != 0) use_.fs->close(handle_);
         if (!hidden_.empty()) ignore(use_.fs->remove(hidden_), "its name says what it is");
@@ -142,7 +145,7 @@ public:
 
 private:
     Status create() {
-        LFS_ASSIGN(use_, files_.use());
+        LFS_ASSIGN(use_, files_.use(volume_));
         const auto old = use_.fs->find(path_);
         if (!old && old.code() != Errc::noent) return old.status();
         existed_ = old.is_ok();
@@ -174,6 +177,7 @@ private:
     }
 
     Files& files_;
+    const std::string volume_;
     const std::string path_;
     const bool may_replace_;
     Files::Use use_;
@@ -188,21 +192,23 @@ private:
 
 }  // namespace
 
-Result<Files::Use> Files::use() {
+Result<Files::Use> Files::use(const std::string& volume) {
     Use use{take_place(places_), nullptr};
     if (!use.place)
         return Status(Errc::again, fmt::format("{} transfers are under way", kTransfersAtOnce));
     std::lock_guard lock(mutex_);
-    if ((use.fs = fs_.lock())) return use;
+    std::erase_if(fs_, [](const auto& one) { return one.second.expired(); });
+    if ((use.fs = fs_[volume].lock())) return use;
     client::ClientOptions options;
     options.metads = {metad_};
     options.mount_path = "lumeofs-http";
+    options.volume = volume;
     options.soft = true;
     options.read_ahead_max = 4 * kPiece;
     options.dirty_limit = options.cache_limit = 8 * kPiece;
     use.fs = std::make_shared<client::RemoteFs>(forward_.key);
     LFS_TRY(use.fs->connect(options));
-    fs_ = use.fs;
+    fs_[volume] = use.fs;
     return use;
 }
 
@@ -210,10 +216,11 @@ std::unique_ptr<Exchange> Files::exchange(const ApiRequest& request,
                                           const std::string& uri,
                                           const Header& header) {
     const std::string path = request.path.substr(std::string_view("/files").size());
+    const std::string volume = request.arguments["volume"].text();
     // A condition that is passed over in silence would replace or delete what it was to keep.
     const bool conditional = !header("Content-Range").empty() || !header("If-Match").empty();
     if (request.method == "PUT" && !conditional) {
-        return std::make_unique<Upload>(*this, path, header("If-None-Match") != "*");
+        return std::make_unique<Upload>(*this, volume, path, header("If-None-Match") != "*");
     }
     const auto answer = [=, this]() -> Result<Reply> {
         if (conditional)
@@ -222,10 +229,11 @@ std::unique_ptr<Exchange> Files::exchange(const ApiRequest& request,
         if (request.is_order() && request.method != "DELETE")
             return Reply(api_error(405, "wrong_method", "files take GET, PUT or DELETE"));
         if (!request.is_order() && request.arguments["stat"].flag()) {
-            return forward_.ask(
-                {"GET", "/file", {{"path", path}, {"after", request.arguments["after"]}}}, uri);
+            Json about = {{"path", path}, {"after", request.arguments["after"]}};
+            if (!volume.empty()) about.set("volume", volume);
+            return forward_.ask({"GET", "/file", about}, uri);
         }
-        LFS_ASSIGN(const Use client, use());
+        LFS_ASSIGN(const Use client, use(volume));
         if (!request.is_order()) return get(client, path, request, header);
         LFS_TRY(client.fs->remove(path));
         return Reply(204, "text/plain", "");

@@ -26,7 +26,7 @@ public:
         std::shared_ptr<void> place;
         std::shared_ptr<client::RemoteFs> fs;
     };
-    Result<Use> use();  // Errc::again: too many transfers
+    Result<Use> use(const std::string& volume);  // Errc::again: too many transfers
 
 private:
     static constexpr int kTransfersAtOnce = 8;
@@ -34,8 +34,8 @@ private:
     const std::string metad_;
     Forward& forward_;
     std::counting_semaphore<> places_{kTransfersAtOnce};
-    std::mutex mutex_;  // guards fs_
-    std::weak_ptr<client::RemoteFs> fs_;
+    std::mutex mutex_;                                           // guards fs_
+    std::map<std::string, std::weak_ptr<client::RemoteFs>> fs_;  // by volume
 };
 
 }  // namespace lumeofs::http

@@ -62,6 +62,7 @@ ExportRules read_exports(JsonConfig& json) {
         if (!Network::parse(rule.network)) line.refuse("network", Network::kExpected);
         rule.path = line.text("path", "/");
         if (!rule.path.starts_with('/')) line.refuse("path", "an absolute path");
+        rule.volume = line.text("volume", "");
         rule.read_only = line.choice("access", "rw", {"rw", "ro"}) == "ro";
         const std::string squash = line.choice("squash", "root", {"none", "root", "all"});
         if (squash == "root") rule.ids = wire::squashing_root();

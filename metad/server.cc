@@ -8,53 +8,18 @@
 #include "common/auth/roles.h"
 #include "common/base/log.h"
 #include "common/base/words.h"
-#include "common/rpc/server.h"
 #include "common/wire/frame.h"
 #include "common/wire/method.h"
-#include "metad/admin/admin_service.h"
-#include "metad/backup/keeper.h"
-#include "metad/namespace/damaged_state.h"
-#include "metad/service/metad_service.h"
 #include "metad/service/porter.h"
+#include "metad/volumes.h"
 
 namespace lumeofs::metad {
 namespace {
 
-constexpr uint64_t kCheckpointBytes = uint64_t{64} << 20;
 constexpr Nanos kCheckpointEvery = 2 * kSecond;
 constexpr Nanos kLookForVipEvery = 200 * kMillisecond;
 // Two WALs of a checkpoint, two segments of the Raft log; of a small disk a quarter.
 constexpr uint64_t kKeptBytes = 2 * kCheckpointBytes + 2 * kRaftSegmentBytes;
-
-uint32_t ticks(Nanos time) { return static_cast<uint32_t>(std::max<Nanos>(1, time / kRaftTick)); }
-
-// A node lease must outlive the longest election, a client's must not be shorter than a node's
-// [36].
-ServiceSettings settings_of(const MetadConfig& config, const MetadEnv& env) {
-    ServiceSettings settings;
-    settings.keys = env.keys;
-    settings.self = config.node_id;
-    settings.default_replicas = config.default_replicas;
-    settings.min_write_replicas = config.min_write_replicas;
-    settings.grow_replicas = config.grow_replicas;
-    settings.trash = config.trash;
-    settings.node_timeout = config.node_timeout;
-    settings.recovery_rate = config.recovery_rate_mbps * kMegabyte;
-    if (config.coded_min_bytes != 0) settings.coded_min_bytes = config.coded_min_bytes;
-    settings.node_lease = std::max(kNodeLease, kBeat + 2 * config.election_timeout + kSecond);
-    settings.client_lease = std::max(kClientLease, settings.node_lease);
-    return settings;
-}
-
-Json shared_keys(const MetadConfig& config) {
-    Json keys = {{"election_timeout", config.election_timeout / kMillisecond},
-                 {"trash_days", config.trash / kDay},
-                 {"heartbeat_interval", config.heartbeat_interval / kMillisecond},
-                 {"node_timeout", config.node_timeout / kMillisecond},
-                 {"recovery_rate_mbps", config.recovery_rate_mbps},
-                 {"vip_address", config.vip_address.empty() ? "none" : config.vip_address}};
-    return config.grow_replicas ? keys.set("grow_replicas", true) : keys;
-}
 
 }  // namespace
 
@@ -64,135 +29,37 @@ MetadServer::MetadServer(const MetadEnv& env, const MetadConfig& config)
       files_(env.fs, config.data_dir + "/ballast"),
       prng_(env.seed),
       checkpoint_timer_(env.loop),
-      aside_timer_(env.loop) {}
+      aside_timer_(env.loop),
+      lanes_(std::make_unique<Lanes>(env.loop, env.transport)) {}
 
 MetadServer::~MetadServer() { stop(); }
 
-Status MetadServer::open_state() {
-    StateMachineOptions options;
-    options.on_failure = [this](const Status& why) { state_unreadable(why); };
-    if (!env_.in_memory) {
-        LFS_TRY(files_.make_dirs(parent_dir(state_file())));
-        options.path = state_file();
-        options.vfs = env_.sqlite_vfs;
-        options.files = &files_;
-        options.make_room = [this](uint64_t bytes) { return files_.make_room(bytes); };
-        options.side = env_.side;
-        LFS_ASSIGN(options.check_pages, files_.exists(suspect_file()));
-    }
-    Result<std::unique_ptr<StateMachine>> opened = StateMachine::open(options);
-    if (opened.code() == Errc::corrupt) {
-        LFS_LOG(error, "the metadata database is damaged: {}", opened.status().to_string());
-        LFS_TRY(set_state_aside(files_, options.path));
-        options.check_pages = false;
-        opened = StateMachine::open(options);
-    }
-    if (!opened) return opened.status();
-    state_ = std::move(*opened);
-    return ok_status();
-}
-
-// The others, or the log, give a metad the database that it has lost. Where it votes alone, and its
-// log begins later, there is none but the damaged one.
-Status MetadServer::keep_last_state() {
-    if (raft_->has_state() || !raft_->votes_alone()) {
-        LFS_ASSIGN(const bool suspected, files_.exists(suspect_file()));
-        return suspected ? files_.remove(suspect_file()) : ok_status();
-    }
-    raft_.reset();
-    state_.reset();
-    LFS_TRY(put_damaged_state_back(files_, state_file()));
-    return Status(
-        Errc::corrupt,
-        fmt::format("the metadata database {} is damaged or lost, and no other metad has it: it is "
-                    "left as it is. Put a copy of {} back, all of it. Without one, copy out what "
-                    "can be read: delete {} and {}-copied, and start this metad; it serves until "
-                    "somebody reads "
-                    "a damaged page, and can be started again",
-                    state_file(),
-                    config_.data_dir,
-                    suspect_file(),
-                    state_file()));
-}
-
-std::string MetadServer::state_file() const { return config_.data_dir + "/state/metad.db"; }
-std::string MetadServer::suspect_file() const { return config_.data_dir + "/state/suspect"; }
-
-// The next start looks at all pages first: else the same damage would be met again, as soon as
-// somebody reads the page.
-void MetadServer::state_unreadable(const Status& why) {
-    if (why.code() == Errc::config) return env_.on_unreadable_state(why);  // of a later release
-    LFS_LOG(error, "the metadata database cannot be used: {}", why.to_string());
-    if (why.code() == Errc::conflict && !env_.in_memory) {
-        // Each page is good, and something is wrong all the same.
-        ignore(set_state_aside(files_, state_file()), "the disk may be gone");
-    } else if (why.code() != Errc::nospc && !env_.in_memory) {
-        const std::string text = why.to_string();
-        ignore(replace_file(files_, suspect_file(), as_view(text)), "the disk may be gone");
-    }
-    env_.on_unreadable_state(why);
-}
-
-Status MetadServer::open_raft() {
-    consensus::DriverOptions options;
-    options.data_dir = config_.data_dir;
-    options.node = config_.node_id;
-    options.address = config_.listen_address();
-    for (const PeerConfig& peer : config_.peers) {
-        options.peers.push_back({peer.node, raft::MemberRole::voter, peer.address});
-    }
-    std::sort(options.peers.begin(),
-              options.peers.end(),
-              [](const raft::Member& a, const raft::Member& b) { return a.id < b.id; });
-    options.seed = prng_.next();
-    options.election_ticks = ticks(config_.election_timeout);
-    options.heartbeat_ticks = ticks(config_.heartbeat_interval);
-    options.start_pause_ticks = options.election_ticks;
-    options.log_bytes_max = config_.raft_log_max_size;
-    options.log_bytes_kept = config_.raft_log_max_size / 8;
-    options.hello = [this] { return own_hello(); };
-    options.on_failure = env_.on_failure;
-    options.is_retired = [this](NodeId node) {
-        return state_->has_directive(Directive::retired, node);
-    };
-    options.copied = [this] { return backups_ ? backups_->copied() : std::nullopt; };
-    options.on_no_room = [this] {
-        ignore(remove_damaged_state(files_, state_file()), "tried again with the next state");
-    };
-    LFS_ASSIGN(raft_,
-               consensus::RaftDriver::open({env_.loop, files_, env_.transport}, options, *state_));
-    return ok_status();
-}
-
-Status MetadServer::listen() {
+RpcServerEvents MetadServer::door(std::function<bool()> leads) {
     RpcServerEvents events;
     events.check = [this](const Hello& hello) {
         // At the first start of all the cluster gets its id later than this begins to listen.
         return check_hello(own_hello(), hello);
     };
-    events.allows = [this](const Hello& peer, uint16_t method) {
+    events.allows = [this, leads](const Hello& peer, uint16_t method) {
         LFS_TRY(auth::check_role(peer.role, Role::metad, method));
         // A mount gives up on this answer: so not from a metad that only says who leads.
-        const bool serves = service_->leading() || method == static_cast<uint16_t>(Method::admin);
+        // A lane is asked for itself.
+        const bool is_trunk = method == static_cast<uint16_t>(Method::open_lane) ||
+                              method == static_cast<uint16_t>(Method::lanes);
+        const bool serves =
+            (leads() && !is_trunk) || method == static_cast<uint16_t>(Method::admin);
         return porter_ && serves ? porter_->check(peer) : ok_status();
     };
-    events.on_request = [this](RpcPeer& peer, RpcRequest request) {
-        if (request.method == static_cast<uint16_t>(Method::snapshot_piece)) {
-            raft_->on_request(peer.hello(), std::move(request));
-        } else if (request.method == static_cast<uint16_t>(Method::admin)) {
-            admin().on_request(request, peer);
-        } else {
-            service_->on_request(peer, std::move(request));
-        }
-    };
-    events.on_push = [this](RpcPeer& peer, RpcPush push) {
-        if (push.method == static_cast<uint16_t>(Method::raft)) raft_->on_push(peer.hello(), push);
-    };
-    events.on_gone = [this](RpcPeer& peer, const Status&) { service_->on_gone(peer); };
-    server_ = std::make_unique<RpcServer>(env_.loop, env_.transport, std::move(events));
-    if (env_.keys) porter_ = std::make_unique<Porter>(env_.loop, *state_, *env_.keys, *server_);
-    service_->set_peers(
-        [this](const std::function<void(RpcPeer&)>& visit) { server_->for_each_peer(visit); });
+    return events;
+}
+
+Status MetadServer::listen() {
+    RpcServerEvents events = door([this] { return service().leading(); });
+    events.on_request = std::bind_front(&Replica::on_request, first_.get());
+    events.on_push = std::bind_front(&Replica::on_push, first_.get());
+    events.on_gone = [this](RpcPeer& peer, const Status&) { service().on_gone(peer); };
+    server_ = std::make_unique<RpcServer>(env_.loop, env_.transport, lanes_->beside(events));
+    if (env_.keys) porter_ = std::make_unique<Porter>(env_.loop, state(), *env_.keys, *server_);
     return server_->listen(config_.listen_address(), [this] { return own_hello(); });
 }
 
@@ -214,7 +81,7 @@ void MetadServer::note_peers() {
     if (config_.peers_file.empty()) return;
     peers_timer_.repeat(kSecond, [this, noted = std::make_shared<std::string>()] {
         std::vector<PeerConfig> voters;
-        for (const auto& member : raft_->status().members) {
+        for (const auto& member : raft().status().members) {
             if (member.learner && !member.standby) return;
             if (!member.learner) voters.push_back({member.node, member.address});
         }
@@ -230,9 +97,9 @@ void MetadServer::note_peers() {
 }
 
 Status MetadServer::check_key() const {
-    if (!env_.keys || !state_->is_bootstrapped()) return ok_status();
+    if (!env_.keys || !state().is_bootstrapped()) return ok_status();
     const auth::Token& key = env_.keys->current();
-    const ClusterRow own = state_->cluster();
+    const ClusterRow own = state().cluster();
     if (key.cluster_id_high == own.cluster_id_high && key.cluster_id_low == own.cluster_id_low)
         return ok_status();
     return Status(Errc::config,
@@ -292,18 +159,19 @@ Status MetadServer::start_http() {
 }
 
 void MetadServer::set_exports(const ExportRules& rules) {
-    if (!service_) return;
+    if (!volumes_) return;
+    config_.exports = rules;
     env_.transport.keep_clients_straight(!rules.empty());
-    service_->set_exports(rules);
+    for_each_replica([&rules](Replica& one) { one.service().set_exports(rules); });
 }
 
 Hello MetadServer::own_hello() const {
     Hello hello;
     hello.role = Role::metad;
     hello.node = config_.node_id;
-    if (state_->is_bootstrapped()) {
-        hello.cluster_id_high = state_->cluster().cluster_id_high;
-        hello.cluster_id_low = state_->cluster().cluster_id_low;
+    if (state().is_bootstrapped()) {
+        hello.cluster_id_high = state().cluster().cluster_id_high;
+        hello.cluster_id_low = state().cluster().cluster_id_low;
     } else if (env_.keys) {
         hello.cluster_id_high = env_.keys->current().cluster_id_high;
         hello.cluster_id_low = env_.keys->current().cluster_id_low;
@@ -315,48 +183,33 @@ Status MetadServer::start() {
     LFS_ASSIGN(lock_, consensus::lock_data_dir(files_, config_.data_dir));
     LFS_TRY(check_restore());
     LFS_TRY(open_ballast());
-    LFS_TRY(open_state());
+    const Shelter shelter{env_, config_, files_, prng_, [this] { return own_hello(); }};
+    std::vector<raft::Member> peers;
+    for (const PeerConfig& peer : config_.peers)
+        peers.push_back({peer.node, raft::MemberRole::voter, peer.address});
+    Replica::Place place{env_.loop, env_.transport, peers};
+    place.on_put_back = [this] { return volumes_->give_up_votes(); };
+    first_ = std::make_unique<Replica>(shelter, std::move(place));
+    LFS_TRY(first_->open_state());
     LFS_TRY(check_key());
     LFS_TRY(check_first_start());
-    LFS_TRY(open_raft());
-    LFS_TRY(keep_last_state());
-    service_ = std::make_unique<MetadService>(
-        env_.loop, *raft_, *state_, settings_of(config_, env_), prng_.fork("service"));
+    LFS_TRY(first_->open());
+    volumes_ = std::make_unique<Volumes>(
+        shelter, *lanes_, first_->place().cluster, std::bind_front(&MetadServer::door, this));
+    first_->admin().here().volumes = volumes_.get();
     set_exports(config_.exports);
-    service_->set_cold(true);
-    cold_timer_.repeat(kRaftTick, [this] {
-        if (!raft_->leader() || raft_->leader() == config_.node_id) return;
-        service_->set_cold(false);
-        cold_timer_.stop();
-    });
-    std::vector<std::string> peers;
-    for (const PeerConfig& peer : config_.peers) peers.push_back(peer.address);
-    std::optional<AuditFile> audit;
-    if (env_.keys) audit.emplace(env_.fs, config_.data_dir + "/audit.log");
-    admin_ = std::make_unique<AdminService>(AdminService::Parts{env_.loop,
-                                                                env_.transport,
-                                                                *raft_,
-                                                                *state_,
-                                                                *service_,
-                                                                env_.http,
-                                                                shared_keys(config_),
-                                                                peers,
-                                                                config_.auth.is_open,
-                                                                audit});
-    backups_ = std::make_unique<backup::Keeper>(
-        backup::Metad{env_.loop, *raft_, *state_, config_.node_id}, env_.fs, env_.side);
-    admin_->use(*backups_);
     LFS_TRY(listen());
     listen_on_vip();
     note_peers();
     if (env_.http) LFS_TRY(start_http());
-    raft_->start();
+    first_->start(*server_);
+    volumes_->start();
     checkpoint_timer_.repeat(kCheckpointEvery, [this] {
         Status status = find_directory();
         if (status.is_ok()) status = measure_disk();
         if (!status.is_ok()) return env_.on_failure(status);
         use_disk();
-        checkpoint_if_due();
+        for_each_replica([this](Replica& one) { one.checkpoint_if_due(disk_); });
     });
     use_disk();
     return ok_status();
@@ -398,58 +251,60 @@ Status MetadServer::measure_disk() {
 }
 
 void MetadServer::use_disk() {
-    disk_.reusable_bytes = state_->reusable_bytes();
+    disk_.reusable_bytes = state().reusable_bytes();
     if (disk_.low() && !was_low_) {
         LFS_LOG(error, "the disk of {} is full: nothing new is made", config_.data_dir);
     }
-    if (disk_.low() && raft_->has_state()) {
-        ignore(remove_damaged_state(files_, state_file()), "tried again a moment later");
-    }
     was_low_ = disk_.low();
-    service_->set_disk(disk_);
-    raft_->set_disk_full(disk_.low());
+    for_each_replica([this](Replica& one) { one.use_disk(disk_); });
 }
 
-// SQLite's own log must not grow without end; the Raft log may be cut below a checkpoint. Where the
-// disk is full it is kept as short as it can be.
-void MetadServer::checkpoint_if_due() {
-    const bool shorten = disk_.low() && raft_->status().log_bytes > kRaftSegmentBytes;
-    const uint64_t wal_bytes = disk_.low() ? kCheckpointBytes / 4 : kCheckpointBytes;
-    if (!shorten && state_->bytes_since_checkpoint() < wal_bytes) return;
-    raft_->compact(shorten);
+void MetadServer::for_each_replica(const std::function<void(Replica&)>& visit) {
+    visit(*first_);
+    volumes_->for_each(visit);
 }
 
-Router& MetadServer::admin() { return admin_->router(); }
+StateMachine& MetadServer::state() const { return first_->state(); }
+consensus::RaftDriver& MetadServer::raft() { return first_->raft(); }
+MetadService& MetadServer::service() { return first_->service(); }
+Router& MetadServer::admin() { return first_->admin().router(); }
+Replica* MetadServer::replica(uint32_t group) {
+    return group == 0 ? first_.get() : volumes_->find(group);
+}
 
-std::string MetadServer::state_line() { return admin_ ? admin_->state_line() : "stopping"; }
+std::string MetadServer::state_line() {
+    return volumes_ ? first_->admin().state_line() : "stopping";
+}
 
 void MetadServer::step_aside(std::function<void()> done) {
-    if (!raft_->transfer_leadership({}).is_ok()) return done();
-    aside_timer_.repeat(kRaftTick, [this, done, until = env_.loop.now() + kSecond] {
-        const bool succeeded = raft_->leader() && raft_->leader() != config_.node_id;
+    std::vector<uint32_t> groups;
+    for_each_replica([&groups](Replica& one) {
+        if (one.raft().transfer_leadership({}).is_ok()) groups.push_back(one.place().group);
+    });
+    if (groups.empty()) return done();
+    aside_timer_.repeat(kRaftTick, [=, this, until = env_.loop.now() + kSecond] {
+        const bool succeeded = std::ranges::all_of(groups, [this](uint32_t group) {
+            Replica* one = replica(group);
+            return !one || (one->raft().leader() && one->raft().leader() != config_.node_id);
+        });
         if (!succeeded && env_.loop.now() < until) return;
         aside_timer_.stop();
         done();
     });
 }
 
-// The loop must run no further task of this server: a leadership goes a task later than its
-// service.
 void MetadServer::stop() {
     aside_timer_.stop();
-    cold_timer_.stop();
     vip_timer_.stop();
     peers_timer_.stop();
     checkpoint_timer_.stop();
+    lanes_->stop();
     if (server_) server_->stop();
-    if (raft_) raft_->stop();
+    if (volumes_) raft().stop();
+    volumes_.reset();
     porter_.reset();
     server_.reset();
-    service_.reset();
-    backups_.reset();
-    raft_.reset();
-    admin_.reset();
-    state_.reset();
+    first_.reset();
     lock_.reset();
 }
 

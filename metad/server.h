@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // MetadServer: the contents page of lumeofs-metad. Everything runs on one loop, in this order:
 //
-//   start   room -> state machine (SQLite) -> consensus (log, vote) -> services -> listen -> raft
-//   stop    listen ends -> services -> consensus -> state machine
+//   start   room -> the replica of group 0 (replica.h) -> listen -> its raft -> the other volumes
+//   stop    listen ends -> the other volumes -> the replica of group 0
 //
 // Several can live in one process (embedded mode, the simulator): no globals.
 // single-thread: the loop.
@@ -20,13 +20,12 @@
 #include "metad/service/disk_room.h"
 
 namespace lumeofs {
+class Lanes;
 class Router;
 class RpcServer;
+struct RpcServerEvents;
 namespace auth {
 class ClusterKeys;
-}
-namespace backup {
-class Keeper;
 }
 namespace consensus {
 class RaftDriver;
@@ -35,10 +34,11 @@ class RaftDriver;
 
 namespace lumeofs::metad {
 
-class AdminService;
 class MetadService;
 class Porter;
+class Replica;
 class StateMachine;
+class Volumes;
 
 struct MetadEnv {
     Loop& loop;
@@ -73,23 +73,20 @@ public:
     void set_exports(const ExportRules& rules);
 
     // For status, tests and the simulator's checkers; valid between start() and stop().
-    StateMachine& state() { return *state_; }
-    consensus::RaftDriver& raft() { return *raft_; }
-    MetadService& service() { return *service_; }
+    // Of group 0.
+    StateMachine& state() const;
+    consensus::RaftDriver& raft();
+    MetadService& service();
+    Replica* replica(uint32_t group);  // null: none is open
     Router& admin();
     std::string state_line();  // for people; at any time
 
 private:
     Status open_ballast();
-    Status open_state();
-    void state_unreadable(const Status& why);
-    std::string state_file() const;
-    std::string suspect_file() const;
-    Status open_raft();
-    Status keep_last_state();
     Status check_key() const;
     Status check_restore() const;
     Status check_first_start();
+    RpcServerEvents door(std::function<bool()> leads);
     Status listen();
     void listen_on_vip();
     void note_peers();
@@ -98,23 +95,20 @@ private:
     Status find_directory();
     Status measure_disk();
     void use_disk();
-    void checkpoint_if_due();
+    void for_each_replica(const std::function<void(Replica&)>& visit);
 
     MetadEnv env_;
     MetadConfig config_;
     BallastedFiles files_;  // of data_dir
     Prng prng_;
     std::unique_ptr<FileLock> lock_;  // of data_dir, longer than anything in it is open
-    std::unique_ptr<StateMachine> state_;
-    std::unique_ptr<consensus::RaftDriver> raft_;
-    std::unique_ptr<MetadService> service_;
-    std::unique_ptr<AdminService> admin_;
-    std::unique_ptr<backup::Keeper> backups_;
+    std::unique_ptr<Replica> first_;  // of group 0
+    std::unique_ptr<Volumes> volumes_;
     std::unique_ptr<RpcServer> server_;
     std::unique_ptr<Porter> porter_;  // with keys
     Timer checkpoint_timer_;
     Timer aside_timer_;
-    Timer cold_timer_{env_.loop};
+    const std::unique_ptr<Lanes> lanes_;
     Timer vip_timer_{env_.loop};
     Timer peers_timer_{env_.loop};
     DiskRoom disk_;

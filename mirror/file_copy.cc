@@ -101,12 +101,29 @@ Result<InodeId> FileCopy::make(const Attr& from, InodeId dir, const std::string&
     return made->ino;
 }
 
+Status FileCopy::write_over(const Attr& from, InodeId to) {
+    LFS_ASSIGN(const Opened file,
+               line_.call<Opened>(target_, &Vfs::open, to, 1 | client::OpenMode::kTruncate));
+    const Status copied = copy_data(from, file);
+    line_.close(target_, file.handle);
+    return copied;
+}
+
+// The file is not touched before all new data has come over the line.
 Status FileCopy::overwrite(const Attr& from, InodeId to) {
     if (S_ISREG(from.mode)) {
-        LFS_ASSIGN(const Opened file,
-                   line_.call<Opened>(target_, &Vfs::open, to, 1 | client::OpenMode::kTruncate));
-        const Status copied = copy_data(from, file);
-        line_.close(target_, file.handle);
+        LFS_ASSIGN(const Opened near,
+                   line_.call<Opened>(target_,
+                                      &Vfs::create,
+                                      kRootInode,
+                                      std::string(),
+                                      0600u,
+                                      1 | client::OpenMode::kNameless));
+        Status copied = copy_data(from, near);
+        Attr arrived = near.attr;
+        arrived.size = from.size;
+        if (copied.is_ok()) copied = FileCopy(line_, target_, target_).write_over(arrived, to);
+        line_.close(target_, near.handle);
         LFS_TRY(copied);
     }
     return copy_attributes(from, to);

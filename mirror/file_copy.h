@@ -18,6 +18,7 @@ public:
     Status overwrite(const client::Attr& from, InodeId to);
 
 private:
+    Status write_over(const client::Attr& from, InodeId to);
     Status copy_data(const client::Attr& from, const client::Opened& to);
     Status copy_attributes(const client::Attr& from, InodeId to);
     Result<std::set<std::string>> xattr_names(Site& site, InodeId ino);

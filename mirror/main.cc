@@ -122,7 +122,9 @@ int main(int argc, char** argv) {
         return complain(Status(Errc::inval, "--every must be from 1s to 1d, not " + every),
                         kExitUsage);
     if (settings.volume != "default")
-        return complain(Status(Errc::noent, "there is no volume " + settings.volume), kExitFailure);
+        return complain(Status(Errc::noent,
+                               "only the volume default can have a mirror, not " + settings.volume),
+                        kExitFailure);
     // Other users can read arguments, but not the environment.
     const char* token = std::getenv("LUMEOFS_MIRROR_TOKEN");
     const Status read =

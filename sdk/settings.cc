@@ -21,19 +21,14 @@ constexpr uint64_t kTimeoutSecondsMax = 86'400;
 constexpr size_t kGroupsMax = 1'024;  // as of a mount
 
 Status take_source(const char* text, client::ClientOptions* options) {
-    constexpr std::string_view kExpected = "HOST[:PORT][,HOST...][:/PATH] is expected";
-    if (text == nullptr) return Status(Errc::inval, fmt::format("source is null; {}", kExpected));
-    const std::string_view source = text;
-    const size_t path = source.find(":/");
-    if (path != source.npos) options->subdir = source.substr(path + 1);
-    if (options->subdir.size() >= kMaxPathBytes) return Status(Errc::nametoolong);
-    auto metads = parse_metads(source.substr(0, path));
-    if (!metads) {
-        return Status(
-            Errc::inval,
-            fmt::format("source '{}': {}; {}", source, metads.status().text(), kExpected));
-    }
-    options->metads = std::move(*metads);
+    if (text == nullptr)
+        return Status(Errc::inval,
+                      fmt::format("source is null; {} is expected", Source::kExpected));
+    LFS_ASSIGN(Source source, parse_source(text));
+    if (source.path.size() >= kMaxPathBytes) return Status(Errc::nametoolong);
+    options->metads = std::move(source.metads);
+    options->volume = source.volume;
+    options->subdir = source.path;
     return ok_status();
 }
 

@@ -5,7 +5,6 @@
 
 #include "common/base/limits.h"
 #include "common/wire/chunk_state.h"
-#include "common/wire/owner.h"
 
 namespace lumeofs::replication {
 
@@ -38,9 +37,7 @@ Result<Configuration> from_wire(const wire::ChunkGrantT& grant) {
     if (!rules_of(grant.state).known) {
         return Status(Errc::corrupt, "grant of a chunk in a state that is not known here");
     }
-    // Our lease and our fences are those of group 0.
-    if (owner_of(grant) != 0)
-        return Status(Errc::corrupt, "grant of a group that is not known here");
+    if (grant.group != 0) return Status(Errc::corrupt, "grant of a chunk that has left its group");
     if (grant.origin == grant.chunk || grant.origin_to > kChunkSize)
         return Status(Errc::corrupt, "grant with an origin that cannot be");
     Configuration config;

@@ -80,6 +80,8 @@ public:
     virtual store::ChunkStore& store() = 0;
     virtual Outside& outside() = 0;
     virtual NodeId self() const = 0;
+    // Lease, fences and incarnation are this group's, and count for no chunk of another one.
+    virtual uint32_t group() const = 0;
     virtual Incarnation incarnation() const = 0;
     // Of the cluster: writes wait while the configuration has fewer members.
     virtual uint32_t min_write_replicas() const = 0;

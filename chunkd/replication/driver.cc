@@ -66,7 +66,7 @@ void Driver::start(Incarnation incarnation, uint32_t min_write_replicas, ChunkId
     started_ = true;
     started_at_ = loop_.now();
     table_.open();
-    table_.settle_later(store_.chunks_in_doubt());
+    table_.settle_later(chunks_in_doubt());
     for (NodeId node : linked_) outbox_->ask_doubts(node);
 }
 
@@ -212,9 +212,15 @@ void Driver::link_failed(NodeId node) {
     for (const Replica& one : table_.all()) one->peer_down(node);
 }
 
+std::vector<ChunkId> Driver::chunks_in_doubt() const {
+    std::vector<ChunkId> own = store_.chunks_in_doubt();
+    std::erase_if(own, [this](ChunkId chunk) { return group_of(chunk) != group(); });
+    return own;
+}
+
 std::vector<uint64_t> Driver::in_doubt_of(NodeId primary) {
     std::vector<uint64_t> found;
-    for (ChunkId chunk : store_.chunks_in_doubt()) {
+    for (ChunkId chunk : chunks_in_doubt()) {
         if (found.size() >= kListedInDoubt) break;
         auto one = table_.get(chunk);
         if (one.is_ok() && (*one)->config().primary() == primary) found.push_back(chunk.value);
@@ -351,6 +357,8 @@ void Driver::on_peer_request(NodeId sender, RpcRequest request) {
         case Method::chunk_extents:
         case Method::commit_point:
         case Method::adopt_config:
+        case Method::open_lane:
+        case Method::lanes:
         case Method::raft:
         case Method::snapshot_piece: break;
     }
@@ -448,6 +456,7 @@ void Driver::disk_failed() {
 // A copy that was written off while we were away goes by the epoch that it had then, although we
 // have heard of later ones. A node that was given a copy again since keeps it: the order is late.
 void Driver::remove_chunk(ChunkId chunk, Epoch epoch, StatusDone done) {
+    if (group_of(chunk) != group()) return done(Status(Errc::inval, "a chunk of another volume"));
     if (shards_.has(chunk)) return shards_.remove(chunk, done);
     table_.note_removed(chunk, epoch);
     if (!store_.has(chunk)) {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// Driver: all chunk copies of one chunkd, as the rest of the program sees them. Each request,
-// message and order goes to the state machine of its chunk (replica_table.h); what those have to
-// say goes out by the Outbox.
+// Driver: the chunk copies of one volume on a chunkd, as the rest of the program sees them. Each
+// request, message and order goes to the state machine of its chunk (replica_table.h); what those
+// have to say goes out by the Outbox.
 //
 // Every start() is a new incarnation: whatever was known in memory is forgotten, and each chunk
 // whose primary we are is settled with its members before it is served [5 whose bytes win]: at once
@@ -31,6 +31,9 @@ struct DriverOptions {
         100;                          // more are answered busy; as many again may wait for service
     bool believes_peers = true;       // else it learns epochs from metad alone (I29)
     size_t replicas_max = 64 * 1024;  // idle state machines beyond this are forgotten
+    uint32_t group = 0;               // it knows no chunk of another one
+    std::shared_ptr<ReplicationStats> stats =
+        std::make_shared<ReplicationStats>();  // of all groups
 };
 
 class Driver final : public ReplicaHost {
@@ -91,6 +94,7 @@ public:
     store::ChunkStore& store() override { return store_; }
     Outside& outside() override { return outside_; }
     NodeId self() const override { return options_.self; }
+    uint32_t group() const override { return options_.group; }
     Incarnation incarnation() const override { return incarnation_; }
     uint32_t min_write_replicas() const override { return min_write_replicas_; }
     bool believes_peers() const override { return options_.believes_peers; }
@@ -121,6 +125,7 @@ private:
     void open_outbox();
     void link_failed(NodeId node);
     void answer_gather(NodeId sender, const wire::GatherT& message, Responder to);
+    std::vector<ChunkId> chunks_in_doubt() const;
     std::vector<uint64_t> in_doubt_of(NodeId primary);
     bool sender_is_current(NodeId sender, uint64_t incarnation);
     void adopt_all(const wire::ConfigReplyT& reply);
@@ -132,7 +137,7 @@ private:
     Incarnation incarnation_;
     uint32_t min_write_replicas_ = 1;
     bool started_ = false;
-    ReplicationStats stats_;
+    ReplicationStats& stats_ = *options_.stats;
     uint64_t last_number_ = 0;
     ChunkId last_chunk_;               // when this start was registered
     bool disk_lost_ = false;           // since then

@@ -25,6 +25,7 @@ void ReplicaTable::clear() {
 Result<ReplicaTable::Replica> ReplicaTable::get(ChunkId chunk) {
     if (Replica known = find(chunk)) return known;
     if (!open_) return Status(Errc::unavailable, "this chunkd is not registered yet");
+    if (group_of(chunk) != host_.group()) return Status(Errc::inval, "a chunk of another volume");
     if (replicas_.size() >= idle_max_) sweep();
     auto made = std::make_shared<ChunkReplica>(host_, chunk);
     // Known before it is loaded: entering its role may already ask others.

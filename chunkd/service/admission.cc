@@ -22,8 +22,8 @@ Status Admission::admit(const Hello& caller) const {
     const Login& login = caller.login;
     if (barred_.contains(login.credential))
         return Status(Errc::acces, fmt::format("key {} has ended", login.credential));
-    const bool is_late = login.valid_until != 0 && offset_ &&
-                         login.valid_until < auth::ticket_time(loop_.now() + *offset_);
+    const bool is_late = login.valid_until != 0 && offsets_.contains(0) &&
+                         login.valid_until < auth::ticket_time(loop_.now() + offsets_.at(0));
     return is_late ? Status(Errc::acces, "the ticket has expired") : Status();
 }
 
@@ -53,12 +53,13 @@ bool Admission::allows(const Hello& caller, const Use& use) {
     const bool is_chunkd = caller.role == Role::chunkd;
     if (!keys_ || keys_->optional || (is_chunkd && !use.writes)) return true;
     const wire::CapabilityT* given = use.grant ? use.grant->capability.get() : nullptr;
-    if (!given || !offset_) return false;
+    const auto offset = given ? offsets_.find(group_of(ChunkId{use.grant->chunk})) : offsets_.end();
+    if (offset == offsets_.end()) return false;
     const uint64_t limit = use.writes ? given->write_limit : given->read_limit;
     return (is_chunkd || given->credential == caller.login.credential) &&
            !barred_.contains(given->credential) && given->writer == use.writer &&
            use.offset <= limit && use.length <= limit - use.offset && limit > 0 &&
-           loop_.now() + *offset_ <= given->until_ns &&
+           loop_.now() + offset->second <= given->until_ns &&
            (!use.grant->stripe || use.grant->stripe->chunk == use.grant->chunk) &&
            is_sealed(use.grant->chunk, *given);
 }

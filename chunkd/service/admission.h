@@ -22,7 +22,10 @@ public:
 
     // `server` loses those who may not stay.
     void hear(const wire::KeysGivenT* given, RpcServer& server);
-    void set_time(Nanos cluster_time) { offset_ = cluster_time - loop_.now(); }
+    // Each group's leader has a clock of its own.
+    void set_time(uint32_t group, Nanos cluster_time) {
+        offsets_[group] = cluster_time - loop_.now();
+    }
 
     struct Use {
         const wire::ChunkGrantT* grant = nullptr;
@@ -41,7 +44,7 @@ private:
     const NodeId self_;
     std::map<uint16_t, auth::Signer> sealers_;  // by generation
     std::set<uint64_t> barred_;
-    std::optional<Nanos> offset_;  // of the cluster's time
+    std::map<uint32_t, Nanos> offsets_;  // of the cluster's time, by group
 };
 
 }  // namespace lumeofs::chunkd

@@ -89,6 +89,8 @@ void serve_request(replication::Driver& driver,
         case Method::admin:
         case Method::commit_point:
         case Method::adopt_config:
+        case Method::open_lane:
+        case Method::lanes:
         case Method::raft:
         case Method::snapshot_piece: break;
     }

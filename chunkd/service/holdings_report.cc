@@ -17,6 +17,15 @@ constexpr ChunkId kAll{UINT64_MAX};
 
 }  // namespace
 
+std::vector<store::ChunkListing> copies_of(const store::ChunkStore& store,
+                                           uint32_t group,
+                                           ChunkId after,
+                                           uint32_t most) {
+    auto page = store.list(std::max(after, ChunkId{make_id(group, 0, 0)}), most);
+    std::erase_if(page, [group](const auto& one) { return group_of(one.chunk) != group; });
+    return page;
+}
+
 void HoldingsReport::begin(uint64_t incarnation, bool by_id) {
     // Chunks that were to be named one by one still are.
     const bool ids_left = turn_ && incarnation == incarnation_ && ids_to_ == kAll;
@@ -39,7 +48,7 @@ void HoldingsReport::next() {
 }
 
 void HoldingsReport::send_sum() {
-    const auto page = store_.list(after_, wire::kCopiesPerSum);
+    const auto page = copies_of(store_, group_, after_, wire::kCopiesPerSum);
     const ChunkId end = page.size() < wire::kCopiesPerSum ? kAll : page.back().chunk;
     wire::Holdings held;
     for (const store::ChunkListing& one : page) {
@@ -64,7 +73,7 @@ void HoldingsReport::send_sum() {
 }
 
 void HoldingsReport::send_ids() {
-    const auto page = store_.list(after_, kIdsPerPage);
+    const auto page = copies_of(store_, group_, after_, kIdsPerPage);
     wire::ChunkReportT report;
     for (const store::ChunkListing& one : page) {
         if (one.chunk > ids_to_) break;
@@ -75,7 +84,7 @@ void HoldingsReport::send_ids() {
         held->doubtful = one.doubt == store::Doubt::all;
         // Adopted metadata may not know that it is here [18].
         const uint64_t generation = generation_of(Incarnation{incarnation_});
-        const bool is_older = one.chunk.value != make_id(0, generation, one.chunk.value);
+        const bool is_older = one.chunk.value != make_id(group_, generation, one.chunk.value);
         if (is_older && one.epoch == kShardWhole)
             replication::ShardStore(store_).describe(held.get());
         report.chunks.push_back(std::move(held));

@@ -18,6 +18,12 @@
 
 namespace lumeofs::chunkd {
 
+// As ChunkStore::list, of one group.
+std::vector<store::ChunkListing> copies_of(const store::ChunkStore& store,
+                                           uint32_t group,
+                                           ChunkId after,
+                                           uint32_t most);
+
 class HoldingsReport {
 public:
     using Answer = std::function<void(Result<wire::ConfigReplyT>)>;
@@ -26,8 +32,13 @@ public:
         std::function<void(const wire::ChunkGrantT&)> adopt;
         std::function<void(ChunkId)> answered_to;  // ids were told up to there; after adopt
     };
-    HoldingsReport(Loop& loop, store::ChunkStore& store, NodeId self, Needs needs)
-        : loop_(loop), store_(store), self_(self), needs_(std::move(needs)), timer_(loop) {}
+    HoldingsReport(Loop& loop, store::ChunkStore& store, NodeId self, uint32_t group, Needs needs)
+        : loop_(loop),
+          store_(store),
+          self_(self),
+          group_(group),
+          needs_(std::move(needs)),
+          timer_(loop) {}
 
     // From the first id on. `by_id`: all of them, of this start.
     void begin(uint64_t incarnation, bool by_id);
@@ -44,6 +55,7 @@ private:
     Loop& loop_;
     store::ChunkStore& store_;
     const NodeId self_;
+    const uint32_t group_;
     Needs needs_;
     uint64_t incarnation_ = 0;
     Nanos begun_at_ = 0;

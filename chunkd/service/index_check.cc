@@ -10,11 +10,8 @@ constexpr Nanos kReported = 2 * kSecond;
 
 }  // namespace
 
-IndexCheck::IndexCheck(Loop& loop,
-                       store::ChunkStore& store,
-                       replication::Driver& driver,
-                       Task copies_gone)
-    : loop_(loop), store_(store), driver_(driver), copies_gone_(std::move(copies_gone)) {
+IndexCheck::IndexCheck(Loop& loop, store::ChunkStore& store, Repair repair, Task copies_gone)
+    : loop_(loop), store_(store), repair_(std::move(repair)), copies_gone_(std::move(copies_gone)) {
     go_on(kFirstTurn);
 }
 
@@ -54,7 +51,7 @@ void IndexCheck::mend_next() {
     };
     const auto lost = store_.check_tables(mended_to_);
     if (!lost || lost->empty()) return tried(Status());
-    driver_.repair(mended_to_, *lost, tried);
+    repair_(mended_to_, *lost, tried);
 }
 
 }  // namespace lumeofs::chunkd

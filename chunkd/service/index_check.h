@@ -14,10 +14,13 @@
 
 namespace lumeofs::chunkd {
 
+// Has blocks of a chunk fetched from its other members.
+using Repair = std::function<void(ChunkId, const std::vector<uint32_t>&, replication::StatusDone)>;
+
 class IndexCheck {
 public:
     // `copies_gone`: metad is to hear what this chunkd holds now.
-    IndexCheck(Loop& loop, store::ChunkStore& store, replication::Driver& driver, Task copies_gone);
+    IndexCheck(Loop& loop, store::ChunkStore& store, Repair repair, Task copies_gone);
 
     // Copies that are known to be damaged, and are not mended yet.
     uint64_t damaged() const { return damaged_.size() + gone_; }
@@ -29,7 +32,7 @@ private:
 
     OwnLoop loop_;
     store::ChunkStore& store_;
-    replication::Driver& driver_;
+    const Repair repair_;
     const Task copies_gone_;
     ChunkId checked_to_, mended_to_;
     std::set<ChunkId> damaged_;

@@ -25,6 +25,7 @@ MetadDuties::MetadDuties(
       report_(loop,
               store,
               self,
+              driver.group(),
               {needs_.call,
                [this](const wire::ChunkGrantT& grant) { driver_.adopt(grant, {}); },
                [this](ChunkId end) { driver_.reported_to(end); }}),

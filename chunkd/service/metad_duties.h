@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// MetadDuties: what this chunkd owes metad beside data: heartbeats that say how it is, reports of
-// what it holds, and what it owes the leader of each group (GroupDuties; there is one group today).
+// MetadDuties: what this chunkd owes one group of metads beside data: heartbeats that say how it
+// is, reports of what it holds, and what it owes the leader (GroupDuties).
 // single-thread: the chunkd loop.
 #pragma once
 

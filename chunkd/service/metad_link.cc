@@ -190,10 +190,11 @@ void MetadLink::beat() {
     events_.fill_heartbeat(&message);
     // A repeat of this message carries the same time: the lease counts from the first send.
     message.sent_ns = loop_.now();
-    ask<wire::HeartbeatReply>(
-        node_request(std::move(message)),
-        loop_.now() + options_.beat,
-        [this](Result<wire::HeartbeatReplyT> reply) { beaten(std::move(reply)); });
+    ask<wire::HeartbeatReply>(node_request(std::move(message)),
+                              loop_.now() + options_.beat,
+                              [this, attempt = attempt_](Result<wire::HeartbeatReplyT> reply) {
+                                  if (attempt == attempt_) beaten(std::move(reply));
+                              });
 }
 
 void MetadLink::beaten(Result<wire::HeartbeatReplyT> reply) {
@@ -203,9 +204,7 @@ void MetadLink::beaten(Result<wire::HeartbeatReplyT> reply) {
     if (errc == Errc::fenced || errc == Errc::not_found) {
         // This start is not known (any more): the next one begins, in this process.
         LFS_LOG(warn, "metad does not know this start of ours: registering again");
-        lease_until_ = 0;
-        attempt_ = prng_.next();
-        return try_register();
+        return register_anew();
     }
     if (errc != Errc::ok) {
         ++beats_.failed;
@@ -223,7 +222,23 @@ void MetadLink::beaten(Result<wire::HeartbeatReplyT> reply) {
         lease_until_ = std::max(lease_until_, reply->sent_ns + shortened(lease));
     }
     if (beat_again_) return beat();
-    timer_.start(options_.beat, [this] { beat(); });
+    const Nanos pause = options_.in_step ? until_in_step(loop_, options_.beat) : options_.beat;
+    timer_.start(pause, [this] { beat(); });
+}
+
+void MetadLink::register_anew() {
+    if (stopping_ || !registered_) return;
+    timer_.stop();
+    beating_ = false;
+    lease_until_ = 0;
+    attempt_ = prng_.next();
+    try_register();
+}
+
+std::vector<std::string> MetadLink::addresses() const {
+    std::vector<std::string> all;
+    for (size_t at = 0; at < metads_.size(); ++at) all.push_back(metads_.address(at));
+    return all;
 }
 
 void MetadLink::learn_metads(const std::vector<std::unique_ptr<wire::NodeAddressT>>& nodes) {

@@ -27,6 +27,7 @@ struct MetadLinkOptions {
     std::vector<std::string> addresses;
     Nanos beat = kBeat;
     std::function<Hello()> hello;
+    bool in_step = false;  // with the beats for other groups, which then share a frame
 };
 
 struct MetadLinkEvents {
@@ -63,6 +64,9 @@ public:
     const Beats& beats() const { return beats_; }
     std::string address() const;  // of a metad that is connected; "" if none is
     void beat_soon();
+    void register_anew();  // as if the program had started again
+    void learn_metads(const std::vector<std::unique_ptr<wire::NodeAddressT>>& nodes);
+    std::vector<std::string> addresses() const;
     // One operation, repeated at whoever leads until `timeout`. `done` exactly once unless stopped.
     void call(wire::NodeOpUnion op,
               Nanos timeout,
@@ -78,7 +82,6 @@ private:
     void beat();
     void beaten(Result<wire::HeartbeatReplyT> reply);
     void note_answer(const wire::HeartbeatReplyT& reply);
-    void learn_metads(const std::vector<std::unique_ptr<wire::NodeAddressT>>& nodes);
     void on_push(size_t at, const RpcPush& push);
 
     Loop& loop_;

@@ -22,7 +22,7 @@ Upkeep::Upkeep(
       purging_(loop),
       scrubbing_(loop),
       mending_(loop),
-      index_(loop, store, driver, options.copies_gone) {
+      index_(loop, store, options.repair, options.copies_gone) {
     purging_.start(kSecond, [this] { purge(); });
     scrubbing_.start(options.scrub_pause / 24, [this] { scrub(); });
     mending_.start(kSecond, [this] { mend_again(); });
@@ -30,8 +30,7 @@ Upkeep::Upkeep(
 
 void Upkeep::mend(const store::BadBlock& bad) {
     loop_.post([this, bad] {
-        if (!driver_.started()) return;
-        driver_.repair(bad.chunk, {bad.block}, [](const Status& status) {
+        options_.repair(bad.chunk, {bad.block}, [](const Status& status) {
             ignore(status, "it stays in quarantine: mend_again");
         });
     });

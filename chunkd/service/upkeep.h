@@ -19,6 +19,7 @@ public:
         Nanos trash_delay = 0;
         Nanos scrub_pause = 0;  // between two rounds; the first begins after a 24th of it
         Task copies_gone;
+        Repair repair;
     };
     struct Round {  // of the scrub, that somebody has asked for
         bool running = false;

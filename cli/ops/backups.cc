@@ -194,8 +194,13 @@ int show_backups(Call& call) {
 }
 
 int fetch_backup(Call& call) {
-    const auto stored =
-        fetch_into(call, absolute_path(call["to"].is_null() ? "." : call["to"].text()));
+    std::string dir = absolute_path(call["to"].is_null() ? "." : call["to"].text());
+    if (!call["volume"].is_null()) {  // a folder has the backups of one volume
+        const ApiAnswer volume = call.ask("GET /volumes/" + call["volume"].text());
+        if (!volume.is_ok()) return call.complain(volume);
+        if (const uint64_t group = volume.json["group"].number()) dir += format("/group-{}", group);
+    }
+    const auto stored = fetch_into(call, dir);
     if (!stored) return backup_failed(call, stored.status());
     return call.tell({200, stored_json(*stored)},
                      [](const Json& one) { return one["file"].text() + "\n"; });

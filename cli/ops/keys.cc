@@ -60,8 +60,6 @@ int print_token(Call& call) {
 
 // Only the token goes to standard output: that is a key file.
 int create_token(Call& call) {
-    if (const std::string volume = call["volume"].text(); !volume.empty() && volume != "default")
-        return call.complain(api_error(404, "not_found", "there is no volume " + volume));
     // It is the next command after the start of the first metad.
     for (const Nanos end = time_now() + kFirstMetadPatience;
          !call.admin().metads().empty() && time_now() < end &&
@@ -77,7 +75,8 @@ int create_token(Call& call) {
         return key["token"].text() + "\n";
     };
     return call.tell(
-        "POST /tokens name role export ro root as uids net expires max_ops uses mirror", show);
+        "POST /tokens name role export ro root as uids net expires max_ops uses volume mirror",
+        show);
 }
 
 int list_tokens(Call& call) {

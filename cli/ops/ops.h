@@ -37,6 +37,9 @@ Run show_backups, fetch_backup, schedule_backups, list_backups, show_backup, res
     extract_backup, list_newer, free_unknown;
 // write_fence.cc: no client writes
 Run show_write_fence, set_write_fence, lift_write_fence;
+// volumes.cc: the volumes, and their metads
+Run list_volumes, list_map_changes, create_volume, rename_volume, delete_volume, move_volume,
+    leave_volumes, join_volumes;
 // mirrors.cc: a second site
 Run show_mirror, create_mirror, switch_mirror, promote_mirror, list_lost_changes, list_conflicts,
     rejoin_mirror, delete_mirror;

@@ -26,7 +26,9 @@ std::string coloured(const std::string& health) {
 std::string service_text(const Json& status) {
     if (status["raft"].is_null() && !status["can_read"].flag()) return "all programs wait";
     for (const Json& problem : status["problems"].items()) {
-        if (problem["code"].text() == "METADATA_OLD") return "all programs wait";
+        if (problem["code"].text() != "METADATA_OLD") continue;
+        return problem["title"].text().starts_with("volume ") ? "the programs on a volume wait"
+                                                              : "all programs wait";
     }
     if (!status["can_read"].flag()) return "some files cannot be read";
     for (const Json& problem : status["problems"].items()) {

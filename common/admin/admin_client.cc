@@ -68,7 +68,11 @@ std::vector<ApiAnswer> AdminClient::ask_all(const std::vector<std::string>& addr
 }
 
 std::vector<ApiAnswer> AdminClient::send(const std::vector<std::string>& addresses,
-                                         const ApiRequest& request) {
+                                         const ApiRequest& given) {
+    ApiRequest request = given;
+    const bool is_for_chunkd = request.path.ends_with("/verify");
+    if (!volume.empty() && request.is_about_one_volume() && !is_for_chunkd)
+        request.arguments.set("volume", volume);
     return await<std::vector<ApiAnswer>>(running_->loop, [&](auto done) {
         running_->asker->ask_all(addresses, request, request.patience(), done);
     });

@@ -23,6 +23,8 @@ public:
                          bool is_ticket = false);
     ~AdminClient();
 
+    std::string volume;  // it is named in each request that is about one
+
     const std::vector<std::string>& metads() const { return metads_; }
     ApiAnswer ask(const std::string& address, const ApiRequest& request);
     std::vector<ApiAnswer> ask_all(const std::vector<std::string>& addresses,

@@ -45,6 +45,38 @@ Result<std::string> ApiRequest::choice(std::string_view key,
         fmt::format("{} must be {}, not {}", key, fmt::join(allowed, " or "), given.compact()));
 }
 
+bool ApiRequest::is_about_one_volume() const {
+    for (const char* whole : {"/cluster/status",
+                              "/raft/status",
+                              "/raft/compact",
+                              "/raft/recover",
+                              "/raft/adopt",
+                              "/file",
+                              "/dirstat",
+                              "/policy",
+                              "/quotas",
+                              "/locks",
+                              "/optimize",
+                              "/gc/unknown",
+                              "/backup/newer",
+                              "/synceronly",
+                              "/backup",
+                              "/stats",
+                              "/stats/slow-requests"}) {
+        if (path == whole) return true;
+    }
+    for (const char* start : {"/sessions",
+                              "/chunks",
+                              "/snapshots",
+                              "/trash",
+                              "/rebalance",
+                              "/recovery",
+                              "/backup/streams"}) {
+        if (path.starts_with(start)) return path != "/recovery/speed";
+    }
+    return path == "/raft/members" && !is_order();
+}
+
 Nanos ApiRequest::patience() const {
     if (is_order()) return 30 * kSecond;
     if (path != "/debug/pprof/profile") return 5 * kSecond;

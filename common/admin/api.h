@@ -38,10 +38,13 @@ struct ApiRequest {
     std::string subject = {};  // what stands for the * of its route
     Hello from = {.role = Role::admin, .node = {}, .incarnation = {}, .login = {}};
     std::string address = {};
+    std::string volume = {};  // a router has taken it out of the arguments
 
     bool is_order() const { return method != "GET"; }
     // Between programs, and with secrets: HTTP passes none of these on, and no log shows them.
     bool is_about_login() const { return path.starts_with("/login/"); }
+    // It takes the argument `volume`, and is then for that volume's group.
+    bool is_about_one_volume() const;
     // For a door, which has no table. Router::add() holds each route's right against it.
     bool needs_more_than_view() const {
         return is_order() || path.starts_with("/debug/") || path == "/tokens" || path == "/keys" ||

@@ -35,6 +35,12 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "Start the metads that are down, or mend the network between them. `lumeofs raft` shows "
      "what each one waits for. Start one whose disk is lost with an empty data_dir. If most or "
      "all are lost for good, docs/BACKUP.md has the ways back."},
+    {"VOLUME_DOWN",
+     Severity::critical,
+     Concern::service,
+     "Fewer than a majority of the metads of a volume run, reach each other and have its disks.",
+     "The programs on this volume wait. Other volumes go on.",
+     "Start its metads: `lumeofs volume` names them. If they are lost, see VOLUMES.md."},
     {"CHUNKS_MISSING",
      Severity::critical,
      Concern::service,
@@ -90,9 +96,9 @@ inline constexpr ProblemKind kProblemKinds[] = {
      Severity::warning,
      Concern::advice,
      "The metadata was restored or adopted, and the chunks of these files were written or cut "
-     "after "
-     "its time.",
-     "They show newer bytes, or zeros, in their old size. A clone or a snapshot shows what was "
+     "after its time. One that was only moved or repaired, also earlier, cannot be told from "
+     "those.",
+     "They may show newer bytes, or zeros, in their old size. A clone or a snapshot shows what was "
      "written to its original.",
      "`lumeofs backup newer` names all of them. Check, replace or delete them; then `lumeofs "
      "backup "
@@ -104,6 +110,12 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "If a majority of the metads is away, all programs wait.",
      "Start it. If its disk is lost, start it with an empty data_dir and run `lumeofs raft "
      "readmit NODE`. If the machine is gone, run `lumeofs raft remove NODE` and add another one."},
+    {"VOLUME_SHORT",
+     Severity::warning,
+     Concern::service,
+     "A metad of a volume is away, lags, or is being filled.",
+     "If a majority of its metads is away, the programs on this volume wait.",
+     "Start that metad. If it will stay away, `lumeofs volume leave NODE` moves its volumes."},
     {"METAD_REPLACED",
      Severity::warning,
      Concern::service,
@@ -352,6 +364,12 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "Whoever reaches its port can read, change and delete everything.",
      "Give the cluster keys, as SECURITY.md says. On a network where you trust everybody it may "
      "stay so."},
+    {"VOLUME_MOVING",
+     Severity::info,
+     Concern::service,
+     "A volume is copied to other metads.",
+     "Its programs see one hand-over of the leadership.",
+     "Wait. `lumeofs volume` shows how far it is."},
     {"DEBUG_LOG",
      Severity::info,
      Concern::advice,

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "common/wire/codec.h"
 #include "common/wire/frame.h"
@@ -33,6 +34,14 @@ std::string tamed(std::string text) {
     std::replace_if(
         text.begin(), text.end(), [](unsigned char c) { return c < ' ' || c > '~'; }, '?');
     return text;
+}
+
+void take_volume(ApiRequest* request) {
+    const Json given = std::exchange(request->arguments, {});
+    request->volume = given["volume"].text();
+    for (const std::string& key : given.keys()) {
+        if (key != "volume") request->arguments.set(key, given[key]);
+    }
 }
 
 }  // namespace
@@ -94,6 +103,7 @@ void Router::answer(ApiRequest request, const ApiDone& done) {
         methods.push_back(route.words[0]);
         if (route.words[0] != request.method) continue;
         request.subject = *subject;
+        if (has_volumes && request.is_about_one_volume()) take_volume(&request);
         return run(route, request, done);
     }
     if (methods.empty()) {
@@ -123,8 +133,11 @@ void Router::run(const Route& route, const ApiRequest& request, const ApiDone& d
     }
     if (!request.is_order() || request.is_about_login()) return route.handler(request, done);
     const bool bare = request.arguments.keys().empty();
-    const std::string order = tamed(fmt::format(
-        "{} {}{}", request.method, request.path, bare ? "" : " " + request.arguments.compact()));
+    const std::string order = tamed(fmt::format("{} {}{}{}",
+                                                request.method,
+                                                request.path,
+                                                request.volume.empty() ? "" : " @" + request.volume,
+                                                bare ? "" : " " + request.arguments.compact()));
     route.handler(request, [noted = note_(request, order), done](const ApiAnswer& answer) {
         noted(answer.is_ok() ? "ok" : answer.error_code());
         done(answer);

@@ -25,6 +25,9 @@ public:
         return "key " + std::to_string(credential);
     };
 
+    // Its routes about one volume take the argument `volume`, and get it in ApiRequest::volume.
+    bool has_volumes = false;
+
     // `route` is a literal: "METHOD /path/*/more ARGUMENT ARGUMENT…".
     void add(std::string_view route, Right right, Handler handler);
     void on_request(const RpcRequest& request, const RpcPeer& from);

@@ -42,6 +42,10 @@ Callers callers_of(Method method) {
         case Method::commit_point:
         case Method::read_shard:
         case Method::put_shard: return {.of_chunkd = kChunkds};
+        // Each frame of a lane is held against this table again.
+        case Method::open_lane:
+        case Method::lanes:
+            return {.of_metad = kUsers | kChunkds | kMetads, .of_chunkd = kUsers | kChunkds};
         // A metad sends these to those who have called it.
         case Method::recall:
         case Method::leader_hello:

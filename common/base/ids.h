@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Identities and counters, each a type of its own so that one cannot be passed for another.
 //
-// InodeId and ChunkId: 10 bits metadata group, 6 bits generation, 48 bits counter; the root inode
-// is 1 (group 0, generation 0). The generation rises when metadata is restored from a backup or a
-// group is forced, so ids made after the restore never equal ids made after the backup.
+// InodeId and ChunkId: 10 bits group, 6 bits generation, 48 bits counter. Only chunks of several
+// volumes lie side by side, so only their ids name a group; the root inode is 1. The generation
+// rises when metadata is restored from a backup or a group is forced, so ids made after the restore
+// never equal ids made after the backup.
 // Epoch: generation in the high 16 bits, number in the low 48: compares in the right order.
 // Incarnation: one per start of a chunkd, given by a commit; 0 = none. It is built as an epoch.
 #pragma once
@@ -46,6 +47,11 @@ inline constexpr uint64_t kCounterMask = (uint64_t{1} << kCounterBits) - 1;
 constexpr uint64_t make_id(uint64_t group, uint64_t generation, uint64_t counter) {
     return (group << (kGenerationBits + kCounterBits)) | (generation << kCounterBits) |
            (counter & kCounterMask);
+}
+// The ids of higher groups are negative numbers for SQLite, and would sort before the first.
+inline constexpr uint32_t kLastGroup = 511;
+constexpr uint32_t group_of(ChunkId chunk) {
+    return static_cast<uint32_t>(chunk.value >> (kGenerationBits + kCounterBits));
 }
 constexpr Epoch make_epoch(uint64_t generation, uint64_t number) {
     return Epoch{(generation << kCounterBits) | (number & kCounterMask)};

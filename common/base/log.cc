@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/base/log.h"
 
+#include "common/base/log_scope.h"
+
 #include <spdlog/sinks/basic_file_sink.h>
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/sinks/syslog_sink.h>
@@ -125,6 +127,10 @@ bool log_enabled(LogLevel level) {
 }
 
 void log_line(LogLevel level, std::string_view line) {
+    if (const uint32_t group = LogScope::group(); group != 0) {
+        const LogScope none(0);
+        return log_line(level, fmt::format("group {}: {}", group, line));
+    }
     std::shared_ptr<spdlog::logger> logger;
     bool json = false;
     {

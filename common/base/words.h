@@ -14,7 +14,8 @@
 
 namespace lumeofs {
 
-inline constexpr uint64_t kMegabyte = 1'000'000;  // of every rate that ends in _mbps
+inline constexpr uint64_t kMegabyte = 1'000'000;               // of every rate that ends in _mbps
+inline constexpr std::string_view kDefaultVolume = "default";  // of group 0
 inline constexpr uint64_t kMaxNodeId = 1'000'000;
 
 std::string size_text(uint64_t bytes);                          // "0 B", "1.5 GiB"

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/config/addresses.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <charconv>
 
@@ -39,6 +41,24 @@ Result<std::vector<std::string>> parse_metads(std::string_view text) {
         at = end + 1;
     }
     return metads;
+}
+
+Result<Source> parse_source(std::string_view text) {
+    const auto wrong = [text](std::string_view why) {
+        return Status(Errc::inval,
+                      fmt::format("source '{}': {}; {} is expected", text, why, Source::kExpected));
+    };
+    const size_t colon = std::min(text.find(":/"), text.find(":@"));
+    auto metads = parse_metads(text.substr(0, colon));
+    if (!metads) return wrong(metads.status().text());
+    Source source{std::move(*metads), "", ""};
+    if (colon == text.npos) return source;
+    const size_t slash = std::min(text.find('/', colon), text.size());
+    source.path = text.substr(slash);
+    if (text[colon + 1] != '@') return source;
+    source.volume = text.substr(colon + 2, slash - colon - 2);
+    if (source.volume.empty()) return wrong("no volume is named behind the @");
+    return source;
 }
 
 }  // namespace lumeofs

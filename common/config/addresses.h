@@ -15,4 +15,12 @@ inline constexpr uint32_t kMetadPort = 9100;
 // "h1, h2:9200" -> "h1:9100" and "h2:9200". Errc::config names the part that is wrong.
 Result<std::vector<std::string>> parse_metads(std::string_view text);
 
+// The source of a mount.
+struct Source {
+    static constexpr std::string_view kExpected = "HOST[:PORT][,HOST...][:[@VOLUME][/PATH]]";
+    std::vector<std::string> metads;
+    std::string volume, path;  // "": not named
+};
+Result<Source> parse_source(std::string_view text);
+
 }  // namespace lumeofs

@@ -46,6 +46,13 @@ public:
     virtual const Timings* turns() const { return nullptr; }
 };
 
+// Until the clock is at a multiple of `period`: all who wait so run in one batch, and what they
+// send leaves together. A timer that is a little early does not come twice.
+inline Nanos until_in_step(const Loop& loop, Nanos period) {
+    const Nanos now = loop.now();
+    return ((now + period / 4) / period + 1) * period - now;
+}
+
 // A timer that is forgotten with its owner, and that restarts itself if asked to.
 class Timer {
 public:

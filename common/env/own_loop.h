@@ -6,13 +6,15 @@
 #include <memory>
 #include <utility>
 
+#include "common/base/log_scope.h"
 #include "common/env/loop.h"
 
 namespace lumeofs {
 
 class OwnLoop final : public Loop {
 public:
-    explicit OwnLoop(Loop& loop) : loop_(loop) {}
+    // The log lines of its tasks name `group`.
+    explicit OwnLoop(Loop& loop, uint32_t group = 0) : loop_(loop), group_(group) {}
 
     Nanos now() const override { return loop_.now(); }
     Nanos wall_now() const override { return loop_.wall_now(); }
@@ -35,12 +37,14 @@ public:
 
 private:
     Task while_alive(Task task) const {
-        return [alive = std::weak_ptr<char>(alive_), task = std::move(task)] {
+        return [alive = std::weak_ptr<char>(alive_), group = group_, task = std::move(task)] {
+            const LogScope scope(group != 0 ? group : LogScope::group());
             if (!alive.expired()) task();
         };
     }
 
     Loop& loop_;
+    uint32_t group_;
     std::shared_ptr<char> alive_ = std::make_shared<char>();
 };
 

@@ -35,6 +35,10 @@ void Metads::stop() {
     for (Metad& metad : metads_) metad.connector->stop();
 }
 
+void Metads::reconnect() {
+    for (Metad& metad : metads_) metad.connector->reconnect();
+}
+
 size_t Metads::add(const std::string& address) {
     const size_t at = metads_.size();
     ConnectorOptions how;

@@ -40,6 +40,7 @@ public:
     // Connects to these, and from then on to each that is learnt.
     void start(const std::vector<std::string>& addresses);
     void stop();
+    void reconnect();  // to all
 
     size_t size() const { return metads_.size(); }
     Connector& operator[](size_t at) const { return *metads_[at].connector; }

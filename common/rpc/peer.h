@@ -114,6 +114,7 @@ public:
     bool is_open() const { return !closed_; }
     const Hello& hello() const;          // the peer's
     const std::string& address() const;  // the peer's
+    uint64_t waiting() const { return link_->waiting(); }
     size_t calls_pending() const { return calls_.size(); }
     size_t requests_pending() const { return requests_pending_; }  // asked by the peer, unanswered
 

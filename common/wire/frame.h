@@ -18,8 +18,8 @@
 //         (0 = "tell me yours")                     the status (kReplyBodyIsText), else 0
 //  48  8  login: credential                 24  8  request id: chosen by the asker, unique on its
 //  56  8  login: session                            side of the link; pushes: 0
-//  64  4  login: valid until                32  2  group of metads: 0, there is one
-//  68  2  login: generation; 0 = no login   34  6  zero
+//  64  4  login: valid until                32  8  zero
+//  68  2  login: generation; 0 = no login
 //  70  2  zero, ignored                     40  8  XXH3-64 of the body, seeded with the XXH3-64 of
 //  72  8  features (bits)                           bytes 0..39
 //  80 16  login: nonce

@@ -34,6 +34,9 @@ enum class Method : uint16_t {
     // metad <-> metad (schema/raft.fbs); pushes
     raft = 60,
     snapshot_piece = 61,
+    // anybody -> metad or chunkd: all of the above, about another volume than `default`
+    open_lane = 70,
+    lanes = 71,
 };
 
 }  // namespace lumeofs

@@ -11,12 +11,15 @@ namespace lumeofs::metad {
 namespace {
 
 void serve(Here& here, const Route& route, const ApiRequest& request, const ApiDone& done) {
+    const bool is_of_other = !request.volume.empty() && request.volume != kDefaultVolume;
     if (AskHere* const* ask = std::get_if<AskHere*>(&route.handler))
-        return (*ask)(here, request, done);
+        return is_of_other ? ask_own_replica(here, request, done) : (*ask)(here, request, done);
     Office* office = here.office();
     if (office == nullptr) return done(not_leader(here.consensus.leader_address()));
     here.consensus.read_barrier(office->leader.guarded([=](const Status& status) {
         if (!status.is_ok()) return done(not_leader(""));
+        if (is_of_other) return ask_named_volume(*office, request, done);
+        if (request.volume.empty()) pass_to_all_volumes(*office, request);
         std::get<AskLeader*>(route.handler)(*office, request, done);
     }));
 }
@@ -54,6 +57,7 @@ AdminService::AdminService(const Parts& parts)
         const wire::CredentialT* key = here_.state.credential(credential);
         return key ? name_of(*key) : plain(credential);
     };
+    router_.has_volumes = here_.group() == 0;
     for (const Route& route : kRoutes) {
         router_.add(route.text,
                     route.right,
@@ -66,7 +70,7 @@ AdminService::AdminService(const Parts& parts)
 }
 
 Router::Noted AdminService::note(const ApiRequest& request, const std::string& what) {
-    Office* open = here_.service.settings().keys ? office() : nullptr;
+    Office* open = here_.service.settings().keys && here_.group() == 0 ? office() : nullptr;
     const Router::Noted audited = open ? begin_audit(open->leader, request, what) : nullptr;
     return [this, audited, what, who = request.caller](const std::string& result) {
         if (audited) audited(result);
@@ -97,7 +101,7 @@ void AdminService::tick() {
     if (!here_.consensus.leader()) return;
     const Nanos now = here_.leader_known_at = loop_.now();
     if (Office* open = office()) return open->tick();
-    if (now - copied_at_ < kSurveyEvery) return;
+    if (now - copied_at_ < kSurveyEvery || here_.group() != 0) return;
     copied_at_ = now;
     if (here_.http != nullptr) copy_series(here_);  // else nobody can ask for the dashboard here
     asker_.ask(here_.consensus.leader_address(),

@@ -28,6 +28,7 @@ public:
     explicit AdminService(const Parts& parts);
 
     Router& router() { return router_; }
+    Here& here() { return here_; }
     void use(backup::Keeper& backups) { here_.backups = &backups; }
     std::string state_line();  // "leader of term 7, healthy"
 

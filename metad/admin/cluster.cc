@@ -7,6 +7,7 @@
 #include "metad/admin/node_names.h"
 #include "metad/admin/paths.h"
 #include "metad/admin/routes.h"
+#include "metad/admin/volume_trouble.h"
 #include "metad/service/session_service.h"
 
 namespace lumeofs::metad {
@@ -14,7 +15,8 @@ namespace {
 
 Json problem_json(const Problem& one, Nanos wall) {
     std::vector<Json> subjects(one.files.begin(), one.files.end());
-    if (!one.about.empty()) subjects.emplace_back(one.about);
+    if (!one.about.empty() && (subjects.empty() || !one.about.starts_with('@')))
+        subjects.emplace_back(one.about);
     std::vector<Json> next;
     for (const auto& step : one.next)
         next.push_back({{"text", step.text}, {"command", Json::unless_empty(step.command)}});
@@ -40,7 +42,11 @@ Json health_json(const Report& report, Nanos wall) {
     return {{"health", health_of(report.problems)},
             {"can_read",
              facts.group.leader && facts.corrupt_files.empty() &&
-                 facts.lost_chunks + facts.count.with_fewer_than(1) == 0},
+                 facts.lost_chunks + facts.count.with_fewer_than(1) == 0 &&
+                 facts.of_volumes("lost") + facts.of_volumes("missing") == 0 &&
+                 std::ranges::none_of(
+                     report.problems,
+                     [](const Problem& one) { return one.kind->code == "VOLUME_DOWN"; })},
             {"can_write",
              !facts.fenced_for &&
                  (problems.empty() || report.problems[0].kind->severity != Severity::critical)},
@@ -84,7 +90,12 @@ Json status_json(const Leader& leader, const Report& report) {
     const ClusterRow cluster = leader.state.cluster();
     const Totals totals = leader.state.totals();
     const bool stable =
-        facts.doubted_chunks == 0 && std::ranges::all_of(report.problems, [](const Problem& one) {
+        facts.doubted_chunks == 0 &&
+        std::ranges::all_of(facts.volumes,
+                            [](const VolumeFacts& one) {
+                                return one.volume.settled && one.share["is_counted"].flag();
+                            }) &&
+        std::ranges::all_of(report.problems, [](const Problem& one) {
             return one.kind->concern == Concern::advice;
         });
     uint64_t corrupt = 0;
@@ -92,7 +103,10 @@ Json status_json(const Leader& leader, const Report& report) {
         corrupt += seen.fresh ? seen.status["bad_blocks"].number() : 0;
     Json out = health_json(report, leader.loop.wall_now());
     out.set("stable", stable);
-    out.set("tolerates", {{"metads", spare_metads(facts)}, {"chunkds", spare_chunkds(facts)}});
+    size_t spare = spare_metads(facts);
+    for (const VolumeFacts& one : facts.volumes) spare = std::min(spare, spare_seats(one));
+    out.set("volumes", facts.volumes.size() + 1);
+    out.set("tolerates", {{"metads", spare}, {"chunkds", spare_chunkds(facts)}});
     out.set("tasks", tasks_json(facts));
     out.set("cluster",
             {{"id", fmt::format("{:016x}{:016x}", cluster.cluster_id_high, cluster.cluster_id_low)},
@@ -112,15 +126,17 @@ Json status_json(const Leader& leader, const Report& report) {
     out.set("snapshots", leader.state.snapshot_count());
     out.set("restored_to_at", restored_to(leader));
     out.set("data",
-            {{"files", totals.inodes - trash.inodes() - 1},  // the root is none
-             {"bytes", totals.bytes - trash.bytes},
-             {"chunks", totals.chunks},
-             {"short", facts.count.all_short()},
-             {"missing", facts.count.with_fewer_than(1)},
-             {"lost", facts.lost_chunks},
+            {{"files",
+              totals.inodes - trash.inodes() - 1 + facts.of_volumes("files")},  // the root is none
+             {"bytes", totals.bytes - trash.bytes + facts.of_volumes("bytes")},
+             {"chunks", totals.chunks + facts.of_volumes("chunks")},
+             {"short", facts.count.all_short() + facts.of_volumes("short")},
+             {"missing", facts.count.with_fewer_than(1) + facts.of_volumes("missing")},
+             {"lost", facts.lost_chunks + facts.of_volumes("lost")},
              {"corrupt", corrupt}});
     out.set("clients",
-            {{"total", leader.sessions.size()}, {"waiting", facts.stuck_clients.size()}});
+            {{"total", leader.sessions.size() + facts.of_volumes("clients")},
+             {"waiting", facts.stuck_clients.size()}});
     return out.set("as_of", date_text(leader.loop.wall_now()));
 }
 
@@ -315,7 +331,7 @@ void list_sessions(Office& at, const ApiRequest& request, const ApiDone& done) {
         const auto& [id, live] = *it;
         const auto row = leader.state.session(id);
         if (!row) continue;
-        const wire::CredentialT* key = leader.state.credential(row->credential);
+        const wire::CredentialT* key = leader.cluster->state.credential(row->credential);
         items.push_back({{"id", id.to_string()},
                          {"host", row->host},
                          {"mount", row->mount},

@@ -3,10 +3,8 @@
 
 #include <fmt/format.h>
 
-#include <set>
-
-#include <numeric>
 #include "common/base/words.h"
+#include "metad/admin/volume_trouble.h"
 #include "metad/service/planner.h"
 
 namespace lumeofs::metad {
@@ -16,23 +14,9 @@ using Problems = std::vector<Problem>;
 using fmt::format;
 using wire::NodeState;
 
-std::string chunks_text(const Facts& facts, uint64_t chunks) {
-    return (facts.count.whole ? "" : "at least ") + count_text(chunks, "chunk");
-}
-
 Problem::Step look_at_host(const std::string& address) {
     return {"start it, or see why it is silent",
             format("ssh {} pgrep -a lumeofs", host_of(address))};
-}
-
-// A node without a zone is a zone of its own.
-size_t count_zones(const Facts& facts, NodeId without) {
-    std::set<std::string> zones;
-    for (const ChunkdFacts& node : facts.chunkds) {
-        if (node.id == without || node.decommissioning) continue;
-        zones.insert(node.zone.empty() ? chunkd_name(node.id) : node.zone);
-    }
-    return zones.size();
 }
 
 // --- chunkds -------------------------------------------------------------------------------------
@@ -158,6 +142,12 @@ void look_at_places(const Facts& facts, Problems& found) {
              "",
              format("{} online; writing needs {}", count_text(online, "chunkd"), facts.least),
              {{"start those that are down", "lumeofs nodes"}}});
+        if (facts.chunkds.empty()) {
+            found.back().next = {
+                {"in a new cluster start a chunkd. If there were files, the metads have begun anew "
+                 "on empty disks: stop them, and restore (BACKUP.md)",
+                 "lumeofs backup restore DIR"}};
+        }
     } else if (frozen > 0) {
         found.push_back(
             {"WRITES_WAIT",
@@ -188,18 +178,27 @@ void look_at_places(const Facts& facts, Problems& found) {
 
 // --- chunks --------------------------------------------------------------------------------------
 
-void look_at_chunks(const Facts& facts, Problems& found) {
-    if (facts.lost_chunks > 0) {
-        found.push_back(
-            {"CHUNKS_LOST",
-             "",
-             count_text(facts.lost_chunks, "chunk") + " of which no node has all that was written",
-             {{"bring back a disk that had them; the files", "lumeofs chunks --state lost"},
-              {"if no such disk is left, delete and restore", "lumeofs rm FILE"}},
-             "",
-             facts.lost_chunks,
-             facts.lost_files});
+Problem lost_chunks(const Facts& facts) {
+    std::vector<Problem::Step> next = {
+        {"bring back a disk that had them; the files", "lumeofs chunks --state lost"},
+        {"if no such disk is left, delete and restore", "lumeofs rm FILE"}};
+    if (facts.generation > 0) {
+        next.insert(
+            next.begin(),
+            {"the data of a file that was deleted since the restored time is kept for a day",
+             "lumeofs backup extract BACKUP FILE --to DIR"});
     }
+    return {"CHUNKS_LOST",
+            "",
+            count_text(facts.lost_chunks, "chunk") + " of which no node has all that was written",
+            next,
+            "",
+            facts.lost_chunks,
+            facts.lost_files};
+}
+
+void look_at_chunks(const Facts& facts, Problems& found) {
+    if (facts.lost_chunks > 0) found.push_back(lost_chunks(facts));
     if (const auto& files = facts.corrupt_files; !files.empty()) {
         found.push_back(
             {"CHUNKS_CORRUPT",
@@ -262,7 +261,7 @@ void look_at_newer(const Facts& facts, Problems& found) {
     if (facts.newer.count == 0) return;
     found.push_back({"CHUNKS_NEWER",
                      "",
-                     format("{}{} with data that is newer than the restored metadata",
+                     format("{}{} whose data may be newer than the restored metadata",
                             facts.newer.whole ? "" : "at least ",
                             count_text(facts.newer.count, "file")),
                      {{"all of them", "lumeofs backup newer"},
@@ -480,6 +479,7 @@ std::vector<Problem> diagnose(const Facts& facts) {
             look_at_daemon(
                 name, seen, leader == facts.seen.end() ? Json() : leader->second.status, found);
     }
+    look_at_volumes(facts, found);
     Problems sorted;
     for (Severity severity : {Severity::critical, Severity::warning, Severity::info}) {
         for (const Problem& one : found) {
@@ -495,110 +495,6 @@ std::string_view health_of(const std::vector<Problem>& problems) {
         return one.kind->severity == Severity::critical ? "damaged" : "degraded";
     }
     return "healthy";
-}
-
-// --- what may be done ----------------------------------------------------------------------------
-
-bool answers(const ConsensusStatus::Member& metad) {
-    return !metad.came_back_empty && metad.silent_for <= kElectionTimeoutMax;
-}
-
-size_t spare_metads(const Facts& facts) {
-    size_t voters = 0, here = 0;
-    for (const auto& member : facts.group.members) {
-        voters += member.learner ? 0 : 1;
-        here += !member.learner && answers(member) && member.serves ? 1 : 0;
-    }
-    return here - std::min(here, voters / 2 + 1);
-}
-
-size_t spare_chunkds(const Facts& facts) {
-    const auto& few = facts.count.by_copies;
-    const size_t copies =
-        few.empty() ? std::min<size_t>(facts.wanted, facts.chunkds_online()) : few.begin()->first;
-    return std::max<size_t>(std::min(copies, facts.fewest_by_policy), 1) - 1;
-}
-
-uint64_t after_copies(const Facts& facts, std::vector<uint64_t> bytes) {
-    if (bytes.size() < facts.least) return 0;
-    std::ranges::sort(bytes);
-    uint64_t fits = UINT64_MAX;
-    for (size_t copies = std::min<size_t>(facts.wanted, bytes.size()); copies > 0; --copies) {
-        fits = std::min(fits, std::accumulate(bytes.begin(), bytes.end(), uint64_t{0}) / copies);
-        bytes.pop_back();  // the largest takes one copy of all, and the others the rest
-    }
-    return fits;
-}
-
-std::string why_not_stop(const Facts& facts, const ChunkdFacts& node) {
-    if (!node.online()) return "";
-    if (facts.chunkds_online() <= facts.least) {
-        return format("{} would be left, and writing needs {}",
-                      count_text(facts.chunkds_online() - 1, "chunkd"),
-                      facts.least);
-    }
-    for (const ChunkdFacts& other : facts.chunkds) {
-        // Of those that are about to be stopped, one at a time is told that it may.
-        if (node.maintenance_until == 0 || other.maintenance_until == 0 || !other.online() ||
-            other.id >= node.id)
-            continue;
-        return chunkd_name(other.id) +
-               " runs in maintenance too: stop that one first, or end its maintenance";
-    }
-    const ChunkCount::OfNode of = facts.count.of(node.id);
-    if (of.needed > 0) {
-        return format("{} would have fewer than {} copies online",
-                      chunks_text(facts, of.needed),
-                      facts.least);
-    }
-    if (!facts.count.whole) return "the chunks are being counted: ask again";
-    if (node.decommissioning && of.held == 0) return "";
-    // The census does not read chunks that have all their members, but for those of drained nodes.
-    if (facts.wanted <= facts.least && node.chunks > 0 && !node.migration) {
-        return "no copy is spare, as min_write_replicas is default_replicas: begin a maintenance";
-    }
-    for (const ChunkdFacts& other : facts.chunkds) {
-        if (other.late && other.id != node.id)
-            return chunkd_name(other.id) + " has just fallen silent";
-    }
-    if (facts.doubted_chunks == 0) return "";
-    return format("the copies of {} are being checked: ask again",
-                  count_text(facts.doubted_chunks, "chunk"));
-}
-
-std::string why_not_stop(const Facts& facts, const ConsensusStatus::Member& metad) {
-    if (metad.learner || !answers(metad) || spare_metads(facts) > 0) return "";
-    return "the metads that are left would be no majority";
-}
-
-std::string why_not_decommission(const Facts& facts, const ChunkdFacts& node) {
-    uint64_t staying = 0, room = 0, moving = 0;
-    for (const ChunkdFacts& one : facts.chunkds) {
-        if (one.id == node.id || one.decommissioning) {
-            moving += one.decommissioning ? std::min(one.used_bytes, one.migration->bytes_left)
-                                          : one.used_bytes;
-        } else if (one.state != NodeState::offline) {
-            ++staying;
-            room += one.free_bytes;
-        }
-    }
-    if (staying < facts.wanted) {
-        return format("{} would be left for {} copies: add a chunkd first",
-                      count_text(staying, "chunkd"),
-                      facts.wanted);
-    }
-    if (room < moving) {
-        return format(
-            "{} are to move, and the others have {} free: add a chunkd, or free deleted chunks by "
-            "`lumeofs gc run --now`",
-            size_text(moving),
-            size_text(room));
-    }
-    const size_t zones = count_zones(facts, node.id);
-    if (zones >= std::min<size_t>(facts.wanted, count_zones(facts, {}))) return "";
-    return format("{} would be left for {} copies: add a chunkd in another zone first",
-                  count_text(zones, "zone"),
-                  facts.wanted);
 }
 
 }  // namespace lumeofs::metad

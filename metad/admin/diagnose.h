@@ -44,4 +44,8 @@ std::string why_not_stop(const Facts& facts, const ChunkdFacts& node);
 std::string why_not_stop(const Facts& facts, const ConsensusStatus::Member& metad);
 std::string why_not_decommission(const Facts& facts, const ChunkdFacts& node);
 
+std::string chunks_text(const Facts& facts, uint64_t chunks);  // "at least 3 chunks"
+// A node without a zone is a zone of its own.
+size_t count_zones(const Facts& facts, NodeId without);
+
 }  // namespace lumeofs::metad

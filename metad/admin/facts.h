@@ -8,8 +8,9 @@
 
 #include "common/admin/api.h"
 #include "common/wire/messages.h"
-#include "metad/consensus/consensus.h"
+#include "metad/placement/hosts.h"
 #include "metad/service/disk_room.h"
+#include "metad/service/volume_map.h"
 
 namespace lumeofs::metad {
 
@@ -83,6 +84,16 @@ struct NewerFiles {
     std::vector<std::string> first;
 };
 
+// A volume besides `default`.
+struct VolumeFacts {
+    Volume volume;
+    Json share;                       // what its leader says (volume_ways.cc); null: nobody leads
+    std::map<NodeId, Json> replicas;  // what each metad says that has files of it
+
+    NodeId leader() const { return NodeId{share["leader"].number()}; }
+    std::vector<Seat> seats() const;
+};
+
 struct MirrorFacts {
     bool serves = false, is_deposed = false, is_split = false;
     Nanos every = 0;
@@ -116,6 +127,9 @@ struct Facts {
     NewerFiles newer;
     Progress repair{"repair"}, rebalance{"rebalance"};
 
+    std::vector<VolumeFacts> volumes;
+    std::string why_not_whole = "the chunks are being counted: ask again";
+
     bool clients_attach = false;
     std::optional<Nanos> fenced_for;  // no client writes
     std::optional<MirrorFacts> mirror;
@@ -126,6 +140,11 @@ struct Facts {
             if (one.id == id) return &one;
         }
         return nullptr;
+    }
+    uint64_t of_volumes(std::string_view figure) const {
+        uint64_t sum = 0;
+        for (const VolumeFacts& one : volumes) sum += one.share[figure].number();
+        return sum;
     }
     size_t chunkds_online() const {
         return static_cast<size_t>(std::ranges::count_if(chunkds, &ChunkdFacts::online));

@@ -2,6 +2,7 @@
 // The group of the metads: who belongs to it, who leads, and its log.
 #include "common/base/words.h"
 #include "metad/admin/routes.h"
+#include "metad/admin/volume_trouble.h"
 #include "metad/service/old_metadata.h"
 
 namespace lumeofs::metad {
@@ -155,13 +156,20 @@ void remove_member(Office& at, const ApiRequest& request, const ApiDone& done) {
         return done(
             api_error(404, "not_found", metad_name(id) + " is no member", "lumeofs raft members"));
     }
-    at.direct({Directive::retired, id}, false, done, [=, &at] {
-        // Not from inside the apply of the directive.
+    // Not from inside the apply of the directive.
+    const Task remove = [=, &at] {
         at.leader.loop.post(at.leader.guarded([=, &at] {
             at.hear_metads(at.leader.loop.now(), [=, &at] {
                 order_group(at.here, {GroupOrder::remove, id}, done);
             });
         }));
+    };
+    at.volumes.survey([=, &at] {
+        Facts facts;
+        facts.volumes = at.volumes.facts();
+        if (const std::string why = why_volumes_need(facts, id); !why.empty())
+            return done(api_error(409, "conflict", "without it " + why, "lumeofs volume query"));
+        at.direct({Directive::retired, id}, false, done, remove);
     });
 }
 

@@ -27,7 +27,20 @@ struct Event {
     std::string code, subject, text;
 };
 
+class AdminService;
 class Office;
+
+// The replicas of volumes that this metad has besides that of group 0.
+struct OwnVolume {
+    AdminService* admin = nullptr;  // null: it cannot be opened
+    std::string trouble;
+};
+class OwnVolumes {
+public:
+    virtual ~OwnVolumes() = default;
+    virtual Status found(uint32_t group) = 0;
+    virtual std::map<uint32_t, OwnVolume> all() = 0;
+};
 
 struct Here {
     static constexpr size_t kEventsKept = 10'000;
@@ -48,7 +61,9 @@ struct Here {
     Nanos leader_known_at = loop.now();
     Series series = {};
     backup::Keeper* backups = nullptr;
+    OwnVolumes* volumes = nullptr;  // of group 0
 
+    uint32_t group() const { return service.settings().group; }
     NodeId self() const { return service.settings().self; }
     void note(LogLevel level,
               std::string_view code,

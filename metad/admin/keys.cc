@@ -59,6 +59,13 @@ void find_behind(Office& at, const std::function<void(const std::vector<std::str
             if (row && key && key->generation == current && live.key_generation < current)
                 behind.push_back(fmt::format("{}:{}", row->host, row->mount));
         }
+        for (const VolumeFacts& one : at.volumes.facts()) {
+            for (const Json& used : one.share["keys"].items()) {
+                const wire::CredentialT* key = leader.state.credential(used["id"].number());
+                if (key && key->generation == current && used["generation"].number() < current)
+                    behind.push_back(name_of(*key) + " on a mount of " + one.volume.name);
+            }
+        }
         then(behind);
     });
 }
@@ -148,7 +155,8 @@ void retire_keys(Office& at, const ApiRequest&, const ApiDone& done) {
         done(api_error(409,
                        "busy",
                        fmt::format("an older key is still used by {}{}. Daemons and mounts renew "
-                                   "theirs when they run; one that is not needed may be revoked",
+                                   "theirs when they run; one that is not needed may be revoked. "
+                                   "That of a host's mounts is in /etc/lumeofs/client.key there",
                                    fmt::join(named, ", "),
                                    named.size() < behind.size() ? " and others" : ""),
                        "lumeofs key renew --key FILE"));

@@ -50,8 +50,9 @@ bool has_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
     if (is_volume && at.leader.state.mirror().role != MirrorRole::none) return true;
     done(api_error(404,
                    "not_found",
-                   is_volume ? "the volume has no mirror: docs/MIRROR.md says how it gets one"
-                             : "there is no volume " + request.subject));
+                   is_volume
+                       ? "the volume has no mirror: docs/MIRROR.md says how it gets one"
+                       : "only the volume default can have a mirror, not " + request.subject));
     return false;
 }
 

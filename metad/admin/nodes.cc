@@ -118,8 +118,7 @@ std::optional<ApiAnswer> refusal_to_remove(Office& at,
                       first.empty() ? ChunkId{} : first[0].id,
                       "decommission " + name);
     }
-    if (!facts.count.whole)
-        return api_error(409, "busy", "the chunks are being counted: ask again");
+    if (!facts.count.whole) return api_error(409, "busy", facts.why_not_whole);
     const ChunkCount::OfNode of = facts.count.of(node.id);
     const std::string holds = "still holds " + count_text(of.held, "chunk");
     if (of.held > 0 && node.online())
@@ -133,7 +132,9 @@ std::optional<ApiAnswer> refusal_to_remove(Office& at,
     }
     // A copy that is online may be known to be old, or be in doubt.
     const uint64_t doubted = std::min(of.held, facts.doubted_chunks);
-    const uint64_t at_stake = std::min(facts.chunks, of.last_copies + facts.lost_chunks + doubted);
+    const uint64_t at_stake =
+        std::min(facts.chunks + facts.of_volumes("chunks"),
+                 of.last_copies + facts.lost_chunks + facts.of_volumes("lost") + doubted);
     if (at_stake == 0 || given["chunks"].number() == at_stake) return std::nullopt;
     return api_error(409,
                      "would_lose_data",

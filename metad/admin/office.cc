@@ -3,6 +3,7 @@
 
 #include "common/base/words.h"
 #include "metad/admin/gather.h"
+#include "metad/admin/volume_trouble.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -24,9 +25,12 @@ Office::Office(Here& here_in, const LeaderParts& parts_in)
 }
 
 void Office::tick() {
-    survey();
-    measure();
-    watch_format();
+    if (here.group() == 0) {
+        survey();
+        measure();
+        watch_format();
+        volumes.tick();
+    }
     review.tick();
     if (!may_hear_more()) census_.ask(false);
 }
@@ -56,8 +60,11 @@ void Office::report(std::function<void(const Report&)> then) {
         leader.loop.after(kLookAgain, leader.guarded([this, then] { report(then); }));
         return;
     }
-    waiting_.push_back(std::move(then));
-    census_.ask(true);
+    const Task count = [this, then = std::move(then)] {
+        waiting_.push_back(then);
+        census_.ask(true);
+    };
+    here.group() == 0 ? volumes.survey(count) : count();
 }
 
 void Office::hear_metads(Nanos since, const std::function<void()>& then) {
@@ -88,15 +95,39 @@ void Office::find_stuck_moves(Facts& facts) {
     }
 }
 
+Facts Office::gather_with_volumes(ChunkCount count) {
+    std::vector<VolumeFacts> all = here.group() == 0 ? volumes.facts() : std::vector<VolumeFacts>();
+    Watched nodes;
+    for (const auto& [id, node] : leader.nodes) {
+        if (!leader.usable(id)) nodes.away.push_back(id);
+        if (leader.directive(Directive::decommission, id)) nodes.leaving.push_back(id);
+        if (leader.directive(Directive::maintenance, id)) nodes.resting.push_back(id);
+    }
+    const std::string why_not_whole = add_counts(all, nodes, &count);
+    Facts facts = gather(parts, count, seen_, repair_due_since_);
+    if (!why_not_whole.empty()) facts.why_not_whole = why_not_whole;
+    if (volumes.has_surveyed()) facts.volumes = std::move(all);
+    facts.doubted_chunks += facts.of_volumes("doubted");
+    if (const uint64_t few = facts.of_volumes("short"); few > 0) {
+        if (facts.repair.left == 0) facts.repair.state = "running";
+        facts.repair.left += few;
+    }
+    return facts;
+}
+
 void Office::counted(const ChunkCount& count) {
     const Nanos now = leader.loop.now();
     if (count.all_short() == count.awaited) repair_due_since_ = now;
     if (count.all_short() == 0 && now - leader.pace.tally({}).moved > kMinute)
         leader.pace.forget({});
-    Report report{gather(parts, count, seen_, repair_due_since_), {}};
+    Report report{gather_with_volumes(count), {}};
     find_stuck_moves(report.facts);
     report.facts.newer = gather_newer(review, leader.state);
     report.problems = diagnose(report.facts);
+    // Group 0 tells of nodes, and of the metads of every volume.
+    std::erase_if(report.problems, [this](const Problem& one) {
+        return here.group() != 0 && (parse_node_name(one.about) || one.kind->code == "LINK_BROKEN");
+    });
     follow(report.problems);
     last_ = report;
     for (const auto& then : std::exchange(waiting_, {})) then(report);

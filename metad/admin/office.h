@@ -13,6 +13,7 @@
 #include "metad/admin/here.h"
 #include "metad/admin/review.h"
 #include "metad/admin/upgrade.h"
+#include "metad/admin/volume_desk.h"
 
 namespace lumeofs::metad {
 
@@ -34,6 +35,7 @@ public:
     const LeaderParts parts;
     Leader& leader;
     Review review{here, parts};
+    VolumeDesk volumes{here, leader};  // in group 0
     Progress optimizing{"optimize"};
     FormatClock format_clock;
     bool is_rotating = false;   // the cluster key
@@ -64,6 +66,7 @@ private:
     void measure();
     void watch_format();  // upgrade.cc
     void counted(const ChunkCount& count);
+    Facts gather_with_volumes(ChunkCount count);
     void find_stuck_moves(Facts& facts);
     void follow(std::vector<Problem>& problems);
 

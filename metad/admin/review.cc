@@ -12,15 +12,22 @@ constexpr Nanos kRestAfterPieces = 2 * kMillisecond;
 constexpr size_t kFreedAtOnce = 400;
 static_assert(2 * kFreedAtOnce < kMaxRowsPerCommand);
 
-// Writes and cuts of this generation are those that the metadata has ordered itself.
-bool has_gone_further(const Json& copy, const ChunkRow& row, uint64_t generation) {
+// Writes and cuts of this generation are those that the metadata has ordered itself. Those before
+// the generation `reviewed` were told then.
+bool has_gone_further(const Json& copy,
+                      const ChunkRow& row,
+                      uint64_t reviewed,
+                      uint64_t generation) {
+    const auto is_news = [=](Epoch epoch) {
+        return generation_of(epoch) >= reviewed && generation_of(epoch) < generation;
+    };
     const WriteName last{Epoch{copy["write_epoch"].number()},
                          Incarnation{copy["write_incarnation"].number()},
                          copy["write_sequence"].number()};
     const Epoch cut{copy["shrink_epoch"].number()};
     const Epoch known_cut = row.marks.empty() ? Epoch{} : row.marks.back().epoch;
-    return (last.sequence != 0 && last > row.reached && generation_of(last.epoch) < generation) ||
-           (cut > known_cut && generation_of(cut) < generation);
+    return (last.sequence != 0 && last > row.reached && is_news(last.epoch)) ||
+           (cut > known_cut && is_news(cut));
 }
 
 }  // namespace
@@ -60,6 +67,10 @@ std::vector<std::string> Review::not_asked() const {
 
 void Review::tick() {
     if (parts_.old.stops_service() || !(is_open() || wants_unknown_)) return;
+    for (uint64_t one = 1; one < leader_.state.cluster().generation; ++one) {
+        if (leader_.directive(Directive::backup, {}, fmt::format("reviewed {}", one)))
+            reviewed_ = one;
+    }
     for (const NodeRow& node : leader_.node_rows()) ask(node);
     if (walk_.stage == PieceWalk::ended && walked_for_ != newer_.size()) {
         walk_ = {};
@@ -82,7 +93,9 @@ void Review::ask(const NodeRow& node) {
     Listing& listing = listings_[node.id];
     if (listing.start != start) listing = {start};
     if (listing.is_whole || std::exchange(listing.is_asked, true)) return;
-    const uint64_t below = make_id(0, generation_of(start), 0);
+    const uint32_t group = leader_.settings.group;
+    const uint64_t after = std::max(listing.after.value, make_id(group, 0, 0));
+    const uint64_t below = make_id(group, generation_of(start), 0);
     auto answered = [this, node, start](const ApiAnswer& page) {
         Listing& same = listings_[node.id];
         if (same.start != start) return;
@@ -95,7 +108,7 @@ void Review::ask(const NodeRow& node) {
         same.is_whole ? tick() : ask(node);
     };
     here_.asker.ask(node.address,
-                    {"GET", "/backup/copies", {{"after", listing.after.value}, {"below", below}}},
+                    {"GET", "/backup/copies", {{"after", after}, {"below", below}}},
                     kRpcTimeout,
                     leader_.guarded(answered));
 }
@@ -104,7 +117,7 @@ void Review::judge(const Json& copy, Listing* listing) {
     StateMachine& state = leader_.state;
     const ChunkId id{copy["id"].number()};
     if (const auto row = state.chunk(id)) {
-        if (has_gone_further(copy, *row, state.cluster().generation)) newer_.insert(id);
+        if (has_gone_further(copy, *row, reviewed_, state.cluster().generation)) newer_.insert(id);
         return;
     }
     if (!state.is_unknown(id) || state.is_garbage(id)) return;

@@ -69,6 +69,7 @@ private:
     const LeaderParts parts_;
     Leader& leader_;
     Timer next_;
+    uint64_t reviewed_ = 0;  // the last generation before this one whose review has ended
     bool wants_unknown_ = false, proposes_ = false;
     std::map<NodeId, Listing> listings_;
     std::set<ChunkId> newer_;

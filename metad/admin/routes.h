@@ -56,6 +56,15 @@ AskHere hold_key, give_tickets, check_token;
 AskLeader list_tokens, create_token, revoke_token, enrol, show_keys, rotate_key, retire_keys,
     renew_key, list_audit;
 Result<auth::ClusterKeys*> keys_of(const Here& here);
+// volumes.cc: the map
+AskLeader list_volumes, show_volume, list_map_changes, create_volume, rename_volume, delete_volume,
+    move_volume, set_hosting;
+// volume_ways.cc: from group 0 to a volume's replicas
+AskHere tell_of_volumes, take_for_volume, ask_own_replica;
+AskLeader ask_named_volume, find_directory;
+void ask_volume(Here& here, const Volume& volume, const ApiRequest& request, const ApiDone& done);
+Json share_of(const Leader& leader);
+void pass_to_all_volumes(Office& at, const ApiRequest& request);
 // monitoring.cc: figures
 AskHere metrics, stats, stats_series;
 AskLeader slow_requests, scrape_targets;
@@ -102,6 +111,19 @@ inline constexpr Route kRoutes[] = {
     {"POST /raft/compact", Right::operate, compact_log},
     {"POST /raft/recover", Right::admin, recover_group},
     {"POST /raft/adopt lost", Right::admin, adopt_metadata},
+
+    {"GET /volumes version", Right::view, list_volumes},
+    {"POST /volumes name on", Right::admin, create_volume},
+    {"GET /volumes/*", Right::view, show_volume},
+    {"DELETE /volumes/* files lost", Right::admin, delete_volume},
+    {"POST /volumes/*/rename to", Right::admin, rename_volume},
+    {"POST /volumes/*/move to", Right::admin, move_volume},
+    {"GET /volume-changes limit", Right::view, list_map_changes},
+    {"PUT /volume-hosts/*", Right::admin, set_hosting},
+    {"DELETE /volume-hosts/*", Right::admin, set_hosting},
+    {"GET /login/volumes", Right::admin, tell_of_volumes},
+    {"POST /login/volume group method path arguments caller", Right::admin, take_for_volume},
+    {"GET /login/directory path", Right::admin, find_directory},
 
     {"GET /chunks node state limit after", Right::view, list_chunks},
     {"GET /chunks/*", Right::view, show_chunk},
@@ -162,7 +184,7 @@ inline constexpr Route kRoutes[] = {
     {"DELETE /backup/newer", Right::admin, accept_newer},
 
     {"GET /tokens limit after", Right::admin, list_tokens},
-    {"POST /tokens name role export ro root as uids net expires max_ops uses mirror",
+    {"POST /tokens name role export ro root as uids net expires max_ops uses volume mirror",
      Right::admin,
      create_token},
     {"DELETE /tokens/*", Right::admin, revoke_token},

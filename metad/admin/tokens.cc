@@ -64,10 +64,20 @@ std::string ids_text(const wire::IdMap* ids) {
     return fmt::format("as {}:{}", ids->other_uid(), ids->other_gid());
 }
 
-Status read_export(StateMachine& state, const ApiRequest& request, wire::CredentialT* key) {
+// Where a key's directory is.
+struct Opened {
+    std::optional<uint32_t> group;
+    InodeId root;  // 0: in group 0
+};
+
+Status read_export(StateMachine& state,
+                   const ApiRequest& request,
+                   const Opened& in,
+                   wire::CredentialT* key) {
     const Json& given = request.arguments;
     if (Role{key->role} != Role::client) {
-        for (const char* name : {"export", "ro", "root", "as", "uids", "max_ops", "mirror"}) {
+        for (const char* name :
+             {"export", "ro", "root", "as", "uids", "max_ops", "volume", "mirror"}) {
             if (!given[name].is_null())
                 return Status(Errc::inval, fmt::format("{} is for the role client only", name));
         }
@@ -81,7 +91,11 @@ Status read_export(StateMachine& state, const ApiRequest& request, wire::Credent
                           fmt::format("a mirror needs everything: leave {} out", name));
     }
     key->exported->path = given["export"].is_null() ? "/" : given["export"].text();
-    LFS_ASSIGN(const InodeId root, directory_at(state, key->exported->path));
+    LFS_ASSIGN(const InodeId root,
+               in.root ? Result(in.root) : directory_at(state, key->exported->path));
+    if (key->mirror && in.group.value_or(0) != 0)
+        return Status(Errc::inval, "only the volume default can have a mirror");
+    key->exported->group = key->mirror ? 0 : in.group;
     key->exported->root = root.value;
     key->exported->read_only = given["ro"].flag();
     if (!key->mirror) {
@@ -148,11 +162,16 @@ Status check_key_name(Leader& leader, const ApiRequest& request, const std::stri
     return Status(Errc::exist, name_of(*other) + " has that name: choose another, or revoke it");
 }
 
-Json key_json(const wire::CredentialT& key, Nanos now) {
+Json key_json(Leader& leader, const wire::CredentialT& key, Nanos now) {
     const Role role{key.role};
     const Status force = check_in_force(key, now);
     const bool is_expired = key.expires_ns != 0 && key.expires_ns <= now;
     const wire::ExportT* exported = key.exported.get();
+    std::string opens = exported ? exported->path : "";
+    if (exported && exported->group) {
+        const Volume* volume = leader.cluster->map().find(*exported->group);
+        opens.insert(0, "@" + (volume ? volume->name : std::string(kDefaultVolume)));
+    }
     return {{"id", std::to_string(key.id)},
             {"name", key.name},
             {"role",
@@ -163,7 +182,7 @@ Json key_json(const wire::CredentialT& key, Nanos now) {
              : key.revoked_ns != 0 ? "revoked"
              : is_expired          ? "expired"
                                    : "used"},
-            {"export", exported ? Json(exported->path) : Json()},
+            {"export", Json::unless_empty(opens)},
             {"access", exported ? Json(exported->read_only ? "ro" : "rw") : Json()},
             {"ids", exported ? Json(ids_text(exported->ids.get())) : Json()},
             {"networks", Json::unless_empty(fmt::format("{}", fmt::join(key.networks, ",")))},
@@ -225,15 +244,33 @@ Result<NodeId> node_to_enrol(Leader& leader, const ApiRequest& request) {
     return named != 0 ? NodeId{named} : next;
 }
 
-// Answers when no session of the key is left that could write.
-void end_sessions_of(Office& at, uint64_t credential, const Task& then) {
-    for (const auto& [id, session] : at.leader.sessions) {
-        if (session.credential != credential || session.ending) continue;
-        at.leader.loop.after(
-            kLookAgain, at.leader.guarded([=, &at] { end_sessions_of(at, credential, then); }));
-        return;
-    }
-    then();
+// Answers when no session of the key is left that could write. The leader of a volume that is cut
+// off from group 0 does not know of the revocation: so each one must be heard.
+void end_sessions_of(Office& at, uint64_t credential, Nanos patient_until, const ApiDone& done) {
+    at.volumes.survey([=, &at] {
+        bool is_used = std::ranges::any_of(at.leader.sessions, [credential](const auto& one) {
+            return one.second.credential == credential && !one.second.ending;
+        });
+        std::string unheard;
+        for (const VolumeFacts& volume : at.volumes.facts()) {
+            if (!volume.leader()) unheard = volume.volume.name;
+            for (const Json& key : volume.share["keys"].items())
+                is_used |= key["id"].number() == credential;
+        }
+        const Nanos now = at.leader.loop.wall_now();
+        if (!is_used && unheard.empty())
+            return done({200, key_json(at.leader, *at.leader.state.credential(credential), now)});
+        if (!is_used && at.leader.loop.now() >= patient_until) {
+            return done(api_error(409,
+                                  "not_everywhere",
+                                  "the key is revoked, but no leader of the volume " + unheard +
+                                      " is heard: if one is cut off, the key still works there. "
+                                      "Mend that, and ask again",
+                                  "lumeofs volume query"));
+        }
+        const Task again = [=, &at] { end_sessions_of(at, credential, patient_until, done); };
+        at.leader.loop.after(kLookAgain, at.leader.guarded(again));
+    });
 }
 
 }  // namespace
@@ -250,12 +287,15 @@ void list_tokens(Office& at, const ApiRequest& request, const ApiDone& done) {
     std::vector<Json> items;
     for (auto key = all.upper_bound(after); key != all.end(); ++key) {
         if (items.size() == limit) return done(api_list(items, items.back()["id"].number()));
-        items.push_back(key_json(key->second, at.leader.loop.wall_now()));
+        items.push_back(key_json(at.leader, key->second, at.leader.loop.wall_now()));
     }
     done(api_list(items));
 }
 
-void create_token(Office& at, const ApiRequest& request, const ApiDone& done) {
+static void create_token_for(Office& at,
+                             const ApiRequest& request,
+                             const Opened& in,
+                             const ApiDone& done) {
     LFS_OR_ANSWER(auth::ClusterKeys* const keys, keys_of(at.here));
     LFS_OR_ANSWER(const std::string named,
                   request.choice("role", {"client", "admin", "metrics", "chunkd", "metad"}));
@@ -268,14 +308,26 @@ void create_token(Office& at, const ApiRequest& request, const ApiDone& done) {
     if (request.arguments["mirror"].flag() && key.name.empty())
         key.name = fmt::format("mirror-{}", key.id);
     Status status = check_key_name(at.leader, request, key.name);
-    if (status.is_ok()) status = read_export(at.leader.state, request, &key);
+    if (status.is_ok()) status = read_export(at.leader.state, request, in, &key);
     if (status.is_ok()) status = read_bounds(request, key.made_ns, &key);
     if (!status.is_ok()) return done(api_error(status));
     std::string token = auth::token_line(keys->token_for(Role{key.role}, {}, key.id));
     for (const Json& metad : metads_json(at.leader))
         token += (token.find('@') == std::string::npos ? "@" : ",") + metad["address"].text();
-    const Json answer = key_json(key, key.made_ns).set("token", token);
+    const Json answer = key_json(at.leader, key, key.made_ns).set("token", token);
     save_keys(at, {key}, create_token, request, done, [=] { done({201, answer}); });
+}
+
+void create_token(Office& at, const ApiRequest& request, const ApiDone& done) {
+    const Json name = request.arguments["volume"], path = request.arguments["export"];
+    if (name.is_null()) return create_token_for(at, request, {}, done);
+    if (name.text() == kDefaultVolume) return create_token_for(at, request, {0, {}}, done);
+    LFS_OR_ANSWER(const Volume volume, at.leader.cluster->map().named(name.text()));
+    const ApiRequest find{"GET", "/login/directory", {{"path", path.is_null() ? Json("/") : path}}};
+    ask_volume(at.here, volume, find, at.leader.guarded([=, &at](const ApiAnswer& found) {
+        if (!found.is_ok()) return done(found);
+        create_token_for(at, request, {volume.group, InodeId{found.json["inode"].number()}}, done);
+    }));
 }
 
 void revoke_token(Office& at, const ApiRequest& request, const ApiDone& done) {
@@ -289,7 +341,7 @@ void revoke_token(Office& at, const ApiRequest& request, const ApiDone& done) {
     if (key.revoked_ns == 0) key.revoked_ns = now, key.revoked_by = request.caller;
     save_keys(at, {key}, revoke_token, request, done, [=, &at] {
         at.leader.call_all();
-        end_sessions_of(at, key.id, [=] { done({200, key_json(key, now)}); });
+        end_sessions_of(at, key.id, at.leader.loop.now() + 2 * kElectionTimeoutMax, done);
     });
 }
 

@@ -42,12 +42,13 @@ void Keeper::tick() {
     if (stream_ && loop_.now() - stream_->used_at > kStreamPatience) stream_.reset();
     if (job_ || aside_) return;
     metad::StateMachine& state = metad_.state;
-    if (std::exchange(version_, state.nodes_version()) != state.nodes_version()) read_schedule();
+    const uint64_t version = state.nodes_version() + metad_.cluster.nodes_version();
+    if (std::exchange(version_, version) != version) read_schedule();
     const Nanos since_failure = loop_.now() - failed_at_;
     if (since_failure > kDay) trouble_.clear();  // of an order that nobody has repeated
     if (!schedule_ || is_outdated_ || (!trouble_.empty() && since_failure < kTryAgain)) return;
     const ConsensusStatus raft = metad_.raft.status();
-    if (!raft.leader || raft.applied < raft.commit) return;
+    if (!raft.leader || raft.applied < raft.commit || !state.is_bootstrapped()) return;
     has_looked_ ? follow_schedule(raft) : look_into_folder();
 }
 
@@ -55,7 +56,8 @@ void Keeper::read_schedule() {
     metad::StateMachine& state = metad_.state;
     is_outdated_ = state.has_directive(wire::DirectiveKind::outdated, {}) ||
                    state.has_directive(wire::DirectiveKind::adoption, {});
-    const auto before = std::exchange(schedule_, schedule_in(state.directives()));
+    const auto before = std::exchange(schedule_, schedule_in(metad_.cluster.directives()));
+    if (schedule_ && metad_.group != 0) schedule_->to += fmt::format("/group-{}", metad_.group);
     const bool is_same = (before ? before->since : 0) == (schedule_ ? schedule_->since : 0);
     if (is_same && (!chain_ || chain_->generation == state.cluster().generation)) return;
     has_looked_ = false;

@@ -25,6 +25,7 @@ public:
     void tick();                              // every beat
     Status write_to(const std::string& dir);  // begins a full one; busy: another is under way
     Json status() const;
+    bool is_in_folder() const { return aside_ != nullptr; }  // then its destructor waits
     Nanos last_success() const { return last_ ? last_->head.taken_at : 0; }
     // The log is to keep the entries behind this one.
     std::optional<LogIndex> copied() const;

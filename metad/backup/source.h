@@ -18,6 +18,8 @@ struct Metad {
     consensus::RaftDriver& raft;
     metad::StateMachine& state;
     NodeId self;
+    metad::ClusterReads& cluster = state;  // it has the schedule
+    uint32_t group = 0;
 };
 
 class Source {

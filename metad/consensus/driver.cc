@@ -43,6 +43,8 @@ StorageOptions storage_options(const DriverOptions& options, Prng ids) {
     storage.new_node_uuid = {ids.next(), ids.next()};
     storage.new_log_id = ids.next();
     storage.new_life = ids.next();
+    storage.shared = options.neighbours ? &options.neighbours->log() : nullptr;
+    storage.group = options.group;
     return storage;
 }
 
@@ -105,7 +107,7 @@ RaftDriver::RaftDriver(const Env& env,
              },
              [this](const Status& why) { fail(why); }}),
       proposals_(options.proposals_max, options.proposal_bytes_max),
-      changes_(env.loop, raft_, group_, proposals_),
+      changes_(env.loop, raft_, group_, proposals_, options.may_found, options.is_gone),
       snapshots_(storage_->snapshots,
                  {[this](const SnapshotPieceHead& head, const raft::SnapshotDescriptor& snapshot) {
                       if (!running_) return;
@@ -133,7 +135,13 @@ void RaftDriver::start() {
     LFS_ASSERT(!running_ && failure_.is_ok());
     running_ = true;
     last_tick_ = env_.loop.now();
-    ticker_.repeat(options_.tick, [this] { on_tick(); });
+    if (options_.neighbours) {
+        options_.neighbours->enter(
+            options_.group,
+            {[this](bool beat) { on_tick(beat); }, [this](auto part) { take_turn(part); }});
+    } else {
+        ticker_.repeat(options_.tick, [this] { on_tick(false); });
+    }
     follow(group_.membership());
     // Alone there is nobody to wait for.
     if (votes_alone()) raft_.step(raft::Campaign{});
@@ -141,7 +149,8 @@ void RaftDriver::start() {
 }
 
 void RaftDriver::stop() {
-    running_ = false;
+    if (std::exchange(running_, false) && options_.neighbours)
+        options_.neighbours->leave(options_.group);
     ticker_.stop();
     leadership_.reset();
     links_.close_all();
@@ -183,17 +192,33 @@ void RaftDriver::stepped(raft::Update& update) {
 void RaftDriver::schedule_work() {
     if (work_scheduled_ || !running_) return;
     work_scheduled_ = true;
+    if (options_.neighbours) return options_.neighbours->ask_for_turn(options_.group);
     env_.loop.at_end_of_batch([this, alive = std::weak_ptr<char>(alive_)] {
         if (!alive.expired()) work();
     });
 }
 
-void RaftDriver::work() {
-    if (!running_) return;
+void RaftDriver::take_turn(Neighbours::Part part) {
+    switch (part) {
+        case Neighbours::Part::ask: ask_core(); return flush_links();
+        case Neighbours::Part::write: return raft_.write_ahead();
+        case Neighbours::Part::sync:
+            if (const Status synced = storage_->log->sync(); !synced.is_ok()) fail(synced);
+            return;
+        case Neighbours::Part::obey: return work();
+    }
+}
+
+void RaftDriver::ask_core() {
     if (proposals_.due()) {
         proposals_.append([this](const raft::Proposed& batch) { return raft_.step(batch); });
     }
     if (reads_.due()) raft_.step(reads_.ask());
+}
+
+void RaftDriver::work() {
+    if (!running_) return;
+    if (!options_.neighbours) ask_core();
     // Each turn obeys what the turn before has brought about: a commit from a sync, an apply that
     // frees the next commit. It ends, because proposals and messages wait for the next batch.
     do {
@@ -249,7 +274,7 @@ void RaftDriver::applied(const std::vector<raft::Entry>& entries, std::vector<By
     if (running_ && compares) comparison_.compare(entries.back());
 }
 
-void RaftDriver::on_tick() {
+void RaftDriver::on_tick(bool beat) {
     const Nanos now = env_.loop.now();
     const Nanos gap = now - last_tick_;
     last_tick_ = now;
@@ -259,16 +284,17 @@ void RaftDriver::on_tick() {
         LFS_LOG(warn, "nothing ran here for {} ms: giving up the leadership", gap / kMillisecond);
         raft_.step(raft::StepDown{});
     }
-    raft_.step(raft::Tick{});
+    raft_.step(raft::Tick{beat});
     if (raft_.leads() && raft_.lacks_state()) {
         ignore(transfer_leadership({}), "tried again with the next tick");
     }
     storage_->log->prepare_spare(4u << 20);  // 80 MiB/s: ahead of what one node commits
     changes_.introduce(links_);
     changes_.answer_readmissions();
-    if (group_.has_log()) links_.close_strangers(group_);
+    if (group_.has_log() && now >= calls_until_) links_.close_strangers(group_);
     others_.learn_entries(raft_.status());  // a deposed leader has forgotten how far they were
     others_.save(now);
+    if (options_.neighbours && !beat) return;  // what follows may send: with the heartbeats, then
     if (raft_.leads() && now - passed_on_at_ >= kPassOnEvery) {
         passed_on_at_ = now;
         links_.introduce();
@@ -362,6 +388,15 @@ bool RaftDriver::read_lease_holds() const {
 
 // --- the other metads ---------------------------------------------------------------------------
 
+void RaftDriver::call(const std::vector<raft::Member>& metads) {
+    if (!running_ || planted_bug("volumes.calls_nobody")) return;
+    calls_until_ = env_.loop.now() + 2 * kStraightPatience;
+    for (const raft::Member& one : metads) {
+        if (one.id != options_.node) links_.open(one.id, one.address);
+    }
+    links_.introduce();
+}
+
 Sender RaftDriver::own_sender(NodeId to) const {
     const Identity& own = storage_->identity;
     Sender sender{own.cluster, options_.node, own.node_uuid, options_.address};
@@ -438,7 +473,10 @@ Status RaftDriver::check_life(const Sender& sender) {
             links_.introduce_to(sender.node);
             return Status(Errc::fenced, "it takes this disk for an older one; it is asked again");
         }
-        if (Status status = become_another(); !status.is_ok()) fail(status);
+        const bool is_older = sender.seen.life != no_life_after(sender.seen.disk).life;
+        Status status = is_older && options_.on_put_back ? options_.on_put_back() : Status();
+        if (status.is_ok()) status = become_another();
+        if (!status.is_ok()) fail(status);
         return Status(
             Errc::fenced,
             fmt::format("this disk was replaced or put back to an older state, and has no "

@@ -27,11 +27,13 @@
 #include "metad/consensus/group.h"
 #include "metad/consensus/leadership.h"
 #include "metad/consensus/member_changes.h"
+#include "metad/consensus/neighbours.h"
 #include "metad/consensus/peer_link.h"
 #include "metad/consensus/proposals.h"
 
 namespace lumeofs::consensus {
 
+// DriverOptions is large on purpose: it is all that the room is told, once, from outside.
 struct DriverOptions {
     std::string data_dir;  // exists; everything goes below data_dir/raft
     NodeId node;
@@ -56,11 +58,20 @@ struct DriverOptions {
     std::function<bool(NodeId)> is_retired;  // of `peers`, and removed on purpose; may be empty
     // Backups have the log up to there, and want the rest; may be empty.
     std::function<std::optional<LogIndex>()> copied;
+    // Others have found this disk in an older state. It has its old name still.
+    std::function<Status()> on_put_back;
+    // Of a volume. Its `peers` are all metads that may take it in. People give it no orders
+    // about members.
+    bool may_found = true;
+    uint32_t group = 0;
+    Neighbours* neighbours = nullptr;
+    std::function<bool(NodeId)> is_gone;  // it is no metad of the cluster any more
 };
 
 // The largest command that propose() takes.
 inline constexpr size_t kMaxCommandBytes = kMaxBytesPerAppend;
 
+// RaftDriver is large on purpose: it implements Consensus, and most methods only pass a call on.
 class RaftDriver final : public Consensus {
 public:
     struct Env {
@@ -82,6 +93,12 @@ public:
     void start();
     // Ends links and timers; who still waits gets shutting_down. Nothing happens afterwards.
     void stop();
+
+    // Introduces itself to these, members or not. A volume may have moved on to metads that this
+    // log does not name: their leader takes it in, or tells it that it is out.
+    void call(const std::vector<raft::Member>& metads);
+    // Another group has found this disk in an older state.
+    Status give_up_vote() { return running_ && group_.is_member() ? become_another() : Status(); }
 
     // From the RPC server, for pushes and requests of peers with Role::metad.
     void on_push(const Hello& from, const RpcPush& push);
@@ -124,6 +141,7 @@ public:
     // False: its database is lost, and its log begins later.
     bool has_state() const { return !raft_.lacks_state(); }
     bool votes_alone() const { return group_.membership().voters() == std::vector{options_.node}; }
+    const Group& group() const { return group_; }
     Uuid cluster() const { return storage_->identity.cluster; }
     const Status& failure() const { return failure_; }
     uint64_t frames_sent() const { return links_.frames_sent(); }  // since the start, to all metads
@@ -142,10 +160,12 @@ private:
     void stepped(raft::Update& update);
     void applied(const std::vector<raft::Entry>& entries, std::vector<Bytes> replies);
     void schedule_work();
+    void take_turn(Neighbours::Part part);
+    void ask_core();
     void work();
     void persist();
     void flush_links();
-    void on_tick();
+    void on_tick(bool beat);
 
     // The leader and the members of the group.
     void follow_role();
@@ -189,6 +209,7 @@ private:
     std::vector<std::function<void(bool)>> leadership_changed_;
     std::shared_ptr<char> alive_ = std::make_shared<char>();  // goes with us; posted tasks look
     Nanos last_tick_ = 0;
+    Nanos calls_until_ = 0;
     Nanos passed_on_at_ = 0;                       // what is remembered of the others' disks
     Nanos called_older_at_ = -kIntroductionHolds;  // when somebody took this disk for an older one
     Timer ticker_;

@@ -137,6 +137,7 @@ ConsensusStatus RaftDriver::status() const {
 
 std::string RaftDriver::trouble() const {
     if (!failure_.is_ok()) return failure_.to_string();
+    if (options_.neighbours) return "";  // the status of the cluster speaks for a volume
     if (const std::string advice = group_.needs_people(); !advice.empty()) return advice;
     if (raft_.lacks_state()) {
         return raft_.leads()

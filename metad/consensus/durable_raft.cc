@@ -105,12 +105,21 @@ void DurableRaft::persist() {
     std::vector<raft::Message> messages = std::exchange(after_persist_, {});
     Status status = storage_.log->failure();  // of a read from inside a step
     if (status.is_ok() && !writes.empty()) status = write_all(writes);
+    if (status.is_ok() && !writes.empty() && !planted_bug("consensus.ack_before_sync"))
+        status = storage_.log->sync();
     if (!status.is_ok()) return fail(status);
     events_.send(messages);
     if (!writes.empty()) step(raft::Persisted{writes.back().persist_id});
 }
 
-// One write and one sync for the entries of all updates, unless term or vote or the cutting of a
+void DurableRaft::write_ahead() {
+    if (writes_.empty()) return;
+    const std::vector<Write> writes = std::exchange(writes_, {});
+    writes_.push_back({writes.back().persist_id, {}, {}, {}});
+    if (const Status status = write_all(writes); !status.is_ok()) fail(status);
+}
+
+// One write for the entries of all updates, unless term or vote or the cutting of a
 // conflict lies between them.
 Status DurableRaft::write_all(const std::vector<Write>& writes) {
     LogStore& log = *storage_.log;
@@ -135,9 +144,7 @@ Status DurableRaft::write_all(const std::vector<Write>& writes) {
         }
         entries.insert(entries.end(), write.append.begin(), write.append.end());
     }
-    LFS_TRY(write_gathered());
-    if (planted_bug("consensus.ack_before_sync")) return Status();
-    return log.sync();
+    return write_gathered();
 }
 
 void DurableRaft::apply() {

@@ -59,6 +59,8 @@ public:
     bool has_orders() const {
         return !writes_.empty() || !after_persist_.empty() || !commits_.empty() || install_;
     }
+    // The first half of persist(), without a sync.
+    void write_ahead();
     void persist();
     void apply();
     // True: a snapshot was put in place, and the membership may be another.

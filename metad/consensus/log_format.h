@@ -10,7 +10,7 @@
 //   0  8  magic "LFSRLOG\n"                   0  4  magic "LFSB"
 //   8  4  kStorageRevision                    4  1  kind (BatchKind)
 //  12  4  zero                                5  1  1 = reset (floor only), else 0
-//  16  8  segment number                      6  2  group of metads: 0, there is one
+//  16  8  segment number                      6  2  zero
 //  24  8  number of its first batch           8  8  batch number, rises by 1 over the whole log
 //  32  8  link: checksum of the batch        16  8  link: header checksum of the batch before
 //         before (0 = none)                  24  8  synced_upto: every batch up to this number was

@@ -149,6 +149,7 @@ Status LogStore::end_batch(BatchHeader header) {
     std::memset(batch + used, 0, bytes - used);
     seal_batch(&header, options_.log_id, segment.header.number, batch);
     LFS_TRY(poison(segment.file->write_at(write_offset_, {batch, bytes})));
+    if (options_.shared) options_.shared->add(last_segment(), write_offset_, {batch, used});
     if (header.kind == BatchKind::entries) {
         refs_.push_back(
             {header.first_index, header.count, segment.header.number, write_offset_, bytes});
@@ -165,7 +166,8 @@ Status LogStore::sync() {
     if (!failure_.is_ok()) return Status(Errc::poisoned, failure_.text());
     if (synced_batch_ == last_batch_) return Status();
     ++sync_count_;
-    LFS_TRY(poison(segments_.rbegin()->second.file->sync()));
+    File& file = *segments_.rbegin()->second.file;
+    LFS_TRY(poison(options_.shared ? options_.shared->sync(last_segment(), file) : file.sync()));
     synced_batch_ = last_batch_;
     tell_synced();
     return Status();

@@ -21,6 +21,7 @@
 #include "common/base/limits.h"
 #include "common/env/file_system.h"
 #include "metad/consensus/log_format.h"
+#include "metad/consensus/shared_log.h"
 #include "metad/raft/log_view.h"
 
 namespace lumeofs::consensus {
@@ -29,6 +30,8 @@ struct LogStoreOptions {
     std::string dir;                             // of the segments; exists
     uint64_t log_id = 0;                         // from the identity
     uint64_t segment_bytes = kRaftSegmentBytes;  // of new segments; a multiple of 4096
+    SharedLog* shared = nullptr;                 // syncs for it, as `group`
+    uint32_t group = 0;
 };
 
 class LogStore final : public raft::LogView {
@@ -101,6 +104,9 @@ private:
     Status open_synced_file();
     Status keep_synced_file();
     void tell_synced();
+    SharedLog::Segment last_segment() const {
+        return {options_.group, options_.log_id, segments_.rbegin()->first};
+    }
     Status start_segment();
     Result<std::unique_ptr<File>> take_spare(std::string* name);
     Result<uint8_t*> begin_batch(uint64_t body_bytes);

@@ -32,6 +32,7 @@ void MemberChanges::introduce(PeerLinks& links) {
     const bool unasked = group_.is_standby(group_.own().node) && !raft_.soft().leader;
     if (!group_.has_log() || !group_.is_member() || unasked) links.introduce();
     if (!group_.has_log()) try_to_found();
+    if (is_gone_) return;
     const std::string advice = group_.needs_people();
     if (advice == told_ || now - group_.since() < kElectionTimeoutMax) return;
     told_ = advice;
@@ -40,7 +41,7 @@ void MemberChanges::introduce(PeerLinks& links) {
 
 void MemberChanges::try_to_found() {
     const Identity& own = raft_.storage().identity;
-    if (group_.has_log() || own.cluster || own.known) return;
+    if (!may_found_ || group_.has_log() || own.cluster || own.known) return;
     std::optional<raft::Membership> first = may_found(group_);
     if (!first) return;
     const Status status = raft_.storage().join_cluster(own.node_uuid);
@@ -219,9 +220,12 @@ void MemberChanges::recover(NodeId node, const Answer& done) {
             "this again",
             other.value));
     };
-    if (const NodeId other = group_.another_member()) return may_have_disk(other);
+    const auto is_gone = [this](NodeId other) { return is_gone_ && is_gone_(other); };
+    if (const NodeId other = group_.another_member(); other && !is_gone(other))
+        return may_have_disk(other);
     const raft::NodeStatus core = raft_.status();
     raft::Membership next = core.membership;
+    std::erase_if(next.members, [&](const auto& one) { return one.id != node && is_gone(one.id); });
     for (raft::Member& member : next.members) {
         if (member.id == node) {
             member.role = raft::MemberRole::voter;

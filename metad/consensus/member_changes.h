@@ -23,8 +23,19 @@ class MemberChanges {
 public:
     using Answer = std::function<void(Result<std::string>)>;  // a sentence for people
 
-    MemberChanges(const Loop& loop, DurableRaft& raft, const Group& group, Proposals& proposals)
-        : loop_(loop), raft_(raft), group_(group), proposals_(proposals) {}
+    // `is_gone` is set for a volume: see DriverOptions.
+    MemberChanges(const Loop& loop,
+                  DurableRaft& raft,
+                  const Group& group,
+                  Proposals& proposals,
+                  bool may_found,
+                  std::function<bool(NodeId)> is_gone)
+        : loop_(loop),
+          raft_(raft),
+          group_(group),
+          proposals_(proposals),
+          may_found_(may_found),
+          is_gone_(std::move(is_gone)) {}
 
     // A metad without a log, or that is no member any more, says so to all, again and again: else
     // nobody could take it in. Troubles that only people can mend stand in the log.
@@ -62,6 +73,8 @@ private:
     DurableRaft& raft_;
     const Group& group_;
     Proposals& proposals_;
+    const bool may_found_;
+    const std::function<bool(NodeId)> is_gone_;
     std::vector<Readmission> readmissions_;
     Nanos introduced_at_ = 0;
     std::string told_;  // what the log said last of Group::needs_people()

@@ -44,7 +44,7 @@ Result<std::unique_ptr<Storage>> Storage::open(Loop& loop,
 }
 
 LogStoreOptions Storage::log_options(const StorageOptions& options) const {
-    return {.dir = dir + "/log", .log_id = identity.log_id, .segment_bytes = options.segment_bytes};
+    return {dir + "/log", identity.log_id, options.segment_bytes, options.shared, options.group};
 }
 
 Status Storage::open_all(const StorageOptions& options, ReplicatedState& state) {

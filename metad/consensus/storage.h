@@ -37,6 +37,8 @@ struct StorageOptions {
     Uuid new_node_uuid;       // random, for a first start, or if the disk may have lost something
     uint64_t new_log_id = 0;  // likewise
     uint64_t new_life = 0;    // random, for every start
+    SharedLog* shared = nullptr;
+    uint32_t group = 0;
 };
 
 // For people: what to do with a disk that must not vote any more.

@@ -30,8 +30,8 @@ bool DirectiveTable::has(wire::DirectiveKind kind, NodeId node) {
     return has_.start(static_cast<uint32_t>(kind), node).next();
 }
 
-uint64_t DirectiveTable::format() {
-    Statement::Cursor cursor = amount_.start(static_cast<uint32_t>(wire::DirectiveKind::format));
+uint64_t DirectiveTable::amount(wire::DirectiveKind kind) {
+    Statement::Cursor cursor = amount_.start(static_cast<uint32_t>(kind));
     return cursor.next() ? cursor.u64(0) : 0;
 }
 

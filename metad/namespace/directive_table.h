@@ -18,7 +18,8 @@ public:
     explicit DirectiveTable(Db& db);
     std::vector<DirectiveRow> all();
     bool has(wire::DirectiveKind kind, NodeId node);
-    uint64_t format();  // of the cluster
+    uint64_t amount(wire::DirectiveKind kind);                         // of its only row, or 0
+    uint64_t format() { return amount(wire::DirectiveKind::format); }  // of the cluster
     void save(const DirectiveRow& row);
     void remove(wire::DirectiveKind kind, NodeId node, const std::string& word = "");
 

@@ -22,7 +22,7 @@ struct FormatRow {
 
 inline constexpr FormatRow kFormats[] = {
     {wire::CommandOp::ApplyAudit, wire::MutationOp::Purge, wire::DirectiveKind::keys},
-    {wire::CommandOp::ApplyAudit, wire::MutationOp::MirrorStep, wire::DirectiveKind::mirror},
+    {wire::CommandOp::ApplyAudit, wire::MutationOp::MirrorStep, wire::DirectiveKind::followed},
 };
 static_assert(std::size(kFormats) == kNewestFormat + 1 &&
                   kFormats[kNewestFormat].last_command == wire::CommandOp::MAX &&

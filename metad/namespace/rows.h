@@ -94,6 +94,9 @@ struct NodeRow {
 //   keys                  see porter.h                   a generation of the cluster key
 //   write_fence
 //   mirror        see mirror_state.h
+//   map           version a MapChange
+//   group                                                of a volume
+//   followed                                             how far it has followed group 0
 struct DirectiveRow {
     wire::DirectiveKind kind = {};
     NodeId node = {};

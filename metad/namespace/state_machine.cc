@@ -69,6 +69,8 @@ Status StateMachine::open_database() {
         db_->fail(Errc::corrupt, "the database has no state row");
     }
     if (tables_->state.bootstrapped) {
+        tables_->state.group =
+            static_cast<uint32_t>(tables_->directives.amount(wire::DirectiveKind::group));
         const uint64_t format = tables_->directives.format();
         if (!db_->failed()) LFS_TRY(own_release().check_format(format));
     }

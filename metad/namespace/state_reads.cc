@@ -290,6 +290,8 @@ const wire::CredentialT* ClusterReads::credential(uint64_t id) {
 std::vector<AuditRow> ClusterReads::audit(uint64_t after, uint32_t limit) {
     return tables().audit.page(after, limit);
 }
+uint32_t ClusterReads::group() const { return tables().state.group; }
+
 bool ClusterReads::is_bootstrapped() const { return tables().state.bootstrapped; }
 ClusterRow ClusterReads::cluster() const { return tables().state.cluster; }
 Totals ClusterReads::totals() const { return tables().state.totals; }

@@ -257,6 +257,7 @@ public:
     const wire::CredentialT* credential(uint64_t id);
     std::vector<AuditRow> audit(uint64_t after, uint32_t limit);
     bool is_bootstrapped() const;
+    uint32_t group() const;
     ClusterRow cluster() const;
     Totals totals() const;
     Nanos last_now_ns() const;              // of the last command

@@ -28,18 +28,20 @@ struct State {
     ClusterRow cluster;
     Totals totals;
 
-    // An id says in which group it was born. There is one group so far.
+    uint32_t group = 0;  // a directive keeps it
+
     uint64_t id_of(uint64_t counter) const { return make_id(0, cluster.generation, counter); }
-    InodeId next_inode() { return InodeId{id_of(++inode_counter)}; }
-    ChunkId next_chunk() { return ChunkId{id_of(++chunk_counter)}; }
-    ChunkId last_chunk() const {
-        return chunk_counter == 0 ? ChunkId{} : ChunkId{id_of(chunk_counter)};
+    ChunkId chunk_of(uint64_t counter) const {
+        return ChunkId{make_id(group, cluster.generation, counter)};
     }
+    InodeId next_inode() { return InodeId{id_of(++inode_counter)}; }
+    ChunkId next_chunk() { return chunk_of(++chunk_counter); }
+    ChunkId last_chunk() const { return chunk_counter == 0 ? ChunkId{} : chunk_of(chunk_counter); }
     // The id was given by this very history: a chunk without a row was deleted, and is not one that
     // a restored older database has never heard of [18].
     bool gave(ChunkId chunk) const {
         const uint64_t counter = chunk.value & kCounterMask;
-        return chunk.value == id_of(counter) && counter != 0 && counter <= chunk_counter;
+        return chunk == chunk_of(counter) && counter != 0 && counter <= chunk_counter;
     }
     SessionId next_session() { return SessionId{id_of(++session_counter)}; }
     // The epoch after `epoch`, in the current generation [18].

@@ -124,7 +124,7 @@ private:
     void confirm_reads();
     void update_quorum_round();
     void start_reads();
-    void leader_tick();
+    void leader_tick(bool beat);
     bool own_term_committed() const;
 
     // reconfigure.cc

@@ -108,13 +108,13 @@ void Core::refuse_all(const Event& event) {
     }
 }
 
-void Core::on(const Tick& /*event*/) {
+void Core::on(const Tick& event) {
     ++ticks_;
     if (start_pause_left_ > 0) --start_pause_left_;
     ++election_elapsed_;
     ++since_leader_ticks_;
     if (is_leader()) {
-        leader_tick();
+        leader_tick(event.beat);
     } else if (election_elapsed_ >= election_timeout_ && start_pause_left_ == 0 && may_campaign()) {
         restart_election_timer();
         campaign();

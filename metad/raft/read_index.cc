@@ -84,7 +84,7 @@ void Core::start_reads() {
     confirm_reads();  // a single voter is its own quorum
 }
 
-void Core::leader_tick() {
+void Core::leader_tick(bool beat) {
     transfer_tick();
     if (!is_leader()) return;
     // Check-quorum (Raft 6.2): one election timeout after the begin of the newest round that a
@@ -93,7 +93,7 @@ void Core::leader_tick() {
         become_follower(hard_.term, NodeId{});
         return;
     }
-    if (++heartbeat_elapsed_ < options_.heartbeat_ticks) return;
+    if (++heartbeat_elapsed_ < options_.heartbeat_ticks && !beat) return;
     start_reads();
     if (update_.round_started == 0) start_round();
 }

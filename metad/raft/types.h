@@ -148,7 +148,9 @@ struct Message {
 
 // --- events -------------------------------------------------------------------------------------
 
-struct Tick {};  // one tick of the driver's timer has passed
+struct Tick {           // one tick of the driver's timer has passed
+    bool beat = false;  // a leader sends its heartbeats now, early or not
+};
 
 struct Received {
     Message message;

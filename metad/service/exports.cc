@@ -8,6 +8,7 @@
 #include "common/wire/id_map.h"
 #include "metad/namespace/state_machine.h"
 #include "metad/service/porter.h"
+#include "metad/service/volume_map.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -36,7 +37,27 @@ Status narrow(StateMachine& state, const ExportRule& rule, wire::ExportT* export
     return ok_status();
 }
 
+std::string name_of_group(ClusterView& cluster, uint32_t group) {
+    if (group == 0) return std::string(kDefaultVolume);
+    const Volume* volume = cluster.map().find(group);
+    if (!volume) return fmt::format("of group {}", group);
+    return volume->name + (volume->is_deleted() ? " (deleted)" : "");
+}
+
 }  // namespace
+
+Result<uint32_t> group_for(ClusterView& cluster, const Hello& caller, const std::string& volume) {
+    if (volume == kDefaultVolume) return 0u;
+    const wire::CredentialT* key = cluster.state.credential(caller.login.credential);
+    uint32_t group = key && key->exported ? key->exported->group.value_or(0) : 0;
+    if (!volume.empty()) {
+        LFS_ASSIGN(const Volume named, cluster.map().named(volume));
+        group = named.group;
+    }
+    const Volume* found = cluster.map().find(group);
+    if (!found || found->state != wire::VolumeState::creating) return group;
+    return Status(Errc::unavailable, "the volume " + found->name + " is being made");
+}
 
 Result<InodeId> directory_at(StateMachine& state, std::string_view path) {
     std::optional<InodeId> ino = kRootInode;
@@ -50,24 +71,38 @@ Result<InodeId> directory_at(StateMachine& state, std::string_view path) {
 }
 
 Result<std::unique_ptr<wire::ExportT>> export_for(StateMachine& state,
+                                                  ClusterView& cluster,
                                                   const ExportRules& rules,
                                                   const Hello& caller,
                                                   const std::string& address) {
     auto exported = std::make_unique<wire::ExportT>();
     exported->root = kRootInode.value;
     exported->path = "/";
-    if (const wire::CredentialT* key = state.credential(caller.login.credential);
+    const uint32_t group = state.group();
+    const std::string volume = name_of_group(cluster, group);
+    if (const wire::CredentialT* key = cluster.state.credential(caller.login.credential);
         key && key->exported) {
         *exported = *key->exported;
         exported->of = name_of(*key);
+        const uint32_t opens = exported->group.value_or(exported->path == "/" ? group : 0);
+        if (opens != group) {
+            return Status(Errc::acces,
+                          fmt::format("{} opens the volume {}, not {}",
+                                      exported->of,
+                                      name_of_group(cluster, opens),
+                                      volume));
+        }
     }
     if (!rules.empty() && !(caller.login.is_set() && caller.role == Role::admin)) {
-        const auto rule = std::ranges::find_if(rules, [&address](const ExportRule& one) {
-            return Network::parse(one.network)->contains(address);
+        const auto rule = std::ranges::find_if(rules, [&](const ExportRule& one) {
+            const bool opens =
+                one.volume.empty() ? group == 0 || one.path == "/" : one.volume == volume;
+            return opens && Network::parse(one.network)->contains(address);
         });
         if (rule == rules.end()) {
             return Status(Errc::acces,
-                          fmt::format("nothing is exported to {}: see \"exports\" of the metads",
+                          fmt::format("nothing{} is exported to {}: see \"exports\" of the metads",
+                                      group == 0 ? "" : " of " + volume,
                                       host_of(address)));
         }
         LFS_TRY(narrow(state, *rule, exported.get()));

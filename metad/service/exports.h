@@ -14,6 +14,7 @@
 
 namespace lumeofs::metad {
 
+class ClusterView;
 class StateMachine;
 
 struct ExportRule {
@@ -21,13 +22,17 @@ struct ExportRule {
     std::string path = "/";
     bool read_only = false;
     std::optional<wire::IdMap> ids = {};  // none: root stays root
+    std::string volume = {};              // "": `default`, and with the path / all others too
 };
 using ExportRules = std::vector<ExportRule>;  // the first that fits counts; none: no bounds
 
 // The directory at an absolute path. Links are not followed.
 Result<InodeId> directory_at(StateMachine& state, std::string_view path);
+// The group of the volume that a caller names; without a name that of his key.
+Result<uint32_t> group_for(ClusterView& cluster, const Hello& caller, const std::string& volume);
 // Null: everything. Errc::acces: nothing. noent: the directory of its rule is not there.
 Result<std::unique_ptr<wire::ExportT>> export_for(StateMachine& state,
+                                                  ClusterView& cluster,
                                                   const ExportRules& rules,
                                                   const Hello& caller,
                                                   const std::string& address);

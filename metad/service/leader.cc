@@ -26,6 +26,8 @@ Leader::Leader(Loop& loop_in,
       consensus(consensus_in),
       state(state_in),
       settings(settings_in),
+      cluster(settings.cluster ? settings.cluster
+                               : std::make_shared<ClusterView>(state, consensus)),
       prng(prng_in),
       since(loop_in.now()),
       term(consensus_in.term()),
@@ -351,15 +353,15 @@ std::vector<Candidate> Leader::candidates() const {
         return usable(node.first) && !is_drained(node.first) &&
                node.second.free_bytes >= kChunkSize;
     });
-    const ClusterRow cluster = state.cluster();
+    const ClusterRow copies = state.cluster();
     for (const NodeRow& row : node_rows()) {
         auto it = nodes.find(row.id);
         if (it == nodes.end()) continue;
         const bool cut_off = choosy && is_cut_off(row.id);
         const bool leaving =
             row.state == static_cast<uint8_t>(wire::NodeState::removed) ||
-            (staying >= cluster.min_write_replicas && directive(Directive::decommission, row.id)) ||
-            (staying >= cluster.default_replicas && directive(Directive::maintenance, row.id));
+            (staying >= copies.min_write_replicas && directive(Directive::decommission, row.id)) ||
+            (staying >= copies.default_replicas && directive(Directive::maintenance, row.id));
         const LiveNode& node = it->second;
         // Its last disk has failed: that is no want of room, and it will not beat much longer.
         const bool diskless = node.last_beat != 0 && node.total_bytes == 0;

@@ -21,7 +21,6 @@
 
 #include "common/env/request_stats.h"
 #include "common/rpc/peer.h"
-#include "metad/consensus/consensus.h"
 #include "metad/namespace/state_machine.h"
 #include "metad/placement/allocator.h"
 #include "metad/placement/pace.h"
@@ -31,6 +30,7 @@
 #include "metad/service/lease_table.h"
 #include "metad/service/passes.h"
 #include "metad/service/read_leases.h"
+#include "metad/service/volume_map.h"
 
 namespace lumeofs::metad {
 
@@ -50,6 +50,8 @@ struct ServiceSettings {
     uint64_t coded_min_bytes = uint64_t{1} << 20;  // shorter chunks would save no space
     std::shared_ptr<auth::ClusterKeys> keys = {};  // null: it has none
     std::shared_ptr<ExportRules> exports = std::make_shared<ExportRules>();
+    uint32_t group = 0;
+    std::shared_ptr<ClusterView> cluster = {};  // null: the own state, of group 0
 };
 
 using Directive = wire::DirectiveKind;
@@ -118,6 +120,7 @@ struct LiveNode {
     bool goodbye = false;   // stopped cleanly: serves nothing
     bool given_up = false;  // a person does not want to wait for it: offline until it is heard
     uint64_t acked_fence = 0;
+    uint32_t last_volume = 0;
     uint64_t total_bytes = 0;
     uint64_t free_bytes = 0;
     uint64_t used_bytes = 0;
@@ -153,6 +156,7 @@ public:
     Consensus& consensus;
     StateMachine& state;
     const ServiceSettings settings;
+    const std::shared_ptr<ClusterView> cluster;  // credentials and the map are asked there
     Prng prng;
     const Nanos since;  // when this leadership began
     const Term term;

@@ -5,6 +5,7 @@
 #include "common/base/release.h"
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
+#include "metad/service/cluster_follower.h"
 #include "metad/service/config_service.h"
 #include "metad/service/copy_checks.h"
 #include "metad/service/housekeeper.h"
@@ -58,12 +59,14 @@ struct MetadService::Leadership {
                  }}),
           housekeeper(*leader, configs, sessions),
           planner(*leader, configs),
+          follower(*leader),
           quick(loop),
           slow(loop) {
         quick.repeat(kQuickTick, [this] {
             configs.tick();
             sessions.tick();
             old.tick();
+            if (leader->settings.group != 0) follower.tick();
             if (may_plan()) mirror.go_on();
             housekeeper.move();
             if (may_plan()) planner.go_on();
@@ -95,6 +98,7 @@ struct MetadService::Leadership {
     NodeService nodes;
     Housekeeper housekeeper;
     Planner planner;
+    ClusterFollower follower;
     Timer quick;
     Timer slow;
     std::vector<std::pair<std::shared_ptr<RpcPeer>, RpcRequest>>
@@ -110,7 +114,8 @@ MetadService::MetadService(
       settings_(settings),
       prng_(prng),
       requests_(std::make_shared<RequestStats>(
-          loop, [&consensus] { return consensus.figures().syncs.times.ever().sum; })) {
+          loop, [&consensus] { return consensus.figures().syncs.times.ever().sum; })),
+      ended_(std::make_shared<std::vector<std::shared_ptr<Leadership>>>()) {
     consensus_.on_leadership([this](bool ready) { leadership_changed(ready); });
 }
 
@@ -155,8 +160,10 @@ void MetadService::keep_with_leadership(std::shared_ptr<void> part) {
 void MetadService::leadership_changed(bool ready) {
     // The old one may be on the stack below us (an answer that ended it): let it go a task later.
     if (leadership_) {
-        loop_.post([old = std::move(leadership_)]() mutable { old.reset(); });
-        leadership_.reset();
+        ended_->push_back(std::exchange(leadership_, nullptr));
+        loop_.post([ended = std::weak_ptr(ended_)] {
+            if (const auto all = ended.lock()) std::exchange(*all, {});
+        });
     }
     if (!ready) return;
     LFS_LOG(info, "leading term {}", consensus_.term().value);
@@ -179,11 +186,23 @@ void MetadService::bootstrap() {
     command.format = own_release().newest_format;
     command.default_replicas = settings_.grow_replicas ? 1 : settings_.default_replicas;
     command.min_write_replicas = settings_.grow_replicas ? 1 : settings_.min_write_replicas;
+    if (settings_.group != 0) {
+        const ClusterRow cluster = settings_.cluster->state.cluster();
+        command.cluster_id_high = cluster.cluster_id_high;
+        command.cluster_id_low = cluster.cluster_id_low;
+        command.default_replicas = cluster.default_replicas;
+        command.min_write_replicas = cluster.min_write_replicas;
+        command.format = 0;
+        for (const DirectiveRow& row : settings_.cluster->directives()) {
+            if (row.kind == Directive::format) command.format = static_cast<uint32_t>(row.amount);
+        }
+        command.group = settings_.group;
+    }
     wire::CommandOpUnion op;
     op.Set(std::move(command));
     leadership_->leader->propose(std::move(op), [this](const Result<wire::MetaReplyT>& reply) {
         if (!reply || reply->errc != 0) return;
-        LFS_LOG(info, "a new cluster was set up");
+        LFS_LOG(info, "a new {} was set up", settings_.group == 0 ? "cluster" : "volume");
         greet();
     });
 }
@@ -210,16 +229,22 @@ void MetadService::greet() {
     });
 }
 
-void MetadService::refuse(const RpcRequest& request) const {
-    const NodeId leader = consensus_.leader();
-    const std::string address = consensus_.leader_address();
-    const std::string text = "this metad does not lead";
+void MetadService::name_leader(const RpcRequest& request) const {
+    const Status why(Errc::not_leader, "this metad does not lead");
+    refuse(request, why, consensus_.leader(), consensus_.leader_address());
+}
+
+void refuse(const RpcRequest& request,
+            const Status& why,
+            NodeId leader,
+            const std::string& address) {
+    const std::string text(why.text());
     switch (static_cast<Method>(request.method)) {
         case Method::mutation:
         case Method::query:
         case Method::session: {
             wire::MetaReplyT reply;
-            reply.errc = static_cast<uint16_t>(Errc::not_leader);
+            reply.errc = static_cast<uint16_t>(why.code());
             reply.text = text;
             reply.leader = leader.value;
             reply.leader_address = address;
@@ -229,7 +254,7 @@ void MetadService::refuse(const RpcRequest& request) const {
             auto message = wire::decode<wire::NodeRequest>(request.body);
             if (!message) return request.responder.reply(message.status());
             return request.responder.reply_ok(
-                NodeService::error_for(*message, Errc::not_leader, text, leader, address));
+                NodeService::error_for(*message, why.code(), text, leader, address));
         }
         case Method::admin:
         case Method::recall:
@@ -245,6 +270,8 @@ void MetadService::refuse(const RpcRequest& request) const {
         case Method::adopt_config:
         case Method::read_shard:
         case Method::put_shard:
+        case Method::open_lane:
+        case Method::lanes:
         case Method::raft:
         case Method::snapshot_piece: break;
     }
@@ -254,7 +281,7 @@ void MetadService::refuse(const RpcRequest& request) const {
 
 void MetadService::on_request(RpcPeer& peer, RpcRequest request) {
     const auto method = static_cast<Method>(request.method);
-    if (!leadership_ || !state_.is_bootstrapped()) return refuse(request);
+    if (!leadership_ || !state_.is_bootstrapped()) return name_leader(request);
     // Held for the call: an answer that is given inside may end this leadership.
     const std::shared_ptr<Leadership> leadership = leadership_;
     const bool of_client =
@@ -274,7 +301,7 @@ void MetadService::on_request(RpcPeer& peer, RpcRequest request) {
     } else if (method == Method::node) {
         leadership->nodes.handle(peer.shared_from_this(), request);
     } else {
-        refuse(request);
+        name_leader(request);
     }
 }
 

@@ -37,6 +37,12 @@ struct LeaderParts {
     MirrorService& mirror;
 };
 
+// The answer of a metad that does not serve the request.
+void refuse(const RpcRequest& request,
+            const Status& why,
+            NodeId leader = {},
+            const std::string& leader_address = "");
+
 class MetadService {
 public:
     MetadService(
@@ -72,7 +78,7 @@ private:
     void bootstrap();
     void greet();
     void serve_early();
-    void refuse(const RpcRequest& request) const;
+    void name_leader(const RpcRequest& request) const;
 
     Loop& loop_;
     Consensus& consensus_;
@@ -82,6 +88,7 @@ private:
     const std::shared_ptr<RequestStats> requests_;
     std::function<void(const std::function<void(RpcPeer&)>&)> for_each_peer_;
     std::shared_ptr<Leadership> leadership_;
+    std::shared_ptr<std::vector<std::shared_ptr<Leadership>>> ended_;
     DiskRoom disk_;
     bool adopts_next_ = false;
     bool cold_ = false;

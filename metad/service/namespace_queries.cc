@@ -8,6 +8,7 @@
 #include "common/wire/codec.h"
 #include "common/wire/footprint.h"
 #include "common/wire/views.h"
+#include "metad/service/addresses.h"
 #include "metad/service/export_guard.h"
 #include "metad/service/mirror_service.h"
 

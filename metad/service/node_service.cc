@@ -10,6 +10,8 @@
 #include "common/base/planted_bug.h"
 #include "common/base/words.h"
 #include "common/wire/codec.h"
+#include "metad/service/addresses.h"
+#include "metad/service/errands.h"
 #include "metad/service/porter.h"
 #include "metad/service/session_service.h"
 
@@ -91,6 +93,24 @@ Status check_address(Leader& leader, const wire::RegisterT& op, const std::strin
                               chunkd_name(NodeId{op.node}),
                               op.address,
                               chunkd_name(there->second.node)));
+}
+
+void note_figures(const wire::HeartbeatT& op, LiveNode* node) {
+    node->total_bytes = op.total_bytes;
+    node->free_bytes = op.free_bytes;
+    node->chunks = op.chunks;
+    node->last_volume = op.last_volume;
+    node->used_bytes = op.used_bytes;
+    node->lost_chunks = op.lost_chunks;
+    node->damaged_copies = op.damaged_copies;
+    node->lost = op.lost;
+    std::sort(node->lost.begin(), node->lost.end());
+    node->disks.clear();
+    for (const auto& disk : op.disks) node->disks.push_back(*disk);
+    const auto is_full = [](const auto& disk) {
+        return !disk->failed && disk->free_bytes < kChunkSize;
+    };
+    if (std::ranges::none_of(op.disks, is_full)) node->full = false;
 }
 
 }  // namespace
@@ -181,10 +201,9 @@ void NodeService::dispatch(const std::shared_ptr<RpcPeer>& peer,
 void NodeService::register_node(const std::shared_ptr<RpcPeer>& peer,
                                 const wire::RegisterT& op,
                                 const Responder& responder) {
-    if (!leader_.state.is_bootstrapped()) {
-        responder.reply_ok(error_of<wire::RegisterReply>(
+    if (!leader_.state.is_bootstrapped() || !group_0_agrees(op)) {
+        return responder.reply_ok(error_of<wire::RegisterReply>(
             Errc::unavailable, "the cluster is being set up", NodeId{}, ""));
-        return;
     }
     wire::ApplyNodeT command = command_of(op);
     const NodeId id{op.node};
@@ -206,8 +225,9 @@ void NodeService::register_node(const std::shared_ptr<RpcPeer>& peer,
     const bool taken_out = live && live->taken_out && !planted_bug("metad.no_way_back");
     if (leader_.directive(Directive::removed, id)) return refuse(Errc::perm, "");
     if (live && !taken_out && is_removed(id)) return refuse(Errc::busy, "");
-    if (const Status taken =
-            peer->hello().login.is_set() ? check_address(leader_, op, peer->address()) : Status();
+    if (const Status taken = peer->hello().login.is_set() && leader_.settings.group == 0
+                                 ? check_address(leader_, op, peer->address())
+                                 : Status();
         !taken.is_ok())
         return refuse(taken.code(), std::string(taken.text()));
     if (live) live->registering = true;
@@ -249,7 +269,39 @@ void NodeService::register_node(const std::shared_ptr<RpcPeer>& peer,
     });
 }
 
+// Group 0 says who a chunkd is. If that has taken it in with another disk, so does a volume: as
+// after `lumeofs node readmit`, it is first taken out of all chunks.
+bool NodeService::group_0_agrees(const wire::RegisterT& op) {
+    if (leader_.settings.group == 0) return true;
+    const auto has_its_disk = [&op](const NodeRow& row) {
+        return row.uuid_high == op.uuid_high && row.uuid_low == op.uuid_low;
+    };
+    const auto known = leader_.cluster->state.node(NodeId{op.node});
+    if (!known || !has_its_disk(*known) || known->address != op.address ||
+        known->state == static_cast<uint8_t>(wire::NodeState::removed)) {
+        return false;
+    }
+    const auto own = leader_.state.node(known->id);
+    if (!own || has_its_disk(*own) || is_removed(own->id)) return true;
+    LiveNode& live = leader_.nodes.at(own->id);
+    if (leader_.may_serve(own->id) || std::exchange(live.registering, true)) return false;
+    wire::ApplyNodeT command;
+    command.node = op.node;
+    command.state = static_cast<uint8_t>(wire::NodeState::removed);
+    propose(leader_, std::move(command), [&live](bool) { live.registering = false; });
+    return false;
+}
+
+std::unique_ptr<wire::VolumeListT> NodeService::volume_list() {
+    if (leader_.settings.group != 0 || leader_.cluster->map().volumes.empty()) return nullptr;
+    auto list = std::make_unique<wire::VolumeListT>();
+    for (const auto& [group, volume] : leader_.cluster->map().volumes)
+        (volume.is_deleted() ? list->deleted : list->living).push_back(group);
+    return list;
+}
+
 void NodeService::fill_cluster(wire::RegisterReplyT* reply) {
+    reply->volumes = volume_list();
     const ClusterRow cluster = leader_.state.cluster();
     reply->cluster_id_high = cluster.cluster_id_high;
     reply->cluster_id_low = cluster.cluster_id_low;
@@ -281,22 +333,9 @@ void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
     node->last_beat = now;
     node->refused.clear();  // that was another one with its number
     node->acked_fence = std::max(node->acked_fence, op.acked_fence);
-    node->total_bytes = op.total_bytes;
-    node->free_bytes = op.free_bytes;
-    node->chunks = op.chunks;
-    node->used_bytes = op.used_bytes;
     node->given_up = false;
+    note_figures(op, node);
     leader_.pace.note_disks(node->node, op.disk_p99_ns, now);
-    node->lost_chunks = op.lost_chunks;
-    node->damaged_copies = op.damaged_copies;
-    node->lost = op.lost;
-    std::sort(node->lost.begin(), node->lost.end());
-    node->disks.clear();
-    for (const auto& disk : op.disks) node->disks.push_back(*disk);
-    const auto is_full = [](const auto& disk) {
-        return !disk->failed && disk->free_bytes < kChunkSize;
-    };
-    if (std::ranges::none_of(op.disks, is_full)) node->full = false;
     learn_disk_logs(&node->disk_logs, op.disks);
     const bool leaves = op.goodbye && !std::exchange(node->goodbye, true);
     if (leaves || now - node->disk_logs_saved >= kSaveDiskLogs) save_for_next_leader(*node);
@@ -309,6 +348,7 @@ void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
     reply.nodes_version = leader_.state.nodes_version();
     if (op.nodes_version != reply.nodes_version) {
         reply.nodes = node_addresses(leader_, op.nodes_version);
+        reply.volumes = volume_list();
     }
     reply.keys = leader_.passes.give(peer->hello(), op.keys.get());
     reply.format = static_cast<uint32_t>(leader_.format());

@@ -46,6 +46,8 @@ private:
     void register_node(const std::shared_ptr<RpcPeer>& peer,
                        const wire::RegisterT& op,
                        const Responder& responder);
+    bool group_0_agrees(const wire::RegisterT& op);
+    std::unique_ptr<wire::VolumeListT> volume_list();
     void fill_cluster(wire::RegisterReplyT* reply);
     void heartbeat(const std::shared_ptr<RpcPeer>& peer,
                    const wire::HeartbeatT& op,

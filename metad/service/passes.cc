@@ -27,13 +27,13 @@ void add_ticket(const auth::ClusterKeys& keys,
 }
 
 void Passes::read_chunkds() {
-    const uint64_t version = leader_.state.nodes_version();
+    const uint64_t version = leader_.cluster->state.nodes_version();
     if (std::exchange(nodes_version_, version) == version) return;
     const auth::ClusterKeys& keys = *leader_.settings.keys;
     const auto before = std::exchange(chunkds_, {});
     sealers_.clear();
     barred_.reset();
-    for (const auto& [address, key] : chunkd_keys(leader_.state)) {
+    for (const auto& [address, key] : chunkd_keys(leader_.cluster->state)) {
         const auto known = before.find(address);
         const bool is_same = known != before.end() && known->second.key == key;
         chunkds_[address] = {key, is_same ? known->second.since : version};
@@ -43,7 +43,8 @@ void Passes::read_chunkds() {
 }
 
 std::unique_ptr<wire::KeysGivenT> Passes::give(const Hello& holder, const wire::KeysHeldT* held) {
-    if (!holder.login.is_set()) return nullptr;
+    const bool has_them = holder.role == Role::chunkd && leader_.settings.group != 0;
+    if (!holder.login.is_set() || has_them) return nullptr;
     const auth::ClusterKeys& keys = *leader_.settings.keys;
     const uint64_t id = holder.login.credential;
     const Nanos now = leader_.cluster_time();
@@ -97,18 +98,20 @@ void Passes::seal(const LiveSession& session, wire::MetaReplyT* reply) {
 }
 
 bool Passes::has_ended(uint64_t credential) const {
-    const wire::CredentialT* key = credential == 0 ? nullptr : leader_.state.credential(credential);
+    const wire::CredentialT* key =
+        credential == 0 ? nullptr : leader_.cluster->state.credential(credential);
     return key && !check_in_force(*key, leader_.loop.wall_now()).is_ok();
 }
 
 bool Passes::is_limited(uint64_t credential) const {
-    const wire::CredentialT* key = credential == 0 ? nullptr : leader_.state.credential(credential);
+    const wire::CredentialT* key =
+        credential == 0 ? nullptr : leader_.cluster->state.credential(credential);
     return key && key->max_ops != 0;
 }
 
 bool Passes::may_work(uint64_t credential, uint64_t operations) {
     if (!is_limited(credential)) return true;
-    const double rate = leader_.state.credential(credential)->max_ops;
+    const double rate = leader_.cluster->state.credential(credential)->max_ops;
     const Nanos now = leader_.loop.now();
     Share& share = shares_.try_emplace(credential, Share{rate, now}).first->second;
     const auto passed = static_cast<double>(now - std::exchange(share.at, now));
@@ -134,10 +137,12 @@ void Passes::save(std::vector<wire::CredentialT> rows, std::function<void(const 
 }
 
 void Passes::note_generation(uint64_t credential, uint16_t generation, const Task& then) {
-    const wire::CredentialT* key = leader_.state.credential(credential);
+    const wire::CredentialT* key = leader_.cluster->state.credential(credential);
     const bool is_news =
         key && generation > key->generation && leader_.settings.keys->of(generation);
-    if (!is_news || !saving_.insert(credential).second) return then();
+    // Group 0 asks the leaders of volumes about their sessions.
+    if (!is_news || leader_.settings.group != 0 || !saving_.insert(credential).second)
+        return then();
     wire::CredentialT renewed = *key;
     renewed.generation = generation;
     save({renewed}, [this, credential, then](const Status&) {
@@ -149,7 +154,7 @@ void Passes::note_generation(uint64_t credential, uint16_t generation, const Tas
 std::vector<uint64_t> Passes::find_barred() const {
     const Nanos long_ago = leader_.loop.wall_now() - 2 * auth::kTicketLife;
     std::vector<uint64_t> barred;
-    for (const auto& [id, key] : leader_.state.credentials()) {
+    for (const auto& [id, key] : leader_.cluster->state.credentials()) {
         const Nanos end = key.revoked_ns != 0 ? key.revoked_ns : key.expires_ns;
         const bool has_tickets = Role{key.role} != Role::join && end > long_ago;
         const bool is_out =
@@ -160,9 +165,11 @@ std::vector<uint64_t> Passes::find_barred() const {
 }
 
 void Passes::tick() {
-    if (!leader_.settings.keys || !leader_.state.is_bootstrapped()) return;
+    if (!leader_.settings.keys || !leader_.state.is_bootstrapped() || leader_.settings.group != 0)
+        return;
     barred_.reset();
-    if (!leader_.state.credentials().empty() || !saving_.insert(auth::kFirstAdmin).second) return;
+    if (!leader_.cluster->state.credentials().empty() || !saving_.insert(auth::kFirstAdmin).second)
+        return;
     wire::CredentialT first;
     first.id = auth::kFirstAdmin;
     first.name = "admin";

@@ -6,6 +6,7 @@
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 #include "metad/namespace/writer_name.h"
+#include "metad/service/addresses.h"
 #include "metad/service/config_service.h"
 #include "metad/service/export_guard.h"
 
@@ -27,30 +28,6 @@ wire::MetaReplyT failed(const Status& status) {
 }
 
 }  // namespace
-
-std::vector<std::unique_ptr<wire::NodeAddressT>> node_addresses(const Leader& leader,
-                                                                uint64_t known) {
-    std::vector<std::unique_ptr<wire::NodeAddressT>> result;
-    for (const NodeRow& row : leader.node_rows()) {
-        if (!leader.changed_since(row.id, known)) continue;
-        auto address = std::make_unique<wire::NodeAddressT>();
-        address->node = row.id.value;
-        address->address = row.address;
-        address->role = row.role;
-        address->state = static_cast<uint8_t>(leader.state_of(row.id));
-        address->incarnation = row.incarnation.value;
-        result.push_back(std::move(address));
-    }
-    if (known != 0 && known == leader.state.nodes_version()) return result;
-    for (const auto& metad : leader.consensus.status().members) {
-        auto address = std::make_unique<wire::NodeAddressT>();
-        address->node = metad.node.value;
-        address->address = metad.address;
-        address->role = static_cast<uint8_t>(Role::metad);
-        result.push_back(std::move(address));
-    }
-    return result;
-}
 
 SessionService::SessionService(Leader& leader, ConfigService& configs)
     : leader_(leader), configs_(configs), locks_(leader), last_tick_(leader.loop.now()) {
@@ -181,6 +158,11 @@ void SessionService::open_session(const std::shared_ptr<RpcPeer>& peer,
     if (!leader_.state.is_bootstrapped()) {
         return answer(failed(Errc::unavailable, "the cluster is being set up"));
     }
+    if (leader_.settings.group == 0) {
+        const Result<uint32_t> group = group_for(*leader_.cluster, peer->hello(), op.volume);
+        if (!group) return answer(failed(group.status()));
+        if (*group != 0) return answer(way_to_group(leader_, *group));
+    }
     if (const auto exported = export_of(*peer); !exported)
         return answer(failed(Errc::acces, exported.status().text()));
     wire::ApplyOpenSessionT command;
@@ -215,7 +197,7 @@ void SessionService::open_session(const std::shared_ptr<RpcPeer>& peer,
                 if (exported) session.exported = std::move(*exported);
             }
             reply.keys = leader_.passes.give(peer->hello(), nullptr);
-            fill_nodes(&reply);
+            fill_nodes(leader_, &reply);
             check_recovered();
         }
         answer(reply);
@@ -224,7 +206,8 @@ void SessionService::open_session(const std::shared_ptr<RpcPeer>& peer,
 }
 
 Result<std::unique_ptr<wire::ExportT>> SessionService::export_of(const RpcPeer& peer) const {
-    return export_for(leader_.state, *leader_.settings.exports, peer.hello(), peer.address());
+    return export_for(
+        leader_.state, *leader_.cluster, *leader_.settings.exports, peer.hello(), peer.address());
 }
 
 // A lease that the session may have given back already: by what the state says of that commit.
@@ -388,7 +371,7 @@ void SessionService::end_attach(SessionId id,
     reply.writer = session->writer.value;
     if (session->exported) reply.exported = std::make_unique<wire::ExportT>(*session->exported);
     if (session->peer) reply.keys = leader_.passes.give(session->peer->hello(), nullptr);
-    fill_nodes(&reply);
+    fill_nodes(leader_, &reply);
     answer(reply);
     leader_.leases.resend(leader_.loop.now(), 0);
     leader_.readers.resend(leader_.loop.now(), 0);
@@ -588,14 +571,6 @@ void SessionService::fill_layout(SessionId id,
     // Whether these are all chunks of the file: the rest is asked for by GetLayout.
     const uint64_t size = reply->attr ? reply->attr->size : 0;
     reply->whole_layout = size <= uint64_t{kLayoutWithOpen} * kChunkSize;
-}
-
-void SessionService::fill_nodes(wire::MetaReplyT* reply) const {
-    reply->nodes = node_addresses(leader_, 0);
-    reply->nodes_version = leader_.state.nodes_version();
-    const ClusterRow cluster = leader_.state.cluster();
-    reply->cluster_id_high = cluster.cluster_id_high;
-    reply->cluster_id_low = cluster.cluster_id_low;
 }
 
 void SessionService::peer_closed(const RpcPeer* peer) {

@@ -41,6 +41,7 @@ namespace lumeofs::metad {
 
 class ConfigService;
 
+// SessionService is large on purpose: opens, leases and fences all end with their session.
 class SessionService {
 public:
     SessionService(Leader& leader, ConfigService& configs);
@@ -115,7 +116,6 @@ private:
                   const Answer& answer);
 
     void fill_layout(SessionId id, InodeId ino, bool writable, wire::MetaReplyT* reply);
-    void fill_nodes(wire::MetaReplyT* reply) const;
 
     // session_watch.cc: those that do not answer
     Nanos silence(Nanos last_heard) const;
@@ -153,10 +153,5 @@ private:
     std::deque<std::pair<InodeId, std::function<void()>>> data_waiting_;  // for data_settled()
     std::set<SessionId> proposed_;  // an entry about them is under way
 };
-
-// The nodes that have changed since version `known` (0: all), with the states as
-// this leader sees them; and the metads, if anything has changed.
-std::vector<std::unique_ptr<wire::NodeAddressT>> node_addresses(const Leader& leader,
-                                                                uint64_t known);
 
 }  // namespace lumeofs::metad

@@ -28,6 +28,7 @@ constexpr const char* kUsage = R"(usage: lumeofs-metad-tool COMMAND …
   restore BACKUP --config FILE…     the first of these metads gets it, the others are set aside
           [--lost]                  hosts of other metads that do not answer will not come back
   set-aside DATA_DIR                empty it, and keep what it has in DATA_DIR/before-restore
+          [--group N]               instead of the cluster's and `default`, that of this volume
   force-single DATA_DIR             go on with this metad alone: the others are lost for good
 BACKUP is a file or a folder of backups, and takes --until WHEN: '2027-01-31 14:02:00' (local),
 2027-01-31T13:02:00Z, @SECONDS, or end. SOURCE is a BACKUP, or the data_dir of a stopped metad.
@@ -164,13 +165,18 @@ void tell_next(const std::string& name, const char* others) {
         others);
 }
 
-// A restore would not see a metad run that `peers` lacks, and would not take it in again.
+// A restore would not take a metad in again that `peers` lacks. Where the metad has noted all
+// voters, the others have no vote; but they may serve volumes.
 Status check_peers_are_all(const MetadConfig& config, const std::string& config_file) {
     const std::string noted = parent_dir(config_file) + "/metads";
     std::string line;
     std::ifstream(noted) >> line;
     const auto metads = parse_metads(line);
     if (!metads || metads->size() <= config.peers.size()) return {};
+    std::vector<raft::Member> all;
+    for (const std::string& address : *metads) all.push_back({{}, {}, address});
+    if (const auto is_noted = fs.exists(config.peers_file); is_noted && *is_noted)
+        return check_stopped(all, true);
     return Status(
         Errc::config,
         fmt::format(
@@ -184,11 +190,32 @@ Status check_peers_are_all(const MetadConfig& config, const std::string& config_
             config.peers.size()));
 }
 
+// The volume's leader takes the metads in that the map wants.
+Status restore_volume(Image image, const std::vector<std::unique_ptr<HeldDataDir>>& held) {
+    const uint32_t group = image.state->group();
+    describe(image);
+    for (const auto& one : held) {
+        LFS_ASSIGN(const auto part, one->volume(group));
+        LFS_ASSIGN(const std::string aside,
+                   one == held[0] ? part->refound(std::move(image), {}) : part->set_aside());
+        tell_aside(aside);
+    }
+    fmt::print(
+        "restored the volume of group {0}\nnext: on each other metad that has it, "
+        "lumeofs-metad-tool set-aside DATA_DIR --group {0}. Then start all. From then on "
+        "there is no way back.\n",
+        group);
+    return {};
+}
+
 Status restore(const Given& given) {
     std::vector<MetadConfig> configs;
     std::vector<std::unique_ptr<HeldDataDir>> held;
     for (const auto& [name, file] : given.options) {
         if (name != "--config") continue;
+        if (const auto is_there = fs.exists(file); is_there && !*is_there)
+            return Status(Errc::config,
+                          "there is no " + file + ": bring it back, or write it (BACKUP.md)");
         LFS_ASSIGN(configs.emplace_back(), load_metad_config(fs, file));
         LFS_TRY(check_peers_are_all(configs.back(), file));
         LFS_ASSIGN(held.emplace_back(), HeldDataDir::take(fs, configs.back().data_dir));
@@ -202,6 +229,10 @@ Status restore(const Given& given) {
     LFS_TRY(check_stopped(others, given.lost));
     LFS_ASSIGN(Image image, image_of_backup(fs, given.source, given.until, held[0]->scratch()));
     image.member = {config.node_id, {}, config.listen_address()};
+    if (image.state->group() != 0) {
+        if (!config.auth.key_file.empty()) LFS_TRY(check_key_fits(config, image));
+        return restore_volume(std::move(image), held);
+    }
     image.others = others;
     LaterKeys keys;
     if (!config.auth.key_file.empty()) {
@@ -221,6 +252,8 @@ Status restore(const Given& given) {
             "keys are as of {}: revoke again any that was revoked later (lumeofs token list)\n",
             date_text(keys.as_of));
     }
+    for (const raft::Member& one : others)
+        fmt::print("{} is expected at {}\n", metad_name(one.id), one.address);
     tell_next(metad_name(config.node_id),
               "Start the other metads empty (lumeofs-metad-tool set-aside DATA_DIR): they join by "
               "themselves.");
@@ -229,7 +262,15 @@ Status restore(const Given& given) {
 
 Status set_aside(const Given& given) {
     LFS_ASSIGN(const auto held, hold_used(given.source));
-    LFS_ASSIGN(const std::string aside, held->set_aside());
+    std::unique_ptr<HeldDataDir> part;
+    if (given.options.contains("--group")) {
+        const uint64_t group = parse_number(given["--group"]).value_or(0);
+        if (group == 0 || group > kLastGroup)
+            return Status(Errc::inval,
+                          "--group is the number of a volume, as `lumeofs volume` shows it");
+        LFS_ASSIGN(part, held->volume(static_cast<uint32_t>(group)));
+    }
+    LFS_ASSIGN(const std::string aside, (part ? *part : *held).set_aside());
     tell_aside(aside);
     return {};
 }
@@ -269,7 +310,7 @@ constexpr Command kCommands[] = {
     {"dump", "--until --path ", dump},
     {"extract", "--until --path --to --metads --key ", extract},
     {"restore", "--until --config ", restore},
-    {"set-aside", "", set_aside},
+    {"set-aside", "--group ", set_aside},
     {"force-single", "", force_single},
 };
 

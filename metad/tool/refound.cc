@@ -114,9 +114,10 @@ Status check_stopped(const std::vector<raft::Member>& metads, bool lost) {
                     one.address));
         }
         if (found != Found::running) continue;
-        return Status(
-            Errc::busy,
-            fmt::format("{} runs at {}: stop all metads first", metad_name(one.id), one.address));
+        return Status(Errc::busy,
+                      fmt::format("{} runs at {}: stop all metads first",
+                                  one.id ? metad_name(one.id) : "a metad",
+                                  one.address));
     }
     return {};
 }
@@ -143,7 +144,7 @@ HeldDataDir::~HeldDataDir() {
         if (lchown(path.c_str(), uid_, gid_) != 0) std::perror(path.c_str());
     };
     give(dir_);
-    for (const char* part : {"/raft", "/state"}) {
+    for (const char* part : {"/raft", "/state", "/volumes"}) {
         std::error_code error;
         if (!std::filesystem::is_directory(std::filesystem::symlink_status(dir_ + part, error)))
             continue;
@@ -153,6 +154,10 @@ HeldDataDir::~HeldDataDir() {
             give(at->path());
         }
     }
+}
+
+Result<std::unique_ptr<HeldDataDir>> HeldDataDir::volume(uint32_t group) {
+    return take(fs_, consensus::dir_of_group(dir_, group));
 }
 
 Result<std::string> HeldDataDir::set_aside() { return exchange(""); }

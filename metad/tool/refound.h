@@ -22,6 +22,8 @@ public:
     ~HeldDataDir();
 
     std::string scratch() const { return dir_ + "/scratch-"; }
+    // The part that a volume has. It must go before this object does.
+    Result<std::unique_ptr<HeldDataDir>> volume(uint32_t group);
     // Both give the folder that has the old metadata now; "" if there was none.
     Result<std::string> set_aside();
     // Requires: `image` lies at scratch().

@@ -58,7 +58,7 @@ extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
     Hello caller;
     caller.role = Role::client;
     caller.login.credential = kCredential + is_other;
-    admission.set_time(kMinute + is_late);
+    admission.set_time(0, kMinute + is_late);
     const bool is_allowed = admission.allows(
         caller, {request->grant.get(), request->session, request->offset, request->length, writes});
     const uint64_t limit = writes ? kWriteLimit : kReadLimit;

@@ -4,7 +4,7 @@ add_executable(lumeo_sim sim_main.cc planted.cc run.cc trouble.cc trouble_kinds.
     trouble_orders.cc checkers.cc promises.cc
     workload.cc workload_shared.cc workload_log.cc workload_clones.cc modes.cc private_file.cc history.cc
     kernel.cc lease_watch.cc lock_book.cc lockers.cc name_kernel.cc name_history.cc namers.cc nester.cc
-    program.cc keepers.cc keepers_snapshots.cc)
+    program.cc keepers.cc keepers_snapshots.cc volumes.cc)
 set_target_properties(lumeo_sim PROPERTIES UNITY_BUILD ${LUMEO_ROOMS_AT_ONCE})
 target_link_libraries(lumeo_sim PRIVATE lumeo_simcluster)
 add_test(NAME sim_smoke COMMAND lumeo_sim --seeds 20 --jobs 2)
@@ -16,4 +16,5 @@ add_test(NAME sim_names COMMAND lumeo_sim --seeds 20 --jobs 2 --faults only-name
 add_test(NAME sim_keepers COMMAND lumeo_sim --seeds 16 --jobs 2 --faults only-keepers)
 add_test(NAME sim_clones COMMAND lumeo_sim --seeds 10 --jobs 2 --faults clones)
 add_test(NAME sim_keys COMMAND lumeo_sim --seeds 16 --jobs 2 --faults keys)
+add_test(NAME sim_volumes COMMAND lumeo_sim --seeds 8 --jobs 2 --faults volumes)
 lumeo_speaks_messages(lumeo_sim)

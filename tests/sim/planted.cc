@@ -82,6 +82,12 @@ constexpr PlantedBug kPlanted[] = {
     {"client.room_without_commit", 0, 3, "only-keepers,-all"},
     {"ns.restored_is_purged", 0, 2, "only-keepers,-all"},
     {"ns.open_file_is_purged", 0, 2, "only-keepers,-all"},
+    // Volumes.
+    {"volumes.calls_nobody", 0, 0, "volumes"},
+    {"volumes.voter_goes_first", 0, 0, "volumes"},
+    {"volumes.follows_backwards", 0, 0, "volumes"},
+    {"volumes.erased_when_unwanted", 0, 0, "volumes"},
+    {"consensus.shared_log_unread", 0, 0, "volumes"},
     // Hazards.
     {"metad.member_goes_first", 0, 1, "only-moves,-all"},
     {"chunkd.no_reconcile", 0, 1, ""},

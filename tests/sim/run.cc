@@ -11,6 +11,7 @@
 #include "tests/sim/lockers.h"
 #include "tests/sim/namers.h"
 #include "tests/sim/promises.h"
+#include "tests/sim/volumes.h"
 #include "tests/sim/workload.h"
 #include "tests/world/cluster.h"
 
@@ -216,6 +217,7 @@ private:
 }  // namespace
 
 RunResult run_seed(uint64_t seed, bool faults, const Wishes& wishes) {
+    if (wishes.forces("volumes")) return run_volumes(seed, faults);
     Run run(seed, faults, wishes);
     return run.run();
 }

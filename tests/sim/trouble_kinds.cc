@@ -18,6 +18,7 @@ std::vector<Trouble::Row> Trouble::with_programs(std::vector<Row> faults) {
         {"quotas", 6, true, &Trouble::quotas, 0},
         {"trash", 6, true, &Trouble::trash, 0},
         {"only-keepers", kAlone, true, &Trouble::only_keepers, 0},
+        {"volumes", kAlone, true, nullptr, 0},  // a run of its own: volumes.h
         {"lockers", 4, true, &Trouble::lockers, 0},
         {"only-lockers", kAlone, true, &Trouble::only_lockers, 0},
         {"namers", 3, true, &Trouble::namers, 0},

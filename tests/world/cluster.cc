@@ -23,12 +23,22 @@ Cluster::Cluster(uint64_t seed, const Shape& shape)
         if (Process* process = of(world.running)) world.spend(process->step_cost);
     });
     for (size_t i = 1; i <= shape_.metads; ++i) add(Kind::metad, i, "metad" + std::to_string(i));
+    const size_t more = shape_.metads / 10 * 10;
     for (size_t i = 1; i <= shape_.chunkds; ++i)
-        add(Kind::chunkd, 10 + i, "chunkd" + std::to_string(i));
+        add(Kind::chunkd, 10 + more + i, "chunkd" + std::to_string(i));
     for (size_t i = 1; i <= shape_.clients; ++i)
-        add(Kind::client, 20 + i, "client" + std::to_string(i));
+        add(Kind::client, 20 + more + i, "client" + std::to_string(i));
     if (shape_.keys) hand_out_keys();
+    if (shape_.volumes > 0) make_volumes();
     for (auto& process : processes_) start(*process);
+}
+
+void Cluster::make_volumes() {
+    for (size_t i = 0; i < shape_.metads; ++i) start(metad(i));
+    for (size_t i = 1; i <= shape_.volumes; ++i) {
+        const ApiAnswer made = order({"POST", "/volumes", {{"name", "v" + std::to_string(i)}}});
+        if (!made.is_ok()) fail("no volume is made: " + made.error_text());
+    }
 }
 
 // As `lumeofs init` and `join` do.
@@ -246,6 +256,8 @@ void Cluster::start_client(Process& process) {
     client::ClientOptions options;
     options.metads = metad_addresses();
     options.host = process.name;
+    if (const size_t volume = (process.id - client(0).id) % (shape_.volumes + 1); volume != 0)
+        options.volume = "v" + std::to_string(volume);
     options.keys = read_key_file<auth::TokenKeys>(process);
     options.subdir_is_in_export = true;
     options.mount_path = "/mnt";

@@ -33,6 +33,7 @@ struct Shape {
     size_t clients = kClients;
     bool alike = false;  // all clocks agree, and work takes no time
     bool keys = false;   // each client has one of its own, for everything
+    size_t volumes = 0;  // besides `default`: v1, v2 … The clients mount all in turn
 };
 
 enum class Kind : uint8_t { metad, chunkd, client };
@@ -116,6 +117,7 @@ public:
     // The leader's server, null if nobody is ready.
     metad::MetadServer* leader();
 
+    const Shape& shape() const { return shape_; }
     bool has_keys() const { return shape_.keys; }
     // The world runs until a leader has answered.
     ApiAnswer order(const ApiRequest& request);
@@ -141,6 +143,7 @@ public:
 
 private:
     void hand_out_keys();
+    void make_volumes();
     template <typename Ring, typename... More>
     std::shared_ptr<Ring> read_key_file(Process& process, More... more);
     void start_metad(Process& process);

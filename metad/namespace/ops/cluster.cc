@@ -14,7 +14,7 @@ Reply bootstrap(OpContext& ctx, const wire::ApplyBootstrapT& op) {
         return reply_error(Errc::exist);
     }
     if (op.generation >= (1u << kGenerationBits) || op.generation < state.cluster.generation ||
-        op.default_replicas == 0 || op.default_replicas > kMaxReplicas ||
+        op.group > kLastGroup || op.default_replicas == 0 || op.default_replicas > kMaxReplicas ||
         op.min_write_replicas == 0 || op.min_write_replicas > op.default_replicas) {
         return reply_error(Errc::inval);
     }
@@ -37,6 +37,9 @@ Reply bootstrap(OpContext& ctx, const wire::ApplyBootstrapT& op) {
         state.inode_counter = kRootInode.value;
         state.totals.inodes = 1;
         state.bootstrapped = true;
+        state.group = op.group;
+        if (op.group != 0)
+            ctx.t.directives.save({wire::DirectiveKind::group, {}, "", ctx.now_ns, 0, op.group});
         if (op.format != 0) {
             ctx.t.directives.save({wire::DirectiveKind::format, {}, "", ctx.now_ns, 0, op.format});
             state.nodes_version = ctx.index;
@@ -117,6 +120,7 @@ Reply direct(OpContext& ctx, const wire::ApplyDirectiveT& op) {
         (op.withdraw || node || !op.word.empty() || op.amount < ctx.t.directives.format())) {
         return reply_error(Errc::inval);  // there is one, and it never falls
     }
+    if (op.kind == Kind::group) return reply_error(Errc::inval);
     if (op.kind == Kind::removed && !op.withdraw) {
         std::optional<NodeRow> row = ctx.t.nodes.load(node);
         if (!row) return reply_error(Errc::noent);

@@ -75,7 +75,8 @@ bool is_deleted(Tables& t, ChunkId id) {
 }
 
 bool is_of_lost_history(Tables& t, ChunkId id) {
-    return id.value < t.state.id_of(0) && !t.chunks.load(id) && !t.stripes.load(id);
+    return group_of(id) == t.state.group && id < t.state.chunk_of(0) && !t.chunks.load(id) &&
+           !t.stripes.load(id);
 }
 
 Reply begin_job(OpContext& ctx, const wire::ApplyJobT& op) {

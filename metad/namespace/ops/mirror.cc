@@ -198,6 +198,15 @@ Status MirrorSteps::begin() {
 Result<InodeRow> MirrorSteps::load_scratch() {
     if (!may_stage()) return changed();
     if (!order_.page || !is_well_formed(*order_.page)) return Status(Errc::inval, "a bad page");
+    const uint64_t last_given = t_.state.id_of(t_.state.inode_counter);
+    for (const auto& one : order_.page->inodes) {
+        const uint64_t ino = one->attr->ino;
+        const bool is_our_lane =
+            (ino >> kLaneShift) % kLanes == (last_given >> kLaneShift) % kLanes;
+        if (ino == mirror.stage || (is_our_lane && ino > last_given))
+            return Status(Errc::inval,
+                          "the page has an inode number that this site has yet to give");
+    }
     const std::optional<InodeRow> row = t_.inodes.load(InodeId{order_.scratch});
     if (order_.page->bytes == 0) return InodeRow();
     if (!row || row->nlink != 0 || !row->is_regular())

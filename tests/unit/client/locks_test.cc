@@ -35,13 +35,14 @@ struct Program {
 };
 
 struct TwoMounts {
-    explicit TwoMounts(uint64_t seed = 1) : cluster(seed, 3) {
+    explicit TwoMounts(uint64_t seed = 1, const ClientOptions& options = {})
+        : cluster(seed, 3), a(cluster, 1, options), b(cluster, 2, options) {
         a.start();
         b.start();
         ino = a.written("f", {1});
     }
     Cluster cluster;
-    TestClient a{cluster, 1}, b{cluster, 2};
+    TestClient a, b;
     InodeId ino;
 };
 
@@ -314,7 +315,9 @@ TEST_CASE("a lock stays when its file is taken from a mount that was away") {
 TEST_CASE("no two programs are told yes, and nobody waits for ever") {
     for (uint64_t seed = 1; seed <= 40; ++seed) {
         CAPTURE(seed);
-        TwoMounts t(seed);
+        ClientOptions options;
+        options.is_dying = [](int32_t) { return false; };  // the programs go on after a signal
+        TwoMounts t(seed, options);
         Prng random(seed);
         std::vector<Locker> all = {{Program(t.a, t.ino, 1)}, {Program(t.a, t.ino, 2)}};
         t.cluster.traffic.meta = {.lose_reply_percent = seed % 2, .delay_max_us = 3'000};

@@ -250,12 +250,12 @@ TEST_CASE("version vectors") {
     CHECK(VersionVector::decode(a.encode()).compare(a) == VectorOrder::equal);
 }
 
-TEST_CASE("a grant of another group of metads is refused") {
+TEST_CASE("a grant of a chunk that has left its group is refused") {
     wire::ChunkGrantT grant;
-    grant.chunk = grant.epoch = 1;
+    grant.chunk = make_id(2, 0, 1);
+    grant.epoch = 1;
     grant.members = {11};
     REQUIRE(from_wire(grant).is_ok());
-    SUBCASE("born there") { grant.chunk = make_id(2, 0, 1); }
-    SUBCASE("moved there") { grant.group = 2; }
+    grant.group = 3;
     CHECK(!from_wire(grant).is_ok());
 }

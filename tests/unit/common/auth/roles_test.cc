@@ -13,16 +13,16 @@ namespace {
 TEST_CASE("each role may send only its own methods, and only to their listener") {
     using enum Role;
     const std::map<std::pair<Role, Role>, std::set<int>> allowed = {
-        {{metad, metad}, {60, 61}},
-        {{chunkd, metad}, {20, 30}},
+        {{metad, metad}, {60, 61, 70, 71}},
+        {{chunkd, metad}, {20, 30, 70, 71}},
         {{metrics, metad}, {30}},
         {{join, metad}, {30}},
         {{metrics, chunkd}, {30}},
-        {{client, metad}, {1, 2, 3, 30}},
-        {{admin, metad}, {1, 2, 3, 30}},
-        {{chunkd, chunkd}, {40, 41, 42, 50, 51, 52, 53, 54, 56, 57}},
-        {{client, chunkd}, {40, 41, 42}},
-        {{admin, chunkd}, {30, 40, 41, 42}},
+        {{client, metad}, {1, 2, 3, 30, 70, 71}},
+        {{admin, metad}, {1, 2, 3, 30, 70, 71}},
+        {{chunkd, chunkd}, {40, 41, 42, 50, 51, 52, 53, 54, 56, 57, 70, 71}},
+        {{client, chunkd}, {40, 41, 42, 70, 71}},
+        {{admin, chunkd}, {30, 40, 41, 42, 70, 71}},
     };
     for (Role caller : kRoles) {
         for (Role listener : kRoles) {

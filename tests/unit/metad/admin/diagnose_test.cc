@@ -26,8 +26,22 @@ Facts all_well() {
 
 Json& said(Facts& facts) { return facts.seen["master-2"].status; }
 
+// It is wanted on three metads, of which the first `well` ones answer.
+VolumeFacts& volume_on(Facts& facts, uint64_t well) {
+    std::vector<Json> seats;
+    for (uint64_t id = 1; id <= 3; ++id)
+        seats.push_back({{"node", id}, {"votes", true}, {"well", id <= well}});
+    return facts.volumes.emplace_back(
+        VolumeFacts{{1, "v", wire::VolumeState::serving, {NodeId{1}, NodeId{2}, NodeId{3}}, true},
+                    well < 2 ? Json() : Json{{"leader", 1}, {"seats", seats}},
+                    {}});
+}
+
 const std::map<std::string_view, void (*)(Facts&)> kCauses = {
     {"NO_LEADER", [](Facts& f) { f.group.leader = {}; }},
+    {"VOLUME_DOWN", [](Facts& f) { volume_on(f, 1); }},
+    {"VOLUME_SHORT", [](Facts& f) { volume_on(f, 2); }},
+    {"VOLUME_MOVING", [](Facts& f) { volume_on(f, 3).volume.settled = false; }},
     {"CHUNKS_MISSING", [](Facts& f) { f.count.by_copies[0] = 1; }},
     {"CHUNKS_LOST", [](Facts& f) { f.lost_chunks = 1; }},
     {"CHUNKS_CORRUPT", [](Facts& f) { f.corrupt_files = {"/a"}; }},

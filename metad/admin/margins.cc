@@ -1,0 +1,138 @@
+// SPDX-License-Identifier: Apache-2.0
+// What the cluster can spare, and so what may be done. Declared in diagnose.h.
+#include <fmt/format.h>
+
+#include <numeric>
+#include <set>
+
+#include "common/base/words.h"
+#include "metad/admin/diagnose.h"
+#include "metad/admin/volume_trouble.h"
+
+namespace lumeofs::metad {
+
+using fmt::format;
+using wire::NodeState;
+
+std::string chunks_text(const Facts& facts, uint64_t chunks) {
+    return (facts.count.whole ? "" : "at least ") + count_text(chunks, "chunk");
+}
+
+size_t count_zones(const Facts& facts, NodeId without) {
+    std::set<std::string> zones;
+    for (const ChunkdFacts& node : facts.chunkds) {
+        if (node.id == without || node.decommissioning) continue;
+        zones.insert(node.zone.empty() ? chunkd_name(node.id) : node.zone);
+    }
+    return zones.size();
+}
+
+bool answers(const ConsensusStatus::Member& metad) {
+    return !metad.came_back_empty && metad.silent_for <= kElectionTimeoutMax;
+}
+
+size_t spare_metads(const Facts& facts) {
+    size_t voters = 0, here = 0;
+    for (const auto& member : facts.group.members) {
+        voters += member.learner ? 0 : 1;
+        here += !member.learner && answers(member) && member.serves ? 1 : 0;
+    }
+    return here - std::min(here, voters / 2 + 1);
+}
+
+size_t spare_chunkds(const Facts& facts) {
+    const auto& few = facts.count.by_copies;
+    const size_t copies =
+        few.empty() ? std::min<size_t>(facts.wanted, facts.chunkds_online()) : few.begin()->first;
+    size_t spare = std::max<size_t>(std::min(copies, facts.fewest_by_policy), 1) - 1;
+    for (const VolumeFacts& one : facts.volumes) {
+        if (one.share["is_counted"].flag())
+            spare = std::min<size_t>(spare, one.share["spare_chunkds"].number());
+    }
+    return spare;
+}
+
+uint64_t after_copies(const Facts& facts, std::vector<uint64_t> bytes) {
+    if (bytes.size() < facts.least) return 0;
+    std::ranges::sort(bytes);
+    uint64_t fits = UINT64_MAX;
+    for (size_t copies = std::min<size_t>(facts.wanted, bytes.size()); copies > 0; --copies) {
+        fits = std::min(fits, std::accumulate(bytes.begin(), bytes.end(), uint64_t{0}) / copies);
+        bytes.pop_back();  // the largest takes one copy of all, and the others the rest
+    }
+    return fits;
+}
+
+std::string why_not_stop(const Facts& facts, const ChunkdFacts& node) {
+    if (!node.online()) return "";
+    if (facts.chunkds_online() <= facts.least) {
+        return format("{} would be left, and writing needs {}",
+                      count_text(facts.chunkds_online() - 1, "chunkd"),
+                      facts.least);
+    }
+    for (const ChunkdFacts& other : facts.chunkds) {
+        // Of those that are about to be stopped, one at a time is told that it may.
+        if (node.maintenance_until == 0 || other.maintenance_until == 0 || !other.online() ||
+            other.id >= node.id)
+            continue;
+        return chunkd_name(other.id) +
+               " runs in maintenance too: stop that one first, or end its maintenance";
+    }
+    const ChunkCount::OfNode of = facts.count.of(node.id);
+    if (of.needed > 0) {
+        return format("{} would have fewer than {} copies online",
+                      chunks_text(facts, of.needed),
+                      facts.least);
+    }
+    if (!facts.count.whole) return facts.why_not_whole;
+    if (node.decommissioning && of.held == 0) return "";
+    // The census does not read chunks that have all their members, but for those of drained nodes.
+    if (facts.wanted <= facts.least && node.chunks > 0 && !node.migration) {
+        return "no copy is spare, as min_write_replicas is default_replicas: begin a maintenance";
+    }
+    for (const ChunkdFacts& other : facts.chunkds) {
+        if (other.late && other.id != node.id)
+            return chunkd_name(other.id) + " has just fallen silent";
+    }
+    if (facts.doubted_chunks == 0) return "";
+    return format("the copies of {} are being checked: ask again",
+                  count_text(facts.doubted_chunks, "chunk"));
+}
+
+std::string why_not_stop(const Facts& facts, const ConsensusStatus::Member& metad) {
+    if (metad.learner || !answers(metad) || spare_metads(facts) > 0)
+        return why_volumes_need(facts, metad.node);
+    return "the metads that are left would be no majority";
+}
+
+std::string why_not_decommission(const Facts& facts, const ChunkdFacts& node) {
+    uint64_t staying = 0, room = 0, moving = 0;
+    for (const ChunkdFacts& one : facts.chunkds) {
+        if (one.id == node.id || one.decommissioning) {
+            moving += one.decommissioning ? std::min(one.used_bytes, one.migration->bytes_left)
+                                          : one.used_bytes;
+        } else if (one.state != NodeState::offline) {
+            ++staying;
+            room += one.free_bytes;
+        }
+    }
+    if (staying < facts.wanted) {
+        return format("{} would be left for {} copies: add a chunkd first",
+                      count_text(staying, "chunkd"),
+                      facts.wanted);
+    }
+    if (room < moving) {
+        return format(
+            "{} are to move, and the others have {} free: add a chunkd, or free deleted chunks by "
+            "`lumeofs gc run --now`",
+            size_text(moving),
+            size_text(room));
+    }
+    const size_t zones = count_zones(facts, node.id);
+    if (zones >= std::min<size_t>(facts.wanted, count_zones(facts, {}))) return "";
+    return format("{} would be left for {} copies: add a chunkd in another zone first",
+                  count_text(zones, "zone"),
+                  facts.wanted);
+}
+
+}  // namespace lumeofs::metad

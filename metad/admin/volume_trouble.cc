@@ -1,0 +1,211 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/admin/volume_trouble.h"
+
+#include "common/base/words.h"
+#include "metad/admin/volume_desk.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr size_t kVolumesNamed = 3;  // with the same problem
+
+bool lists(const Json& nodes, NodeId node) {
+    return std::ranges::count(nodes.items(), node.value, &Json::number) != 0;
+}
+
+bool knows_all(const Json& share, const Watched& nodes) {
+    const auto all_in = [](const std::vector<NodeId>& some, const Json& list, bool are) {
+        return std::ranges::all_of(some, [&](NodeId node) { return lists(list, node) == are; });
+    };
+    return share["is_counted"].flag() && all_in(nodes.away, share["online"], false) &&
+           all_in(nodes.leaving, share["leaving"], true) &&
+           all_in(nodes.resting, share["resting"], true);
+}
+
+// Commands about nodes are for the whole cluster.
+std::string for_volume(const std::string& command, const std::string& name) {
+    for (const char* start : {"chunks",
+                              "rm",
+                              "client",
+                              "raft adopt",
+                              "recovery status",
+                              "synceronly",
+                              "backup newer",
+                              "gc resume"}) {
+        if (command.starts_with(std::string("lumeofs ") + start))
+            return command + " --volume " + name;
+    }
+    return command;
+}
+
+// A sentence has its commands between `these`.
+std::string sentence_for_volume(std::string text, const std::string& name) {
+    for (size_t at = 0; (at = text.find("`lumeofs ", at)) != text.npos; ++at) {
+        const size_t size = text.find('`', at + 1) - at - 1;
+        text.replace(at + 1, size, for_volume(text.substr(at + 1, size), name));
+    }
+    return text;
+}
+
+Problem problem_of(const Json& said, const ProblemKind& kind, const std::string& name) {
+    Problem one{"VOLUME_DOWN", "@" + name, "volume " + name + ": " + said["title"].text()};
+    one.kind.row = static_cast<size_t>(&kind - kProblemKinds);
+    if (!said["about"].text().empty()) one.about += " " + said["about"].text();
+    for (const Json& step : said["next"].items()) {
+        one.next.push_back({sentence_for_volume(step["text"].text(), name),
+                            for_volume(step["command"].text(), name)});
+    }
+    if (one.next.empty())
+        one.next.push_back({sentence_for_volume(std::string(kind.help), name), ""});
+    if (kind.code == "METADATA_OLD") {
+        one.next.push_back(
+            {"to go on from this state", "lumeofs raft adopt --lost --volume " + name});
+        one.impact = "the programs on this volume wait";
+    } else {
+        one.impact = said["impact"].text();
+    }
+    one.count = said["count"].number();
+    one.age = static_cast<uint32_t>(said["age_ms"].number() / 1'000) * kSecond;
+    for (const Json& file : said["files"].items())
+        one.files.push_back("@" + name + (file.text().starts_with('/') ? "" : " ") + file.text());
+    return one;
+}
+
+Problem without_leader(const VolumeFacts& one) {
+    const Volume& volume = one.volume;
+    Problem problem{
+        "VOLUME_DOWN",
+        "@" + volume.name,
+        fmt::format("volume {} has no leader; it is on {}", volume.name, names_of(volume.wanted)),
+        {{"start those of its metads that are down", "lumeofs volume query"}}};
+    const auto last = [](const auto& replica) { return replica.second["last_index"].number(); };
+    const auto best = std::ranges::max_element(one.replicas, {}, last);
+    if (best != one.replicas.end() && last(*best) != 0) {
+        problem.next.push_back(
+            {"if they are lost, and were removed or emptied",
+             fmt::format(
+                 "lumeofs raft recover {} --volume {}", metad_name(best->first), volume.name)});
+    }
+    problem.next.push_back({"if all its disks are lost, restore it (VOLUMES.md), or give it up",
+                            "lumeofs volume delete " + volume.name + " --lost"});
+    problem.told_after =
+        (volume.state == wire::VolumeState::creating ? 5 : 1) * kElectionTimeoutMax;
+    return problem;
+}
+
+void look_at_replicas(const VolumeFacts& one, std::vector<Problem>& found) {
+    const std::string &name = one.volume.name, about = "@" + name;
+    std::vector<NodeId> lacking;
+    const std::vector<Seat> seats = one.seats();
+    for (NodeId node : one.volume.wanted) {
+        const auto seat = std::ranges::find(seats, node, &Seat::node);
+        if (seat == seats.end() || !seat->votes || !seat->is_well) lacking.push_back(node);
+    }
+    std::string why;
+    for (const auto& [node, said] : one.replicas) {
+        const std::string place = fmt::format("{} on {}", name, metad_name(node));
+        if (!said["trouble"].is_null())
+            why = "; " + metad_name(node) + ": " + said["trouble"].text();
+        if (const Json failed = said["backup"]["trouble"]; !failed.is_null())
+            found.push_back(
+                {"BACKUP_FAILED", "@" + place, "volume " + place + ": " + failed.text()});
+        if (said["backup"]["is_late"].flag())
+            found.push_back({"BACKUP_OLD",
+                             "@" + place,
+                             "volume " + place + " has had no backup for over 26 hours"});
+    }
+    const auto is_good = [](const Seat& seat) { return seat.votes && seat.is_well; };
+    const bool is_whole =
+        std::ranges::count_if(seats, is_good) >=
+        static_cast<ptrdiff_t>(std::min(one.volume.wanted.size(), kHostsOfVolume));
+    if (!one.leader()) {
+        found.push_back(without_leader(one));
+        found.back().title += why;
+    } else if (!one.volume.settled && is_whole && why.empty()) {
+        found.push_back({"VOLUME_MOVING",
+                         about,
+                         fmt::format("volume {} moves to {}", name, names_of(one.volume.wanted)),
+                         {{"how far it is", "lumeofs volume query"}}});
+    } else if (!lacking.empty()) {
+        found.push_back({"VOLUME_SHORT",
+                         about,
+                         fmt::format("volume {} lacks {}{}", name, names_of(lacking), why),
+                         {{"how each one is", "lumeofs volume query"}}});
+    }
+}
+
+}  // namespace
+
+std::vector<Seat> VolumeFacts::seats() const {
+    std::vector<Seat> all;
+    for (const Json& one : share["seats"].items())
+        all.push_back({NodeId{one["node"].number()}, one["votes"].flag(), one["well"].flag()});
+    return all;
+}
+
+std::string add_counts(const std::vector<VolumeFacts>& volumes,
+                       const Watched& nodes,
+                       ChunkCount* count) {
+    std::string why;
+    for (const VolumeFacts& one : volumes) {
+        for (const Json& said : one.share["nodes"].items()) {
+            ChunkCount::OfNode& of = count->nodes[NodeId{said["node"].number()}];
+            of.held += said["held"].number();
+            of.bytes += said["bytes"].number();
+            of.last_copies += said["last_copies"].number();
+            of.needed += said["needed"].number();
+        }
+        if (knows_all(one.share, nodes)) continue;
+        count->whole = false;
+        why = fmt::format(
+            "the chunks of the volume {} {}",
+            one.volume.name,
+            one.leader() ? "are being counted: ask again" : "cannot be counted: it has no leader");
+    }
+    return why;
+}
+
+// A chunkd that is down makes the same problem in all of them: a few are named.
+void look_at_volumes(const Facts& facts, std::vector<Problem>& found) {
+    std::vector<Problem> theirs;
+    for (const VolumeFacts& one : facts.volumes) {
+        if (one.volume.state != wire::VolumeState::creating || !one.leader())
+            look_at_replicas(one, theirs);
+        for (const Json& said : one.share["problems"].items()) {
+            const ProblemKind* kind = find_problem_kind(said["code"].text());
+            const bool is_of_all =
+                std::ranges::count(found, said["title"].text(), &Problem::title) != 0;
+            if (kind && !(is_of_all && said["files"].items().empty()))
+                theirs.push_back(problem_of(said, *kind, one.volume.name));
+        }
+    }
+    std::map<size_t, size_t> all, told;  // by kind
+    for (const Problem& one : theirs) ++all[one.kind.row];
+    for (Problem& one : theirs) {
+        const size_t number = ++told[one.kind.row], more = all[one.kind.row] - number;
+        if (number == kVolumesNamed && more > 0)
+            one.title += fmt::format(" (and {} more like it)", more);
+        if (number <= kVolumesNamed) found.push_back(std::move(one));
+    }
+}
+
+size_t spare_seats(const VolumeFacts& volume) {
+    size_t voters = 0, well = 0;
+    for (const Seat& seat : volume.seats())
+        voters += seat.votes, well += seat.votes && seat.is_well;
+    return well - std::min(well, voters / 2 + 1);
+}
+
+std::string why_volumes_need(const Facts& facts, NodeId metad) {
+    for (const VolumeFacts& one : facts.volumes) {
+        const std::vector<Seat> seats = one.seats();
+        const auto seat = std::ranges::find(seats, metad, &Seat::node);
+        const bool counts = one.leader() ? seat != seats.end() && seat->votes && seat->is_well
+                                         : one.replicas.contains(metad);
+        if (counts && spare_seats(one) == 0)
+            return "the volume " + one.volume.name + " would have no majority of its metads";
+    }
+    return "";
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,338 @@
+// SPDX-License-Identifier: Apache-2.0
+// The map: volumes are made, named, moved and deleted; metads host them, or do not.
+#include <cstring>
+
+#include "common/base/words.h"
+#include "metad/admin/routes.h"
+
+namespace lumeofs::metad {
+namespace {
+
+using wire::VolumeState;
+
+constexpr size_t kVolumeNameMax = 63, kHostsMax = 7;
+
+Status check_volume_name(const VolumeMap& map, const std::string& name) {
+    const auto is_plain = [](unsigned char c) {
+        return std::isalnum(c) || (c && strchr("._-", c));
+    };
+    if (name.empty() || name.size() > kVolumeNameMax ||
+        !std::isalnum(static_cast<unsigned char>(name[0])) ||
+        !std::ranges::all_of(name, is_plain)) {
+        return Status(Errc::inval,
+                      "the name of a volume has up to 63 letters, digits and ._- and begins with a "
+                      "letter or a digit; not '" +
+                          name.substr(0, 100) + "'");
+    }
+    if (name != kDefaultVolume && !map.named(name)) return {};
+    return Status(Errc::exist, "there is a volume " + name + " already");
+}
+
+Result<Volume> volume_to_change(const VolumeMap& map, const std::string& name) {
+    if (name != kDefaultVolume) return map.named(name);
+    return Status(
+        Errc::conflict,
+        "the volume default also keeps the cluster's map: it has its name for good, and is "
+        "on all metads (`lumeofs raft`)");
+}
+
+Result<NodeId> metad_called(const Leader& leader, const std::string& text) {
+    const NodeId id = parse_node_name(text);
+    if (!text.starts_with('d') && !leader.cluster->address_of(id).empty()) return id;
+    return Status(Errc::not_found,
+                  "there is no metad '" + text + "': `lumeofs raft members` lists them");
+}
+
+Result<std::vector<NodeId>> hosts_named(Office& at, const VolumeMap& map, const std::string& list) {
+    const std::vector<Host> hosts = at.volumes.hosts(map);
+    std::vector<NodeId> named;
+    for (size_t from = 0; from < list.size();) {
+        const std::string word = list.substr(from, list.find(',', from) - from);
+        from += word.size() + 1;
+        LFS_ASSIGN(const NodeId id, metad_called(at.leader, word));
+        const auto host = std::ranges::find(hosts, id, &Host::node);
+        if (host == hosts.end())
+            return Status(Errc::conflict,
+                          word + " hosts no volumes: `lumeofs volume join " + word + "` lets it");
+        if (!host->answers)
+            return Status(Errc::conflict, word + " does not answer: start it first");
+        if (std::ranges::count(named, id) != 0)
+            return Status(Errc::inval, word + " is named twice");
+        named.push_back(id);
+    }
+    const size_t least = std::min(hosts.size(), kHostsOfVolume);
+    if (named.size() >= std::max<size_t>(least, 1) && named.size() <= kHostsMax) return named;
+    return Status(
+        Errc::inval,
+        fmt::format("a volume is on {} to {} metads, such as master-1,master-2,master-3; {} named",
+                    least,
+                    kHostsMax,
+                    named.size() == 1 ? "one is" : fmt::format("{} are", named.size())));
+}
+
+// The states of the manuals' shards.
+std::string_view replica_state(const VolumeFacts& one, NodeId node) {
+    const std::vector<Seat> seats = one.seats();
+    const auto seat = std::ranges::find(seats, node, &Seat::node);
+    const bool votes = seat != seats.end() && seat->votes, is_wanted = one.volume.wants(node);
+    if (!one.replicas.contains(node) && (votes || one.volume.settled || !one.leader()))
+        return "Down";
+    if (!one.leader()) return "Waiting";
+    if (!is_wanted) return votes ? "BePulling" : "GCing";
+    return votes && seat->is_well ? "Serving" : "Pulling";
+}
+
+Json volume_json(const Office& at, const VolumeFacts& one, bool is_now = true) {
+    const Volume& volume = one.volume;
+    std::vector<NodeId> nodes = volume.wanted;
+    const auto add = [&nodes](NodeId node) {
+        if (std::ranges::count(nodes, node) == 0) nodes.push_back(node);
+    };
+    for (const Seat& seat : one.seats()) add(seat.node);
+    for (const auto& [node, said] : one.replicas) add(node);
+    std::vector<Json> replicas;
+    Json hindrance;
+    for (NodeId node : nodes) {
+        replicas.push_back({{"id", metad_name(node)},
+                            {"wanted", volume.wants(node)},
+                            {"state", is_now ? Json(replica_state(one, node)) : Json()}});
+        if (one.replicas.contains(node) && !one.replicas.at(node)["trouble"].is_null())
+            hindrance = metad_name(node) + ": " + one.replicas.at(node)["trouble"].text();
+    }
+    for (const auto& member : at.leader.consensus.status().members) {
+        if (is_now && !volume.settled && volume.wants(member.node) && !answers(member))
+            hindrance = metad_name(member.node) + " does not answer: the move goes on when it does";
+    }
+    return {{"name", volume.name},
+            {"group", volume.group},
+            {"state",
+             volume.state == VolumeState::creating ? "creating"
+             : is_now && !one.leader()             ? "down"
+             : volume.settled                      ? "serving"
+                                                   : "moving"},
+            {"settled", volume.settled},
+            {"hindrance", hindrance},
+            {"leader_id", one.leader() ? Json(metad_name(one.leader())) : Json()},
+            {"files", one.share["files"]},
+            {"size_bytes", one.share["bytes"]},
+            {"clients", one.share["clients"]},
+            {"replicas", replicas}};
+}
+
+// In the form of the others.
+VolumeFacts default_volume(const Leader& leader) {
+    VolumeFacts own{
+        {0, std::string(kDefaultVolume), VolumeState::serving, {}, true}, share_of(leader), {}};
+    for (const auto& member : leader.consensus.status().members) {
+        if (member.standby) continue;
+        own.volume.wanted.push_back(member.node);
+        if (answers(member)) own.replicas[member.node] = {};
+    }
+    std::vector<Json> seats = own.share["seats"].items();
+    std::erase_if(seats,
+                  [&](const Json& one) { return !own.volume.wants(NodeId{one["node"].number()}); });
+    own.share.set("seats", seats);
+    return own;
+}
+
+void with_volume(Office& at,
+                 const std::string& name,
+                 const ApiDone& done,
+                 const std::function<void(const VolumeFacts&)>& then) {
+    if (name == kDefaultVolume) return then(default_volume(at.leader));
+    at.volumes.survey([=, &at] {
+        LFS_OR_ANSWER(const Volume volume, at.leader.cluster->map().named(name));
+        for (const VolumeFacts& one : at.volumes.facts()) {
+            if (one.volume.group == volume.group) return then(one);
+        }
+    });
+}
+
+// The answer is the volume as it is then.
+void change_volume(Office& at,
+                   const ApiRequest& request,
+                   int status,
+                   const ApiDone& done,
+                   const VolumeDesk::Change& make) {
+    at.volumes.change(request.caller, make, [=, &at](const Result<wire::MapChangeT>& made) {
+        if (!made) return done(api_error(made.status()));
+        with_volume(at, made->name, done, [=, &at](const VolumeFacts& one) {
+            done({status, volume_json(at, one)});
+        });
+    });
+}
+
+std::optional<ApiAnswer> refusal_to_delete(const VolumeFacts& one, const Json& given) {
+    const std::string& name = one.volume.name;
+    if (!one.leader()) {
+        if (given["lost"].flag()) return std::nullopt;
+        return api_error(
+            409,
+            "would_lose_data",
+            "nobody leads " + name +
+                ", so nobody knows what it holds. Only to GIVE UP all of it, add --lost",
+            "lumeofs status");
+    }
+    if (const uint64_t clients = one.share["clients"].number(); clients > 0) {
+        return api_error(
+            409,
+            "busy",
+            fmt::format("{} has {}: unmount it first", name, count_text(clients, "client")),
+            "lumeofs client list --volume " + name);
+    }
+    const uint64_t files = one.share["files"].number() + one.share["kept_files"].number();
+    if (files == 0 || given["files"].number() == files) return std::nullopt;
+    return api_error(
+        409,
+        "would_lose_data",
+        fmt::format("{} has {} with {}, trash and snapshots counted. No backup brings them "
+                    "back. Only to DELETE them for good, add --files {}",
+                    name,
+                    count_text(files, "file"),
+                    size_text(one.share["bytes"].number()),
+                    files));
+}
+
+}  // namespace
+
+void list_volumes(Office& at, const ApiRequest& request, const ApiDone& done) {
+    const uint64_t newest = at.leader.cluster->map().version;
+    const uint64_t oldest = newest - std::min(newest, VolumeMap::kVersionsKept);
+    LFS_OR_ANSWER(const uint64_t version, request.number("version", newest, oldest, newest));
+    if (!request.arguments["version"].is_null()) {
+        std::vector<Json> items;
+        for (const Volume& volume :
+             VolumeMap::of(at.leader.cluster->directives(), version).living())
+            items.push_back(volume_json(at, {volume, {}, {}}, false));
+        return done({200, api_list(items).json.set("version", version)});
+    }
+    at.volumes.survey([done, &at] {
+        std::vector<Json> items(1, volume_json(at, default_volume(at.leader)));
+        for (const VolumeFacts& one : at.volumes.facts()) items.push_back(volume_json(at, one));
+        done({200, api_list(items).json.set("version", at.leader.cluster->map().version)});
+    });
+}
+
+void show_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
+    with_volume(at, request.subject, done, [done, &at](const VolumeFacts& one) {
+        done({200, volume_json(at, one)});
+    });
+}
+
+void list_map_changes(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const uint64_t limit, request.limit());
+    std::vector<Json> items;
+    for (const DirectiveRow& row : at.leader.cluster->directives()) {
+        const auto change = VolumeMap::change_in(row);
+        if (!change || row.node.value + limit <= at.leader.cluster->map().version) continue;
+        items.push_back({{"version", row.node.value},
+                         {"at", date_text(row.since)},
+                         {"who", change->who},
+                         {"what", change->what}});
+    }
+    done(api_list(items));
+}
+
+void create_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
+    if (at.here.volumes == nullptr) return done(api_error(Status(Errc::nosys)));
+    const std::string name = request.arguments["name"].text();
+    const auto make = [=, &at](const VolumeMap& map) -> Result<wire::MapChangeT> {
+        LFS_TRY(check_volume_name(map, name));
+        Volume volume{at.volumes.next_group(map), name, VolumeState::creating, {}};
+        if (volume.group > kLastGroup)
+            return Status(
+                Errc::conflict,
+                fmt::format("this cluster has made all {} volumes that it can", kLastGroup));
+        const std::vector<Host> hosts = at.volumes.hosts(map);
+        volume.wanted = choose_hosts(hosts, {});
+        if (const Json on = request.arguments["on"]; !on.is_null()) {
+            LFS_ASSIGN(volume.wanted, hosts_named(at, map, on.text()));
+        }
+        if (volume.wanted.size() < std::clamp<size_t>(hosts.size(), 1, 2))
+            return Status(Errc::conflict,
+                          "too few of the metads that host volumes answer: see `lumeofs raft`");
+        return change_of(volume, name + " is made on " + names_of(volume.wanted));
+    };
+    at.volumes.change(request.caller, make, [=, &at](const Result<wire::MapChangeT>& made) {
+        const Status founded = made ? at.here.volumes->found(made->group) : made.status();
+        if (!founded.is_ok()) return done(api_error(founded));
+        at.leader.call_all();
+        done({202, volume_json(at, {*at.leader.cluster->map().find(made->group), {}, {}}, false)});
+    });
+}
+
+void rename_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
+    change_volume(at, request, 200, done, [=](const VolumeMap& map) -> Result<wire::MapChangeT> {
+        LFS_ASSIGN(Volume volume, volume_to_change(map, request.subject));
+        volume.name = request.arguments["to"].text();
+        LFS_TRY(check_volume_name(map, volume.name));
+        return change_of(volume, request.subject + " is called " + volume.name);
+    });
+}
+
+void move_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
+    change_volume(
+        at, request, 202, done, [=, &at](const VolumeMap& map) -> Result<wire::MapChangeT> {
+            LFS_ASSIGN(Volume volume, volume_to_change(map, request.subject));
+            LFS_ASSIGN(volume.wanted, hosts_named(at, map, request.arguments["to"].text()));
+            volume.settled = false;
+            return change_of(volume, volume.name + " moves to " + names_of(volume.wanted));
+        });
+}
+
+void delete_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const Volume named, volume_to_change(at.leader.cluster->map(), request.subject));
+    with_volume(at, named.name, done, [=, &at](const VolumeFacts& one) {
+        if (const auto refusal = refusal_to_delete(one, request.arguments)) return done(*refusal);
+        const auto make = [group = one.volume.group](const VolumeMap& map) {
+            Volume volume = *map.find(group);
+            volume.state = VolumeState::deleted;
+            return Result(change_of(volume, volume.name + " is deleted"));
+        };
+        at.volumes.change(request.caller, make, [done](const Result<wire::MapChangeT>& made) {
+            if (!made) return done(api_error(made.status()));
+            done(
+                {200, {{"message", made->what + "; `lumeofs gc` says when its space comes back"}}});
+        });
+    });
+}
+
+// The desk moves the volumes by itself.
+void set_hosting(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const NodeId id, metad_called(at.leader, request.subject));
+    const bool joins = request.method == "PUT";
+    const std::string what = metad_name(id) + (joins ? " hosts volumes" : " hosts no volumes");
+    std::vector<Json> names;
+    for (const Volume& volume : at.leader.cluster->map().living()) {
+        if (volume.wants(id) && !joins) names.emplace_back(volume.name);
+    }
+    const auto make = [=, &at](const VolumeMap& map) -> Result<wire::MapChangeT> {
+        const std::vector<Host> hosts = at.volumes.hosts(map);
+        if ((std::ranges::count(hosts, id, &Host::node) != 0) == joins) return Status(Errc::exist);
+        const auto is_left = [id](const Host& one) { return one.node != id && one.answers; };
+        if (const auto left = std::ranges::count_if(hosts, is_left);
+            !joins && left < static_cast<ptrdiff_t>(kHostsOfVolume)) {
+            return Status(Errc::conflict,
+                          fmt::format("{} would be left for volumes, which need {}: start or add "
+                                      "another one first",
+                                      count_text(static_cast<uint64_t>(left), "metad"),
+                                      kHostsOfVolume));
+        }
+        wire::MapChangeT change;
+        change.metad = id.value;
+        change.hosts = joins;
+        change.what = what;
+        return change;
+    };
+    at.volumes.change(request.caller, make, [=, &at](const Result<wire::MapChangeT>& made) {
+        if (!made && made.code() != Errc::exist) return done(api_error(made.status()));
+        const std::string rest =
+            joins           ? ": new ones go there first; `lumeofs volume move` brings others"
+            : names.empty() ? ""
+                            : fmt::format(" once {} moved: `lumeofs volume` shows it",
+                                          count_text(names.size(), "volume"));
+        at.volumes.survey([=] { done({200, {{"message", what + rest}, {"volumes", names}}}); });
+    });
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/service/cluster_follower.h"
+
+#include "common/base/log.h"
+#include "common/base/planted_bug.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr uint64_t kUpToDate = 1'000;         // entries behind
+constexpr Nanos kSteadyAfter = 30 * kSecond;  // one that comes and goes does not lead
+
+bool is_followed(const DirectiveRow& row) {
+    return row.kind == Directive::maintenance || row.kind == Directive::decommission ||
+           row.kind == Directive::removed || row.kind == Directive::speed ||
+           row.kind == Directive::format;
+}
+
+const DirectiveRow* row_like(const std::vector<DirectiveRow>& all, const DirectiveRow& sought) {
+    const auto found = std::ranges::find_if(all, [&sought](const DirectiveRow& row) {
+        return row.kind == sought.kind && row.node == sought.node;
+    });
+    return found == all.end() ? nullptr : &*found;
+}
+
+}  // namespace
+
+std::vector<Seat> seats_of(const ConsensusStatus& group) {
+    std::vector<Seat> seats;
+    for (const auto& one : group.members) {
+        const bool is_well = one.serves && !one.came_back_empty && one.match &&
+                             one.match.value + kUpToDate >= group.commit.value;
+        seats.push_back({one.node, !one.learner, is_well, one.came_back_empty});
+    }
+    return seats;
+}
+
+void ClusterFollower::tick() {
+    if (is_proposing_ || !leader_.state.is_bootstrapped()) return;
+    const uint64_t standing = leader_.cluster->standing();
+    const DirectiveRow* mark = leader_.directive(Directive::followed);
+    const uint64_t followed = mark ? mark->amount : 0;
+    if (standing < followed && !planted_bug("volumes.follows_backwards")) return;
+    const std::optional<Difference> difference = find_difference();
+    const std::vector<SeatStep> steps = find_steps();
+    if (!difference && steps.empty()) return;
+    if (standing > followed) return direct({{.kind = Directive::followed, .amount = standing}});
+    if (difference) direct(*difference);
+    for (const SeatStep& step : steps) take(step);
+}
+
+std::optional<ClusterFollower::Difference> ClusterFollower::find_difference() {
+    const std::pair now(leader_.cluster->standing(), leader_.state.nodes_version());
+    if (now == alike_at_) return std::nullopt;
+    const auto &theirs = leader_.cluster->directives(), &own = leader_.directives();
+    for (const DirectiveRow& row : theirs) {
+        if (!is_followed(row)) continue;
+        const DirectiveRow* has = row_like(own, row);
+        if (has && has->until == row.until && has->amount == row.amount) continue;
+        if (row.kind == Directive::format && row.amount < leader_.format()) continue;
+        if (row.kind != Directive::removed || leader_.node(row.node)) return Difference{row};
+    }
+    for (const DirectiveRow& row : own) {
+        if (is_followed(row) && row.kind != Directive::format && !row_like(theirs, row))
+            return Difference{row, true};
+    }
+    alike_at_ = now;
+    return std::nullopt;
+}
+
+std::vector<SeatStep> ClusterFollower::find_steps() {
+    const Volume* volume = leader_.cluster->map().find(leader_.settings.group);
+    if (volume == nullptr || volume->is_deleted() || volume->wanted.empty()) return {};
+    const ConsensusStatus group = leader_.consensus.status();
+    const std::vector<Seat> seats = seats_of(group);
+    const auto first = std::ranges::find(seats, volume->wanted[0], &Seat::node);
+    const bool may_lead = first != seats.end() && first->is_well &&
+                          !group.members[static_cast<size_t>(first - seats.begin())].disk_full;
+    if (!may_lead) unsteady_at_ = leader_.loop.now();
+    const bool is_steady =
+        may_lead && (!volume->settled || leader_.loop.now() - unsteady_at_ > kSteadyAfter);
+    return next_steps(volume->wanted, seats, leader_.settings.self, is_steady);
+}
+
+void ClusterFollower::direct(const Difference& difference) {
+    const DirectiveRow& row = difference.row;
+    if (row.kind == Directive::removed && !difference.withdraw)
+        leader_.node(row.node)->taken_out = false;
+    is_proposing_ = true;
+    leader_.direct(
+        row, [this](const Status&) { is_proposing_ = false; }, difference.withdraw);
+}
+
+// A step that is refused is found again with the next tick.
+void ClusterFollower::take(const SeatStep& step) {
+    if (!under_way_.insert(step.node).second) return;
+    const GroupOrder::Kind kind = step.kind == SeatStep::take_in  ? GroupOrder::take_in
+                                  : step.kind == SeatStep::remove ? GroupOrder::remove
+                                                                  : GroupOrder::transfer;
+    leader_.consensus.order(
+        {kind, step.node}, leader_.guarded([this, step](const Result<std::string>& said) {
+            constexpr const char* kDone[] = {"is taken in", "is taken out", "is to lead"};
+            if (said) LFS_LOG(info, "metad {} {}", step.node.value, kDone[step.kind]);
+            const Nanos rest = said && step.kind == SeatStep::hand_over ? kElectionTimeoutMax : 0;
+            leader_.loop.after(rest,
+                               leader_.guarded([this, step] { under_way_.erase(step.node); }));
+        }));
+}
+
+}  // namespace lumeofs::metad
