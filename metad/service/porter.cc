@@ -74,7 +74,9 @@ Status Porter::check(const Hello& caller) {
         return check_in_force(*key, loop_.wall_now());
     if (id == auth::kFirstAdmin && state_.credentials().empty()) return {};
     return Status(Errc::acces,
-                  fmt::format("it does not know key {}. Make one: lumeofs token create", id));
+                  fmt::format("it does not know key {}. Make one: lumeofs token create. If the "
+                              "metads have lost their disks, restore them instead (BACKUP.md)",
+                              id));
 }
 
 Status Porter::admit(const Hello& caller, const std::string& address) {

@@ -334,6 +334,12 @@ LaterKeys later_keys(FileSystem& fs,
     LaterKeys later{had, image.as_of};
     const auto learn_all = [&](const Result<Image>& other) {
         if (!other || other->state->cluster().cluster_id_low != cluster.cluster_id_low) return;
+        // Metads that were started on empty disks have founded a cluster of the same id.
+        const auto is_known = [&other](const auto& one) {
+            const wire::CredentialT* theirs = other->state->credential(one.first);
+            return theirs && theirs->made_ns == one.second.made_ns;
+        };
+        if (!had.empty() && std::ranges::none_of(had, is_known)) return;
         for (const auto& [id, key] : other->state->credentials()) learn(&later.rows, key);
         later.as_of = std::max(later.as_of, other->as_of);
     };

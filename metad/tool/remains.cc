@@ -106,7 +106,10 @@ Result<bool> Remains::read(ChunkId chunk, uint64_t length, const Sink& sink) {
         if (copy.last < row->reached) break;
         const Epoch cut{copy.said["shrink_epoch"].number()};
         status = fetch(copy, chunk, length_after(cut), 0, sink);
-        if (status.is_ok()) return copy.last > row->reached || cut > row->epoch;
+        // A restore cuts each chunk to the length that it should have.
+        const bool is_cut =
+            cut > row->epoch && copy.said["length_bytes"].number() < length_after(cut);
+        if (status.is_ok()) return copy.last > row->reached || is_cut;
         if (status.code() != Errc::nodata) break;
     }
     return status.is_ok() ? is_gone(chunk) : status;
