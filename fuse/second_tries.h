@@ -27,6 +27,8 @@ namespace lumeofs::fusefs {
 class SecondTries {
 public:
     static constexpr Nanos kBetweenTriesMax = kSecond;
+    // A second try may wait for the lock of a rename, and that for the cluster.
+    static constexpr Nanos kWaitMax = kMinute;
 
     SecondTries(const Loop& loop, KnownNodes& known) : loop_(loop), known_(known) {}
 
@@ -34,13 +36,15 @@ public:
     // A look-up, or without a name a GETATTR. Answers the directory to lead the kernel to, if any.
     InodeId missed(pid_t thread, const Place& asked);
     void succeeded(pid_t thread) { tries_.erase(thread); }  // its call is past its look-ups
-    bool is_second(pid_t thread) const;
+    void ends_soon(pid_t thread);        // it has found nothing, or has passed a stand-in
+    bool is_second(pid_t thread) const;  // as of its last question
 
 private:
     struct Try {
         InodeId directory;
         Place place;
         Nanos until = 0;
+        bool is_last = false;  // no try follows a failure, so the next question proves nothing
         bool failed = false;
     };
 

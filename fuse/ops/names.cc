@@ -74,7 +74,10 @@ Walk::Step step_to(Session& s, const client::Attr& attr, const Place& place) {
 
 void answer_look_up(Request& request, const Result<client::Attr>& attr, const Place& place) {
     Session& s = request.session();
-    if (attr.code() == Errc::noent) s.known_nodes().left(place);
+    if (attr.code() == Errc::noent) {
+        s.known_nodes().left(place);
+        s.second_tries().ends_soon(request.caller().pid);
+    }
     if (!attr.is_ok()) return request.error(attr.status());
     if (S_ISDIR(attr->mode) && KnownNodes::is_stand_in(place.parent))
         return request.stand_in(*attr, place);

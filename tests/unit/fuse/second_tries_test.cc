@@ -14,6 +14,10 @@ TEST_CASE("a thread's next question says whether the kernel has moved the direct
     constexpr pid_t kThread = 7, kOther = 8;
     const Place root{InodeId{1}, ""}, itself{InodeId{5}, ""};
     const Place place{InodeId{2}, "d"};
+    const auto wait = [&loop](Nanos time) {
+        loop.after(time, [] {});
+        loop.step();
+    };
     client::Attr dir;
     dir.ino = InodeId{5};
     dir.mode = 0040755;
@@ -34,9 +38,25 @@ TEST_CASE("a thread's next question says whether the kernel has moved the direct
         CHECK(tries.is_second(kThread));
         CHECK(!tries.is_second(kOther));
         SUBCASE("it gets there") { tries.missed(kThread, itself); }
-        SUBCASE("it ends somewhere else") {
-            loop.after(SecondTries::kBetweenTriesMax, [] {});
-            loop.step();
+        SUBCASE("it waits long for a lock, and then for the answer") {
+            wait(10 * kSecond);
+            CHECK(!tries.missed(kThread, place));
+            CHECK(tries.is_second(kThread));
+            tries.ends_soon(kThread);
+            wait(10 * kSecond);
+            tries.first(kOther, dir.ino, place);
+            CHECK(tries.is_second(kThread));
+            tries.missed(kThread, root);
+        }
+        SUBCASE("it passes a stand-in") {
+            tries.missed(kThread, {known.add_stand_in(dir.ino, place), ""});
+            CHECK(tries.is_second(kThread));
+            wait(SecondTries::kBetweenTriesMax);
+            tries.missed(kThread, root);
+        }
+        SUBCASE("it fails too, and the thread looks at the directory by its handle") {
+            tries.first(kThread, dir.ino, place);
+            CHECK(!tries.missed(kThread, itself));
         }
         CHECK(known.is_elsewhere(dir, place));
     }
