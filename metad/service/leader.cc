@@ -247,7 +247,7 @@ LiveNode* Leader::node(NodeId id) {
 
 bool Leader::may_serve(NodeId id) const {
     auto it = nodes.find(id);
-    return it != nodes.end() && !it->second.goodbye && it->second.lease_until > loop.now();
+    return it != nodes.end() && it->second.may_serve(loop.now());
 }
 
 bool Leader::may_serve_removed(NodeId id, ChunkId chunk) const {
@@ -264,7 +264,9 @@ bool Leader::knows_removed(NodeId id, ChunkId chunk) const {
     return (node.absent_known || chunk <= node.absent_to) && !node.removals.contains(chunk);
 }
 
-bool Leader::usable(NodeId id) const { return may_serve(id) && nodes.at(id).last_beat != 0; }
+bool Leader::usable(NodeId id) const {
+    return nodes.contains(id) && nodes.at(id).is_usable(loop.now());
+}
 
 bool Leader::heard(NodeId id) const {
     return usable(id) && loop.now() - nodes.at(id).last_beat < kBeat + kBeat / 2;
@@ -338,19 +340,23 @@ bool Leader::is_roomy() const {
 }
 
 std::vector<Candidate> Leader::candidates() const {
+    const Nanos now = loop.now();
     std::vector<Candidate> result;
-    const auto here = static_cast<size_t>(std::count_if(
-        nodes.begin(), nodes.end(), [this](const auto& node) { return usable(node.first); }));
+    result.reserve(nodes.size());
+    const auto here =
+        static_cast<size_t>(std::count_if(nodes.begin(), nodes.end(), [now](const auto& node) {
+            return node.second.is_usable(now);
+        }));
     const auto is_cut_off = [&](NodeId id) {
-        return here > 0 && complaints.is_cut_off(id, here - 1, loop.now());
+        return here > 0 && complaints.is_cut_off(id, here - 1, now);
     };
     // A cut through the middle makes all of them look so; then any is better than none.
     const auto connected = std::count_if(nodes.begin(), nodes.end(), [&](const auto& node) {
-        return usable(node.first) && !is_cut_off(node.first);
+        return node.second.is_usable(now) && !is_cut_off(node.first);
     });
     const bool choosy = connected >= static_cast<int64_t>(state.cluster().min_write_replicas);
     const auto staying = std::count_if(nodes.begin(), nodes.end(), [&](const auto& node) {
-        return usable(node.first) && !is_drained(node.first) &&
+        return node.second.is_usable(now) && !is_drained(node.first) &&
                node.second.free_bytes >= kChunkSize;
     });
     const ClusterRow copies = state.cluster();
@@ -369,12 +375,12 @@ std::vector<Candidate> Leader::candidates() const {
         // Whether it died or was stopped: a restart is waited for, not the end of a long
         // maintenance.
         const Nanos heard = std::max(node.last_beat, listens_since);
-        const bool restarts = !usable(row.id) && loop.now() - heard < settings.node_timeout;
+        const bool restarts = !node.is_usable(now) && now - heard < settings.node_timeout;
         result.push_back({row.id,
                           row.zone,
                           node.total_bytes,
                           node.free_bytes,
-                          usable(row.id) && !leaving && !cut_off && !diskless,
+                          node.is_usable(now) && !leaving && !cut_off && !diskless,
                           restarts && !leaving && may_have_room});
     }
     return result;

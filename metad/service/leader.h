@@ -142,6 +142,9 @@ struct LiveNode {
     bool registering = false;  // a later start of it may be on its way into the state
     bool taken_out = false;    // removed, and in no configuration that has another member
     bool called = false;       // will be asked, at the end of this turn, to fetch its orders
+
+    bool may_serve(Nanos now) const { return !goodbye && lease_until > now; }
+    bool is_usable(Nanos now) const { return may_serve(now) && last_beat != 0; }
 };
 
 class Leader : public std::enable_shared_from_this<Leader> {
