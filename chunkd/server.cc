@@ -243,6 +243,8 @@ bool ChunkdServer::beaten(uint32_t group, const wire::HeartbeatReplyT& reply) {
         group == 0 ? identity_->obey(newest, env_.loop.now()) : standings_->obey(group, newest);
     }
     if (group != 0) return true;
+    if (planted_bug("volumes.one_lease_for_all"))
+        for_each_tenant([&reply](Tenant& one) { one.metad().renew_lease(reply); });
     admission_->hear(reply.keys.get(), *server_);
     env_.transport.keep_clients_straight(reply.straight_clients);
     learn(reply.nodes, reply.volumes.get());

@@ -122,7 +122,7 @@ void Volumes::follow(Room& room, const Volume* volume, const ConsensusStatus& cl
         LFS_LOG(info, "the replica of {} is not needed here any more", volume->name);
         status = erase(room);
     } else if (!room.replica && (is_wanted || room.has_files)) {
-        status = open(room, false);
+        status = open(room, !room.has_files && planted_bug("volumes.opened_as_voter"));
     }
     room.tried_at = now;
     const std::string text = status.is_ok() ? "" : status.to_string();

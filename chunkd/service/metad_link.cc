@@ -217,13 +217,16 @@ void MetadLink::beaten(Result<wire::HeartbeatReplyT> reply) {
     learn_metads(reply->nodes);
     // First what must be obeyed, then the time in which we may serve.
     events_.on_beat(*reply);
-    if (reply->lease_ns != 0 && reply->sent_ns <= loop_.now()) {
-        const auto lease = static_cast<Nanos>(std::min<uint64_t>(reply->lease_ns, INT64_MAX / 2));
-        lease_until_ = std::max(lease_until_, reply->sent_ns + shortened(lease));
-    }
+    renew_lease(*reply);
     if (beat_again_) return beat();
     const Nanos pause = options_.in_step ? until_in_step(loop_, options_.beat) : options_.beat;
     timer_.start(pause, [this] { beat(); });
+}
+
+void MetadLink::renew_lease(const wire::HeartbeatReplyT& reply) {
+    if (reply.lease_ns == 0 || reply.sent_ns > loop_.now()) return;
+    const auto lease = static_cast<Nanos>(std::min<uint64_t>(reply.lease_ns, INT64_MAX / 2));
+    lease_until_ = std::max(lease_until_, reply.sent_ns + shortened(lease));
 }
 
 void MetadLink::register_anew() {

@@ -57,6 +57,7 @@ public:
 
     bool registered() const { return registered_; }
     bool lease_valid() const { return registered_ && !stopping_ && loop_.now() < lease_until_; }
+    void renew_lease(const wire::HeartbeatReplyT& reply);  // of the leader of this group
     Nanos lease_left() const { return lease_valid() ? lease_until_ - loop_.now() : 0; }
     struct Beats {
         uint64_t answered = 0, failed = 0;

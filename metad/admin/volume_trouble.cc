@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/admin/volume_trouble.h"
 
-#include "common/base/words.h"
+#include "common/base/planted_bug.h"
+#include "common/base/volume_words.h"
 #include "metad/admin/volume_desk.h"
 
 namespace lumeofs::metad {
@@ -22,38 +23,13 @@ bool knows_all(const Json& share, const Watched& nodes) {
            all_in(nodes.resting, share["resting"], true);
 }
 
-// Commands about nodes are for the whole cluster.
-std::string for_volume(const std::string& command, const std::string& name) {
-    for (const char* start : {"chunks",
-                              "rm",
-                              "client",
-                              "raft adopt",
-                              "recovery status",
-                              "synceronly",
-                              "backup newer",
-                              "gc resume"}) {
-        if (command.starts_with(std::string("lumeofs ") + start))
-            return command + " --volume " + name;
-    }
-    return command;
-}
-
-// A sentence has its commands between `these`.
-std::string sentence_for_volume(std::string text, const std::string& name) {
-    for (size_t at = 0; (at = text.find("`lumeofs ", at)) != text.npos; ++at) {
-        const size_t size = text.find('`', at + 1) - at - 1;
-        text.replace(at + 1, size, for_volume(text.substr(at + 1, size), name));
-    }
-    return text;
-}
-
 Problem problem_of(const Json& said, const ProblemKind& kind, const std::string& name) {
     Problem one{"VOLUME_DOWN", "@" + name, "volume " + name + ": " + said["title"].text()};
     one.kind.row = static_cast<size_t>(&kind - kProblemKinds);
     if (!said["about"].text().empty()) one.about += " " + said["about"].text();
     for (const Json& step : said["next"].items()) {
         one.next.push_back({sentence_for_volume(step["text"].text(), name),
-                            for_volume(step["command"].text(), name)});
+                            command_for_volume(step["command"].text(), name)});
     }
     if (one.next.empty())
         one.next.push_back({sentence_for_volume(std::string(kind.help), name), ""});
@@ -155,7 +131,7 @@ std::string add_counts(const std::vector<VolumeFacts>& volumes,
             of.last_copies += said["last_copies"].number();
             of.needed += said["needed"].number();
         }
-        if (knows_all(one.share, nodes)) continue;
+        if (knows_all(one.share, nodes) || planted_bug("volumes.untold_is_empty")) continue;
         count->whole = false;
         why = fmt::format(
             "the chunks of the volume {} {}",

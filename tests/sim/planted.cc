@@ -83,10 +83,14 @@ constexpr PlantedBug kPlanted[] = {
     {"ns.restored_is_purged", 0, 2, "only-keepers,-all"},
     {"ns.open_file_is_purged", 0, 2, "only-keepers,-all"},
     // Volumes.
-    {"volumes.calls_nobody", 0, 0, "volumes"},
-    {"volumes.voter_goes_first", 0, 0, "volumes"},
-    {"volumes.follows_backwards", 0, 0, "volumes"},
-    {"volumes.erased_when_unwanted", 0, 0, "volumes"},
+    {"volumes.one_lease_for_all", 0, 15, "volumes"},
+    {"volumes.opened_as_voter", 0, 1, "volumes"},
+    {"volumes.older_disk_votes", 0, 0, "volumes"},
+    {"volumes.calls_nobody", 0, 2, "volumes"},
+    {"volumes.voter_goes_first", 0, 38, "volumes"},
+    {"volumes.untold_is_empty", 0, 1, "volumes"},
+    {"volumes.follows_backwards", 0, 29, "volumes"},
+    {"volumes.erased_when_unwanted", 0, 1, "volumes"},
     {"consensus.shared_log_unread", 0, 0, "volumes"},
     // Hazards.
     {"metad.member_goes_first", 0, 1, "only-moves,-all"},

@@ -13,7 +13,10 @@ public:
     VolumesRun(uint64_t seed, bool faults)
         : random_(Prng(seed).fork("volumes")),
           with_faults_(faults),
+          is_long_(seed % 32 == 0),
           cluster_(seed, {5, 6, 2 * kGroups, false, seed % 3 == 0, kGroups - 1}) {
+        cluster_.on_power_lost([this](Process& process) { crash(process, true); });
+        for (Shared& one : shared_) one.pause_max *= is_long_ ? 1 : 20;
         for (size_t client = 0; client < cluster_.clients(); ++client) {
             actors_.push_back(std::make_unique<Actor>(cluster_,
                                                       shared_[client % kGroups],
@@ -32,13 +35,18 @@ public:
             return is_stable();
         };
         until("the cluster did not start", all_started);
+        for (size_t i = 0; i < 5; ++i)
+            images_[cluster_.metad(i).id] = cluster_.metad(i).disk->image();
         for (auto& actor : actors_) {
             if (good()) actor->client_started();
         }
-        const Nanos end = now() + between(20, 60) * kSecond;
-        for (Nanos next = 0; good() && with_faults_ && now() < end; step()) {
+        const Nanos end = now() + (is_long_ ? between(20, 60) : between(6, 10)) * kSecond;
+        const bool lags = good() && with_faults_ && random_.chance(1, 4);
+        if (lags) lead_from_behind(any_metad(), between(4, 7) * kSecond);
+        for (Nanos next = lags ? now() + 4 * kSecond : 0; good() && with_faults_ && now() < end;
+             step()) {
             if (now() < next) continue;
-            next = now() + between(100, 3'000) * kMillisecond;
+            next = now() + between(50, is_long_ ? 3'000 : 800) * kMillisecond;
             ++fired_;
             random_.chance(1, 2) ? give_order() : make_trouble();
         }
@@ -63,6 +71,12 @@ private:
     Nanos between(uint64_t low, uint64_t high) {
         return static_cast<Nanos>(random_.between(low, high));
     }
+    Nanos some_time() { return between(10, is_long_ ? 8'000 : 5'000) * kMillisecond; }
+    // The end of a trouble.
+    void after(Nanos time, Task task) {
+        calm_from_ = std::max(calm_from_, now() + time);
+        cluster_.world.at(now() + time, std::move(task));
+    }
     static bool runs(const Process& process) { return process.loop != nullptr && process.up; }
     Process& any_metad() { return cluster_.metad(random_.below(5)); }
     Process& any_chunkd() { return cluster_.chunkd(random_.below(6)); }
@@ -74,7 +88,7 @@ private:
     void step() {
         cluster_.world.run_until(now() + 50 * kMillisecond);
         for (uint32_t group = 0; group < kGroups; ++group) check(group);
-        if (++steps_ % 20 == 0) operate();
+        if (++steps_ % 10 == 0) operate();
     }
     void until(const std::string& what, const std::function<bool()>& is_so) {
         for (const Nanos end = now() + 10 * kMinute; good() && !is_so(); step()) {
@@ -94,7 +108,10 @@ private:
             server->admin().answer(request, done);
         });
     }
-    bool is_stable() const { return status_["stable"].flag() && now() - status_at_ < 3 * kSecond; }
+    bool is_stable() const {
+        return status_["stable"].flag() && status_at_ >= calm_from_ &&
+               now() - status_at_ < 3 * kSecond;
+    }
 
     void operate() {
         ask({"GET", "/cluster/status"}, [this, asked = now()](const ApiAnswer& answer) {
@@ -119,6 +136,11 @@ private:
             [this](const ApiAnswer& task) { is_empty_ |= task.json["state"].text() == "done"; });
     }
 
+    void retire_chunkd() {
+        if (leaving_ == nullptr) leaving_ = &any_chunkd();
+        ask({"POST", "/nodes/" + name_of(*leaving_) + "/decommission"});
+    }
+
     void give_order() {
         const std::string volume = "/volumes/v" + std::to_string(random_.between(1, kGroups - 1));
         std::set<std::string> chosen;
@@ -133,9 +155,7 @@ private:
                     {random_.chance(1, 2) ? "PUT" : "DELETE", "/volume-hosts/" + *chosen.begin()});
             case 1: return ask({"POST", "/volumes", {{"name", "other"}}});
             case 2: return ask({"DELETE", "/volumes/other", {{"lost", true}}});
-            case 3:
-                if (leaving_ == nullptr) leaving_ = &any_chunkd();
-                return ask({"POST", "/nodes/" + name_of(*leaving_) + "/decommission"});
+            case 3: return retire_chunkd();
             default: return ask({"POST", volume + "/move", {{"to", to}}});
         }
     }
@@ -145,19 +165,19 @@ private:
         if (process.loop == nullptr) return;
         LFS_LOG(debug, "{} {}", process.name, power ? "loses power" : "is killed");
         cluster_.crash(process, power);
-        cluster_.world.at(now() + between(10, 6'000) * kMillisecond, [this, &process] {
+        after(some_time(), [this, &process] {
             if (good()) cluster_.start(process);
         });
     }
     void cut(ProcessId one, ProcessId other, Nanos time) {
         cluster_.network.block(one, other);
-        cluster_.world.at(now() + time, [=, this] { cluster_.network.unblock(one, other); });
+        after(time, [=, this] { cluster_.network.unblock(one, other); });
     }
 
     void make_trouble() {
         Process& hit = any_server();
-        const Nanos time = between(200, 8'000) * kMillisecond;
-        switch (random_.below(12)) {
+        const Nanos time = some_time();
+        switch (random_.below(15)) {
             case 0:
                 for (size_t i = 0; i < 5; ++i) crash(cluster_.metad(i), true);
                 return;
@@ -165,7 +185,7 @@ private:
             case 2:
                 if (hit.loop == nullptr || hit.loop->paused()) return;
                 hit.loop->pause();
-                cluster_.world.at(now() + time, [loop = hit.loop] { loop->resume(); });
+                after(time, [loop = hit.loop] { loop->resume(); });
                 return;
             case 3:
             case 4:
@@ -180,7 +200,32 @@ private:
                     cut(hit.id, other, time);
                 return;
             case 7: return lose(hit);
+            case 8: return put_back(any_metad());
+            case 9:
+            case 10:
+                if (hit.loop != nullptr) hit.disk->fail_power_after(random_.between(1, 60));
+                return;
             default: return crash(hit, random_.chance(1, 2));
+        }
+    }
+
+    // A metad hears nothing of group 0 while a chunkd is told to leave, and gets volumes to lead.
+    void lead_from_behind(Process& process, Nanos time) {
+        metad::MetadServer* server = cluster_.leader();
+        if (server == nullptr || server->raft().leader().value == process.id) return;
+        cut(server->raft().leader().value, process.id, time);
+        retire_chunkd();
+        after(between(0, 3'500) * kMillisecond, [this, to = NodeId{process.id}] {
+            for (size_t i = 0; i < 5; ++i) hand_volumes_over(cluster_.metad(i), to);
+        });
+    }
+    static void hand_volumes_over(Process& from, NodeId to) {
+        for (uint32_t group = 1; runs(from) && group < kGroups; ++group) {
+            from.loop->post([=, &from] {
+                metad::Replica* one = from.metad->replica(group);
+                if (one != nullptr && one->raft().is_ready_leader())
+                    one->raft().order({GroupOrder::transfer, to}, [](const auto&) {});
+            });
         }
     }
 
@@ -194,6 +239,23 @@ private:
         process.disk->lose_tree("/data");
         process.gone = process.kind == Kind::metad && random_.chance(1, 2);
         if (process.kind == Kind::chunkd) cluster_.excuses |= kWentOn;
+        status_ = {};
+    }
+
+    // Only where the others know what it had: group 0 is whole, and this metad is back at once.
+    void put_back(Process& process) {
+        metad::MetadServer* leader = cluster_.leader();
+        if (lost_ != nullptr || leader == nullptr || !images_.contains(process.id)) return;
+        for (size_t i = 0; i < 5; ++i) {
+            const Process& one = cluster_.metad(i);
+            if (!runs(one) || one.power_lost || one.metad->raft().term() != leader->raft().term())
+                return;
+        }
+        lost_ = &process;
+        LFS_LOG(debug, "{} has an older disk", process.name);
+        cluster_.crash(process, true);
+        process.disk->restore(*images_[process.id]);
+        cluster_.start(process);
         status_ = {};
     }
 
@@ -226,10 +288,11 @@ private:
                     fmt::format("I10: {} serves group {} without its lease", process.name, group));
             }
         }
-        if (is_empty_ && !is_healing_ &&
-            !leader->directive(metad::Directive::decommission, NodeId{leaving_->id}))
-            cluster_.fail(fmt::format(
-                "I30: group {} may use {}, which was called empty", group, leaving_->name));
+        if (leaving_ == nullptr || is_healing_) return;
+        const bool knows = leader->directive(metad::Directive::decommission, NodeId{leaving_->id});
+        if ((std::exchange(knew_[group], knows) || is_empty_) && !knows)
+            cluster_.fail(
+                fmt::format("I30: group {} may use {}, which leaves", group, leaving_->name));
     }
 
     // "": each volume is on the metads that the map wants, the same on all, and on no other one.
@@ -258,9 +321,11 @@ private:
     void wind_up() {
         is_healing_ = true;
         for (auto& actor : actors_) actor->finish();
-        const Nanos calm = now() + 10 * kSecond;
+        for (auto& process : cluster_.processes()) {
+            if (process->disk) process->disk->fail_power_after(UINT64_MAX / 2);
+        }
         until("not live",
-              [&] { return now() > calm && std::ranges::all_of(actors_, &Actor::finished); });
+              [&] { return now() > calm_from_ && std::ranges::all_of(actors_, &Actor::finished); });
         until("not healthy", [this] { return is_stable(); });
         std::string wrong;
         for (int second = 0; good() && second < 180 && !(wrong = misplaced()).empty(); ++second) {
@@ -278,15 +343,18 @@ private:
 
     Prng random_;
     const bool with_faults_;
+    const bool is_long_;  // most runs are short, with a light load and trouble close together
     Cluster cluster_;
     std::array<Shared, kGroups> shared_;
     std::vector<std::unique_ptr<Actor>> actors_;
     std::array<std::map<Term, ProcessId>, kGroups> leaders_;
     std::array<std::map<LogIndex, uint64_t>, kGroups> histories_;
+    std::array<bool, kGroups> knew_ = {};  // that a chunkd leaves
     Json status_;
-    Nanos status_at_ = 0;
-    Process* lost_ = nullptr;     // its disk
-    Process* leaving_ = nullptr;  // a chunkd
+    Nanos status_at_ = 0, calm_from_ = 0;
+    std::map<ProcessId, std::shared_ptr<const SimDisk::Image>> images_;  // of the beginning
+    Process* lost_ = nullptr;                                            // its disk
+    Process* leaving_ = nullptr;                                         // a chunkd
     bool is_empty_ = false, is_healing_ = false;
     uint64_t steps_ = 0, fired_ = 0;
 };

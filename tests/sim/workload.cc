@@ -126,7 +126,7 @@ void Actor::done() {
     began_ = cluster_.world.now();
     if (!cluster_.violation().empty()) return;
     const Nanos pause = static_cast<Nanos>(random_.below(
-        static_cast<uint64_t>(random_.chance(1, 20) ? 3 * kSecond : 30 * kMillisecond)));
+        static_cast<uint64_t>(random_.chance(1, 20) ? 3 * kSecond : shared_.pause_max)));
     process().loop->after(pause, [this, alive = std::weak_ptr<char>(alive_)] {
         if (!alive.expired()) next();
     });

@@ -51,12 +51,13 @@ struct Shared {
     };
     std::vector<Record> records;
     // The seed's own mix.
-    int files = 3;           // that are shared
-    uint64_t share = 36;     // of 100 operations go to them
-    uint64_t truncates = 0;  // of 100 of those change a size
-    uint64_t keep_open = 0;  // of 100 leave their file open
-    uint64_t appends = 0;    // of 100 go to the log
-    uint64_t clones = 0;     // of 100 make one
+    int files = 3;                        // that are shared
+    uint64_t share = 36;                  // of 100 operations go to them
+    uint64_t truncates = 0;               // of 100 of those change a size
+    uint64_t keep_open = 0;               // of 100 leave their file open
+    uint64_t appends = 0;                 // of 100 go to the log
+    uint64_t clones = 0;                  // of 100 make one
+    Nanos pause_max = 30 * kMillisecond;  // between two operations, mostly
     bool behind_hole = false;
     bool lockers = false, namers = false, actors_rest = false;
     bool snapshots = false, quotas = false, trash = false;  // keepers.h

@@ -89,6 +89,7 @@ public:
         calm_from_ = b_.cluster.now() + time;
         while (b_.cluster.now() < calm_from_) rounds.make_one();
 
+        calm_from_ = 0;  // also at a site whose clock is behind
         set_line(true);
         for (const Nanos until = b_.cluster.now() + 2 * kMinute; !are_alike(); rounds.make_one())
             REQUIRE(b_.cluster.now() < until);
@@ -126,7 +127,7 @@ private:
     }
 
     void act(Place& here, Place& there) {
-        if (sometimes(is_line_up_ ? 60 * kSecond : 12 * kSecond))
+        if (sometimes(is_line_up_ ? 30 * kSecond : 12 * kSecond))
             set_line(!is_line_up_), ++seen["line"];
         if (sometimes(40 * kSecond)) here.cluster.change_leader();
         const bool applies =
@@ -179,12 +180,15 @@ private:
 }  // namespace
 
 TEST_CASE("two sites: the follower shows one moment, and a planned change loses nothing") {
-    const char* more = std::getenv("LUMEO_MODEL_SEEDS");
+    const auto given = [](const char* name, uint64_t usual) -> uint64_t {
+        return std::getenv(name) ? std::stoull(std::getenv(name)) : usual;
+    };
+    const uint64_t first = given("LUMEO_MODEL_FIRST", 1), seeds = given("LUMEO_MODEL_SEEDS", 2);
     std::map<std::string, int> seen;
-    for (uint64_t seed = 1; seed <= (more ? std::stoull(more) : 2); ++seed) {
+    for (uint64_t seed = first; seed < first + seeds; ++seed) {
         CAPTURE(seed);
         Sites sites(seed);
-        sites.run(90 * kSecond);
+        sites.run((seed <= 2 || seed % 32 == 0 ? 90 : 15) * kSecond);
         for (const auto& [what, count] : sites.seen) seen[what] += count;
     }
     for (const char* what : {"line",
@@ -202,7 +206,7 @@ TEST_CASE("two sites: the follower shows one moment, and a planned change loses 
 static void run_with_planted(const char* bug) {
     const std::shared_ptr<void> until_the_end(nullptr, [](void*) { set_planted_bug(nullptr); });
     set_planted_bug(bug);
-    for (uint64_t seed = 1; seed <= 4; ++seed) Sites(seed).run(90 * kSecond);
+    for (uint64_t seed = 1; seed <= 20; ++seed) Sites(seed).run(90 * kSecond);
 }
 TEST_CASE("two sites: readers that do not wait are caught" * doctest::should_fail()) {
     run_with_planted("metad.half_a_cut_is_shown");
