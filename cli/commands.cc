@@ -228,7 +228,7 @@ constexpr Command kCommands[] = {
      "--volume=VOLUME",
      set_write_fence},
     {"synceronly off", "Let them write again", "--volume=VOLUME", lift_write_fence},
-    {"mirror", "A copy of a volume at a second site", "", show_mirror},
+    {"mirror", "The volumes that have a copy at a second site", "", list_mirrors},
     {"mirror status",
      "Which site serves, and how far the other is behind",
      "[VOLUME]",

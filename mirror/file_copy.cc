@@ -101,7 +101,11 @@ Result<InodeId> FileCopy::make(const Attr& from, InodeId dir, const std::string&
     return made->ino;
 }
 
+// The new size comes first: a quota then refuses it while the old data is still there.
 Status FileCopy::write_over(const Attr& from, InodeId to) {
+    client::SetAttrs size;
+    size.size = from.size;
+    LFS_TRY(line_.call<Attr>(target_, &Vfs::setattr, to, HandleId{}, size));
     LFS_ASSIGN(const Opened file,
                line_.call<Opened>(target_, &Vfs::open, to, 1 | client::OpenMode::kTruncate));
     const Status copied = copy_data(from, file);

@@ -8,7 +8,7 @@
 #include <map>
 
 #include "common/base/log.h"
-#include "common/base/words.h"
+#include "common/base/volume_words.h"
 #include "common/env/await.h"
 #include "common/env/daemon.h"
 #include "common/rpc/detour.h"
@@ -32,11 +32,13 @@ volatile sig_atomic_t is_to_end = 0;
 
 struct Connected {
     Connected(RealLoop& loop,
+              const std::string& volume,
               std::vector<std::string> metads,
               const std::shared_ptr<auth::TokenKeys>& keys)
         : transport(loop, std::make_unique<NngTransport>(loop, keys), Prng(system_random())) {
         client::ClientOptions options;
         options.metads = std::move(metads);
+        options.volume = volume;
         options.keys = keys;
         options.host = host_name();
         options.mount_path = "lumeofs-mirror";
@@ -57,11 +59,6 @@ void leave(Line& line) {
     std::fflush(nullptr);
 }
 
-int complain(const Status& status, int exit_status) {
-    fmt::print(stderr, "lumeofs-mirror: {}\n", words_of(status));
-    return exit_status;
-}
-
 // New keys or addresses on disk are taken by starting anew.
 [[noreturn]] void serve(Line& line, const Settings& settings, char** argv) {
     for (int number : {SIGTERM, SIGINT}) signal(number, [](int) { is_to_end = 1, alarm(3); });
@@ -79,11 +76,14 @@ Status create(Line& line, const Settings& settings, Nanos every) {
     LFS_TRY(settings.write());
     const bool has_unit =
         settings.etc == auth::kKeyDirectory && access("/run/systemd/system", F_OK) == 0;
-    const bool runs =
-        has_unit && std::system("systemctl --quiet enable --now lumeofs-mirror.service") == 0;
-    fmt::print("this site and {} are mirrors\n   next: {}\n",
-               line.away.name(),
-               runs ? "lumeofs mirror status" : "start lumeofs-mirror on this host");
+    // Both sites know the name of the volume, so it is harmless for a shell.
+    const std::string start = "systemctl --quiet enable --now lumeofs-mirror@" + settings.volume;
+    const bool runs = has_unit && std::system(start.c_str()) == 0;
+    fmt::print(
+        "this site and {} are mirrors\n   next: {}\n",
+        line.away.name(),
+        runs ? command_for_volume("lumeofs mirror status", settings.volume)
+             : fmt::format("lumeofs-mirror --volume {} --etc {}", settings.volume, settings.etc));
     return {};
 }
 
@@ -117,14 +117,15 @@ int main(int argc, char** argv) {
         if (!options.contains(word) || i + 1 == argc) return std::fputs(kUsage, stderr), kExitUsage;
         *options.at(word) = argv[i + 1];
     }
+    const auto complain = [&settings](const Status& status, int exit_status) {
+        fmt::print(
+            stderr, "lumeofs-mirror: {}\n", sentence_for_volume(words_of(status), settings.volume));
+        return exit_status;
+    };
     const Nanos interval = parse_time(every).value_or(0);
     if (interval < kSecond || interval > kDay)
         return complain(Status(Errc::inval, "--every must be from 1s to 1d, not " + every),
                         kExitUsage);
-    if (settings.volume != "default")
-        return complain(Status(Errc::noent,
-                               "only the volume default can have a mirror, not " + settings.volume),
-                        kExitFailure);
     // Other users can read arguments, but not the environment.
     const char* token = std::getenv("LUMEOFS_MIRROR_TOKEN");
     const Status read =
@@ -135,8 +136,8 @@ int main(int argc, char** argv) {
     init_log({command.empty() ? LogLevel::info : LogLevel::error, "", false, "lumeofs-mirror"});
 
     RealLoop loop;
-    Connected home(loop, settings.home, settings.home_keys),
-        away(loop, settings.away, settings.away_keys);
+    Connected home(loop, settings.volume, settings.home, settings.home_keys),
+        away(loop, settings.volume, settings.away, settings.away_keys);
     const auto in_thread = [&loop](const std::function<void(Task)>& start) {
         await<bool>(loop, [&](auto done) { start([done] { done(true); }); });
     };

@@ -68,8 +68,13 @@ Move next_move(const Views& sites, bool is_warm) {
     const wire::MirrorStateT &one = *sites[0].state, &other = *sites[1].state;
     if (one.role == MirrorRole::none || other.role == MirrorRole::none || one.pair != other.pair)
         return stuck("the mirror was deleted at one of the sites");
-    if (one.role == MirrorRole::serving && other.role == MirrorRole::serving)
-        return step(sites, one.history < other.history ? 0 : 1, MirrorVerb::depose);
+    if (one.role == MirrorRole::serving && other.role == MirrorRole::serving) {
+        if (one.history != other.history)
+            return step(sites, one.history < other.history ? 0 : 1, MirrorVerb::depose);
+        return stuck(
+            "both sites take writes: the metadata of one was put back to before a switch. Run "
+            "`lumeofs synceronly on` there, delete the mirror, and make it anew");
+    }
     for (size_t at : {size_t{0}, size_t{1}}) {
         const wire::MirrorStateT &own = *sites[at].state, &peer = *sites[1 - at].state;
         if (own.role == MirrorRole::serving)

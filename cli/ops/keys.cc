@@ -65,13 +65,15 @@ int create_token(Call& call) {
          !call.admin().metads().empty() && time_now() < end &&
          call.admin().ask_leader({"GET", "/raft/leader"}, 0).error_code() == "no_leader";)
         look_again_later(kSecond / 5);
-    const auto show = [](const Json& key) {
+    const std::string volume = call["volume"].is_null() ? "" : " " + call["volume"].text();
+    const auto show = [&](const Json& key) {
         fmt::print(stderr,
                    "key {} (\"{}\") is made. {}\n",
                    key["id"].text(),
                    key["name"].text(),
-                   key["role"].text() == "mirror" ? "At the other site: lumeofs mirror create TOKEN"
-                                                  : "On its host: lumeofs join TOKEN");
+                   key["role"].text() == "mirror"
+                       ? "At the other site: lumeofs mirror create TOKEN" + volume
+                       : "On its host: lumeofs join TOKEN");
         return key["token"].text() + "\n";
     };
     return call.tell(

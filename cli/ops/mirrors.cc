@@ -7,6 +7,7 @@
 
 #include "cli/ops/ops.h"
 #include "cli/process.h"
+#include "common/base/volume_words.h"
 
 namespace lumeofs::cli {
 namespace {
@@ -63,16 +64,19 @@ int take_over(Call& call, const char* verb) {
         last = call.ask(wishes ? about_mirror(call, "POST", verb) : about_mirror(call, "GET"));
         if (!last.is_ok() && next_wish != 0)
             fmt::print(stderr,
-                       "lumeofs: the other site may be fenced: repeat this, or run `lumeofs "
-                       "synceronly off` there\n");
+                       "lumeofs: the other site may be fenced: repeat this, or run `{}` there\n",
+                       command_for_volume("lumeofs synceronly off", volume_of(call)));
         if (wishes) next_wish = time_now() + kWishAgain;
     }
     return call.tell(last, [by_force](const Json& mirror) {
-        return format("this site serves; the common cut is {}\n{}",
+        const std::string volume = mirror["volume"].text();
+        const std::string after_force =
+            "   what the other site has changed since is only there. When it is back: " +
+            command_for_volume("lumeofs mirror conflicts", volume) + "\n";
+        return format("this site serves the volume {}; the common cut is {}\n{}",
+                      volume,
                       cut_text(mirror),
-                      by_force ? "   what the other site has changed since is only there. When it "
-                                 "is back: lumeofs mirror conflicts\n"
-                               : "");
+                      by_force ? after_force : "");
     });
 }
 
@@ -100,6 +104,12 @@ int run_mirror(Call& call, const char* command) {
 }
 
 }  // namespace
+
+int list_mirrors(Call& call) {
+    return call.tell("GET /mirrors",
+                     as_table("VOLUME=volume ROLE=role STATE=state CUT=cut TAKEN=cut_at "
+                              "LAG/S=lag_seconds RUNS_ON=runs_on"));
+}
 
 int show_mirror(Call& call) {
     const ApiAnswer answer = call.ask(about_mirror(call, "GET"));
@@ -132,9 +142,12 @@ int rejoin_mirror(Call& call) {
 }
 
 int delete_mirror(Call& call) {
-    return call.tell(call.ask(about_mirror(call, "DELETE")), [](const Json&) -> std::string {
-        return "the mirror has ended here: run this at the other site too, if that is there\n"
-               "   a write fence stays until `lumeofs synceronly off`\n";
+    return call.tell(call.ask(about_mirror(call, "DELETE")), [](const Json& mirror) {
+        return sentence_for_volume(
+            "the mirror of " + mirror["volume"].text() +
+                " has ended here: run this at the other site too, if that is there\n"
+                "   a write fence stays until `lumeofs synceronly off`\n",
+            mirror["volume"].text());
     });
 }
 

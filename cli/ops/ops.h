@@ -41,8 +41,8 @@ Run show_write_fence, set_write_fence, lift_write_fence;
 Run list_volumes, list_map_changes, create_volume, rename_volume, delete_volume, move_volume,
     leave_volumes, join_volumes;
 // mirrors.cc: a second site
-Run show_mirror, create_mirror, switch_mirror, promote_mirror, list_lost_changes, list_conflicts,
-    rejoin_mirror, delete_mirror;
+Run list_mirrors, show_mirror, create_mirror, switch_mirror, promote_mirror, list_lost_changes,
+    list_conflicts, rejoin_mirror, delete_mirror;
 // keys.cc: who may come in
 Run print_token, create_token, list_tokens, revoke_token, show_keys, rotate_key, renew_key,
     retire_keys, show_audit;

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // The mirror as one site sees it, and the orders that need no other (docs/MIRROR.md).
 // A planned change needs both sites: it is a wish here, which lumeofs-mirror carries out.
-#include "common/base/words.h"
+#include "common/base/volume_words.h"
 #include "metad/admin/gather.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/tree_orders.h"
+#include "metad/service/exports.h"
 #include "metad/service/mirror_service.h"
 
 namespace lumeofs::metad {
@@ -14,6 +15,10 @@ using wire::MirrorRole;
 
 constexpr Nanos kMirrorTroubleTold = 15 * kSecond;
 
+std::string volume_of(const Leader& leader) {
+    return name_of_group(*leader.cluster, leader.settings.group);
+}
+
 Json mirror_json(Office& at) {
     const wire::MirrorStateT mirror = at.leader.state.mirror();
     const MirrorFacts facts = mirror_facts(at.parts).value_or(MirrorFacts());
@@ -22,7 +27,7 @@ Json mirror_json(Office& at) {
     const bool is_clean = mirror.pending.snapshot() == 0 || facts.serves;
     const bool is_fenced = facts.serves ? at.leader.directive(Directive::write_fence) != nullptr
                                         : is_heard && service.report().other_is_fenced;
-    return {{"volume", "default"},
+    return {{"volume", volume_of(at.leader)},
             {"role", wire::EnumNameMirrorRole(mirror.role)},
             {"state",
              mirror.role == MirrorRole::none                                         ? "idle"
@@ -44,16 +49,29 @@ Json mirror_json(Office& at) {
             {"runs_on", is_heard ? Json(service.report().host) : Json()}};
 }
 
-// False: the request is answered.
+// False: the request is answered, or has gone to the leader of its volume.
 bool has_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
-    const bool is_volume = request.subject == "default";
-    if (is_volume && at.leader.state.mirror().role != MirrorRole::none) return true;
+    if (at.here.group() == 0 && request.subject != kDefaultVolume) {
+        ApiRequest passed = request;
+        passed.volume = request.subject;
+        ask_named_volume(at, passed, done);
+        return false;
+    }
+    if (at.leader.state.mirror().role != MirrorRole::none) return true;
     done(api_error(404,
                    "not_found",
-                   is_volume
-                       ? "the volume has no mirror: docs/MIRROR.md says how it gets one"
-                       : "only the volume default can have a mirror, not " + request.subject));
+                   fmt::format("the volume {} has no mirror: docs/MIRROR.md says how it gets one",
+                               request.subject),
+                   "lumeofs mirror"));
     return false;
+}
+
+// Those of further volumes are as the last survey has found them.
+std::vector<Json> all_mirrors(Office& at) {
+    std::vector<Json> all = {mirror_if_any(at)};
+    for (const VolumeFacts& one : at.volumes.facts()) all.push_back(one.share["mirror"]);
+    std::erase_if(all, [](const Json& one) { return one.is_null(); });
+    return all;
 }
 
 // A cut that is being applied is finished first (M1).
@@ -69,15 +87,18 @@ void order_mirror(Office& at, wire::MirrorVerb verb, const ApiDone& done) {
 // A report may be a moment old, so a refusal waits for the next ones.
 void wish_to_serve(Office& at, wire::MirrorWish wish, const ApiDone& done, bool waited = false) {
     const MirrorFacts facts = mirror_facts(at.parts).value_or(MirrorFacts());
-    const auto refuse = [&](const std::string& why, std::string_view next) {
-        if (waited) return done(api_error(409, "conflict", why, next));
+    const auto refuse = [&](const std::string& why, const std::string& next) {
+        if (waited)
+            return done(
+                api_error(409, "conflict", why, command_for_volume(next, volume_of(at.leader))));
         at.leader.loop.after(2 * kSecond,
                              at.leader.guarded([=, &at] { wish_to_serve(at, wish, done, true); }));
     };
     if (facts.is_split) return refuse("the sites are split", "lumeofs explain MIRROR_SPLIT");
     if (facts.serves) return done({200, mirror_json(at)});
     if (!facts.trouble.empty()) {
-        return refuse(facts.trouble, "if the other site is lost: lumeofs mirror promote --force");
+        return refuse(facts.trouble + ". `mirror promote --force` is only for a site that is lost",
+                      "lumeofs explain MIRROR_STOPPED");
     }
     const wire::MirrorReportT& report = at.parts.mirror.report();
     if (wish == wire::MirrorWish::promote && !report.other_is_fenced)
@@ -138,9 +159,25 @@ void diagnose_mirror(const Facts& facts, std::vector<Problem>& found) {
     }
 }
 
+Json mirror_if_any(Office& at) {
+    return at.leader.state.mirror().role == MirrorRole::none ? Json() : mirror_json(at);
+}
+
+void add_mirror_metrics(Office& at, Metrics& out) {
+    for (const Json& mirror : all_mirrors(at)) {
+        const Json of = {{"volume", mirror["volume"]}};
+        const bool serves = mirror["role"].text() == "serving";
+        out.gauge("mirror_serves", "1 at the site that serves", serves ? 1 : 0, of);
+        for (const auto& [figure, help] :
+             {std::pair("lag_seconds", "The age of the common cut"),
+              {"left_bytes", "Of the present cut, at most"},
+              {"cut_stall_ms", "Writers waited for the last cut, at most"}})
+            out.gauge(std::string("mirror_") + figure, help, mirror[figure], of);
+    }
+}
+
 void list_mirrors(Office& at, const ApiRequest&, const ApiDone& done) {
-    const bool has_one = at.leader.state.mirror().role != MirrorRole::none;
-    done(api_list(std::vector<Json>(has_one ? 1 : 0, mirror_json(at))));
+    at.volumes.survey([&at, done] { done(api_list(all_mirrors(at))); });
 }
 
 void show_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {

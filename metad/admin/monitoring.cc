@@ -47,16 +47,6 @@ void add_cluster_metrics(const Report& report, Metrics& out) {
     }
     for (const auto& [kind, chunks] : left)
         out.gauge("task_left", "Chunks that a task has yet to copy", chunks, {{"kind", kind}});
-    if (!facts.mirror) return;
-    const Json of = {{"volume", "default"}};
-    const MirrorFacts& mirror = *facts.mirror;
-    out.gauge("mirror_serves", "1 at the site that serves", mirror.serves ? 1 : 0, of);
-    out.gauge("mirror_lag_seconds", "The age of the common cut", mirror.lag / kSecond, of);
-    out.gauge("mirror_left_bytes", "Of the present cut, at most", mirror.left_bytes, of);
-    out.gauge("mirror_cut_stall_ms",
-              "Writers waited for the last cut, at most",
-              as_ms(mirror.cut_stall),
-              of);
 }
 
 // Of so many quotas; `lumeofs quota list` has all.
@@ -88,7 +78,7 @@ void metrics(Here& here, const ApiRequest&, const ApiDone& done) {
     const ConsensusStatus raft = here.consensus.status();
     const ConsensusFigures& figures = here.consensus.figures();
     const Totals totals = here.state.totals();
-    const Office* office = here.office();
+    Office* office = here.office();
     Metrics out(metad_name(here.self()), here.service.requests());
     out.gauge("raft_is_leader", "1 on the metad that leads", office != nullptr ? 1 : 0);
     out.gauge("raft_term", "The term of Raft", raft.term.value);
@@ -115,6 +105,7 @@ void metrics(Here& here, const ApiRequest&, const ApiDone& done) {
     if (office != nullptr && office->last_report())
         add_cluster_metrics(*office->last_report(), out);
     if (office != nullptr) add_tree_metrics(here.state, out);
+    if (office != nullptr) add_mirror_metrics(*office, out);
     done(out.answer());
 }
 

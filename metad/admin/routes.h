@@ -10,6 +10,7 @@
 
 #include <variant>
 
+#include "common/admin/figures.h"
 #include "metad/admin/office.h"
 
 namespace lumeofs::metad {
@@ -43,6 +44,8 @@ AskLeader recovery_status, start_recovery, set_speed, rebalance_status, start_re
 AskLeader show_write_fence, set_write_fence;
 // mirrors.cc: the other site
 AskLeader list_mirrors, show_mirror, switch_mirror, promote_mirror, rejoin_mirror, delete_mirror;
+Json mirror_if_any(Office& at);
+void add_mirror_metrics(Office& at, Metrics& out);
 // upgrade.cc: releases, and the format of the cluster
 AskLeader upgrade_status, finish_upgrade;
 // backups.cc: copies of the metadata

@@ -93,9 +93,7 @@ Status read_export(StateMachine& state,
     key->exported->path = given["export"].is_null() ? "/" : given["export"].text();
     LFS_ASSIGN(const InodeId root,
                in.root ? Result(in.root) : directory_at(state, key->exported->path));
-    if (key->mirror && in.group.value_or(0) != 0)
-        return Status(Errc::inval, "only the volume default can have a mirror");
-    key->exported->group = key->mirror ? 0 : in.group;
+    key->exported->group = key->mirror ? in.group.value_or(0) : in.group;
     key->exported->root = root.value;
     key->exported->read_only = given["ro"].flag();
     if (!key->mirror) {

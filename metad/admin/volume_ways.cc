@@ -127,10 +127,13 @@ void tell_of_volumes(Here& here, const ApiRequest& request, const ApiDone& done)
         Leader& leader = office->leader;
         leader.consensus.read_barrier(leader.guarded([=](const Status& leads) {
             if (!leads.is_ok()) return all->said();
-            all->replicas[group].set("share", share_of(office->leader));
+            all->replicas[group].set(
+                "share", share_of(office->leader).set("mirror", mirror_if_any(*office)));
             office->report([=](const Report& report) {
                 all->replicas[group].set("share",
-                                         share_of(office->leader).merge(counts_of(report)));
+                                         share_of(office->leader)
+                                             .merge(counts_of(report))
+                                             .set("mirror", mirror_if_any(*office)));
                 all->said();
             });
         }));

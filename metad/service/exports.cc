@@ -37,14 +37,14 @@ Status narrow(StateMachine& state, const ExportRule& rule, wire::ExportT* export
     return ok_status();
 }
 
+}  // namespace
+
 std::string name_of_group(ClusterView& cluster, uint32_t group) {
     if (group == 0) return std::string(kDefaultVolume);
     const Volume* volume = cluster.map().find(group);
     if (!volume) return fmt::format("of group {}", group);
     return volume->name + (volume->is_deleted() ? " (deleted)" : "");
 }
-
-}  // namespace
 
 Result<uint32_t> group_for(ClusterView& cluster, const Hello& caller, const std::string& volume) {
     if (volume == kDefaultVolume) return 0u;

@@ -30,6 +30,7 @@ using ExportRules = std::vector<ExportRule>;  // the first that fits counts; non
 Result<InodeId> directory_at(StateMachine& state, std::string_view path);
 // The group of the volume that a caller names; without a name that of his key.
 Result<uint32_t> group_for(ClusterView& cluster, const Hello& caller, const std::string& volume);
+std::string name_of_group(ClusterView& cluster, uint32_t group);  // for people
 // Null: everything. Errc::acces: nothing. noent: the directory of its rule is not there.
 Result<std::unique_ptr<wire::ExportT>> export_for(StateMachine& state,
                                                   ClusterView& cluster,

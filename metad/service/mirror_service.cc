@@ -10,11 +10,9 @@ namespace lumeofs::metad {
 Status MirrorService::check_right(SessionId asker) {
     const LiveSession* session = leader_.session(asker);
     if (!session) return Status(Errc::no_session, "the session was ended");
-    if (leader_.settings.group != 0)
-        return Status(Errc::perm, "only the volume default can have a mirror");
-    const wire::CredentialT* key = leader_.state.credential(session->credential);
-    if (key && !key->mirror && Role{key->role} != Role::admin)
-        return Status(Errc::perm, "this key is not a mirror's: lumeofs token create --mirror");
+    const wire::CredentialT* key = leader_.cluster->state.credential(session->credential);
+    if (session->credential != 0 && !(key && (key->mirror || Role{key->role} == Role::admin)))
+        return Status(Errc::perm, "this key is not a mirror's: `lumeofs token create --mirror`");
     if (!session->exported) return {};
     return Status(
         Errc::perm,
