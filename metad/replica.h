@@ -37,7 +37,7 @@ public:
         bool founds = true;
         consensus::Neighbours* neighbours = nullptr;
         std::shared_ptr<ClusterView> cluster = {};
-        std::function<Status()> on_put_back = {};  // of group 0
+        std::function<Status()> on_put_back = {};
     };
 
     Replica(const Shelter& shelter, Place place);

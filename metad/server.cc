@@ -188,14 +188,14 @@ Status MetadServer::start() {
     for (const PeerConfig& peer : config_.peers)
         peers.push_back({peer.node, raft::MemberRole::voter, peer.address});
     Replica::Place place{env_.loop, env_.transport, peers};
-    place.on_put_back = [this] { return volumes_->give_up_votes(); };
+    place.on_put_back = [this] { return volumes_->give_up_votes(0); };
     first_ = std::make_unique<Replica>(shelter, std::move(place));
     LFS_TRY(first_->open_state());
     LFS_TRY(check_key());
     LFS_TRY(check_first_start());
     LFS_TRY(first_->open());
     volumes_ = std::make_unique<Volumes>(
-        shelter, *lanes_, first_->place().cluster, std::bind_front(&MetadServer::door, this));
+        shelter, *lanes_, *first_, std::bind_front(&MetadServer::door, this));
     first_->admin().here().volumes = volumes_.get();
     set_exports(config_.exports);
     LFS_TRY(listen());

@@ -139,10 +139,11 @@ bool Volumes::may_erase(Room& room, const Volume& volume) const {
     return needless_for > kNeedlessFor && !room.replica->raft().group().is_member();
 }
 
-Status Volumes::give_up_votes() {
+Status Volumes::give_up_votes(uint32_t finder) {
     if (planted_bug("volumes.older_disk_votes")) return {};
     FileSystem& fs = shelter_.files;
     for (auto& [group, one] : rooms_) {
+        if (group == finder) continue;
         const LogScope scope(group);
         LFS_ASSIGN(const bool has_name, fs.exists(dir_of(one) + "/raft/identity"));
         if (one.replica) {
@@ -151,7 +152,8 @@ Status Volumes::give_up_votes() {
             LFS_TRY(replace_file(fs, dir_of(one) + kPutBack, {}));
         }
     }
-    return {};
+    const LogScope scope(0);
+    return finder == 0 ? Status() : first_.raft().give_up_vote();
 }
 
 Status Volumes::found(uint32_t group) {
@@ -183,10 +185,10 @@ Status Volumes::open(Room& room, bool founds) {
     LFS_TRY(fs.sync_dir(parent_dir(dir_of(room))));
     room.has_files = true;
     const auto peers = as_peers(founds ? ConsensusStatus() : cluster_->consensus.status(), config);
-    auto replica = std::make_unique<Replica>(
-        shelter_,
-        Replica::Place{
-            room.loop, room.way, peers, room.way.group(), founds, neighbours_.get(), cluster_});
+    const uint32_t group = room.way.group();
+    Replica::Place place{room.loop, room.way, peers, group, founds, neighbours_.get(), cluster_};
+    place.on_put_back = [this, group] { return give_up_votes(group); };
+    auto replica = std::make_unique<Replica>(shelter_, std::move(place));
     LFS_TRY(replica->open_state());
     LFS_TRY(replica->open());
     room.replica = std::move(replica);

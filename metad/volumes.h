@@ -9,8 +9,8 @@
 //   I31  A replica is erased only if its volume is deleted, or has settled elsewhere. In that case
 //        its own log does not name it any more, or it cannot be opened.
 //   I32  After a start no replica is opened before a leader of group 0 has had a look at this disk.
-//        If that group finds it in an older state, no replica on it keeps its vote: the two other
-//        metads of a volume may be off, or put back as well.
+//        If any group finds it in an older state, no replica on it keeps its vote: the metads that
+//        know it of another group may be off, or put back as well.
 // single-thread: the loop.
 #pragma once
 
@@ -23,17 +23,15 @@ class Volumes final : public OwnVolumes {
 public:
     using MakeDoor = std::function<RpcServerEvents(std::function<bool()> leads)>;
 
-    Volumes(const Shelter& shelter,
-            Lanes& lanes,
-            std::shared_ptr<ClusterView> cluster,
-            MakeDoor door)
+    Volumes(const Shelter& shelter, Lanes& lanes, Replica& first, MakeDoor door)
         : shelter_(shelter),
           lanes_(lanes),
-          cluster_(std::move(cluster)),
+          first_(first),
+          cluster_(first.place().cluster),
           make_door_(std::move(door)) {}
 
     void start();
-    Status give_up_votes();
+    Status give_up_votes(uint32_t finder);  // in all other groups
     Replica* find(uint32_t group);
     void for_each(const std::function<void(Replica&)>& visit);
 
@@ -65,6 +63,7 @@ private:
 
     const Shelter shelter_;
     Lanes& lanes_;
+    Replica& first_;  // of group 0
     const std::shared_ptr<ClusterView> cluster_;
     const MakeDoor make_door_;
     bool was_led_ = false;                               // group 0, since the start

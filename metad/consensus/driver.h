@@ -98,7 +98,7 @@ public:
     // log does not name: their leader takes it in, or tells it that it is out.
     void call(const std::vector<raft::Member>& metads);
     // Another group has found this disk in an older state.
-    Status give_up_vote() { return running_ && group_.is_member() ? become_another() : Status(); }
+    Status give_up_vote() { return running_ ? become_another() : Status(); }
 
     // From the RPC server, for pushes and requests of peers with Role::metad.
     void on_push(const Hello& from, const RpcPush& push);

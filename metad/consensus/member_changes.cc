@@ -29,7 +29,9 @@ void MemberChanges::introduce(PeerLinks& links) {
     const Nanos now = loop_.now();
     if (now - introduced_at_ < kIntroduceEvery) return;
     introduced_at_ = now;
-    const bool unasked = group_.is_standby(group_.own().node) && !raft_.soft().leader;
+    // The next leader may not know it: the entry that took it in may never have been committed.
+    const bool unasked =
+        group_.is_member() && !is_voter(*group_.find(group_.own().node)) && !raft_.soft().leader;
     if (!group_.has_log() || !group_.is_member() || unasked) links.introduce();
     if (!group_.has_log()) try_to_found();
     if (is_gone_) return;

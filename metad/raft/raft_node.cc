@@ -119,9 +119,8 @@ void Core::on(const Tick& event) {
         restart_election_timer();
         campaign();
     } else if (election_elapsed_ >= election_timeout_) {
-        // A standby never stands for election, and would believe in a dead leader for ever.
-        const Member* self = membership().find(options_.id);
-        if (self != nullptr && self->role == MemberRole::standby) leader_ = {};
+        // Without a vote it never stands for election, and would believe in a dead leader for ever.
+        if (!is_voter()) leader_ = {};
     }
 }
 
