@@ -10,12 +10,17 @@ class Scales {
 public:
     Scales(const Changes& lost,
            const Changes& since,
+           const Taken& taken,
            const std::function<InodeId(const Name&)>& find)
-        : lost_(lost), since_(since), find_(find) {}
+        : lost_(lost), since_(since), taken_(taken), find_(find) {
+        for (const auto& [ino, copy] : taken.copies) placed_.insert(ino);
+    }
 
     // Names are freed before they are given, and directories go when they are empty.
     std::vector<Item> weigh() {
         sort_out();
+        for (std::vector<Item>* some : {&removals_, &makes_, &moves_})
+            std::erase_if(*some, [this](const Item& one) { return is_taken(one.ino, one.at); });
         for (const Item& item : removals_) {
             if (!item.is_directory) remove(item);
         }
@@ -27,17 +32,21 @@ public:
             if (!item.is_directory) give_name(item);
         }
         for (InodeId ino : lost_.edited) {
-            if (!lost_.made.contains(ino)) edit(ino);
+            if (!lost_.made.contains(ino) && !is_taken(ino, {})) edit(ino);
         }
         remove_directories();
         return std::move(items_);
     }
 
 private:
+    bool is_taken(InodeId ino, const Name& name) const {
+        return taken_.items.contains({ino, name});
+    }
     InodeId at(const Name& name) const {
         if (const auto planned = planned_.find(name); planned != planned_.end())
             return planned->second;
-        return lost_.made.contains(name.dir) ? InodeId{} : find_(name);
+        const bool is_new = lost_.made.contains(name.dir) && !taken_.copies.contains(name.dir);
+        return is_new ? InodeId{} : find_(name);
     }
     const char* obstacle(const Item& item) const {
         const InodeId dir = item.at.dir;
@@ -150,6 +159,7 @@ private:
     }
 
     const Changes &lost_, &since_;
+    const Taken& taken_;
     const std::function<InodeId(const Name&)>& find_;
     std::vector<Item> removals_, makes_, moves_, items_;
     std::map<Name, InodeId> planned_;
@@ -178,8 +188,9 @@ void Changes::add(const wire::MirrorPageT& page) {
 
 std::vector<Item> weigh(const Changes& lost,
                         const Changes& since,
+                        const Taken& taken,
                         const std::function<InodeId(const Name&)>& find) {
-    return Scales(lost, since, find).weigh();
+    return Scales(lost, since, taken, find).weigh();
 }
 
 }  // namespace lumeofs::mirror

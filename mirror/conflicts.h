@@ -40,10 +40,17 @@ struct Item {
     std::string conflict = {};  // why it cannot be done; "": it can
 };
 
+// Changes that the serving site has got already. They are not weighed again, whatever came since.
+struct Taken {
+    std::set<std::pair<InodeId, Name>> items;  // by `ino` and `at`
+    std::map<InodeId, InodeId> copies;         // there, of inodes that only the other site had
+};
+
 // In the order in which they are to be done. `find`: the inode that has this name at the serving
-// site; 0: none has.
+// site, a copy by the number of its original; 0: none has.
 std::vector<Item> weigh(const Changes& lost,
                         const Changes& since,
+                        const Taken& taken,
                         const std::function<InodeId(const Name&)>& find);
 
 }  // namespace lumeofs::mirror

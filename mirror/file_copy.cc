@@ -10,22 +10,32 @@ using client::HandleId;
 using client::Opened;
 using client::Vfs;
 
+// From `at` on. Behind the last one there is an empty one at `size`.
+Result<DataRange> FileCopy::next_data(Site& site, HandleId file, uint64_t at, uint64_t size) {
+    const auto data = line_.call<uint64_t>(site, &Vfs::lseek, file, at, client::Seek::data);
+    if (data.code() == Errc::nxio) return DataRange{size, 0};
+    LFS_TRY(data);
+    LFS_ASSIGN(const uint64_t end,
+               line_.call<uint64_t>(site, &Vfs::lseek, file, *data, client::Seek::hole));
+    return DataRange{*data, end - *data};
+}
+
+Status FileCopy::set_size(const Opened& file, uint64_t size) {
+    client::SetAttrs attrs;
+    attrs.size = size;
+    return line_.call<Attr>(target_, &Vfs::setattr, file.attr.ino, file.handle, attrs).status();
+}
+
 Status FileCopy::copy_data(const Attr& from, const Opened& to) {
     constexpr uint64_t kAtOnce = 1 << 20;
-    client::SetAttrs size;
-    size.size = from.size;
-    LFS_TRY(line_.call<Attr>(target_, &Vfs::setattr, to.attr.ino, to.handle, size));
+    LFS_TRY(set_size(to, from.size));
     LFS_ASSIGN(const Opened file,
                line_.call<Opened>(source_, &Vfs::open, from.ino, client::OpenMode::kNoAtime));
     for (uint64_t at = 0, end = 0; at < from.size;) {
         if (at >= end) {
-            const auto data =
-                line_.call<uint64_t>(source_, &Vfs::lseek, file.handle, at, client::Seek::data);
-            if (data.code() == Errc::nxio) break;
-            LFS_ASSIGN(at, data);
-            LFS_ASSIGN(
-                end,
-                line_.call<uint64_t>(source_, &Vfs::lseek, file.handle, at, client::Seek::hole));
+            LFS_ASSIGN(const DataRange data, next_data(source_, file.handle, at, from.size));
+            at = data.offset, end = data.end();
+            if (data.length == 0) break;
         }
         LFS_ASSIGN(client::ReadData read,
                    line_.call<client::ReadData>(
@@ -101,16 +111,25 @@ Result<InodeId> FileCopy::make(const Attr& from, InodeId dir, const std::string&
     return made->ino;
 }
 
-// The new size comes first: a quota then refuses it while the old data is still there.
-Status FileCopy::write_over(const Attr& from, InodeId to) {
-    client::SetAttrs size;
-    size.size = from.size;
-    LFS_TRY(line_.call<Attr>(target_, &Vfs::setattr, to, HandleId{}, size));
-    LFS_ASSIGN(const Opened file,
-               line_.call<Opened>(target_, &Vfs::open, to, 1 | client::OpenMode::kTruncate));
-    const Status copied = copy_data(from, file);
-    line_.close(target_, file.handle);
-    return copied;
+// The new size comes first: a quota then refuses it while the old data is still there. A large
+// file without holes gets the chunks of `near`, by one command.
+Status FileCopy::write_over(HandleId near, const Opened& to, uint64_t size) {
+    LFS_TRY(set_size(to, size));
+    for (uint64_t at = 0; at < size;) {
+        LFS_ASSIGN(const DataRange data, next_data(target_, near, at, size));
+        constexpr uint32_t kPunch = client::kFallocatePunchHole | client::kFallocateKeepSize;
+        if (data.offset > at)
+            LFS_TRY(line_.call(target_, &Vfs::fallocate, to.handle, kPunch, at, data.offset - at));
+        for (at = data.offset; at < data.end();) {
+            LFS_ASSIGN(
+                const uint64_t more,
+                line_.call<uint64_t>(
+                    target_, &Vfs::copy_file_range, near, at, to.handle, at, data.end() - at));
+            if (more == 0) return Status(Errc::io, "it has become shorter");
+            at += more;
+        }
+    }
+    return line_.call(target_, &Vfs::fsync, to.handle, false);
 }
 
 // The file is not touched before all new data has come over the line.
@@ -122,11 +141,13 @@ Status FileCopy::overwrite(const Attr& from, InodeId to) {
                                       kRootInode,
                                       std::string(),
                                       0600u,
-                                      1 | client::OpenMode::kNameless));
+                                      2 | client::OpenMode::kNameless));
         Status copied = copy_data(from, near);
-        Attr arrived = near.attr;
-        arrived.size = from.size;
-        if (copied.is_ok()) copied = FileCopy(line_, target_, target_).write_over(arrived, to);
+        if (copied.is_ok()) {
+            const auto file = line_.call<Opened>(target_, &Vfs::open, to, 1u);
+            copied = file ? write_over(near.handle, *file, from.size) : file.status();
+            if (file) line_.close(target_, file->handle);
+        }
         line_.close(target_, near.handle);
         LFS_TRY(copied);
     }

@@ -16,11 +16,13 @@ public:
     Result<InodeId> make(const client::Attr& from, InodeId dir, const std::string& name);
     // `to` keeps its number and its names.
     Status overwrite(const client::Attr& from, InodeId to);
+    Status copy_attributes(const client::Attr& from, InodeId to);
 
 private:
-    Status write_over(const client::Attr& from, InodeId to);
+    Result<DataRange> next_data(Site& site, client::HandleId file, uint64_t at, uint64_t size);
+    Status set_size(const client::Opened& file, uint64_t size);
+    Status write_over(client::HandleId near, const client::Opened& to, uint64_t size);
     Status copy_data(const client::Attr& from, const client::Opened& to);
-    Status copy_attributes(const client::Attr& from, InodeId to);
     Result<std::set<std::string>> xattr_names(Site& site, InodeId ino);
 
     Line& line_;

@@ -89,14 +89,27 @@ Status create(Line& line, const Settings& settings, Nanos every) {
 
 Status run_command(Line& line, const Settings& settings, const std::string& command, Nanos every) {
     LFS_TRY(line.wait_until_up(line.home, kConnectPatience));
-    if (const Status up = line.wait_until_up(line.away, kConnectPatience); !up.is_ok())
-        return command == "create" ? up
-                                   : up.with_context("only the other site knows its last changes");
+    if (const Status up = line.wait_until_up(line.away, kConnectPatience); !up.is_ok()) {
+        if (command != "create")
+            return up.with_context("only the other site knows its last changes");
+        return settings.away_keys ? up
+                                  : up.with_context(
+                                        "if the other site has keys, give the line of `lumeofs "
+                                        "token create --mirror` there");
+    }
     if (command == "create") return create(line, settings, every);
     const Reunion what = command == "lost"    ? Reunion::lost
                          : command == "apply" ? Reunion::apply
                                               : Reunion::conflicts;
-    return reunite(line, what, [](const std::string& text) { fmt::print("{}\n", text); });
+    // The first signal waits for the end of the present file.
+    for (int number : {SIGTERM, SIGINT, SIGHUP}) {
+        if (what == Reunion::apply)
+            signal(number, [](int got) { is_to_end = 1, signal(got, SIG_DFL); });
+    }
+    return reunite(line, what, [](const std::string& text) {
+        std::puts(text.c_str());
+        return is_to_end == 0;
+    });
 }
 
 }  // namespace

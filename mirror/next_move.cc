@@ -12,6 +12,12 @@ constexpr Nanos kFreshCut = 10 * kSecond;
 
 Move stuck(std::string why) { return {.kind = Move::stuck, .why = std::move(why)}; }
 
+Move without_common_cut() {
+    return stuck(
+        "the sites have no cut in common: the metadata of one was put back. Delete the mirror, and "
+        "make it anew from the site that is to serve");
+}
+
 // It names the common cut as the other site has it.
 Move step(const Views& sites, size_t at, MirrorVerb verb) {
     const wire::MirrorStateT& other = *sites[1 - at].state;
@@ -41,13 +47,14 @@ Move while_one_follows(const Views& sites, size_t serves, bool is_warm) {
     if (second.pass != wire::MirrorPass::none) return {};
     if (is_pending && first.pending.taken_ns() == second.common.taken_ns())
         return step(sites, serves, MirrorVerb::settle);
-    if (first.common.taken_ns() != second.common.taken_ns()) {
-        return stuck(
-            "the sites have no cut in common: the metadata of one was put back. Delete the mirror, "
-            "and make it anew");
-    }
+    if (first.common.taken_ns() != second.common.taken_ns()) return without_common_cut();
     if (second.pending.snapshot() != 0)
         return transfer(sites, follows, follows, second.pending.snapshot(), second.common);
+    if (is_pending && first.pending.taken_ns() == second.given_up_ns) {
+        Move anew = step(sites, serves, MirrorVerb::cut);
+        anew.order.cut = first.pending;
+        return anew;
+    }
     if (is_pending) return transfer(sites, follows, serves, first.common.snapshot(), first.pending);
 
     const Nanos fence = sites[serves].fence_ns;
@@ -71,15 +78,13 @@ Move next_move(const Views& sites, bool is_warm) {
     if (one.role == MirrorRole::serving && other.role == MirrorRole::serving) {
         if (one.history != other.history)
             return step(sites, one.history < other.history ? 0 : 1, MirrorVerb::depose);
-        return stuck(
-            "both sites take writes: the metadata of one was put back to before a switch. Run "
-            "`lumeofs synceronly on` there, delete the mirror, and make it anew");
+        return stuck("both sites take writes: `lumeofs synceronly on` at one, and make it anew");
     }
     for (size_t at : {size_t{0}, size_t{1}}) {
         const wire::MirrorStateT &own = *sites[at].state, &peer = *sites[1 - at].state;
-        if (own.role == MirrorRole::serving)
-            return peer.role == MirrorRole::deposed ? Move()
-                                                    : while_one_follows(sites, at, is_warm);
+        if (own.role == MirrorRole::serving && peer.role == MirrorRole::deposed)
+            return own.common.taken_ns() == peer.common.taken_ns() ? Move() : without_common_cut();
+        if (own.role == MirrorRole::serving) return while_one_follows(sites, at, is_warm);
         // M3: the other one has stopped serving for good.
         if (own.role == MirrorRole::following && !own.yielded && peer.yielded)
             return step(sites, at, MirrorVerb::promote);

@@ -7,6 +7,7 @@
 #include "common/base/words.h"
 #include "mirror/conflicts.h"
 #include "mirror/file_copy.h"
+#include "mirror/ledger.h"
 
 namespace lumeofs::mirror {
 namespace {
@@ -32,28 +33,34 @@ public:
 
     Status read(Site& site, uint64_t from, uint64_t to, Changes* changes);
     Status read_serving(uint64_t common);
+    Status open_ledger(const wire::MirrorCut& last, bool to_write);
+    Status find_alike();
     Result<std::vector<Item>> weigh_lost(bool against_serving);
     std::string path_of(const Name& name);
     std::string path_of(InodeId ino);
-    // It may turn out to be in conflict after all, or to be there already: Errc::again.
+    // It may turn out to be in conflict after all.
     Status carry_out(Item& item);
     Status lay_aside(const Item& item, const std::string& path);
 
     Changes lost, since;
+    size_t earlier = 0;  // changes that the serving site has got before this run
 
 private:
     Result<Attr> attr(Site& site, InodeId ino) {
         return line_.call<Attr>(site, &Vfs::getattr, ino, client::HandleId{});
     }
-    InodeId there(InodeId ino) const { return copies_.contains(ino) ? copies_.at(ino) : ino; }
+    InodeId there(InodeId ino) const { return ledger_.copy_of(ino); }
+    Result<InodeId> find(const Name& name);
+    Result<InodeId> aside_directory(InodeId above, const std::string& name, bool makes);
     Status check_unchanged(InodeId ino);
-    Status change(const Item& item);
-    bool is_there_already(const Item& item);
+    Status change(const Item& item, InodeId* copy);
+    Status take_if_alike(const Item& item, InodeId found);
 
     Line& line_;
     Site &replaced_, &serving_;
     FileCopy copy_{line_, replaced_, serving_};
-    std::map<InodeId, InodeId> copies_;  // at the serving site, of inodes that only the other had
+    Ledger ledger_{line_, serving_};
+    bool applies_ = false;
     std::map<InodeId, Name> last_names_;
     uint64_t common_ = 0;  // the snapshot, at the serving site
 };
@@ -84,18 +91,83 @@ Status Meeting::read_serving(uint64_t common) {
     return status;
 }
 
+// Only root may look there: the directories above a file may have hidden it.
+Result<InodeId> Meeting::aside_directory(InodeId above, const std::string& name, bool makes) {
+    Result<Attr> dir = line_.call<Attr>(serving_, &Vfs::lookup, above, name);
+    if (dir.code() == Errc::noent && makes)
+        dir = line_.call<Attr>(serving_, &Vfs::mkdir, above, name, 0700u);
+    LFS_TRY(dir);
+    if (above == kRootInode && (dir->uid != 0 || dir->mode != (S_IFDIR | 0700)))
+        return Status(Errc::perm, "its first directory must be root's alone, with mode 700");
+    return dir->ino;
+}
+
+// It belongs to the last state of the replaced site, which may serve and be replaced once more.
+Status Meeting::open_ledger(const wire::MirrorCut& last, bool to_write) {
+    applies_ = to_write;
+    const std::string name = fmt::format("taken-{}", last.taken_ns());
+    const Result<InodeId> dir = aside_directory(kRootInode, kAside, to_write);
+    if (dir.code() == Errc::noent) return {};
+    return (dir ? ledger_.open(*dir, name, to_write) : dir.status())
+        .with_context(fmt::format("/{}/{}", kAside, name));
+}
+
+// At the serving site; 0: nothing has that name.
+Result<InodeId> Meeting::find(const Name& name) {
+    if (since.gone.contains(name.dir)) return InodeId{};
+    const Result<Attr> found = line_.call<Attr>(serving_, &Vfs::lookup, there(name.dir), name.name);
+    if (found.code() == Errc::noent || found.code() == Errc::stale) return InodeId{};
+    LFS_TRY(found);
+    return found->ino;
+}
+
+Status Meeting::take_if_alike(const Item& item, InodeId found) {
+    LFS_ASSIGN(const Attr own, attr(replaced_, item.ino));
+    const Result<Attr> other = attr(serving_, found);
+    if (!other) return other.code() == Errc::timedout ? other.status() : Status();
+    if (S_ISDIR(own.mode) && S_ISDIR(other->mode) && ledger_.was_begun(item)) {
+        if (applies_) LFS_TRY(copy_.copy_attributes(own, found));
+    } else if (own.mode != other->mode || own.uid != other->uid || own.gid != other->gid ||
+               (!S_ISDIR(own.mode) && (own.size != other->size || own.mtime != other->mtime))) {
+        return {};
+    }
+    return ledger_.note_taken(item, item.kind == Item::make ? found : InodeId{});
+}
+
+// A directory that both sites have made is one. A run that was killed has not noted its last file.
+Status Meeting::find_alike() {
+    const Taken& taken = ledger_.taken();
+    for (const auto& [name, ino] : lost.added) {
+        const bool has_place = !lost.made.contains(name.dir) || taken.copies.contains(name.dir);
+        if (!lost.made.contains(ino) || taken.copies.contains(ino) || !has_place) continue;
+        LFS_ASSIGN(const InodeId found, find(name));
+        if (since.made.contains(found) && ledger_.original_of(found) == found)
+            LFS_TRY(take_if_alike({Item::make, ino, false, name}, found));
+    }
+    for (InodeId ino : lost.edited) {
+        if (since.edited.contains(ino) && !lost.directories.contains(ino) &&
+            !taken.items.contains({ino, {}}))
+            LFS_TRY(take_if_alike({Item::edit, ino}, ino));
+    }
+    earlier = taken.items.size();
+    return {};
+}
+
 Result<std::vector<Item>> Meeting::weigh_lost(bool against_serving) {
     for (const auto& [name, ino] : lost.removed) last_names_[ino] = name;
     Status trouble;
-    const std::vector<Item> items = weigh(lost, since, [&](const Name& name) {
+    std::vector<Item> items = weigh(lost, since, ledger_.taken(), [&](const Name& name) {
         if (!against_serving)
             return lost.removed.contains(name) ? lost.removed.at(name) : InodeId{};
-        if (!trouble.is_ok() || since.gone.contains(name.dir)) return InodeId{};
-        const Result<Attr> found = line_.call<Attr>(serving_, &Vfs::lookup, name.dir, name.name);
-        if (found.code() != Errc::noent) trouble = found.status();
-        return found ? found->ino : InodeId{};
+        const Result<InodeId> found = trouble.is_ok() ? find(name) : trouble;
+        trouble = found.status();
+        return found ? ledger_.original_of(*found) : InodeId{};
     });
     LFS_TRY(trouble);
+    for (Item& item : items) {
+        if (item.kind == Item::edit && !item.conflict.empty() && ledger_.was_begun(item))
+            item.conflict += ", maybe by a run that was broken off, and is torn then";
+    }
     return items;
 }
 
@@ -123,7 +195,7 @@ Status Meeting::check_unchanged(InodeId ino) {
     return is_same ? Status() : Status(Errc::conflict, "it was changed there just now");
 }
 
-Status Meeting::change(const Item& item) {
+Status Meeting::change(const Item& item, InodeId* copy) {
     const InodeId dir = there(item.at.dir);
     if (item.kind == Item::remove || item.kind == Item::move) {
         const Name& old = item.kind == Item::move ? item.from : item.at;
@@ -146,72 +218,40 @@ Status Meeting::change(const Item& item) {
     if (item.kind == Item::link)
         return line_.call<Attr>(serving_, &Vfs::link, there(item.ino), dir, item.at.name).status();
     LFS_ASSIGN(const Attr from, attr(replaced_, item.ino));
+    if ((item.kind == Item::edit) != item.is_directory) LFS_TRY(ledger_.note_begun(item));
     if (item.kind == Item::edit) return copy_.overwrite(from, item.ino);
-    LFS_ASSIGN(const InodeId made, copy_.make(from, dir, item.at.name));
-    copies_[item.ino] = made;
+    LFS_ASSIGN(*copy, copy_.make(from, dir, item.at.name));
     return {};
-}
-
-// By an earlier run. A directory that both sites have made is one.
-bool Meeting::is_there_already(const Item& item) {
-    if (item.kind != Item::make && item.kind != Item::edit) return false;
-    const Result<Attr> own = attr(replaced_, item.ino);
-    const Result<Attr> other =
-        item.kind == Item::edit
-            ? attr(serving_, item.ino)
-            : line_.call<Attr>(serving_, &Vfs::lookup, there(item.at.dir), item.at.name);
-    if (!own || !other || own->mode != other->mode || own->uid != other->uid ||
-        own->gid != other->gid)
-        return false;
-    const bool is_same = item.is_directory ? item.kind == Item::make
-                                           : own->size == other->size && own->mtime == other->mtime;
-    if (is_same) copies_[item.ino] = other->ino;
-    return is_same;
 }
 
 Status Meeting::carry_out(Item& item) {
-    // Its directory may have been found there after all.
-    const bool has_place = item.kind == Item::make && copies_.contains(item.at.dir);
-    if (!item.conflict.empty() && is_there_already(item)) return Status(Errc::again);
-    if (!item.conflict.empty() && !has_place) return {};
-    const Status status = change(item);
-    if (status.code() == Errc::timedout) return status;
-    item.conflict = status.is_ok() ? "" : words_of(status);
-    return {};
+    if (!item.conflict.empty()) return {};
+    InodeId copy;
+    const Status status = change(item, &copy);
+    if (status.is_ok()) return ledger_.note_taken(item, copy);
+    item.conflict = words_of(status);
+    return status.code() == Errc::timedout ? status : Status();
 }
 
-// Only root may look there: the directories above a file may have hidden it.
 Status Meeting::lay_aside(const Item& item, const std::string& path) {
     InodeId dir = kRootInode;
     size_t at = 1;
     for (size_t end = 0; (end = path.find('/', at)) != std::string::npos; at = end + 1) {
-        const std::string name = path.substr(at, end - at);
-        Result<Attr> next = line_.call<Attr>(serving_, &Vfs::lookup, dir, name);
-        if (next.code() == Errc::noent)
-            next = line_.call<Attr>(serving_, &Vfs::mkdir, dir, name, 0700u);
-        LFS_TRY(next);
-        if (dir == kRootInode && (next->uid != 0 || next->mode != (S_IFDIR | 0700)))
-            return Status(Errc::perm, "its first directory must be root's alone, with mode 700");
-        dir = next->ino;
+        LFS_ASSIGN(dir, aside_directory(dir, path.substr(at, end - at), true));
     }
     LFS_ASSIGN(const Attr from, attr(replaced_, item.ino));
     const Status made = copy_.make(from, dir, path.substr(at)).status();
     return made.code() == Errc::exist ? Status() : made;
 }
 
-Status tell_items(Meeting& meeting,
-                  Reunion what,
-                  const wire::MirrorCut& common,
-                  const std::function<void(const std::string&)>& say) {
+Status tell_items(Meeting& meeting, Reunion what, const wire::MirrorCut& common, const Say& say) {
     LFS_ASSIGN(std::vector<Item> items, meeting.weigh_lost(what != Reunion::lost));
     const std::string aside = fmt::format("/{}/{}", kAside, common.number());
     uint64_t count = 0, conflicts = 0;
     for (Item& item : items) {
         const std::string path =
             item.kind == Item::edit ? meeting.path_of(item.ino) : meeting.path_of(item.at);
-        const Status done = what == Reunion::apply ? meeting.carry_out(item) : Status();
-        if (done.code() == Errc::again) continue;
-        LFS_TRY(done.with_context(path));
+        if (what == Reunion::apply) LFS_TRY(meeting.carry_out(item).with_context(path));
         std::string text = fmt::format("{} {}", kVerbs[item.kind], path);
         if (item.kind == Item::move) text += " from " + meeting.path_of(item.from);
         const bool is_conflict = what != Reunion::lost && !item.conflict.empty();
@@ -225,36 +265,44 @@ Status tell_items(Meeting& meeting,
                               : is_conflict            ? "CONFLICT "
                               : what == Reunion::apply ? "taken    "
                                                        : "clean    ";
-        say(verdict + tame(text));
+        if (!say(verdict + tame(text))) return Status(Errc::intr, "broken off: it may be repeated");
         ++count, conflicts += is_conflict ? 1 : 0;
     }
-    say(fmt::format("{} after cut {} of {}{}",
+    const std::string earlier =
+        meeting.earlier == 0 ? "" : fmt::format("; {} there already", meeting.earlier);
+    say(fmt::format("{} after cut {} of {}{}{}",
                     count_text(count, "change"),
                     common.number(),
                     date_text(common.taken_ns()),
-                    what == Reunion::lost ? "" : fmt::format(", {} in conflict", conflicts)));
+                    what == Reunion::lost ? "" : fmt::format(", {} in conflict", conflicts),
+                    earlier));
     return {};
 }
 
 }  // namespace
 
-Status reunite(Line& line, Reunion what, const std::function<void(const std::string&)>& say) {
+Status reunite(Line& line, Reunion what, const Say& say) {
     LFS_ASSIGN(const wire::MirrorViewT home, line.view(line.home));
     LFS_ASSIGN(const wire::MirrorViewT away, line.view(line.away));
     const bool is_home = home.state->role == wire::MirrorRole::deposed;
     const wire::MirrorStateT &replaced = *(is_home ? home : away).state,
                              &serving = *(is_home ? away : home).state;
-    if (replaced.role != wire::MirrorRole::deposed || serving.role != wire::MirrorRole::serving ||
-        replaced.common.taken_ns() != serving.common.taken_ns()) {
+    if (replaced.role != wire::MirrorRole::deposed || serving.role != wire::MirrorRole::serving) {
         return Status(Errc::inval,
                       "the sites are not split, or lumeofs-mirror has not found that out yet: see "
                       "`lumeofs mirror status`");
     }
+    if (replaced.common.taken_ns() != serving.common.taken_ns())
+        return Status(Errc::inval, "the sites have no cut in common: compare their files by hand");
     Site& loser = is_home ? line.home : line.away;
     Meeting meeting(line, loser, is_home ? line.away : line.home);
     LFS_TRY(meeting.read(
         loser, replaced.common.snapshot(), replaced.pending.snapshot(), &meeting.lost));
-    if (what != Reunion::lost) LFS_TRY(meeting.read_serving(serving.common.snapshot()));
+    if (what != Reunion::lost) {
+        LFS_TRY(meeting.read_serving(serving.common.snapshot()));
+        LFS_TRY(meeting.open_ledger(replaced.pending, what == Reunion::apply));
+        LFS_TRY(meeting.find_alike());
+    }
     return tell_items(meeting, what, replaced.common, say);
 }
 

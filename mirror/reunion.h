@@ -10,6 +10,8 @@ namespace lumeofs::mirror {
 
 enum class Reunion { lost, conflicts, apply };
 
-Status reunite(Line& line, Reunion what, const std::function<void(const std::string&)>& say);
+using Say = std::function<bool(const std::string& line)>;  // false: stop here
+
+Status reunite(Line& line, Reunion what, const Say& say);
 
 }  // namespace lumeofs::mirror

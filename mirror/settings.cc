@@ -58,7 +58,7 @@ Status Settings::take(const std::string& own_metads, const std::string& token) {
         away_keys->save = [](const auth::Tokens&) { return Status(Errc::rofs); };
     }
     LFS_ASSIGN(away, parse_metads(token.substr(at + 1)));
-    if (access(etc.c_str(), W_OK) != 0)
+    if (mkdir(etc.c_str(), 0755) != 0 && access(etc.c_str(), W_OK) != 0)
         return Status(Errc::config,
                       etc + " cannot be written: run this as root, on the host of a metad");
     return read_home_key();

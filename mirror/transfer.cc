@@ -3,6 +3,8 @@
 
 #include <cstring>
 
+#include "common/base/log.h"
+
 namespace lumeofs::mirror {
 namespace {
 
@@ -43,6 +45,7 @@ class PageData {
 public:
     PageData(Line& line,
              const Transfer& transfer,
+             uint64_t snapshot,
              const wire::MirrorPageT& page,
              const client::Opened& scratch)
         : line_(line), source_(transfer.source), target_(transfer.target), scratch_(scratch) {
@@ -50,8 +53,7 @@ public:
             for (size_t i = 0; i < page.pieces.size(); ++i) {
                 const wire::MirrorPieceT& sent = *page.pieces[i];
                 if (sent.length == 0) continue;
-                const InodeId file =
-                    source_.meta().views.number({transfer.to, InodeId{sent.ino}, {}});
+                const InodeId file = source_.meta().views.number({snapshot, InodeId{sent.ino}, {}});
                 source_.meta().views.count(file, 1);
                 pieces_.push_back({sent, file, static_cast<uint32_t>(i)});
             }
@@ -81,8 +83,13 @@ private:
         uint32_t slot;  // in the scratch file
         Located theirs = {}, ours = {};
         std::vector<DataRange> wanted = {};
+        bool comes_whole = false;  // what stands in its place cannot be read
 
         uint64_t in_scratch(uint64_t offset) const { return slot * kChunkSize + offset; }
+        Status after_reading_ours(const Status& status) {
+            comes_whole |= status.code() == Errc::io;
+            return status.code() == Errc::io ? Status() : status;
+        }
     };
 
     Status locate();
@@ -100,19 +107,23 @@ private:
 
 Status PageData::locate() {
     std::vector<Line::Job> jobs;
-    const auto add = [&](Site& site, InodeId file, uint32_t index, uint64_t length, Located& into) {
-        jobs.push_back({0, [=, &site, &into](const StatusDone& done) {
-                            site.locate(
-                                file, index, length, [=, &into](const Result<Located>& found) {
-                                    if (found) into = *found;
-                                    done(found.status());
+    for (Piece& piece : pieces_) {
+        const wire::MirrorPieceT& sent = piece.sent;
+        jobs.push_back({0, [&](const StatusDone& done) {
+                            source_.locate(
+                                piece.file, sent.index, sent.length, [=, &piece](auto at) {
+                                    if (at) piece.theirs = *at;
+                                    done(at.status());
                                 });
                         }});
-    };
-    for (Piece& piece : pieces_) {
-        add(source_, piece.file, piece.sent.index, piece.sent.length, piece.theirs);
-        if (piece.sent.had_some)
-            add(target_, scratch_.attr.ino, piece.slot, piece.sent.length, piece.ours);
+        if (!sent.had_some) continue;
+        jobs.push_back({0, [&](const StatusDone& done) {
+                            target_.locate(
+                                scratch_.attr.ino, piece.slot, sent.length, [=, &piece](auto at) {
+                                    if (at) piece.ours = *at;
+                                    done(piece.after_reading_ours(at.status()));
+                                });
+                        }});
     }
     return line_.run(std::move(jobs));
 }
@@ -131,11 +142,13 @@ void PageData::compare(Piece& piece, DataRange range, const StatusDone& done) {
     source_.chunks().sums(
         piece.file, piece.theirs.chunk, range, [=, this, &piece](const Result<Buffer>& theirs) {
             if (!theirs) return done(theirs.status());
-            target_.chunks().sums(
-                scratch_.attr.ino, piece.ours.chunk, range, [=](const Result<Buffer>& ours) {
-                    if (ours) with_both(theirs->view(), ours->view());
-                    done(ours.status());
-                });
+            target_.chunks().sums(scratch_.attr.ino,
+                                  piece.ours.chunk,
+                                  range,
+                                  [=, &piece](const Result<Buffer>& ours) {
+                                      if (ours) with_both(theirs->view(), ours->view());
+                                      done(piece.after_reading_ours(ours.status()));
+                                  });
         });
 }
 
@@ -156,8 +169,10 @@ Status PageData::compare() {
 }
 
 Status PageData::punch() {
-    for (const Piece& piece : pieces_) {
-        for (const DataRange& hole : outside(piece.ours.extents, piece.theirs.extents)) {
+    for (Piece& piece : pieces_) {
+        std::vector<DataRange> holes = outside(piece.ours.extents, piece.theirs.extents);
+        if (piece.comes_whole) holes = {{0, kChunkSize}}, piece.wanted = piece.theirs.extents;
+        for (const DataRange& hole : holes) {
             LFS_TRY(line_.call(target_,
                                &client::Vfs::fallocate,
                                scratch_.handle,
@@ -201,10 +216,17 @@ Status PageData::fetch() {
 }
 
 // The bytes that have crossed the line.
-Result<uint64_t> stage_page(Line& line, const Transfer& transfer, wire::MirrorOrderT& order) {
+Result<uint64_t> stage_page(Line& line,
+                            const Transfer& transfer,
+                            uint64_t snapshot,
+                            uint32_t number,
+                            const wire::MirrorPageT& page) {
     Site& target = transfer.target;
+    wire::MirrorOrderT order = transfer.begin;
+    order.number = number;
+    order.page = std::make_unique<wire::MirrorPageT>(page);
     order.verb = wire::MirrorVerb::stage;
-    if (order.page->bytes == 0) {
+    if (page.bytes == 0) {
         LFS_TRY(line.step(target, order));
         return uint64_t{0};
     }
@@ -219,7 +241,8 @@ Result<uint64_t> stage_page(Line& line, const Transfer& transfer, wire::MirrorOr
         order.scratch = scratch.attr.ino.value;
         order.verb = wire::MirrorVerb::base;
         LFS_TRY(line.step(target, order));
-        LFS_ASSIGN(const uint64_t fetched, PageData(line, transfer, *order.page, scratch).copy());
+        LFS_ASSIGN(const uint64_t fetched,
+                   PageData(line, transfer, snapshot, page, scratch).copy());
         order.verb = wire::MirrorVerb::stage;
         LFS_TRY(line.step(target, order));
         return fetched;
@@ -227,6 +250,66 @@ Result<uint64_t> stage_page(Line& line, const Transfer& transfer, wire::MirrorOr
     const Result<uint64_t> fetched = fill();
     line.close(target, scratch.handle);
     return fetched;
+}
+
+// The pages that are staged. A piece that the other site has lost as well holds up no cut.
+Result<uint32_t> stage_lost(Line& line, const Transfer& transfer, wire::MirrorViewT& view) {
+    uint32_t pages = 0;
+    for (auto next = view.lost.begin(); next != view.lost.end();) {
+        wire::MirrorPageT page;
+        page.rest = std::make_unique<wire::MirrorWalkT>();
+        while (next != view.lost.end() && page.pieces.size() < wire::kMirrorPiecesPerPage &&
+               page.bytes < wire::kMirrorDataPerPage)
+            page.bytes += page.pieces.emplace_back(std::move(*next++))->length;
+        const Result<uint64_t> fetched = stage_page(line, transfer, transfer.from, pages, page);
+        if (fetched.code() == Errc::io) {
+            LFS_LOG(warn, "lost data does not come again: {}", words_of(fetched.status()));
+            continue;
+        }
+        LFS_TRY(fetched);
+        transfer.on_progress(0, *fetched);
+        ++pages;
+    }
+    return pages;
+}
+
+// Of the pieces that the source has removed or cut off since.
+Result<uint64_t> bytes_gone(Line& line, Site& source, const wire::MirrorPageT& page) {
+    uint64_t gone = 0;
+    for (const auto& piece : page.pieces) {
+        const auto now = line.call<client::Attr>(
+            source, &client::Vfs::getattr, InodeId{piece->ino}, client::HandleId{});
+        if (now.code() == Errc::timedout) return now.status();
+        if (!now || now->nlink == 0 || now->size <= piece->index * kChunkSize)
+            gone += piece->length;
+    }
+    return gone;
+}
+
+// All that has been copied would be copied again, so there must be hope.
+Status give_up_if_outdated(Line& line,
+                           const Transfer& transfer,
+                           Errc trouble,
+                           const wire::MirrorPageT& page,
+                           uint64_t left) {
+    uint64_t gone = 0;
+    if (trouble == Errc::io) {
+        LFS_ASSIGN(gone, bytes_gone(line, transfer.source, page));
+    } else if (trouble == Errc::nospc) {
+        wire::MirrorQuestionT all;
+        all.from = transfer.from;
+        all.to = transfer.to;
+        LFS_TRY(line.walk(transfer.source, all, [&](const wire::MirrorPageT& one) -> Status {
+            LFS_ASSIGN(const uint64_t more, bytes_gone(line, transfer.source, one));
+            gone += more;
+            return {};
+        }));
+    }
+    if (gone == 0 || (trouble == Errc::nospc && gone < left)) return {};
+    LFS_LOG(warn, "cut {} is given up for a newer one", transfer.begin.cut.number());
+    wire::MirrorOrderT order = transfer.begin;
+    order.verb = wire::MirrorVerb::give_up;
+    return line.step(transfer.target, order).status();
 }
 
 }  // namespace
@@ -239,6 +322,10 @@ Status carry(Line& line, const Transfer& transfer) {
     if (begun.state->staged.taken_ns() != transfer.begin.cut.taken_ns() ||
         (number > 0 && !begun.resume))
         return {};
+    const bool goes_back = &transfer.source == &transfer.target;
+    if (number == 0 && !goes_back) {
+        LFS_ASSIGN(number, stage_lost(line, transfer, begun));
+    }
     wire::MirrorQuestionT question;
     question.from = transfer.from;
     question.to = transfer.to;
@@ -251,13 +338,13 @@ Status carry(Line& line, const Transfer& transfer) {
     }));
     if (left > 0) transfer.on_progress(left, 0);
     question.bytes_only = false;
-    return line.walk(transfer.source, question, [&](wire::MirrorPageT& page) -> Status {
+    return line.walk(transfer.source, question, [&](const wire::MirrorPageT& page) -> Status {
+        const Result<uint64_t> fetched = stage_page(line, transfer, transfer.to, number++, page);
+        if (!fetched && !goes_back)
+            LFS_TRY(give_up_if_outdated(line, transfer, fetched.code(), page, left));
+        LFS_TRY(fetched);
         left -= std::min(left, page.bytes);
-        wire::MirrorOrderT order = transfer.begin;
-        order.number = number++;
-        order.page = std::make_unique<wire::MirrorPageT>(std::move(page));
-        LFS_ASSIGN(const uint64_t fetched, stage_page(line, transfer, order));
-        transfer.on_progress(left, fetched);
+        transfer.on_progress(left, *fetched);
         return {};
     });
 }

@@ -5,6 +5,9 @@
 // in the place of the page's piece N. The chunkds of both sites give the checksums of the blocks,
 // and only blocks that differ cross the line. So the result is right whatever it has begun as.
 // A transfer that was broken off goes on behind the last page that is staged.
+//
+// Pieces that the follower has lost come first, from the common cut. A cut that cannot arrive is
+// given up when a newer one could: the files that are in its way have been removed since.
 // Blocking; single-thread: main.
 #pragma once
 

@@ -89,6 +89,10 @@ int list_tokens(Call& call) {
 }
 
 int revoke_token(Call& call) {
+    if (call["which"].text().starts_with("lfs1.")) {  // it would stand in the audit log
+        return call.complain(api_error(
+            400, "bad_request", "give its id or its name, not the secret", "lumeofs token list"));
+    }
     return call.tell("DELETE /tokens/*", [](const Json& key) {
         return format("key {} (\"{}\") is revoked\n", key["id"].text(), key["name"].text());
     });

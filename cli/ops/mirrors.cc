@@ -19,7 +19,8 @@ std::string volume_of(const Call& call) {
 }
 
 ApiRequest about_mirror(const Call& call, const std::string& method, const char* verb = "") {
-    ApiRequest request = call.request(method + " /mirrors/" + (method == "POST" ? " force" : ""));
+    ApiRequest request =
+        call.request(method + " /mirrors/" + (method == "GET" ? "" : " force for_good"));
     std::string volume = volume_of(call);
     std::ranges::replace(volume, '/', '?');
     request.path += volume + verb;
@@ -57,7 +58,15 @@ std::string mirror_text(const Json& mirror) {
 // Until this site serves.
 int take_over(Call& call, const char* verb) {
     const bool by_force = call["force"].flag();
-    ApiAnswer last;
+    ApiAnswer last = call.ask(about_mirror(call, "GET"));
+    if (last.json["role"].text() == "serving" && last.json["state"].text() != "split") {
+        return call.tell(last, [](const Json& mirror) {
+            return "this site serves the volume " + mirror["volume"].text() +
+                   " already: nothing has changed\n";
+        });
+    }
+    const bool was_replaced = last.json["role"].text() == "deposed";
+    last = {};
     for (Nanos next_wish = 0; last.is_ok() && last.json["role"].text() != "serving";) {
         const bool wishes = time_now() >= next_wish;
         if (!wishes) look_again_later(kSecond / 10);
@@ -68,10 +77,12 @@ int take_over(Call& call, const char* verb) {
                        command_for_volume("lumeofs synceronly off", volume_of(call)));
         if (wishes) next_wish = time_now() + kWishAgain;
     }
-    return call.tell(last, [by_force](const Json& mirror) {
+    return call.tell(last, [=](const Json& mirror) {
         const std::string volume = mirror["volume"].text();
         const std::string after_force =
-            "   what the other site has changed since is only there. When it is back: " +
+            (was_replaced
+                 ? "   the other site is replaced now, and will take no more writes. Then: "
+                 : "   what the other site has changed since is only there. When it is back: ") +
             command_for_volume("lumeofs mirror conflicts", volume) + "\n";
         return format("this site serves the volume {}; the common cut is {}\n{}",
                       volume,
@@ -135,9 +146,11 @@ int list_conflicts(Call& call) {
 int rejoin_mirror(Call& call) {
     return call.tell(call.ask(about_mirror(call, "POST", "/rejoin")), [](const Json& mirror) {
         if (mirror["state"].text() == "waiting") return mirror_text(mirror);
-        return mirror_text(mirror) +
-               "what only this site had stays in a snapshot before-rejoin-N of its root, until you "
-               "delete that\n";
+        return format(
+            "{}what only this site had stays in /.snap/before-rejoin-{}, until you delete that "
+            "snapshot\n",
+            mirror_text(mirror),
+            mirror["cut"].text());
     });
 }
 

@@ -100,6 +100,10 @@ void wish_to_serve(Office& at, wire::MirrorWish wish, const ApiDone& done, bool 
         return refuse(facts.trouble + ". `mirror promote --force` is only for a site that is lost",
                       "lumeofs explain MIRROR_STOPPED");
     }
+    if (!at.parts.mirror.lost_pieces().empty()) {
+        return refuse("this site has lost data. The next cuts bring it again, if the other has it",
+                      "lumeofs status");
+    }
     const wire::MirrorReportT& report = at.parts.mirror.report();
     if (wish == wire::MirrorWish::promote && !report.other_is_fenced)
         return refuse("the other site takes writes", "lumeofs mirror switch");
@@ -137,6 +141,9 @@ void diagnose_mirror(const Facts& facts, std::vector<Problem>& found) {
                          follows ? "the other site serves the volume"
                                  : "the volume takes no writes of clients"});
         found.back().age = *facts.fenced_for;
+        if (follows && !mirror.is_deposed)
+            found.back().next = {{"nothing is to be done; to see the copy", "lumeofs mirror"}};
+        if (mirror.is_deposed) found.back().next = {{"the way on", "lumeofs explain MIRROR_SPLIT"}};
     }
     if (mirror.is_split) {
         found.push_back({"MIRROR_SPLIT",
@@ -199,6 +206,9 @@ void promote_mirror(Office& at, const ApiRequest& request, const ApiDone& done) 
 void rejoin_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
     if (!has_mirror(at, request, done)) return;
     const MirrorRole role = at.leader.state.mirror().role;
+    if (const std::string trouble = mirror_facts(at.parts)->trouble;
+        role == MirrorRole::deposed && at.parts.mirror.hears_program() && !trouble.empty())
+        return done(api_error(409, "conflict", "this site cannot follow the other: " + trouble));
     if (role == MirrorRole::deposed) return order_mirror(at, wire::MirrorVerb::rejoin, done);
     if (role == MirrorRole::following) return done({200, mirror_json(at)});
     done(api_error(409,
@@ -208,7 +218,13 @@ void rejoin_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
 }
 
 void delete_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
-    if (has_mirror(at, request, done)) order_mirror(at, wire::MirrorVerb::forget, done);
+    if (!has_mirror(at, request, done)) return;
+    if (at.leader.state.mirror().common.snapshot() == 0 || request.arguments["for_good"].flag())
+        return order_mirror(at, wire::MirrorVerb::forget, done);
+    done(api_error(409,
+                   "conflict",
+                   "that cannot be taken back: a new mirror copies everything again, into an "
+                   "empty volume. If you mean it, add --for-good"));
 }
 
 }  // namespace lumeofs::metad

@@ -171,7 +171,7 @@ inline constexpr Route kRoutes[] = {
     {"POST /mirrors/*/switch", Right::admin, switch_mirror},
     {"POST /mirrors/*/promote force", Right::admin, promote_mirror},
     {"POST /mirrors/*/rejoin", Right::admin, rejoin_mirror},
-    {"DELETE /mirrors/*", Right::admin, delete_mirror},
+    {"DELETE /mirrors/* for_good", Right::admin, delete_mirror},
     {"GET /upgrade", Right::view, upgrade_status},
     {"POST /upgrade/finish", Right::admin, finish_upgrade},
 

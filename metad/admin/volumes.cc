@@ -173,6 +173,12 @@ std::optional<ApiAnswer> refusal_to_delete(const VolumeFacts& one, const Json& g
                 ", so nobody knows what it holds. Only to GIVE UP all of it, add --lost",
             "lumeofs status");
     }
+    if (!one.share["mirror"].is_null()) {
+        return api_error(409,
+                         "busy",
+                         name + " has a mirror: end that first, at both sites",
+                         "lumeofs mirror delete " + name);
+    }
     if (const uint64_t clients = one.share["clients"].number(); clients > 0) {
         return api_error(
             409,

@@ -2,6 +2,7 @@
 #include "metad/namespace/mirror_state.h"
 
 #include "common/wire/codec.h"
+#include "metad/namespace/file_data.h"
 #include "metad/namespace/state_reads.h"
 
 namespace lumeofs::metad {
@@ -61,6 +62,18 @@ wire::MirrorStateT MirrorReads::mirror() {
     wire::MirrorStateT mirror = load_mirror(tables());
     mirror.lane = std::max(mirror.lane, tables().state.inode_counter >> kLaneShift);
     return mirror;
+}
+
+std::optional<wire::MirrorPieceT> MirrorReads::piece_with(ChunkId chunk) {
+    const std::optional<ChunkRow> row = tables().chunks.load(chunk);
+    const auto file = row ? tables().inodes.load(row->owner) : std::nullopt;
+    const auto map = file && file->nlink > 0 ? live_map(tables(), *file, row->index) : std::nullopt;
+    if (!map || map->chunk != chunk) return std::nullopt;
+    wire::MirrorPieceT piece;
+    piece.ino = file->ino.value;
+    piece.index = map->index;
+    piece.length = std::min(map->valid_to, bytes_below(file->size, map->index));
+    return piece.length > 0 ? std::optional(piece) : std::nullopt;
 }
 
 wire::MirrorPageT MirrorReads::staged_page(uint32_t page) {

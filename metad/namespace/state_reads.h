@@ -24,6 +24,7 @@
 
 namespace lumeofs::wire {
 struct MirrorPageT;
+struct MirrorPieceT;
 struct MirrorStateT;
 struct MirrorWalkT;
 }  // namespace lumeofs::wire
@@ -227,6 +228,8 @@ class MirrorReads {
 public:
     wire::MirrorStateT mirror();
     wire::MirrorPageT staged_page(uint32_t page);
+    // The piece for which this chunk was made, if it has it still.
+    std::optional<wire::MirrorPieceT> piece_with(ChunkId chunk);
     // One page of all that differs in two snapshots of the root; either may be the older one.
     // `from` 0 is the empty volume. Errc::stale: there is no such snapshot.
     Result<wire::MirrorPageT> difference(uint64_t from, uint64_t to, const wire::MirrorWalkT& walk);

@@ -35,7 +35,7 @@ struct MetadService::Leadership {
           marks(*leader, configs),
           copies(*leader, configs),
           names(*leader, sessions, mirror, [this] { marks.tick_soon(); }),
-          mirror(*leader, sessions, names),
+          mirror(*leader, sessions, names, housekeeper),
           old(*leader, sessions),
           nodes(*leader,
                 configs,

@@ -3,6 +3,7 @@
 
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
+#include "metad/service/housekeeper.h"
 
 namespace lumeofs::metad {
 
@@ -30,14 +31,28 @@ Status MirrorService::prepare(SessionId asker, wire::MirrorStepT* step) {
     std::set<uint64_t> inodes = {order->scratch};
     if (const wire::MirrorStateT mirror = leader_.state.mirror();
         verb == Verb::apply && mirror.pass == wire::MirrorPass::detach) {
-        // Names, xattrs and pieces come behind the row of their inode.
-        for (const auto& inode : leader_.state.staged_page(mirror.page).inodes)
-            inodes.insert(inode->attr->ino);
+        // Names and xattrs come behind the row of their inode; pieces that were lost come alone.
+        const wire::MirrorPageT page = leader_.state.staged_page(mirror.page);
+        for (const auto& inode : page.inodes) inodes.insert(inode->attr->ino);
+        for (const auto& piece : page.pieces) inodes.insert(piece->ino);
     }
     inodes.erase(0);
     if (verb == Verb::apply && planted_bug("metad.cut_recalls_nothing")) inodes.clear();
     step->inodes.assign(inodes.begin(), inodes.end());
     return {};
+}
+
+std::vector<wire::MirrorPieceT> MirrorService::lost_pieces() const {
+    constexpr size_t kPiecesMax = 1'024, kLooksMax = 8 * kPiecesMax;
+    std::set<ChunkId> lost = leader_.lost_chunks();
+    lost.insert(housekeeper_.shards().lost().begin(), housekeeper_.shards().lost().end());
+    std::vector<wire::MirrorPieceT> pieces;
+    size_t looks = 0;
+    for (ChunkId chunk : lost) {
+        if (pieces.size() == kPiecesMax || looks++ == kLooksMax) break;
+        if (const auto piece = leader_.state.piece_with(chunk)) pieces.push_back(*piece);
+    }
+    return pieces;
 }
 
 wire::MirrorViewT MirrorService::view() {
@@ -70,6 +85,10 @@ Result<Bytes> MirrorService::answer(SessionId asker, const wire::AskMirrorT& ask
     if (!question->report) {
         if (const uint32_t pages = answer.state->pages; pages > 0)
             answer.resume = leader_.state.staged_page(pages - 1).rest;
+        if (answer.state->stage != 0 && answer.state->pages == 0) {
+            for (const wire::MirrorPieceT& piece : lost_pieces())
+                answer.lost.push_back(std::make_unique<wire::MirrorPieceT>(piece));
+        }
     } else if (question->report->program == report_.program || !hears_program()) {
         report_ = *question->report;
         heard_ = leader_.loop.now();

@@ -16,14 +16,19 @@
 
 namespace lumeofs::metad {
 
+class Housekeeper;
+
 class MirrorService {
 public:
     // Then another program may take over, and `status` says that none runs.
     static constexpr Nanos kReportCounts = 5 * kSecond;
     static constexpr Nanos kWishCounts = 20 * kSecond;
 
-    MirrorService(Leader& leader, SessionService& sessions, NamespaceService& names)
-        : leader_(leader), sessions_(sessions), names_(names) {}
+    MirrorService(Leader& leader,
+                  SessionService& sessions,
+                  NamespaceService& names,
+                  Housekeeper& housekeeper)
+        : leader_(leader), sessions_(sessions), names_(names), housekeeper_(housekeeper) {}
 
     Status prepare(SessionId asker, wire::MirrorStepT* step);
     Result<Bytes> answer(SessionId asker, const wire::AskMirrorT& question);
@@ -32,6 +37,7 @@ public:
     // --- for administrators
     void order(wire::MirrorVerb verb, const NamespaceService::OwnDone& done);
     void wish(wire::MirrorWish wish);
+    std::vector<wire::MirrorPieceT> lost_pieces() const;  // as many as one cut brings again
     const wire::MirrorReportT& report() const { return report_; }  // the last one
     Nanos silent_for() const { return leader_.loop.now() - std::max(heard_, leader_.since); }
     bool hears_program() const { return heard_ != 0 && silent_for() < kReportCounts; }
@@ -43,6 +49,7 @@ private:
     Leader& leader_;
     SessionService& sessions_;
     NamespaceService& names_;
+    Housekeeper& housekeeper_;
     bool applying_ = false;  // a step is on its way
     wire::MirrorReportT report_;
     Nanos heard_ = 0;

@@ -49,6 +49,7 @@ private:
 
     Status lead();
     Status follow();
+    Status cut();
     Status promote(bool by_force);
     Status depose();
     Status begin();
@@ -152,15 +153,27 @@ Status MirrorSteps::follow() {
     return {};
 }
 
+// M2: a pending cut stays, as it may have arrived. The order names one that never will.
+Status MirrorSteps::cut() {
+    if (!is(MirrorRole::serving)) return changed();
+    if (order_.cut.taken_ns() == mirror.pending.taken_ns()) drop(mirror.pending);
+    if (mirror.pending.snapshot() == 0) take_pending();
+    return {};
+}
+
 // The common cut stays a snapshot: writes get new chunks, and the other site can come back (M4).
+// A planned change begins a history too: the other site may be put back to before it. Force
+// outranks a planned change that this site has not heard of.
 Status MirrorSteps::promote(bool by_force) {
     if (by_force) {
         if (!is(MirrorRole::following) && !is(MirrorRole::deposed)) return changed();
         if (mirror.common.snapshot() == 0)
             return Status(Errc::conflict, "no cut has arrived yet: this site has nothing to serve");
-        mirror.history = std::max(mirror.history + 1, ctx_.now_ns);
+        mirror.history = std::max(mirror.history + 2, ctx_.now_ns);
     } else if (!is(MirrorRole::following) || !knows_common() || mirror.pending.snapshot() != 0) {
         return changed();
+    } else {
+        mirror.history = std::max(mirror.history, order_.history) + 1;
     }
     if (planted_bug("ns.mirror_promotion_drops_cut")) {
         wire::MirrorCut common = mirror.common;
@@ -184,7 +197,8 @@ Status MirrorSteps::depose() {
 Status MirrorSteps::begin() {
     const bool goes_back = order_.cut.taken_ns() == mirror.common.taken_ns();
     if (!is(MirrorRole::following) || !knows_common() ||
-        goes_back != (mirror.pending.snapshot() != 0))
+        goes_back != (mirror.pending.snapshot() != 0) ||
+        order_.cut.taken_ns() == mirror.given_up_ns)
         return changed();
     if (mirror.staged.taken_ns() != order_.cut.taken_ns()) drop_stage();
     if (mirror.stage == 0) mirror.stage = t_.state.next_inode().value;
@@ -284,8 +298,8 @@ Status MirrorSteps::take() {
     const bool applies = mirror.pass != wire::MirrorPass::none;
     const bool overtakes = verb == MirrorVerb::force && planted_bug("ns.mirror_promoted_half_way");
     if (applies != (verb == MirrorVerb::apply) && !overtakes) return changed();
-    if (verb >= MirrorVerb::apply ? bool(ctx_.session)
-                                  : verb > MirrorVerb::follow && order_.pair != mirror.pair)
+    const bool is_of_leader = verb >= MirrorVerb::apply && verb <= MirrorVerb::forget;
+    if (is_of_leader ? bool(ctx_.session) : verb > MirrorVerb::follow && order_.pair != mirror.pair)
         return changed();
     switch (verb) {
         case MirrorVerb::lead: return lead();
@@ -297,9 +311,11 @@ Status MirrorSteps::take() {
         case MirrorVerb::base: return base();
         case MirrorVerb::stage: return stage();
         case MirrorVerb::apply: apply(); return {};
-        case MirrorVerb::cut:  // a pending one stays: it may have arrived (M2)
-            if (!is(MirrorRole::serving)) break;
-            if (mirror.pending.snapshot() == 0) take_pending();
+        case MirrorVerb::cut: return cut();
+        case MirrorVerb::give_up:
+            if (!may_stage() || mirror.pending.snapshot() != 0) break;
+            mirror.given_up_ns = mirror.staged.taken_ns();
+            drop_stage();
             return {};
         case MirrorVerb::settle:
             if (!is(MirrorRole::serving)) break;

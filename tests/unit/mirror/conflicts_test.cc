@@ -16,12 +16,13 @@ struct Split {
         constexpr const char* kKinds[] = {"remove", "make", "move", "link", "edit"};
         std::vector<std::string> words;
         for (const Item& item :
-             weigh(lost, since, [this](const Name& name) { return there[name]; }))
+             weigh(lost, since, taken, [this](const Name& name) { return there[name]; }))
             words.push_back(fmt::format(
                 "{} {}{}", kKinds[item.kind], item.ino.value, item.conflict.empty() ? "" : "!"));
         return fmt::format("{}", fmt::join(words, ", "));
     }
     Changes lost, since;
+    Taken taken;
     const Name one{kDir, "one"}, two{kDir, "two"}, three{kDir, "three"};
     std::map<Name, InodeId> there = {{one, kOne}, {two, kTwo}};
 };
@@ -57,6 +58,21 @@ TEST_CASE_FIXTURE(Split, "conflicts: directories go from the inside, unless some
     CHECK(weighed() == "remove 4, remove 3, remove 2");
     since.edited = {kOne};
     CHECK(weighed() == "remove 4!, remove 3!, remove 2!");
+}
+
+TEST_CASE_FIXTURE(Split, "conflicts: a second run goes on behind the first, and undoes nothing") {
+    const Name fresh{kDir, "fresh"}, inside{kInner, "inside"}, linked{kInner, "linked"};
+    lost.added = {{fresh, kInner}, {inside, kNew}, {linked, kNew}};
+    lost.made = {kInner, kNew};
+    lost.directories = {kInner};
+    lost.edited = {kOne};
+    CHECK(weighed() == "make 3, make 6, link 6, edit 4");
+    taken = {{{kInner, fresh}, {kNew, inside}, {kOne, {}}},
+             {{kInner, InodeId{98}}, {kNew, InodeId{99}}}};
+    since.edited = {kOne};
+    CHECK(weighed() == "link 6");
+    there[linked] = InodeId{97};
+    CHECK(weighed() == "link 6!");
 }
 
 }  // namespace lumeofs::mirror

@@ -20,7 +20,9 @@ public:
     Errc step(const wire::MirrorOrderT& order) {
         wire::MirrorStepT op;
         op.body = wire::encode<wire::MirrorOrder>(order);
-        const uint64_t session = std::exchange(as, order.verb >= MirrorVerb::apply ? 0 : as);
+        const bool is_of_leader =
+            order.verb >= MirrorVerb::apply && order.verb <= MirrorVerb::forget;
+        const uint64_t session = std::exchange(as, is_of_leader ? 0 : as);
         const Errc code = errc(mutate(op));
         as = session;
         return code;
@@ -137,9 +139,24 @@ public:
         return wrong_;
     }
 
+    // The first site is put back to before a planned change: this is what it says then.
+    mirror::Move put_back() {
+        while (sites_[0].sm->mirror().common.snapshot() == 0) go_on();
+        const wire::MirrorViewT before = sites_[0].view();
+        sites_[1].wish = wire::MirrorWish::take_over;
+        while (sites_[1].role() != MirrorRole::serving) go_on();
+        return mirror::next_move({before, sites_[1].view()}, false);
+    }
+
     std::map<MirrorVerb, int> taken;
 
 private:
+    void go_on() {
+        sites_[0].clock += kSecond;
+        move();
+        REQUIRE(wrong_ == "");
+        while (sites_[1].applies()) take(sites_[1], MirrorVerb::apply);
+    }
     void live(ModelSite& site) {
         site.clock += 20 * kSecond;
         site.log.clear();
@@ -173,6 +190,11 @@ private:
             cuts_.try_emplace(cut.taken_ns(), site.text());
         if (next.kind != mirror::Move::carry) return;
         while (!site.applies() && wrong_.empty() && prng_.below(6) != 0) stage_page(next);
+        wire::MirrorOrderT order = next.order;
+        order.verb = MirrorVerb::give_up;
+        if (prng_.below(3) != 0 || site.step(order) != Errc::ok) return;
+        ++taken[order.verb];
+        if (site.step(next.order) == Errc::ok) wrong_ = "a second program begins what was given up";
     }
 
     void stage_page(const mirror::Move& next) {
@@ -242,10 +264,17 @@ TEST_CASE("mirror model: the site that follows shows one cut, whatever happens")
         for (const auto& [verb, count] : sites.taken) taken[verb] += count;
     }
     using enum MirrorVerb;
-    for (MirrorVerb verb : {cut, settle, fence, yield, promote, depose, stage, force, rejoin}) {
+    for (MirrorVerb verb :
+         {cut, settle, fence, yield, promote, depose, stage, force, rejoin, give_up}) {
         MESSAGE(std::string(wire::EnumNameMirrorVerb(verb)), ": ", taken[verb]);
         CHECK(taken[verb] > 0);
     }
+}
+
+TEST_CASE("mirror: a site that is put back to before a planned change is deposed") {
+    const mirror::Move next = TwoSites(1).put_back();
+    CHECK(next.order.verb == MirrorVerb::depose);
+    CHECK(next.at == 0);
 }
 
 TEST_CASE("mirror: the difference costs what has changed, not what is there") {
