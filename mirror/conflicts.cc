@@ -6,13 +6,16 @@
 namespace lumeofs::mirror {
 namespace {
 
+constexpr const char* kPinned = "the name stays as it is there: it cannot be given anew";
+
 class Scales {
 public:
     Scales(const Changes& lost,
            const Changes& since,
            const Taken& taken,
+           const std::set<Name>& pinned,
            const std::function<InodeId(const Name&)>& find)
-        : lost_(lost), since_(since), taken_(taken), find_(find) {
+        : lost_(lost), since_(since), taken_(taken), pinned_(pinned), find_(find) {
         for (const auto& [ino, copy] : taken.copies) placed_.insert(ino);
     }
 
@@ -24,17 +27,15 @@ public:
         for (const Item& item : removals_) {
             if (!item.is_directory) remove(item);
         }
-        for (const Item& item : makes_) {
-            if (item.is_directory) give_name(item);
-        }
-        move_all();
+        remove_directories(false);
+        arrange();
         for (const Item& item : makes_) {
             if (!item.is_directory) give_name(item);
         }
         for (InodeId ino : lost_.edited) {
             if (!lost_.made.contains(ino) && !is_taken(ino, {})) edit(ino);
         }
-        remove_directories();
+        remove_directories(true);
         return std::move(items_);
     }
 
@@ -90,7 +91,10 @@ private:
 
     void remove(const Item& item) {
         if (at(item.at) == item.ino) {
-            note(item, since_.edited.contains(item.ino) ? "it was changed there" : nullptr);
+            note(item,
+                 since_.edited.contains(item.ino) ? "it was changed there"
+                 : pinned_.contains(item.at)      ? kPinned
+                                                  : nullptr);
         } else if (!since_.gone.contains(item.ino)) {
             note(item, "it has another name there");
         }
@@ -104,21 +108,25 @@ private:
         note(item, why);
     }
 
-    // One may free the name for another.
-    void move_all() {
-        const auto can_move = [this](const Item& item) {
-            return at(item.from) == item.ino && !obstacle(item);
-        };
-        for (size_t left = moves_.size() + 1; moves_.size() < std::exchange(left, moves_.size());) {
-            std::erase_if(moves_, [&](const Item& item) {
-                const bool can = can_move(item);
-                if (can) note(item, nullptr);
-                return can;
+    // Moves and new directories: one may free a name for another, or make its place.
+    void arrange() {
+        std::vector<Item> open;
+        std::ranges::copy_if(makes_, std::back_inserter(open), &Item::is_directory);
+        open.insert(open.end(), moves_.begin(), moves_.end());
+        for (size_t left = open.size() + 1; open.size() < std::exchange(left, open.size());) {
+            std::erase_if(open, [this](const Item& item) {
+                const bool moves = item.kind == Item::move;
+                if (moves && (at(item.from) != item.ino || pinned_.contains(item.from)))
+                    return false;
+                if (obstacle(item)) return false;
+                moves ? note(item, nullptr) : give_name(item);
+                return true;
             });
         }
-        for (const Item& item : moves_) {
-            if (at(item.at) != item.ino)
-                note(item, obstacle(item) ? obstacle(item) : "it has another name there");
+        for (const Item& item : open) {
+            if (at(item.at) == item.ino) continue;
+            const char* other = pinned_.contains(item.from) ? kPinned : "it has another name there";
+            note(item, obstacle(item) ? obstacle(item) : other);
         }
     }
 
@@ -129,9 +137,13 @@ private:
                                            : nullptr);
     }
 
-    // The deepest first. One that keeps a name keeps all above it.
-    void remove_directories() {
-        std::set<InodeId> kept;
+    // The deepest first. One that keeps a name keeps all above it. Those that can go before the
+    // moves do: their names may be given again.
+    void remove_directories(bool after_moves) {
+        std::set<InodeId> kept, removed;
+        for (const Item& item : moves_) {
+            if (!after_moves) kept.insert(item.from.dir);
+        }
         for (const auto& [name, ino] : since_.added) kept.insert(name.dir);
         for (const Item& item : items_) {
             if (!item.conflict.empty())
@@ -153,13 +165,16 @@ private:
         for (auto one = order.rbegin(); one != order.rend(); ++one) {
             const Item& item = **one;
             const bool is_kept = kept.contains(item.ino) && at(item.at) == item.ino;
-            is_kept ? note(item, "it is not empty there") : remove(item);
+            if (!is_kept) remove(item), removed.insert(item.ino);
+            if (is_kept && after_moves) note(item, "it is not empty there");
             if (at(item.at) == item.ino) kept.insert(item.at.dir);
         }
+        std::erase_if(removals_, [&](const Item& item) { return removed.contains(item.ino); });
     }
 
     const Changes &lost_, &since_;
     const Taken& taken_;
+    const std::set<Name>& pinned_;  // they stay as they are
     const std::function<InodeId(const Name&)>& find_;
     std::vector<Item> removals_, makes_, moves_, items_;
     std::map<Name, InodeId> planned_;
@@ -190,7 +205,25 @@ std::vector<Item> weigh(const Changes& lost,
                         const Changes& since,
                         const Taken& taken,
                         const std::function<InodeId(const Name&)>& find) {
-    return Scales(lost, since, taken, find).weigh();
+    // A name that both sites have is not freed in vain, nor taken from a file that was changed.
+    std::set<Name> pinned;
+    for (const auto& [name, ino] : lost.added) {
+        const auto old = lost.removed.find(name);
+        if (old != lost.removed.end() && since.edited.contains(old->second)) pinned.insert(name);
+    }
+    for (;;) {
+        std::vector<Item> items = Scales(lost, since, taken, pinned, find).weigh();
+        std::set<Name> freed;
+        for (const Item& item : items) {
+            if (item.conflict.empty() && item.kind == Item::move) freed.insert(item.from);
+            if (item.conflict.empty() && item.kind == Item::remove) freed.insert(item.at);
+        }
+        const size_t before = pinned.size();
+        for (const Item& item : items) {
+            if (!item.conflict.empty() && freed.contains(item.at)) pinned.insert(item.at);
+        }
+        if (pinned.size() == before) return items;
+    }
 }
 
 }  // namespace lumeofs::mirror

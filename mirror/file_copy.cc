@@ -61,6 +61,18 @@ Result<std::set<std::string>> FileCopy::xattr_names(Site& site, InodeId ino) {
     return names;
 }
 
+Result<bool> FileCopy::has_same_xattrs(InodeId from, InodeId to) {
+    LFS_ASSIGN(const auto wanted, xattr_names(source_, from));
+    LFS_ASSIGN(const auto there, xattr_names(target_, to));
+    if (wanted != there) return false;
+    for (const std::string& name : wanted) {
+        LFS_ASSIGN(const Bytes one, line_.call<Bytes>(source_, &Vfs::getxattr, from, name));
+        LFS_ASSIGN(const Bytes other, line_.call<Bytes>(target_, &Vfs::getxattr, to, name));
+        if (one != other) return false;
+    }
+    return true;
+}
+
 // A new owner takes set-id bits and capabilities away, so he comes first.
 Status FileCopy::copy_attributes(const Attr& from, InodeId to) {
     client::SetAttrs owner, rest;

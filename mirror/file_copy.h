@@ -17,6 +17,7 @@ public:
     // `to` keeps its number and its names.
     Status overwrite(const client::Attr& from, InodeId to);
     Status copy_attributes(const client::Attr& from, InodeId to);
+    Result<bool> has_same_xattrs(InodeId from, InodeId to);
 
 private:
     Result<DataRange> next_data(Site& site, client::HandleId file, uint64_t at, uint64_t size);

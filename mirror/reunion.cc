@@ -125,11 +125,15 @@ Status Meeting::take_if_alike(const Item& item, InodeId found) {
     LFS_ASSIGN(const Attr own, attr(replaced_, item.ino));
     const Result<Attr> other = attr(serving_, found);
     if (!other) return other.code() == Errc::timedout ? other.status() : Status();
-    if (S_ISDIR(own.mode) && S_ISDIR(other->mode) && ledger_.was_begun(item)) {
+    const bool is_bare = other->uid == 0 && other->mode == (S_IFDIR | 0700);
+    if (S_ISDIR(own.mode) && is_bare && ledger_.was_begun(item)) {
         if (applies_) LFS_TRY(copy_.copy_attributes(own, found));
     } else if (own.mode != other->mode || own.uid != other->uid || own.gid != other->gid ||
                (!S_ISDIR(own.mode) && (own.size != other->size || own.mtime != other->mtime))) {
         return {};
+    } else if (!S_ISDIR(own.mode)) {
+        LFS_ASSIGN(const bool is_alike, copy_.has_same_xattrs(item.ino, found));
+        if (!is_alike) return {};
     }
     return ledger_.note_taken(item, item.kind == Item::make ? found : InodeId{});
 }
@@ -218,7 +222,9 @@ Status Meeting::change(const Item& item, InodeId* copy) {
     if (item.kind == Item::link)
         return line_.call<Attr>(serving_, &Vfs::link, there(item.ino), dir, item.at.name).status();
     LFS_ASSIGN(const Attr from, attr(replaced_, item.ino));
-    if ((item.kind == Item::edit) != item.is_directory) LFS_TRY(ledger_.note_begun(item));
+    const bool may_stay_half_done =
+        item.kind == Item::edit ? !item.is_directory : item.is_directory;
+    if (may_stay_half_done) LFS_TRY(ledger_.note_begun(item));
     if (item.kind == Item::edit) return copy_.overwrite(from, item.ino);
     LFS_ASSIGN(*copy, copy_.make(from, dir, item.at.name));
     return {};

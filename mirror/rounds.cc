@@ -106,8 +106,10 @@ Result<bool> Rounds::move() {
                 report_.copied_bytes += copied;
             });
         };
-        LFS_TRY(carry(line_,
-                      {*sites_[next.source], site, next.from, next.to, next.order, on_progress}));
+        const SiteCut common{*sites_[1 - next.at], views[1 - next.at].state->common.snapshot()};
+        LFS_TRY(carry(
+            line_,
+            {*sites_[next.source], site, next.from, next.to, common, next.order, on_progress}));
     } else if (next.kind == Move::step) {
         const Nanos began = line_.loop.now();
         LFS_TRY(line_.step(site, next.order));

@@ -44,16 +44,17 @@ Status during(std::string_view work, const Status& status) {
 class PageData {
 public:
     PageData(Line& line,
-             const Transfer& transfer,
-             uint64_t snapshot,
+             const SiteCut& from,
+             Site& target,
              const wire::MirrorPageT& page,
              const client::Opened& scratch)
-        : line_(line), source_(transfer.source), target_(transfer.target), scratch_(scratch) {
+        : line_(line), source_(from.site), target_(target), scratch_(scratch) {
         line_.on_loop([&] {
             for (size_t i = 0; i < page.pieces.size(); ++i) {
                 const wire::MirrorPieceT& sent = *page.pieces[i];
                 if (sent.length == 0) continue;
-                const InodeId file = source_.meta().views.number({snapshot, InodeId{sent.ino}, {}});
+                const InodeId file =
+                    source_.meta().views.number({from.snapshot, InodeId{sent.ino}, {}});
                 source_.meta().views.count(file, 1);
                 pieces_.push_back({sent, file, static_cast<uint32_t>(i)});
             }
@@ -64,6 +65,8 @@ public:
             for (const Piece& piece : pieces_) source_.meta().views.count(piece.file, -1);
         });
     }
+
+    InodeId unreadable;  // at the source
 
     // The bytes that have crossed the line.
     Result<uint64_t> copy() {
@@ -92,6 +95,10 @@ private:
         }
     };
 
+    Status after_reading_theirs(const Piece& piece, const Status& status) {
+        if (status.code() == Errc::io) unreadable = InodeId{piece.sent.ino};
+        return status;
+    }
     Status locate();
     Status compare();
     void compare(Piece& piece, DataRange range, const StatusDone& done);
@@ -111,9 +118,9 @@ Status PageData::locate() {
         const wire::MirrorPieceT& sent = piece.sent;
         jobs.push_back({0, [&](const StatusDone& done) {
                             source_.locate(
-                                piece.file, sent.index, sent.length, [=, &piece](auto at) {
+                                piece.file, sent.index, sent.length, [=, this, &piece](auto at) {
                                     if (at) piece.theirs = *at;
-                                    done(at.status());
+                                    done(after_reading_theirs(piece, at.status()));
                                 });
                         }});
         if (!sent.had_some) continue;
@@ -141,7 +148,7 @@ void PageData::compare(Piece& piece, DataRange range, const StatusDone& done) {
     };
     source_.chunks().sums(
         piece.file, piece.theirs.chunk, range, [=, this, &piece](const Result<Buffer>& theirs) {
-            if (!theirs) return done(theirs.status());
+            if (!theirs) return done(after_reading_theirs(piece, theirs.status()));
             target_.chunks().sums(scratch_.attr.ino,
                                   piece.ours.chunk,
                                   range,
@@ -189,7 +196,7 @@ Status PageData::fetch() {
     const auto add = [&](const Piece& piece, DataRange range) {
         const auto start = [=, this, &piece](const StatusDone& done) {
             const auto write = [=, this, &piece](const Result<Buffer>& bytes) {
-                if (!bytes) return done(bytes.status());
+                if (!bytes) return done(after_reading_theirs(piece, bytes.status()));
                 target_.vfs().write(
                     {},
                     scratch_.handle,
@@ -218,9 +225,10 @@ Status PageData::fetch() {
 // The bytes that have crossed the line.
 Result<uint64_t> stage_page(Line& line,
                             const Transfer& transfer,
-                            uint64_t snapshot,
+                            const SiteCut& from,
                             uint32_t number,
-                            const wire::MirrorPageT& page) {
+                            const wire::MirrorPageT& page,
+                            InodeId* unreadable = nullptr) {
     Site& target = transfer.target;
     wire::MirrorOrderT order = transfer.begin;
     order.number = number;
@@ -241,8 +249,10 @@ Result<uint64_t> stage_page(Line& line,
         order.scratch = scratch.attr.ino.value;
         order.verb = wire::MirrorVerb::base;
         LFS_TRY(line.step(target, order));
-        LFS_ASSIGN(const uint64_t fetched,
-                   PageData(line, transfer, snapshot, page, scratch).copy());
+        PageData data(line, from, target, page, scratch);
+        const Result<uint64_t> fetched = data.copy();
+        if (unreadable) *unreadable = data.unreadable;
+        LFS_TRY(fetched);
         order.verb = wire::MirrorVerb::stage;
         LFS_TRY(line.step(target, order));
         return fetched;
@@ -253,22 +263,27 @@ Result<uint64_t> stage_page(Line& line,
 }
 
 // The pages that are staged. A piece that the other site has lost as well holds up no cut.
-Result<uint32_t> stage_lost(Line& line, const Transfer& transfer, wire::MirrorViewT& view) {
+Result<uint32_t> stage_lost(Line& line, const Transfer& transfer, const wire::MirrorViewT& view) {
     uint32_t pages = 0;
-    for (auto next = view.lost.begin(); next != view.lost.end();) {
+    for (size_t next = 0, single_until = 0; next < view.lost.size();) {
+        const size_t most = next < single_until ? 1 : wire::kMirrorPiecesPerPage;
         wire::MirrorPageT page;
         page.rest = std::make_unique<wire::MirrorWalkT>();
-        while (next != view.lost.end() && page.pieces.size() < wire::kMirrorPiecesPerPage &&
-               page.bytes < wire::kMirrorDataPerPage)
-            page.bytes += page.pieces.emplace_back(std::move(*next++))->length;
-        const Result<uint64_t> fetched = stage_page(line, transfer, transfer.from, pages, page);
-        if (fetched.code() == Errc::io) {
-            LFS_LOG(warn, "lost data does not come again: {}", words_of(fetched.status()));
-            continue;
+        while (next < view.lost.size() && page.pieces.size() < most &&
+               page.bytes < wire::kMirrorDataPerPage) {
+            page.pieces.push_back(std::make_unique<wire::MirrorPieceT>(*view.lost[next++]));
+            page.bytes += page.pieces.back()->length;
         }
-        LFS_TRY(fetched);
-        transfer.on_progress(0, *fetched);
-        ++pages;
+        const auto fetched = stage_page(line, transfer, transfer.common_there, pages, page);
+        if (fetched.code() != Errc::io) {
+            LFS_TRY(fetched);
+            transfer.on_progress(0, *fetched);
+            ++pages;
+        } else if (page.pieces.size() > 1) {
+            single_until = std::exchange(next, next - page.pieces.size());
+        } else {
+            LFS_LOG(warn, "lost data does not come again: {}", words_of(fetched.status()));
+        }
     }
     return pages;
 }
@@ -286,26 +301,30 @@ Result<uint64_t> bytes_gone(Line& line, Site& source, const wire::MirrorPageT& p
     return gone;
 }
 
-// All that has been copied would be copied again, so there must be hope.
-Status give_up_if_outdated(Line& line,
-                           const Transfer& transfer,
-                           Errc trouble,
-                           const wire::MirrorPageT& page,
-                           uint64_t left) {
-    uint64_t gone = 0;
-    if (trouble == Errc::io) {
-        LFS_ASSIGN(gone, bytes_gone(line, transfer.source, page));
-    } else if (trouble == Errc::nospc) {
-        wire::MirrorQuestionT all;
-        all.from = transfer.from;
-        all.to = transfer.to;
-        LFS_TRY(line.walk(transfer.source, all, [&](const wire::MirrorPageT& one) -> Status {
-            LFS_ASSIGN(const uint64_t more, bytes_gone(line, transfer.source, one));
-            gone += more;
-            return {};
-        }));
+// All that has been copied would be copied again, so there must be hope: the file that cannot be
+// read has changed since, or as much is gone as has not fitted.
+Result<bool> is_outdated(
+    Line& line, const Transfer& transfer, Errc trouble, InodeId unreadable, uint64_t left) {
+    if (unreadable) {
+        const auto now = line.call<client::Attr>(
+            transfer.source, &client::Vfs::getattr, unreadable, client::HandleId{});
+        if (now.code() == Errc::timedout) return now.status();
+        return !now || now->nlink == 0 || now->mtime > FileTime::of(transfer.begin.cut.taken_ns());
     }
-    if (gone == 0 || (trouble == Errc::nospc && gone < left)) return {};
+    if (trouble != Errc::nospc) return false;
+    wire::MirrorQuestionT all;
+    all.from = transfer.from;
+    all.to = transfer.to;
+    uint64_t gone = 0;
+    LFS_TRY(line.walk(transfer.source, all, [&](const wire::MirrorPageT& page) -> Status {
+        LFS_ASSIGN(const uint64_t more, bytes_gone(line, transfer.source, page));
+        gone += more;
+        return {};
+    }));
+    return gone > 0 && gone >= left;
+}
+
+Status give_up(Line& line, const Transfer& transfer) {
     LFS_LOG(warn, "cut {} is given up for a newer one", transfer.begin.cut.number());
     wire::MirrorOrderT order = transfer.begin;
     order.verb = wire::MirrorVerb::give_up;
@@ -339,9 +358,17 @@ Status carry(Line& line, const Transfer& transfer) {
     if (left > 0) transfer.on_progress(left, 0);
     question.bytes_only = false;
     return line.walk(transfer.source, question, [&](const wire::MirrorPageT& page) -> Status {
-        const Result<uint64_t> fetched = stage_page(line, transfer, transfer.to, number++, page);
-        if (!fetched && !goes_back)
-            LFS_TRY(give_up_if_outdated(line, transfer, fetched.code(), page, left));
+        InodeId unreadable;
+        auto fetched =
+            stage_page(line, transfer, {transfer.source, transfer.to}, number, page, &unreadable);
+        if (unreadable && goes_back)
+            fetched = stage_page(line, transfer, transfer.common_there, number, page);
+        if (!fetched && !goes_back) {
+            LFS_ASSIGN(const bool is_in_vain,
+                       is_outdated(line, transfer, fetched.code(), unreadable, left));
+            if (is_in_vain) LFS_TRY(give_up(line, transfer));
+        }
+        ++number;
         LFS_TRY(fetched);
         left -= std::min(left, page.bytes);
         transfer.on_progress(left, *fetched);

@@ -15,10 +15,16 @@
 
 namespace lumeofs::mirror {
 
+struct SiteCut {
+    Site& site;
+    uint64_t snapshot;
+};
+
 struct Transfer {
     Site& source;
-    Site& target;       // the same, for a site that goes back to the common cut
-    uint64_t from, to;  // snapshots of the source
+    Site& target;          // the same, for a site that goes back to the common cut
+    uint64_t from, to;     // snapshots of the source
+    SiteCut common_there;  // at the other site: it has what the target has lost
     wire::MirrorOrderT begin;
     // After each page. `left` counts whole pieces.
     std::function<void(uint64_t left_bytes, uint64_t more_copied_bytes)> on_progress;

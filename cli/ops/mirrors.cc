@@ -81,7 +81,7 @@ int take_over(Call& call, const char* verb) {
         const std::string volume = mirror["volume"].text();
         const std::string after_force =
             (was_replaced
-                 ? "   the other site is replaced now, and will take no more writes. Then: "
+                 ? "   the other site takes writes until lumeofs-mirror reaches it. Then: "
                  : "   what the other site has changed since is only there. When it is back: ") +
             command_for_volume("lumeofs mirror conflicts", volume) + "\n";
         return format("this site serves the volume {}; the common cut is {}\n{}",

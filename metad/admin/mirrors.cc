@@ -125,7 +125,8 @@ std::optional<MirrorFacts> mirror_facts(const LeaderParts& at) {
     facts.is_split = facts.is_deposed || (facts.serves && report.is_split);
     facts.every = mirror.every_ns;
     facts.lag = std::max<Nanos>(0, at.leader.loop.wall_now() - since);
-    facts.trouble = is_heard ? report.trouble : "lumeofs-mirror is not heard";
+    facts.trouble = is_heard ? sentence_for_volume(report.trouble, volume_of(at.leader))
+                             : "lumeofs-mirror is not heard";
     facts.trouble_for = is_heard ? 0 : std::min(at.mirror.silent_for(), facts.lag);
     facts.left_bytes = report.left_bytes;
     facts.cut_stall = report.cut_stall_ns;

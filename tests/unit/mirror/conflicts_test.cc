@@ -60,6 +60,27 @@ TEST_CASE_FIXTURE(Split, "conflicts: directories go from the inside, unless some
     CHECK(weighed() == "remove 4!, remove 3!, remove 2!");
 }
 
+TEST_CASE_FIXTURE(Split, "conflicts: a name that both sites have does not vanish") {
+    lost.removed = {{one, kOne}, {two, kTwo}};
+    lost.added = {{one, kTwo}};
+    CHECK(weighed() == "remove 4, move 5");
+    there.erase(two);
+    CHECK(weighed() == "remove 4!, move 5!");
+}
+
+TEST_CASE_FIXTURE(Split, "conflicts: a directory is made where another one was") {
+    lost.removed = {{one, kOne}};
+    lost.added = {{one, kNew}};
+    lost.made = {kNew};
+    lost.directories = {kOne, kNew};
+    CHECK(weighed() == "remove 4, make 6");
+    lost.added.push_back({three, kOne});
+    CHECK(weighed() == "move 4, make 6");
+    lost.directories = {};
+    since.edited = {kOne};
+    CHECK(weighed() == "move 4!, make 6!");
+}
+
 TEST_CASE_FIXTURE(Split, "conflicts: a second run goes on behind the first, and undoes nothing") {
     const Name fresh{kDir, "fresh"}, inside{kInner, "inside"}, linked{kInner, "linked"};
     lost.added = {{fresh, kInner}, {inside, kNew}, {linked, kNew}};
