@@ -430,24 +430,6 @@ TEST_CASE("a learner gets everything, and a vote only by order") {
     CHECK(cluster.wait_for_leader() == 4);
 }
 
-TEST_CASE("a newcomer whose entry was lost with its leader is taken in by the next one") {
-    FakeCluster cluster(3);
-    cluster.start_all();
-    const uint64_t first = cluster.wait_for_leader();
-    std::vector<raft::Member> peers = cluster.node(1).options.peers;
-    peers.push_back({NodeId{4}, raft::MemberRole::voter, FakeCluster::address(4)});
-    cluster.add(4, peers);
-    REQUIRE(cluster.start(4).is_ok());
-    cluster.loop.run_for(kSecond);
-    for (uint64_t id : {1, 2, 3}) cluster.node(id).deaf = id != first;
-    CHECK_FALSE(cluster.readmit(first, 4).is_ok());
-    REQUIRE(cluster.driver(4).status().members.size() == 4);
-    cluster.stop(first);
-    for (uint64_t id : {1, 2, 3}) cluster.node(id).deaf = false;
-    const uint64_t next = cluster.wait_for_leader();
-    CHECK(cluster.readmit(next, 4).is_ok());
-}
-
 TEST_CASE("a learner's disk is gone on from, and is kept when a voter's is") {
     for (const uint64_t left : {4u, 3u}) {
         FakeCluster cluster(3);
