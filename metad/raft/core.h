@@ -99,6 +99,7 @@ private:
     void ask_for_votes(MessageType type, Term term, bool transfer);
     void record_vote(NodeId voter, bool granted);
     void on_vote_request(const Message& message);
+    void meet_rival(NodeId rival, bool has_our_pre_vote);
     void on_vote_response(const Message& message);
 
     // replication.cc

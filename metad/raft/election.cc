@@ -130,6 +130,20 @@ void Core::on_vote_request(const Message& message) {
         election_elapsed_ = 0;
     }
     send(std::move(reply));
+    if (pre && role_ == Role::pre_candidate) meet_rival(message.from, granted);
+}
+
+// Two ask for pre-votes at once. Each way in which both lose costs a whole timeout, and of the
+// dozens of groups that a metad has led one is unlucky. No vote depends on this.
+void Core::meet_rival(NodeId rival, bool has_our_pre_vote) {
+    if (!has_our_pre_vote) {
+        // It may have heard the leader still when we asked. Now it does not: ask again.
+        election_elapsed_ = election_timeout_;
+    } else if (rival < options_.id) {
+        // Both would win the pre-vote, and then vote for themselves.
+        role_ = Role::follower;
+        votes_.clear();
+    }
 }
 
 void Core::on_vote_response(const Message& message) {
