@@ -57,11 +57,11 @@ std::vector<NodeId> choose_nodes(const std::vector<Candidate>& candidates,
     std::vector<NodeId> chosen;
     while (chosen.size() < count && !open.empty()) {
         // Where every zone has one, doubling up beats having fewer replicas.
-        size_t least = SIZE_MAX;
-        for (size_t index : open) least = std::min(least, used[zones[index]]);
+        const auto rank = [&](size_t i) { return std::pair(used[zones[i]], candidates[i].silent); };
+        const auto best = rank(std::ranges::min(open, {}, rank));
         std::vector<size_t> pool;
         for (size_t index : open) {
-            if (used[zones[index]] == least) pool.push_back(index);
+            if (rank(index) == best) pool.push_back(index);
         }
         const size_t pick = draw(candidates, pool, prng);
         chosen.push_back(candidates[pick].node);
@@ -95,7 +95,7 @@ std::vector<NodeId> place_near(const std::vector<Candidate>& candidates,
     std::vector<NodeId> chosen;
     for (NodeId node : near) {
         const auto one = std::ranges::find(candidates, node, &Candidate::node);
-        if (one != candidates.end() && takes_a_chunk(*one) && chosen.size() < count)
+        if (one != candidates.end() && takes_a_chunk(*one) && !one->silent && chosen.size() < count)
             chosen.push_back(node);
     }
     for (NodeId node : choose_nodes(candidates, count - chosen.size(), chosen, prng))

@@ -3,9 +3,9 @@
 // in, plain values out.
 //
 // Rules, in order: only usable nodes (lease live, not leaving, room for a chunk above the reserve);
-// the failure zones with the fewest; then the emptier the likelier, by weighted draw, so that nodes
-// fill evenly and a node that was just added is not hit by every new chunk. The first member is the
-// primary; draws being weighted, primaries spread as the replicas do.
+// the failure zones with the fewest; those that are not silent; then the emptier the likelier, by
+// weighted draw, so that nodes fill evenly and a node that was just added is not hit by every new
+// chunk. The first member is the primary: so primaries spread as the replicas do.
 // single-thread; deterministic for a given Prng.
 #pragma once
 
@@ -25,6 +25,7 @@ struct Candidate {
     uint64_t free_bytes = 0;  // above the node's own reserve
     bool usable = false;
     bool awaited = false;  // not usable, but it may soon be, and have room
+    bool silent = false;   // it may be dead: a write would wait for the end of its lease
 };
 
 // Up to `count` distinct nodes, best spread first; fewer if there are not so many. `taken` are
@@ -42,7 +43,7 @@ Result<std::vector<NodeId>> place_chunk(const std::vector<Candidate>& candidates
                                         size_t least,
                                         Prng& prng);
 
-// As choose_nodes(), but those of `near` come first, as far as they are usable and have room.
+// As choose_nodes(), but those of `near` come first, if they have room and are not silent.
 std::vector<NodeId> place_near(const std::vector<Candidate>& candidates,
                                size_t count,
                                const std::vector<NodeId>& near,

@@ -381,7 +381,8 @@ std::vector<Candidate> Leader::candidates() const {
                           node.total_bytes,
                           node.free_bytes,
                           node.is_usable(now) && !leaving && !cut_off && !diskless,
-                          restarts && !leaving && may_have_room});
+                          restarts && !leaving && may_have_room,
+                          !node.peer || !this->heard(row.id)});
     }
     return result;
 }

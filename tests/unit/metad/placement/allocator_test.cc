@@ -3,6 +3,7 @@
 
 #include <doctest/doctest.h>
 
+#include <algorithm>
 #include <map>
 #include <set>
 
@@ -43,6 +44,18 @@ TEST_CASE("unusable, full and taken nodes are never chosen") {
     const std::vector<Candidate> nodes = {
         node(1, "", 10, false), node(2, "", 0), node(3, "", 10), node(4, "", 10)};
     CHECK(choose_nodes(nodes, 3, {NodeId{3}}, prng) == std::vector<NodeId>{NodeId{4}});
+}
+
+TEST_CASE("a silent node is taken last, and only for a replica or a zone that needs it") {
+    std::vector<Candidate> nodes = {
+        node(1, "a", 900), node(2, "a", 1), node(3, "b", 1), node(4, "c", 1)};
+    nodes[0].silent = true;
+    Prng prng(1);
+    CHECK(std::ranges::count(choose_nodes(nodes, 3, {}, prng), NodeId{1}) == 0);
+    CHECK(choose_nodes(nodes, 4, {}, prng).at(3) == NodeId{1});
+    CHECK(place_near(nodes, 1, {NodeId{1}, NodeId{3}}, prng) == std::vector{NodeId{3}});
+    nodes[1].zone = "b";
+    CHECK(choose_nodes(nodes, 3, {}, prng).at(2) == NodeId{1});
 }
 
 TEST_CASE("emptier nodes get more, full ones are not starved") {
