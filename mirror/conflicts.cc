@@ -141,8 +141,8 @@ private:
     // moves do: their names may be given again.
     void remove_directories(bool after_moves) {
         std::set<InodeId> kept, removed;
-        for (const Item& item : moves_) {
-            if (!after_moves) kept.insert(item.from.dir);
+        if (!after_moves) {
+            for (const Item& item : moves_) kept.insert(item.from.dir);
         }
         for (const auto& [name, ino] : since_.added) kept.insert(name.dir);
         for (const Item& item : items_) {
@@ -165,8 +165,12 @@ private:
         for (auto one = order.rbegin(); one != order.rend(); ++one) {
             const Item& item = **one;
             const bool is_kept = kept.contains(item.ino) && at(item.at) == item.ino;
-            if (!is_kept) remove(item), removed.insert(item.ino);
-            if (is_kept && after_moves) note(item, "it is not empty there");
+            if (!is_kept) {
+                remove(item);
+                removed.insert(item.ino);
+            } else if (after_moves) {
+                note(item, "it is not empty there");
+            }
             if (at(item.at) == item.ino) kept.insert(item.at.dir);
         }
         std::erase_if(removals_, [&](const Item& item) { return removed.contains(item.ino); });
@@ -211,16 +215,23 @@ std::vector<Item> weigh(const Changes& lost,
         const auto old = lost.removed.find(name);
         if (old != lost.removed.end() && since.edited.contains(old->second)) pinned.insert(name);
     }
+    std::map<Name, InodeId> found;
+    const std::function<InodeId(const Name&)> find_once = [&](const Name& name) {
+        const auto [at, is_new] = found.try_emplace(name);
+        return is_new ? at->second = find(name) : at->second;
+    };
     for (;;) {
-        std::vector<Item> items = Scales(lost, since, taken, pinned, find).weigh();
-        std::set<Name> freed;
+        std::vector<Item> items = Scales(lost, since, taken, pinned, find_once).weigh();
+        std::map<Name, Name> freed;  // and the name that is given instead
         for (const Item& item : items) {
-            if (item.conflict.empty() && item.kind == Item::move) freed.insert(item.from);
-            if (item.conflict.empty() && item.kind == Item::remove) freed.insert(item.at);
+            if (item.conflict.empty() && item.kind == Item::move) freed[item.from] = item.at;
+            if (item.conflict.empty() && item.kind == Item::remove) freed[item.at] = item.at;
         }
         const size_t before = pinned.size();
         for (const Item& item : items) {
-            if (!item.conflict.empty() && freed.contains(item.at)) pinned.insert(item.at);
+            if (item.conflict.empty()) continue;
+            for (Name name = item.at; freed.contains(name) && pinned.insert(name).second;)
+                name = freed.at(name);
         }
         if (pinned.size() == before) return items;
     }

@@ -74,7 +74,9 @@ Move while_one_follows(const Views& sites, size_t serves, bool is_warm) {
 Move next_move(const Views& sites, bool is_warm) {
     const wire::MirrorStateT &one = *sites[0].state, &other = *sites[1].state;
     if (one.role == MirrorRole::none || other.role == MirrorRole::none || one.pair != other.pair)
-        return stuck("the mirror was deleted at one of the sites");
+        return stuck(
+            "the mirror was deleted at one of the sites: run `lumeofs mirror delete --for-good` at "
+            "the other one too");
     if (one.role == MirrorRole::serving && other.role == MirrorRole::serving) {
         if (one.history != other.history)
             return step(sites, one.history < other.history ? 0 : 1, MirrorVerb::depose);

@@ -54,6 +54,7 @@ private:
     Result<InodeId> aside_directory(InodeId above, const std::string& name, bool makes);
     Status check_unchanged(InodeId ino);
     Status change(const Item& item, InodeId* copy);
+    Status put_back(const Name& name);
     Status take_if_alike(const Item& item, InodeId found);
 
     Line& line_;
@@ -125,7 +126,8 @@ Status Meeting::take_if_alike(const Item& item, InodeId found) {
     LFS_ASSIGN(const Attr own, attr(replaced_, item.ino));
     const Result<Attr> other = attr(serving_, found);
     if (!other) return other.code() == Errc::timedout ? other.status() : Status();
-    const bool is_bare = other->uid == 0 && other->mode == (S_IFDIR | 0700);
+    const bool is_bare = (other->uid == 0 || other->uid == own.uid) &&
+                         (other->mode & ~uint32_t{S_ISGID}) == (S_IFDIR | 0700);
     if (S_ISDIR(own.mode) && is_bare && ledger_.was_begun(item)) {
         if (applies_) LFS_TRY(copy_.copy_attributes(own, found));
     } else if (own.mode != other->mode || own.uid != other->uid || own.gid != other->gid ||
@@ -230,13 +232,34 @@ Status Meeting::change(const Item& item, InodeId* copy) {
     return {};
 }
 
+// A file was removed for a new one of its name, which does not come.
+Status Meeting::put_back(const Name& name) {
+    const auto old = lost.removed.find(name);
+    if (old == lost.removed.end() || !ledger_.taken().items.contains({old->second, name}))
+        return {};
+    InodeId shown;
+    line_.on_loop([&] {
+        shown = serving_.meta().views.number({common_, old->second, {}});
+        serving_.meta().views.count(shown, 1);
+    });
+    const Result<Attr> then = attr(serving_, shown);
+    const Status made =
+        then ? FileCopy(line_, serving_, serving_).make(*then, name.dir, name.name).status()
+             : then.status();
+    line_.on_loop([&] { serving_.meta().views.count(shown, -1); });
+    return made.code() == Errc::exist ? Status() : made;
+}
+
 Status Meeting::carry_out(Item& item) {
     if (!item.conflict.empty()) return {};
     InodeId copy;
     const Status status = change(item, &copy);
     if (status.is_ok()) return ledger_.note_taken(item, copy);
     item.conflict = words_of(status);
-    return status.code() == Errc::timedout ? status : Status();
+    if (status.code() == Errc::timedout) return status;
+    if (const Status back = item.kind == Item::edit ? Status() : put_back(item.at); !back.is_ok())
+        item.conflict += ", and the old file is only in the snapshot: " + words_of(back);
+    return {};
 }
 
 Status Meeting::lay_aside(const Item& item, const std::string& path) {
@@ -264,8 +287,9 @@ Status tell_items(Meeting& meeting, Reunion what, const wire::MirrorCut& common,
         if (is_conflict) text += ": " + item.conflict;
         if (is_conflict && what == Reunion::apply && item.kind != Item::remove &&
             !item.is_directory) {
-            LFS_TRY(meeting.lay_aside(item, aside + path).with_context(aside + path));
-            text += "; see " + aside + path;
+            const Status laid = meeting.lay_aside(item, aside + path);
+            if (laid.code() != Errc::io) LFS_TRY(laid.with_context(aside + path));
+            text += laid.is_ok() ? "; see " + aside + path : "; it cannot be read, and is not kept";
         }
         const char* verdict = what == Reunion::lost    ? ""
                               : is_conflict            ? "CONFLICT "
@@ -295,8 +319,8 @@ Status reunite(Line& line, Reunion what, const Say& say) {
                              &serving = *(is_home ? away : home).state;
     if (replaced.role != wire::MirrorRole::deposed || serving.role != wire::MirrorRole::serving) {
         return Status(Errc::inval,
-                      "the sites are not split, or lumeofs-mirror has not found that out yet: see "
-                      "`lumeofs mirror status`");
+                      "the sites are not split: see `lumeofs mirror status`. Before lumeofs-mirror "
+                      "has reached both it is too early, after `rejoin` too late");
     }
     if (replaced.common.taken_ns() != serving.common.taken_ns())
         return Status(Errc::inval, "the sites have no cut in common: compare their files by hand");

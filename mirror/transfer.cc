@@ -41,6 +41,11 @@ Status during(std::string_view work, const Status& status) {
     return Status(status.code(), std::string(work) + ": " + words_of(status));
 }
 
+struct Unreadable {
+    InodeId ino;  // 0: nothing is
+    DataRange range;
+};
+
 class PageData {
 public:
     PageData(Line& line,
@@ -66,7 +71,7 @@ public:
         });
     }
 
-    InodeId unreadable;  // at the source
+    Unreadable unreadable;  // at the source
 
     // The bytes that have crossed the line.
     Result<uint64_t> copy() {
@@ -95,8 +100,12 @@ private:
         }
     };
 
-    Status after_reading_theirs(const Piece& piece, const Status& status) {
-        if (status.code() == Errc::io) unreadable = InodeId{piece.sent.ino};
+    Status after_reading_theirs(const Piece& piece,
+                                const Status& status,
+                                DataRange range = {0, kBlockSize}) {
+        if (status.code() == Errc::io)
+            unreadable = {InodeId{piece.sent.ino},
+                          {piece.sent.index * kChunkSize + range.offset, range.length}};
         return status;
     }
     Status locate();
@@ -148,7 +157,7 @@ void PageData::compare(Piece& piece, DataRange range, const StatusDone& done) {
     };
     source_.chunks().sums(
         piece.file, piece.theirs.chunk, range, [=, this, &piece](const Result<Buffer>& theirs) {
-            if (!theirs) return done(after_reading_theirs(piece, theirs.status()));
+            if (!theirs) return done(after_reading_theirs(piece, theirs.status(), range));
             target_.chunks().sums(scratch_.attr.ino,
                                   piece.ours.chunk,
                                   range,
@@ -162,7 +171,8 @@ void PageData::compare(Piece& piece, DataRange range, const StatusDone& done) {
 Status PageData::compare() {
     std::vector<Line::Job> jobs;
     for (Piece& piece : pieces_) {
-        if (!piece.theirs.chunk) return Status(Errc::io, "a piece of the cut has no chunk");
+        if (!piece.theirs.chunk)
+            return after_reading_theirs(piece, Status(Errc::io, "a piece of the cut has no chunk"));
         piece.wanted = outside(piece.theirs.extents, piece.ours.extents);
         for (const DataRange& both : outside(piece.theirs.extents, piece.wanted)) {
             in_parts(both, kComparedAtOnce, [&](DataRange range) {
@@ -196,7 +206,7 @@ Status PageData::fetch() {
     const auto add = [&](const Piece& piece, DataRange range) {
         const auto start = [=, this, &piece](const StatusDone& done) {
             const auto write = [=, this, &piece](const Result<Buffer>& bytes) {
-                if (!bytes) return done(after_reading_theirs(piece, bytes.status()));
+                if (!bytes) return done(after_reading_theirs(piece, bytes.status(), range));
                 target_.vfs().write(
                     {},
                     scratch_.handle,
@@ -228,7 +238,7 @@ Result<uint64_t> stage_page(Line& line,
                             const SiteCut& from,
                             uint32_t number,
                             const wire::MirrorPageT& page,
-                            InodeId* unreadable = nullptr) {
+                            Unreadable* unreadable = nullptr) {
     Site& target = transfer.target;
     wire::MirrorOrderT order = transfer.begin;
     order.number = number;
@@ -280,7 +290,7 @@ Result<uint32_t> stage_lost(Line& line, const Transfer& transfer, const wire::Mi
             transfer.on_progress(0, *fetched);
             ++pages;
         } else if (page.pieces.size() > 1) {
-            single_until = std::exchange(next, next - page.pieces.size());
+            single_until = std::exchange(next, next - page.pieces.size());  // again, one by one
         } else {
             LFS_LOG(warn, "lost data does not come again: {}", words_of(fetched.status()));
         }
@@ -301,16 +311,28 @@ Result<uint64_t> bytes_gone(Line& line, Site& source, const wire::MirrorPageT& p
     return gone;
 }
 
-// All that has been copied would be copied again, so there must be hope: the file that cannot be
-// read has changed since, or as much is gone as has not fitted.
-Result<bool> is_outdated(
-    Line& line, const Transfer& transfer, Errc trouble, InodeId unreadable, uint64_t left) {
-    if (unreadable) {
-        const auto now = line.call<client::Attr>(
-            transfer.source, &client::Vfs::getattr, unreadable, client::HandleId{});
-        if (now.code() == Errc::timedout) return now.status();
-        return !now || now->nlink == 0 || now->mtime > FileTime::of(transfer.begin.cut.taken_ns());
-    }
+// In the file as it is now: it may have been written anew, or removed.
+Result<bool> is_mended(Line& line, Site& source, const Unreadable& what) {
+    using client::Vfs;
+    const auto now = line.call<client::Attr>(source, &Vfs::getattr, what.ino, client::HandleId{});
+    if (now.code() == Errc::timedout) return now.status();
+    if (!now || now->nlink == 0) return true;
+    LFS_ASSIGN(const client::Opened file,
+               line.call<client::Opened>(source, &Vfs::open, what.ino, client::OpenMode::kNoAtime));
+    const auto read = line.call<client::ReadData>(
+        source, &Vfs::read, file.handle, what.range.offset, what.range.length);
+    line.close(source, file.handle);
+    return read.status().is_ok();
+}
+
+// All that has been copied would be copied again, so there must be hope: what cannot be read is
+// mended, or as much is gone as has not fitted.
+Result<bool> is_outdated(Line& line,
+                         const Transfer& transfer,
+                         Errc trouble,
+                         const Unreadable& unreadable,
+                         uint64_t left) {
+    if (unreadable.ino) return is_mended(line, transfer.source, unreadable);
     if (trouble != Errc::nospc) return false;
     wire::MirrorQuestionT all;
     all.from = transfer.from;
@@ -358,10 +380,10 @@ Status carry(Line& line, const Transfer& transfer) {
     if (left > 0) transfer.on_progress(left, 0);
     question.bytes_only = false;
     return line.walk(transfer.source, question, [&](const wire::MirrorPageT& page) -> Status {
-        InodeId unreadable;
+        Unreadable unreadable;
         auto fetched =
             stage_page(line, transfer, {transfer.source, transfer.to}, number, page, &unreadable);
-        if (unreadable && goes_back)
+        if (unreadable.ino && goes_back)
             fetched = stage_page(line, transfer, transfer.common_there, number, page);
         if (!fetched && !goes_back) {
             LFS_ASSIGN(const bool is_in_vain,

@@ -159,7 +159,7 @@ int delete_mirror(Call& call) {
         return sentence_for_volume(
             "the mirror of " + mirror["volume"].text() +
                 " has ended here: run this at the other site too, if that is there\n"
-                "   a write fence stays until `lumeofs synceronly off`\n",
+                "   if this site has a write fence, that stays until `lumeofs synceronly off`\n",
             mirror["volume"].text());
     });
 }
