@@ -13,6 +13,7 @@ constexpr Nanos kOpenAgain = 10 * kSecond;
 constexpr Nanos kNeedlessFor = 2 * kSecond;
 constexpr Nanos kUnreadableKept = kMinute;
 constexpr Nanos kCallEvery = kSecond;
+constexpr Nanos kRestMax = kSecond;
 constexpr const char* kErasing = "erasing";         // while it is there the rest counts for nothing
 constexpr const char* kPutBack = "/raft/put-back";  // it is to give up its vote
 
@@ -99,14 +100,14 @@ void Volumes::follow_map() {
     const ConsensusStatus cluster = cluster_->consensus.status();
     was_led_ = was_led_ || cluster.leader || planted_bug("volumes.older_disk_votes");
     if (!was_led_) return;
+    const Nanos now = shelter_.env.loop.now();
     for (auto& [group, one] : rooms_) {
         const LogScope scope(group);
-        follow(one, map.find(group), cluster);
+        follow(one, map.find(group), cluster, now);
     }
 }
 
-void Volumes::follow(Room& room, const Volume* volume, const ConsensusStatus& cluster) {
-    const Nanos now = room.loop.now();
+void Volumes::follow(Room& room, const Volume* volume, const ConsensusStatus& cluster, Nanos now) {
     if (!room.trouble.empty() && now - room.tried_at < kOpenAgain) return;
     const bool is_wanted = volume && volume->wants(shelter_.config.node_id);
     const bool map_is_fresh = cluster.leader && cluster.applied >= cluster.commit;
@@ -117,16 +118,28 @@ void Volumes::follow(Room& room, const Volume* volume, const ConsensusStatus& cl
         room.call_at = now + kCallEvery;
         room.replica->raft().call(as_peers(cluster, shelter_.config));
     }
+    const bool goes = room.has_files && volume && may_erase(room, *volume);
+    const bool comes = !room.replica && (is_wanted || room.has_files);
+    const bool may_vote = comes && !goes && room.has_files;
+    if ((goes || comes) && now <= (may_vote ? worked_until_ : rests_until_)) return;
     Status status;
-    if (room.has_files && volume && may_erase(room, *volume)) {
+    if (goes) {
         LFS_LOG(info, "the replica of {} is not needed here any more", volume->name);
         status = erase(room);
-    } else if (!room.replica && (is_wanted || room.has_files)) {
+    } else if (comes) {
         status = open(room, !room.has_files && planted_bug("volumes.opened_as_voter"));
     }
+    if (goes || comes) rest_after(now);
     room.tried_at = now;
     const std::string text = status.is_ok() ? "" : status.to_string();
     if (std::exchange(room.trouble, text) != text && !text.empty()) LFS_LOG(error, "{}", text);
+}
+
+// The rest is four times as long as the work.
+void Volumes::rest_after(Nanos began) {
+    worked_until_ = shelter_.env.loop.now();
+    rests_until_ = worked_until_ + std::min(4 * (worked_until_ - began), kRestMax);
+    next_turn_.start(kMillisecond, [this] { follow_map(); });
 }
 
 // The map may be that of an old backup: so a member stays, whatever it says.
@@ -135,7 +148,7 @@ bool Volumes::may_erase(Room& room, const Volume& volume) const {
     if (volume.is_deleted()) return true;
     if (planted_bug("volumes.erased_when_unwanted")) return !volume.wants(shelter_.config.node_id);
     const Nanos needless_for = room.loop.now() - room.needed_at;
-    if (!room.replica) return needless_for > kUnreadableKept;
+    if (!room.replica) return !room.trouble.empty() && needless_for > kUnreadableKept;
     return needless_for > kNeedlessFor && !room.replica->raft().group().is_member();
 }
 

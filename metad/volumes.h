@@ -6,6 +6,10 @@
 // no loss of disks makes an empty volume in the place of a full one. A metad answers for every
 // volume, also where it has no replica: it then names a metad that has one.
 //
+// To open or erase a replica takes dozens of syncs. So a task does it for one only, and a rest
+// follows, which leaves loop and disk to the volumes that serve. One that may have a vote, as after
+// a start, does not wait for the end of a rest.
+//
 //   I31  A replica is erased only if its volume is deleted, or has settled elsewhere. In that case
 //        its own log does not name it any more, or it cannot be opened.
 //   I32  After a start no replica is opened before a leader of group 0 has had a look at this disk.
@@ -54,7 +58,8 @@ private:
     Room& room(uint32_t group);
     void turn_away(Room& room, const RpcPeer& peer, const RpcRequest& request);
     void follow_map();
-    void follow(Room& room, const Volume* volume, const ConsensusStatus& cluster);
+    void follow(Room& room, const Volume* volume, const ConsensusStatus& cluster, Nanos now);
+    void rest_after(Nanos began);
     bool may_erase(Room& room, const Volume& volume) const;
     Status open(Room& room, bool founds);
     void close(Room& room);
@@ -66,10 +71,11 @@ private:
     Replica& first_;  // of group 0
     const std::shared_ptr<ClusterView> cluster_;
     const MakeDoor make_door_;
-    bool was_led_ = false;                               // group 0, since the start
+    bool was_led_ = false;  // group 0, since the start
+    Nanos worked_until_ = -1, rests_until_ = -1;
     std::unique_ptr<consensus::Neighbours> neighbours_;  // from the first volume on
     std::map<uint32_t, Room> rooms_;
-    Timer timer_{shelter_.env.loop};
+    Timer timer_{shelter_.env.loop}, next_turn_{shelter_.env.loop};
 };
 
 }  // namespace lumeofs::metad

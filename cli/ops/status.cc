@@ -32,7 +32,10 @@ std::string service_text(const Json& status) {
     }
     if (!status["can_read"].flag()) return "some files cannot be read";
     for (const Json& problem : status["problems"].items()) {
-        if (problem["code"].text() == "SYNCER_ONLY") return "files can be read, but not written";
+        if (problem["code"].text() != "SYNCER_ONLY") continue;
+        return problem["title"].text().starts_with("volume ")
+                   ? "files can be read; not every volume takes writes"
+                   : "files can be read, but not written";
     }
     if (!status["can_write"].flag()) return "files can be read; some writes wait or fail";
     const Json spare = status["tolerates"];

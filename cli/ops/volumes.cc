@@ -45,6 +45,14 @@ ApiAnswer await_volume(Call& call, ApiAnswer now) {
     return now;
 }
 
+std::vector<std::string> wanted_metads(const Json& volume) {
+    std::vector<std::string> names;
+    for (const Json& one : volume["replicas"].items()) {
+        if (one["wanted"].flag()) names.push_back(one["id"].text());
+    }
+    return names;
+}
+
 std::string volume_text(const Json& volume) { return volumes_text({volume}); }
 
 }  // namespace
@@ -84,7 +92,13 @@ int delete_volume(Call& call) { return call.tell("DELETE /volumes/* files lost",
 
 int move_volume(Call& call) {
     const ApiAnswer begun = call.ask("POST /volumes/*/move to");
-    return call.tell(call["wait"].flag() ? await_volume(call, begun) : begun, volume_text);
+    const ApiAnswer last = call["wait"].flag() ? await_volume(call, begun) : begun;
+    if (last.is_ok() && wanted_metads(last.json) != wanted_metads(begun.json))
+        return call.complain(api_error(409,
+                                       "conflict",
+                                       "a later change has sent the volume elsewhere",
+                                       "lumeofs volume history"));
+    return call.tell(last, volume_text);
 }
 
 int leave_volumes(Call& call) {

@@ -91,6 +91,8 @@ struct VolumeFacts {
     std::map<NodeId, Json> replicas;  // what each metad says that has files of it
 
     NodeId leader() const { return NodeId{share["leader"].number()}; }
+    // As its followers say. It may serve, though it has not answered the survey.
+    NodeId followed() const;
     std::vector<Seat> seats() const;
 };
 

@@ -197,11 +197,30 @@ void compact_log(Here& here, const ApiRequest&, const ApiDone& done) {
     });
 }
 
+// An emptied metad opens a replica only where the map wants it, and one that a volume was leaving
+// does not. It would never be heard, so it is asked.
 void recover_group(Here& here, const ApiRequest&, const ApiDone& done) {
-    order_group(here, {GroupOrder::recover, here.self()}, [=, &here](const ApiAnswer& answer) {
-        if (answer.is_ok()) here.service.adopt_when_leading();
-        done(answer);
-    });
+    std::vector<NodeId> metads;
+    std::vector<std::string> addresses;
+    for (const auto& member : here.service.settings().cluster->consensus.status().members) {
+        metads.push_back(member.node);
+        addresses.push_back(member.address);
+    }
+    const auto recover = [=, &here](const std::vector<ApiAnswer>& answers) {
+        GroupOrder order{GroupOrder::recover, here.self()};
+        const auto is_ours = [&](const Json& one) { return one["group"].number() == here.group(); };
+        for (size_t i = 0; i < answers.size(); ++i) {
+            if (answers[i].is_ok() &&
+                std::ranges::none_of(answers[i].json["items"].items(), is_ours))
+                order.without_replica.push_back(metads[i]);
+        }
+        order_group(here, order, [=, &here](const ApiAnswer& answer) {
+            if (answer.is_ok()) here.service.adopt_when_leading();
+            done(answer);
+        });
+    };
+    if (here.group() == 0) return recover({});
+    here.asker.ask_all(addresses, {"GET", "/login/volumes"}, kRpcTimeout, recover);
 }
 
 void adopt_metadata(Office& at, const ApiRequest& request, const ApiDone& done) {

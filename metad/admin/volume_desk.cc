@@ -41,7 +41,8 @@ void VolumeDesk::tick() {
 }
 
 void VolumeDesk::survey(Task then) {
-    if (leader_.cluster->map().volumes.empty()) return then();
+    const bool was_restored = leader_.state.cluster().generation != 0;
+    if (leader_.cluster->map().volumes.empty() && !was_restored) return then();
     waiting_.push_back(std::move(then));
     if (!is_asking_) ask_metads();
 }
@@ -109,15 +110,30 @@ std::vector<Host> VolumeDesk::hosts(const VolumeMap& map) const {
     return all;
 }
 
-uint32_t VolumeDesk::next_group(const VolumeMap& map) const {
+Result<uint32_t> VolumeDesk::next_group(const VolumeMap& map) const {
     uint32_t last = map.volumes.empty() ? 0 : map.volumes.rbegin()->first;
     if (!heard_.empty()) last = std::max(last, heard_.rbegin()->first);
     for (const auto& [group, own] : here_.volumes->all()) last = std::max(last, group);
-    // A chunkd is believed only so far: its key must not use all numbers up.
+    std::vector<uint32_t> told;
+    size_t silent = 0;
+    for (const auto& [id, node] : leader_.nodes) {
+        if (leader_.directive(Directive::removed, id)) continue;
+        node.last_beat != 0 ? told.push_back(node.last_volume) : void(++silent);
+    }
+    if (silent > told.size()) {
+        return Status(Errc::conflict,
+                      "half of the chunkds must be online: only they know all volumes, should the "
+                      "map be an old one. See `lumeofs node`");
+    }
+    // One chunkd alone is believed only so far: its key must not use all numbers up.
     constexpr uint32_t kForgottenMax = 16;
-    uint32_t told = 0;
-    for (const auto& [id, node] : leader_.nodes) told = std::max(told, node.last_volume);
-    return std::clamp(told, last, last + kForgottenMax) + 1;
+    told.resize(told.size() + 2);
+    std::ranges::sort(told, std::greater());
+    last = std::max(last, std::min(told[1], kLastGroup));
+    last = std::clamp(told[0], last, last + kForgottenMax);
+    if (last < kLastGroup) return last + 1;
+    return Status(Errc::conflict,
+                  fmt::format("this cluster has made all {} volumes that it can", kLastGroup));
 }
 
 std::optional<wire::MapChangeT> VolumeDesk::upkeep(const VolumeMap& map) const {

@@ -21,7 +21,7 @@ public:
 
     VolumeDesk(Here& here, Leader& leader) : here_(here), leader_(leader) {}
 
-    // `then` comes when all was asked anew; from inside if there is no volume.
+    // `then` comes when all was asked anew; from inside if there can be no volume.
     void survey(Task then);
     std::vector<VolumeFacts> facts() const;  // of the living, by the last survey
     bool has_surveyed() const { return surveyed_at_ != 0; }
@@ -29,8 +29,8 @@ public:
 
     void change(const std::string& who, Change make, Changed done);
     std::vector<Host> hosts(const VolumeMap& map) const;
-    // Also above those that a restored map has forgotten, as far as anybody tells of them.
-    uint32_t next_group(const VolumeMap& map) const;
+    // Also above those that a restored map has forgotten. Requires: a survey.
+    Result<uint32_t> next_group(const VolumeMap& map) const;
 
 private:
     void ask_metads();

@@ -23,6 +23,11 @@ bool knows_all(const Json& share, const Watched& nodes) {
            all_in(nodes.resting, share["resting"], true);
 }
 
+// Such a problem of `default` says so: it does not stand for that of another volume.
+bool is_of_one_volume(const ProblemKind& kind) {
+    return kind.code.starts_with("MIRROR_") || kind.code == "SYNCER_ONLY";
+}
+
 Problem problem_of(const Json& said, const ProblemKind& kind, const std::string& name) {
     Problem one{"VOLUME_DOWN", "@" + name, "volume " + name + ": " + said["title"].text()};
     one.kind.row = static_cast<size_t>(&kind - kProblemKinds);
@@ -62,10 +67,12 @@ Problem without_leader(const VolumeFacts& one) {
              fmt::format(
                  "lumeofs raft recover {} --volume {}", metad_name(best->first), volume.name)});
     }
-    problem.next.push_back({"if all its disks are lost, restore it (VOLUMES.md), or give it up",
-                            "lumeofs volume delete " + volume.name + " --lost"});
-    problem.told_after =
-        (volume.state == wire::VolumeState::creating ? 5 : 1) * kElectionTimeoutMax;
+    const bool is_new = volume.state == wire::VolumeState::creating;
+    problem.next.push_back(
+        {is_new ? "if the metad that was making it has died, give it up and make it anew"
+                : "if all its disks are lost, restore it (VOLUMES.md), or give it up",
+         "lumeofs volume delete " + volume.name + " --lost"});
+    problem.told_after = (is_new ? 5 : 1) * kElectionTimeoutMax;
     return problem;
 }
 
@@ -94,7 +101,16 @@ void look_at_replicas(const VolumeFacts& one, std::vector<Problem>& found) {
     const bool is_whole =
         std::ranges::count_if(seats, is_good) >=
         static_cast<ptrdiff_t>(std::min(one.volume.wanted.size(), kHostsOfVolume));
-    if (!one.leader()) {
+    if (!one.leader() && one.followed()) {
+        found.push_back(
+            {"VOLUME_SHORT",
+             about,
+             fmt::format("volume {} is led by {}, which does not answer the cluster's leader",
+                         name,
+                         metad_name(one.followed())),
+             {{"mend the way between the two; to see them", "lumeofs raft"}}});
+        found.back().told_after = kElectionTimeoutMax;
+    } else if (!one.leader()) {
         found.push_back(without_leader(one));
         found.back().title += why;
     } else if (!one.volume.settled && is_whole && why.empty()) {
@@ -111,6 +127,13 @@ void look_at_replicas(const VolumeFacts& one, std::vector<Problem>& found) {
 }
 
 }  // namespace
+
+NodeId VolumeFacts::followed() const {
+    for (const auto& [node, said] : replicas) {
+        if (const NodeId other{said["follows"].number()}) return other;
+    }
+    return {};
+}
 
 std::vector<Seat> VolumeFacts::seats() const {
     std::vector<Seat> all;
@@ -143,6 +166,10 @@ std::string add_counts(const std::vector<VolumeFacts>& volumes,
 
 // A chunkd that is down makes the same problem in all of them: a few are named.
 void look_at_volumes(const Facts& facts, std::vector<Problem>& found) {
+    for (Problem& one : found) {
+        if (!facts.volumes.empty() && is_of_one_volume(kProblemKinds[one.kind.row]))
+            one.title = "volume default: " + one.title;
+    }
     std::vector<Problem> theirs;
     for (const VolumeFacts& one : facts.volumes) {
         if (one.volume.state != wire::VolumeState::creating || !one.leader())

@@ -121,6 +121,8 @@ void tell_of_volumes(Here& here, const ApiRequest& request, const ApiDone& done)
         if (own.admin == nullptr) continue;
         replica.set("backup", own_backups(own.admin->here()));
         replica.set("last_index", own.admin->here().consensus.status().last.value);
+        if (const NodeId leader = own.admin->here().consensus.leader(); leader != here.self())
+            replica.set("follows", leader.value);
         Office* office = own.admin->here().office();
         if (office == nullptr) continue;
         ++all->left;

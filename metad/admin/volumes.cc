@@ -101,7 +101,7 @@ Json volume_json(const Office& at, const VolumeFacts& one, bool is_now = true) {
     }
     for (const auto& member : at.leader.consensus.status().members) {
         if (is_now && !volume.settled && volume.wants(member.node) && !answers(member))
-            hindrance = metad_name(member.node) + " does not answer: the move goes on when it does";
+            hindrance = metad_name(member.node) + " does not answer: this goes on when it does";
     }
     return {{"name", volume.name},
             {"group", volume.group},
@@ -162,9 +162,26 @@ void change_volume(Office& at,
     });
 }
 
-std::optional<ApiAnswer> refusal_to_delete(const VolumeFacts& one, const Json& given) {
+// A volume without a known leader may be serving behind a cut in the network.
+std::string why_it_may_serve(const Leader& leader, const VolumeFacts& one) {
+    if (one.followed()) return metad_name(one.followed()) + " leads it, but does not answer here";
+    std::vector<NodeId> silent;
+    for (const auto& member : leader.consensus.status().members) {
+        if (one.volume.wants(member.node) && member.silent_for > kElectionTimeoutMin)
+            silent.push_back(member.node);
+    }
+    if (2 * silent.size() <= one.volume.wanted.size()) return "";
+    return "nothing is heard of " + names_of(silent) +
+           ". Start them, or remove those that are lost";
+}
+
+std::optional<ApiAnswer> refusal_to_delete(const Leader& leader,
+                                           const VolumeFacts& one,
+                                           const Json& given) {
     const std::string& name = one.volume.name;
     if (!one.leader()) {
+        if (const std::string why = why_it_may_serve(leader, one); !why.empty())
+            return api_error(409, "busy", name + " may be in use: " + why, "lumeofs status");
         if (given["lost"].flag()) return std::nullopt;
         return api_error(
             409,
@@ -244,11 +261,8 @@ void create_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
     const std::string name = request.arguments["name"].text();
     const auto make = [=, &at](const VolumeMap& map) -> Result<wire::MapChangeT> {
         LFS_TRY(check_volume_name(map, name));
-        Volume volume{at.volumes.next_group(map), name, VolumeState::creating, {}};
-        if (volume.group > kLastGroup)
-            return Status(
-                Errc::conflict,
-                fmt::format("this cluster has made all {} volumes that it can", kLastGroup));
+        LFS_ASSIGN(const uint32_t group, at.volumes.next_group(map));
+        Volume volume{group, name, VolumeState::creating, {}};
         const std::vector<Host> hosts = at.volumes.hosts(map);
         volume.wanted = choose_hosts(hosts, {});
         if (const Json on = request.arguments["on"]; !on.is_null()) {
@@ -259,12 +273,13 @@ void create_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
                           "too few of the metads that host volumes answer: see `lumeofs raft`");
         return change_of(volume, name + " is made on " + names_of(volume.wanted));
     };
-    at.volumes.change(request.caller, make, [=, &at](const Result<wire::MapChangeT>& made) {
+    const auto found = [=, &at](const Result<wire::MapChangeT>& made) {
         const Status founded = made ? at.here.volumes->found(made->group) : made.status();
         if (!founded.is_ok()) return done(api_error(founded));
         at.leader.call_all();
         done({202, volume_json(at, {*at.leader.cluster->map().find(made->group), {}, {}}, false)});
-    });
+    };
+    at.volumes.survey([=, &at] { at.volumes.change(request.caller, make, found); });
 }
 
 void rename_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
@@ -289,7 +304,8 @@ void move_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
 void delete_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const Volume named, volume_to_change(at.leader.cluster->map(), request.subject));
     with_volume(at, named.name, done, [=, &at](const VolumeFacts& one) {
-        if (const auto refusal = refusal_to_delete(one, request.arguments)) return done(*refusal);
+        if (const auto refusal = refusal_to_delete(at.leader, one, request.arguments))
+            return done(*refusal);
         const auto make = [group = one.volume.group](const VolumeMap& map) {
             Volume volume = *map.find(group);
             volume.state = VolumeState::deleted;

@@ -53,6 +53,7 @@ struct GroupOrder {
     };
     Kind kind;
     NodeId node = {};
+    std::vector<NodeId> without_replica = {};  // to recover a volume: they have just said so
 };
 using GroupAnswer = std::function<void(Result<std::string>)>;  // a sentence for people
 

@@ -469,11 +469,13 @@ Status RaftDriver::check_life(const Sender& sender) {
         went_back(storage_->start, sender.seen)) {
         // A metad that remembers it says it again when it hears this disk.
         const Nanos now = env_.loop.now();
+        const bool is_older = sender.seen.life != no_life_after(sender.seen.disk).life;
         if (now - std::exchange(called_older_at_, now) >= kIntroductionHolds) {
             links_.introduce_to(sender.node);
-            return Status(Errc::fenced, "it takes this disk for an older one; it is asked again");
+            return Status(Errc::fenced,
+                          is_older ? "it takes this disk for an older one; it is asked again"
+                                   : "it has taken this member out; it is asked again");
         }
-        const bool is_older = sender.seen.life != no_life_after(sender.seen.disk).life;
         Status status = is_older && options_.on_put_back ? options_.on_put_back() : Status();
         if (status.is_ok()) status = become_another();
         if (!status.is_ok()) fail(status);

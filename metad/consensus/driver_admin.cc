@@ -29,7 +29,7 @@ void RaftDriver::order(const GroupOrder& order, GroupAnswer done) {
         case GroupOrder::add_standby:
             return changes_.take_in(node, raft::MemberRole::standby, std::move(done));
         case GroupOrder::promote: return changes_.promote(node, done);
-        case GroupOrder::recover: return changes_.recover(node, done);
+        case GroupOrder::recover: return changes_.recover(order, done);
         case GroupOrder::compact:
             return compaction_.start(true, [done] { done(std::string("the log is cut")); });
         case GroupOrder::remove:

@@ -30,7 +30,7 @@ Status DurableRaft::restore() {
     if (node.code() == Errc::corrupt) {
         return Status(Errc::corrupt,
                       std::string(node.status().text()) +
-                          ". This disk must not vote any more: " + how_to_replace(core_.id));
+                          ". This disk must not vote any more: " + storage_.how_to_replace);
     }
     LFS_ASSIGN(node_, std::move(node));
     soft_ = raft::SoftState();

@@ -208,21 +208,33 @@ bool MemberChanges::readmitted(const Readmission& asked) {
 
 // Without a majority of disks no leader can ever be elected. Only if nobody else has a vote, or
 // more in its log, is this one the best that is left.
-void MemberChanges::recover(NodeId node, const Answer& done) {
+void MemberChanges::recover(const GroupOrder& order, const Answer& done) {
+    const NodeId node = order.node;
     const Identity& own = raft_.storage().identity;
     const auto refuse = [&done](std::string_view why) { done(Status(Errc::inval, why)); };
     if (node != own.node) return done(Status(Errc::not_leader, ""));
     if (!group_.has_log()) return refuse("this metad has no log itself");
     if (raft_.soft().leader) return refuse("there is a leader: nothing is lost");
     if (raft_.lacks_state()) return refuse("the database of this metad is lost itself");
-    const auto may_have_disk = [&refuse](NodeId other) {
+    const auto may_have_disk = [&](NodeId other) {
+        if (is_gone_) {
+            return refuse(
+                fmt::format("metad {} may still have its replica. If it is lost for good, remove "
+                            "it. If it has no more than this one (`lumeofs raft status --volume "
+                            "NAME`): {}. Then run this again",
+                            other.value,
+                            raft_.storage().how_to_replace));
+        }
         refuse(fmt::format(
             "metad {} may still have its disk. If it is lost for good, or has less than "
             "this one, move its data_dir away, start it with an empty one, and run "
             "this again",
             other.value));
     };
-    const auto is_gone = [this](NodeId other) { return is_gone_ && is_gone_(other); };
+    const auto is_gone = [&](NodeId other) {
+        return is_gone_ &&
+               (is_gone_(other) || std::ranges::count(order.without_replica, other) != 0);
+    };
     if (const NodeId other = group_.another_member(); other && !is_gone(other))
         return may_have_disk(other);
     const raft::NodeStatus core = raft_.status();

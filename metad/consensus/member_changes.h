@@ -54,7 +54,7 @@ public:
     // Those who answer must be a majority of the voters that are left.
     Status may_remove(NodeId node) const;
     void remove(NodeId node, const Answer& done);
-    void recover(NodeId node, const Answer& done);
+    void recover(const GroupOrder& order, const Answer& done);
     // Now and then: readmissions wait a moment for the disk that they are about.
     void answer_readmissions();
     void fail_readmissions(const Status& why);

@@ -8,11 +8,18 @@
 #include "metad/consensus/group.h"
 
 namespace lumeofs::consensus {
+namespace {
 
-std::string how_to_replace(NodeId node) {
-    return fmt::format("move data_dir away, start this metad with an empty one, and run: {}",
-                       readmit_command(node));
+std::string replacement(const StorageOptions& options) {
+    if (options.group == 0)
+        return "move data_dir away, start this metad with an empty one, and run: " +
+               readmit_command(options.node);
+    return fmt::format(
+        "stop the metad, run lumeofs-metad-tool set-aside DATA_DIR --group {}, and start it",
+        options.group);
 }
+
+}  // namespace
 
 Result<std::unique_ptr<FileLock>> lock_data_dir(FileSystem& fs, const std::string& data_dir) {
     LFS_TRY(fs.make_dirs(data_dir + "/raft"));
@@ -48,11 +55,11 @@ LogStoreOptions Storage::log_options(const StorageOptions& options) const {
 }
 
 Status Storage::open_all(const StorageOptions& options, ReplicatedState& state) {
+    how_to_replace = replacement(options);
     Result<Identity> found = load_identity(fs, dir + "/identity");
     if (found.code() == Errc::config) return found.status();
     if (!found && found.code() != Errc::noent) {
-        return Status(found.code(),
-                      fmt::format("{}: {}", found.status().text(), how_to_replace(options.node)));
+        return Status(found.code(), fmt::format("{}: {}", found.status().text(), how_to_replace));
     }
     if (found) {
         identity = *found;
@@ -71,8 +78,7 @@ Status Storage::open_all(const StorageOptions& options, ReplicatedState& state) 
     LFS_TRY(save_identity(fs, dir + "/identity", identity));
     auto voted = HardStateStore::open(fs, dir + "/hard_state", identity.log_id);
     if (voted.code() == Errc::corrupt) {
-        return Status(Errc::corrupt,
-                      fmt::format("{}: {}", voted.status().text(), how_to_replace(options.node)));
+        return Status(Errc::corrupt, fmt::format("{}: {}", voted.status().text(), how_to_replace));
     }
     LFS_TRY(voted.status());
     hard_state = std::move(*voted);
@@ -96,7 +102,7 @@ Status Storage::first_start(const StorageOptions& options, const ReplicatedState
                 fmt::format("{}/identity is missing, but there is a Raft log beside it. Put "
                             "the file back, or {}",
                             dir,
-                            how_to_replace(options.node)));
+                            how_to_replace));
         }
     }
     if (state.applied().value != 0) {
@@ -130,7 +136,7 @@ Status Storage::check_state(const ReplicatedState& state) const {
                                   "any more: {}",
                                   log->last().value,
                                   state.applied().value,
-                                  how_to_replace(identity.node)));
+                                  how_to_replace));
     }
     return Status();
 }

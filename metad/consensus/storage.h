@@ -41,9 +41,6 @@ struct StorageOptions {
     uint32_t group = 0;
 };
 
-// For people: what to do with a disk that must not vote any more.
-std::string how_to_replace(NodeId node);
-
 // Before anything in `data_dir` is opened, the database too. busy: another process has it.
 Result<std::unique_ptr<FileLock>> lock_data_dir(FileSystem& fs, const std::string& data_dir);
 
@@ -68,6 +65,7 @@ struct Storage {
 
     FileSystem& fs;
     std::string dir;
+    std::string how_to_replace;  // for people, if this disk must not vote any more
     Identity identity;
     std::unique_ptr<HardStateStore> hard_state;
     std::unique_ptr<LogStore> log;

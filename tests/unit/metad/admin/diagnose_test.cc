@@ -135,6 +135,24 @@ TEST_CASE("each row of the table of problems is found by its cause, and first") 
     }
 }
 
+TEST_CASE("a volume whose leader is heard by its followers is not down") {
+    Facts facts = all_well();
+    volume_on(facts, 1).replicas[NodeId{2}] = {{"follows", 3}};
+    const std::vector<Problem> found = diagnose(facts);
+    REQUIRE(found.size() == 1);
+    CHECK(found[0].kind->code == "VOLUME_SHORT");
+}
+
+TEST_CASE("two volumes that are split are two problems") {
+    Facts facts = all_well();
+    facts.mirror.emplace().is_split = true;
+    const Json same = {{"code", "MIRROR_SPLIT"}, {"title", diagnose(facts).at(0).title}};
+    volume_on(facts, 3).share.set("problems", std::vector<Json>(1, same));
+    const std::vector<Problem> found = diagnose(facts);
+    REQUIRE(found.size() == 2);
+    CHECK(found[0].title.substr(0, 8) != found[1].title.substr(0, 8));
+}
+
 TEST_CASE("a large chunkd holds only one copy of each chunk") {
     CHECK(after_copies(Facts(), {10, 10, 40}) == 10);
     CHECK(after_copies(Facts(), {10, 40, 10, 10}) == 15);
