@@ -63,7 +63,8 @@ private:
     Ledger ledger_{line_, serving_};
     bool applies_ = false;
     std::map<InodeId, Name> last_names_;
-    uint64_t common_ = 0;  // the snapshot, at the serving site
+    std::map<Name, InodeId> unlinked_;  // by this run
+    uint64_t common_ = 0;               // the snapshot, at the serving site
 };
 
 Status Meeting::read(Site& site, uint64_t from, uint64_t to, Changes* changes) {
@@ -232,11 +233,11 @@ Status Meeting::change(const Item& item, InodeId* copy) {
     return {};
 }
 
-// A file was removed for a new one of its name, which does not come.
+// A file was removed for a new one of its name, which cannot be read. After other failures the name
+// stays free: a later run may succeed.
 Status Meeting::put_back(const Name& name) {
-    const auto old = lost.removed.find(name);
-    if (old == lost.removed.end() || !ledger_.taken().items.contains({old->second, name}))
-        return {};
+    const auto old = unlinked_.find(name);
+    if (old == unlinked_.end()) return {};
     InodeId shown;
     line_.on_loop([&] {
         shown = serving_.meta().views.number({common_, old->second, {}});
@@ -254,10 +255,12 @@ Status Meeting::carry_out(Item& item) {
     if (!item.conflict.empty()) return {};
     InodeId copy;
     const Status status = change(item, &copy);
+    if (status.is_ok() && item.kind == Item::remove && !item.is_directory)
+        unlinked_[item.at] = item.ino;
     if (status.is_ok()) return ledger_.note_taken(item, copy);
     item.conflict = words_of(status);
     if (status.code() == Errc::timedout) return status;
-    if (const Status back = item.kind == Item::edit ? Status() : put_back(item.at); !back.is_ok())
+    if (const Status back = status.code() == Errc::io ? put_back(item.at) : Status(); !back.is_ok())
         item.conflict += ", and the old file is only in the snapshot: " + words_of(back);
     return {};
 }
@@ -285,17 +288,19 @@ Status tell_items(Meeting& meeting, Reunion what, const wire::MirrorCut& common,
         if (item.kind == Item::move) text += " from " + meeting.path_of(item.from);
         const bool is_conflict = what != Reunion::lost && !item.conflict.empty();
         if (is_conflict) text += ": " + item.conflict;
+        Status laid;
         if (is_conflict && what == Reunion::apply && item.kind != Item::remove &&
             !item.is_directory) {
-            const Status laid = meeting.lay_aside(item, aside + path);
-            if (laid.code() != Errc::io) LFS_TRY(laid.with_context(aside + path));
-            text += laid.is_ok() ? "; see " + aside + path : "; it cannot be read, and is not kept";
+            laid = meeting.lay_aside(item, aside + path);
+            text += laid.is_ok() ? "; see " + aside + path
+                                 : "; it is not laid aside: " + words_of(laid);
         }
         const char* verdict = what == Reunion::lost    ? ""
                               : is_conflict            ? "CONFLICT "
                               : what == Reunion::apply ? "taken    "
                                                        : "clean    ";
         if (!say(verdict + tame(text))) return Status(Errc::intr, "broken off: it may be repeated");
+        if (laid.code() != Errc::io) LFS_TRY(laid.with_context(aside + path));
         ++count, conflicts += is_conflict ? 1 : 0;
     }
     const std::string earlier =

@@ -66,6 +66,34 @@ void order_group(Here& here, const GroupOrder& order, const ApiDone& done, int t
     });
 }
 
+// Whether this replica is the best that is left of its volume; `answers` are those of all metads.
+// Its own log may be older than a move, and name other members than the volume has.
+// Gives the metads without a replica: an emptied one opens none unless the map wants it there, so
+// the volume would never hear of it.
+Result<std::vector<NodeId>> weigh_replicas(Here& here,
+                                           const ConsensusStatus& cluster,
+                                           const std::vector<ApiAnswer>& answers) {
+    const Volume* volume = here.service.settings().cluster->map().find(here.group());
+    std::set<NodeId> heard;
+    std::vector<NodeId> without;
+    for (size_t i = 0; i < answers.size(); ++i) {
+        if (!answers[i].is_ok()) continue;
+        const NodeId metad = cluster.members[i].node;
+        heard.insert(metad);
+        Json replica;
+        for (const Json& one : answers[i].json["items"].items()) {
+            if (one["group"].number() == here.group()) replica = one;
+        }
+        if (replica.is_null()) without.push_back(metad);
+        if (replica["last_index"].number() > here.consensus.status().last.value)
+            return Status(Errc::conflict,
+                          metad_name(metad) + " has a longer log of this volume: recover it there");
+    }
+    if (volume != nullptr) LFS_TRY(check_all_heard(*volume, cluster, heard));
+    if (heard.size() < answers.size()) without.clear();
+    return without;
+}
+
 // A directive changes the version of the nodes: so clients and chunkds hear of the new metad.
 void take_in(Here& here, const GroupOrder& order, const ApiDone& done) {
     order_group(here, order, [=, &here](const ApiAnswer& answer) {
@@ -197,30 +225,24 @@ void compact_log(Here& here, const ApiRequest&, const ApiDone& done) {
     });
 }
 
-// An emptied metad opens a replica only where the map wants it, and one that a volume was leaving
-// does not. It would never be heard, so it is asked.
 void recover_group(Here& here, const ApiRequest&, const ApiDone& done) {
-    std::vector<NodeId> metads;
-    std::vector<std::string> addresses;
-    for (const auto& member : here.service.settings().cluster->consensus.status().members) {
-        metads.push_back(member.node);
-        addresses.push_back(member.address);
-    }
-    const auto recover = [=, &here](const std::vector<ApiAnswer>& answers) {
-        GroupOrder order{GroupOrder::recover, here.self()};
-        const auto is_ours = [&](const Json& one) { return one["group"].number() == here.group(); };
-        for (size_t i = 0; i < answers.size(); ++i) {
-            if (answers[i].is_ok() &&
-                std::ranges::none_of(answers[i].json["items"].items(), is_ours))
-                order.without_replica.push_back(metads[i]);
-        }
-        order_group(here, order, [=, &here](const ApiAnswer& answer) {
-            if (answer.is_ok()) here.service.adopt_when_leading();
-            done(answer);
-        });
+    const auto recover = [=, &here](const std::vector<NodeId>& without_replica) {
+        order_group(here,
+                    {GroupOrder::recover, here.self(), without_replica},
+                    [=, &here](const ApiAnswer& answer) {
+                        if (answer.is_ok()) here.service.adopt_when_leading();
+                        done(answer);
+                    });
     };
     if (here.group() == 0) return recover({});
-    here.asker.ask_all(addresses, {"GET", "/login/volumes"}, kRpcTimeout, recover);
+    const ConsensusStatus cluster = here.service.settings().cluster->consensus.status();
+    std::vector<std::string> addresses;
+    for (const auto& member : cluster.members) addresses.push_back(member.address);
+    const auto answered = [=, &here](const std::vector<ApiAnswer>& answers) {
+        LFS_OR_ANSWER(const std::vector<NodeId> emptied, weigh_replicas(here, cluster, answers));
+        recover(emptied);
+    };
+    here.asker.ask_all(addresses, {"GET", "/login/volumes"}, kRpcTimeout, answered);
 }
 
 void adopt_metadata(Office& at, const ApiRequest& request, const ApiDone& done) {

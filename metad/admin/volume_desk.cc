@@ -30,6 +30,23 @@ std::string names_of(const std::vector<NodeId>& metads) {
     return fmt::format("{}", fmt::join(names, ","));
 }
 
+Status check_all_heard(const Volume& volume,
+                       const ConsensusStatus& cluster,
+                       const std::set<NodeId>& heard) {
+    std::vector<NodeId> silent;
+    for (const auto& member : cluster.members) {
+        if (!heard.contains(member.node) && (volume.wants(member.node) || !volume.settled))
+            silent.push_back(member.node);
+    }
+    if (silent.empty()) return {};
+    return Status(
+        Errc::conflict,
+        fmt::format(
+            "{} may be in use: nothing is heard of {}. Start them, or remove those that are lost",
+            volume.name,
+            names_of(silent)));
+}
+
 // --- what the metads say -------------------------------------------------------------------------
 
 void VolumeDesk::tick() {
@@ -58,7 +75,11 @@ void VolumeDesk::ask_metads() {
     is_asking_ = true;
     auto answered = [this, metads, all = std::exchange(waiting_, {})](const auto& answers) {
         heard_.clear();
-        for (size_t i = 0; i < answers.size(); ++i) take(metads[i], answers[i].json);
+        answered_.clear();
+        for (size_t i = 0; i < answers.size(); ++i) {
+            take(metads[i], answers[i].json);
+            if (answers[i].is_ok()) answered_.insert(metads[i]);
+        }
         surveyed_at_ = leader_.loop.now();
         keep_up();
         for (const Task& then : all) then();
@@ -118,16 +139,17 @@ Result<uint32_t> VolumeDesk::next_group(const VolumeMap& map) const {
     size_t silent = 0;
     for (const auto& [id, node] : leader_.nodes) {
         if (leader_.directive(Directive::removed, id)) continue;
-        node.last_beat != 0 ? told.push_back(node.last_volume) : void(++silent);
+        const bool has_beaten = node.total_bytes != 0;
+        has_beaten ? told.push_back(node.last_volume) : void(++silent);
     }
     if (silent > told.size()) {
         return Status(Errc::conflict,
                       "half of the chunkds must be online: only they know all volumes, should the "
                       "map be an old one. See `lumeofs node`");
     }
-    // One chunkd alone is believed only so far: its key must not use all numbers up.
+    // One chunkd against all others is believed only so far: its key must not use all numbers up.
     constexpr uint32_t kForgottenMax = 16;
-    told.resize(told.size() + 2);
+    if (told.size() < 2) told.assign(2, told.empty() ? 0 : uint32_t{told[0]});
     std::ranges::sort(told, std::greater());
     last = std::max(last, std::min(told[1], kLastGroup));
     last = std::clamp(told[0], last, last + kForgottenMax);

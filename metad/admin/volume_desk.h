@@ -24,6 +24,7 @@ public:
     // `then` comes when all was asked anew; from inside if there can be no volume.
     void survey(Task then);
     std::vector<VolumeFacts> facts() const;  // of the living, by the last survey
+    const std::set<NodeId>& answered() const { return answered_; }
     bool has_surveyed() const { return surveyed_at_ != 0; }
     void tick();
 
@@ -42,12 +43,18 @@ private:
     Here& here_;
     Leader& leader_;
     std::map<uint32_t, VolumeFacts> heard_;
+    std::set<NodeId> answered_;
     std::vector<Task> waiting_;
     bool is_asking_ = false;
     Nanos surveyed_at_ = 0;
     std::deque<std::tuple<std::string, Change, Changed>> changes_;  // the first is under way
 };
 
+// Nothing is given up while a metad is silent that may have a vote in the volume: it may be serving
+// behind a cut in the network. During a move the map does not know which ones those are.
+Status check_all_heard(const Volume& volume,
+                       const ConsensusStatus& cluster,
+                       const std::set<NodeId>& heard);
 wire::MapChangeT change_of(const Volume& volume, const std::string& what);
 std::string names_of(const std::vector<NodeId>& metads);
 

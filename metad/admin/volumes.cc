@@ -162,26 +162,21 @@ void change_volume(Office& at,
     });
 }
 
-// A volume without a known leader may be serving behind a cut in the network.
-std::string why_it_may_serve(const Leader& leader, const VolumeFacts& one) {
-    if (one.followed()) return metad_name(one.followed()) + " leads it, but does not answer here";
-    std::vector<NodeId> silent;
-    for (const auto& member : leader.consensus.status().members) {
-        if (one.volume.wants(member.node) && member.silent_for > kElectionTimeoutMin)
-            silent.push_back(member.node);
-    }
-    if (2 * silent.size() <= one.volume.wanted.size()) return "";
-    return "nothing is heard of " + names_of(silent) +
-           ". Start them, or remove those that are lost";
-}
-
-std::optional<ApiAnswer> refusal_to_delete(const Leader& leader,
+std::optional<ApiAnswer> refusal_to_delete(const Office& at,
                                            const VolumeFacts& one,
                                            const Json& given) {
     const std::string& name = one.volume.name;
     if (!one.leader()) {
-        if (const std::string why = why_it_may_serve(leader, one); !why.empty())
-            return api_error(409, "busy", name + " may be in use: " + why, "lumeofs status");
+        if (one.followed())
+            return api_error(409,
+                             "busy",
+                             fmt::format("{} may be in use: {} leads it, but does not answer here",
+                                         name,
+                                         metad_name(one.followed())),
+                             "lumeofs status");
+        const Status heard =
+            check_all_heard(one.volume, at.leader.consensus.status(), at.volumes.answered());
+        if (!heard.is_ok()) return api_error(heard);
         if (given["lost"].flag()) return std::nullopt;
         return api_error(
             409,
@@ -258,6 +253,13 @@ void list_map_changes(Office& at, const ApiRequest& request, const ApiDone& done
 
 void create_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
     if (at.here.volumes == nullptr) return done(api_error(Status(Errc::nosys)));
+    // A new leader has not heard the chunkds yet.
+    if (at.leader.loop.now() - at.leader.since < 2 * kBeat &&
+        !at.volumes.next_group(at.leader.cluster->map())) {
+        at.leader.loop.after(kBeat / 10,
+                             at.leader.guarded([=, &at] { create_volume(at, request, done); }));
+        return;
+    }
     const std::string name = request.arguments["name"].text();
     const auto make = [=, &at](const VolumeMap& map) -> Result<wire::MapChangeT> {
         LFS_TRY(check_volume_name(map, name));
@@ -304,7 +306,7 @@ void move_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
 void delete_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const Volume named, volume_to_change(at.leader.cluster->map(), request.subject));
     with_volume(at, named.name, done, [=, &at](const VolumeFacts& one) {
-        if (const auto refusal = refusal_to_delete(at.leader, one, request.arguments))
+        if (const auto refusal = refusal_to_delete(at, one, request.arguments))
             return done(*refusal);
         const auto make = [group = one.volume.group](const VolumeMap& map) {
             Volume volume = *map.find(group);

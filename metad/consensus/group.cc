@@ -101,11 +101,12 @@ bool Group::is_standby(NodeId node) const {
     return member != nullptr && member->role == raft::MemberRole::standby;
 }
 
-NodeId Group::another_member() const {
-    const auto found = std::find_if(heard_.begin(), heard_.end(), [this](const auto& said) {
-        return said.second.member && !is_standby(said.first);
-    });
-    return found == heard_.end() ? NodeId() : found->first;
+std::vector<NodeId> Group::other_members() const {
+    std::vector<NodeId> all;
+    for (const auto& [node, said] : heard_) {
+        if (said.member && !is_standby(node)) all.push_back(node);
+    }
+    return all;
 }
 
 std::string Group::needs_people() const {
@@ -118,7 +119,7 @@ std::string Group::needs_people() const {
         std::all_of(members.begin(), members.end(), [this](const raft::Member& other) {
             return other.id == own_.node || came_back_empty(other);
         });
-    if (others_lost && !another_member() && (members.size() > 1 || !member)) {
+    if (others_lost && other_members().empty() && (members.size() > 1 || !member)) {
         return fmt::format(
             "no other metad has a vote: their disks are new, or may have lost something. If there "
             "are no better ones, go on with what this one has: lumeofs raft recover {}. Changes "

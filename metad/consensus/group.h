@@ -71,8 +71,8 @@ public:
     bool answers(const raft::Member& member) const;
     Nanos silent_for(const raft::Member& member) const;
     bool came_back_empty(const raft::Member& member) const;
-    // One that has a vote by its own log, which may know a newer group than this one; 0 = none.
-    NodeId another_member() const;
+    // Those that have a vote by their own log, which may know a newer group than this one.
+    std::vector<NodeId> other_members() const;
 
     void set_disk_full(bool full) { disk_full_ = full; }
     bool disk_full(NodeId node) const;

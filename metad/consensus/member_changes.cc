@@ -235,8 +235,9 @@ void MemberChanges::recover(const GroupOrder& order, const Answer& done) {
         return is_gone_ &&
                (is_gone_(other) || std::ranges::count(order.without_replica, other) != 0);
     };
-    if (const NodeId other = group_.another_member(); other && !is_gone(other))
-        return may_have_disk(other);
+    for (NodeId other : group_.other_members()) {
+        if (!is_gone(other)) return may_have_disk(other);
+    }
     const raft::NodeStatus core = raft_.status();
     raft::Membership next = core.membership;
     std::erase_if(next.members, [&](const auto& one) { return one.id != node && is_gone(one.id); });
@@ -249,9 +250,10 @@ void MemberChanges::recover(const GroupOrder& order, const Answer& done) {
         const Introduction* said = group_.heard(member.id, kIntroductionHolds);
         if (said == nullptr) return may_have_disk(member.id);
         if (std::pair(said->last_term, said->last) > std::pair(core.last_term, core.last)) {
-            return refuse(fmt::format("metad {} has more than this one: lumeofs raft recover {}",
+            return refuse(fmt::format("metad {} has more than this one: lumeofs raft recover {}{}",
                                       member.id.value,
-                                      member.id.value));
+                                      member.id.value,
+                                      is_gone_ ? " --volume NAME" : ""));
         }
         if (!group_.is_standby(member.id)) member.role = raft::MemberRole::learner;
         member.disk = said->disk;
