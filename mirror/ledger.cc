@@ -47,7 +47,7 @@ Status Ledger::open(InodeId dir, const std::string& name, bool to_write) {
 }
 
 void Ledger::take(char state, InodeId ino, InodeId copy, const Name& at) {
-    (state == 'b' ? begun_ : taken_.items).emplace(ino, at);
+    (state == 'b' ? begun_ : state == 'p' ? put_back_ : taken_.items).emplace(ino, at);
     if (copy) taken_.copies[ino] = copy, originals_[copy] = ino;
 }
 

@@ -20,9 +20,11 @@ public:
     Status open(InodeId dir, const std::string& name, bool to_write);
     Status note_begun(const Item& item) { return note('b', item, {}); }
     Status note_taken(const Item& item, InodeId copy) { return note('t', item, copy); }
+    Status note_put_back(const Item& item) { return note('p', item, {}); }
 
     const Taken& taken() const { return taken_; }
     bool was_begun(const Item& item) const { return begun_.contains({item.ino, item.at}); }
+    bool was_put_back(const Item& item) const { return put_back_.contains({item.ino, item.at}); }
     InodeId copy_of(InodeId ino) const;  // itself, if there is none
     InodeId original_of(InodeId ino) const;
 
@@ -36,7 +38,7 @@ private:
     bool writes_ = false;
     Taken taken_;
     std::map<InodeId, InodeId> originals_;
-    std::set<std::pair<InodeId, Name>> begun_;
+    std::set<std::pair<InodeId, Name>> begun_, put_back_;
 };
 
 }  // namespace lumeofs::mirror

@@ -63,8 +63,7 @@ private:
     Ledger ledger_{line_, serving_};
     bool applies_ = false;
     std::map<InodeId, Name> last_names_;
-    std::map<Name, InodeId> unlinked_;  // by this run
-    uint64_t common_ = 0;               // the snapshot, at the serving site
+    uint64_t common_ = 0;  // the snapshot, at the serving site
 };
 
 Status Meeting::read(Site& site, uint64_t from, uint64_t to, Changes* changes) {
@@ -236,8 +235,11 @@ Status Meeting::change(const Item& item, InodeId* copy) {
 // A file was removed for a new one of its name, which cannot be read. After other failures the name
 // stays free: a later run may succeed.
 Status Meeting::put_back(const Name& name) {
-    const auto old = unlinked_.find(name);
-    if (old == unlinked_.end()) return {};
+    const auto old = lost.removed.find(name);
+    if (old == lost.removed.end() || lost.directories.contains(old->second)) return {};
+    const Item removal{Item::remove, old->second, false, name};
+    if (!ledger_.taken().items.contains({removal.ino, name}) || ledger_.was_put_back(removal))
+        return {};
     InodeId shown;
     line_.on_loop([&] {
         shown = serving_.meta().views.number({common_, old->second, {}});
@@ -248,15 +250,13 @@ Status Meeting::put_back(const Name& name) {
         then ? FileCopy(line_, serving_, serving_).make(*then, name.dir, name.name).status()
              : then.status();
     line_.on_loop([&] { serving_.meta().views.count(shown, -1); });
-    return made.code() == Errc::exist ? Status() : made;
+    return made.is_ok() || made.code() == Errc::exist ? ledger_.note_put_back(removal) : made;
 }
 
 Status Meeting::carry_out(Item& item) {
     if (!item.conflict.empty()) return {};
     InodeId copy;
     const Status status = change(item, &copy);
-    if (status.is_ok() && item.kind == Item::remove && !item.is_directory)
-        unlinked_[item.at] = item.ino;
     if (status.is_ok()) return ledger_.note_taken(item, copy);
     item.conflict = words_of(status);
     if (status.code() == Errc::timedout) return status;

@@ -73,24 +73,34 @@ void order_group(Here& here, const GroupOrder& order, const ApiDone& done, int t
 Result<std::vector<NodeId>> weigh_replicas(Here& here,
                                            const ConsensusStatus& cluster,
                                            const std::vector<ApiAnswer>& answers) {
-    const Volume* volume = here.service.settings().cluster->map().find(here.group());
     std::set<NodeId> heard;
+    for (size_t i = 0; i < answers.size(); ++i) {
+        if (answers[i].is_ok()) heard.insert(cluster.members[i].node);
+    }
+    LFS_TRY(check_all_heard("the volume", cluster, heard));
+    const ConsensusStatus own = here.consensus.status();
     std::vector<NodeId> without;
     for (size_t i = 0; i < answers.size(); ++i) {
-        if (!answers[i].is_ok()) continue;
         const NodeId metad = cluster.members[i].node;
-        heard.insert(metad);
+        const auto refusal = [metad](const std::string& why) {
+            return Status(Errc::conflict, metad_name(metad) + " " + why);
+        };
+        if (answers[i].json["metads"].text() != metads_of(cluster))
+            return refusal("knows other metads than this one. Wait until `lumeofs raft` is well");
         Json replica;
         for (const Json& one : answers[i].json["items"].items()) {
             if (one["group"].number() == here.group()) replica = one;
         }
-        if (replica.is_null()) without.push_back(metad);
-        if (replica["last_index"].number() > here.consensus.status().last.value)
-            return Status(Errc::conflict,
-                          metad_name(metad) + " has a longer log of this volume: recover it there");
+        if (replica.is_null()) {
+            without.push_back(metad);
+        } else if (replica["last_index"].is_null()) {
+            return refusal(
+                "has not opened its replica, which may have more: " +
+                (replica["trouble"].is_null() ? "try again" : replica["trouble"].text()));
+        } else if (end_of_log(replica) > std::pair(own.last_term.value, own.last.value)) {
+            return refusal("has more of this volume: recover it there");
+        }
     }
-    if (volume != nullptr) LFS_TRY(check_all_heard(*volume, cluster, heard));
-    if (heard.size() < answers.size()) without.clear();
     return without;
 }
 

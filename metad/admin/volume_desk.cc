@@ -30,20 +30,29 @@ std::string names_of(const std::vector<NodeId>& metads) {
     return fmt::format("{}", fmt::join(names, ","));
 }
 
-Status check_all_heard(const Volume& volume,
+std::string metads_of(const ConsensusStatus& cluster) {
+    std::vector<NodeId> metads;
+    for (const auto& member : cluster.members) metads.push_back(member.node);
+    return names_of(metads);
+}
+
+std::pair<uint64_t, uint64_t> end_of_log(const Json& replica) {
+    return {replica["last_term"].number(), replica["last_index"].number()};
+}
+
+Status check_all_heard(const std::string& volume,
                        const ConsensusStatus& cluster,
                        const std::set<NodeId>& heard) {
     std::vector<NodeId> silent;
     for (const auto& member : cluster.members) {
-        if (!heard.contains(member.node) && (volume.wants(member.node) || !volume.settled))
-            silent.push_back(member.node);
+        if (!heard.contains(member.node)) silent.push_back(member.node);
     }
     if (silent.empty()) return {};
     return Status(
         Errc::conflict,
         fmt::format(
             "{} may be in use: nothing is heard of {}. Start them, or remove those that are lost",
-            volume.name,
+            volume,
             names_of(silent)));
 }
 

@@ -50,11 +50,14 @@ private:
     std::deque<std::tuple<std::string, Change, Changed>> changes_;  // the first is under way
 };
 
-// Nothing is given up while a metad is silent that may have a vote in the volume: it may be serving
-// behind a cut in the network. During a move the map does not know which ones those are.
-Status check_all_heard(const Volume& volume,
+// Nothing is given up while a metad is silent: the volume may be serving behind a cut in the
+// network. The map does not tell which metads have it: it may be moving, or the map be an old one.
+Status check_all_heard(const std::string& volume,
                        const ConsensusStatus& cluster,
                        const std::set<NodeId>& heard);
+// Of a replica that a metad has told of. The greater one has more, as in an election.
+std::pair<uint64_t, uint64_t> end_of_log(const Json& replica);
+std::string metads_of(const ConsensusStatus& cluster);
 wire::MapChangeT change_of(const Volume& volume, const std::string& what);
 std::string names_of(const std::vector<NodeId>& metads);
 

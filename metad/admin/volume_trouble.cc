@@ -59,9 +59,9 @@ Problem without_leader(const VolumeFacts& one) {
         "@" + volume.name,
         fmt::format("volume {} has no leader; it is on {}", volume.name, names_of(volume.wanted)),
         {{"start those of its metads that are down", "lumeofs volume query"}}};
-    const auto last = [](const auto& replica) { return replica.second["last_index"].number(); };
+    const auto last = [](const auto& replica) { return end_of_log(replica.second); };
     const auto best = std::ranges::max_element(one.replicas, {}, last);
-    if (best != one.replicas.end() && last(*best) != 0) {
+    if (best != one.replicas.end() && last(*best).second != 0) {
         problem.next.push_back(
             {"if they are lost, and were removed or emptied",
              fmt::format(
@@ -69,7 +69,7 @@ Problem without_leader(const VolumeFacts& one) {
     }
     const bool is_new = volume.state == wire::VolumeState::creating;
     problem.next.push_back(
-        {is_new ? "if the metad that was making it has died, give it up and make it anew"
+        {is_new ? "if the metad that was making it is lost and removed, give it up and make it anew"
                 : "if all its disks are lost, restore it (VOLUMES.md), or give it up",
          "lumeofs volume delete " + volume.name + " --lost"});
     problem.told_after = (is_new ? 5 : 1) * kElectionTimeoutMax;

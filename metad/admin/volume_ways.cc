@@ -61,6 +61,7 @@ Json counts_of(const Report& report) {
 
 // Answers when all have said theirs, or the time is over.
 struct Telling {
+    std::string metads;
     std::map<uint32_t, Json> replicas;
     size_t left = 1;
     ApiDone done;
@@ -68,7 +69,9 @@ struct Telling {
     void end() {
         std::vector<Json> items;
         for (const auto& [group, one] : replicas) items.push_back(one);
-        if (const ApiDone answer = std::exchange(done, nullptr)) answer(api_list(items));
+        ApiAnswer all = api_list(items);
+        all.json.set("metads", metads);
+        if (const ApiDone answer = std::exchange(done, nullptr)) answer(all);
     }
     void said() {
         if (--left == 0) end();
@@ -113,14 +116,16 @@ Json share_of(const Leader& leader) {
 
 void tell_of_volumes(Here& here, const ApiRequest& request, const ApiDone& done) {
     if (const Status may = check_is_metad(here, request); !may.is_ok()) return done(api_error(may));
-    const auto all = std::make_shared<Telling>(Telling{{}, 1, done});
+    const auto all =
+        std::make_shared<Telling>(Telling{metads_of(here.consensus.status()), {}, 1, done});
     for (const auto& [number, own] : here.volumes->all()) {
         const uint32_t group = number;
         Json& replica = all->replicas[group];
         replica = {{"group", group}, {"trouble", Json::unless_empty(own.trouble)}};
         if (own.admin == nullptr) continue;
         replica.set("backup", own_backups(own.admin->here()));
-        replica.set("last_index", own.admin->here().consensus.status().last.value);
+        const ConsensusStatus log = own.admin->here().consensus.status();
+        replica.set("last_term", log.last_term.value).set("last_index", log.last.value);
         if (const NodeId leader = own.admin->here().consensus.leader(); leader != here.self())
             replica.set("follows", leader.value);
         Office* office = own.admin->here().office();

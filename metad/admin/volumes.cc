@@ -175,7 +175,7 @@ std::optional<ApiAnswer> refusal_to_delete(const Office& at,
                                          metad_name(one.followed())),
                              "lumeofs status");
         const Status heard =
-            check_all_heard(one.volume, at.leader.consensus.status(), at.volumes.answered());
+            check_all_heard(name, at.leader.consensus.status(), at.volumes.answered());
         if (!heard.is_ok()) return api_error(heard);
         if (given["lost"].flag()) return std::nullopt;
         return api_error(

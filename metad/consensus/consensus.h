@@ -20,7 +20,7 @@ enum class RaftRole : uint8_t { follower, candidate, leader, learner };
 
 struct ConsensusStatus {
     RaftRole role = RaftRole::follower;
-    Term term;
+    Term term, last_term;
     NodeId leader;                          // 0 = unknown
     LogIndex last, commit, applied, first;  // of the log kept
     struct Member {

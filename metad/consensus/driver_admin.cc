@@ -107,6 +107,7 @@ ConsensusStatus RaftDriver::status() const {
     status.term = core.term;
     status.leader = core.leader;
     status.last = core.last;
+    status.last_term = core.last_term;
     status.commit = core.commit;
     status.applied = raft_.state().applied();
     status.first = storage_->log->floor().index + 1;

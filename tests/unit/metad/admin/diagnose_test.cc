@@ -178,6 +178,13 @@ TEST_CASE("a node may not stop while it is needed, or while that is not known") 
     CHECK(!why_not_stop(facts, facts.group.members[0]).empty());
 }
 
+TEST_CASE("a volume is to be recovered from the newest log, not from the longest") {
+    Facts facts = all_well();
+    volume_on(facts, 1).replicas = {{NodeId{1}, {{"last_term", 5}, {"last_index", 120}}},
+                                    {NodeId{2}, {{"last_term", 6}, {"last_index", 101}}}};
+    CHECK(diagnose(facts).at(0).next.at(1).command == "lumeofs raft recover master-2 --volume v");
+}
+
 TEST_CASE("a node is not emptied if the others are too few, too full or in too few zones") {
     const auto why_not = [](void (*change)(Facts&)) {
         Facts facts = all_well();
