@@ -458,7 +458,7 @@ std::vector<Problem> diagnose(const Facts& facts) {
         return {{"METADATA_OLD",
                  "",
                  "an earlier state of the metadata is being adopted",
-                 {{"nothing is to be done: this ends by itself", "lumeofs status --watch"}}}};
+                 {{kEndsByItself, "lumeofs status --watch"}}}};
     if (facts.metadata_old) {
         return {{"METADATA_OLD",
                  "",

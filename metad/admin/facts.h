@@ -93,6 +93,7 @@ struct VolumeFacts {
     NodeId leader() const { return NodeId{share["leader"].number()}; }
     // As its followers say. It may serve, though it has not answered the survey.
     NodeId followed() const;
+    std::vector<NodeId> not_empty() const;  // a replica that is not open may have anything
     std::vector<Seat> seats() const;
 };
 

@@ -39,8 +39,9 @@ Problem problem_of(const Json& said, const ProblemKind& kind, const std::string&
     if (one.next.empty())
         one.next.push_back({sentence_for_volume(std::string(kind.help), name), ""});
     if (kind.code == "METADATA_OLD") {
-        one.next.push_back(
-            {"to go on from this state", "lumeofs raft adopt --lost --volume " + name});
+        if (one.next[0].text != kEndsByItself)
+            one.next.push_back(
+                {"to go on from this state", "lumeofs raft adopt --lost --volume " + name});
         one.impact = "the programs on this volume wait";
     } else {
         one.impact = said["impact"].text();
@@ -52,13 +53,17 @@ Problem problem_of(const Json& said, const ProblemKind& kind, const std::string&
     return one;
 }
 
-Problem without_leader(const VolumeFacts& one) {
+Problem without_leader(const VolumeFacts& one, bool was_restored) {
     const Volume& volume = one.volume;
     Problem problem{
         "VOLUME_DOWN",
         "@" + volume.name,
         fmt::format("volume {} has no leader; it is on {}", volume.name, names_of(volume.wanted)),
         {{"start those of its metads that are down", "lumeofs volume query"}}};
+    if (was_restored)
+        problem.next.push_back(
+            {"a restore forgets metads, and one of those may have it: take each one in first",
+             "lumeofs raft add NODE --learner"});
     const auto last = [](const auto& replica) { return end_of_log(replica.second); };
     const auto best = std::ranges::max_element(one.replicas, {}, last);
     if (best != one.replicas.end() && last(*best).second != 0) {
@@ -76,7 +81,23 @@ Problem without_leader(const VolumeFacts& one) {
     return problem;
 }
 
-void look_at_replicas(const VolumeFacts& one, std::vector<Problem>& found) {
+// It was recovered or restored while group 0 did not know the metads that had it.
+void look_for_two_leaders(const VolumeFacts& one, std::vector<Problem>& found) {
+    std::vector<NodeId> leaders;
+    for (const auto& [node, said] : one.replicas) {
+        if (!said["share"].is_null()) leaders.push_back(node);
+    }
+    if (leaders.size() < 2) return;
+    found.push_back(
+        {"VOLUME_DOWN",
+         "@" + one.volume.name,
+         fmt::format("volume {} is there twice, led by {}", one.volume.name, names_of(leaders)),
+         {{"choose one; stop the metads of the other, and run on each",
+           fmt::format("lumeofs-metad-tool set-aside DATA_DIR --group {}", one.volume.group)}}});
+    found.back().told_after = kElectionTimeoutMax;
+}
+
+void look_at_replicas(const VolumeFacts& one, bool was_restored, std::vector<Problem>& found) {
     const std::string &name = one.volume.name, about = "@" + name;
     std::vector<NodeId> lacking;
     const std::vector<Seat> seats = one.seats();
@@ -111,7 +132,7 @@ void look_at_replicas(const VolumeFacts& one, std::vector<Problem>& found) {
              {{"mend the way between the two; to see them", "lumeofs raft"}}});
         found.back().told_after = kElectionTimeoutMax;
     } else if (!one.leader()) {
-        found.push_back(without_leader(one));
+        found.push_back(without_leader(one, was_restored));
         found.back().title += why;
     } else if (!one.volume.settled && is_whole && why.empty()) {
         found.push_back({"VOLUME_MOVING",
@@ -133,6 +154,15 @@ NodeId VolumeFacts::followed() const {
         if (const NodeId other{said["follows"].number()}) return other;
     }
     return {};
+}
+
+std::vector<NodeId> VolumeFacts::not_empty() const {
+    std::vector<NodeId> metads;
+    for (const auto& [node, said] : replicas) {
+        if (said["last_index"].is_null() || said["last_index"].number() != 0)
+            metads.push_back(node);
+    }
+    return metads;
 }
 
 std::vector<Seat> VolumeFacts::seats() const {
@@ -172,8 +202,9 @@ void look_at_volumes(const Facts& facts, std::vector<Problem>& found) {
     }
     std::vector<Problem> theirs;
     for (const VolumeFacts& one : facts.volumes) {
+        look_for_two_leaders(one, theirs);
         if (one.volume.state != wire::VolumeState::creating || !one.leader())
-            look_at_replicas(one, theirs);
+            look_at_replicas(one, facts.generation != 0, theirs);
         for (const Json& said : one.share["problems"].items()) {
             const ProblemKind* kind = find_problem_kind(said["code"].text());
             const bool is_of_all =

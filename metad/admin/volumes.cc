@@ -177,6 +177,16 @@ std::optional<ApiAnswer> refusal_to_delete(const Office& at,
         const Status heard =
             check_all_heard(name, at.leader.consensus.status(), at.volumes.answered());
         if (!heard.is_ok()) return api_error(heard);
+        if (const std::vector<NodeId> left = one.not_empty(); !left.empty())
+            return api_error(409,
+                             "would_lose_data",
+                             fmt::format("{} is not lost: something is left on {}. Wait for its "
+                                         "leader, or recover it. Only to GIVE that UP, run there "
+                                         "`lumeofs-metad-tool set-aside DATA_DIR --group {}`",
+                                         name,
+                                         names_of(left),
+                                         one.volume.group),
+                             "lumeofs status");
         if (given["lost"].flag()) return std::nullopt;
         return api_error(
             409,

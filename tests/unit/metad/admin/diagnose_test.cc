@@ -185,6 +185,20 @@ TEST_CASE("a volume is to be recovered from the newest log, not from the longest
     CHECK(diagnose(facts).at(0).next.at(1).command == "lumeofs raft recover master-2 --volume v");
 }
 
+TEST_CASE("after a restore the forgotten metads are asked for, before a volume is recovered") {
+    Facts facts = all_well();
+    facts.generation = 1;
+    volume_on(facts, 1).replicas = {{NodeId{1}, {{"last_term", 5}, {"last_index", 120}}}};
+    CHECK(diagnose(facts).at(0).next.at(1).command == "lumeofs raft add NODE --learner");
+}
+
+TEST_CASE("a volume with two leaders is down") {
+    Facts facts = all_well();
+    VolumeFacts& one = volume_on(facts, 3);
+    one.replicas[NodeId{1}] = one.replicas[NodeId{6}] = {{"share", one.share}};
+    CHECK(diagnose(facts).at(0).title == "volume v is there twice, led by master-1,master-6");
+}
+
 TEST_CASE("a node is not emptied if the others are too few, too full or in too few zones") {
     const auto why_not = [](void (*change)(Facts&)) {
         Facts facts = all_well();
