@@ -11,7 +11,6 @@ namespace {
 constexpr Nanos kFollowMapEvery = 100 * kMillisecond;
 constexpr Nanos kOpenAgain = 10 * kSecond;
 constexpr Nanos kNeedlessFor = 2 * kSecond;
-constexpr Nanos kUnreadableKept = kMinute;
 constexpr Nanos kCallEvery = kSecond;
 constexpr Nanos kRestMax = kSecond;
 constexpr const char* kErasing = "erasing";         // while it is there the rest counts for nothing
@@ -142,14 +141,13 @@ void Volumes::rest_after(Nanos began) {
     next_turn_.start(kMillisecond, [this] { follow_map(); });
 }
 
-// The map may be that of an old backup: so a member stays, whatever it says.
+// The map may be that of an old backup: so a member stays, and so does what cannot be opened.
 bool Volumes::may_erase(Room& room, const Volume& volume) const {
     if (room.replica && room.replica->writes_backup()) return false;  // its end would wait for that
     if (volume.is_deleted()) return true;
     if (planted_bug("volumes.erased_when_unwanted")) return !volume.wants(shelter_.config.node_id);
     const Nanos needless_for = room.loop.now() - room.needed_at;
-    if (!room.replica) return !room.trouble.empty() && needless_for > kUnreadableKept;
-    return needless_for > kNeedlessFor && !room.replica->raft().group().is_member();
+    return room.replica && needless_for > kNeedlessFor && !room.replica->raft().group().is_member();
 }
 
 Status Volumes::give_up_votes(uint32_t finder) {

@@ -11,7 +11,7 @@
 // a start, does not wait for the end of a rest.
 //
 //   I31  A replica is erased only if its volume is deleted, or has settled elsewhere. In that case
-//        its own log does not name it any more, or it cannot be opened.
+//        its own log does not name it any more.
 //   I32  After a start no replica is opened before a leader of group 0 has had a look at this disk.
 //        If any group finds it in an older state, no replica on it keeps its vote: the metads that
 //        know it of another group may be off, or put back as well.

@@ -458,7 +458,7 @@ std::vector<Problem> diagnose(const Facts& facts) {
         return {{"METADATA_OLD",
                  "",
                  "an earlier state of the metadata is being adopted",
-                 {{kEndsByItself, "lumeofs status --watch"}}}};
+                 {{"nothing is to be done: this ends by itself", "lumeofs status --watch"}}}};
     if (facts.metadata_old) {
         return {{"METADATA_OLD",
                  "",

@@ -25,8 +25,6 @@ struct Problem {
     Nanos muted_until = 0;
 };
 
-constexpr const char* kEndsByItself = "nothing is to be done: this ends by itself";
-
 // The gravest first.
 std::vector<Problem> diagnose(const Facts& facts);
 void diagnose_mirror(const Facts& facts, std::vector<Problem>& found);  // mirrors.cc

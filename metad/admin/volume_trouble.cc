@@ -28,7 +28,8 @@ bool is_of_one_volume(const ProblemKind& kind) {
     return kind.code.starts_with("MIRROR_") || kind.code == "SYNCER_ONLY";
 }
 
-Problem problem_of(const Json& said, const ProblemKind& kind, const std::string& name) {
+Problem problem_of(const Json& said, const ProblemKind& kind, const VolumeFacts& volume) {
+    const std::string& name = volume.volume.name;
     Problem one{"VOLUME_DOWN", "@" + name, "volume " + name + ": " + said["title"].text()};
     one.kind.row = static_cast<size_t>(&kind - kProblemKinds);
     if (!said["about"].text().empty()) one.about += " " + said["about"].text();
@@ -39,7 +40,7 @@ Problem problem_of(const Json& said, const ProblemKind& kind, const std::string&
     if (one.next.empty())
         one.next.push_back({sentence_for_volume(std::string(kind.help), name), ""});
     if (kind.code == "METADATA_OLD") {
-        if (one.next[0].text != kEndsByItself)
+        if (!volume.share["is_adopting"].flag())
             one.next.push_back(
                 {"to go on from this state", "lumeofs raft adopt --lost --volume " + name});
         one.impact = "the programs on this volume wait";
@@ -66,7 +67,11 @@ Problem without_leader(const VolumeFacts& one, bool was_restored) {
              "lumeofs raft add NODE --learner"});
     const auto last = [](const auto& replica) { return end_of_log(replica.second); };
     const auto best = std::ranges::max_element(one.replicas, {}, last);
-    if (best != one.replicas.end() && last(*best).second != 0) {
+    const auto is_open = [](const auto& replica) {
+        return !replica.second["last_index"].is_null();
+    };
+    if (best != one.replicas.end() && last(*best).second != 0 &&
+        std::ranges::all_of(one.replicas, is_open)) {
         problem.next.push_back(
             {"if they are lost, and were removed or emptied",
              fmt::format(
@@ -210,7 +215,7 @@ void look_at_volumes(const Facts& facts, std::vector<Problem>& found) {
             const bool is_of_all =
                 std::ranges::count(found, said["title"].text(), &Problem::title) != 0;
             if (kind && !(is_of_all && said["files"].items().empty()))
-                theirs.push_back(problem_of(said, *kind, one.volume.name));
+                theirs.push_back(problem_of(said, *kind, one));
         }
     }
     std::map<size_t, size_t> all, told;  // by kind

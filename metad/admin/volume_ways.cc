@@ -49,7 +49,8 @@ Json counts_of(const Report& report) {
                             {"files", std::vector<Json>(one.files.begin(), one.files.end())},
                             {"next", next}});
     }
-    return {{"is_counted", facts.count.whole && !facts.metadata_old && !facts.adopting},
+    return {{"is_adopting", facts.adopting},
+            {"is_counted", facts.count.whole && !facts.metadata_old && !facts.adopting},
             {"nodes", nodes},
             {"short", facts.count.all_short()},
             {"missing", facts.count.with_fewer_than(1)},

@@ -215,7 +215,9 @@ void MemberChanges::recover(const GroupOrder& order, const Answer& done) {
     if (node != own.node) return done(Status(Errc::not_leader, ""));
     if (!group_.has_log()) return refuse("this metad has no log itself");
     if (raft_.soft().leader) return refuse("there is a leader: nothing is lost");
-    if (raft_.lacks_state()) return refuse("the database of this metad is lost itself");
+    if (raft_.lacks_state())
+        return refuse("the database of this metad is lost itself. To recover another one: " +
+                      raft_.storage().how_to_replace);
     const auto may_have_disk = [&](NodeId other) {
         if (is_gone_) {
             return refuse(

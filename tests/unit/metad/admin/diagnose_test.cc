@@ -185,6 +185,14 @@ TEST_CASE("a volume is to be recovered from the newest log, not from the longest
     CHECK(diagnose(facts).at(0).next.at(1).command == "lumeofs raft recover master-2 --volume v");
 }
 
+TEST_CASE("no replica is named for a recovery while another one is not open") {
+    Facts facts = all_well();
+    volume_on(facts, 1).replicas = {{NodeId{1}, {{"last_term", 5}, {"last_index", 120}}},
+                                    {NodeId{2}, {{"trouble", "damaged"}}}};
+    const Problem down = diagnose(facts).at(0);
+    for (const auto& step : down.next) CHECK(!step.command.starts_with("lumeofs raft recover"));
+}
+
 TEST_CASE("after a restore the forgotten metads are asked for, before a volume is recovered") {
     Facts facts = all_well();
     facts.generation = 1;
