@@ -130,12 +130,15 @@ function(lumeo_serves_people)
     lumeo_optimised(-O1 ${ARGN})
 endfunction()
 
-# lumeo_room(NAME DIR [LINKS lib...]): the static library lumeo_NAME from DIR's own *.cc files
-# (not main.cc), with the rooms and libraries that it may use.
+# lumeo_room(NAME DIR [LAYERS folder...] [LINKS lib...]): the static library lumeo_NAME from the *.cc
+# files (not main.cc) of DIR, DIR/ops and the named subfolders, with the rooms and libraries that it may use.
 function(lumeo_room name dir)
-    cmake_parse_arguments(ROOM "" "" "LINKS" ${ARGN})
-    file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/${dir}/*.cc
-        ${CMAKE_SOURCE_DIR}/${dir}/ops/*.cc)
+    cmake_parse_arguments(ROOM "" "" "LAYERS;LINKS" ${ARGN})
+    set(patterns ${CMAKE_SOURCE_DIR}/${dir}/*.cc)
+    foreach(layer ops ${ROOM_LAYERS})
+        list(APPEND patterns ${CMAKE_SOURCE_DIR}/${dir}/${layer}/*.cc)
+    endforeach()
+    file(GLOB sources CONFIGURE_DEPENDS ${patterns})
     list(FILTER sources EXCLUDE REGEX "/main\\.cc$")
     if(NOT sources)
         add_library(lumeo_${name} INTERFACE)
@@ -148,8 +151,8 @@ function(lumeo_room name dir)
 endfunction()
 
 enable_testing()
-foreach(room schema common metad chunkd client fuse mount-helper http cli mirror tests/world tests/unit tests/posix tests/sim
-        tests/fault tests/tidy tests/formats tests/fuzz tests/upgrade bench)
+foreach(room schema common metad chunkd client fuse mount-helper http cli mirror tests/support/world tests/unit tests/posix tests/sim
+        tests/fault tests/tidy tests/formats tests/fuzz tests/system/upgrade bench)
     if(EXISTS ${CMAKE_SOURCE_DIR}/${room}/CMakeLists.txt)
         add_subdirectory(${room})
     endif()
@@ -157,7 +160,7 @@ endforeach()
 
 if(NOT LUMEO_PROFILE AND NOT LUMEO_FUZZ)
     add_subdirectory(sdk)
-    add_subdirectory(tests/sdk)
+    add_subdirectory(tests/system/sdk)
 endif()
 
 # Sanitizers bring an allocator of their own.

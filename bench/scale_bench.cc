@@ -16,8 +16,8 @@
 #include "common/env/real_loop.h"
 #include "common/wire/codec.h"
 #include "metad/consensus/storage.h"
+#include "metad/service/chunks/new_chunks.h"
 #include "metad/service/metad_service.h"
-#include "metad/service/new_chunks.h"
 
 using namespace lumeofs;
 using namespace lumeofs::metad;
@@ -134,7 +134,7 @@ void add_chunk(Alone& volume, uint64_t ino, Prng& prng) {
     volume.change(commit);
 }
 
-// Three voters at the addresses of tests/lab, with empty logs behind the same state.
+// Three voters at the addresses of tests/support/lab, with empty logs behind the same state.
 void make_cluster(const std::string& dir, LogIndex applied) {
     PosixFileSystem fs;
     raft::SnapshotDescriptor floor{applied, Term{1}, {}};

@@ -6,7 +6,7 @@
 #include <cstdio>
 #include <cstdlib>
 
-#include "tests/world/cluster.h"
+#include "tests/support/world/cluster.h"
 
 using namespace lumeofs;
 using namespace lumeofs::sim;

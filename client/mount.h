@@ -14,7 +14,7 @@
 #include <string>
 #include <vector>
 
-#include "client/op_tracker.h"
+#include "client/base/op_tracker.h"
 #include "client/ops/copier.h"
 #include "client/ops/holes.h"
 #include "client/ops/names.h"

@@ -34,7 +34,7 @@
 #include <string>
 #include <vector>
 
-#include "client/types.h"
+#include "client/base/types.h"
 #include "common/base/prng.h"
 #include "common/env/request_stats.h"
 #include "common/env/transport.h"

@@ -5,7 +5,7 @@
 #define FUSE_USE_VERSION 314
 #include <fuse_lowlevel.h>
 
-#include "client/types.h"
+#include "client/base/types.h"
 
 namespace lumeofs::fusefs {
 

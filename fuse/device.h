@@ -9,7 +9,7 @@
 
 #include <cstddef>
 #include <cstdint>
-#include "client/types.h"
+#include "client/base/types.h"
 
 namespace lumeofs::fusefs {
 

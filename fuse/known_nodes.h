@@ -18,7 +18,7 @@
 #include <unordered_map>
 #include <vector>
 
-#include "client/types.h"
+#include "client/base/types.h"
 #include "common/env/loop.h"
 
 namespace lumeofs::fusefs {

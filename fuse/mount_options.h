@@ -15,7 +15,7 @@
 #include <string>
 #include <vector>
 
-#include "client/types.h"
+#include "client/base/types.h"
 #include "common/base/log.h"
 #include "common/base/result.h"
 

@@ -41,12 +41,13 @@ public:
     Notifier& operator=(const Notifier&) = delete;
 
     void forget(fuse_ino_t parent, std::string name, std::function<void()> done);
-    // For client/kernel_view.h: `done` comes only if the kernel has obeyed.
+    // For client/names/kernel_view.h: `done` comes only if the kernel has obeyed.
     void expire(fuse_ino_t parent, std::vector<std::string> names, std::function<void()> done);
     void forget_pages(fuse_ino_t ino,
                       std::vector<client::DataRange> ranges,
                       std::function<void()> done);
-    // For the lease of pages (client/pages.h): `done` comes only when the kernel has obeyed.
+    // For the lease of pages (client/coherence/pages.h): `done` comes only when the kernel has
+    // obeyed.
     void sweep(fuse_ino_t ino, std::vector<client::DataRange> ranges, std::function<void()> done);
     // Before attributes are told (Pages::size_to_raise). It waits for earlier raises of the file,
     // and for forget_pages(). Size 0 only waits.

@@ -1,9 +1,10 @@
 # SPDX-License-Identifier: Apache-2.0
 lumeo_room(raft metad/raft LINKS lumeo_base)
 lumeo_room(placement metad/placement LINKS lumeo_base)
-lumeo_room(namespace metad/namespace LINKS lumeo_base lumeo_wire PkgConfig::SQLITE3)
+lumeo_room(namespace metad/namespace LAYERS tables sqlite LINKS lumeo_base lumeo_wire PkgConfig::SQLITE3)
 lumeo_room(consensus metad/consensus LINKS lumeo_raft lumeo_env lumeo_wire lumeo_rpc)
-lumeo_room(metad_service metad/service LINKS lumeo_consensus lumeo_namespace lumeo_placement lumeo_rpc)
+lumeo_room(metad_service metad/service LAYERS repair sessions chunks leader
+    LINKS lumeo_consensus lumeo_namespace lumeo_placement lumeo_rpc)
 lumeo_room(metad_backup metad/backup LINKS lumeo_consensus lumeo_namespace lumeo_backup lumeo_admin)
 lumeo_room(metad_admin metad/admin LINKS lumeo_metad_service lumeo_metad_backup lumeo_admin)
 lumeo_room(metad metad LINKS lumeo_metad_admin lumeo_config)

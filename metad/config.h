@@ -14,7 +14,7 @@
 #include "common/config/auth_config.h"
 #include "common/env/file_system.h"
 #include "common/env/http_companion.h"
-#include "metad/service/exports.h"
+#include "metad/service/leader/exports.h"
 
 namespace lumeofs::metad {
 

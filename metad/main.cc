@@ -12,7 +12,7 @@
 #include "common/rpc/detour.h"
 #include "common/rpc/nng_transport.h"
 #include "metad/config.h"
-#include "metad/namespace/db.h"
+#include "metad/namespace/sqlite/db.h"
 #include "metad/server.h"
 
 using namespace lumeofs;

@@ -4,7 +4,7 @@
 #include "common/base/log.h"
 #include "common/wire/method.h"
 #include "metad/backup/keeper.h"
-#include "metad/namespace/damaged_state.h"
+#include "metad/namespace/sqlite/damaged_state.h"
 
 namespace lumeofs::metad {
 namespace {

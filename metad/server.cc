@@ -10,7 +10,7 @@
 #include "common/base/words.h"
 #include "common/wire/frame.h"
 #include "common/wire/method.h"
-#include "metad/service/porter.h"
+#include "metad/service/leader/porter.h"
 #include "metad/volumes.h"
 
 namespace lumeofs::metad {

@@ -17,7 +17,7 @@
 #include "common/env/side_work.h"
 #include "common/env/transport.h"
 #include "metad/config.h"
-#include "metad/service/disk_room.h"
+#include "metad/service/leader/disk_room.h"
 
 namespace lumeofs {
 class Lanes;

@@ -4,7 +4,7 @@
 // Blocking; thread-safe.
 #pragma once
 
-#include "client/types.h"
+#include "client/base/types.h"
 
 namespace lumeofs::sdk {
 

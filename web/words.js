@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Figures and sentences as `lumeofs` writes them (common/base/words.cc, cli/ops/status.cc).
-// tests/web compares the two.
+// tests/system/web compares the two.
 
 export const whole = (number) => Math.round(number).toLocaleString("en");
 export const count = (number, noun) => `${whole(number)} ${noun}${number === 1 ? "" : "s"}`;

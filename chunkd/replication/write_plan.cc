@@ -87,7 +87,8 @@ Plan<ReadStep> plan_read(const OwnFacts& own, const ReadFacts& read) {
         if (own.role == Role::member) return ReadStep::redirect;
         if (own.role == Role::serving || own.role == Role::recovering) return ReadStep::from_origin;
     }
-    // A fenced session's write may be under way still, and only the primary knows [100].
+    // A fenced session's write may be under way still, and only the primary knows
+    // [100 a dead writer changes a snapshot].
     if (read.settled) {
         if (own.role == Role::member) return ReadStep::redirect;
         if (own.role == Role::serving && read.undecided) return ReadStep::settle;

@@ -7,14 +7,14 @@
 #include <optional>
 #include <string>
 
-#include "client/atimes.h"
-#include "client/changes.h"
-#include "client/convert.h"
-#include "client/flusher.h"
-#include "client/inodes.h"
-#include "client/known_names.h"
-#include "client/leases.h"
-#include "client/meta_client.h"
+#include "client/coherence/atimes.h"
+#include "client/coherence/flusher.h"
+#include "client/coherence/leases.h"
+#include "client/inode/inodes.h"
+#include "client/names/known_names.h"
+#include "client/ops/changes.h"
+#include "client/rpc/convert.h"
+#include "client/rpc/meta_client.h"
 
 namespace lumeofs::client {
 

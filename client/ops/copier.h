@@ -8,7 +8,7 @@
 // single-thread: the loop.
 #pragma once
 
-#include "client/known_names.h"
+#include "client/names/known_names.h"
 #include "client/ops/view_files.h"
 #include "client/ops/writer.h"
 

@@ -4,10 +4,10 @@
 // single-thread: the loop.
 #pragma once
 
-#include "client/chunk_client.h"
-#include "client/flusher.h"
-#include "client/meta_client.h"
+#include "client/coherence/flusher.h"
 #include "client/ops/attributes.h"
+#include "client/rpc/chunk_client.h"
+#include "client/rpc/meta_client.h"
 
 namespace lumeofs::client {
 

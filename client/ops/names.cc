@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/convert.h"
+#include "client/rpc/convert.h"
 
 namespace lumeofs::client {
 namespace {

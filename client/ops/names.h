@@ -6,11 +6,11 @@
 
 #include <string>
 
-#include "client/inodes.h"
-#include "client/known_names.h"
-#include "client/meta_client.h"
+#include "client/inode/inodes.h"
+#include "client/names/known_names.h"
 #include "client/ops/attributes.h"
 #include "client/ops/open_files.h"
+#include "client/rpc/meta_client.h"
 
 namespace lumeofs::client {
 

@@ -9,14 +9,14 @@
 #include <string>
 #include <vector>
 
-#include "client/changes.h"
-#include "client/inodes.h"
-#include "client/known_names.h"
-#include "client/leases.h"
-#include "client/locks.h"
-#include "client/meta_client.h"
+#include "client/coherence/leases.h"
+#include "client/coherence/locks.h"
+#include "client/coherence/pages.h"
+#include "client/inode/inodes.h"
+#include "client/names/known_names.h"
 #include "client/ops/attributes.h"
-#include "client/pages.h"
+#include "client/ops/changes.h"
+#include "client/rpc/meta_client.h"
 
 namespace lumeofs::client {
 

@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/layout.h"
+#include "client/base/layout.h"
 #include "common/base/planted_bug.h"
 
 namespace lumeofs::client {

@@ -7,9 +7,9 @@
 #include <map>
 #include <vector>
 
-#include "client/chunk_client.h"
-#include "client/inode.h"
-#include "client/meta_client.h"
+#include "client/inode/inode.h"
+#include "client/rpc/chunk_client.h"
+#include "client/rpc/meta_client.h"
 
 namespace lumeofs::client {
 

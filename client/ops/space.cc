@@ -5,7 +5,7 @@
 #include <deque>
 #include <utility>
 
-#include "client/layout.h"
+#include "client/base/layout.h"
 
 namespace lumeofs::client {
 namespace {

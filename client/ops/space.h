@@ -12,14 +12,14 @@
 // are asked for first. single-thread: the loop.
 #pragma once
 
-#include "client/chunk_client.h"
-#include "client/flusher.h"
-#include "client/known_names.h"
-#include "client/leases.h"
-#include "client/lost_locks.h"
+#include "client/coherence/flusher.h"
+#include "client/coherence/leases.h"
+#include "client/coherence/lost_locks.h"
+#include "client/coherence/quotas.h"
+#include "client/names/known_names.h"
 #include "client/ops/attributes.h"
 #include "client/ops/reader.h"
-#include "client/quotas.h"
+#include "client/rpc/chunk_client.h"
 
 namespace lumeofs::client {
 

@@ -3,7 +3,7 @@
 
 #include <sys/stat.h>
 
-#include "client/convert.h"
+#include "client/rpc/convert.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 #include "common/wire/method.h"

@@ -7,9 +7,9 @@
 // single-thread: the loop.
 #pragma once
 
-#include "client/inodes.h"
-#include "client/meta_client.h"
+#include "client/inode/inodes.h"
 #include "client/ops/reader.h"
+#include "client/rpc/meta_client.h"
 
 namespace lumeofs::client {
 

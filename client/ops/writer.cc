@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/layout.h"
+#include "client/base/layout.h"
 
 namespace lumeofs::client {
 namespace {

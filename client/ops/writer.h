@@ -5,13 +5,13 @@
 // single-thread: the loop.
 #pragma once
 
-#include "client/flusher.h"
-#include "client/inode.h"
-#include "client/leases.h"
-#include "client/lost_locks.h"
-#include "client/meta_client.h"
-#include "client/pages.h"
-#include "client/quotas.h"
+#include "client/coherence/flusher.h"
+#include "client/coherence/leases.h"
+#include "client/coherence/lost_locks.h"
+#include "client/coherence/pages.h"
+#include "client/coherence/quotas.h"
+#include "client/inode/inode.h"
+#include "client/rpc/meta_client.h"
 
 namespace lumeofs::client {
 

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "client/types.h"
+#include "client/base/types.h"
 #include "common/auth/token.h"
 #include "common/base/result.h"
 

@@ -6,8 +6,8 @@
 #include <cstdio>
 #include <map>
 
+#include "client/base/view_numbers.h"
 #include "client/remote/inside.h"
-#include "client/view_numbers.h"
 #include "common/base/inode_flags.h"
 
 namespace lumeofs::client {

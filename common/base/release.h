@@ -34,7 +34,7 @@ struct Release {
     Status check_format(uint64_t format) const;
 };
 
-// Alone in own_release.cc: tests/upgrade links another one in its place.
+// Alone in own_release.cc: tests/system/upgrade links another one in its place.
 const Release& own_release();
 
 }  // namespace lumeofs

@@ -5,7 +5,7 @@
 #include "common/base/words.h"
 #include "metad/admin/routes.h"
 #include "metad/backup/keeper.h"
-#include "metad/service/porter.h"
+#include "metad/service/leader/porter.h"
 
 namespace lumeofs::metad {
 namespace {

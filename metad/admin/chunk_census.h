@@ -9,7 +9,7 @@
 #pragma once
 
 #include "metad/admin/facts.h"
-#include "metad/service/leader.h"
+#include "metad/service/leader/leader.h"
 
 namespace lumeofs::metad {
 

@@ -5,8 +5,8 @@
 #include "metad/admin/node_names.h"
 #include "metad/admin/paths.h"
 #include "metad/admin/routes.h"
-#include "metad/service/copy_checks.h"
-#include "metad/service/shard_keeper.h"
+#include "metad/service/chunks/copy_checks.h"
+#include "metad/service/repair/shard_keeper.h"
 
 namespace lumeofs::metad {
 namespace {

@@ -8,7 +8,7 @@
 #include "metad/admin/paths.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/volume_trouble.h"
-#include "metad/service/session_service.h"
+#include "metad/service/sessions/session_service.h"
 
 namespace lumeofs::metad {
 namespace {

@@ -5,7 +5,7 @@
 
 #include "common/base/words.h"
 #include "metad/admin/volume_trouble.h"
-#include "metad/service/planner.h"
+#include "metad/service/repair/planner.h"
 
 namespace lumeofs::metad {
 namespace {

@@ -9,8 +9,8 @@
 #include "common/admin/api.h"
 #include "common/wire/messages.h"
 #include "metad/placement/hosts.h"
-#include "metad/service/disk_room.h"
-#include "metad/service/volume_map.h"
+#include "metad/service/leader/disk_room.h"
+#include "metad/service/leader/volume_map.h"
 
 namespace lumeofs::metad {
 

@@ -5,11 +5,11 @@
 
 #include "common/base/words.h"
 #include "metad/admin/paths.h"
-#include "metad/service/copy_checks.h"
-#include "metad/service/mover.h"
+#include "metad/service/chunks/copy_checks.h"
 #include "metad/service/old_metadata.h"
-#include "metad/service/planner.h"
-#include "metad/service/session_service.h"
+#include "metad/service/repair/mover.h"
+#include "metad/service/repair/planner.h"
+#include "metad/service/sessions/session_service.h"
 
 namespace lumeofs::metad {
 namespace {

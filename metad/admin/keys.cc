@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-// The generations of the cluster key (metad/service/porter.h), and what programs ask about logins.
+// The generations of the cluster key (metad/service/leader/porter.h), and what programs ask about
+// logins.
 #include "common/base/words.h"
 #include "common/wire/codec.h"
 #include "common/wire/frame.h"
 #include "metad/admin/routes.h"
-#include "metad/service/porter.h"
+#include "metad/service/leader/porter.h"
 
 namespace lumeofs::metad {
 namespace {

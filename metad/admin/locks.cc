@@ -5,7 +5,7 @@
 #include "common/base/words.h"
 #include "metad/admin/paths.h"
 #include "metad/admin/routes.h"
-#include "metad/service/session_service.h"
+#include "metad/service/sessions/session_service.h"
 
 namespace lumeofs::metad {
 namespace {

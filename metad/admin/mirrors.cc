@@ -5,7 +5,7 @@
 #include "metad/admin/gather.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/tree_orders.h"
-#include "metad/service/exports.h"
+#include "metad/service/leader/exports.h"
 #include "metad/service/mirror_service.h"
 
 namespace lumeofs::metad {

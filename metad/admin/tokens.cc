@@ -8,8 +8,8 @@
 #include "common/wire/id_map.h"
 #include "metad/admin/audit.h"
 #include "metad/admin/routes.h"
-#include "metad/service/porter.h"
-#include "metad/service/session_service.h"
+#include "metad/service/leader/porter.h"
+#include "metad/service/sessions/session_service.h"
 
 namespace lumeofs::metad {
 namespace {

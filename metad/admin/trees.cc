@@ -7,7 +7,7 @@
 #include "metad/admin/paths.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/tree_orders.h"
-#include "metad/service/planner.h"
+#include "metad/service/repair/planner.h"
 
 namespace lumeofs::metad {
 namespace {

@@ -3,8 +3,8 @@
 #include "common/base/words.h"
 #include "metad/admin/gather.h"
 #include "metad/admin/routes.h"
-#include "metad/service/mover.h"
-#include "metad/service/shard_keeper.h"
+#include "metad/service/repair/mover.h"
+#include "metad/service/repair/shard_keeper.h"
 
 namespace lumeofs::metad {
 namespace {

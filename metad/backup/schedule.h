@@ -11,7 +11,7 @@
 
 #include "common/admin/json.h"
 #include "common/backup/folder.h"
-#include "metad/namespace/rows.h"
+#include "metad/namespace/tables/rows.h"
 
 namespace lumeofs::backup {
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/backup/source.h"
 
-#include "metad/namespace/db.h"
+#include "metad/namespace/sqlite/db.h"
 
 namespace lumeofs::backup {
 

@@ -33,8 +33,8 @@
 
 #include "common/base/bytes.h"
 #include "common/wire/messages.h"
-#include "metad/namespace/rows.h"
-#include "metad/namespace/tables.h"
+#include "metad/namespace/tables/rows.h"
+#include "metad/namespace/tables/tables.h"
 
 namespace lumeofs::metad {
 

@@ -8,7 +8,7 @@
 #include <iterator>
 
 #include "common/base/checksum.h"
-#include "metad/namespace/tables.h"
+#include "metad/namespace/tables/tables.h"
 
 namespace lumeofs::metad {
 

@@ -8,7 +8,7 @@
 
 #include "common/base/result.h"
 #include "metad/consensus/replicated_state.h"
-#include "metad/namespace/db.h"
+#include "metad/namespace/sqlite/db.h"
 
 namespace lumeofs::metad {
 

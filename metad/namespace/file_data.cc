@@ -11,8 +11,6 @@ namespace lumeofs::metad {
 
 namespace {
 
-constexpr uint64_t kBornAny = INT64_MAX;  // SQLite's integers are signed
-
 // The marks that still count once the chunk is cut at `offset`: a member below an older epoch takes
 // the smallest mark above its own, which is the new one if the older is not smaller.
 std::vector<ShrinkMark> marks_before(const ChunkRow& chunk, uint64_t offset) {
@@ -112,31 +110,6 @@ void replace_map_row(OpContext& ctx, const MapRow& before, MapRow after) {
 uint64_t bytes_below(uint64_t size, uint32_t index) {
     const uint64_t start = uint64_t{index} * kChunkSize;
     return size <= start ? 0 : std::min(size - start, kChunkSize);
-}
-
-std::optional<MapRow> live_map(Tables& t, const InodeRow& row, uint32_t index) {
-    std::optional<MapRow> map = t.map.load(row.ino, index);
-    if (map && row.dead_ranges > 0 && t.cleanup.hides(*map)) return std::nullopt;
-    return map;
-}
-
-std::vector<MapRow> live_range(
-    Tables& t, const InodeRow& row, uint32_t first, uint32_t last, uint32_t limit, uint32_t* next) {
-    *next = 0;
-    std::vector<MapRow> found;
-    if (row.chunks == 0) return found;
-    const uint32_t read_max = std::min(8 * limit, limit + 256);  // some may be hidden
-    const std::vector<MapRow> rows = t.map.range(row.ino, first, last, kBornAny, read_max);
-    for (const MapRow& map : rows) {
-        if (row.dead_ranges > 0 && t.cleanup.hides(map)) continue;
-        if (found.size() == limit) {
-            *next = map.index;
-            return found;
-        }
-        found.push_back(map);
-    }
-    if (rows.size() == read_max && rows.back().index < last) *next = rows.back().index + 1;
-    return found;
 }
 
 void drop_map_row(OpContext& ctx, const MapRow& row) {

@@ -20,6 +20,7 @@
 #include <vector>
 
 #include "metad/namespace/ops/op.h"
+#include "metad/namespace/tables/live_map.h"
 
 namespace lumeofs::metad {
 
@@ -31,13 +32,6 @@ inline constexpr uint32_t kDirectDropMax = 6;
 inline constexpr uint64_t kRowsPerFreeMax = 240;
 // Twice: its origin may go with a chunk.
 inline constexpr uint64_t kRowsPerChunkDropMax = 2 * (3 + 2 * (2 * kMaxReplicas + 1));
-
-// The map row of piece `index`, unless there is none or it waits for its clean-up.
-std::optional<MapRow> live_map(Tables& t, const InodeRow& row, uint32_t index);
-// Live map rows of [first, last], ascending, at most `limit`; reads at most 8 * limit rows.
-// *next: where to go on, 0 = there are no more.
-std::vector<MapRow> live_range(
-    Tables& t, const InodeRow& row, uint32_t first, uint32_t last, uint32_t limit, uint32_t* next);
 
 // Bytes of piece `index` that are below `size`.
 uint64_t bytes_below(uint64_t size, uint32_t index);

@@ -6,7 +6,7 @@
 
 #include <map>
 
-#include "metad/namespace/tables.h"
+#include "metad/namespace/tables/tables.h"
 
 namespace lumeofs::metad {
 

@@ -16,7 +16,7 @@
 #include <string>
 #include <vector>
 
-#include "metad/namespace/db.h"
+#include "metad/namespace/sqlite/db.h"
 
 namespace lumeofs::metad {
 

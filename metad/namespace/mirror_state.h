@@ -8,7 +8,7 @@
 #pragma once
 
 #include "common/wire/mirror.h"
-#include "metad/namespace/tables.h"
+#include "metad/namespace/tables/tables.h"
 
 namespace lumeofs::metad {
 

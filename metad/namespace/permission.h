@@ -10,7 +10,7 @@
 
 #include "common/base/status.h"
 #include "common/wire/messages.h"
-#include "metad/namespace/inode_table.h"
+#include "metad/namespace/tables/inode_table.h"
 
 namespace lumeofs::metad {
 

@@ -7,8 +7,8 @@
 
 #include "common/base/status.h"
 #include "common/wire/messages.h"
-#include "metad/namespace/inode_table.h"
-#include "metad/namespace/rows.h"
+#include "metad/namespace/tables/inode_table.h"
+#include "metad/namespace/tables/rows.h"
 
 namespace lumeofs::metad {
 

@@ -9,9 +9,9 @@
 #include "common/env/file_system.h"
 #include "common/env/side_work.h"
 #include "metad/namespace/apply.h"
-#include "metad/namespace/copy_witness.h"
 #include "metad/namespace/digest.h"
 #include "metad/namespace/invariants.h"
+#include "metad/namespace/sqlite/copy_witness.h"
 
 namespace lumeofs::metad {
 

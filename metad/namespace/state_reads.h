@@ -20,7 +20,7 @@
 #include "common/wire/bounds.h"
 #include "common/wire/holdings.h"
 #include "common/wire/messages.h"
-#include "metad/namespace/rows.h"
+#include "metad/namespace/tables/rows.h"
 
 namespace lumeofs::wire {
 struct MirrorPageT;

@@ -5,7 +5,7 @@
 // Pure.
 #pragma once
 
-#include "metad/namespace/rows.h"
+#include "metad/namespace/tables/rows.h"
 
 namespace lumeofs::metad {
 

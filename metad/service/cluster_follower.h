@@ -10,7 +10,7 @@
 #pragma once
 
 #include "metad/placement/hosts.h"
-#include "metad/service/leader.h"
+#include "metad/service/leader/leader.h"
 
 namespace lumeofs::metad {
 

@@ -5,15 +5,15 @@
 #include "common/base/release.h"
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
+#include "metad/service/chunks/config_service.h"
+#include "metad/service/chunks/copy_checks.h"
+#include "metad/service/chunks/mark_trimmer.h"
 #include "metad/service/cluster_follower.h"
-#include "metad/service/config_service.h"
-#include "metad/service/copy_checks.h"
-#include "metad/service/housekeeper.h"
-#include "metad/service/mark_trimmer.h"
 #include "metad/service/mirror_service.h"
 #include "metad/service/node_service.h"
-#include "metad/service/planner.h"
-#include "metad/service/session_service.h"
+#include "metad/service/repair/housekeeper.h"
+#include "metad/service/repair/planner.h"
+#include "metad/service/sessions/session_service.h"
 
 namespace lumeofs::metad {
 namespace {

@@ -9,7 +9,7 @@
 #include <optional>
 
 #include "common/rpc/server.h"
-#include "metad/service/leader.h"
+#include "metad/service/leader/leader.h"
 
 namespace lumeofs::metad {
 

@@ -3,7 +3,7 @@
 
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
-#include "metad/service/housekeeper.h"
+#include "metad/service/repair/housekeeper.h"
 
 namespace lumeofs::metad {
 

@@ -8,9 +8,9 @@
 #include "common/wire/codec.h"
 #include "common/wire/footprint.h"
 #include "common/wire/views.h"
-#include "metad/service/addresses.h"
-#include "metad/service/export_guard.h"
+#include "metad/service/leader/addresses.h"
 #include "metad/service/mirror_service.h"
+#include "metad/service/sessions/export_guard.h"
 
 namespace lumeofs::metad {
 

@@ -11,8 +11,8 @@
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 #include "common/wire/footprint.h"
-#include "metad/service/export_guard.h"
 #include "metad/service/mirror_service.h"
+#include "metad/service/sessions/export_guard.h"
 
 namespace lumeofs::metad {
 

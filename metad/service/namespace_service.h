@@ -17,9 +17,9 @@
 #include <string>
 #include <vector>
 
-#include "metad/service/leader.h"
-#include "metad/service/new_chunks.h"
-#include "metad/service/session_service.h"
+#include "metad/service/chunks/new_chunks.h"
+#include "metad/service/leader/leader.h"
+#include "metad/service/sessions/session_service.h"
 
 namespace lumeofs::metad {
 

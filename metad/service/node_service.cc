@@ -10,10 +10,10 @@
 #include "common/base/planted_bug.h"
 #include "common/base/words.h"
 #include "common/wire/codec.h"
-#include "metad/service/addresses.h"
-#include "metad/service/errands.h"
-#include "metad/service/porter.h"
-#include "metad/service/session_service.h"
+#include "metad/service/leader/addresses.h"
+#include "metad/service/leader/porter.h"
+#include "metad/service/repair/errands.h"
+#include "metad/service/sessions/session_service.h"
 
 namespace lumeofs::metad {
 namespace {

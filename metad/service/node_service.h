@@ -8,8 +8,8 @@
 #include <memory>
 #include <string>
 
-#include "metad/service/config_service.h"
-#include "metad/service/leader.h"
+#include "metad/service/chunks/config_service.h"
+#include "metad/service/leader/leader.h"
 #include "metad/service/old_metadata.h"
 
 namespace lumeofs::metad {

@@ -3,7 +3,7 @@
 
 #include "common/base/log.h"
 #include "common/base/words.h"
-#include "metad/service/config_service.h"
+#include "metad/service/chunks/config_service.h"
 
 namespace lumeofs::metad {
 namespace {

@@ -18,8 +18,8 @@
 // single-thread: the metad loop.
 #pragma once
 
-#include "metad/service/leader.h"
-#include "metad/service/session_service.h"
+#include "metad/service/leader/leader.h"
+#include "metad/service/sessions/session_service.h"
 
 namespace lumeofs::metad {
 

@@ -9,7 +9,7 @@
 #include "common/env/real_loop.h"
 #include "metad/consensus/identity.h"
 #include "metad/consensus/log_store.h"
-#include "metad/namespace/copy_witness.h"
+#include "metad/namespace/sqlite/copy_witness.h"
 #include "metad/raft/membership.h"
 
 namespace lumeofs::metad::tool {

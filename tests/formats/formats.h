@@ -15,7 +15,7 @@
 #include "common/base/bytes.h"
 #include "common/base/checksum.h"
 #include "doctest/doctest.h"
-#include "tests/world/sim_disk.h"
+#include "tests/support/world/sim_disk.h"
 
 namespace lumeofs::formats {
 

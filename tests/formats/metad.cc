@@ -8,13 +8,13 @@
 #include "metad/consensus/log_store.h"
 #include "metad/consensus/snapshot_store.h"
 #include "metad/consensus/witness.h"
-#include "metad/namespace/db.h"
-#include "metad/namespace/tables.h"
+#include "metad/namespace/sqlite/db.h"
+#include "metad/namespace/tables/tables.h"
 #include "metad/raft/membership.h"
 #include "tests/formats/formats.h"
+#include "tests/support/world/sim_sqlite_vfs.h"
 #include "tests/unit/fake_loop.h"
 #include "tests/unit/metad/namespace/fixture.h"
-#include "tests/world/sim_sqlite_vfs.h"
 
 namespace lumeofs::formats {
 namespace {
@@ -224,7 +224,7 @@ const Format kMetadRaft = {"metad_raft",
                            read_raft};
 const Format kMetadDatabase = {"metad_database",
                                metad::Db::kRevision,
-                               "Db::kRevision (metad/namespace/db.h)",
+                               "Db::kRevision (metad/namespace/sqlite/db.h)",
                                write_database,
                                read_database,
                                false};

@@ -10,9 +10,9 @@
 #include "chunkd/store/chunk_store.h"
 #include "metad/consensus/driver.h"
 #include "metad/namespace/state_machine.h"
-#include "metad/service/leader.h"
+#include "metad/service/leader/leader.h"
 #include "metad/service/metad_service.h"
-#include "tests/world/stripes.h"
+#include "tests/support/world/stripes.h"
 
 namespace lumeofs::sim {
 

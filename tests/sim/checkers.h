@@ -14,7 +14,7 @@
 #include <map>
 #include <string>
 
-#include "tests/world/cluster.h"
+#include "tests/support/world/cluster.h"
 
 namespace lumeofs::store {
 class ChunkStore;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "tests/sim/keepers.h"
 
-#include "client/quotas.h"
+#include "client/coherence/quotas.h"
 #include "metad/server.h"
 
 namespace lumeofs::sim {

@@ -12,7 +12,7 @@
 
 #include <map>
 
-#include "tests/world/cluster.h"
+#include "tests/support/world/cluster.h"
 
 namespace lumeofs::sim {
 

@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-#include "metad/service/leader.h"
+#include "metad/service/leader/leader.h"
 #include "metad/service/metad_service.h"
 
 namespace lumeofs::sim {

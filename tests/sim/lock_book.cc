@@ -5,7 +5,7 @@
 
 #include "common/base/log.h"
 #include "metad/service/metad_service.h"
-#include "metad/service/session_service.h"
+#include "metad/service/sessions/session_service.h"
 
 namespace lumeofs::sim {
 

@@ -15,7 +15,7 @@
 #include <set>
 #include <string>
 
-#include "tests/world/cluster.h"
+#include "tests/support/world/cluster.h"
 
 namespace lumeofs::sim {
 

@@ -5,7 +5,7 @@
 #include <fmt/ranges.h>
 #include <sys/stat.h>
 
-#include "client/kernel_view.h"
+#include "client/names/kernel_view.h"
 #include "common/base/log.h"
 #include "tests/sim/nester.h"
 

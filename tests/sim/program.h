@@ -8,7 +8,7 @@
 
 #include <string>
 
-#include "tests/world/cluster.h"
+#include "tests/support/world/cluster.h"
 
 namespace lumeofs::sim {
 

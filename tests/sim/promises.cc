@@ -7,7 +7,7 @@
 #include <utility>
 
 #include "metad/consensus/driver.h"
-#include "metad/service/leader.h"
+#include "metad/service/leader/leader.h"
 #include "metad/service/metad_service.h"
 
 namespace lumeofs::sim {

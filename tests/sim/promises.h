@@ -12,7 +12,7 @@
 #include <memory>
 #include <vector>
 
-#include "tests/world/cluster.h"
+#include "tests/support/world/cluster.h"
 
 namespace lumeofs::sim {
 

@@ -13,7 +13,7 @@
 #include "tests/sim/promises.h"
 #include "tests/sim/volumes.h"
 #include "tests/sim/workload.h"
-#include "tests/world/cluster.h"
+#include "tests/support/world/cluster.h"
 
 namespace lumeofs::sim {
 

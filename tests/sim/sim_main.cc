@@ -27,8 +27,8 @@
 #include "common/base/planted_bug.h"
 #include "tests/sim/planted.h"
 #include "tests/sim/run.h"
-#include "tests/world/sim_loop.h"
-#include "tests/world/sim_sqlite_vfs.h"
+#include "tests/support/world/sim_loop.h"
+#include "tests/support/world/sim_sqlite_vfs.h"
 
 using namespace lumeofs;
 using namespace lumeofs::sim;

@@ -21,7 +21,7 @@
 #include "common/base/prng.h"
 #include "tests/sim/checkers.h"
 #include "tests/sim/workload.h"
-#include "tests/world/cluster.h"
+#include "tests/support/world/cluster.h"
 
 namespace lumeofs::sim {
 

@@ -7,10 +7,10 @@
 
 #include "common/base/log.h"
 #include "metad/consensus/driver.h"
-#include "metad/namespace/db.h"
+#include "metad/namespace/sqlite/db.h"
 #include "metad/namespace/state_machine.h"
 #include "tests/sim/trouble.h"
-#include "tests/world/stripes.h"
+#include "tests/support/world/stripes.h"
 
 namespace lumeofs::sim {
 namespace {

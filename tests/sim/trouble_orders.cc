@@ -5,7 +5,7 @@
 #include "common/base/log.h"
 #include "common/base/words.h"
 #include "metad/consensus/driver.h"
-#include "metad/service/leader.h"
+#include "metad/service/leader/leader.h"
 #include "metad/service/metad_service.h"
 #include "tests/sim/trouble.h"
 

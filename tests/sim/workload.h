@@ -25,7 +25,7 @@
 #include "tests/sim/history.h"
 #include "tests/sim/modes.h"
 #include "tests/sim/private_file.h"
-#include "tests/world/cluster.h"
+#include "tests/support/world/cluster.h"
 
 namespace lumeofs::sim {
 

@@ -66,6 +66,16 @@ class TidyTest(unittest.TestCase):
         self.fires({"chunkd/store/bad.cc": bad}, "chunkd/store/bad.cc", 4, "must not include metad")
         self.fires({"common/base/bad.cc": bad}, "common/base/bad.cc", 4, "must not include")
 
+    def test_layers(self):
+        tree = {"client/README.md": "# client\n", "client/base/types.h": HEADER,
+                "client/rpc/call.h": HEADER + '#include "client/base/types.h"\n',
+                "client/vfs.h": HEADER + '#include "client/rpc/call.h"\n',
+                "client/vfs.cc": LICENCE + '#include "client/vfs.h"\n'}
+        self.silent(tree)
+        for above in ("client/rpc/call.h", "client/vfs.h"):
+            self.fires({**tree, "client/base/bad.cc": SOURCE + f'#include "{above}"\n'},
+                       "client/base/bad.cc", 3, "must not include the higher layer")
+
     def test_include_circle(self):
         self.fires({"common/base/status.h": HEADER + '#include "common/base/a.h"\n',
                     "common/base/a.h": HEADER + '#include "common/base/status.h"\n'},
@@ -109,7 +119,7 @@ class TidyTest(unittest.TestCase):
             bad = SOURCE + f"#include <{name}>\n"
             self.fires({"chunkd/store/bad.cc": bad}, "chunkd/store/bad.cc", 3, "belongs to")
         self.silent({"metad/namespace/README.md": "# x\n",
-                     "metad/namespace/db.cc": SOURCE + "#include <sqlite3.h>\n"})
+                     "metad/namespace/sqlite/db.cc": SOURCE + "#include <sqlite3.h>\n"})
 
     def test_generated_headers(self):
         bad = SOURCE + '#include "schema/meta_generated.h"\n'
@@ -180,6 +190,7 @@ class TidyTest(unittest.TestCase):
         self.silent({**tree, path: SOURCE + fine})
         self.fires({**tree, path: SOURCE + "\n// cures it [7 torn log, 9]\n"}, path, 4, "is called")
         self.fires({**tree, path: SOURCE + "\n// cures it [9]\n"}, path, 4, "[9] is no hazard")
+        self.fires({**tree, path: SOURCE + "\n// cures it [123]\n"}, path, 4, "[123] is no hazard")
         self.fires({**tree, path: SOURCE + "\n// cures it [8]\n"}, path, 4, "no place names hazard")
 
     def function(self, lines, head="int f(int a) {"):

@@ -11,7 +11,7 @@
 #pragma once
 
 #include "common/wire/messages.h"
-#include "metad/namespace/tables.h"
+#include "metad/namespace/tables/tables.h"
 
 namespace lumeofs::metad {
 

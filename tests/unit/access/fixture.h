@@ -5,8 +5,8 @@
 #include "common/auth/keyrings.h"
 #include "common/rpc/peer.h"
 #include "common/wire/codec.h"
+#include "tests/support/world/cluster.h"
 #include "tests/unit/client/fixture.h"
-#include "tests/world/cluster.h"
 
 namespace lumeofs::client_test {
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "client/chunk_client.h"
+#include "client/rpc/chunk_client.h"
 
 #include <doctest/doctest.h>
 

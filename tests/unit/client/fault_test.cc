@@ -3,7 +3,7 @@
 // chunkds fail.
 #include <doctest/doctest.h>
 
-#include "client/chunk_client.h"
+#include "client/rpc/chunk_client.h"
 #include "common/base/planted_bug.h"
 #include "tests/unit/client/fixture.h"
 

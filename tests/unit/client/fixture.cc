@@ -7,9 +7,9 @@
 #include "common/wire/method.h"
 #include "common/wire/write_name.h"
 #include "metad/namespace/state_machine.h"
-#include "metad/service/leader.h"
+#include "metad/service/leader/leader.h"
 #include "metad/service/metad_service.h"
-#include "tests/world/cluster.h"
+#include "tests/support/world/cluster.h"
 
 namespace lumeofs::client_test {
 

@@ -19,8 +19,8 @@
 #include "common/admin/api.h"
 #include "common/wire/messages.h"
 #include "common/wire/method.h"
-#include "tests/world/sim_loop.h"
-#include "tests/world/sim_network.h"
+#include "tests/support/world/sim_loop.h"
+#include "tests/support/world/sim_network.h"
 
 namespace lumeofs::sim {
 class Cluster;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "client/kernel_view.h"
+#include "client/names/kernel_view.h"
 
 #include "tests/unit/client/fixture.h"
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The states of an inode's lease: what is done next in each of them, and which grants are void.
-#include "client/lease.h"
+#include "client/inode/lease.h"
 
 #include <doctest/doctest.h>
 

@@ -7,7 +7,7 @@
 
 #include <cstdlib>
 
-#include "client/write_buffer.h"
+#include "client/inode/write_buffer.h"
 #include "common/base/planted_bug.h"
 #include "tests/unit/client/fixture.h"
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "client/name_cache.h"
+#include "client/names/name_cache.h"
 
 #include <doctest/doctest.h>
 

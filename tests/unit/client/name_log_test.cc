@@ -2,7 +2,7 @@
 // Changes of names from memory: what they cost, what others see, and what a loss leaves.
 #include <sys/stat.h>
 
-#include "client/convert.h"
+#include "client/rpc/convert.h"
 #include "tests/unit/client/namer.h"
 
 namespace lumeofs::client_test {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "client/read_cache.h"
+#include "client/inode/read_cache.h"
 
 #include <doctest/doctest.h>
 

@@ -2,8 +2,8 @@
 // Snapshots, the trash and quotas as programs meet them, on more than one mount.
 #include <sys/stat.h>
 
-#include "client/quotas.h"
-#include "client/view_numbers.h"
+#include "client/base/view_numbers.h"
+#include "client/coherence/quotas.h"
 #include "common/rpc/peer.h"
 #include "common/wire/codec.h"
 #include "tests/unit/client/namer.h"

@@ -2,7 +2,7 @@
 // Many volumes in the simulated cluster. tests/sim/volumes.cc has them under faults.
 #include <doctest/doctest.h>
 
-#include "tests/world/cluster.h"
+#include "tests/support/world/cluster.h"
 
 namespace lumeofs::sim {
 namespace {

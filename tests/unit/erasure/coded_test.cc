@@ -4,8 +4,8 @@
 
 #include "chunkd/replication/driver.h"
 #include "metad/namespace/state_machine.h"
+#include "tests/support/world/stripes.h"
 #include "tests/unit/client/fixture.h"
-#include "tests/world/stripes.h"
 
 namespace lumeofs::client_test {
 namespace {

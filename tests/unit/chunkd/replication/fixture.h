@@ -21,8 +21,8 @@
 #include "common/wire/holdings.h"
 #include "common/wire/pieces.h"
 #include "common/wire/write_name.h"
+#include "tests/support/world/sim_disk.h"
 #include "tests/unit/fake_loop.h"
-#include "tests/world/sim_disk.h"
 
 namespace lumeofs::replication_test {
 

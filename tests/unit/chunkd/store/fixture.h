@@ -13,8 +13,8 @@
 #include "common/base/checksum.h"
 #include "common/base/log.h"
 #include "common/base/prng.h"
+#include "tests/support/world/sim_disk.h"
 #include "tests/unit/fake_loop.h"
-#include "tests/world/sim_disk.h"
 
 namespace lumeofs::store {
 

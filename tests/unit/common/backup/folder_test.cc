@@ -2,7 +2,7 @@
 #include "common/backup/folder.h"
 
 #include "doctest/doctest.h"
-#include "tests/world/sim_disk.h"
+#include "tests/support/world/sim_disk.h"
 
 namespace lumeofs::backup {
 namespace {

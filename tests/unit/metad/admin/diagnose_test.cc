@@ -3,7 +3,7 @@
 
 #include <doctest/doctest.h>
 
-#include "metad/service/planner.h"
+#include "metad/service/repair/planner.h"
 
 namespace lumeofs::metad {
 namespace {

@@ -14,8 +14,8 @@
 #include "common/rpc/inproc_transport.h"
 #include "common/rpc/server.h"
 #include "metad/consensus/driver.h"
+#include "tests/support/world/sim_disk.h"
 #include "tests/unit/fake_loop.h"
-#include "tests/world/sim_disk.h"
 
 namespace lumeofs::consensus_test {
 

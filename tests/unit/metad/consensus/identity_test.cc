@@ -3,7 +3,7 @@
 
 #include <doctest/doctest.h>
 
-#include "tests/world/sim_disk.h"
+#include "tests/support/world/sim_disk.h"
 
 namespace lumeofs::consensus {
 namespace {

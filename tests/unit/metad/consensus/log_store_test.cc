@@ -6,7 +6,7 @@
 
 #include <algorithm>
 
-#include "tests/world/sim_disk.h"
+#include "tests/support/world/sim_disk.h"
 
 namespace lumeofs::consensus {
 namespace {

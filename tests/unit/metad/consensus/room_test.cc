@@ -6,8 +6,8 @@
 #include "common/env/ballasted_files.h"
 #include "metad/consensus/log_store.h"
 #include "metad/consensus/snapshot_store.h"
+#include "tests/support/world/sim_disk.h"
 #include "tests/unit/metad/consensus/fake_cluster.h"
-#include "tests/world/sim_disk.h"
 
 namespace lumeofs::consensus {
 namespace {

@@ -5,7 +5,7 @@
 #include <doctest/doctest.h>
 
 #include "metad/consensus/log_store.h"
-#include "tests/world/sim_disk.h"
+#include "tests/support/world/sim_disk.h"
 
 namespace lumeofs::consensus {
 namespace {

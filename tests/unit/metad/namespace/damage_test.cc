@@ -13,9 +13,9 @@
 
 #include "common/base/log.h"
 #include "common/base/prng.h"
+#include "tests/support/world/sim_disk.h"
+#include "tests/support/world/sim_sqlite_vfs.h"
 #include "tests/unit/metad/namespace/fixture.h"
-#include "tests/world/sim_disk.h"
-#include "tests/world/sim_sqlite_vfs.h"
 
 namespace lumeofs::metad {
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "metad/namespace/damaged_state.h"
+#include "metad/namespace/sqlite/damaged_state.h"
 
 #include <doctest/doctest.h>
 
-#include "tests/world/sim_disk.h"
+#include "tests/support/world/sim_disk.h"
 
 namespace lumeofs::metad {
 namespace {

@@ -4,7 +4,7 @@
 
 #include <fstream>
 
-#include "metad/namespace/db.h"
+#include "metad/namespace/sqlite/db.h"
 #include "tests/unit/metad/namespace/fixture.h"
 
 namespace lumeofs::metad {

@@ -10,7 +10,7 @@
 #include <filesystem>
 
 #include "common/base/prng.h"
-#include "metad/namespace/page_sums.h"
+#include "metad/namespace/sqlite/page_sums.h"
 #include "tests/unit/metad/namespace/fixture.h"
 
 namespace lumeofs::metad {

@@ -2,9 +2,9 @@
 // A database on a disk that others have filled to the last byte [20].
 #include "common/base/log.h"
 #include "common/env/ballasted_files.h"
+#include "tests/support/world/sim_disk.h"
+#include "tests/support/world/sim_sqlite_vfs.h"
 #include "tests/unit/metad/namespace/fixture.h"
-#include "tests/world/sim_disk.h"
-#include "tests/world/sim_sqlite_vfs.h"
 
 namespace lumeofs::metad {
 namespace {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // A primary has lost members: these go on.
-#include "metad/service/config_service.h"
+#include "metad/service/chunks/config_service.h"
 
 #include <optional>
 

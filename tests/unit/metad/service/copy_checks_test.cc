@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Copies that a node should have and did not report: the chunk's primary is told to ask.
-#include "metad/service/copy_checks.h"
+#include "metad/service/chunks/copy_checks.h"
 
 #include <algorithm>
 
-#include "metad/service/config_service.h"
+#include "metad/service/chunks/config_service.h"
 #include "tests/unit/metad/service/leader_fixture.h"
 
 namespace lumeofs::metad {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Repair: as many copies at a time as a node may be filled with, the next when one is done, and
 // chunks that have to wait do not hold up the others.
-#include "metad/service/housekeeper.h"
+#include "metad/service/repair/housekeeper.h"
 
 #include "tests/unit/metad/service/leader_fixture.h"
 

@@ -6,7 +6,7 @@
 #include <memory>
 #include <utility>
 
-#include "metad/service/leader.h"
+#include "metad/service/leader/leader.h"
 #include "tests/unit/fake_loop.h"
 #include "tests/unit/metad/namespace/fixture.h"
 

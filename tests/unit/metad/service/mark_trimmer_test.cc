@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Marks go when all copies have obeyed them; copies that are away do not hold them up for ever.
-#include "metad/service/mark_trimmer.h"
+#include "metad/service/chunks/mark_trimmer.h"
 
 #include "tests/unit/metad/service/leader_fixture.h"
 

@@ -1,0 +1,547 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/coherence/flusher.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "client/base/layout.h"
+#include "client/base/op_tracker.h"
+#include "client/rpc/convert.h"
+#include "common/base/log.h"
+#include "common/base/planted_bug.h"
+#include "common/wire/bounds.h"
+#include "common/wire/footprint.h"
+#include "common/wire/write_name.h"
+
+namespace lumeofs::client {
+namespace {
+
+constexpr size_t kPiecesInFlight = 8;
+constexpr Nanos kAllocateAgain = 100 * kMillisecond;
+constexpr Nanos kFlushMargin = 1 * kSecond;  // a flush takes time: begin before kDirtyAgeMax
+
+// An attribute that was set again since the commit was sent goes with the next one.
+template <typename T>
+void drop_if_same(std::optional<T>& now, const std::optional<T>& sent) {
+    if (now == sent) now.reset();
+}
+void drop_gathered(SetAttrs& gathered, const SetAttrs& sent) {
+    drop_if_same(gathered.mode, sent.mode);
+    drop_if_same(gathered.uid, sent.uid);
+    drop_if_same(gathered.gid, sent.gid);
+    drop_if_same(gathered.atime, sent.atime);
+    drop_if_same(gathered.mtime, sent.mtime);
+}
+
+}  // namespace
+
+Flusher::Flusher(OwnLoop& loop,
+                 MetaClient& meta,
+                 KnownNames& names,
+                 ChunkClient& chunks,
+                 Inodes& inodes,
+                 uint64_t dirty_limit,
+                 FlusherEvents events)
+    : loop_(loop),
+      meta_(meta),
+      names_(names),
+      chunks_(chunks),
+      inodes_(inodes),
+      dirty_limit_(dirty_limit),
+      events_(std::move(events)) {}
+
+void Flusher::flush(const InodePtr& inode, bool data_only, StatusDone done) {
+    if (inode->lost) return done(Status(Errc::io, "the session was ended"));
+    if (!inode->dirty() && !inode->lease.releasing()) return done(ok_status());
+    inode->unwritten.jobs.push_back({inode->last_change(), data_only, std::move(done)});
+    pump(inode);
+    names_.log().hurry(names_.log().position_of(inode->ino));
+}
+
+bool Flusher::send_ahead(const InodePtr& inode) {
+    const Unwritten& changes = inode->unwritten;
+    if (inode->dirty() && !changes.committing && !inode->busy() && inode->lease.may_write() &&
+        inode->held->small() && !inode->held->moving.taken_back && meta_.lease_valid() &&
+        goes_in_log(*inode))
+        send_inline(inode, inode->last_change());
+    return !inode->dirty() || (changes.committing && changes.in_log == inode->last_change());
+}
+
+// A slot is quicker for whoever waits, unless it has to wait for the log all the same.
+bool Flusher::goes_in_log(const Inode& inode) const {
+    const bool unhurried = inode.opens.handles == 0 && inode.unwritten.jobs.empty();
+    return inode.unwritten.goes_with_names &&
+           (unhurried || names_.log().position_of(inode.ino) != 0);
+}
+
+// The result is the number of its request; 0: it stands in the log.
+template <typename T>
+uint64_t Flusher::write_back(const InodePtr& inode, T op, MetaDone done) {
+    wire::MutationOpUnion any;
+    any.Set(std::move(op));
+    if (!goes_in_log(*inode) || !wire::fits_batch(any))
+        return names_.write_back(std::move(any), std::move(done));
+    names_.write_back_in_log(std::move(any), [inode, done = std::move(done)](MetaAnswer answer) {
+        // A slot tries again for as long as it takes.
+        if (!answer.status.is_ok()) inode->unwritten.goes_with_names = false;
+        done(std::move(answer));
+    });
+    const bool streams = inode->opens.handles > 0 && !inode->held->small();
+    if (streams || inode->revoked || !inode->unwritten.jobs.empty())
+        names_.log().hurry(names_.log().end());
+    return 0;
+}
+
+void Flusher::pump(const InodePtr& at) {
+    const InodePtr inode = at;
+    Unwritten& changes = inode->unwritten;
+    if (inode->lost || inode->lease.releasing()) return;
+    if (inode->held && inode->held->moving.refused && changes.buffer.empty() &&
+        !changes.allocating) {
+        inode->stay_inline();
+    }
+    if (!inode->dirty() && !changes.jobs.empty()) finish_jobs(inode, changes.committed);
+    if (inode->lease.releasing()) return;  // a callback may have gone on
+    if (!meta_.lease_valid()) return;      // it goes on when our leases count again
+    if (inode->lease.forgotten()) return events_.need_lease(inode);
+    if (!inode->lease.writes()) return;
+    if (inode->held->moving.taken_back) return take_back(inode);
+    uint64_t target = inode->lease.winding() ? inode->last_change() : 0;
+    for (const FlushJob& job : changes.jobs) target = std::max(target, job.target);
+    if (inode->held->small()) {
+        if (target > changes.committed && !changes.committing) {
+            send_inline(inode, inode->last_change());
+        }
+        return;
+    }
+    if (changes.cutting) return;
+    // While an inline write is under way the move out must wait: slots keep no order.
+    if (inode->held->moving.under_way && changes.committing && !inode->held->grower) return;
+    send_pieces(inode, target > changes.committed ? target : 0);
+    commit_if_due(inode);
+}
+
+void Flusher::send_pieces(const InodePtr& inode, uint64_t target) {
+    if (!inode->unwritten.parked.empty() && !inode->unwritten.allocating) allocate(inode);
+    while (inode->unwritten.buffer.pieces_in_flight() < kPiecesInFlight) {
+        auto piece = inode->unwritten.buffer.take_full();
+        if (!piece && target > 0) piece = inode->unwritten.buffer.take_any(target);
+        if (!piece) return;
+        send_piece(inode, *piece);
+    }
+}
+
+ChunkPtr Flusher::writable_chunk(const Inode& inode, uint64_t offset, uint64_t length) const {
+    if (!inode.held) return nullptr;
+    const auto& chunks = inode.held->layout.chunks;
+    auto it = chunks.find(chunk_index(offset));
+    if (it == chunks.end()) return nullptr;
+    const wire::ChunkGrantT& grant = it->second->grant;
+    const bool far_enough = grant.write_limit >= offset % kChunkSize + length;
+    return far_enough && grant.session == meta_.session() ? it->second : nullptr;
+}
+
+void Flusher::send_piece(const InodePtr& inode, const WriteBuffer::Piece& piece) {
+    ChunkPtr chunk = writable_chunk(*inode, piece.offset, piece.data.size());
+    if (!chunk) {
+        inode->unwritten.parked.push_back(piece);
+        if (!inode->unwritten.allocating) allocate(inode);
+        return;
+    }
+    chunks_.write(inode->ino,
+                  chunk,
+                  piece.offset % kChunkSize,
+                  piece.data,
+                  [this, inode, chunk, piece](const Result<WriteName>& reached) {
+                      if (reached.is_ok()) inode->unwritten.reached(*chunk, *reached);
+                      if (reached.code() == Errc::conflict && inode->held && !inode->lost)
+                          return send_piece(inode, piece);
+                      piece_done(inode, piece, reached.status());
+                  });
+}
+
+void Flusher::piece_done(const InodePtr& inode,
+                         const WriteBuffer::Piece& piece,
+                         const Status& status) {
+    inode->unwritten.buffer.finish(piece.offset);
+    Held* held = inode->held.get();
+    if (held != nullptr && !inode->lost) {
+        // Bytes that were fetched while the piece was under way may be from before it.
+        held->cache.drop(piece.offset, piece.data.size());
+        const bool moves = held->moving.under_way && held->is_inline;
+        if (status.is_ok()) {
+            held->written_end = std::max(held->written_end, piece.end());
+        } else if (moves) {
+            // The inline bytes from before must not be lost with it.
+            held->moving.refused |= piece.offset < held->moving.size;
+        } else if (piece.end() > held->attr.size) {
+            held->tail_failed = true;
+            inode->unwritten.touch();
+        }
+    }
+    if (!status.is_ok() && !inode->lost) {
+        const bool gone = status.code() == Errc::noent || status.code() == Errc::stale;
+        record_error(*inode, gone ? Status(Errc::io, "the chunk is gone") : status);
+    }
+    account(inode);
+    pump(inode);
+}
+
+// --- chunks for what has none
+
+void Flusher::allocate(const InodePtr& inode) {
+    const std::vector<WriteBuffer::Piece>& parked = inode->unwritten.parked;
+    uint32_t first = UINT32_MAX;
+    for (const auto& piece : parked) first = std::min(first, chunk_index(piece.offset));
+    uint32_t count = 1;
+    for (bool more = true; more && count < kMaxChunksPerAllocate;) {
+        more = std::any_of(parked.begin(), parked.end(), [&](const auto& piece) {
+            return chunk_index(piece.offset) == first + count;
+        });
+        if (more) ++count;
+    }
+    inode->unwritten.allocating = true;
+    wire::AllocateT op;
+    op.ino = inode->ino.value;
+    op.first = first;
+    op.count = count;
+    op.truncate_generation = inode->held->truncate_generation;
+    op.move_out_version = inode->held->is_inline ? inode->held->attr.version : 0;
+    write_back(inode, op, [this, inode](const MetaAnswer& answer) {
+        inode->unwritten.allocating = false;
+        on_allocated(inode, answer);
+    });
+}
+
+void Flusher::on_allocated(const InodePtr& inode, const MetaAnswer& answer) {
+    Held* held = inode->held.get();
+    if (inode->lost || held == nullptr) return;
+    const Errc code = answer.status.code();
+    if (code == Errc::recall) {  // the leader does not know our lease: take it again
+        inode->lease.forget();
+        return events_.need_lease(inode);
+    }
+    if (code == Errc::conflict && answer.reply.attr) {
+        inode->learn(*answer.reply.attr);
+        return pump(inode);
+    }
+    // A chunkd may have told us of a newer configuration while the answer was on its way: what was
+    // granted under the older one says nothing about the newer.
+    const auto& grants = answer.reply.grants;
+    const bool outdated = std::any_of(grants.begin(), grants.end(), [&](const auto& grant) {
+        auto known = held->layout.chunks.find(grant->index);
+        return known != held->layout.chunks.end() && known->second->grant.chunk == grant->chunk &&
+               known->second->grant.epoch > grant->epoch;
+    });
+    if (answer.status.is_ok()) {
+        held->grower = true;
+        if (answer.reply.attr) inode->learn(*answer.reply.attr);
+        held->layout.adopt(grants);
+    } else if (held->moving.under_way && !held->grower) {
+        held->moving.refused = true;
+    }
+    if (!held->is_inline) held->moving.refused = false;
+    std::vector<WriteBuffer::Piece>& parked = inode->unwritten.parked;
+    bool progress = false;
+    for (const auto& piece : std::exchange(parked, {})) {
+        if (writable_chunk(*inode, piece.offset, piece.data.size())) {
+            progress = true;
+            send_piece(inode, piece);
+        } else if (answer.status.is_ok()) {
+            parked.push_back(piece);  // another chunk: the next request
+        } else {
+            piece_done(inode, piece, answer.status);
+        }
+    }
+    if (parked.empty() || progress) return pump(inode);
+    if (outdated) return allocate(inode);
+    // Answers have crossed: asked for again, but not at once, or it could go round for ever.
+    LFS_LOG(warn,
+            "inode {}: {} grants, and none for what was allocated; asking again",
+            inode->ino.to_string(),
+            grants.size());
+    inode->unwritten.allocating = true;
+    loop_.at(loop_.now() + kAllocateAgain, [this, inode] {
+        inode->unwritten.allocating = false;
+        pump(inode);
+    });
+}
+
+// --- commits
+
+void Flusher::commit_if_due(const InodePtr& inode) {
+    const Held& held = *inode->held;
+    const Unwritten& changes = inode->unwritten;
+    const bool winding = inode->lease.winding();
+    if (changes.committing || (changes.jobs.empty() && !winding)) return;
+    uint64_t covered = changes.committed;
+    for (const FlushJob& job : changes.jobs) {
+        if (changes.buffer.clean_up_to(job.target)) covered = std::max(covered, job.target);
+    }
+    if (changes.buffer.empty()) covered = inode->last_change();
+    const MovingOut& moving = held.moving;
+    if (moving.under_way && (moving.refused || covered < moving.change)) return;
+    const bool to_release = winding && !inode->exclusive && changes.buffer.empty();
+    if (covered <= changes.committed && !(to_release && held.grower)) return;
+    const bool new_chunks = std::any_of(changes.chunks.begin(),
+                                        changes.chunks.end(),
+                                        [](const auto& one) { return one.second.first; });
+    const bool data_only = std::all_of(changes.jobs.begin(),
+                                       changes.jobs.end(),
+                                       [](const FlushJob& job) { return job.data_only; });
+    // The mtime, and how far the chunks have got, go with a later commit.
+    const bool may_wait = data_only && !new_chunks && !winding && !moving.under_way &&
+                          held.size == held.attr.size && !is_late(*inode);
+    if (may_wait) return finish_jobs(inode, covered);
+    send_commit(inode, covered);
+}
+
+Flusher::Commit Flusher::begin_commit(Inode& inode, uint64_t covered, bool release) {
+    const Held& held = *inode.held;
+    inode.unwritten.committing = true;
+    if (release) inode.lease.release();
+    Commit commit;
+    commit.covered = covered;
+    commit.gathered = held.gathered;
+    commit.sent_at = loop_.now();
+    commit.said.ino = inode.ino.value;
+    commit.said.mtime = held.mtime.bits();
+    commit.said.truncate_generation = held.truncate_generation;
+    commit.said.ctime_ns = held.ctime_ns();
+    commit.said.release = release;
+    if (held.gathered != SetAttrs{}) {
+        commit.said.attrs = std::make_unique<wire::SetAttrT>(to_wire(inode.ino, held.gathered));
+    }
+    return commit;
+}
+
+void Flusher::send_commit(const InodePtr& inode, uint64_t covered) {
+    const Held& held = *inode->held;
+    Unwritten& changes = inode->unwritten;
+    const bool all = changes.buffer.empty();
+    // More chunks than one command may name [40]: a commit for each part of them goes ahead, and
+    // only the one that names the last makes anything visible.
+    const size_t most = planted_bug("ns.commands_unbounded") ? SIZE_MAX : kMaxWrittenPerCommit;
+    const bool partial = changes.chunks.size() > most;
+    const bool release = !partial && inode->lease.winding() && !inode->exclusive && all &&
+                         covered == inode->last_change();
+    Commit commit = begin_commit(*inode, covered, release);
+    commit.partial = partial;
+    wire::CommitWriteT& op = commit.said;
+    // Never beyond what was written: bytes whose write failed would be asked for as growth to which
+    // we have no right.
+    const uint64_t reached = std::max(held.attr.size, held.written_end);
+    op.size = all ? std::min(held.size, reached) : reached;
+    if (partial) op.size = std::min(op.size, held.attr.size);
+    if (!held.mtime_changed) op.mtime = 0;
+    op.moved_out = held.moving.under_way && !partial;
+    op.cut = changes.cutting = held.tail_failed && all && !partial;
+    for (const auto& [chunk, one] : changes.chunks) {
+        if (op.written.size() == most) break;
+        op.written.emplace_back(chunk, one.since.value, to_wire(one.reached));
+        op.blocks.push_back(one.blocks);
+    }
+    inode->release_request = write_back(inode, wire::CommitWriteT(op), committed(inode, commit));
+    changes.in_log = inode->release_request == 0 && held.small() ? covered : 0;
+}
+
+void Flusher::send_inline(const InodePtr& inode, uint64_t covered) {
+    Held& held = *inode->held;
+    if (held.inline_change.empty()) return send_commit(inode, covered);  // mtime only
+    const bool release = inode->lease.winding() && !inode->exclusive;
+    Commit commit = begin_commit(*inode, covered, release);
+    commit.inline_change = std::exchange(held.inline_change, {});
+    const auto bytes = held.inline_data.begin();
+    wire::WriteInlineT op;
+    op.ino = inode->ino.value;
+    op.offset = commit.inline_change.from;
+    op.data.assign(bytes + static_cast<ptrdiff_t>(commit.inline_change.from),
+                   bytes + static_cast<ptrdiff_t>(commit.inline_change.to));
+    op.mtime = commit.said.mtime;
+    op.truncate_generation = commit.said.truncate_generation;
+    op.ctime_ns = commit.said.ctime_ns;
+    op.release = release;
+    op.attrs = std::move(commit.said.attrs);
+    inode->release_request = write_back(inode, std::move(op), committed(inode, commit));
+    inode->unwritten.in_log = inode->release_request == 0 ? covered : 0;
+}
+
+MetaDone Flusher::committed(const InodePtr& inode, Commit commit) {
+    return [this, inode, commit = std::move(commit)](const MetaAnswer& answer) {
+        inode->unwritten.committing = inode->unwritten.cutting = false;
+        if (inode->lost) return;
+        if (inode->held) on_committed(inode, commit, answer);
+        events_.on_progress(inode);
+    };
+}
+
+void Flusher::on_committed(const InodePtr& inode, const Commit& commit, const MetaAnswer& answer) {
+    Held& held = *inode->held;
+    Unwritten& changes = inode->unwritten;
+    const bool ok = answer.status.is_ok();
+    const Errc code = answer.status.code();
+    // A truncate came between: the same again with its generation (which we may know already, by
+    // another answer). Any other conflict means that the leader has cut what we had written (our
+    // lease had ended there): that is lost.
+    const bool outdated = code == Errc::conflict && answer.reply.attr &&
+                          answer.reply.attr->truncate_generation > commit.said.truncate_generation;
+    if (code == Errc::recall || outdated || code == Errc::not_inline) {
+        return commit_again(inode, commit, answer);
+    }
+    if (!commit.partial || !ok) changes.committed = std::max(changes.committed, commit.covered);
+    drop_gathered(held.gathered, commit.gathered);
+    // The next try after a refusal needs the lease: a later commit gives it back.
+    const bool refused = code == Errc::io && changes.refused(commit.said.written);
+    const bool released = commit.said.release && !refused;
+    if (ok) {
+        changes.told(commit.said);
+        held.layout.told(commit.said.written);
+        if (commit.said.moved_out) {
+            held.moving.under_way = false;
+            held.inline_data.clear();
+        }
+        if (commit.said.mtime == held.mtime.bits()) held.mtime_changed = false;
+        if (released) held.grower = false;
+        if (commit.said.cut) {  // with what we know of the chunks at the end
+            held.tail_failed = false;
+            held.layout = {};
+        }
+        if (answer.reply.attr) inode->learn(*answer.reply.attr);
+    } else {
+        record_error(*inode, answer.status);
+        // The inline bytes from before must not be lost with it.
+        if (refused && commit.said.moved_out && held.is_inline) held.moving.refused = true;
+        if (!refused) held.grower = false;
+        // Our inline bytes are out of date: they are asked for anew.
+        if (!refused && !released && held.is_inline) inode->lease.wind();
+    }
+    changes.dirty_since = inode->dirty() ? std::max(changes.dirty_since, commit.sent_at) : 0;
+    changes.closed_early &= inode->dirty();
+    if (refused) inode->lease.keep();
+    if (released) events_.on_released(inode, ok);
+    finish_jobs(inode, changes.committed);
+    pump(inode);
+}
+
+// The leader's state differs from what the commit took for granted.
+void Flusher::commit_again(const InodePtr& inode, const Commit& commit, const MetaAnswer& answer) {
+    Held& held = *inode->held;
+    const bool was_inline = held.is_inline;
+    inode->lease.keep();
+    held.inline_change.add(commit.inline_change);
+    if (answer.reply.attr) inode->learn(*answer.reply.attr);
+    if (answer.status.code() == Errc::recall) {
+        inode->lease.forget();
+        events_.need_lease(inode);
+    } else if (answer.status.code() == Errc::not_inline && was_inline &&
+               !held.inline_change.empty()) {
+        held.is_inline = false;
+        held.adopt_layout(answer.reply);
+        const InlineChange change = std::exchange(held.inline_change, {});
+        const View bytes = View(held.inline_data).subspan(change.from, change.to - change.from);
+        inode->unwritten.buffer.write(change.from, Buffer::copy_of(bytes));
+    }
+    pump(inode);
+    inode->wake_readers();
+}
+
+void Flusher::finish_jobs(const InodePtr& inode, uint64_t done) {
+    std::vector<FlushJob> ready;
+    std::erase_if(inode->unwritten.jobs, [&](FlushJob& job) {
+        if (job.target > done && !inode->lost) return false;
+        ready.push_back(std::move(job));
+        return true;
+    });
+    const Status status = inode->lost ? Status(Errc::io, "the session was ended") : ok_status();
+    for (FlushJob& job : ready) job.done(status);
+}
+
+// Each handle will tell it (writer.cc).
+void Flusher::record_error(Inode& inode, const Status& status) {
+    LFS_LOG(error, "writing back inode {} failed: {}", inode.ino.to_string(), status.to_string());
+    inode.unwritten.error = to_posix(status, "write-back");
+    ++inode.unwritten.error_count;
+    ++writes_lost_;
+    failed_until_ = loop_.now() + kMinute;
+    inodes_.untold().note(inode.unwritten.error);
+    if (inode.unwritten.closed_early) inodes_.untold().note_data(inode.ino, inode.unwritten.error);
+}
+
+// There were chunks for it, but no room in them. The leader drops them, with what was written
+// there: it takes no inline data from who moves it.
+void Flusher::take_back(const InodePtr& inode) {
+    if (inode->unwritten.committing) return;
+    Held& held = *inode->held;
+    inode->unwritten.committing = true;
+    inode->unwritten.chunks.clear();
+    held.layout.chunks.clear();
+    held.written_end = held.attr.size;
+    wire::PunchChunksT op;
+    op.ino = inode->ino.value;
+    op.count = 1;
+    op.truncate_generation = held.truncate_generation;
+    names_.write_back(op, [this, inode](const MetaAnswer& answer) {
+        inode->unwritten.committing = false;
+        if (inode->lost) return;
+        if (answer.reply.attr) inode->learn(*answer.reply.attr);
+        const Errc code = answer.status.code();
+        if (inode->held) {
+            inode->held->moving.taken_back = code == Errc::recall || code == Errc::conflict;
+            if (code == Errc::recall) inode->lease.forget();
+        }
+        pump(inode);
+        events_.on_progress(inode);
+    });
+}
+
+// --- bounds
+
+void Flusher::touch(Inode& inode) {
+    inode.held->modified(meta_.cluster_now());
+    inode.unwritten.touch();
+}
+
+void Flusher::account(const InodePtr& inode) {
+    Unwritten& changes = inode->unwritten;
+    dirty_bytes_ += changes.buffer.memory() - changes.accounted;
+    changes.accounted = changes.buffer.memory();
+    if (inode->dirty() && changes.dirty_since == 0) changes.dirty_since = loop_.now();
+    while (!room_waiters_.empty() && !full()) {
+        Task task = std::move(room_waiters_.front());
+        room_waiters_.pop_front();
+        task();
+    }
+}
+
+void Flusher::give_up(const InodePtr& inode, const Status& why) {
+    if (inode->dirty()) record_error(*inode, why);
+    inode->unwritten.discard();
+    account(inode);
+    finish_jobs(inode, inode->last_change());
+}
+
+void Flusher::wait_for_room(Task task) {
+    room_waiters_.push_back(std::move(task));
+    const Inodes::Table all = inodes_.all();
+    for (const auto& [ino, inode] : all) {
+        const auto& jobs = inode->unwritten.jobs;
+        const bool under_way = !jobs.empty() && jobs.back().target == inode->last_change();
+        if (!inode->unwritten.buffer.empty() && !under_way)
+            flush(inode, true, [](const Status&) {});
+    }
+}
+
+bool Flusher::is_late(const Inode& inode) const {
+    const Nanos since = inode.unwritten.dirty_since;
+    return since != 0 && loop_.now() - since >= kDirtyAgeMax - kFlushMargin;
+}
+
+void Flusher::flush_late() {
+    const Inodes::Table all = inodes_.all();
+    for (const auto& [ino, inode] : all) {
+        if (!inode->dirty() || !inode->unwritten.jobs.empty() || !is_late(*inode)) continue;
+        flush(inode, [](const Status&) {});
+    }
+}
+
+}  // namespace lumeofs::client

@@ -1,0 +1,114 @@
+// SPDX-License-Identifier: Apache-2.0
+// Flusher: writes changes back. Bytes go to the chunkds in pieces, several in flight, then one
+// commit of size and times to the leader; a small file goes in one WriteInline.
+//
+// All of it uses reserved slots and waits for no recall, as recalls wait for it [29]. pump() is
+// called whenever something has changed, and does what can be done. The lease is not its business:
+// it says when it needs one, and what has become of a commit that was to give it back.
+// single-thread: the loop.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <vector>
+
+#include "client/inode/inodes.h"
+#include "client/names/known_names.h"
+#include "client/rpc/chunk_client.h"
+#include "client/rpc/meta_client.h"
+#include "common/env/own_loop.h"
+
+namespace lumeofs::client {
+
+struct FlusherEvents {
+    // The leader has forgotten the lease, and our changes need it.
+    std::function<void(const InodePtr&)> need_lease;
+    // The commit that was to give the lease back was answered; false: it did not.
+    std::function<void(const InodePtr&, bool given_back)> on_released;
+    // Something that others may wait for has ended.
+    std::function<void(const InodePtr&)> on_progress;
+};
+
+class Flusher {
+public:
+    Flusher(OwnLoop& loop,
+            MetaClient& meta,
+            KnownNames& names,
+            ChunkClient& chunks,
+            Inodes& inodes,
+            uint64_t dirty_limit,
+            FlusherEvents events);
+
+    // Answers when all that has been changed by now is committed; data_only: as fdatasync(2).
+    void flush(const InodePtr& inode, StatusDone done) { flush(inode, false, std::move(done)); }
+    void flush(const InodePtr& inode, bool data_only, StatusDone done);
+    void pump(const InodePtr& inode);
+    // Sends a small file with its name, and keeps the lease. True: all its changes are committed,
+    // or stand in the name log.
+    bool send_ahead(const InodePtr& inode);
+    bool has_failed_lately() const { return loop_.now() < failed_until_; }
+    // The data has changed, without bytes of ours: its time goes with the next commit.
+    void touch(Inode& inode);
+    // After a change of the buffer or of anything else that is to be written.
+    void account(const InodePtr& inode);
+    // Nobody will take the changes any more. Programs hear of it when they ask next.
+    void give_up(const InodePtr& inode, const Status& why);
+    // Too much is dirty: who wants to change more waits for room first.
+    bool full() const { return dirty_bytes_ >= dirty_limit_; }
+    void wait_for_room(Task task);
+    // Changes that wait for no program must not wait for ever, either.
+    void flush_late();
+
+    // The chunk of [offset, offset + length), if it was granted to us so far; else null.
+    ChunkPtr writable_chunk(const Inode& inode, uint64_t offset, uint64_t length) const;
+
+    uint64_t dirty_bytes() const { return dirty_bytes_; }
+    uint64_t writes_lost() const { return writes_lost_; }
+
+private:
+    // A commit under way, and what it says, also if it went as a WriteInline.
+    struct Commit {
+        wire::CommitWriteT said;
+        uint64_t covered = 0;
+        bool partial = false;  // names a part of the chunks written; nothing is covered yet
+        SetAttrs gathered;
+        InlineChange inline_change;
+        Nanos sent_at = 0;
+    };
+
+    void send_pieces(const InodePtr& inode, uint64_t target);
+    void send_piece(const InodePtr& inode, const WriteBuffer::Piece& piece);
+    void piece_done(const InodePtr& inode, const WriteBuffer::Piece& piece, const Status& status);
+    void allocate(const InodePtr& inode);
+    void on_allocated(const InodePtr& inode, const MetaAnswer& answer);
+
+    bool goes_in_log(const Inode& inode) const;
+    template <typename T>
+    uint64_t write_back(const InodePtr& inode, T op, MetaDone done);
+
+    void commit_if_due(const InodePtr& inode);
+    bool is_late(const Inode& inode) const;
+    Commit begin_commit(Inode& inode, uint64_t covered, bool release);
+    void send_commit(const InodePtr& inode, uint64_t covered);
+    void send_inline(const InodePtr& inode, uint64_t covered);
+    MetaDone committed(const InodePtr& inode, Commit commit);
+    void on_committed(const InodePtr& inode, const Commit& commit, const MetaAnswer& answer);
+    void commit_again(const InodePtr& inode, const Commit& commit, const MetaAnswer& answer);
+    void take_back(const InodePtr& inode);
+    void finish_jobs(const InodePtr& inode, uint64_t done);
+    void record_error(Inode& inode, const Status& status);
+
+    OwnLoop& loop_;
+    MetaClient& meta_;
+    KnownNames& names_;
+    ChunkClient& chunks_;
+    Inodes& inodes_;
+    const uint64_t dirty_limit_;
+    const FlusherEvents events_;
+    uint64_t dirty_bytes_ = 0;
+    uint64_t writes_lost_ = 0;
+    Nanos failed_until_ = 0;
+    std::deque<Task> room_waiters_;
+};
+
+}  // namespace lumeofs::client

@@ -1,0 +1,89 @@
+// SPDX-License-Identifier: Apache-2.0
+// Leases: takes the leases of inodes, obeys recalls, gives back. The order of work follows from the
+// states of the lease (lease.h): advance() is called whenever something has changed, and does what
+// can be done now. When nobody needs an inode any more it says so (on_idle).
+// single-thread: the loop.
+#pragma once
+
+#include <functional>
+#include <vector>
+
+#include "client/coherence/flusher.h"
+#include "client/inode/inodes.h"
+#include "client/names/known_names.h"
+#include "client/rpc/chunk_client.h"
+#include "client/rpc/meta_client.h"
+#include "common/env/own_loop.h"
+
+namespace lumeofs::client {
+
+class Leases {
+public:
+    Leases(OwnLoop& loop,
+           MetaClient& meta,
+           KnownNames& names,
+           ChunkClient& chunks,
+           Inodes& inodes,
+           Flusher& flusher,
+           std::function<void(const InodePtr&)> on_idle);
+
+    // --- for operations
+    bool counts(const Inode& inode) const;         // held, and its time is not over
+    bool knows_attr(const Inode& inode) const;     // without asking the leader
+    bool may_write_now(const Inode& inode) const;  // without waiting for the lease
+    // Runs `run` under the write lease; an error says why there is none.
+    void need_write(const InodePtr& inode, StatusDone run) { queue(inode, false, std::move(run)); }
+    // Runs `run` with the file to itself, when all changes are flushed, or have failed; nobody else
+    // begins until it calls `end`. `refused`: there is no lease, or it has ended by then.
+    using Alone = std::function<void(const Status& flushed, const Task& end)>;
+    void need_alone(const InodePtr& inode, StatusDone refused, Alone run);
+
+    // --- for opens and closes
+    void take(const InodePtr& inode, uint64_t times_given_back, const wire::MetaReplyT& reply);
+    void wind_down(const InodePtr& inode);  // gives it back when all changes are flushed
+    void advance(const InodePtr& inode);
+
+    // --- for the flusher
+    void acquire(const InodePtr& inode);
+    void on_released(const InodePtr& inode, bool given_back);
+
+    // --- what the session tells
+    void on_recall(const wire::RecallT& recall);
+    void on_lost(InodeId ino);  // to others: the leader had not heard of us for too long
+    void on_session_lost();
+    void on_time();  // leases count again
+    // Before an Attach: files that we only read were free for others when our time was over, and no
+    // later leader knows of our leases on them.
+    void drop_expired();
+    std::vector<wire::OpenRecordT> declare() const;
+    // Each beat tells those who wait for us that we are at it, however long our chunkds take [28
+    // alive, and not answering].
+    void say_obeying();
+
+    uint64_t files_lost() const { return files_lost_; }
+
+private:
+    void queue(const InodePtr& inode, bool exclusive, StatusDone run);
+    void on_acquired(const InodePtr& inode,
+                     bool transient,
+                     uint64_t times_given_back,
+                     const MetaAnswer& answer);
+    void run_next(const InodePtr& inode);
+    void fail_waiters(Inode& inode, const Status& status);
+    void fail(const InodePtr& inode);
+    void give_back(const InodePtr& inode);
+    void on_flush_recall(const InodePtr& inode, uint64_t number);
+    void show(const Inode& inode, uint64_t look);
+    void acknowledge(InodeId ino, uint64_t number, wire::RecallKind kind);
+
+    OwnLoop& loop_;
+    MetaClient& meta_;
+    KnownNames& names_;
+    ChunkClient& chunks_;
+    Inodes& inodes_;
+    Flusher& flusher_;
+    const std::function<void(const InodePtr&)> on_idle_;
+    uint64_t files_lost_ = 0;  // with a lease that was given away
+};
+
+}  // namespace lumeofs::client

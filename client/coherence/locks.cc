@@ -1,0 +1,294 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/coherence/locks.h"
+
+#include "common/base/log.h"
+#include "common/base/planted_bug.h"
+#include "common/wire/bounds.h"
+#include "common/wire/lock_row.h"
+
+namespace lumeofs::client {
+namespace {
+
+constexpr Nanos kUnlockPatience = 2 * kSecond;
+
+// A lock may also take the place of others, or cut one in two.
+bool fits(const std::vector<Lock>& held, size_t asked, const Lock& lock) {
+    if (held.size() + asked + 2 <= kMaxLocksPerFile) return true;
+    std::vector<Lock> after = held;
+    set_lock(after, lock);
+    return after.size() + asked <= std::max<size_t>(kMaxLocksPerFile, held.size());
+}
+
+}  // namespace
+
+// --- for programs
+
+void Locks::ask(const Caller& caller, InodeId ino, Lock lock, LockWish wish, Done<Lock> done) {
+    File& file = files_[ino];
+    const bool takes_room = wish != LockWish::test && !fits(file.held, file.asked.size(), lock);
+    if (takes_room || file.asked.size() >= kMaxLocksPerFile) return done(Errc::nolck);
+    lock.since_ns = meta_.cluster_now();
+    if (lock.flock) {
+        // As Linux: the shared lock goes first, or two who both want more would wait for ever.
+        std::erase_if(file.held, [&](const Lock& one) {
+            return one.same_owner(lock) && one.type < lock.type;
+        });
+        if (waits(wish)) wish = LockWish::wait_blindly;
+    } else if (const Lock* obstacle = find_obstacle(file.held, lock); obstacle && !waits(wish)) {
+        return wish == LockWish::test ? done(*find_obstacle(merged(file.held), lock))
+                                      : done(Errc::again);
+    }
+    if (waits(wish) && caller.op != 0) waiting_[caller.op] = ino;
+    file.asked[++last_number_] = {caller, lock, wish, std::move(done)};
+    changed(ino);
+}
+
+void Locks::unlock(InodeId ino, const Lock& range, const StatusDone& done) {
+    const auto file = files_.find(ino);
+    if (file == files_.end() || !weakens(file->second.held, range)) return done(Status());
+    if (!fits(file->second.held, 0, range)) return done(Status(Errc::nolck));
+    set_lock(file->second.held, range);
+    changed(ino, [done] { done(Status()); });
+}
+
+bool Locks::ends_writing(InodeId ino, Lock range) const {
+    range.type = std::max(range.type, LockType::read);
+    return files_.contains(ino) && weakens(files_.at(ino).held, range);
+}
+
+void Locks::descriptor_closed(InodeId ino, HandleId handle, uint64_t owner, const Task& done) {
+    const auto found = files_.find(ino);
+    if (found == files_.end()) return done();
+    File& file = found->second;
+    const size_t gone = std::erase_if(
+        file.held, [owner](const Lock& one) { return !one.flock && one.owner == owner; });
+    const bool may_go = std::ranges::count(file.held, handle, &Lock::handle) > 0;
+    if (may_go) file.closing_until = loop_.now() + kLastCloseLate;
+    gone > 0 || may_go ? changed(ino, done) : done();
+}
+
+void Locks::handle_closed(InodeId ino, HandleId handle) {
+    lost_.closed(handle);
+    const auto file = files_.find(ino);
+    if (file == files_.end()) return;
+    const auto goes = [handle](const Lock& one) {
+        return one.handle == handle
+                   ? !planted_bug("client.release_keeps_locks")
+                   : one.handle == handle + 1 && planted_bug("client.release_drops_next_lock");
+    };
+    if (std::erase_if(file->second.held, goes) > 0) changed(ino);
+}
+
+void Locks::interrupt(OpId op) {
+    if (!waiting_.contains(op)) return;
+    const InodeId ino = waiting_.at(op);
+    const auto& asked = files_.at(ino).asked;
+    settle(ino,
+           std::ranges::find_if(asked, [op](const auto& one) { return one.second.caller.op == op; })
+               ->first,
+           Errc::intr);
+    changed(ino);
+}
+
+// --- the lease
+
+void Locks::take_lease(InodeId ino, uint64_t grant) {
+    if (grant <= void_grants_) return;
+    files_[ino].lease = grant;
+    advance(ino);
+}
+
+void Locks::end_lease(File& file) {
+    void_grants_ = std::max(void_grants_, std::exchange(file.lease, 0));
+    file.changed = true;
+}
+
+void Locks::decide_here(InodeId ino, File& file) {
+    file.changed = false;
+    confirm(file, UINT64_MAX);
+    while (!file.asked.empty() && meta_.lease_valid()) {
+        const auto& [number, asked] = *file.asked.begin();
+        const Lock* obstacle = find_obstacle(file.held, asked.lock);
+        if (obstacle && waits(asked.wish)) return end_lease(file);
+        settle(ino, number, obstacle ? Errc::again : Errc::ok, obstacle ? *obstacle : Lock());
+    }
+}
+
+// --- declarations
+
+void Locks::changed(InodeId ino, const Task& told) {
+    File& file = files_[ino];
+    file.changed = true;
+    if (told) when_told(file, told);
+    advance(ino);
+}
+
+void Locks::advance(InodeId ino) {
+    File& file = files_.at(ino);
+    if (file.lease != 0) decide_here(ino, file);
+    if (file.lease != 0 || file.declaring != 0) return;
+    if (!std::exchange(file.changed, false)) {
+        if (file.held.empty() && file.asked.empty()) closed(ino);
+        return;
+    }
+    file.declaring = ++last_number_;
+    meta_.session_request(declaration(ino, file),
+                          [this, ino, serial = file.declaring](const MetaAnswer& answer) {
+                              on_answer(ino, serial, answer);
+                          });
+}
+
+wire::LocksT Locks::declaration(InodeId ino, const File& file) const {
+    wire::LocksT said;
+    said.ino = ino.value;
+    said.serial = file.declaring;
+    said.void_grants = void_grants_;
+    said.closing = loop_.now() < file.closing_until;
+    for (const Lock& one : merged(file.held)) said.held.push_back(row_of(one));
+    for (const auto& [number, one] : file.asked)
+        said.asked.emplace_back(number, row_of(one.lock), static_cast<uint8_t>(one.wish));
+    return said;
+}
+
+void Locks::on_answer(InodeId ino, uint64_t serial, const MetaAnswer& answer) {
+    const auto found = files_.find(ino);
+    if (found == files_.end() || found->second.declaring != serial) return;
+    File& file = found->second;
+    file.declaring = 0;
+    const uint64_t grant = answer.reply.lock_lease;
+    if ((serial <= attached_at_ && !planted_bug("client.old_verdict_counts")) ||
+        answer.status.code() == Errc::conflict || (grant != 0 && grant <= void_grants_)) {
+        return changed(ino);
+    }
+    if (grant != 0) return take_lease(ino, grant);
+    confirm(file, serial);
+    if (!answer.status.is_ok()) {
+        while (!file.asked.empty() && file.asked.begin()->first < serial)
+            settle(ino, file.asked.begin()->first, Errc::nolck);
+    }
+    for (const wire::LockVerdict& one : answer.reply.verdicts) {
+        // An old answer may be read after a long pause. The leader calls again.
+        if (file.lease != 0 || !meta_.lease_valid()) break;
+        settle(ino, one.number(), static_cast<Errc>(one.errc()), lock_of(one.obstacle()));
+    }
+    advance(ino);
+}
+
+// Programs are answered in later tasks: none of them comes back into the middle of a change.
+void Locks::settle(InodeId ino, uint64_t number, Errc verdict, const Lock& obstacle) {
+    File& file = files_.at(ino);
+    auto node = file.asked.extract(number);
+    if (!node) return;
+    Asked& asked = node.mapped();
+    if (verdict == Errc::deadlk && options_.waits_as_process &&
+        !options_.waits_as_process(asked.caller.pid)) {
+        asked.wish = LockWish::wait_blindly;
+        file.asked[++last_number_] = std::move(asked);
+        file.changed = true;
+        return;
+    }
+    waiting_.erase(asked.caller.op);
+    const bool test = asked.wish == LockWish::test;
+    const bool fine = verdict == Errc::ok || (test && verdict == Errc::again);
+    const Task answer = [=, done = std::move(asked.done)] {
+        fine ? done(obstacle) : done(verdict);
+    };
+    file.changed |= !asked.caller.waits();
+    if (!fine || test || !asked.caller.waits()) return loop_.post(answer);
+    has_begun(asked.caller.fate);
+    const bool less = weakens(file.held, asked.lock);
+    set_lock(file.held, asked.lock);
+    file.changed |= less;
+    less ? when_told(file, answer) : loop_.post(answer);
+}
+
+void Locks::when_told(File& file, const Task& done) {
+    if (file.lease != 0) return loop_.post(done);
+    const Task answer = once(done);
+    const TimerId timer = loop_.after(kUnlockPatience, answer);
+    file.told.emplace_back(last_number_, [this, timer, answer] {
+        loop_.cancel(timer);
+        answer();
+    });
+}
+
+void Locks::confirm(File& file, uint64_t serial) {
+    std::erase_if(file.told, [&](const auto& one) {
+        if (one.first < serial) loop_.post(one.second);
+        return one.first < serial;
+    });
+}
+
+// --- what the session tells
+
+bool Locks::has_any(InodeId ino) const {
+    const auto file = files_.find(ino);
+    return file != files_.end() && !(file->second.held.empty() && file->second.asked.empty());
+}
+
+std::vector<InodeId> Locks::in_use() const {
+    std::vector<InodeId> found;
+    for (const auto& [ino, file] : files_) {
+        if (has_any(ino)) found.push_back(ino);
+    }
+    return found;
+}
+
+void Locks::on_recall(const wire::RecallT& recall) {
+    void_grants_ = std::max(void_grants_, recall.last_grant);
+    for (InodeId ino : recall.ino == 0 ? in_use() : std::vector{InodeId{recall.ino}}) {
+        if (recall.kind == wire::RecallKind::break_locks) drop_held(ino);
+        end_lease(files_[ino]);
+        advance(ino);
+    }
+}
+
+void Locks::on_time() {
+    for (InodeId ino : in_use()) {
+        if (!files_.at(ino).asked.empty()) changed(ino);
+    }
+}
+
+uint64_t Locks::declare(std::vector<wire::OpenRecordT>& opens) {
+    std::set<InodeId> named;
+    for (wire::OpenRecordT& open : opens) {
+        const auto file = files_.find(InodeId{open.ino});
+        if (file == files_.end() || planted_bug("client.locks_not_declared")) continue;
+        named.insert(file->first);
+        open.lock_lease = file->second.lease != 0;
+        if (!open.lock_lease)
+            open.locks = std::make_unique<wire::LocksT>(declaration(file->first, file->second));
+    }
+    for (auto& [ino, file] : files_) {
+        if (!named.contains(ino)) file.lease = 0;
+    }
+    return attached_at_ = last_number_;
+}
+
+void Locks::drop_held(InodeId ino) {
+    for (const Lock& one : std::exchange(files_[ino].held, {})) {
+        if (planted_bug("client.lost_lock_forgotten") || !lost_.add(ino, one)) continue;
+        LFS_LOG(error,
+                "process {0} has lost its lock on inode {1}, by `lumeofs client break` or with its "
+                "session: it gets EIO for all changes until it closes that file",
+                one.pid,
+                ino.value);
+    }
+}
+
+void Locks::closed(InodeId ino) {
+    const auto found = files_.find(ino);
+    if (found == files_.end()) return;
+    File& file = found->second;
+    drop_held(ino);
+    while (!file.asked.empty()) settle(ino, file.asked.begin()->first, Errc::io);
+    confirm(file, UINT64_MAX);
+    files_.erase(found);
+}
+
+void Locks::lose_all() {
+    while (!files_.empty()) closed(files_.begin()->first);
+    void_grants_ = 0;
+}
+
+}  // namespace lumeofs::client

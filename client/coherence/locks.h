@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+// Locks: those of the programs on this mount. metad/service/sessions/lock_service.h tells the
+// protocol.
+//
+// Under the lock lease of a file all is decided here, without a message. A program that has to wait
+// ends the lease, so that the leader sees every circle. Without it each change is declared, one
+// declaration of a file at a time. Less counts here at once, and more when the leader has said yes.
+//
+// A lock goes with the handle that it was taken through, not only with its owner: the kernel says
+// nothing when the last close ends a lock of an open file, and gives the next open file the same
+// owner [52 an old release drops a new lock]. single-thread: the loop.
+#pragma once
+
+#include <map>
+
+#include "client/coherence/lost_locks.h"
+#include "client/rpc/meta_client.h"
+#include "common/env/own_loop.h"
+
+namespace lumeofs::client {
+
+class Locks {
+public:
+    Locks(OwnLoop& loop, MetaClient& meta, LostLocks& lost, const ClientOptions& options)
+        : loop_(loop), meta_(meta), lost_(lost), options_(options) {}
+
+    // --- for programs
+    // The answer to a test is a lock that is in the way, or one of type none.
+    void ask(const Caller& caller, InodeId ino, Lock lock, LockWish wish, Done<Lock> done);
+    // These two are done when other mounts can see it, or after two seconds [54].
+    void unlock(InodeId ino, const Lock& range, const StatusDone& done);
+    void descriptor_closed(InodeId ino, HandleId handle, uint64_t owner, const Task& done);
+    void handle_closed(InodeId ino, HandleId handle);
+    void interrupt(OpId op);  // one that waits ends at once, whatever the network does
+    bool ends_writing(InodeId ino, Lock range) const;
+    bool has_any(InodeId ino) const;  // held, or asked for
+    const LostLocks& lost() const { return lost_; }
+
+    // --- the leader knows that the file is open here; not any more
+    void opened(InodeId ino, const wire::MetaReplyT& reply) { take_lease(ino, reply.lock_lease); }
+    void closed(InodeId ino);
+
+    // --- what the session tells
+    void on_recall(const wire::RecallT& recall);
+    void on_time();  // leases count again
+    // For an Attach. Answers to all earlier declarations are void; the result says which these are.
+    uint64_t declare(std::vector<wire::OpenRecordT>& opens);
+    void lose_all();
+
+private:
+    struct Asked {
+        Caller caller;
+        Lock lock;
+        LockWish wish = LockWish::once;
+        Done<Lock> done;
+    };
+    struct File {
+        uint64_t lease = 0;  // the number of its grant
+        std::vector<Lock> held;
+        std::map<uint64_t, Asked> asked;
+        uint64_t declaring = 0;                       // serial of the one under way
+        bool changed = false;                         // since that one was made
+        std::vector<std::pair<uint64_t, Task>> told;  // wait for the answer to a later serial
+        Nanos closing_until = 0;
+    };
+
+    void take_lease(InodeId ino, uint64_t grant);
+    void end_lease(File& file);
+    void changed(InodeId ino, const Task& told = {});
+    void advance(InodeId ino);
+    void decide_here(InodeId ino, File& file);
+    wire::LocksT declaration(InodeId ino, const File& file) const;
+    void on_answer(InodeId ino, uint64_t serial, const MetaAnswer& answer);
+    void settle(InodeId ino, uint64_t number, Errc verdict, const Lock& obstacle = {});
+    void when_told(File& file, const Task& done);
+    void confirm(File& file, uint64_t serial);
+    void drop_held(InodeId ino);
+    std::vector<InodeId> in_use() const;
+
+    OwnLoop& loop_;
+    MetaClient& meta_;
+    LostLocks& lost_;
+    const ClientOptions& options_;
+    std::map<InodeId, File> files_;
+    std::map<OpId, InodeId> waiting_;
+    uint64_t last_number_ = 0;  // of requests and declarations
+    uint64_t attached_at_ = 0;  // that number
+    uint64_t void_grants_ = 0;
+};
+
+}  // namespace lumeofs::client

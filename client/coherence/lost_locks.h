@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+// LostLocks: programs that believe to hold a lock which others may have by now.
+//
+// No signal can tell them, and the data that a lock guards is often in another file. So such a
+// process, and its descendants, change nothing on this mount until the locked file is closed: they
+// get Errc::io [56 paused under a lock].
+//
+// A lock of an open file belongs to all who share that, and outlives the process that took it:
+// flock(1) ends at once, and its shell goes on. So its heirs count: the opener of that file, and
+// whoever has the file open without having opened it. FUSE does not tell an OFD lock from that of a
+// process, so its heirs count only when that process has ended. single-thread: the loop.
+#pragma once
+
+#include <set>
+
+#include "client/inode/inodes.h"
+
+namespace lumeofs::client {
+
+class LostLocks {
+public:
+    LostLocks(const ClientOptions& options, const Inodes& inodes)
+        : options_(options), inodes_(inodes) {}
+
+    bool add(InodeId ino, const Lock& lock) {
+        return lost_.insert({lock.handle, lock.pid, ino, lock.flock}).second;
+    }
+    void closed(HandleId handle);
+    // Until when the close that would free him may still be on its way.
+    Nanos closing_until(int32_t pid) const;
+    Status check(int32_t pid, HandleId through = 0) const;
+
+private:
+    struct Lost {
+        HandleId handle;
+        int32_t pid;
+        InodeId ino;
+        bool flock;
+        auto operator<=>(const Lost&) const = default;
+    };
+    bool binds(const Lost& lock, int32_t pid) const;
+    bool belongs_to(int32_t pid, int32_t process) const;
+    bool inherits(int32_t pid, const Lost& lock) const;
+
+    const ClientOptions& options_;
+    const Inodes& inodes_;
+    std::set<Lost> lost_;
+};
+
+}  // namespace lumeofs::client

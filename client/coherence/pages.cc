@@ -1,0 +1,294 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/coherence/pages.h"
+
+#include <algorithm>
+#include <cstring>
+
+#include "common/base/planted_bug.h"
+
+namespace lumeofs::client {
+namespace {
+
+using Under = KernelPages::Lease;
+using Phase = KernelPages::Phase;
+
+constexpr Nanos kPagesKept = 2 * kMillisecond;
+constexpr Nanos kLastUse = kMillisecond / 2;  // from the answer to a read until its pages go
+constexpr Nanos kSweepPatience = 10 * kMillisecond;
+constexpr Nanos kReadPatience = kSecond;
+constexpr Nanos kOwnLockPatience = 50 * kMillisecond;
+constexpr size_t kRefillsNoted = 4'096;  // no write is overtaken by more reads
+
+void serve_held(KernelPages& pages, const Status& status = {}) {
+    for (const KernelPages::Request& one : std::exchange(pages.held, {})) one.go(status);
+}
+
+std::vector<DataRange> all_but_held(const KernelPages& pages) {
+    std::vector<DataRange> held;
+    for (const KernelPages::Request& one : pages.held) {
+        if (is_waited_for(one.fate)) held.push_back(one.locked);
+    }
+    return all_but(std::move(held), {0, kFileSizeLimit});
+}
+
+std::vector<DataRange> take_refilled(KernelPages& pages, DataRange within, int32_t writer) {
+    std::vector<DataRange> found;
+    const auto refilled = std::exchange(pages.refilled, std::nullopt);
+    if (!refilled) return found;
+    for (const auto& [one, reader] : *refilled) {
+        const uint64_t from = std::max(one.offset, within.offset),
+                       to = std::min(one.end(), within.end());
+        if (from < to && reader != writer) found.push_back({from, to - from});
+    }
+    return found;
+}
+
+}  // namespace
+
+// --- getting them
+
+void Pages::read(const InodePtr& inode,
+                 DataRange range,
+                 const Caller& caller,
+                 const Fetch& fetch,
+                 const Done<ReadData>& done) {
+    const auto go = [=, this](const Status& status) {
+        if (!status.is_ok()) return done(status);
+        auto& refilled = inode->pages.refilled;
+        if (refilled && refilled->size() < kRefillsNoted) refilled->push_back({range, caller.pid});
+        const uint64_t number = ++last_number_;
+        inode->pages.reading[number] = [=, this] { read(inode, range, caller, fetch, done); };
+        fetch([=](Result<ReadData> data) {
+            if (inode->pages.reading.erase(number) > 0) done(std::move(data));
+        });
+    };
+    inode->pages.held.push_back({range, go, caller.fate});
+    advance(inode);
+}
+
+// A write is never held for a sweep: its last page may be locked, or not.
+void Pages::begin_write(const InodePtr& inode, StatusDone go) {
+    if (inode->pages.lease != Under::none) return go(Status());
+    inode->pages.held.push_back({{}, std::move(go)});
+    advance(inode);
+}
+
+// Whole pages of it stay in the kernel, and a sweep may have passed them.
+void Pages::end_write(const Inode& inode, DataRange range) {
+    const bool kept = inode.has_pages_alone() && inode.pages.phase != Phase::sweeping;
+    if (!kept && range.length >= kBlockSize) forget_(inode.ino, {range}, [] {});
+}
+
+Done<uint64_t> Pages::pass(const InodePtr& inode,
+                           Way way,
+                           KernelPages::Passing write,
+                           DataRange old,
+                           Done<uint64_t> done) {
+    const std::vector<DataRange> stale =
+        way == Way::past_pages ? std::vector{old} : take_refilled(inode->pages, old, write.pid);
+    if (inode->pages.lease == Under::none || stale.empty()) return done;
+    const uint64_t number = ++last_number_;
+    inode->pages.passing[number] = std::move(write);
+    return [=, this](const Result<uint64_t>& written) {
+        const Task answer = once([=] {
+            inode->pages.passing.erase(number);
+            if (inode->lost) return done(Status(Errc::io, "the session was ended"));
+            done(written);
+        });
+        if (way == Way::through_pages) loop_.after(kOwnLockPatience, answer);
+        drop_(inode->ino, stale, answer);
+    };
+}
+
+Buffer Pages::under_passing(const Inode& inode, uint64_t offset, Buffer page) {
+    for (const auto& [number, one] : inode.pages.passing) {
+        const uint64_t from = std::max(offset, one.offset);
+        const uint64_t to = std::min(offset + page.size(), one.offset + one.data.size());
+        if (from >= to) continue;
+        page = Buffer::copy_of(page.view());
+        std::memcpy(page.mutable_data() + (from - offset),
+                    one.data.data() + (from - one.offset),
+                    to - from);
+    }
+    return page;
+}
+
+void Pages::opened(const InodePtr& inode, bool still_right, const std::function<void(bool)>& go) {
+    if (!forget_) return go(still_right);
+    if (inode->pages.lease != Under::none) {
+        if (inode->opens.mappers == 0 || inode->may_store()) return go(still_right);
+        return take_back(inode, [go] { go(false); });
+    }
+    const bool keeps = still_right && is_alone(*inode);
+    if (keeps) granted(inode, Under::alone, {});
+    go(keeps);
+}
+
+// We have a lease of our own that lasts, and is strong enough.
+bool Pages::is_alone(const Inode& inode) const {
+    return leases_.counts(inode) && !inode.lease.busy() && !inode.lease.transient() &&
+           (inode.opens.mappers == 0 || inode.lease.writes());
+}
+
+void Pages::advance(const InodePtr& inode) {
+    KernelPages& pages = inode->pages;
+    if (pages.held.empty() || pages.phase > Phase::due) return;
+    if (pages.lease != Under::none || inode->lost) return serve_held(pages);
+    if (is_alone(*inode)) return granted(inode, Under::alone, {});
+    if (std::exchange(pages.asking, true)) return;
+    if (inode->opens.mappers == 0) return ask_shared(inode);
+    leases_.need_write(inode, [this, inode](const Status& status) {
+        inode->pages.asking = false;
+        granted(inode, Under::alone, status);
+    });
+}
+
+void Pages::ask_shared(const InodePtr& inode) {
+    wire::SharePagesT op;
+    op.ino = inode->ino.value;
+    meta_.session_request(op, [this, inode, ends = read_lease_ends_](const MetaAnswer& answer) {
+        inode->pages.asking = false;
+        const bool is_void =
+            answer.status.is_ok() && answer.reply.grant_number <= inode->pages.void_grants;  // [27]
+        if (is_void || ends != read_lease_ends_ || inode->opens.mappers > 0) return advance(inode);
+        granted(inode, Under::shared, answer.status);
+    });
+}
+
+void Pages::granted(const InodePtr& inode, Under lease, const Status& status) {
+    KernelPages& pages = inode->pages;
+    if (pages.lease != Under::none) return;
+    if (status.is_ok()) pages.lease = lease;
+    pages.since = loop_.now();
+    serve_held(pages, status);
+}
+
+uint64_t Pages::size_to_raise(const Attr& attr) {
+    const InodePtr inode = inodes_.find(attr.ino);
+    if (!inode || inode->opens.handles == 0 || (inode->held && !inode->lease.transient())) return 0;
+    const std::optional<Attr> before = std::exchange(inode->pages.told, attr);
+    if (before && before->version == attr.version && before->size == attr.size) return 0;
+    // A raise makes it drop `attr`: it would keep old rights, and pages whose lease is gone.
+    const auto rights = [](const Attr& one) { return std::tuple(one.mode, one.uid, one.gid); };
+    if (rights(before.value_or(inode->opens.attr)) != rights(attr) || stale_.contains(inode.get()))
+        return 0;
+    // Our own writes tell of their ends when they are answered.
+    return inode->held ? std::min(attr.size, inode->held->attr.size) : attr.size;
+}
+
+// --- giving them back
+
+void Pages::on_recall(const wire::RecallT& recall) {
+    const InodePtr inode = inodes_.find(InodeId{recall.ino});
+    if (!inode) return leases_.on_recall(recall);
+    KernelPages& pages = inode->pages;
+    const bool drop = recall.kind == wire::RecallKind::drop;
+    if (drop) pages.void_grants = std::max(pages.void_grants, recall.last_grant);
+    const bool in_the_way = (drop && pages.lease == Under::shared) ||
+                            (recall.kind == wire::RecallKind::revoke && inode->has_pages_alone()) ||
+                            (recall.kind == wire::RecallKind::flush && inode->may_store());
+    if (!in_the_way || planted_bug("client.pages_stay")) return leases_.on_recall(recall);
+    take_back(inode, [this, inode, recall] {
+        if (!inode->lost) leases_.on_recall(recall);
+    });
+}
+
+void Pages::collect_stores(InodeId ino, const Task& done) {
+    const InodePtr inode = inodes_.find(ino);
+    inode && inode->may_store() ? take_back(inode, done) : done();
+}
+
+void Pages::write_back(const InodePtr& inode, const Task& done) {
+    if (!inode->lease.transient()) return done();
+    collect_stores(inode->ino,
+                   [=, this] { flusher_.flush(inode, [done](const Status&) { done(); }); });
+}
+
+void Pages::on_read_leases_gone() {
+    ++read_lease_ends_;
+    for (const auto& [ino, inode] : inodes_.all()) {
+        if (inode->pages.lease == Under::shared) drop_stale(inode);
+    }
+    tick();
+}
+
+void Pages::on_lease_gone(const InodePtr& inode) {
+    if (inode && inode->has_pages_alone() && inode->opens.mappers > 0) drop_stale(inode);
+}
+
+void Pages::tick() {
+    for (const auto& [ino, inode] : inodes_.all()) {
+        if (inode->has_pages_alone() && !inode->lease.held()) drop_stale(inode);
+    }
+}
+
+void Pages::drop_stale(const InodePtr& inode) {
+    stale_.insert(inode.get());
+    take_back(inode);
+}
+
+void Pages::when_fresh(Task go) {
+    stale_.empty() || planted_bug("client.lock_before_sweep")
+        ? go()
+        : wait_for_fresh_.push_back(std::move(go));
+}
+
+void Pages::take_back(const InodePtr& inode, Task gone) {
+    KernelPages& pages = inode->pages;
+    if (gone) pages.gone.push_back(std::move(gone));
+    if (pages.phase != Phase::open) return;
+    pages.phase = Phase::due;
+    ++inode->opens.pending;
+    const Nanos kept = std::max<Nanos>(0, pages.since + kPagesKept - loop_.now());
+    loop_.after(kept, [this, inode] {
+        inode->pages.since = loop_.now();
+        close(inode, kSweepPatience);
+    });
+}
+
+void Pages::close(const InodePtr& inode, Nanos patience) {
+    KernelPages& pages = inode->pages;
+    pages.phase = Phase::closing;
+    // A read may wait long for its chunkds. The sweep does not: the read begins anew, and is held.
+    const Nanos waited = loop_.now() - pages.since;
+    if (waited > kReadPatience) {
+        for (const auto& [number, again] : std::exchange(pages.reading, {})) again();
+    }
+    if (pages.reading.empty())
+        return loop_.at(loop_.now() + kLastUse, [=, this] { sweep(inode, patience); });
+    loop_.after(std::clamp(waited / 8, kLastUse, kSweepPatience),
+                [=, this] { close(inode, patience); });
+}
+
+void Pages::sweep(const InodePtr& inode, Nanos patience) {
+    inode->pages.phase = Phase::sweeping;
+    inode->pages.refilled.emplace();
+    const auto state = std::make_shared<Sweep>();
+    watch(inode, state, patience);
+    forget_(inode->ino, all_but_held(inode->pages), [=, this] {
+        loop_.cancel(state->timer);
+        if (state->spoiled) return close(inode, std::min(2 * patience, kReadPatience));
+        inode->pages.lease = Under::none;
+        inode->pages.phase = Phase::open;
+        inode->pages.passing.clear();
+        inode->pages.refilled.emplace();
+        for (const Task& gone : std::exchange(inode->pages.gone, {})) gone();
+        if (stale_.erase(inode.get()) > 0 && stale_.empty()) {
+            for (const Task& go : std::exchange(wait_for_fresh_, {})) go();
+        }
+        --inode->opens.pending;
+        leases_.advance(inode);
+        advance(inode);
+    });
+}
+
+void Pages::watch(const InodePtr& inode, const std::shared_ptr<Sweep>& state, Nanos patience) {
+    state->timer = loop_.after(patience, [=, this] {
+        if (planted_bug("client.sweep_holds_reads")) return;
+        state->spoiled |= !inode->pages.held.empty() && !planted_bug("client.sweep_not_repeated");
+        watch(inode, state, patience);
+        serve_held(inode->pages);
+    });
+}
+
+}  // namespace lumeofs::client

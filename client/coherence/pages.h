@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+// Pages: the kernel has pages of a file only under a lease, and they go before the lease does. So
+// reads and mappings follow the writes of other mounts, and stores into a mapping overwrite none.
+//
+//   I13  Two kernels never have a page that one of them may store into.
+//
+// A store sends nothing. So where a handle is open for reading and writing, pages need the write
+// lease, which is then kept until it is recalled. Else any lease of the file will do: that of the
+// only opener, or the read lease that many sessions share.
+//
+// Taking them back is a *sweep*, which writes dirty pages back and waits for locked ones:
+//   open      requests for pages are served, when there is a lease
+//   due       the same for a moment, or a page is gone before its store [59 one page, two hosts]
+//   closing   reads are held; those under way end
+//   sweeping  all but the pages of held reads, which are locked and empty
+//
+// A read that comes during a sweep may stop it [57 the recall waits for a read]. If the sweep does
+// not end soon the reads are served, and it is repeated.
+//
+// A write *passes* the pages if its handle is direct. The kernel may read the page just before, a
+// program store beside those bytes, and the page go back over them [62 an old page goes back]. So
+// until its old pages are gone the write is unanswered, and lies over each page that goes back.
+// The first write through the pages after a sweep may pass them, too: the sweep may have taken the
+// page that it had changed, and a read brought the old one anew. Only pages that other threads
+// have read are dropped, and not for long: the write may hold the lock of its page.
+// single-thread: the loop.
+#pragma once
+
+#include "client/coherence/leases.h"
+
+namespace lumeofs::client {
+
+class Pages {
+public:
+    Pages(OwnLoop& loop, MetaClient& meta, Inodes& inodes, Leases& leases, Flusher& flusher)
+        : loop_(loop), meta_(meta), inodes_(inodes), leases_(leases), flusher_(flusher) {}
+
+    void set_kernel(ForgetPages sweep, ForgetPages drop) {
+        forget_ = std::move(sweep);
+        drop_ = std::move(drop);
+    }
+
+    // A read into pages. It may be fetched more than once. An error may say why there is no lease.
+    using Fetch = std::function<void(Done<ReadData>)>;
+    void read(const InodePtr& inode,
+              DataRange range,
+              const Caller& caller,
+              const Fetch& fetch,
+              const Done<ReadData>& done);
+    // Around a write through them.
+    void begin_write(const InodePtr& inode, StatusDone go);
+    void end_write(const Inode& inode, DataRange range);
+    // A program's write is taken in. Its answer goes through the result, and so after `old` pages.
+    Done<uint64_t> pass(const InodePtr& inode,
+                        Way way,
+                        KernelPages::Passing write,
+                        DataRange old,
+                        Done<uint64_t> done);
+    // A page goes back: with those writes laid over it.
+    static Buffer under_passing(const Inode& inode, uint64_t offset, Buffer page);
+
+    // A handle was opened. `go` is told whether pages from before may stay.
+    void opened(const InodePtr& inode, bool still_right, const std::function<void(bool)>& go);
+
+    // The stores of programs so far come here as writes.
+    void collect_stores(InodeId ino, const Task& done);
+    // Before a write lock ends. Other mounts that have the file open count on its stores as on
+    // shared memory, also if this one dies.
+    void write_back(const InodePtr& inode, const Task& done);
+
+    // The kernel drops an answer with attributes if anything else has touched its inode meanwhile.
+    // So a size that other mounts have made is told apart from them [61 the kernel drops a size].
+    // Returns the size that the kernel must have before it gets `attr`, or 0.
+    uint64_t size_to_raise(const Attr& attr);
+
+    void on_recall(const wire::RecallT& recall);  // of any lease: it is passed on
+    // Leases that end without a recall. Other mounts do not wait for these sweeps; a program here
+    // that gets a lock does.
+    void on_read_leases_gone();
+    void on_lease_gone(const InodePtr& inode);
+    void tick();
+    void when_fresh(Task go);
+
+private:
+    struct Sweep {
+        TimerId timer = 0;
+        bool spoiled = false;  // reads were served meanwhile
+    };
+
+    bool is_alone(const Inode& inode) const;
+    void advance(const InodePtr& inode);
+    void ask_shared(const InodePtr& inode);
+    void granted(const InodePtr& inode, KernelPages::Lease lease, const Status& status);
+    void take_back(const InodePtr& inode, Task gone = {});
+    void drop_stale(const InodePtr& inode);
+    void close(const InodePtr& inode, Nanos patience);
+    void sweep(const InodePtr& inode, Nanos patience);
+    void watch(const InodePtr& inode, const std::shared_ptr<Sweep>& state, Nanos patience);
+
+    OwnLoop& loop_;
+    MetaClient& meta_;
+    Inodes& inodes_;
+    Leases& leases_;
+    Flusher& flusher_;
+    ForgetPages forget_, drop_;
+    uint64_t last_number_ = 0;  // of reads, and of writes that pass
+    uint64_t read_lease_ends_ = 0;
+    std::set<const Inode*> stale_;  // until their sweeps end
+    std::vector<Task> wait_for_fresh_;
+};
+
+}  // namespace lumeofs::client

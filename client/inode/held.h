@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+// Held: all that is known of a file under its lease, and our changes of it that are not bytes.
+//
+// It is made when the leader grants the lease and destroyed when the lease goes [8 grant outlives
+// its lease]. Answers that come later find nothing to change. Pure; guarded by its inode.
+#pragma once
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "client/base/types.h"
+#include "client/inode/read_cache.h"
+#include "client/rpc/chunk_client.h"
+#include "common/wire/messages.h"
+
+namespace lumeofs::client {
+
+// The chunks of the file, as far as they are known.
+struct Layout {
+    using Grants = std::vector<std::unique_ptr<wire::ChunkGrantT>>;
+
+    std::map<uint32_t, ChunkPtr> chunks;
+    std::set<uint32_t> holes;  // indices without a chunk, unless all are known
+    bool complete = false;     // all are known
+
+    bool knows(uint32_t first, uint32_t last) const;
+    // Our grants; a newer configuration that a chunkd has told stays.
+    void adopt(const Grants& grants);
+    // The answer to a question about [first, first + count): it may be older than what is known.
+    void learn(uint32_t first, uint32_t count, const Grants& grants);
+    // Metad has heard how far these have got.
+    void told(const std::vector<wire::ChunkWritten>& written);
+};
+
+// The inline bytes of a file that grows are on their way into chunk 0 [34].
+struct MovingOut {
+    bool under_way = false;
+    uint64_t change = 0;      // they are among the changes up to this number
+    uint64_t size = 0;        // of the file before
+    bool refused = false;     // there was no room: once all is answered, they stay inline
+    bool taken_back = false;  // the leader is to drop the chunks that it gave for them
+};
+
+// Changed bytes [from, to) of the inline data.
+struct InlineChange {
+    uint64_t from = UINT64_MAX;
+    uint64_t to = 0;
+
+    bool empty() const { return from >= to; }
+    void add(const InlineChange& other) {
+        from = std::min(from, other.from);
+        to = std::max(to, other.to);
+    }
+};
+
+struct Held {
+    explicit Held(std::shared_ptr<CacheBudget> budget) : cache(std::move(budget)) {}
+
+    // The committed state.
+    bool attr_known = false;
+    Attr attr;
+    uint64_t truncate_generation = 0;
+    bool is_inline = false;
+    Layout layout;
+    ReadCache cache;
+    InodeId quota_root;  // the nearest directory with a quota of bytes (quotas.h); 0: none
+
+    // With our changes.
+    uint64_t size = 0;
+    FileTime mtime;
+    bool mtime_changed = false;
+    // Mode, owner and times that were set and go with the next commit; later ones replace earlier.
+    SetAttrs gathered;
+    int64_t changed_at = 0;  // the ctime of the last write, or of the last of these
+    Bytes inline_data;       // at most kInlineMax
+    InlineChange inline_change;
+    MovingOut moving;
+    bool grower = false;  // allocated since the last clean release
+    // A write beyond the size has failed: a commit is to cut what is left of it.
+    bool tail_failed = false;
+    uint64_t written_end = 0;  // how far bytes are on the chunkds, or the size was set
+
+    // Reads and writes go to the inline data.
+    bool small() const { return is_inline && !moving.under_way; }
+    // The data has changed: a time that was set before counts no more.
+    void changed(int64_t now_ns) { changed_at = std::max(ctime_ns() + 1, now_ns); }
+    void modified(int64_t now_ns) {
+        changed(now_ns);
+        mtime = FileTime::of(now_ns);
+        mtime_changed = true;
+        gathered.mtime.reset();
+    }
+    // The reply shows the layout from chunk 0 on, as far as it is there.
+    void adopt_layout(const wire::MetaReplyT& reply);
+    void learn_quota(const wire::MetaReplyT& reply) {
+        quota_root = InodeId{reply.quota ? reply.quota->root() : 0};
+    }
+    // Chunks have gone: another client has cut the file, or we have.
+    void forget_chunks() {
+        cache.clear();
+        layout = {};
+    }
+    // The leader has changed the size; the reply shows the file as it is now.
+    void resized(const wire::MetaReplyT& reply);
+    void zero_inline(uint64_t from, uint64_t to);
+    void written_by(const Caller& caller);  // set-id bits go
+    void cut_inline() { inline_data.resize(std::min(inline_data.size(), attr.size)); }
+    int64_t ctime_ns() const { return std::max(attr.ctime_ns, changed_at); }
+    void lay_over(uint64_t unwritten_bytes, Attr* attr) const;
+};
+
+}  // namespace lumeofs::client

@@ -1,0 +1,134 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/inode/inode.h"
+
+#include <utility>
+
+#include "client/rpc/convert.h"
+#include "common/base/assert.h"
+#include "common/base/planted_bug.h"
+
+namespace lumeofs::client {
+
+void Opens::ask(Task request) {
+    if (asking) return waiting.push_back(std::move(request));
+    asking = true;
+    request();
+}
+
+void Opens::answered() {
+    asking = false;
+    if (waiting.empty()) return;
+    const Task next = std::move(waiting.front());
+    waiting.pop_front();
+    asking = true;
+    next();
+}
+
+void Inode::adopt_grant(const wire::MetaReplyT& reply, bool transient) {
+    // Our changes stay; what was committed may have changed.
+    const bool again = lease.forgotten() && dirty();
+    lease.granted(reply.lease, transient);
+    if (!again) {
+        LFS_ASSERT(!dirty());
+        held = std::make_unique<Held>(cache_budget);
+        held->attr.ino = ino;
+    }
+    held->attr.version = 0;
+    held->grower = false;
+    if (reply.attr) learn(*reply.attr);
+    held->adopt_layout(reply);
+    held->learn_quota(reply);
+    if (again) return;
+    held->written_end = held->attr.size;
+    if (held->is_inline) held->inline_data.assign(reply.data.begin(), reply.data.end());
+}
+
+void Inode::end_lease() {
+    lease.end();
+    ++serial;
+    if (!held) return;
+    opens.attr = held->attr;
+    held->cache.clear();
+    if (!planted_bug("client.keep_grant_after_lease")) held.reset();
+}
+
+void Inode::void_data() {
+    ++serial;
+    if (held) held->forget_chunks();
+}
+
+void Inode::learn(const wire::AttrT& attr) {
+    if (!held || attr.version < held->attr.version) return;
+    held->attr = to_attr(attr);
+    held->attr_known = true;
+    held->truncate_generation = attr.truncate_generation;
+    held->is_inline = attr.is_inline;
+    if (dirty()) return;
+    held->size = attr.size;
+    held->mtime = FileTime(attr.mtime);
+}
+
+void Inode::wake_readers() {
+    for (Task& task : std::exchange(readers, {})) task();
+}
+
+Attr Inode::overlaid(Attr attr) const {
+    if (held && dirty()) held->lay_over(unwritten.untold_bytes(), &attr);
+    return attr;
+}
+
+void Inode::move_out() {
+    const uint64_t length = std::min<uint64_t>(held->inline_data.size(), held->size);
+    const View bytes = View(held->inline_data).first(length);
+    if (length > 0) unwritten.buffer.write(0, Buffer::copy_of(bytes));
+    unwritten.touch();
+    held->moving.under_way = true;
+    held->moving.size = held->size;
+    held->moving.change = last_change();
+    held->inline_change = {};
+    held->layout.complete = true;
+}
+
+void Inode::stay_inline() {
+    held->moving.under_way = held->moving.refused = false;
+    held->moving.taken_back = std::exchange(held->grower, false);
+    // It may have been made longer than its inline data: what lies behind is a hole.
+    const uint64_t bytes = std::min<uint64_t>(held->moving.size, kInlineMax);
+    held->inline_data.resize(bytes);
+    held->inline_change = {0, bytes};
+    held->size = held->moving.size;
+    unwritten.touch();
+}
+
+std::string Inode::describe() const {
+    std::string text =
+        "inode " + ino.to_string() + ": lease " + std::to_string(static_cast<int>(lease.mode()));
+    auto flag = [&text](bool on, const char* name) {
+        if (on) text += std::string(", ") + name;
+    };
+    auto count = [&text](size_t number, const char* name) {
+        if (number != 0) text += ", " + std::to_string(number) + " " + name;
+    };
+    flag(lease.transient(), "transient");
+    flag(lease.forgotten(), "forgotten");
+    flag(lease.winding(), "winding");
+    flag(lease.releasing(), "releasing");
+    flag(lease.busy(), "busy");
+    flag(exclusive, "exclusive");
+    flag(unwritten.committing, "committing");
+    flag(unwritten.allocating, "allocating");
+    flag(held && held->moving.under_way, "moving out");
+    flag(dirty(), "dirty");
+    flag(pages.phase != KernelPages::Phase::open, "taking pages back");
+    count(pages.held.size(), "requests for pages");
+    count(opens.handles, "handles");
+    count(opens.pending, "pending");
+    count(waiters.size(), "waiters");
+    count(unwritten.jobs.size(), "jobs");
+    count(unwritten.parked.size(), "parked pieces");
+    count(unwritten.buffer.pieces_in_flight(), "pieces in flight");
+    count(opens.waiting.size() + (opens.asking ? 1 : 0), "requests about opens");
+    return text;
+}
+
+}  // namespace lumeofs::client

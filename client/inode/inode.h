@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: Apache-2.0
+// Inode: one regular file (or other inode) that is open here. Each of its parts has one lifetime:
+//   Opens      as long as the leader, or a program here, has it open
+//   Held       as long as the lease: what is known of the file
+//   Unwritten  until the cluster has our changes
+// The states of the lease and who may change them stand in lease.h. Pure; single-thread: the loop.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "client/base/types.h"
+#include "client/base/view_numbers.h"
+#include "client/inode/held.h"
+#include "client/inode/lease.h"
+#include "client/inode/unwritten.h"
+#include "common/env/loop.h"
+
+namespace lumeofs::client {
+
+struct Opens {
+    uint32_t handles = 0;
+    uint32_t writers = 0;
+    uint32_t past = 0;        // writers that go past the kernel's pages
+    uint32_t cached = 0;      // handles that read through them
+    uint32_t mappers = 0;     // handles whose mappings may be stored into: O_RDWR
+    uint32_t pending = 0;     // operations that keep it in the table
+    bool registered = false;  // the leader knows us as an opener
+    bool registered_writer = false;
+    bool maybe_closed = false;  // since the last write; the kernel tells of the last close late
+    bool keeps_locks = false;   // of handles from before the file was taken from us
+    // Closed here, but the leader is told only after a while: it may be opened again, and many are
+    // told of at once. Not while another session wants it.
+    bool lingering = false;
+    Nanos linger_until = 0;
+    bool behind_log = false;        // its close waits for the name log
+    bool wanted_elsewhere = false;  // its lease was recalled since it was opened last
+    Attr attr;                      // as last known, for an open that brings no lease
+    bool asking = false;
+    std::deque<Task> waiting;
+
+    bool wanted() const { return handles > 0 || pending > 0 || keeps_locks; }
+    // Requests to the leader go one at a time, in order: a Release must not overtake an Open.
+    void ask(Task request);
+    void answered();
+};
+
+// An operation that needs the write lease. Shared ones run at once and to the end; an exclusive one
+// keeps everybody else out until it ends.
+struct LeaseWaiter {
+    bool exclusive = false;
+    StatusDone run;  // ok: the lease is held now; else why not
+};
+
+// The kernel's pages of the file; pages.h tells the rules.
+struct KernelPages {
+    enum class Lease : uint8_t { none, shared, alone };  // that they are under
+    enum class Phase : uint8_t { open, due, closing, sweeping };
+    struct Request {
+        DataRange locked;  // pages that are empty until it is answered
+        StatusDone go;
+        FatePtr fate = {};  // its pages are not locked any more once it is given up
+    };
+    struct Refill {
+        DataRange range;
+        int32_t pid = 0;
+    };
+    struct Passing {
+        int32_t pid = 0;
+        uint64_t offset = 0;
+        Buffer data;
+    };
+    Lease lease = Lease::none;
+    Phase phase = Phase::open;
+    Nanos since = 0;
+    bool asking = false;
+    uint64_t void_grants = 0;
+    std::map<uint64_t, Task> reading;  // each can be begun anew
+    std::map<uint64_t, Passing> passing;
+    std::optional<std::vector<Refill>> refilled;  // since a sweep, until a write through them
+    std::vector<Request> held;
+    std::vector<Task> gone;    // wait until the kernel has none
+    std::optional<Attr> told;  // when its size was raised last
+};
+
+struct Inode {
+    Inode(InodeId number, std::shared_ptr<CacheBudget> budget)
+        : ino(number), cache_budget(std::move(budget)) {
+        opens.attr.ino = number;
+    }
+
+    const InodeId ino;
+    const std::shared_ptr<CacheBudget> cache_budget;
+    bool lost = false;  // its session has ended: everything answers Errc::io [21]
+
+    Opens opens;
+    Lease lease;
+    std::unique_ptr<Held> held;  // while the lease is held, or taken again
+    Unwritten unwritten;
+    KernelPages pages;
+
+    uint64_t serial = 0;  // rises when the data known here is void: what is fetched is not kept
+    std::deque<LeaseWaiter> waiters;
+    bool exclusive = false;
+    std::vector<Task> readers;         // wait for the last commit under a lease, or its return
+    uint64_t release_request = 0;      // number of that commit
+    bool revoked = false;              // the leader waits for the lease to be given back
+    std::set<uint64_t> flush_recalls;  // recalls for a flush that are being obeyed
+
+    void wake_readers();
+    bool dirty() const { return unwritten.dirty(); }
+    uint64_t last_change() const { return unwritten.buffer.last_write(); }
+    // Only a commit ends it.
+    bool unsaved() const { return dirty() || unwritten.committing || (held && held->grower); }
+    // Its lease is about to change, or an operation counts on it: nobody else may touch it. All
+    // work that makes it busy ends in Leases::advance().
+    bool busy() const { return lease.busy() || exclusive || unwritten.committing; }
+    bool idle() const {
+        return !opens.wanted() && !opens.asking && !lease.held() && !busy() && waiters.empty();
+    }
+    bool has_pages_alone() const { return pages.lease == KernelPages::Lease::alone; }
+    // Programs may store into them, and nobody is told.
+    bool may_store() const { return has_pages_alone() && lease.writes() && opens.mappers > 0; }
+    LeaseStep next_step() const {
+        return lease.next({lost, exclusive, !waiters.empty(), unsaved(), has_pages_alone()});
+    }
+
+    // The reply of Open, Make or AcquireLease gave us the lease.
+    void adopt_grant(const wire::MetaReplyT& reply, bool transient);
+    // From here on nothing that was known under the lease counts [8].
+    void end_lease();
+    // Bytes that are being fetched, or were, are of the file before a cut.
+    void void_data();
+    // Takes the committed state over, unless we know a later one. Our changes stay on top.
+    void learn(const wire::AttrT& attr);
+    // With our changes: what is known, or an answer of the leader.
+    Attr shown() const { return overlaid(held ? held->attr : opens.attr); }
+    Attr overlaid(Attr attr) const;
+
+    // --- small files
+    // The file outgrows its inline data: all of it becomes dirty bytes of chunk 0, and the commit
+    // that covers them drops the inline row [34 small file moves out].
+    void move_out();
+    // The write that made it too large has failed, and its program knows. The file is as it was
+    // before that write, with our earlier changes, which are still to be written.
+    void stay_inline();
+
+    std::string describe() const;
+};
+using InodePtr = std::shared_ptr<Inode>;
+
+// A directory that is being listed.
+struct Listing {
+    std::deque<DirEntry> entries;  // of the last request, not asked for yet
+    bool at_end = false;           // nothing follows them
+    uint64_t next_cookie = 0;      // that the first of them follows
+    bool kept = true;              // their attributes may be kept
+};
+
+// An open file or directory.
+struct Handle {
+    InodePtr inode;  // files
+    InodeId ino;
+    uint32_t flags = 0;  // OpenMode
+    HandleId id = 0;
+    int32_t opener = 0;  // pid
+    bool writer = false;
+    bool cached = false;  // reads go through the kernel's pages
+    // How many failures of write-back an fsync has told, and how many a write has shown.
+    uint32_t errors_told = 0;
+    uint32_t errors_shown = 0;
+    Nanos closing_until = 0;  // a descriptor was closed; if it was the last, we hear of it by then
+    ReadAhead read_ahead;
+    // The versions known at the open: if they still hold at the end, the kernel's pages are of
+    // them.
+    uint64_t version_at_open = 0;
+    uint64_t serial_at_open = 0;
+    std::optional<Listing> listing;  // directories
+
+    bool may_map() const { return (flags & OpenMode::kAccess) == 2; }  // and store
+    bool is_dir() const { return listing.has_value(); }
+    bool is_view() const { return ViewNumbers::is_view(ino); }
+};
+using HandlePtr = std::shared_ptr<Handle>;
+
+}  // namespace lumeofs::client

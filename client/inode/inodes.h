@@ -1,0 +1,79 @@
+// SPDX-License-Identifier: Apache-2.0
+// Inodes: the table of what is open here, inodes and handles.
+//
+// It also knows what our own requests about one inode do to each other when they cross. A create
+// names no inode: the lease that its answer brings is in doubt if the inode was given up, or cut,
+// meanwhile. An open waits for the cut of a file that nobody has open here: a lease that was
+// granted before the cut would be of the old file, and writes under it would be refused.
+// single-thread: the loop.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <set>
+#include <vector>
+
+#include "client/inode/inode.h"
+#include "client/inode/untold_losses.h"
+
+namespace lumeofs::client {
+
+class Inodes {
+public:
+    using Table = std::map<InodeId, InodePtr>;
+
+    explicit Inodes(std::shared_ptr<CacheBudget> budget) : cache_budget_(std::move(budget)) {}
+    ~Inodes();
+    Inodes(const Inodes&) = delete;
+    Inodes& operator=(const Inodes&) = delete;
+
+    // Copied by whoever calls back: the table may change meanwhile.
+    const Table& all() const { return inodes_; }
+    InodePtr find(InodeId ino) const;  // null if it is not open
+    InodePtr unlisted(InodeId ino) const { return std::make_shared<Inode>(ino, cache_budget_); }
+    InodePtr obtain(InodeId ino);
+    void forget(const InodePtr& inode);
+    // Its handles keep it, and answer Errc::io for ever [21].
+    void lose(const InodePtr& inode);
+    Table lose_all();
+
+    // An answer of the leader with our changes laid over it, and what it tells of an open inode.
+    Attr overlaid(Attr attr) const;
+    void learn(const wire::MetaReplyT& reply);
+    // It is asked for again before it is shown. `back`: the leader's may be older than ours.
+    void doubt_attr(InodeId ino, bool back = false);
+
+    HandleId open_handle(HandlePtr handle);
+    HandlePtr handle(HandleId id) const;  // null if unknown
+    void close_handle(HandleId id) { handles_.erase(id); }
+    const std::map<HandleId, HandlePtr>& handles() const { return handles_; }
+
+    UntoldLosses& untold() { return untold_; }
+    const UntoldLosses& untold() const { return untold_; }
+    bool any_unwritten() const;  // a file is dirty, or has lost data
+
+    // --- requests that cross
+    void begin_create() { ++creates_; }
+    bool end_create(InodeId ino);  // true: its lease is in doubt
+    void given_up(InodeId ino);
+    void begin_cut(InodeId ino) { ++cuts_[ino].running; }
+    void end_cut(InodeId ino);
+    bool wait_for_cut(InodeId ino, const Task& open);  // false: none is under way
+
+private:
+    struct Cuts {
+        int running = 0;
+        std::vector<Task> waiting;
+    };
+
+    std::shared_ptr<CacheBudget> cache_budget_;
+    Table inodes_;
+    std::map<HandleId, HandlePtr> handles_;
+    HandleId last_handle_ = 0;
+    int creates_ = 0;             // under way
+    std::set<InodeId> given_up_;  // meanwhile
+    std::map<InodeId, Cuts> cuts_;
+    UntoldLosses untold_;
+};
+
+}  // namespace lumeofs::client

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+// UntoldLosses: what was answered from memory and then lost, until those whom it concerns know.
+//
+// Each kind of call is told once: a reader does not use up the error of an fsync.
+// single-thread: the loop.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <set>
+
+#include "client/base/types.h"
+
+namespace lumeofs::client {
+
+class UntoldLosses {
+public:
+    void note(const Status& error);                    // any loss
+    void note_data(InodeId ino, const Status& error);  // a write-back after an early close
+    void note_change(InodeId touched, int32_t thread);
+    void forget_data(InodeId ino) { data_.erase(ino); }  // it is written anew
+    void forget_threads(const std::function<bool(int32_t)>& has_ended);
+
+    // --- Each returns the error that such a call gets now.
+    enum class Use : uint8_t { open, fsync, new_name };  // that is a link, or a rename over a file
+    Status tell_data(InodeId ino, Use use);
+    Status tell_fsync(InodeId ino, int32_t thread);
+    Status tell_sync_of_all(uint32_t uid);
+    Status tell_unmount() const;
+
+    bool any_data() const { return !data_.empty(); }
+    uint64_t data_told() const { return data_told_; }
+
+private:
+    struct LostData {
+        Status error;
+        std::set<Use> told;
+    };
+
+    std::map<InodeId, LostData> data_;
+    std::set<InodeId> touched_;
+    std::set<int32_t> threads_;
+    Status last_;
+    std::set<uint32_t> users_told_;  // of the last one, by a sync of all
+    uint64_t data_told_ = 0;
+};
+
+}  // namespace lumeofs::client

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/inode/unwritten.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/wire/write_name.h"
+
+namespace lumeofs::client {
+
+void Unwritten::discard() {
+    buffer.discard_all();
+    for (const auto& piece : std::exchange(parked, {})) buffer.finish(piece.offset);
+    committed = buffer.last_write();
+}
+
+void Unwritten::reached(ChunkRef& chunk, const WriteName& name) {
+    chunk.reached = std::max(chunk.reached, name);
+    const auto [it, added] = chunks.try_emplace(chunk.grant.chunk);
+    ChunkReach& one = it->second;
+    if (added) one = {!chunk.grant.reached, name.epoch, name, 0, chunk.grant.blocks};
+    one.blocks = chunk.grant.blocks = chunk.blocks;
+    one.since = std::min(one.since, name.epoch);
+    one.reached = std::max(one.reached, name);
+}
+
+uint64_t Unwritten::untold_bytes() const {
+    uint64_t blocks = 0;
+    for (const auto& [id, one] : chunks)
+        blocks += one.blocks - std::min(one.blocks, one.blocks_told);
+    return buffer.bytes() + blocks * kBlockSize;
+}
+
+void Unwritten::told(const wire::CommitWriteT& commit) {
+    for (size_t i = 0; i < commit.written.size(); ++i) {
+        const wire::ChunkWritten& one = commit.written[i];
+        const WriteName name = from_wire(&one.reached());
+        const auto it = chunks.find(one.chunk());
+        if (it == chunks.end()) continue;
+        it->second.first = false;
+        it->second.blocks_told = commit.blocks[i];
+        it->second.since = std::max(it->second.since, name.epoch);
+        if (it->second.reached <= name) chunks.erase(it);
+    }
+}
+
+bool Unwritten::refused(const std::vector<wire::ChunkWritten>& written) {
+    bool changed = false;
+    for (const wire::ChunkWritten& one : written) {
+        const auto it = chunks.find(one.chunk());
+        if (it == chunks.end()) continue;
+        const bool more = it->second.reached > from_wire(&one.reached());
+        const Epoch since = more ? it->second.reached.epoch : ChunkReach::kNoneCounts;
+        changed |= it->second.since != since;
+        it->second.since = since;
+    }
+    if (changed) touch();  // the other chunks are still to be told of
+    return changed;
+}
+
+}  // namespace lumeofs::client

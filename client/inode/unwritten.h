@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+// Unwritten: changes of one file that the cluster does not have yet, who waits for them, and what
+// is on its way there.
+//
+// Changes are numbered: buffer.last_write() counts every local one (touch() one without bytes),
+// `committed` is the highest that the leader has confirmed, and the file is dirty while they
+// differ. Outlives the lease: bytes may still be on their way to a chunkd when it has gone.
+// Guarded by its inode.
+#pragma once
+
+#include <map>
+#include <vector>
+
+#include "client/base/types.h"
+#include "client/inode/write_buffer.h"
+#include "client/rpc/chunk_client.h"
+#include "common/wire/messages.h"
+
+namespace lumeofs::client {
+
+// Somebody waits for all changes up to number `target` to be written and committed.
+struct FlushJob {
+    uint64_t target = 0;
+    bool data_only = false;  // fdatasync: a commit for mtime alone is skipped
+    StatusDone done;
+};
+
+// A chunk that was written to since a commit named it. Metad must hear of each within kDirtyAgeMax:
+// by how far it has got it tells, later, whether its copies are whole.
+struct ChunkReach {
+    // Later than any write: metad has refused the older ones, and there are none since.
+    static constexpr Epoch kNoneCounts{UINT64_MAX};
+
+    bool first = false;  // metad does not know yet that it holds data
+    Epoch since;         // of the oldest write that counts
+    WriteName reached;
+    uint32_t blocks = 0, blocks_told = 0;
+};
+
+struct Unwritten {
+    WriteBuffer buffer;
+    uint64_t committed = 0;
+    Nanos dirty_since = 0;
+    uint64_t accounted = 0;                 // of its bytes, in the sum of all files
+    std::map<uint64_t, ChunkReach> chunks;  // by id
+
+    std::vector<FlushJob> jobs;
+    bool committing = false;
+    bool cutting = false;  // that commit cuts the file: nothing may be written before its answer
+    bool allocating = false;
+    std::vector<WriteBuffer::Piece> parked;  // in flight for the buffer, waiting for a chunk
+    uint32_t error_count = 0;                // each handle tells the newest (writer.cc)
+    Status error;
+    bool closed_early = false;     // a close has not waited for these changes
+    bool goes_with_names = false;  // its write-backs may travel in the name log
+    uint64_t in_log = 0;           // the changes up to here stand in it, or did
+
+    bool dirty() const { return committed != buffer.last_write(); }
+    // A local change without bytes.
+    void touch() { buffer.write(0, {}); }
+    // Nobody will take the changes any more.
+    void discard();
+    uint64_t untold_bytes() const;  // that the file will take beyond those that metad counts
+
+    // A chunk was written to.
+    void reached(ChunkRef& chunk, const WriteName& name);
+    // Metad has heard of these. Writes that came while the commit was under way go with the next.
+    void told(const wire::CommitWriteT& commit);
+    // Metad has refused a commit, as one of these chunks has gone on without our writes; which one,
+    // it does not say. The program is told, once, and later writes count. False: that was not it.
+    bool refused(const std::vector<wire::ChunkWritten>& written);
+};
+
+}  // namespace lumeofs::client

@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/names/known_names.h"
+
+#include <algorithm>
+
+#include "common/wire/footprint.h"
+
+namespace lumeofs::client {
+
+uint64_t KnownNames::mutate(Change change,
+                            const Caller& caller,
+                            wire::MutationOpUnion op,
+                            MetaDone done) {
+    NameChange names = cache_.begin(op);
+    for (const NameChange::Name& name : names.names) kernel_.close_gate(name.parent);
+    return meta_.mutate(
+        change,
+        caller,
+        std::move(op),
+        [this, names = std::move(names), done = std::move(done)](MetaAnswer answer) {
+            cache_.end(names, answer);
+            if (names.names.size() == 2)
+                kernel_.renamed_between(names.names[0].parent, names.names[1].parent);
+            for (InodeId ino : names.inodes) kernel_.changes(ino);
+            for (const auto& attr : answer.reply.changed) {
+                kernel_.changes(InodeId{attr->ino});
+                // The log has changed it meanwhile, before or after this.
+                if (log_.position_of(InodeId{attr->ino}) != 0) cache_.forget(InodeId{attr->ino});
+            }
+            drop_if_full();
+            done(std::move(answer));
+        });
+}
+
+void KnownNames::write_back_in_log(wire::MutationOpUnion op, MetaDone done) {
+    NameLog::Entry entry;
+    entry.touched.emplace_back(wire::footprint_of(op).write_lease, nullptr);
+    entry.op.op = std::move(op);
+    entry.op.caller = std::make_unique<wire::CallerT>();
+    entry.op.time_ns = log_.next_time();
+    entry.done = [this, done = std::move(done)](MetaAnswer answer) {
+        const Errc code = answer.status.code();
+        if (code == Errc::nospc || !is_answer(code)) answer.status = Status(Errc::recall);
+        if (answer.status.is_ok() && answer.reply.attr) cache_.update(*answer.reply.attr);
+        done(std::move(answer));
+    };
+    log_.append(std::move(entry));
+}
+
+// A name keeps its time in the new directory, so that needs a read lease, however contended.
+void KnownNames::before_rename(const wire::RenameT& op, const Task& then) {
+    const InodeId from{op.parent}, to{op.new_parent};
+    std::vector<InodeId> unleased;
+    const auto move = [&](InodeId dir, const auto& name, InodeId new_dir, const auto& new_name) {
+        const bool lent = kernel_.lend_as(dir, name, new_dir, new_name);
+        if (dir == new_dir) return;
+        // Else each further rename would keep a recall of the new one waiting.
+        kernel_.hold_back_as(dir, new_dir);
+        if (cache_.has(new_dir)) return;
+        kernel_.hold_back(dir);
+        if (lent && !kernel_.is_taken_back(new_dir)) unleased.push_back(new_dir);
+    };
+    move(from, op.name, to, op.new_name);
+    if ((op.flags & wire::kRenameExchange) != 0) move(to, op.new_name, from, op.name);
+    if (unleased.empty()) return then();
+    const auto left = std::make_shared<size_t>(unleased.size());
+    for (InodeId dir : unleased) {
+        wire::SharePagesT share;
+        share.ino = dir.value;
+        meta_.session_request(share, [left, then](const MetaAnswer&) {
+            if (--*left == 0) then();
+        });
+    }
+}
+
+void KnownNames::drop_if_full() {
+    if (!cache_.full()) return;
+    cache_.close();
+    kernel_.forget_acls();
+    loop_.at(kernel_.until_all(), [this] {
+        meta_.session_request(wire::GiveBackReadT{}, [this](const MetaAnswer&) {
+            cache_.reopen();
+            gave_all_back_();
+        });
+    });
+}
+
+// An answer may be older than the log. Only an unbroken memory of the log's names can tell.
+bool KnownNames::may_learn_names(InodeId dir) const {
+    return log_.position_of(dir) == 0 || cache_.is_written(dir);
+}
+
+void KnownNames::lookup(const Caller& caller,
+                        InodeId parent,
+                        const std::string& name,
+                        MetaDone done) {
+    wire::LookupT op;
+    op.parent = parent.value;
+    op.name = name;
+    auto learn = [this, parent, name](const MetaAnswer& answer, uint64_t epoch) {
+        const bool found = answer.status.is_ok() && answer.reply.attr;
+        const InodeId child{found ? answer.reply.attr->ino : 0};
+        if (!found && answer.status.code() != Errc::noent) return;
+        if (may_learn_names(parent)) cache_.learn_name(answer.reply, epoch, parent, name, child);
+        if (found) cache_.learn(answer.reply, epoch);
+    };
+    // The cache knows each name that the log has changed.
+    const bool ahead = cache_.writes(parent) && !cache_.child(parent, name);
+    ask(caller, std::move(op), learn, std::move(done), ahead);
+}
+
+void KnownNames::getattr(const Caller& caller, InodeId ino, MetaDone done) {
+    wire::GetAttrT op;
+    op.ino = ino.value;
+    auto learn = [this](const MetaAnswer& answer, uint64_t epoch) {
+        if (answer.status.is_ok()) cache_.learn(answer.reply, epoch);
+    };
+    ask(caller, op, learn, std::move(done));
+}
+
+void KnownNames::list(const Caller& caller, const wire::ReadDirT& op, MetaDone done) {
+    auto learn = [this, op](const MetaAnswer& answer, uint64_t epoch) {
+        if (!answer.status.is_ok()) return;
+        const InodeId dir{op.ino};
+        cache_.learn(answer.reply, epoch);
+        cache_.learn_listing(answer.reply, epoch, dir, may_learn_names(dir));
+        keep_listing(answer, op.cookie);
+    };
+    ask(caller, op, learn, std::move(done));
+}
+
+// With changes in the log, the attributes of the answer are newer than its names.
+void KnownNames::keep_listing(const MetaAnswer& page, uint64_t cookie) {
+    const InodeId dir{page.reply.attr ? page.reply.attr->ino : 0};
+    if (cache_.has(dir) && log_.position_of(dir) == 0) listings_.keep(page.reply, cookie);
+}
+
+std::optional<ListedNames> KnownNames::listed(const Caller& caller,
+                                              const wire::ReadDirT& op) const {
+    const std::optional<Attr> dir = counts(caller) ? cache_.attr(InodeId{op.ino}) : std::nullopt;
+    std::optional<ListedNames> names = dir ? listings_.behind(*dir, op.cookie) : std::nullopt;
+    const auto lacks_attr = [this](const DirEntry& entry) { return !cache_.attr(entry.ino); };
+    if (names && op.plus && std::ranges::any_of(names->entries, lacks_attr)) return std::nullopt;
+    return names;
+}
+
+Nanos KnownNames::lend_attr(const Caller& caller, const Attr& attr) {
+    const std::optional<Attr> known = counts(caller) ? cache_.attr(attr.ino) : std::nullopt;
+    if (!known || known->version != attr.version) return 0;
+    return kernel_.lend_attr(attr.ino, meta_.lease_until());
+}
+
+Nanos KnownNames::lend_name(const Caller& caller,
+                            InodeId parent,
+                            const std::string& name,
+                            InodeId child) {
+    if (!counts(caller) || cache_.child(parent, name) != child) return 0;
+    return kernel_.lend_name(parent, name, meta_.lease_until());
+}
+
+void KnownNames::recall(InodeId ino, uint64_t last_grant, Task obeyed) {
+    cache_.recall(ino, last_grant);
+    drop_if_full();
+    kernel_.take_back(ino, std::move(obeyed));
+    if (cache_.has_changing_names(ino)) kernel_.close_gate(ino);
+}
+
+void KnownNames::forget_all() {
+    cache_.clear();
+    listings_.clear();
+    kernel_.forget_acls();
+}
+
+}  // namespace lumeofs::client

@@ -1,0 +1,159 @@
+// SPDX-License-Identifier: Apache-2.0
+// NameCache: attributes and names that this client may keep, under read leases.
+//
+// An entry exists only while the leader counts us as a reader of its inode: a reply lists what may
+// be kept, a recall takes it away. Three rules keep late messages harmless:
+//   - replies with leases have numbers, and a recall names the last one sent: what it says of the
+//     recalled inode is not kept if it comes after the recall [27 grant after its recall];
+//   - clear() (before an Attach, at the end of the session) begins a new epoch, and a reply is kept
+//     only in the epoch in which its request was made: nothing of an earlier leader gets in;
+//   - while a change of our own is under way nothing is said of what it touches: another client may
+//     have seen the new state already, and nobody may see the old one after that (I7).
+// Of a directory that we write it is ahead of the leader: it has the changes of the name log. So an
+// answer never changes a name that is known. When it forgets the directory, we write it no more.
+// The owner asks only while its lease time runs.
+// single-thread: the loop.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "client/base/types.h"
+#include "client/rpc/meta_client.h"
+#include "common/wire/footprint.h"
+#include "common/wire/messages.h"
+
+namespace lumeofs::client {
+
+// The changes of one of our operations, as far as they are known before it is carried out.
+struct NameChange {
+    using After = wire::Footprint::After;
+    struct Name {
+        InodeId parent;
+        std::string name;
+        After after;
+    };
+    uint64_t epoch = 0;
+    std::vector<InodeId> inodes;
+    std::vector<Name> names;
+    bool makes_directory = false;
+    bool renames = false;
+    bool removes_blindly = false;
+    // A rename that surely moves its first name to its second, if they still mean these at the end.
+    struct Move {
+        InodeId from, to;
+    };
+    std::optional<Move> move;
+};
+
+class NameCache {
+public:
+    uint64_t epoch() const { return epoch_; }
+    void clear();
+
+    // nullopt: not known.
+    std::optional<Attr> attr(InodeId ino) const;
+    Attr* kept_attr(InodeId ino);  // or null; to set the atime
+    // nullopt: not known; InodeId{}: there is no such name.
+    std::optional<InodeId> child(InodeId parent, const std::string& name) const;
+
+    bool has(InodeId ino) const { return inodes_.contains(ino); }  // and so its read lease
+    bool is_changing(InodeId ino) const { return changing_.contains(ino); }
+    bool has_changing_names(InodeId dir) const;
+
+    // --- under write leases of directories (metad/service/sessions/directory_leases.h)
+    bool writes(InodeId dir) const;      // and may change it from memory now
+    bool is_written(InodeId dir) const;  // whatever else goes on there
+    InodeId cover(InodeId ino) const;    // the directory under which it may be changed so; 0: none
+    bool is_alone(InodeId ino) const;    // it may also be moved and removed
+    bool is_empty(InodeId dir) const;
+    bool has_room_for(const wire::SetXattrT& op) const;  // surely. Requires: it is known.
+    // A page of a listing that came with the write lease. False: the directory is not written.
+    bool learn_survey(const wire::MetaReplyT& page, uint64_t epoch, InodeId dir, bool first);
+    void stop_writing(InodeId dir);
+    // For a change from memory. Requires: all these inodes are known.
+    void add_made(const Attr& attr, InodeId parent);
+    std::unique_ptr<wire::AttrT> wire_attr(InodeId ino) const;
+    void follow(const wire::MutationOpUnion& op, InodeId subject, InodeId victim);
+    void update(const wire::AttrT& attr);  // if it is known: the outcome of a write-back in the log
+
+    // From now on the names of an inode are found from the inode too. Those kept so far are not.
+    void keep_places() { places_.emplace(); }
+    // Known names lead from `top` to `ino`. Requires: keep_places().
+    bool leads(InodeId top, InodeId ino) const;
+
+    // A query of `epoch` was answered; what the reply says may be kept as far as it lists it.
+    void learn(const wire::MetaReplyT& reply, uint64_t epoch);
+    void learn_name(const wire::MetaReplyT& reply,
+                    uint64_t epoch,
+                    InodeId parent,
+                    const std::string& name,
+                    InodeId child);
+    void learn_listing(const wire::MetaReplyT& reply, uint64_t epoch, InodeId dir, bool names);
+
+    // Around each mutation of ours.
+    NameChange begin(const wire::MutationOpUnion& op);
+    void end(NameChange change, const MetaAnswer& answer);
+
+    // The leader takes the read lease back.
+    void recall(InodeId ino, uint64_t last_grant);
+    void forget(InodeId ino);
+
+    size_t entries() const { return inodes_.size() + names_; }
+    bool full() const;
+    // Drops everything and keeps nothing more until reopen(): the leader is being told, and what it
+    // grants before it knows it may count as dropped.
+    void close();
+    void reopen();
+
+private:
+    struct Entry {
+        std::optional<Attr> attr;
+        InodeId parent;  // of a directory, with its attributes
+        std::unordered_map<std::string, InodeId> names;
+        bool complete = false;  // a directory that has no other names than these
+        bool is_inline = false;
+        uint64_t truncate_generation = 0;
+        size_t xattr_room = 0;  // at least; it is known only of what we have made
+        // Each time that we begin to write a directory has a number. A file is ours alone if it has
+        // that of its cover. A directory is its own cover.
+        uint64_t tenure = 0;
+        InodeId cover;
+        bool seen_elsewhere = false;  // a directory that other kernels may have
+    };
+
+    struct Place {
+        InodeId child, parent;
+        std::string_view name;  // a key of Entry::names
+        auto operator<=>(const Place&) const = default;
+    };
+
+    bool is_settled(const Place& place) const;  // no change of ours touches it
+    InodeId parent_of(InodeId dir) const;       // 0: not known
+    bool kept(const wire::MetaReplyT& reply, InodeId ino) const;
+    void keep_attr(const wire::AttrT& attr);
+    void keep_name(InodeId parent, const std::string& name, InodeId child);
+    void keep_if_unknown(InodeId parent, const std::string& name, InodeId child);
+    void forget_name(InodeId parent, const std::string& name);
+    void set_cover(InodeId ino, InodeId dir);
+
+    uint64_t epoch_ = 1;
+    bool closed_ = false;
+    std::unordered_map<InodeId, Entry> inodes_;
+    size_t names_ = 0;
+    std::optional<std::set<Place>> places_;  // of all names that exist
+    std::map<InodeId, int> changing_;        // changes of ours under way
+    int renames_ = 0;                        // among them
+    int blind_removals_ = 0;                 // of directories that we do not know by that name
+    uint64_t last_tenure_ = 0;
+    std::multiset<std::pair<InodeId, std::string>> changing_names_;
+    std::map<InodeId, uint64_t> recalled_;  // the last grant that its last recall has named
+};
+
+}  // namespace lumeofs::client

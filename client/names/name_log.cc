@@ -1,0 +1,221 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/names/name_log.h"
+
+#include <algorithm>
+
+#include "client/rpc/convert.h"
+#include "common/base/cluster_time.h"
+#include "common/base/log.h"
+#include "common/wire/bounds.h"
+#include "common/wire/footprint.h"
+
+namespace lumeofs::client {
+namespace {
+
+constexpr size_t kLostChangesSaid = 1'000;
+
+size_t bytes_of(const wire::MutationOpUnion& op) {
+    constexpr size_t kWithNames = 256;  // about
+    if (const auto* write = op.AsWriteInline()) return kWithNames + write->data.size();
+    if (const auto* set = op.AsSetXattr()) return kWithNames + set->value.size();
+    return kWithNames + (op.AsMake() ? op.AsMake()->target.size() : 0);
+}
+
+std::string describe(const wire::MutationOpUnion& op) {
+    std::string text = wire::EnumNameMutationOp(op.type);
+    const wire::Footprint print = wire::footprint_of(op);
+    for (InodeId ino : print.inodes) text += " inode " + ino.to_string();
+    for (const wire::Footprint::Name& name : print.names)
+        text += " '" + std::string(name.name) + "' in directory " + name.parent.to_string();
+    return text;
+}
+
+}  // namespace
+
+// --- appending
+
+void NameLog::wait_for_room(Task then) {
+    wait_for_room_.push_back(std::move(then));
+    send_if_due();
+}
+
+InodeId NameLog::next_inode() {
+    const InodeId ino{ranges_.front().next++};
+    if (ranges_.front().next == ranges_.front().end) ranges_.pop_front();
+    return ino;
+}
+
+Nanos NameLog::next_time() {
+    last_time_ = lumeofs::next_time(last_time_, meta_.cluster_now() + 1);
+    meta_.observe_time(last_time_);
+    return last_time_;
+}
+
+void NameLog::append(Entry entry) {
+    entry.bytes = bytes_of(entry.op.op);
+    bytes_ += entry.bytes;
+    for (const auto& [ino, effect] : entry.touched) positions_[ino] = end() + 1;
+    entries_.push_back(std::move(entry));
+    send_if_due();
+}
+
+// --- depending on it
+
+uint64_t NameLog::position_of(InodeId ino) const {
+    const auto found = positions_.find(ino);
+    return found == positions_.end() ? 0 : found->second;
+}
+
+void NameLog::hurry(uint64_t position) {
+    if (position <= std::max(hurried_, answered_)) return;
+    hurried_ = position;
+    send_if_due();
+}
+
+// The next batch leaves only when the one under way has been answered, so it is not too late.
+void NameLog::rest_on(InodeId ino) {
+    for (uint64_t position = position_of(ino); position > answered_; --position) {
+        Entry& entry = entries_[position - answered_ - 1];
+        if (entry.done && entry.touched.front().first == ino) return void(entry.op.vital = true);
+    }
+}
+
+void NameLog::when_answered(uint64_t position, StatusDone then) {
+    position <= answered_ ? then(Status()) : void(waiting_.emplace(position, std::move(then)));
+}
+
+// Each change stamps the ctime, so that one shows whether the leader had it by then.
+void NameLog::lay_over(wire::AttrT* attr) const {
+    const InodeId ino{attr ? attr->ino : 0};
+    const uint64_t last = position_of(ino);
+    if (last == 0) return;
+    Attr now = to_attr(*attr);
+    for (size_t i = 0; i < last - answered_; ++i) {
+        const Nanos time = entries_[i].op.time_ns;
+        for (const auto& [touched, effect] : entries_[i].touched) {
+            if (touched == ino && effect && now.ctime_ns < time) effect(now, time);
+        }
+    }
+    put_attr(now, attr);
+}
+
+// --- batches
+
+bool NameLog::needs_inodes() const {
+    if (ranges_.empty()) return !wait_for_room_.empty();
+    return ranges_.size() == 1 && ranges_[0].end - ranges_[0].next < kInodesPerRange / 2;
+}
+
+void NameLog::send_if_due() {
+    if (sending_ != 0) return;
+    const bool pressed = hurried_ > answered_ || entries_.size() >= kMaxOpsPerBatch ||
+                         bytes_ >= kBatchBytes || !wait_for_room_.empty();
+    if (pressed) return send();
+    if (entries_.empty() || timer_.running()) return;
+    const Nanos age = meta_.cluster_now() - entries_.front().op.time_ns;
+    timer_.start(std::clamp(kDelay - age, Nanos{0}, kDelay), [this] { send(); });
+}
+
+void NameLog::send() {
+    timer_.stop();
+    wire::BatchT batch;
+    batch.wants_inodes = needs_inodes();
+    size_t bytes = 0;
+    for (const Entry& entry : entries_) {
+        if (batch.ops.size() == kMaxOpsPerBatch || bytes >= kBatchBytes) break;
+        bytes += entry.bytes;
+        batch.ops.push_back(std::make_unique<wire::LoggedOpT>(entry.op));
+    }
+    sending_ = ++last_batch_;
+    meta_.send_batch(std::move(batch), [this, number = sending_](MetaAnswer answer) {
+        if (number == sending_) on_answer(std::move(answer));
+    });
+}
+
+NameLog::Entry NameLog::pop() {
+    Entry entry = std::move(entries_.front());
+    entries_.pop_front();
+    ++answered_;
+    bytes_ -= entry.bytes;
+    for (const auto& [ino, effect] : entry.touched) {
+        if (position_of(ino) == answered_) positions_.erase(ino);
+    }
+    return entry;
+}
+
+// Callbacks may append. The next batch leaves after all of them.
+void NameLog::on_answer(MetaAnswer answer) {
+    wire::MetaReplyT& reply = answer.reply;
+    Status failure = answer.status;
+    if (reply.first_inode != 0)
+        ranges_.push_back({reply.first_inode, reply.first_inode + kInodesPerRange});
+    auto next = reply.outcomes.begin();
+    for (uint32_t i = 0; answer.status.is_ok() && i < reply.changes && !entries_.empty(); ++i) {
+        MetaAnswer outcome;
+        if (next != reply.outcomes.end() && (*next)->op == i) outcome.reply = std::move(**next++);
+        if (outcome.reply.errc != 0) outcome.status = Status(static_cast<Errc>(outcome.reply.errc));
+        if (entries_.front().must_succeed() && !outcome.status.is_ok()) {
+            failure = outcome.status;
+            // The leader goes on behind a write-back that became vital after it was sent.
+            if (i + 1 == reply.changes) break;
+        }
+        const Entry entry = pop();
+        wake(Status());
+        lay_over(outcome.reply.attr.get());
+        if (entry.done) entry.done(std::move(outcome));
+    }
+    if (!failure.is_ok()) drop_all(failure);
+    sending_ = 0;
+    for (const Task& then : std::exchange(wait_for_room_, {})) then();
+    send_if_due();
+}
+
+void NameLog::wake(const Status& status) {
+    while (!waiting_.empty() && waiting_.begin()->first <= answered_)
+        waiting_.extract(waiting_.begin()).mapped()(status);
+}
+
+// --- losing it
+
+void NameLog::say_left() const {
+    size_t said = 0;
+    for (const Entry& entry : entries_) {
+        if (entry.must_succeed() && ++said <= kLostChangesSaid)
+            LFS_LOG(error, "lost: {}", describe(entry.op.op));
+    }
+}
+
+// Nothing is carried out later, or under another session: others may have gone on [21].
+void NameLog::drop_all(const Status& why) {
+    timer_.stop();
+    say_left();
+    const auto changes = static_cast<size_t>(std::ranges::count_if(entries_, &Entry::must_succeed));
+    std::deque<Entry> dropped;
+    while (!entries_.empty()) dropped.push_back(pop());
+    if (changes > 0) {
+        LFS_LOG(error,
+                "the last {} changes of names are lost, and fsync will say so: {}",
+                changes,
+                why.code() == Errc::recall ? "others have gone on while this mount was away"
+                                           : why.to_string());
+        ++losses_;
+        changes_lost_ += changes;
+        on_lost_(dropped);
+    }
+    wake(changes > 0 ? Status(Errc::io, "earlier changes of names were lost") : Status());
+    const Errc again = why.code() == Errc::no_session ? Errc::no_session : Errc::recall;
+    for (const Entry& entry : dropped) {
+        if (entry.done) entry.done({Status(again), {}});
+    }
+}
+
+void NameLog::lose_session() {
+    sending_ = ++last_batch_;  // nothing leaves meanwhile, and no answer counts
+    ranges_.clear();
+    drop_all(Status(Errc::no_session, "the session was ended"));
+    sending_ = 0;
+    for (const Task& then : std::exchange(wait_for_room_, {})) then();
+    send_if_due();
+}
+
+}  // namespace lumeofs::client

@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+// NameLog: the changes that this mount has answered from memory, until the leader has them.
+//
+//   N2  A change is in the log before it is answered. The log has the order of the answers.
+//   N3  The cluster always has a prefix of it: one batch is under way at a time, and when a change
+//       fails all that is behind it is dropped.
+//
+// Entries have *positions*, which count from 1. A request that depends on one waits until the
+// leader has answered its position [68 a request overtakes the log]. Write-backs may travel with
+// the names; they are not answered from memory, and each gets its own outcome.
+// single-thread: the loop.
+#pragma once
+
+#include <deque>
+#include <map>
+#include <unordered_map>
+#include <utility>
+#include <vector>
+
+#include "client/rpc/meta_client.h"
+
+namespace lumeofs::client {
+
+class NameLog {
+public:
+    static constexpr Nanos kDelay = 5 * kMillisecond;  // of a batch that is not full, or hurried
+    static constexpr size_t kEntriesMax = 4'096;
+    static constexpr size_t kBytesMax = 4 << 20;
+    static constexpr size_t kBatchBytes = 256 * 1024;
+
+    // The effect of a change on the attributes of one inode, at its time.
+    using Effect = std::function<void(Attr&, Nanos time)>;
+    struct Entry {
+        wire::LoggedOpT op;
+        std::vector<std::pair<InodeId, Effect>> touched;  // an effect may be null
+        MetaDone done;                                    // of a write-back
+        int32_t thread = 0;                               // that was answered
+        size_t bytes = 0;
+
+        bool must_succeed() const { return !done || op.vital; }
+    };
+    // Changes that were answered will never be carried out. Comes before any `done` of them.
+    using Lost = std::function<void(const std::deque<Entry>&)>;
+
+    NameLog(Loop& loop, MetaClient& meta, Lost on_lost)
+        : loop_(loop), meta_(meta), on_lost_(std::move(on_lost)), timer_(loop) {}
+
+    // --- appending
+    bool full() const { return entries_.size() >= kEntriesMax || bytes_ >= kBytesMax; }
+    bool has_inodes() const { return !ranges_.empty(); }
+    // `then` is called when more of the log is answered. Requires: full(), or no inodes.
+    void wait_for_room(Task then);
+    InodeId next_inode();
+    Nanos next_time();
+    void append(Entry entry);
+
+    // --- depending on it
+    bool empty() const { return entries_.empty(); }
+    size_t size() const { return entries_.size(); }
+    uint64_t end() const { return answered_ + entries_.size(); }  // its last position
+    uint64_t position_of(InodeId ino) const;  // of the last entry that touches it; 0: none
+    void hurry(uint64_t position);
+    // If a write-back of the file fails that is in the log now, all behind it is lost too.
+    void rest_on(InodeId ino);
+    // An error: changes up to there were lost.
+    void when_answered(uint64_t position, StatusDone then);
+    // Attributes from the leader lack the changes that it does not have yet.
+    void lay_over(wire::AttrT* attr) const;
+
+    void lose_session();
+    void say_left() const;  // in the log file, when the mount gives up
+    uint64_t losses() const { return losses_; }
+    uint64_t changes_lost() const { return changes_lost_; }
+
+private:
+    struct Range {
+        uint64_t next = 0;
+        uint64_t end = 0;
+    };
+
+    bool needs_inodes() const;
+    void send_if_due();
+    void send();
+    void on_answer(MetaAnswer answer);
+    Entry pop();
+    void drop_all(const Status& why);
+    void wake(const Status& status);
+
+    Loop& loop_;
+    MetaClient& meta_;
+    const Lost on_lost_;
+    std::deque<Entry> entries_;
+    size_t bytes_ = 0;
+    uint64_t answered_ = 0;  // position
+    uint64_t hurried_ = 0;   // likewise
+    std::unordered_map<InodeId, uint64_t> positions_;
+    std::multimap<uint64_t, StatusDone> waiting_;
+    std::vector<Task> wait_for_room_;
+    std::deque<Range> ranges_;
+    Nanos last_time_ = 0;
+    uint64_t sending_ = 0;  // number of the batch under way
+    uint64_t last_batch_ = 0;
+    uint64_t losses_ = 0;
+    uint64_t changes_lost_ = 0;
+    Timer timer_;
+};
+
+}  // namespace lumeofs::client

@@ -1,0 +1,161 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/names/written_directories.h"
+
+#include <utility>
+
+namespace lumeofs::client {
+namespace {
+
+// Others wait for a holder that stands still. So none is kept for long without use.
+constexpr Nanos kKeptUnused = 5 * kSecond;
+constexpr Nanos kKeptAmongMany = 250 * kMillisecond;
+constexpr size_t kMany = 16 * 1024;
+constexpr Nanos kAskAgain = kSecond;
+constexpr uint32_t kSurveyBytes = 64 * 1024;  // some 280 names
+constexpr uint32_t kSurveyPagesMax = 256;
+
+}  // namespace
+
+bool WrittenDirectories::take(InodeId dir, Task then) {
+    Directory& directory = directories_[dir];
+    if (directory.state > State::held || loop_.now() < directory.refused_until) return false;
+    directory.waiting.push_back(std::move(then));
+    if (directory.asking) return true;
+    directory.cookie = directory.pages = 0;
+    survey(dir, directory);
+    return true;
+}
+
+void WrittenDirectories::use(InodeId dir) {
+    Directory& directory = directories_.at(dir);
+    directory.used = loop_.now();
+    if (!directory.surveyed && !directory.asking) survey(dir, directory);
+}
+
+void WrittenDirectories::survey(InodeId dir, Directory& directory) {
+    directory.asking = true;
+    directory.void_grant = false;
+    wire::ReadDirT op;
+    op.ino = dir.value;
+    op.cookie = directory.cookie;
+    op.max_bytes = kSurveyBytes;
+    op.plus = op.write = true;
+    const uint64_t epoch = names_.cache().epoch(), lost = sessions_lost_;
+    meta_.query({}, op, [=, this, first = directory.pages == 0](const MetaAnswer& answer) {
+        if (lost == sessions_lost_) on_page(dir, answer, epoch, first);
+    });
+}
+
+void WrittenDirectories::on_page(InodeId dir,
+                                 const MetaAnswer& answer,
+                                 uint64_t epoch,
+                                 bool first) {
+    Directory& directory = directories_.at(dir);
+    const wire::MetaReplyT& page = answer.reply;
+    directory.asking = false;
+    directory.used = loop_.now();
+    const bool granted = answer.status.is_ok() && page.lease == wire::LeaseMode::write &&
+                         !directory.void_grant && directory.state <= State::held;
+    if (granted) directory.state = State::held;
+    if (granted && names_.cache().learn_survey(page, epoch, dir, first)) {
+        names_.keep_listing(answer, directory.cookie);
+        directory.surveyed = page.at_end || ++directory.pages == kSurveyPagesMax;
+        if (!page.entries.empty()) directory.cookie = page.entries.back()->cookie;
+    } else {
+        names_.cache().stop_writing(dir);
+        directory.refused_until = loop_.now() + kAskAgain;
+    }
+    const std::vector<Task> waiting = std::exchange(directory.waiting, {});
+    names_.drop_if_full();
+    for (const Task& then : waiting) then();
+}
+
+void WrittenDirectories::made(InodeId dir) {
+    Directory& directory = directories_[dir];
+    directory.state = State::held;
+    directory.used = loop_.now();
+    directory.surveyed = true;
+}
+
+void WrittenDirectories::removed(InodeId dir) { close(dir, true); }
+
+// --- giving back
+
+// Also one that we do not know of: the answer with its grant may have been lost.
+void WrittenDirectories::give_back(InodeId dir) {
+    if (directories_[dir].state <= State::held) close(dir, false);
+    names_.log().hurry(names_.log().position_of(dir));
+}
+
+// The leader ends the lease of a directory that is removed by itself.
+void WrittenDirectories::close(InodeId dir, bool removed) {
+    Directory& closing = directories_.at(dir);
+    closing.void_grant = true;
+    closing.state = closing.state == State::held ? State::closing : State::leaving;
+    names_.cache().stop_writing(dir);
+    const auto answered = [=, this, lost = sessions_lost_](const Status& status) {
+        if (lost != sessions_lost_) return;
+        const bool gone = removed && status.is_ok();
+        directories_.at(dir).state = gone ? State::none : State::leaving;
+        if (gone) return;
+        if (to_give_back_.empty()) loop_.post([this] { send_give_backs(); });
+        to_give_back_.push_back(dir);
+    };
+    names_.log().when_answered(names_.log().position_of(dir), answered);
+}
+
+void WrittenDirectories::send_give_backs() {
+    const std::vector<InodeId> dirs = std::exchange(to_give_back_, {});
+    if (dirs.empty()) return;
+    wire::GiveBackT op;
+    for (InodeId dir : dirs) op.others.push_back(dir.value);
+    meta_.session_request(std::move(op), [=, this, lost = sessions_lost_](const MetaAnswer&) {
+        if (lost != sessions_lost_) return;
+        for (InodeId dir : dirs) directories_.at(dir).state = State::none;
+    });
+}
+
+void WrittenDirectories::give_all_back() {
+    for (const auto& [dir, directory] : directories_) {
+        if (directory.state == State::held) give_back(dir);
+    }
+}
+
+void WrittenDirectories::tick() {
+    const Nanos now = loop_.now();
+    std::erase_if(directories_, [now](const auto& entry) {
+        const Directory& one = entry.second;
+        return one.state == State::none && !one.asking && now >= one.refused_until;
+    });
+    const Nanos kept = directories_.size() > kMany ? kKeptAmongMany : kKeptUnused;
+    for (const auto& [dir, directory] : directories_) {
+        if (directory.state == State::held && now - directory.used > kept) give_back(dir);
+    }
+}
+
+// One that is leaving may be another session's by now.
+void WrittenDirectories::declare(std::vector<wire::OpenRecordT>* records) const {
+    for (const auto& [dir, directory] : directories_) {
+        if (directory.state != State::held && directory.state != State::closing) continue;
+        wire::OpenRecordT& record = records->emplace_back();
+        record.ino = dir.value;
+        record.lease = wire::LeaseMode::write;
+    }
+}
+
+// The leader refuses what the log still has for it.
+void WrittenDirectories::on_lost(InodeId dir) {
+    const auto found = directories_.find(dir);
+    if (found != directories_.end() && found->second.state == State::closing)
+        found->second.state = State::leaving;
+}
+
+void WrittenDirectories::on_session_lost() {
+    ++sessions_lost_;
+    to_give_back_.clear();
+    for (auto& [dir, directory] : std::exchange(directories_, {})) {
+        for (Task& then : directory.waiting) loop_.post(std::move(then));
+    }
+}
+
+}  // namespace lumeofs::client

@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+// WrittenDirectories: the write leases of directories at this mount
+// (metad/service/sessions/directory_leases.h).
+//
+//   none      a change wants it, and the leader grants it with a page of the listing   -> held
+//             the directory is made in the log                                         -> held
+//   held      recall, attach, or nothing was changed there for a while                 -> closing
+//   closing   the leader has all that the log says of it: GiveBack is sent             -> leaving
+//   leaving   that is answered                                                         -> none
+//
+// The listing is a *survey*: the cache learns the names, and which files are ours alone. Each
+// further change there asks for one more page. After a refusal nobody asks for a moment.
+// single-thread: the loop.
+#pragma once
+
+#include <map>
+#include <vector>
+
+#include "client/names/known_names.h"
+
+namespace lumeofs::client {
+
+class WrittenDirectories {
+public:
+    WrittenDirectories(OwnLoop& loop, MetaClient& meta, KnownNames& names)
+        : loop_(loop), meta_(meta), names_(names) {}
+
+    // False: it is not to be had now. Else `then` is called when we have it, or were refused.
+    bool take(InodeId dir, Task then);
+    void use(InodeId dir);  // for a change
+    // In the log, just now.
+    void made(InodeId dir);
+    void removed(InodeId dir);
+
+    void give_back(InodeId dir);
+    void give_all_back();
+    void tick();
+    void declare(std::vector<wire::OpenRecordT>* records) const;
+    void on_lost(InodeId dir);
+    void on_session_lost();
+
+private:
+    enum class State : uint8_t { none, held, closing, leaving };
+    struct Directory {
+        State state = State::none;
+        Nanos used = 0;
+        Nanos refused_until = 0;
+        bool asking = false;
+        bool void_grant = false;  // it was given back while we asked [27]
+        bool surveyed = false;
+        uint64_t cookie = 0;
+        uint32_t pages = 0;
+        std::vector<Task> waiting;
+    };
+
+    void survey(InodeId dir, Directory& directory);
+    void on_page(InodeId dir, const MetaAnswer& answer, uint64_t epoch, bool first);
+    void close(InodeId dir, bool removed);
+    void send_give_backs();
+
+    OwnLoop& loop_;
+    MetaClient& meta_;
+    KnownNames& names_;
+    std::map<InodeId, Directory> directories_;
+    std::vector<InodeId> to_give_back_;  // gathered for one message
+    uint64_t sessions_lost_ = 0;
+};
+
+}  // namespace lumeofs::client

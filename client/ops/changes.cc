@@ -1,0 +1,198 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/ops/changes.h"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "client/rpc/convert.h"
+#include "common/base/name_rules.h"
+#include "common/base/planted_bug.h"
+#include "common/wire/footprint.h"
+
+namespace lumeofs::client {
+namespace {
+
+constexpr Nanos kBetweenRemovals = 20 * kMillisecond;
+
+Attr newborn(const Attr& parent, const wire::MakeT& op, const wire::LoggedOpT& logged) {
+    const wire::CallerT& who = *logged.caller;
+    const Birth birth{InodeId{logged.ino}, op.mode, op.rdev, who.uid, who.gid, op.target.size()};
+    Attr attr = born_in(parent, birth, logged.time_ns);
+    if (!S_ISLNK(op.mode)) attr.mode &= ~(who.umask & 0777);
+    if (S_ISDIR(op.mode)) attr.allocated = kBlockSize;
+    return attr;
+}
+
+}  // namespace
+
+// A name that is replaced never shows less than was written before (N9) [69 an empty file takes
+// the name].
+void Changes::send_data(const ChangePtr& change) {
+    change->data_sent = true;
+    const Task then = [=, this] { go_on(change); };
+    if (const auto* link = change->op.AsLink()) return after_data(change, InodeId{link->ino}, then);
+    const wire::RenameT& op = *change->op.AsRename();
+    const Task both = [=, this, &op] {
+        after_data(change, InodeId{op.new_parent}, op.new_name, then);
+    };
+    after_data(
+        change, InodeId{op.parent}, op.name, op.flags == wire::kRenameExchange ? both : then);
+}
+
+void Changes::after_data(const ChangePtr& change,
+                         InodeId dir,
+                         const std::string& name,
+                         const Task& then) {
+    const std::optional<InodeId> file = names_.counts({}) ? names_.child(dir, name) : std::nullopt;
+    if (file || !inodes_.any_unwritten()) return after_data(change, file.value_or(InodeId{}), then);
+    names_.lookup({}, dir, name, [=, this](const MetaAnswer& found) {
+        if (!found.status.is_ok() && found.status.code() != Errc::noent)
+            return change->done({found.status, {}});
+        after_data(change, InodeId{found.reply.attr ? found.reply.attr->ino : 0}, then);
+    });
+}
+
+void Changes::after_data(const ChangePtr& change, InodeId ino, const Task& then) {
+    const InodePtr file = planted_bug("client.name_before_data") ? nullptr : inodes_.find(ino);
+    const auto written = [=, this, errors = file ? file->unwritten.error_count : 0](Status status) {
+        if (file && file->unwritten.error_count != errors) status = file->unwritten.error;
+        if (change->caller.waits()) {
+            const Status late = inodes_.untold().tell_data(ino, UntoldLosses::Use::new_name);
+            if (!late.is_ok()) status = late;
+        }
+        status.is_ok() ? then() : change->done({status, {}});
+    };
+    if (file && !flusher_.send_ahead(file)) return flusher_.flush(file, written);
+    if (file && file->dirty()) names_.log().rest_on(ino);
+    written(Status());
+}
+
+bool Changes::may_log(const Caller& caller) const {
+    return names_.counts(caller) && meta_.ready() && meta_.roomy() && options_.deferred().names;
+}
+
+std::vector<InodeId> Changes::directories_of(const wire::MutationOpUnion& op) const {
+    std::vector<InodeId> dirs;
+    for (const wire::Footprint::Name& name : wire::footprint_of(op).names)
+        dirs.push_back(name.parent);
+    if (const auto* unlink = op.AsUnlink(); unlink && unlink->directory) {
+        const auto victim = names_.child(InodeId{unlink->parent}, unlink->name);
+        if (victim && *victim) dirs.push_back(*victim);
+    }
+    return dirs;
+}
+
+// It is called again whenever what it has waited for has come.
+void Changes::go_on(const ChangePtr& change) {
+    NameLog& log = names_.log();
+    NameCache& cache = names_.cache();
+    if (log.losses() != change->losses)
+        return change->done({Status(Errc::io, "earlier changes of names were lost"), {}});
+    const auto again = [=, this] { go_on(change); };
+    const auto* rename = change->op.AsRename();
+    const bool data_first =
+        !change->data_sent &&
+        (change->op.AsLink() || (rename && (rename->flags & wire::kRenameNoReplace) == 0));
+    const std::vector<InodeId> dirs = directories_of(change->op);
+    for (InodeId dir : dirs) names_.kernel().names_change(dir);
+    if (may_log(change->caller) && change->caller.waits()) {
+        const auto is_ours = [&cache](InodeId dir) { return cache.writes(dir); };
+        while (change->asked < dirs.size()) {
+            const InodeId dir = dirs[change->asked++];
+            if (is_ours(dir)) continue;
+            if (!cache.is_changing(dir) && directories_.take(dir, again)) return;
+            change->asked = SIZE_MAX;
+        }
+        for (InodeId dir : dirs) {
+            if (is_ours(dir)) directories_.use(dir);
+        }
+        if (std::optional<LogPlan> plan = plan_change(cache, change->op)) {
+            if (data_first && (!rename || plan->victim)) return send_data(change);
+            if (log.full() || (change->op.AsMake() && !log.has_inodes()))
+                return log.wait_for_room(again);
+            if (rename) names_.before_rename(*rename, [] {});  // both are leased: it asks nothing
+            return answer(*change, std::move(*plan));
+        }
+    }
+    if (data_first) return send_data(change);
+    const Task send = [=, this] {
+        names_.change(change->caller, std::move(change->op), std::move(change->done));
+    };
+    rename ? names_.before_rename(*rename, send) : send();
+}
+
+// The cache and the log take it in one step. The caller finds both so.
+void Changes::answer(Change& change, LogPlan plan) {
+    if (Status may = lost_locks_.check(change.caller.pid); !may.is_ok())
+        return change.done({may, {}});
+    has_begun(change.caller.fate);
+    NameCache& cache = names_.cache();
+    NameLog::Entry entry;
+    wire::LoggedOpT& logged = entry.op;
+    for (const auto& [ino, effect] : plan.touched) meta_.observe_time(cache.attr(ino)->ctime_ns);
+    logged.time_ns = names_.log().next_time();
+    logged.caller = to_wire(change.caller);
+    logged.ino = plan.victim.value;
+    // A program that has just looked the name up may still open a file that is replaced.
+    logged.open = plan.victim && (change.op.AsRename() || inodes_.find(plan.victim)) &&
+                  !planted_bug("client.open_victim_is_freed");
+
+    MetaAnswer answer;
+    if (auto* make = change.op.AsMake()) {
+        make->exclusive = true;
+        plan.subject = names_.log().next_inode();
+        logged.ino = plan.subject.value;
+        const InodeId parent{make->parent};
+        cache.add_made(newborn(*cache.attr(parent), *make, logged), parent);
+        if (S_ISDIR(make->mode)) directories_.made(plan.subject);
+        plan.touched.emplace_back(plan.subject, nullptr);
+        const bool writer = (make->open_flags & static_cast<uint32_t>(wire::OpenFlags::write)) != 0;
+        answer.reply.lease = writer ? wire::LeaseMode::write : wire::LeaseMode::read;
+        answer.reply.grant_number = 1;
+    }
+    for (const auto& [ino, effect] : plan.touched) {
+        if (!effect) continue;
+        effect(*cache.kept_attr(ino), logged.time_ns);
+        names_.kernel().changes(ino);
+        if (inodes_.find(ino)) answer.reply.changed.push_back(cache.wire_attr(ino));
+    }
+    answer.reply.attr = cache.wire_attr(plan.subject);
+    answer.logged = true;
+    cache.follow(change.op, plan.subject, plan.victim);
+    const bool removes_directory = change.op.AsUnlink() && change.op.AsUnlink()->directory;
+    if (change.op.AsUnlink()) removing_until_ = logged.time_ns + kBetweenRemovals;
+    entry.thread = change.caller.pid;
+    entry.touched = std::move(plan.touched);
+    logged.op = std::move(change.op);
+    names_.log().append(std::move(entry));
+    if (removes_directory) directories_.removed(plan.victim);
+    names_.drop_if_full();
+    change.done(std::move(answer));
+}
+
+void Changes::before_listing(const Caller& caller, InodeId dir, const Task& list) {
+    const NameCache& cache = names_.cache();
+    const bool removing = meta_.cluster_now() < removing_until_ && cache.attr(dir) &&
+                          !cache.is_written(dir) &&
+                          cache.is_written(InodeId{cache.wire_attr(dir)->parent});
+    if (!removing || !may_log(caller) || !directories_.take(dir, list)) list();
+}
+
+// --- fsync
+
+void Changes::sync(const Caller& caller, InodeId ino, StatusDone done) {
+    NameLog& log = names_.log();
+    const uint64_t end = planted_bug("client.sync_without_names") ? 0 : log.end();
+    log.hurry(end);
+    log.when_answered(end, [=, this, done = std::move(done)](const Status& status) {
+        if (!caller.waits()) return done(status);
+        UntoldLosses& untold = inodes_.untold();
+        const Status lost =
+            ino ? untold.tell_fsync(ino, caller.pid) : untold.tell_sync_of_all(caller.uid);
+        done(lost.is_ok() ? status : lost);
+    });
+}
+
+}  // namespace lumeofs::client

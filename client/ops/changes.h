@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+// Changes: the way of each change of a name or of attributes that a program asks for.
+//
+// It is answered from memory, and goes into the name log, if this mount has leased all that it
+// touches and knows that it will succeed. Everything else goes to the leader, behind the log: also
+// whatever is to fail. Both ways give the same answer. single-thread: the loop.
+#pragma once
+
+#include <optional>
+
+#include "client/coherence/flusher.h"
+#include "client/coherence/lost_locks.h"
+#include "client/names/log_plan.h"
+#include "client/names/view_changes.h"
+#include "client/names/written_directories.h"
+
+namespace lumeofs::client {
+
+class Changes {
+public:
+    Changes(MetaClient& meta,
+            KnownNames& names,
+            WrittenDirectories& directories,
+            Inodes& inodes,
+            Flusher& flusher,
+            const LostLocks& lost_locks,
+            const ClientOptions& options)
+        : meta_(meta),
+          names_(names),
+          directories_(directories),
+          inodes_(inodes),
+          flusher_(flusher),
+          lost_locks_(lost_locks),
+          options_(options) {}
+
+    // `op` is a Make, Link, Unlink, Rename, SetAttr, SetXattr or RemoveXattr.
+    template <typename T>
+    void carry_out(const Caller& caller, T op, MetaDone done) {
+        auto change = std::make_shared<Change>(Change{caller, {}, std::move(done)});
+        change->op.Set(std::move(op));
+        if (names_view(change->op))
+            return change_view(meta_, names_, caller, change->op, change->done);
+        change->losses = names_.log().losses();
+        go_on(change);
+    }
+
+    // A program begins to list it. If it is removing a tree, it is going to need the lease. The
+    // listing comes with that, so `list` is called after it.
+    void before_listing(const Caller& caller, InodeId dir, const Task& list);
+
+    // For an fsync of the inode: all changes so far are durable. It tells of earlier losses.
+    // 0: for a sync of the whole mount.
+    void sync(const Caller& caller, InodeId ino, StatusDone done);
+
+private:
+    struct Change {
+        Caller caller;
+        wire::MutationOpUnion op;
+        MetaDone done;
+        uint64_t losses = 0;  // of the log, when it began
+        size_t asked = 0;     // for so many of its directories
+        bool data_sent = false;
+    };
+    using ChangePtr = std::shared_ptr<Change>;
+
+    void send_data(const ChangePtr& change);
+    void after_data(const ChangePtr& change,
+                    InodeId dir,
+                    const std::string& name,
+                    const Task& then);
+    void after_data(const ChangePtr& change, InodeId ino, const Task& then);
+    void go_on(const ChangePtr& change);
+    bool may_log(const Caller& caller) const;
+    std::vector<InodeId> directories_of(const wire::MutationOpUnion& op) const;
+    void answer(Change& change, LogPlan plan);
+
+    MetaClient& meta_;
+    KnownNames& names_;
+    WrittenDirectories& directories_;
+    Inodes& inodes_;
+    Flusher& flusher_;
+    const LostLocks& lost_locks_;
+    const ClientOptions& options_;
+    Nanos removing_until_ = 0;  // cluster time
+};
+
+}  // namespace lumeofs::client

@@ -1,0 +1,409 @@
+// SPDX-License-Identifier: Apache-2.0
+// Links, writes and reports. Reads: chunk_reads.cc.
+#include "client/rpc/chunk_client.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "client/rpc/chunk_read.h"
+#include "common/base/assert.h"
+#include "common/base/log.h"
+#include "common/base/planted_bug.h"
+#include "common/wire/chunk_state.h"
+#include "common/wire/codec.h"
+#include "common/wire/method.h"
+#include "common/wire/pieces.h"
+#include "common/wire/write_name.h"
+
+namespace lumeofs::client {
+namespace {
+
+constexpr Nanos kRetryMin = 10 * kMillisecond;
+constexpr Nanos kRetryMax = 500 * kMillisecond;
+
+// One chunkd without room, or with a disk that does not answer how much it has, is no full cluster:
+// it may be the matter of a moment, or hand over to another. A program is told of what lasts.
+constexpr Nanos kRoomPatience = 3 * kSecond;
+constexpr Nanos kRoomForgotten = 10 * kSecond;
+
+Nanos backoff(int tries) { return std::min(kRetryMin << std::min(tries, 6), kRetryMax); }
+
+bool is_final(Errc code) {
+    return code == Errc::nospc || code == Errc::noent || code == Errc::inval ||
+           code == Errc::fbig || code == Errc::perm || code == Errc::acces || code == Errc::rofs ||
+           code == Errc::nosys || code == Errc::opnotsupp || code == Errc::stale;
+}
+
+}  // namespace
+
+Status every_copy_lost(uint64_t chunk) {
+    LFS_LOG(error, "every copy of chunk {} is lost", chunk);
+    return Status(Errc::io, "every copy of chunk " + std::to_string(chunk) + " is lost");
+}
+
+Status every_copy_damaged(uint64_t chunk) {
+    LFS_LOG(error, "chunk {} has a block that is damaged on every member", chunk);
+    return Status(Errc::io,
+                  "a block of chunk " + std::to_string(chunk) + " is damaged on every member");
+}
+
+wire::ChunkGrantT ChunkRef::to_read() const {
+    wire::ChunkGrantT known = grant;
+    const WriteName by_commits = from_wire(grant.reached.get());
+    if (reached > by_commits) known.reached = to_wire_ptr(reached);
+    return known;
+}
+
+bool adopt_configuration(wire::ChunkGrantT& grant, const wire::ChunkGrantT& newer) {
+    if (newer.chunk != grant.chunk || newer.epoch <= grant.epoch || newer.members.empty()) {
+        return false;
+    }
+    grant.epoch = newer.epoch;
+    grant.state = newer.state;
+    grant.members = newer.members;
+    grant.joiner = newer.joiner;
+    if (newer.stripe) grant.stripe = std::make_unique<wire::StripeT>(*newer.stripe);
+    grant.marks = newer.marks;
+    if (newer.session == grant.session) {
+        grant.write_limit = std::max(grant.write_limit, newer.write_limit);
+        grant.valid_to = newer.valid_to;
+    }
+    // A conversion has begun just before the lease was given.
+    if (!rules_of(newer.state).takes_writes) grant.write_limit = 0;
+    return true;
+}
+
+ChunkClient::ChunkClient(Loop& loop, Transport& transport, Prng prng, ChunkEvents events)
+    : loop_(loop),
+      transport_(transport),
+      prng_(prng),
+      events_(std::move(events)),
+      alive_(std::make_shared<char>()) {}
+
+ChunkClient::~ChunkClient() = default;
+
+void ChunkClient::stop() {
+    alive_ = std::make_shared<char>();  // what is under way finds its owner gone
+    writes_.clear();
+    reads_.clear();
+    reports_.clear();
+    renewals_.clear();
+    for (auto& [id, node] : nodes_) {
+        node.connector->stop();
+    }
+}
+
+void ChunkClient::later(Nanos wait, Task task) {
+    loop_.after(wait, [alive = std::weak_ptr<char>(alive_), task = std::move(task)] {
+        if (!alive.expired()) task();
+    });
+}
+
+// --- links
+
+void ChunkClient::learn_node(const wire::NodeAddressT& address) {
+    if (address.role != static_cast<uint8_t>(Role::chunkd) || address.address.empty()) return;
+    transport_.learn(address.address, Role::chunkd);
+    Node& node = nodes_[address.node];
+    if (node.connector) {
+        if (node.connector->address() == address.address) return;
+        node.connector->set_address(address.address);
+        node.connector->reconnect();
+        return;
+    }
+    const uint64_t id = address.node;
+    ConnectorOptions how;
+    how.address = address.address;
+    how.hello = [this] { return events_.hello(); };
+    how.silence_max = events_.link_silence;
+    ConnectorEvents on;
+    on.on_down = [this, id](const Status&) { link_failed(id); };
+    on.on_failure = [this, id](const Status&) { link_failed(id); };
+    node.connector = std::make_unique<Connector>(
+        loop_, transport_, prng_.fork(address.address), std::move(how), std::move(on));
+    node.connector->start_asleep();
+}
+
+void ChunkClient::link_failed(uint64_t id) { nodes_.at(id).avoid_until = loop_.now() + kSecond; }
+
+void ChunkClient::call(
+    uint64_t id, uint16_t method, Bytes body, Buffer payload, Nanos timeout, Reply reply) {
+    ++requests_sent_;
+    auto answered = [reply, alive = std::weak_ptr<char>(alive_)](RpcReply got) {
+        if (alive.expired()) return;
+        wire::ChunkReplyT decoded;
+        Status status = got.status;
+        if (!got.body.empty()) {
+            auto body_of = wire::decode<wire::ChunkReply>(got.body);
+            if (body_of.is_ok()) {
+                decoded = std::move(*body_of);
+                if (decoded.errc != 0) {
+                    status = Status(static_cast<Errc>(decoded.errc), decoded.text);
+                }
+            } else if (status.is_ok()) {
+                status = body_of.status();
+            }
+        } else if (status.is_ok()) {
+            status = Status(Errc::corrupt, "empty answer");
+        }
+        reply(status, std::move(decoded), std::move(got.payload));
+    };
+    auto it = nodes_.find(id);
+    if (it == nodes_.end()) {
+        return later(0, [answered] {
+            answered({Status(Errc::disconnected, "no address of this chunkd is known"), {}, {}});
+        });
+    }
+    it->second.connector->call(
+        method, std::move(body), std::move(payload), timeout, std::move(answered));
+}
+
+// --- writes
+
+void ChunkClient::write(
+    InodeId ino, ChunkPtr chunk, uint64_t offset, Buffer data, Done<WriteName> done) {
+    Write write;
+    write.ino = ino;
+    write.chunk = std::move(chunk);
+    write.offset = offset;
+    write.length = data.size();
+    write.checksums = piece_checksums(offset, data.view());
+    write.data = std::move(data);
+    write.done = std::move(done);
+    start_write(std::move(write));
+}
+
+void ChunkClient::zero(
+    InodeId ino, ChunkPtr chunk, DataRange range, wire::WriteKind kind, Done<WriteName> done) {
+    Write write;
+    write.ino = ino;
+    write.chunk = std::move(chunk);
+    write.kind = kind;
+    write.offset = range.offset;
+    write.length = range.length;
+    write.done = std::move(done);
+    start_write(std::move(write));
+}
+
+void ChunkClient::start_write(Write write) {
+    for (auto& [number, other] : writes_) {
+        if (other.chunk->grant.chunk != write.chunk->grant.chunk) continue;
+        ++other.newer;
+        const bool apart = other.offset + other.length <= write.offset ||
+                           write.offset + write.length <= other.offset;
+        LFS_ASSERT(apart || planted_bug("client.overlapping_writes"));  // [10]
+    }
+    const uint64_t number = ++last_write_no_;
+    writes_.emplace(number, std::move(write));
+    send_write(number);
+}
+
+void ChunkClient::send_write(uint64_t number) {
+    auto it = writes_.find(number);
+    if (it == writes_.end()) return;
+    Write& write = it->second;
+    const wire::ChunkGrantT& grant = write.chunk->grant;
+    LFS_ASSERT(!grant.members.empty());
+    if (grant.write_limit == 0) {
+        return later(0, [this, number] {
+            if (writes_.contains(number)) finish_write(number, Errc::conflict);
+        });
+    }
+    const auto lowest = std::find_if(writes_.begin(), it, [&grant](const auto& other) {
+        return other.second.chunk->grant.chunk == grant.chunk;
+    });
+    if (lowest->second.newer - write.newer >= kWritesAhead) return retry_write(number, kRetryMin);
+    write.node = write.redirect != 0 ? write.redirect : grant.members.front();
+    write.redirect = 0;
+    write.epoch = grant.epoch;
+    write.try_number = ++last_try_;
+    if (write.tries++ > 0) ++retries_;
+    wire::WriteChunkT request;
+    request.grant = std::make_unique<wire::ChunkGrantT>(grant);
+    request.session = request.grant->session = events_.writer();
+    request.write_no = number;
+    request.lowest_outstanding = lowest->first;
+    request.kind = write.kind;
+    request.offset = write.offset;
+    request.length = write.length;
+    request.checksums = write.checksums;
+    call(write.node,
+         static_cast<uint16_t>(Method::write_chunk),
+         wire::encode<wire::WriteChunk>(request),
+         write.data,
+         kRpcTimeout,
+         [this, number, try_number = write.try_number](
+             const Status& status, wire::ChunkReplyT reply, const Buffer&) {
+             on_written(number, try_number, status, std::move(reply));
+         });
+}
+
+void ChunkClient::on_written(uint64_t number,
+                             uint64_t try_number,
+                             const Status& status,
+                             wire::ChunkReplyT reply) {
+    auto it = writes_.find(number);
+    if (it == writes_.end() || it->second.try_number != try_number) return;
+    Write& write = it->second;
+    const uint64_t node = std::exchange(write.node, 0);
+    const Errc code = status.code();
+    if (status.is_ok() && from_wire(reply.commit_point.get()) >= write.chunk->reached)
+        write.chunk->blocks = reply.blocks;
+    if (status.is_ok()) return finish_write(number, from_wire(reply.commit_point.get()));
+    const bool hopeless =
+        code != Errc::nospc || !may_find_room(node) || planted_bug("client.first_nospc_counts");
+    if (is_final(code) && hopeless) return finish_write(number, status);
+    if (code == Errc::nodata) {
+        return finish_write(number, every_copy_lost(write.chunk->grant.chunk));
+    }
+    if (code != Errc::corrupt) {
+        write.corrupt_since = 0;
+    } else if (write.corrupt_since == 0) {
+        write.corrupt_since = loop_.now();
+    } else if (loop_.now() - write.corrupt_since >= kHealPatience) {
+        return finish_write(number, every_copy_damaged(write.chunk->grant.chunk));
+    }
+    if (reply.redirect != 0 && reply.redirect != node) {
+        write.redirect = reply.redirect;
+        return retry_write(number, write.tries > 3 ? backoff(write.tries) : 0);
+    }
+    if (reply.grant && adopt_configuration(write.chunk->grant, *reply.grant)) {
+        return retry_write(number, 0);
+    }
+    // The answer to another write has brought the newer epoch already.
+    if (code == Errc::stale_epoch && write.chunk->grant.epoch > write.epoch)
+        return retry_write(number, 0);
+    if (code == Errc::no_capability) return renew_for_write(number);
+    if (code == Errc::fenced || code == Errc::no_session) {
+        events_.doubt_session();
+        return retry_write(number, kRetryMax);
+    }
+    // The link has ended: the next one may be there at once, and lead another way.
+    if (code == Errc::disconnected && write.tries == 1) return retry_write(number, kRetryMin);
+    const bool patient = code == Errc::newer_epoch || code == Errc::busy;
+    if (code == Errc::corrupt || (patient && write.tries % 8 != 0)) {
+        return retry_write(number, backoff(write.tries));
+    }
+    report(write.ino, write.chunk, node, code, [this, number](const Status& told) {
+        auto again = writes_.find(number);
+        if (again == writes_.end()) return;
+        if (told.code() == Errc::noent || told.code() == Errc::stale) {
+            return finish_write(number, told);
+        }
+        retry_write(number, backoff(again->second.tries));
+    });
+}
+
+// Without a capability that reaches so far, Allocate must give the right again.
+void ChunkClient::renew_for_write(uint64_t number) {
+    const Write& write = writes_.at(number);
+    renew(write.ino, write.chunk, write.offset + write.length, true, [=, this](const Status& told) {
+        const auto again = writes_.find(number);
+        if (again == writes_.end()) return;
+        if (told.code() == Errc::noent) again->second.chunk->grant.write_limit = 0;
+        if (!told.is_ok() && told.code() != Errc::noent) return finish_write(number, told);
+        retry_write(number, again->second.tries > 1 ? backoff(again->second.tries) : 0);
+    });
+}
+
+// The time counts for all writes to the node together: in a full cluster none waits for those
+// before it.
+bool ChunkClient::may_find_room(uint64_t id) {
+    Node& node = nodes_.at(id);
+    const Nanos now = loop_.now();
+    if (node.full_last == 0 || now - node.full_last > kRoomForgotten) node.full_since = now;
+    node.full_last = now;
+    return now - node.full_since < kRoomPatience;
+}
+
+void ChunkClient::retry_write(uint64_t number, Nanos wait) {
+    if (wait == 0) return send_write(number);
+    later(wait, [this, number] { send_write(number); });
+}
+
+void ChunkClient::finish_write(uint64_t number, Result<WriteName> result) {
+    auto it = writes_.find(number);
+    Done<WriteName> done = std::move(it->second.done);
+    const bool gone = result.code() == Errc::noent || result.code() == Errc::stale;
+    if (gone && it->second.chunk->grant.write_limit == 0) result = Errc::conflict;
+    writes_.erase(it);
+    done(std::move(result));
+}
+
+void ChunkClient::fail_writes(InodeId ino) {
+    std::vector<Done<WriteName>> failed;
+    std::erase_if(writes_, [&](auto& entry) {
+        if (ino && entry.second.ino != ino) return false;
+        failed.push_back(std::move(entry.second.done));
+        return true;
+    });
+    for (Done<WriteName>& done : failed) {
+        done(Status(Errc::no_session, "the lease ended while data was being written"));
+    }
+}
+
+// --- reports
+
+void ChunkClient::report(
+    InodeId ino, const ChunkPtr& chunk, uint64_t node, Errc why, StatusDone next) {
+    auto& waiting = reports_[chunk->grant.chunk];
+    waiting.push_back(std::move(next));
+    if (waiting.size() > 1) return;  // one is under way: its answer serves all
+    wire::ReportChunkT message;
+    message.chunk = chunk->grant.chunk;
+    message.ino = ino.value;
+    message.index = chunk->grant.index;
+    message.epoch = chunk->grant.epoch;
+    message.node = node;
+    message.errc = static_cast<uint16_t>(why);
+    LFS_LOG(info,
+            "chunkd {} failed for chunk {} ({}): asking metad",
+            node,
+            message.chunk,
+            errc_name(why));
+    events_.report(
+        message,
+        [this, chunk, alive = std::weak_ptr<char>(alive_)](Result<wire::ChunkGrantT> answer) {
+            if (alive.expired()) return;
+            if (answer.is_ok()) adopt_configuration(chunk->grant, *answer);
+            auto told = std::move(reports_[chunk->grant.chunk]);
+            reports_.erase(chunk->grant.chunk);
+            for (StatusDone& call : told) call(answer.status());
+        });
+}
+
+void ChunkClient::renew(
+    InodeId ino, const ChunkPtr& chunk, uint64_t end, bool writes, StatusDone next) {
+    auto& waiting = renewals_[chunk];
+    waiting.push_back([chunk, end, writes, next = std::move(next)](const Status& told) {
+        const wire::CapabilityT* given = chunk->grant.capability.get();
+        const bool reaches = given && end <= (writes ? given->write_limit : given->read_limit);
+        next(told.is_ok() && !reaches ? Status(Errc::noent) : told);
+    });
+    if (waiting.size() > 1) return;
+    auto fetched = [this, chunk, alive = std::weak_ptr(alive_)](Result<wire::ChunkGrantT> now) {
+        if (alive.expired()) return;
+        if (now && now->chunk != chunk->grant.chunk) now = Errc::noent;
+        if (now) adopt_configuration(chunk->grant, *now);  // only its members have a seal
+        if (now) chunk->grant.capability = std::move(now->capability);
+        for (const StatusDone& call : std::vector(std::move(renewals_.extract(chunk).mapped())))
+            call(now.status());
+    };
+    events_.fetch_grant(ino, chunk->grant.index, std::move(fetched));
+}
+
+std::string ChunkClient::waits_for(InodeId ino) const {
+    for (const auto& [number, write] : writes_) {
+        if (write.ino != ino || write.tries < 2) continue;
+        const uint64_t node = write.node != 0 ? write.node : write.chunk->grant.members.front();
+        return "chunkd " + std::to_string(node) + " to take chunk " +
+               std::to_string(write.chunk->grant.chunk);
+    }
+    for (const auto& [serial, read] : reads_) {
+        if (read->ino != ino || read->rounds == 0) continue;
+        return "any member of chunk " + std::to_string(read->chunk->grant.chunk) + " to answer";
+    }
+    return {};
+}
+
+}  // namespace lumeofs::client

@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+// ChunkClient: bytes to and from the chunkds.
+//
+// A write goes to the primary under its write number, again and again with the SAME number, until a
+// configuration has taken it: newer configurations come with refusals or from metad, which is told
+// of members that do not answer [10, 38]. lowest_outstanding tells a chunk's members what can never
+// come again there, and no write runs more than kWritesAhead ahead of it. A read goes to one
+// member, at random places rotated; on failure, slowness or a bad checksum the next member is asked
+// at once; hedges (asking a second before the first has failed) stay under 5 % of the reads.
+// Checksums are made here and verified here: no byte is believed without. Final errors: nospc,
+// noent (the chunk is gone), no_session (writes only), and what a chunkd says of arguments. All
+// else is waited out; stop() drops what is left. single-thread: the loop.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "client/base/types.h"
+#include "common/base/prng.h"
+#include "common/env/loop.h"
+#include "common/env/transport.h"
+#include "common/rpc/connector.h"
+#include "common/wire/messages.h"
+
+namespace lumeofs::client {
+
+// A chunk as it is known now; shared by all who use it, so that each learns a new configuration.
+struct ChunkRef {
+    wire::ChunkGrantT grant;
+    WriteName reached;    // by answers to our own writes: no copy that ends before it is read
+    uint32_t blocks = 0;  // that it takes, by the newest of them
+
+    // For a reader. Metad may know less than we do, or more.
+    wire::ChunkGrantT to_read() const;
+};
+using ChunkPtr = std::shared_ptr<ChunkRef>;
+
+// Takes members, epoch and marks of `newer` over, keeps what was granted to us. False if not newer.
+bool adopt_configuration(wire::ChunkGrantT& grant, const wire::ChunkGrantT& newer);
+
+// The error for programs when a chunkd says Errc::nodata: there was data, and no member has it.
+Status every_copy_lost(uint64_t chunk);
+// And when a block does not match its checksum on any member, for so long: they heal it from each
+// other.
+Status every_copy_damaged(uint64_t chunk);
+inline constexpr Nanos kHealPatience = 10 * kSecond;
+
+struct ChunkEvents {
+    std::function<Hello()> hello;
+    std::function<uint64_t()> writer;  // the session's name at the chunkds
+    // Tells metad; the answer carries the configuration to use now (or why there is none).
+    std::function<void(const wire::ReportChunkT&, std::function<void(Result<wire::ChunkGrantT>)>)>
+        report;
+    // The file's grant at this index now, for its capability. noent: it has no chunk there.
+    std::function<void(InodeId, uint32_t index, Done<wire::ChunkGrantT>)> fetch_grant;
+    // A chunkd says that our session is fenced or unknown.
+    std::function<void()> doubt_session;
+    std::function<bool(InodeId)> is_in_snapshot = [](InodeId) { return false; };
+    Nanos link_silence = 0;  // 0: links are kept
+};
+
+class ChunkClient {
+public:
+    ChunkClient(Loop& loop, Transport& transport, Prng prng, ChunkEvents events);
+    ~ChunkClient();
+    ChunkClient(const ChunkClient&) = delete;
+    ChunkClient& operator=(const ChunkClient&) = delete;
+
+    void learn_node(const wire::NodeAddressT& node);
+    // Writes `data` at `offset` of the chunk. Requires: no other write of ours overlaps (asserted).
+    // The result is how far the chunk has got with it: every member has all writes up to there.
+    // conflict: the chunk was sealed or replaced meanwhile; Allocate gives the right again.
+    void write(InodeId ino, ChunkPtr chunk, uint64_t offset, Buffer data, Done<WriteName> done);
+    void zero(
+        InodeId ino, ChunkPtr chunk, DataRange range, wire::WriteKind kind, Done<WriteName> done);
+    // When all members have failed they are asked once more, as long as it is `wanted`.
+    void read(InodeId ino,
+              ChunkPtr chunk,
+              uint64_t offset,
+              uint64_t length,
+              Done<Buffer> done,
+              std::function<bool()> wanted = {});
+    // As read(), but the buffer has the checksums of the bytes, 8 bytes for each block. It may end
+    // early. Requires: the range begins with a block, and ends below valid_to.
+    void sums(InodeId ino, ChunkPtr chunk, DataRange range, Done<Buffer> done);
+    struct ExtentsOf {
+        DataRange range;
+        bool reserved_too = false;
+    };
+    void extents(InodeId ino, ChunkPtr chunk, ExtentsOf what, Done<std::vector<DataRange>> done);
+    // The session has lost the inode (none: everything): its writes end with no_session and are
+    // never sent again [9].
+    void fail_writes(InodeId ino = {});
+    void stop();
+
+    uint64_t requests_sent() const { return requests_sent_; }
+    uint64_t retries() const { return retries_; }
+    uint64_t corrupt_replies() const { return corrupt_replies_; }
+    // The node that an operation on the inode waits for, "" if none is known.
+    std::string waits_for(InodeId ino) const;
+
+private:
+    struct Node {
+        std::unique_ptr<Connector> connector;  // connects at the first use
+        Nanos avoid_until = 0;                 // reads prefer others
+        Nanos full_since = 0;  // it has said to all writes since that it has no room
+        Nanos full_last = 0;
+    };
+    struct Write {
+        InodeId ino;
+        ChunkPtr chunk;
+        wire::WriteKind kind = wire::WriteKind::data;
+        uint64_t offset = 0;
+        uint64_t length = 0;
+        Buffer data;
+        std::vector<uint64_t> checksums;
+        Done<WriteName> done;
+        uint64_t node = 0;  // whom it is with now, 0 = waiting for a next try
+        uint64_t redirect = 0;
+        uint64_t try_number = 0;
+        uint64_t epoch = 0;  // of the last try
+        uint64_t newer = 0;  // writes to the chunk that were begun after this one
+        int tries = 0;
+        Nanos corrupt_since = 0;  // answered so since, and not otherwise
+    };
+    struct Read;
+    using ReadPtr = std::shared_ptr<Read>;
+
+    using Reply = std::function<void(const Status&, wire::ChunkReplyT, Buffer)>;
+    void call(
+        uint64_t node, uint16_t method, Bytes body, Buffer payload, Nanos timeout, Reply reply);
+    void link_failed(uint64_t node);
+
+    void start_write(Write write);
+    void send_write(uint64_t number);
+    bool may_find_room(uint64_t node);
+    void on_written(uint64_t number,
+                    uint64_t try_number,
+                    const Status& status,
+                    wire::ChunkReplyT reply);
+    void renew_for_write(uint64_t number);
+    void retry_write(uint64_t number, Nanos wait);
+    void finish_write(uint64_t number, Result<WriteName> result);
+
+    ReadPtr new_read(InodeId ino, ChunkPtr chunk, DataRange range, Done<Buffer> done);
+    void start_read(const ReadPtr& read);
+    void finish_read(const ReadPtr& read, Result<Buffer> result);
+    void ask_next(const ReadPtr& read);
+    uint64_t pick_member(const Read& read);
+    void on_read(const ReadPtr& read,
+                 uint64_t node,
+                 Nanos sent,
+                 Status status,
+                 wire::ChunkReplyT reply,
+                 Buffer payload);
+    void on_slow(const ReadPtr& read);
+    void next_round(const ReadPtr& read, Errc why);
+
+    void ask_extents(InodeId ino,
+                     ChunkPtr chunk,
+                     uint64_t node,
+                     bool redirected,
+                     ExtentsOf what,
+                     Done<std::vector<DataRange>> done);
+
+    // `next` gets the status of the report; the chunk has the newest configuration by then.
+    void report(InodeId ino, const ChunkPtr& chunk, uint64_t node, Errc why, StatusDone next);
+    // The chunk gets a new capability. `next`: noent if the file does not give one that reaches
+    // `end`, or the error of the question.
+    void renew(InodeId ino, const ChunkPtr& chunk, uint64_t end, bool writes, StatusDone next);
+    void later(Nanos wait, Task task);
+
+    Loop& loop_;
+    Transport& transport_;
+    Prng prng_;
+    ChunkEvents events_;
+    std::map<uint64_t, Node> nodes_;
+    uint64_t last_write_no_ = 0;
+    uint64_t last_try_ = 0;
+    std::map<uint64_t, Write> writes_;   // outstanding, by write number
+    std::map<uint64_t, ReadPtr> reads_;  // by serial number
+    std::map<uint64_t, std::vector<StatusDone>>
+        reports_;  // by chunk: those who wait for the answer
+    std::map<ChunkPtr, std::vector<StatusDone>> renewals_;  // likewise; never gone through
+    std::shared_ptr<char> alive_;                           // timers and links look at it
+    Nanos usual_read_ = 10 * kMillisecond;                  // moving average of answered reads
+    uint64_t read_count_ = 0;                               // also the serial numbers
+    uint64_t hedge_count_ = 0;
+    uint64_t requests_sent_ = 0;
+    uint64_t retries_ = 0;
+    uint64_t corrupt_replies_ = 0;
+};
+
+}  // namespace lumeofs::client

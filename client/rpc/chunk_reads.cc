@@ -1,0 +1,328 @@
+// SPDX-License-Identifier: Apache-2.0
+// ChunkClient's reads: choice of the member, moving on, hedging.
+#include <algorithm>
+#include <utility>
+
+#include "client/rpc/chunk_client.h"
+#include "client/rpc/chunk_read.h"
+#include "common/base/log.h"
+#include "common/base/planted_bug.h"
+#include "common/wire/codec.h"
+#include "common/wire/method.h"
+#include "common/wire/pieces.h"
+#include "common/wire/stripe.h"
+
+namespace lumeofs::client {
+namespace {
+
+constexpr Nanos kHedgeMin = 20 * kMillisecond;
+constexpr Nanos kGiveUpOn = 500 * kMillisecond;  // then another member is asked whatever the budget
+constexpr Nanos kAvoid = 2 * kSecond;
+constexpr uint64_t kHedgeShare = 20;  // at most one read in so many is hedged
+
+// Beyond what the chunk has, or what the file shows of it: zeros.
+Buffer padded(Buffer bytes, uint64_t length) {
+    if (bytes.size() >= length) return bytes;
+    Buffer all = Buffer::allocate(length);
+    std::fill(
+        std::ranges::copy(bytes.view(), all.mutable_data()).out, all.mutable_data() + length, 0);
+    return all;
+}
+
+bool ends_reading(const Status& of_metad) {
+    const Errc code = of_metad.code();
+    return code == Errc::noent || code == Errc::stale || code == Errc::acces;
+}
+
+}  // namespace
+
+void ChunkClient::read(InodeId ino,
+                       ChunkPtr chunk,
+                       uint64_t offset,
+                       uint64_t length,
+                       Done<Buffer> done,
+                       std::function<bool()> wanted) {
+    const uint64_t valid_to = chunk->grant.valid_to;
+    if (offset + length > valid_to && !planted_bug("client.reads_beyond_valid_to")) {
+        if (offset >= valid_to) return done(padded({}, length));
+        const auto pad = [length, done = std::move(done)](const Result<Buffer>& bytes) {
+            done(bytes ? padded(*bytes, length) : bytes);
+        };
+        return read(ino, std::move(chunk), offset, valid_to - offset, pad, std::move(wanted));
+    }
+    const ReadPtr read = new_read(ino, std::move(chunk), {offset, length}, std::move(done));
+    read->wanted = std::move(wanted);
+    start_read(read);
+}
+
+void ChunkClient::sums(InodeId ino, ChunkPtr chunk, DataRange range, Done<Buffer> done) {
+    const ReadPtr read = new_read(ino, std::move(chunk), range, std::move(done));
+    read->sums_only = true;
+    start_read(read);
+}
+
+ChunkClient::ReadPtr ChunkClient::new_read(InodeId ino,
+                                           ChunkPtr chunk,
+                                           DataRange range,
+                                           Done<Buffer> done) {
+    auto read = std::make_shared<Read>(loop_);
+    read->ino = ino;
+    read->chunk = std::move(chunk);
+    read->offset = range.offset;
+    read->length = range.length;
+    read->done = std::move(done);
+    // The same megabytes go to the same member, which may have them in memory.
+    read->start = read->chunk->grant.chunk + range.offset / (uint64_t{4} << 20);
+    read->settled = events_.is_in_snapshot(ino) && !read->chunk->grant.stripe;
+    if (read->settled) read->start = 0;
+    read->serial = ++read_count_;
+    reads_.emplace(read->serial, read);
+    return read;
+}
+
+void ChunkClient::finish_read(const ReadPtr& read, Result<Buffer> result) {
+    read->slow.stop();
+    reads_.erase(read->serial);
+    const Done<Buffer> done = std::exchange(read->done, nullptr);
+    done(std::move(result));
+}
+
+void ChunkClient::start_read(const ReadPtr& read) {
+    if (read->rounds > 0 && read->wanted && !read->wanted()) return finish_read(read, Errc::intr);
+    read->asked.clear();
+    read->redirect = 0;
+    read->under_way = 0;
+    read->all_corrupt = true;
+    read->beyond_repair = false;
+    ++read->round_number;
+    ask_next(read);
+}
+
+uint64_t ChunkClient::pick_member(const Read& read) {
+    const auto& members = read.chunk->grant.members;
+    uint64_t second_best = 0;
+    // The node of the shard has the bytes; any other has to make them of K shards.
+    if (const auto& sent = read.chunk->grant.stripe) {
+        const Result<Stripe> stripe = stripe_of(sent.get());
+        if (stripe && stripe->blocks > 0) {
+            const uint64_t holder = stripe->nodes[stripe->shard_at(read.offset)].value;
+            const auto it = nodes_.find(holder);
+            const bool is_well = it != nodes_.end() && it->second.avoid_until <= loop_.now();
+            if (is_well && !read.was_asked(holder)) return holder;
+        }
+    }
+    if (read.redirect != 0 && !read.was_asked(read.redirect)) return read.redirect;
+    for (size_t i = 0; i < members.size(); ++i) {
+        const uint64_t node = members[(read.start + i) % members.size()];
+        if (read.was_asked(node)) continue;
+        auto it = nodes_.find(node);
+        if (it != nodes_.end() && it->second.avoid_until <= loop_.now()) return node;
+        if (second_best == 0) second_best = node;
+    }
+    return second_best;
+}
+
+void ChunkClient::ask_next(const ReadPtr& read) {
+    const uint64_t node = pick_member(*read);
+    if (node == 0) {
+        if (read->under_way == 0) next_round(read, Errc::unavailable);
+        return;
+    }
+    read->asked.push_back(node);
+    ++read->under_way;
+    if (read->asked.size() > 1 || read->rounds > 0) ++retries_;
+    wire::ReadChunkT request;
+    request.grant = std::make_unique<wire::ChunkGrantT>(read->chunk->to_read());
+    request.session = events_.writer();
+    request.offset = read->offset;
+    request.length = read->length;
+    request.settled = read->settled;
+    request.sums_only = read->sums_only;
+    const Nanos sent = loop_.now();
+    const uint64_t round = read->round_number;
+    const bool hedges = read->asked.size() == 1 && !read->chunk->grant.stripe && !request.settled;
+    const Nanos wait = hedges ? std::max(kHedgeMin, usual_read_ * 4) : kGiveUpOn;
+    read->slow.start(std::min(wait, kGiveUpOn), [this, weak = std::weak_ptr<Read>(read)] {
+        if (auto strong = weak.lock()) on_slow(strong);
+    });
+    call(node,
+         static_cast<uint16_t>(Method::read_chunk),
+         wire::encode<wire::ReadChunk>(request),
+         {},
+         kRpcTimeout,
+         [this, read, node, sent, round](Status status, wire::ChunkReplyT reply, Buffer payload) {
+             if (round == read->round_number) --read->under_way;
+             if (!read->done) return;
+             on_read(read, node, sent, std::move(status), std::move(reply), std::move(payload));
+         });
+}
+
+void ChunkClient::on_slow(const ReadPtr& read) {
+    if (!read->done) return;
+    if (read->chunk->grant.stripe) {  // a hedge costs K reads there
+        if (auto it = nodes_.find(read->asked.back()); it != nodes_.end()) {
+            it->second.avoid_until = loop_.now() + kAvoid;
+        }
+        return ask_next(read);
+    }
+    const bool by_budget = read->asked.size() == 1 && usual_read_ * 4 < kGiveUpOn;
+    if (by_budget) {
+        if (hedge_count_ * kHedgeShare > read_count_) {  // over budget: only when really late
+            read->slow.start(kGiveUpOn - std::max(kHedgeMin, usual_read_ * 4),
+                             [this, weak = std::weak_ptr<Read>(read)] {
+                                 auto strong = weak.lock();
+                                 if (strong && strong->done) ask_next(strong);
+                             });
+            return;
+        }
+        ++hedge_count_;
+    }
+    ask_next(read);
+}
+
+void ChunkClient::on_read(const ReadPtr& read,
+                          uint64_t node,
+                          Nanos sent,
+                          Status status,
+                          wire::ChunkReplyT reply,
+                          Buffer payload) {
+    if (status.is_ok() && read->sums_only) {
+        const View sums(reinterpret_cast<const uint8_t*>(reply.checksums.data()),
+                        reply.checksums.size() * sizeof(uint64_t));
+        return finish_read(read, Buffer::copy_of(sums));
+    }
+    if (status.is_ok() && (payload.size() > read->length ||
+                           !pieces_match(read->offset, payload.view(), reply.checksums))) {
+        ++corrupt_replies_;
+        LFS_LOG(warn,
+                "chunkd {} sent bytes of chunk {} that do not match their checksum",
+                node,
+                read->chunk->grant.chunk);
+        status = Status(Errc::corrupt, "checksum mismatch");
+    }
+    if (status.is_ok()) {
+        usual_read_ = usual_read_ - usual_read_ / 16 + (loop_.now() - sent) / 16;
+        return finish_read(read, padded(std::move(payload), read->length));
+    }
+    const Errc code = status.code();
+    if (code == Errc::inval || code == Errc::acces || code == Errc::perm || code == Errc::nodata) {
+        const bool lost = code == Errc::nodata;
+        return finish_read(read, lost ? every_copy_lost(read->chunk->grant.chunk) : status);
+    }
+    // A chunkd with an old time or key refuses a new one, too: then another is asked.
+    if (code == Errc::no_capability && !std::exchange(read->is_renewed, true)) {
+        read->slow.stop();
+        return renew(
+            read->ino, read->chunk, read->offset + read->length, false, [=, this](auto told) {
+                if (read->done) told.is_ok() ? start_read(read) : finish_read(read, told);
+            });
+    }
+    if (reply.grant && adopt_configuration(read->chunk->grant, *reply.grant)) {
+        ++read->rounds;
+        return start_read(read);
+    }
+    if (reply.redirect != 0)
+        read->redirect = reply.redirect;
+    else if (code != Errc::corrupt) {
+        read->all_corrupt = false;
+    }
+    // The primary has got as far as reading: the range is settled, and others may have it whole.
+    if (code == Errc::corrupt) read->settled = false;
+    // The node of a shard has asked all others before it says so.
+    if (code == Errc::corrupt && read->chunk->grant.stripe) {
+        read->beyond_repair = true;
+    } else if (code != Errc::newer_epoch && code != Errc::stale_epoch && code != Errc::not_member) {
+        if (auto it = nodes_.find(node); it != nodes_.end()) {
+            it->second.avoid_until = loop_.now() + kAvoid;
+        }
+    }
+    ask_next(read);
+}
+
+void ChunkClient::next_round(const ReadPtr& read, Errc why) {
+    if (!(read->all_corrupt || read->beyond_repair) || read->asked.empty()) {
+        read->corrupt_since = 0;
+    } else if (read->corrupt_since == 0) {
+        read->corrupt_since = loop_.now();
+    } else if (loop_.now() - read->corrupt_since >= kHealPatience) {
+        return finish_read(read, every_copy_damaged(read->chunk->grant.chunk));
+    }
+    const int rounds = ++read->rounds;
+    read->is_renewed = false;
+    const Nanos wait = std::min<Nanos>(5 * kMillisecond << std::min(rounds, 6), 200 * kMillisecond);
+    read->slow.stop();
+    auto again = [this, read, wait](const Status& told) {
+        if (!read->done) return;
+        if (ends_reading(told)) return finish_read(read, told);
+        later(wait, [this, read] {
+            if (read->done) start_read(read);
+        });
+    };
+    // The first failure may be a moment's (a restart): metad is asked from the second on.
+    if (rounds < 2) return again(ok_status());
+    // If members send us to the primary, it is what we wait for.
+    const bool sent_on = read->redirect != 0 && !planted_bug("client.blames_first_asked");
+    const uint64_t first = read->asked.empty() ? 0 : read->asked.front();
+    report(read->ino, read->chunk, sent_on ? read->redirect : first, why, again);
+}
+
+void ChunkClient::extents(InodeId ino,
+                          ChunkPtr chunk,
+                          ExtentsOf what,
+                          Done<std::vector<DataRange>> done) {
+    const uint64_t valid_to = chunk->grant.valid_to;
+    if (what.range.offset >= valid_to) return done(std::vector<DataRange>());
+    what.range.length = std::min(what.range.length, valid_to - what.range.offset);
+    const auto& members = chunk->grant.members;
+    const uint64_t node = members[++last_try_ % members.size()];
+    ask_extents(ino, std::move(chunk), node, false, what, std::move(done));
+}
+
+void ChunkClient::ask_extents(InodeId ino,
+                              ChunkPtr chunk,
+                              uint64_t node,
+                              bool redirected,
+                              ExtentsOf what,
+                              Done<std::vector<DataRange>> done) {
+    wire::ChunkExtentsT request;
+    request.grant = std::make_unique<wire::ChunkGrantT>(chunk->to_read());
+    request.session = events_.writer();
+    request.offset = what.range.offset;
+    request.length = what.range.length;
+    request.reserved_too = what.reserved_too;
+    request.settled = events_.is_in_snapshot(ino);
+    call(node,
+         static_cast<uint16_t>(Method::chunk_extents),
+         wire::encode<wire::ChunkExtents>(request),
+         {},
+         kRpcTimeout,
+         [this, ino, chunk, what, node, redirected, done = std::move(done)](
+             const Status& status, wire::ChunkReplyT reply, const Buffer&) mutable {
+             if (status.is_ok()) {
+                 std::vector<DataRange> ranges;
+                 for (const wire::Range& extent : reply.extents) {
+                     ranges.push_back({extent.offset(), extent.length()});
+                 }
+                 return done(std::move(ranges));
+             }
+             if (status.code() == Errc::nodata) return done(every_copy_lost(chunk->grant.chunk));
+             // Only the primary may tell of undecided writes.
+             if (reply.redirect != 0 && !redirected) {
+                 return ask_extents(ino, chunk, reply.redirect, true, what, std::move(done));
+             }
+             auto again =
+                 [this, ino, chunk, what, done = std::move(done)](const Status& told) mutable {
+                     if (ends_reading(told)) return done(told);
+                     later(50 * kMillisecond,
+                           [=, this]() mutable { extents(ino, chunk, what, std::move(done)); });
+                 };
+             if (reply.grant && adopt_configuration(chunk->grant, *reply.grant)) {
+                 return again(ok_status());
+             }
+             if (status.code() == Errc::no_capability)
+                 return renew(ino, chunk, what.range.end(), false, std::move(again));
+             report(ino, chunk, node, status.code(), std::move(again));
+         });
+}
+
+}  // namespace lumeofs::client

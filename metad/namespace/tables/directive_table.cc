@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/namespace/tables/directive_table.h"
+
+namespace lumeofs::metad {
+
+DirectiveTable::DirectiveTable(Db& db)
+    : all_(db, "SELECT * FROM directive ORDER BY kind, node, word"),
+      has_(db, "SELECT 1 FROM directive WHERE kind=?1 AND node=?2"),
+      amount_(db, "SELECT amount FROM directive WHERE kind=?1"),
+      replace_(db,
+               "INSERT INTO directive VALUES(?1,?2,?3,?4,?5,?6) ON CONFLICT(kind, node, word)"
+               " DO UPDATE SET since=?4, until=?5, amount=?6"),
+      delete_(db, "DELETE FROM directive WHERE kind=?1 AND node=?2 AND word=?3") {}
+
+std::vector<DirectiveRow> DirectiveTable::all() {
+    std::vector<DirectiveRow> found;
+    Statement::Cursor cursor = all_.start();
+    while (cursor.next()) {
+        found.push_back({static_cast<wire::DirectiveKind>(cursor.u32(0)),
+                         cursor.id<NodeId>(1),
+                         cursor.text(2),
+                         cursor.i64(3),
+                         cursor.i64(4),
+                         cursor.u64(5)});
+    }
+    return found;
+}
+
+bool DirectiveTable::has(wire::DirectiveKind kind, NodeId node) {
+    return has_.start(static_cast<uint32_t>(kind), node).next();
+}
+
+uint64_t DirectiveTable::amount(wire::DirectiveKind kind) {
+    Statement::Cursor cursor = amount_.start(static_cast<uint32_t>(kind));
+    return cursor.next() ? cursor.u64(0) : 0;
+}
+
+void DirectiveTable::save(const DirectiveRow& row) {
+    replace_.run(
+        static_cast<uint32_t>(row.kind), row.node, row.word, row.since, row.until, row.amount);
+}
+
+void DirectiveTable::remove(wire::DirectiveKind kind, NodeId node, const std::string& word) {
+    delete_.run(static_cast<uint32_t>(kind), node, word);
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+// What administrators have decided (DirectiveRow): rows only, no policy. There are few.
+// single-thread: the metad loop.
+#pragma once
+
+#include <vector>
+
+#include "metad/namespace/sqlite/db.h"
+#include "metad/namespace/tables/rows.h"
+
+namespace lumeofs::metad {
+
+class DirectiveTable {
+public:
+    static constexpr const char* kCreate =
+        "CREATE TABLE directive(kind INTEGER, node INTEGER, word BLOB, since INTEGER,"
+        " until INTEGER, amount INTEGER, PRIMARY KEY(kind, node, word)) WITHOUT ROWID";
+    explicit DirectiveTable(Db& db);
+    std::vector<DirectiveRow> all();
+    bool has(wire::DirectiveKind kind, NodeId node);
+    uint64_t amount(wire::DirectiveKind kind);                         // of its only row, or 0
+    uint64_t format() { return amount(wire::DirectiveKind::format); }  // of the cluster
+    void save(const DirectiveRow& row);
+    void remove(wire::DirectiveKind kind, NodeId node, const std::string& word = "");
+
+private:
+    Statement all_;
+    Statement has_;
+    Statement amount_;
+    Statement replace_;
+    Statement delete_;
+};
+
+}  // namespace lumeofs::metad

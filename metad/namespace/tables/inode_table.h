@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+// Inodes, the bytes of small files and symlinks, orphans and growers: rows only, no policy.
+// Each change goes past the history and the sums, so that no operation can forget them.
+// single-thread: the metad loop.
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "common/base/acl.h"
+#include "common/base/file_time.h"
+#include "common/base/inode_flags.h"
+#include "metad/namespace/sqlite/db.h"
+#include "metad/namespace/tables/recent_rows.h"
+#include "metad/namespace/tables/rows.h"
+
+namespace lumeofs::metad {
+
+class History;
+class TreeTable;
+
+struct InodeRow {
+    InodeId ino;
+    uint32_t mode = 0;
+    uint32_t nlink = 0;
+    uint32_t uid = 0;
+    uint32_t gid = 0;
+    uint32_t rdev = 0;
+    uint64_t size = 0;
+    FileTime atime;
+    FileTime mtime;
+    Nanos ctime_ns = 0;
+    Nanos btime_ns = 0;
+    uint64_t version = 0;
+    uint64_t truncate_generation = 0;
+    bool is_inline = false;    // regular files: data (if any) is in the inline table
+    InodeId parent;            // "..": the directory of one of its names, or of its last one
+    uint64_t last_cookie = 0;  // directories: the last readdir cookie given
+    uint64_t chunks = 0;       // map rows, those waiting for a clean-up included
+    uint32_t dead_ranges = 0;  // clean-up entries that hide map rows of this inode
+    uint64_t taken = 0;        // log index: who lapsed before that has no lease of it any more
+    uint32_t flags = 0;        // InodeFlags
+    uint64_t blocks = 0;       // of the map rows that are not hidden
+    uint64_t born = 0;         // of this state of the row (history.h); the table sets it
+    std::optional<Acl> acl;    // its xattr; only InodeTable::load() fills it
+
+    bool has(uint32_t any_flag) const { return (flags & any_flag) != 0; }
+    bool is_dir() const;
+    bool is_regular() const;
+    bool is_symlink() const;
+};
+
+class InodeTable {
+public:
+    static constexpr const char* kCreate =
+        "CREATE TABLE inode(ino INTEGER PRIMARY KEY, mode INTEGER, nlink INTEGER, uid INTEGER,"
+        " gid INTEGER, rdev INTEGER, size INTEGER, atime INTEGER,"
+        " mtime INTEGER, ctime INTEGER, btime INTEGER, version INTEGER,"
+        " truncate_generation INTEGER, is_inline INTEGER, parent INTEGER, last_cookie INTEGER,"
+        " chunks INTEGER, dead_ranges INTEGER, taken INTEGER, flags INTEGER, blocks INTEGER,"
+        " born INTEGER)";
+    InodeTable(Db& db, History& history, TreeTable& tree);
+    std::optional<InodeRow> load(InodeId ino);
+    // Also one that only the trash has. Without its ACL.
+    std::optional<InodeRow> load_any(InodeId ino);
+    void insert(const InodeRow& row);
+    void update(const InodeRow& row);
+    void set_atime(InodeId ino, FileTime atime);
+    void take(InodeId ino, uint64_t index);
+    void remove(InodeId ino);
+    static InodeRow read(const Statement::Cursor& cursor, int first);
+    // Rises when a directory gets another parent, or goes.
+    uint64_t shape() const { return shape_; }
+
+private:
+    void before_change(InodeId ino, const InodeRow* after);
+
+    History& history_;
+    TreeTable& tree_;
+    uint64_t shape_ = 0;
+    Statement select_;
+    Statement insert_;
+    Statement update_;
+    Statement touch_;
+    Statement take_;
+    Statement acl_;
+    Statement delete_;
+    RecentRows<InodeRow> recent_;  // without their ACLs
+};
+
+// Data of inline files and targets of symlinks. No row: no bytes.
+class InlineTable {
+public:
+    static constexpr const char* kCreate =
+        "CREATE TABLE inline_data(ino INTEGER PRIMARY KEY, data BLOB, born INTEGER)";
+    InlineTable(Db& db, History& history);
+    Bytes load(InodeId ino);
+    // An empty `data` removes the row.
+    void save(InodeId ino, View data);
+
+private:
+    History& history_;
+    Statement select_;
+    Statement replace_;
+    Statement delete_;
+};
+
+// Inodes without a name that are kept because some session has them open.
+class OrphanTable {
+public:
+    static constexpr const char* kCreate = "CREATE TABLE orphan(ino INTEGER PRIMARY KEY)";
+    explicit OrphanTable(Db& db);
+    bool contains(InodeId ino);
+    void insert(InodeId ino);
+    void remove(InodeId ino);
+    std::vector<InodeId> page(InodeId after, uint32_t limit);
+
+private:
+    Statement contains_;
+    Statement insert_;
+    Statement delete_;
+    Statement page_;
+};
+
+class GrowerTable {
+public:
+    static constexpr const char* kCreate =
+        "CREATE TABLE grower(ino INTEGER PRIMARY KEY, session INTEGER, moving_out INTEGER);"
+        "CREATE INDEX grower_session ON grower(session, ino)";
+    explicit GrowerTable(Db& db);
+    std::optional<GrowerRow> load(InodeId ino);
+    void save(const GrowerRow& row);
+    void remove(InodeId ino);
+    std::vector<GrowerRow> page(InodeId after, uint32_t limit);
+    std::vector<InodeId> of_session(SessionId session, InodeId after, uint32_t limit);
+
+private:
+    Statement select_;
+    Statement replace_;
+    Statement delete_;
+    Statement page_;
+    Statement of_session_;
+    RecentRows<GrowerRow> recent_;
+};
+
+}  // namespace lumeofs::metad

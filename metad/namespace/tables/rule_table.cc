@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/namespace/tables/rule_table.h"
+
+#include <utility>
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr int64_t kNotSet = -1;
+constexpr size_t kDirectoriesRemembered = 64 * 1024;
+
+RuleRow read_rule(const Statement::Cursor& cursor) {
+    const auto time = [&cursor](int column) {
+        return cursor.i64(column) == kNotSet ? std::nullopt : std::optional(cursor.i64(column));
+    };
+    RuleRow row{cursor.id<InodeId>(0)};
+    if (cursor.i64(1) != kNotSet)
+        row.policy = Policy{cursor.u32(1), cursor.u32(2), cursor.u32(3), cursor.i64(4)};
+    row.trash = time(5);
+    row.bytes = {cursor.u64(6), cursor.u64(7), cursor.i64(8)};
+    row.inodes = {cursor.u64(9), cursor.u64(10), cursor.i64(11)};
+    row.grace = time(12);
+    return row;
+}
+
+}  // namespace
+
+#define LFS_QUOTAS \
+    "rule INDEXED BY rule_quota WHERE bytes_soft|bytes_hard|inodes_soft|inodes_hard<>0"
+
+RuleTable::RuleTable(Db& db, InodeTable& inodes)
+    : inodes_(inodes),
+      select_(db, "SELECT * FROM rule WHERE ino=?1"),
+      replace_(db,
+               "INSERT OR REPLACE INTO rule VALUES(?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11,?12,?13)"),
+      delete_(db, "DELETE FROM rule WHERE ino=?1"),
+      quotas_(db, "SELECT * FROM " LFS_QUOTAS " AND ino>?1 ORDER BY ino LIMIT ?2"),
+      exist_(db,
+             "SELECT EXISTS(SELECT 1 FROM rule INDEXED BY rule_policy WHERE replicas>=0),"
+             " EXISTS(SELECT 1 FROM rule INDEXED BY rule_trash WHERE trash>=0),"
+             " EXISTS(SELECT 1 FROM " LFS_QUOTAS ")") {
+    look_for_any();
+}
+
+void RuleTable::look_for_any() {
+    Statement::Cursor row = exist_.start();
+    if (row.next()) any_ = {row.flag(0), row.flag(1), row.flag(2)};
+}
+
+RuleRow RuleTable::load(InodeId ino) {
+    const auto read = [&] {
+        Statement::Cursor cursor = select_.start(ino);
+        return cursor.next() ? std::optional(read_rule(cursor)) : std::nullopt;
+    };
+    return recent_.load({ino.value}, read).value_or(RuleRow{ino});
+}
+
+void RuleTable::save(const RuleRow& row) {
+    const Policy policy = row.policy.value_or(Policy());
+    if (row == RuleRow{row.ino}) {
+        delete_.run(row.ino);
+    } else {
+        replace_.run(row.ino,
+                     row.policy ? int64_t{policy.replicas} : kNotSet,
+                     policy.k,
+                     policy.m,
+                     policy.cold,
+                     row.trash.value_or(kNotSet),
+                     row.bytes.soft,
+                     row.bytes.hard,
+                     row.bytes.since,
+                     row.inodes.soft,
+                     row.inodes.hard,
+                     row.inodes.since,
+                     row.grace.value_or(kNotSet));
+    }
+    recent_.forget({row.ino.value});
+    nearest_.clear();
+    look_for_any();
+}
+
+std::vector<RuleRow> RuleTable::page_of_quotas(InodeId after, uint32_t limit) {
+    std::vector<RuleRow> found;
+    for (Statement::Cursor cursor = quotas_.start(after, limit); cursor.next();)
+        found.push_back(read_rule(cursor));
+    return found;
+}
+
+// Up to a directory that is known, and down again.
+RuleTable::Nearest RuleTable::nearest(InodeId ino) {
+    if (std::exchange(shape_, inodes_.shape()) != inodes_.shape()) nearest_.clear();
+    if (nearest_.size() > kDirectoriesRemembered) nearest_.clear();
+    std::vector<InodeRow> way;
+    Nearest found;
+    for (;;) {
+        if (const auto known = nearest_.find(ino); known != nearest_.end()) {
+            found = known->second;
+            break;
+        }
+        const std::optional<InodeRow> row = inodes_.load_any(ino);
+        if (!row) break;
+        way.push_back(*row);
+        if (ino == kRootInode) break;
+        ino = row->parent;
+    }
+    for (auto row = way.rbegin(); row != way.rend(); ++row) {
+        const RuleRow rule = row->has(InodeFlags::kRule) ? load(row->ino) : RuleRow();
+        if (rule.policy) found.policy = row->ino;
+        if (rule.trash) found.trash = row->ino;
+        if (rule.has_quota()) found.quota = row->ino;
+        if (row->is_dir()) nearest_[row->ino] = found;
+    }
+    return found;
+}
+
+std::optional<Policy> RuleTable::policy_of(InodeId ino) {
+    const InodeId at = any_.policy ? nearest(ino).policy : InodeId{};
+    return at ? load(at).policy : std::nullopt;
+}
+
+std::optional<Nanos> RuleTable::trash_of(InodeId dir) {
+    const InodeId at = any_.trash ? nearest(dir).trash : InodeId{};
+    return at ? load(at).trash : std::nullopt;
+}
+
+std::vector<RuleRow> RuleTable::quotas_over(InodeId dir) {
+    std::vector<RuleRow> found;
+    const auto is_named = [this](InodeId ino) {
+        return inodes_.load_any(ino).value_or(InodeRow()).nlink != 0;
+    };
+    if (!any_.quota || !is_named(dir)) return found;
+    for (InodeId at = nearest(dir).quota; at;) {
+        found.push_back(load(at));
+        const std::optional<InodeRow> row = inodes_.load_any(at);
+        at = row && at != kRootInode ? nearest(row->parent).quota : InodeId{};
+    }
+    return found;
+}
+
+}  // namespace lumeofs::metad

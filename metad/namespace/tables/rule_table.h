@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+// RuleTable: policies, quotas and times of the trash, and which of them hold for an inode.
+//
+// Nothing is looked up while there is no rule of a kind. The rules above a directory are remembered
+// until a rule or the shape of the tree changes. A column that is -1 is not set.
+// single-thread: the metad loop.
+#pragma once
+
+#include <map>
+#include <optional>
+#include <vector>
+
+#include "metad/namespace/tables/inode_table.h"
+
+namespace lumeofs::metad {
+
+class RuleTable {
+public:
+    static constexpr const char* kCreate =
+        "CREATE TABLE rule(ino INTEGER PRIMARY KEY, replicas INTEGER, k INTEGER, m INTEGER,"
+        " cold INTEGER, trash INTEGER, bytes_soft INTEGER, bytes_hard INTEGER, bytes_since INTEGER,"
+        " inodes_soft INTEGER, inodes_hard INTEGER, inodes_since INTEGER, grace INTEGER);"
+        "CREATE INDEX rule_policy ON rule(ino) WHERE replicas>=0;"
+        "CREATE INDEX rule_trash ON rule(ino) WHERE trash>=0;"
+        "CREATE INDEX rule_quota ON rule(ino)"
+        " WHERE bytes_soft|bytes_hard|inodes_soft|inodes_hard<>0";
+    RuleTable(Db& db, InodeTable& inodes);
+
+    RuleRow load(InodeId ino);      // one that says nothing, if there is none
+    void save(const RuleRow& row);  // one that says nothing is removed
+    std::vector<RuleRow> page_of_quotas(InodeId after, uint32_t limit);
+
+    bool has_policies() const { return any_.policy; }
+    bool has_quotas() const { return any_.quota; }
+    std::optional<Policy> policy_of(InodeId ino);
+    std::optional<Nanos> trash_of(InodeId dir);
+    // Those of the directory and of all above it, the nearest first.
+    std::vector<RuleRow> quotas_over(InodeId dir);
+
+private:
+    // The nearest inodes that have one; 0: none has.
+    struct Nearest {
+        InodeId policy, trash, quota;
+    };
+    struct Any {
+        bool policy = false, trash = false, quota = false;
+    };
+    Nearest nearest(InodeId ino);
+    void look_for_any();
+
+    InodeTable& inodes_;
+    Statement select_;
+    Statement replace_;
+    Statement delete_;
+    Statement quotas_;
+    Statement exist_;
+    Any any_;
+    RecentRows<RuleRow> recent_;
+    std::map<InodeId, Nearest> nearest_;  // of directories
+    uint64_t shape_ = 0;                  // of the tree that they were found in
+};
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,197 @@
+// SPDX-License-Identifier: Apache-2.0
+// All tables of the replicated state, on one connection, and the row that counts them.
+//
+// kCreateStatements and kDigestOrder name every table once; a new table goes into both. The former
+// are the format of the database, with what the headers of the tables say of packed columns, and
+// the checksums of page_sums.h. Its file says application_id "LUME" and user_version Db::kRevision.
+// single-thread: the metad loop.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "metad/namespace/tables/credential_table.h"
+#include "metad/namespace/tables/directive_table.h"
+#include "metad/namespace/tables/history.h"
+#include "metad/namespace/tables/inode_range_table.h"
+#include "metad/namespace/tables/moment.h"
+#include "metad/namespace/tables/rule_table.h"
+#include "metad/namespace/tables/session_table.h"
+#include "metad/namespace/tables/trash_table.h"
+#include "metad/namespace/tables/tree_table.h"
+
+namespace lumeofs::metad {
+
+inline constexpr const char* kCreateStatements[] = {
+    StateTable::kCreate,       InodeTable::kCreate,         InlineTable::kCreate,
+    OrphanTable::kCreate,      GrowerTable::kCreate,        DentryTable::kCreate,
+    XattrTable::kCreate,       MapTable::kCreate,           ChunkTable::kCreate,
+    GarbageTable::kCreate,     CleanupTable::kCreate,       SessionTable::kCreate,
+    NodeTable::kCreate,        DirectiveTable::kCreate,     ChunkTable::kCreateOverfull,
+    StateTable::kCreateReigns, DentryTable::kCreateByInode, InodeRangeTable::kCreate,
+    StripeTable::kCreate,      TreeTable::kCreate,          RuleTable::kCreate,
+    TrashTable::kCreate,       SnapshotTable::kCreate,      History::kCreate,
+    CredentialTable::kCreate,  AuditTable::kCreate,
+};
+// An older database is brought up to date when it is opened.
+struct Upgrade {
+    int to;  // revision
+    const char* sql;
+};
+inline constexpr Upgrade kUpgrades[] = {
+    {7, DirectiveTable::kCreate},
+    {7, ChunkTable::kCreateOverfull},
+    {8, "ALTER TABLE inode ADD flags INTEGER DEFAULT 0"},
+    {8, "ALTER TABLE inode ADD blocks INTEGER DEFAULT 0"},
+    // A chunk counts as full until it is written to.
+    {8, "ALTER TABLE map ADD blocks INTEGER DEFAULT 16384"},
+    {8, "UPDATE inode SET blocks=(" LFS_BLOCKS_OF_LIVE_ROWS " AND m.ino=inode.ino) WHERE chunks>0"},
+    {8, "ALTER TABLE state ADD reign INTEGER DEFAULT 0"},
+    {8, "ALTER TABLE state ADD last_command INTEGER DEFAULT 0"},
+    {8, StateTable::kCreateReigns},
+    {9, DentryTable::kCreateByInode},
+    {10, InodeRangeTable::kCreate},
+    {11, StripeTable::kCreate},
+    {11, "ALTER TABLE chunk ADD origin INTEGER DEFAULT 0"},
+    {11, "ALTER TABLE chunk ADD origin_to INTEGER DEFAULT 0"},
+    {11, "ALTER TABLE chunk ADD kept INTEGER DEFAULT 0"},
+    {11, "ALTER TABLE inode ADD born INTEGER DEFAULT 0"},
+    {11, "ALTER TABLE dentry ADD born INTEGER DEFAULT 0"},
+    {11, "ALTER TABLE xattr ADD born INTEGER DEFAULT 0"},
+    {11, "ALTER TABLE inline_data ADD born INTEGER DEFAULT 0"},
+    // A file may have left the directory in which it got a name last.
+    {11,
+     "UPDATE inode SET parent=(SELECT min(parent) FROM dentry d WHERE d.ino=inode.ino)"
+     " WHERE nlink>0 AND (mode>>12)<>4 AND NOT EXISTS"
+     " (SELECT 1 FROM dentry d INDEXED BY dentry_ino WHERE d.ino=inode.ino"
+     " AND d.parent=inode.parent)"},
+    {11, TreeTable::kCreate},  // TreeTable::count_all() fills it
+    {11, RuleTable::kCreate},
+    {11, TrashTable::kCreate},
+    {11, SnapshotTable::kCreate},
+    {11, History::kCreate},
+    {12, "ALTER TABLE session ADD credential INTEGER DEFAULT 0"},
+    {12, CredentialTable::kCreate},
+    {12, AuditTable::kCreate},
+};
+
+// Table and what its rows are ordered by.
+struct TableOrder {
+    const char* table;
+    const char* order;
+};
+inline constexpr TableOrder kDigestOrder[] = {
+    {"state", "id"},
+    {"inode", "ino"},
+    {"inline_data", "ino"},
+    {"orphan", "ino"},
+    {"grower", "ino"},
+    {"dentry", "parent, name"},
+    {"xattr", "ino, name"},
+    {"map", "ino, idx"},
+    {"chunk", "id"},
+    {"chunk_node", "node, chunk"},
+    {"garbage", "node, chunk"},
+    {"cleanup", "number"},
+    {"session", "id"},
+    {"slot", "session, slot"},
+    {"fence", "number"},
+    {"node", "id"},
+    {"directive", "kind, node, word"},
+    {"reign", "id"},
+    {"inode_range", "session, last"},
+    {"stripe", "id"},
+    {"shard", "node, stripe"},
+    {"tree", "ino"},
+    {"rule", "ino"},
+    {"trash", "entry"},
+    {"snapshot", "id"},
+    {"old_inode", "ino, died"},
+    {"old_dentry", "parent, cookie, died"},
+    {"old_xattr", "ino, name, died"},
+    {"old_inline_data", "ino, died"},
+    {"old_map", "ino, idx, died"},
+    {"credential", "id"},
+    {"audit", "number"},
+};
+
+// Indexes over all rows of a table, with what makes their order unique.
+inline constexpr TableOrder kIndexOrder[] = {
+    {"grower INDEXED BY grower_session", "session, ino"},
+    {"dentry INDEXED BY dentry_cookie", "parent, cookie, name"},
+    {"dentry INDEXED BY dentry_ino", "ino, parent, name"},
+    {"garbage INDEXED BY garbage_chunk", "chunk, node"},
+    {"cleanup INDEXED BY cleanup_ino", "ino, number"},
+    {"session INDEXED BY session_client", "client_high, client_low, id"},
+    {"stripe INDEXED BY stripe_chunk", "chunk"},
+    {"trash INDEXED BY trash_until", "until, entry"},
+    {"trash INDEXED BY trash_ino", "ino, entry"},
+    {"trash INDEXED BY trash_name", "parent, name, entry"},
+};
+
+// Tables is large on purpose: it has one field for each table of the database.
+struct Tables {
+    explicit Tables(Db& database)
+        : db(database),
+          state_row(db),
+          snapshots(db),
+          history(db, state, snapshots, inodes),
+          past(db),
+          tree(db, inodes),
+          rules(db, inodes),
+          trash(db),
+          inodes(db, history, tree),
+          inline_data(db, history),
+          orphans(db),
+          growers(db),
+          dentries(db, history),
+          xattrs(db, history),
+          map(db),
+          stripes(db),
+          chunks(db, state.totals, stripes),
+          garbage(db, state.totals),
+          cleanup(db),
+          sessions(db, state.totals),
+          nodes(db),
+          directives(db),
+          inode_ranges(db),
+          credentials(db),
+          audit(db) {}
+
+    // Something that only a mistake of ours can have brought about, on all nodes alike. Says
+    // nothing after an error of the database, which explains it.
+    void complain(std::string sentence);
+    // Rows changed so far. The history may have kept a copy of each besides.
+    uint64_t changes() const { return db.changes() - history.changes(); }
+    void write_memory();  // the state row and the sums, before a commit
+
+    Db& db;
+    State state;
+    std::vector<std::string> complaints;  // since the start, not too many
+    StateTable state_row;
+    SnapshotTable snapshots;
+    History history;
+    PastStatements past;
+    TreeTable tree;
+    RuleTable rules;
+    TrashTable trash;
+    InodeTable inodes;
+    InlineTable inline_data;
+    OrphanTable orphans;
+    GrowerTable growers;
+    DentryTable dentries;
+    XattrTable xattrs;
+    MapTable map;
+    StripeTable stripes;
+    ChunkTable chunks;
+    GarbageTable garbage;
+    CleanupTable cleanup;
+    SessionTable sessions;
+    NodeTable nodes;
+    DirectiveTable directives;
+    InodeRangeTable inode_ranges;
+    CredentialTable credentials;
+    AuditTable audit;
+};
+
+}  // namespace lumeofs::metad

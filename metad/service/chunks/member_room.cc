@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/service/chunks/member_room.h"
+
+#include <algorithm>
+
+#include "metad/service/chunks/config_service.h"
+
+namespace lumeofs::metad {
+
+std::optional<NodeId> next_home(Leader& leader, const ChunkRow& row) {
+    std::vector<NodeId> taken = row.members;
+    for (const auto& [id, node] : leader.nodes) {
+        const bool absent = std::find(row.absent.begin(), row.absent.end(), id) != row.absent.end();
+        if (node.removals.contains(row.id) || (absent && node.full)) taken.push_back(id);
+    }
+    const auto chosen = choose_nodes(leader.candidates(), 1, taken, leader.prng);
+    if (chosen.empty()) return std::nullopt;
+    return chosen[0];
+}
+
+RoomMade make_room(Leader& leader, const ChunkRow& row, const std::vector<uint64_t>& full) {
+    std::vector<NodeId> kept;
+    for (NodeId member : row.members) {
+        const bool has_room = std::find(full.begin(), full.end(), member.value) == full.end();
+        if (has_room) {
+            kept.push_back(member);
+        } else if (LiveNode* node = leader.node(member)) {
+            node->full = true;
+        }
+    }
+    if (kept.size() == row.members.size()) return {};
+    const auto well = [&leader](NodeId node) { return leader.usable(node); };
+    const size_t least = std::max(1u, leader.state.cluster().min_write_replicas);
+    wire::ConfigChangeT change = change_of(row);
+    if (static_cast<size_t>(std::count_if(kept.begin(), kept.end(), well)) >= least) {
+        std::stable_partition(kept.begin(), kept.end(), well);
+        change.members.clear();
+        for (NodeId member : kept) change.members.push_back(member.value);
+        return {std::move(change), false};
+    }
+    if (row.joiner) {
+        if (leader.usable(row.joiner)) return {};
+        change.joiner = 0;
+        return {std::move(change), false};
+    }
+    if (const auto target = next_home(leader, row)) {
+        change.joiner = target->value;
+        change.raise_epoch = false;
+        return {std::move(change), false};
+    }
+    const auto candidates = leader.candidates();
+    // A member counts, too: it has its place already, and the others may be enough with it.
+    const bool wait =
+        std::any_of(candidates.begin(), candidates.end(), [&leader](const Candidate& one) {
+            return one.awaited && !leader.nodes.at(one.node).full;
+        });
+    return {std::nullopt, wait};
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+// Members of chunks that have no room left [20]. They have all that was acknowledged, and are not
+// to blame: they go only if enough others are well, else one more is filled first, on a node with
+// room. One full chunkd is nothing that a program hears of while min_write_replicas others have
+// room. The copy that is left there is housekeeper's: written off when there are enough others.
+// single-thread: the metad loop.
+#pragma once
+
+#include <optional>
+#include <vector>
+
+#include "metad/service/leader/leader.h"
+
+namespace lumeofs::metad {
+
+// The node for the next copy of the chunk: none whose old copy lies on a full disk.
+std::optional<NodeId> next_home(Leader& leader, const ChunkRow& row);
+
+struct RoomMade {
+    std::optional<wire::ConfigChangeT>
+        change;         // none: a joiner is being filled, or nobody has room
+    bool wait = false;  // a node that may have room is expected back
+};
+RoomMade make_room(Leader& leader, const ChunkRow& row, const std::vector<uint64_t>& full);
+
+}  // namespace lumeofs::metad

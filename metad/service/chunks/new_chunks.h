@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+// The leader's part in an Allocate: where copies of frozen chunks go, and who hears of new chunks.
+// single-thread: the metad loop.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "metad/service/leader/leader.h"
+
+namespace lumeofs::metad {
+
+using Placements = std::vector<std::unique_ptr<wire::PlacementT>>;
+
+// The nodes for these pieces, by the policy of the inode `like`.
+Status place_chunks(Leader& leader,
+                    InodeId like,
+                    const std::vector<uint32_t>& indices,
+                    Placements* placements);
+// The copy of a frozen chunk is made where its bytes are.
+void place_copies(Leader& leader, InodeId ino, Placements* placements);
+void announce_chunks(Leader& leader, std::vector<std::unique_ptr<wire::ChunkGrantT>> grants);
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+// The addresses of the nodes, as a leader tells them to clients and chunkds.
+// single-thread: the metad loop.
+#pragma once
+
+#include "metad/service/leader/leader.h"
+
+namespace lumeofs::metad {
+
+// The nodes that have changed since version `known` (0: all), with the states as
+// this leader sees them; and the metads, if anything has changed.
+std::vector<std::unique_ptr<wire::NodeAddressT>> node_addresses(const Leader& leader,
+                                                                uint64_t known);
+void fill_nodes(const Leader& leader, wire::MetaReplyT* reply);
+// Group 0's answer to a client that wants another volume.
+wire::MetaReplyT way_to_group(const Leader& leader, uint32_t group);
+
+}  // namespace lumeofs::metad

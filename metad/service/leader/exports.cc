@@ -1,0 +1,115 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/service/leader/exports.h"
+
+#include <fmt/format.h>
+#include <sys/stat.h>
+
+#include "common/base/words.h"
+#include "common/wire/id_map.h"
+#include "metad/namespace/state_machine.h"
+#include "metad/service/leader/porter.h"
+#include "metad/service/leader/volume_map.h"
+
+namespace lumeofs::metad {
+namespace {
+
+Status narrow(StateMachine& state, const ExportRule& rule, wire::ExportT* exported) {
+    const std::string of = "the export for " + rule.network;
+    const Result<InodeId> root = directory_at(state, rule.path);
+    if (!root) return root.status().with_context(of);
+    std::map<InodeId, bool> inner, outer;
+    if (!state.is_below(InodeId{exported->root}, *root, &inner)) {
+        if (!state.is_below(*root, InodeId{exported->root}, &outer)) {
+            return Status(
+                Errc::acces,
+                fmt::format("{} opens {}, and {} {}", exported->of, exported->path, of, rule.path));
+        }
+        exported->root = root->value;
+        exported->path = rule.path;
+        exported->of = of;
+    }
+    if (exported->of.empty()) exported->of = of;
+    exported->read_only |= rule.read_only;
+    // The map of a key never lets root in.
+    const bool squashes_all = rule.ids && rule.ids->first() > rule.ids->last();
+    if (rule.ids && (!exported->ids || squashes_all))
+        exported->ids = std::make_unique<wire::IdMap>(*rule.ids);
+    return ok_status();
+}
+
+}  // namespace
+
+std::string name_of_group(ClusterView& cluster, uint32_t group) {
+    if (group == 0) return std::string(kDefaultVolume);
+    const Volume* volume = cluster.map().find(group);
+    if (!volume) return fmt::format("of group {}", group);
+    return volume->name + (volume->is_deleted() ? " (deleted)" : "");
+}
+
+Result<uint32_t> group_for(ClusterView& cluster, const Hello& caller, const std::string& volume) {
+    if (volume == kDefaultVolume) return 0u;
+    const wire::CredentialT* key = cluster.state.credential(caller.login.credential);
+    uint32_t group = key && key->exported ? key->exported->group.value_or(0) : 0;
+    if (!volume.empty()) {
+        LFS_ASSIGN(const Volume named, cluster.map().named(volume));
+        group = named.group;
+    }
+    const Volume* found = cluster.map().find(group);
+    if (!found || found->state != wire::VolumeState::creating) return group;
+    return Status(Errc::unavailable, "the volume " + found->name + " is being made");
+}
+
+Result<InodeId> directory_at(StateMachine& state, std::string_view path) {
+    std::optional<InodeId> ino = kRootInode;
+    for (size_t at = 0; ino && (at = path.find_first_not_of('/', at)) != std::string_view::npos;) {
+        const std::string_view name = path.substr(at, path.find('/', at) - at);
+        ino = state.resolve(*ino, name);
+        at += name.size();
+    }
+    if (ino && path.starts_with('/') && state.directory_of(*ino) == *ino) return *ino;
+    return Status(Errc::noent, fmt::format("there is no directory {} in the file system", path));
+}
+
+Result<std::unique_ptr<wire::ExportT>> export_for(StateMachine& state,
+                                                  ClusterView& cluster,
+                                                  const ExportRules& rules,
+                                                  const Hello& caller,
+                                                  const std::string& address) {
+    auto exported = std::make_unique<wire::ExportT>();
+    exported->root = kRootInode.value;
+    exported->path = "/";
+    const uint32_t group = state.group();
+    const std::string volume = name_of_group(cluster, group);
+    if (const wire::CredentialT* key = cluster.state.credential(caller.login.credential);
+        key && key->exported) {
+        *exported = *key->exported;
+        exported->of = name_of(*key);
+        const uint32_t opens = exported->group.value_or(exported->path == "/" ? group : 0);
+        if (opens != group) {
+            return Status(Errc::acces,
+                          fmt::format("{} opens the volume {}, not {}",
+                                      exported->of,
+                                      name_of_group(cluster, opens),
+                                      volume));
+        }
+    }
+    if (!rules.empty() && !(caller.login.is_set() && caller.role == Role::admin)) {
+        const auto rule = std::ranges::find_if(rules, [&](const ExportRule& one) {
+            const bool opens =
+                one.volume.empty() ? group == 0 || one.path == "/" : one.volume == volume;
+            return opens && Network::parse(one.network)->contains(address);
+        });
+        if (rule == rules.end()) {
+            return Status(Errc::acces,
+                          fmt::format("nothing{} is exported to {}: see \"exports\" of the metads",
+                                      group == 0 ? "" : " of " + volume,
+                                      host_of(address)));
+        }
+        LFS_TRY(narrow(state, *rule, exported.get()));
+    }
+    if (exported->root == kRootInode.value && !exported->read_only && !exported->ids)
+        exported.reset();
+    return exported;
+}
+
+}  // namespace lumeofs::metad

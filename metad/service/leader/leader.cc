@@ -1,0 +1,399 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/service/leader/leader.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/base/cluster_time.h"
+#include "common/base/planted_bug.h"
+#include "common/wire/codec.h"
+#include "common/wire/method.h"
+#include "metad/namespace/format.h"
+
+namespace lumeofs::metad {
+
+namespace {
+constexpr Nanos kTakeAgain = 100 * kMillisecond;     // the queue was full
+constexpr uint64_t kRoomyBytes = uint64_t{2} << 30;  // not filled before clients hear of it
+}  // namespace
+
+Leader::Leader(Loop& loop_in,
+               Consensus& consensus_in,
+               StateMachine& state_in,
+               const ServiceSettings& settings_in,
+               Prng prng_in)
+    : loop(loop_in),
+      consensus(consensus_in),
+      state(state_in),
+      settings(settings_in),
+      cluster(settings.cluster ? settings.cluster
+                               : std::make_shared<ClusterView>(state, consensus)),
+      prng(prng_in),
+      since(loop_in.now()),
+      term(consensus_in.term()),
+      leases(term,
+             {[this](const PendingRecall& recall) { send_recall(recall); },
+              [this](InodeId ino) { return state.taken(ino); },
+              [this](InodeId ino, std::function<void()> done) { take(ino, std::move(done)); }}),
+      readers(term, [this](const PendingRecall& recall) { send_recall(recall); }),
+      pace(settings.recovery_rate, settings.joins_per_node),
+      requests(std::make_shared<RequestStats>(loop)) {
+    for (const SessionRow& row : state.sessions()) {
+        LiveSession& live = enroll(row.id);
+        live.credential = row.credential;
+        live.ending = row.state == SessionState::fenced;
+    }
+    for (const NodeRow& row : node_rows()) {
+        if (row.role != static_cast<uint8_t>(Role::chunkd)) continue;
+        LiveNode& live = nodes[row.id];
+        live.node = row.id;
+        live.incarnation = row.incarnation;
+        live.disk_logs = parse_disk_logs(row.disk_logs);
+        live.disk_logs_saved = since;
+        live.goodbye = row.state == static_cast<uint8_t>(wire::NodeState::maintenance);
+        live.lease_until = since + settings.node_lease;  // the leader before us may have renewed it
+    }
+}
+
+LiveSession& Leader::enroll(SessionId id) {
+    LiveSession& session = sessions[id];
+    if (!session.id) session.grants = first_number(term);
+    if (planted_bug("metad.grants_begin_anew")) session.grants %= uint64_t{1} << 40;
+    session.id = id;
+    session.last_renewed = loop.now();
+    return session;
+}
+
+void Leader::send_recall(const PendingRecall& recall) {
+    LiveSession* holder = session(recall.session);
+    if (holder && !holder->attached) on_recall_from_absent();
+    if (!holder || !holder->peer) return;  // told again when it attaches
+    wire::RecallT message;
+    message.session = recall.session.value;
+    message.ino = recall.ino.value;
+    message.number = recall.number;
+    message.kind = static_cast<wire::RecallKind>(recall.what);
+    message.last_grant = holder->grants;
+    message.look = recall.look;
+    message.of_directory =
+        recall.what == RecallWhat::revoke && state.directory_of(recall.ino) == recall.ino;
+    holder->peer->push(static_cast<uint16_t>(Method::recall), wire::encode<wire::Recall>(message));
+}
+
+void Leader::take(InodeId ino, std::function<void()> done) {
+    wire::ApplyTakeT command;
+    command.inodes.push_back(ino.value);
+    wire::CommandOpUnion op;
+    op.Set(std::move(command));
+    propose(std::move(op),
+            [this, ino, done = std::move(done)](const Result<wire::MetaReplyT>& reply) {
+                if (reply) return done();
+                loop.after(kTakeAgain, guarded([this, ino, done] { take(ino, done); }));
+            });
+}
+
+int64_t Leader::cluster_time() {
+    // The time of the last applied command counts, unless this leader has proposed
+    // with a later one already.
+    const bool ahead = last_time_ > state.last_now_ns();
+    last_time_ = next_time(ahead ? last_time_ : state.last_now_ns(), loop.wall_now());
+    return last_time_;
+}
+
+// A client has its time from the leaders, and an earlier one may have been ahead of this one (N8).
+// The margin counts from the clock: the cluster's time follows the clients [102 a ratchet of time].
+Nanos Leader::latest_time() { return std::max(cluster_time(), loop.wall_now() + kMinute); }
+
+void Leader::propose_raw(wire::CommandOpUnion op, std::function<void(Result<Bytes>)> done) {
+    if (const uint32_t needed = needed_format(op); needed > 0 && needed > format()) {
+        const Status refusal(Errc::nosys,
+                             fmt::format("this needs the cluster's format {}, and it has {}: see "
+                                         "`lumeofs upgrade status`",
+                                         needed,
+                                         format()));
+        return loop.post(guarded([done, refusal] { done(refusal); }));
+    }
+    wire::CommandT command;
+    command.now_ns = cluster_time();
+    if (state.reign().id != reign) command.reign = reign;
+    command.op = std::move(op);
+    consensus.propose(wire::encode<wire::Command>(command), guarded(std::move(done)));
+}
+
+void Leader::propose(wire::CommandOpUnion op, std::function<void(Result<wire::MetaReplyT>)> done) {
+    propose_raw(std::move(op), [done = std::move(done)](const Result<Bytes>& bytes) {
+        done(bytes ? wire::decode<wire::MetaReply>(*bytes) : bytes.status());
+    });
+}
+
+size_t LiveNode::orders_of(wire::OrderKind kind) const {
+    return static_cast<size_t>(
+        std::count_if(orders.begin(), orders.end(), [kind](const auto& order) {
+            return order.second.kind == kind;
+        }));
+}
+
+uint64_t Leader::order(LiveNode& node,
+                       wire::OrderKind kind,
+                       std::unique_ptr<wire::ChunkGrantT> grant,
+                       NodeId about) {
+    wire::OrderT order;
+    order.number = ++last_order_;
+    order.kind = kind;
+    order.term = term.value;
+    order.node = about.value;
+    order.grant = std::move(grant);
+    node.orders.emplace(order.number, std::move(order));
+    call_soon(node);
+    return last_order_;
+}
+
+void Leader::order_fill(const ChunkRow& row) {
+    LiveNode* primary = node(row.members[0]);
+    if (!primary) return;
+    for (auto it = primary->orders.begin(); it != primary->orders.end();) {
+        const wire::OrderT& given = it->second;
+        if (given.kind == wire::OrderKind::fill_joiner && given.grant->chunk == row.id.value) {
+            if (given.grant->epoch == row.epoch.value && given.node == row.joiner.value) return;
+            it = primary->orders.erase(it);  // of an older configuration
+        } else {
+            ++it;
+        }
+    }
+    order(*primary,
+          wire::OrderKind::fill_joiner,
+          std::make_unique<wire::ChunkGrantT>(StateMachine::to_grant(row)),
+          row.joiner);
+}
+
+const std::vector<DirectiveRow>& Leader::directives() const {
+    node_rows();
+    return directives_;
+}
+
+const DirectiveRow* Leader::directive(Directive kind, NodeId node, std::string_view word) const {
+    const std::vector<DirectiveRow>& all = directives();
+    const auto key = [](const DirectiveRow& row) {
+        return std::tuple(row.kind, row.node, std::string_view(row.word));
+    };
+    const std::tuple sought(kind, node, word);
+    const auto found = std::ranges::lower_bound(all, sought, {}, key);
+    if (found == all.end() || key(*found) != sought) return nullptr;
+    const bool ends = kind == Directive::maintenance || kind == Directive::mute;
+    return ends && found->until <= loop.wall_now() ? nullptr : &*found;
+}
+
+uint64_t Leader::format() const {
+    const DirectiveRow* row = directive(Directive::format);
+    return row ? row->amount : 0;
+}
+
+void Leader::direct(const DirectiveRow& row, std::function<void(Status)> done, bool withdraw) {
+    wire::ApplyDirectiveT command;
+    command.kind = row.kind;
+    command.node = row.node.value;
+    command.word = row.word;
+    command.until_ns = row.until;
+    command.amount = row.amount;
+    command.withdraw = withdraw;
+    wire::CommandOpUnion op;
+    op.Set(std::move(command));
+    propose(std::move(op), [done = std::move(done)](const Result<wire::MetaReplyT>& reply) {
+        if (done) done(reply ? Status(static_cast<Errc>(reply->errc)) : reply.status());
+    });
+}
+
+bool Leader::is_drained(NodeId id) const {
+    return directive(Directive::maintenance, id) || directive(Directive::decommission, id);
+}
+
+void Leader::call_soon(LiveNode& node) {
+    if (std::exchange(node.called, true)) return;
+    loop.at_end_of_batch(guarded([this, id = node.node] { call(id); }));
+}
+
+void Leader::call_all() {
+    for (const auto& [id, node] : nodes) call(id);
+}
+
+void Leader::call(NodeId id) {
+    LiveNode* called = node(id);
+    if (!called) return;
+    called->called = false;
+    if (!called->peer) return;
+    wire::LeaderHelloT hello;
+    hello.term = term.value;
+    hello.node = settings.self.value;
+    called->peer->push(static_cast<uint16_t>(Method::leader_hello),
+                       wire::encode<wire::LeaderHello>(hello));
+}
+
+LiveSession* Leader::session(SessionId id) {
+    auto it = sessions.find(id);
+    return it == sessions.end() || it->second.ending ? nullptr : &it->second;
+}
+
+// While a cluster changes over, a mount with a key may have opened its session in clear.
+LiveSession* Leader::session_of(const RpcPeer& caller, SessionId id) {
+    LiveSession* found = session(id);
+    if (!found || found->credential == caller.hello().login.credential) return found;
+    return found->credential == 0 && settings.keys && settings.keys->optional ? found : nullptr;
+}
+
+LiveNode* Leader::node(NodeId id) {
+    auto it = nodes.find(id);
+    return it == nodes.end() ? nullptr : &it->second;
+}
+
+bool Leader::may_serve(NodeId id) const {
+    auto it = nodes.find(id);
+    return it != nodes.end() && it->second.may_serve(loop.now());
+}
+
+bool Leader::may_serve_removed(NodeId id, ChunkId chunk) const {
+    if (!may_serve(id)) return false;
+    const LiveNode& node = nodes.at(id);
+    const auto removal = node.removals.find(chunk);
+    if (removal == node.removals.end()) return !node.absent_known && chunk > node.absent_to;
+    return removal->second.until > loop.now();
+}
+
+bool Leader::knows_removed(NodeId id, ChunkId chunk) const {
+    if (!usable(id)) return false;
+    const LiveNode& node = nodes.at(id);
+    return (node.absent_known || chunk <= node.absent_to) && !node.removals.contains(chunk);
+}
+
+bool Leader::usable(NodeId id) const {
+    return nodes.contains(id) && nodes.at(id).is_usable(loop.now());
+}
+
+bool Leader::heard(NodeId id) const {
+    return usable(id) && loop.now() - nodes.at(id).last_beat < kBeat + kBeat / 2;
+}
+
+bool Leader::is_lost(const ChunkRow& row) const {
+    const auto primary = nodes.find(row.members[0]);
+    return primary != nodes.end() &&
+           std::binary_search(
+               primary->second.lost.begin(), primary->second.lost.end(), row.id.value);
+}
+
+std::set<ChunkId> Leader::lost_chunks() const {
+    std::set<ChunkId> lost;
+    for (const auto& [id, node] : nodes) {
+        if (!usable(id)) continue;
+        for (uint64_t chunk : node.lost) lost.insert(ChunkId{chunk});
+    }
+    return lost;
+}
+
+wire::NodeState Leader::state_of(NodeId id) const {
+    auto it = nodes.find(id);
+    if (it == nodes.end()) return wire::NodeState::unknown;
+    if (usable(id)) return wire::NodeState::online;
+    if (directive(Directive::maintenance, id)) return wire::NodeState::maintenance;
+    if (it->second.given_up || directive(Directive::removed, id)) return wire::NodeState::offline;
+    const Nanos heard = std::max(it->second.last_beat, listens_since);
+    const Nanos silent = loop.now() - heard;
+    if (it->second.goodbye && silent < settings.maintenance) return wire::NodeState::maintenance;
+    if (!it->second.goodbye && silent < settings.node_timeout) return wire::NodeState::suspect;
+    return wire::NodeState::offline;
+}
+
+bool Leader::expected_back(NodeId id) const {
+    const wire::NodeState now = state_of(id);
+    return now == wire::NodeState::suspect || now == wire::NodeState::maintenance;
+}
+
+const std::vector<NodeRow>& Leader::node_rows() const {
+    if (const uint64_t now = state.nodes_version(); now != node_rows_version_) {
+        const auto same = [](const NodeRow& a, const NodeRow& b) {
+            return a.id == b.id && a.address == b.address && a.incarnation == b.incarnation &&
+                   a.state == b.state && a.role == b.role;
+        };
+        std::vector<NodeRow> rows = state.nodes();
+        auto old = node_rows_.begin();  // both ascend, and rows never go
+        for (const NodeRow& row : rows) {
+            while (old != node_rows_.end() && old->id < row.id) ++old;
+            if (old == node_rows_.end() || !same(*old, row)) node_versions_[row.id] = now;
+        }
+        node_rows_ = std::move(rows);
+        directives_ = state.directives();
+        node_rows_version_ = now;
+    }
+    return node_rows_;
+}
+
+bool Leader::changed_since(NodeId id, uint64_t nodes_version) const {
+    const auto it = node_versions_.find(id);
+    return it == node_versions_.end() || it->second > nodes_version;
+}
+
+bool Leader::is_roomy() const {
+    const auto roomy = std::ranges::count_if(nodes, [this](const auto& entry) {
+        const LiveNode& node = entry.second;
+        return usable(node.node) && !node.full &&
+               node.free_bytes >= std::max(node.total_bytes / 20, kRoomyBytes);
+    });
+    return consensus.has_room() && roomy >= std::max(1u, state.cluster().min_write_replicas);
+}
+
+std::vector<Candidate> Leader::candidates() const {
+    const Nanos now = loop.now();
+    std::vector<Candidate> result;
+    result.reserve(nodes.size());
+    const auto here =
+        static_cast<size_t>(std::count_if(nodes.begin(), nodes.end(), [now](const auto& node) {
+            return node.second.is_usable(now);
+        }));
+    const auto is_cut_off = [&](NodeId id) {
+        return here > 0 && complaints.is_cut_off(id, here - 1, now);
+    };
+    // A cut through the middle makes all of them look so; then any is better than none.
+    const auto connected = std::count_if(nodes.begin(), nodes.end(), [&](const auto& node) {
+        return node.second.is_usable(now) && !is_cut_off(node.first);
+    });
+    const bool choosy = connected >= static_cast<int64_t>(state.cluster().min_write_replicas);
+    const auto staying = std::count_if(nodes.begin(), nodes.end(), [&](const auto& node) {
+        return node.second.is_usable(now) && !is_drained(node.first) &&
+               node.second.free_bytes >= kChunkSize;
+    });
+    const ClusterRow copies = state.cluster();
+    for (const NodeRow& row : node_rows()) {
+        auto it = nodes.find(row.id);
+        if (it == nodes.end()) continue;
+        const bool cut_off = choosy && is_cut_off(row.id);
+        const bool leaving =
+            row.state == static_cast<uint8_t>(wire::NodeState::removed) ||
+            (staying >= copies.min_write_replicas && directive(Directive::decommission, row.id)) ||
+            (staying >= copies.default_replicas && directive(Directive::maintenance, row.id));
+        const LiveNode& node = it->second;
+        // Its last disk has failed: that is no want of room, and it will not beat much longer.
+        const bool diskless = node.last_beat != 0 && node.total_bytes == 0;
+        const bool may_have_room = node.last_beat == 0 || node.free_bytes >= kChunkSize;
+        // Whether it died or was stopped: a restart is waited for, not the end of a long
+        // maintenance.
+        const Nanos heard = std::max(node.last_beat, listens_since);
+        const bool restarts = !node.is_usable(now) && now - heard < settings.node_timeout;
+        result.push_back({row.id,
+                          row.zone,
+                          node.total_bytes,
+                          node.free_bytes,
+                          node.is_usable(now) && !leaving && !cut_off && !diskless,
+                          restarts && !leaving && may_have_room,
+                          !node.peer || !this->heard(row.id)});
+    }
+    return result;
+}
+
+Bytes encoded(const wire::MetaReplyT& reply) { return wire::encode<wire::MetaReply>(reply); }
+
+Bytes error_reply(Errc code, std::string_view text) {
+    wire::MetaReplyT reply;
+    reply.errc = static_cast<uint16_t>(code);
+    reply.text = text;
+    return encoded(reply);
+}
+
+}  // namespace lumeofs::metad

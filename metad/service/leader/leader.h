@@ -1,0 +1,273 @@
+// SPDX-License-Identifier: Apache-2.0
+// Leader: everything that a metad knows only while it leads: who is connected, when they last
+// renewed, who has what open, which nodes may serve until when. It is made when the first entry of
+// the term is applied and destroyed when leadership ends; a new leader starts empty and counts
+// every lease as renewed at its own start [26, 32].
+//
+// Nothing in here is needed for safety after a crash of this node: what must survive is in the
+// replicated state. Callbacks that outlive the leader are cut off by guarded().
+// Leader is large on purpose: all services of a leadership meet in it.
+// single-thread: the metad loop.
+#pragma once
+
+#include <deque>
+#include <functional>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "common/env/request_stats.h"
+#include "common/rpc/peer.h"
+#include "metad/namespace/state_machine.h"
+#include "metad/placement/allocator.h"
+#include "metad/placement/pace.h"
+#include "metad/service/leader/complaints.h"
+#include "metad/service/leader/disk_logs.h"
+#include "metad/service/leader/disk_room.h"
+#include "metad/service/leader/lease_table.h"
+#include "metad/service/leader/passes.h"
+#include "metad/service/leader/read_leases.h"
+#include "metad/service/leader/volume_map.h"
+
+namespace lumeofs::metad {
+
+struct ServiceSettings {
+    NodeId self;
+    uint32_t default_replicas = 3;  // until the cluster's own are in the state
+    uint32_t min_write_replicas = 2;
+    bool grow_replicas = false;  // the two above are a goal (replica_growth.h)
+    // Offline for this long: repair moves its replicas elsewhere.
+    Nanos node_timeout = 30 * kSecond;
+    Nanos maintenance = 600 * kSecond;  // the same after a clean stop
+    Nanos node_lease = kNodeLease;
+    Nanos client_lease = kClientLease;
+    uint32_t joins_per_node = 8;  // replicas that one node is being filled with at a time
+    uint64_t recovery_rate = 0;   // bytes a second that a node copies; 0 = no limit
+    Nanos trash = 0;              // removed names are kept so long, unless a rule says otherwise
+    uint64_t coded_min_bytes = uint64_t{1} << 20;  // shorter chunks would save no space
+    std::shared_ptr<auth::ClusterKeys> keys = {};  // null: it has none
+    std::shared_ptr<ExportRules> exports = std::make_shared<ExportRules>();
+    uint32_t group = 0;
+    std::shared_ptr<ClusterView> cluster = {};  // null: the own state, of group 0
+};
+
+using Directive = wire::DirectiveKind;
+
+enum class Lapse : uint8_t {
+    none,
+    wanted,
+    committed,  // nothing that it sent counts any more
+    told,       // and it has attached since: what it sends now does
+};
+
+// A client session as the leader sees it. The replicated state has the rest; this part is volatile.
+// The fate of one that does not answer is told in session_service.h.
+struct LiveSession {
+    SessionId id;
+    std::shared_ptr<RpcPeer> peer;  // null: not connected
+    bool known = false;             // has ever attached here: our tables have what it holds
+    bool attached = false;          // no: it must attach (again) before anything else
+    uint64_t last_attach = 0;       // number of that declaration
+    std::vector<wire::OpenRecordT> declared;  // so far, by an attach in pieces
+    uint64_t declared_bytes = 0;              // as KeyMemory counts them
+    Lapse lapse = Lapse::none;
+    bool overdue = false;       // it has not obeyed a recall for too long: not renewed [28]
+    bool ending = false;        // being fenced or closed: refused
+    Nanos last_renewed = 0;     // its leases end client_lease after that, at the latest
+    uint64_t grants = 0;        // number of the last grant: first_number(term) and up [27]
+    uint64_t locks_serial = 0;  // of its last declaration of locks
+    Rate operations;
+    bool evicted = false;  // by a person: not renewed, and ended when its leases are over
+    uint64_t credential = 0;
+    uint16_t key_generation = 0;              // that it has on disk; 0: it has not said
+    SessionId writer;                         // its name at the chunkds, since its last attach
+    std::unique_ptr<wire::ExportT> exported;  // likewise; null: everything
+
+    struct InFlight {  // a mutation that is being carried out
+        uint64_t sequence = 0;
+        std::vector<Responder> waiting;
+    };
+    struct Answered {  // reply with the volatile parts (lease) that was given
+        uint64_t sequence = 0;
+        Bytes reply;
+    };
+    struct News {  // directory_news.h
+        bool wanted = false;
+        std::vector<bool> shown;  // directories, by a remainder of their number
+        Nanos excused_until = 0;
+    };
+    News news;
+    std::map<uint32_t, InFlight> in_flight;
+    std::map<uint32_t, Answered> answered;
+};
+
+// A chunkd as the leader sees it. LiveNode is large on purpose: it is the one record of all that
+// ends with the leadership, and half of it repeats the last heartbeat.
+struct LiveNode {
+    struct Removal {  // from a chunk's configuration
+        Epoch epoch;
+        Nanos until = 0;  // it may serve the older one until then, by the lease that it had
+    };
+    NodeId node;
+    std::shared_ptr<RpcPeer> peer;
+    Incarnation incarnation;
+    Nanos lease_until = 0;  // by our clock; it may serve until then at the latest
+    Nanos last_beat = 0;    // 0: not heard in this term of leadership
+    Nanos here_since = 0;   // its start, or when this leader heard it first
+    bool goodbye = false;   // stopped cleanly: serves nothing
+    bool given_up = false;  // a person does not want to wait for it: offline until it is heard
+    uint64_t acked_fence = 0;
+    uint32_t last_volume = 0;
+    uint64_t total_bytes = 0;
+    uint64_t free_bytes = 0;
+    uint64_t used_bytes = 0;
+    bool full = false;  // a disk of it had no room for a write, and has none for a chunk
+    uint64_t chunks = 0;
+    uint64_t lost_chunks = 0;
+    uint64_t damaged_copies = 0;
+    std::vector<uint64_t> lost;  // the first of them, ascending
+    std::vector<wire::DiskInfoT> disks;
+    DiskLogs disk_logs;
+    Nanos disk_logs_saved = 0;            // in the replicated state
+    std::map<ChunkId, Removal> removals;  // that it must acknowledge
+    ChunkId absent_to;          // those of earlier leaders are among them, up to this chunk
+    bool absent_known = false;  // that is all of them
+    std::map<uint64_t, wire::OrderT> orders;
+    static constexpr size_t kOrdersMax = 128;  // of a kind
+    size_t orders_of(wire::OrderKind kind) const;
+    std::string refused;       // why its last registration was, for people
+    bool registering = false;  // a later start of it may be on its way into the state
+    bool taken_out = false;    // removed, and in no configuration that has another member
+    bool called = false;       // will be asked, at the end of this turn, to fetch its orders
+
+    bool may_serve(Nanos now) const { return !goodbye && lease_until > now; }
+    bool is_usable(Nanos now) const { return may_serve(now) && last_beat != 0; }
+};
+
+class Leader : public std::enable_shared_from_this<Leader> {
+public:
+    Leader(Loop& loop_in,
+           Consensus& consensus_in,
+           StateMachine& state_in,
+           const ServiceSettings& settings_in,
+           Prng prng_in);
+
+    Loop& loop;
+    Consensus& consensus;
+    StateMachine& state;
+    const ServiceSettings settings;
+    const std::shared_ptr<ClusterView> cluster;  // credentials and the map are asked there
+    Prng prng;
+    const Nanos since;  // when this leadership began
+    const Term term;
+    const uint64_t reign = prng.fork("reign").next() | 1;
+    Nanos listens_since = since;  // to chunkds: their silence counts from here
+
+    Complaints complaints;
+    std::map<SessionId, LiveSession> sessions;
+    std::map<NodeId, LiveNode> nodes;
+    LeaseTable leases;
+    ReadLeases readers;
+    DiskRoom disk;  // of this metad
+    Pace pace;
+    Passes passes{*this};
+    std::shared_ptr<RequestStats> requests;  // of all leaderships of this process
+    uint64_t refused_writes = 0;             // by the write fence
+    Task on_recall_from_absent = [] {};      // of a session that is not attached
+
+    // Proposes with a fresh time stamp. `done` is not called any more once leadership is lost.
+    void propose(wire::CommandOpUnion op, std::function<void(Result<wire::MetaReplyT>)> done);
+    // The same, for a reply that is passed on as it is.
+    void propose_raw(wire::CommandOpUnion op, std::function<void(Result<Bytes>)> done);
+    // Of the cluster. A command that it lacks is not proposed: Errc::nosys.
+    uint64_t format() const;
+
+    // Wraps a callback so that it does nothing once this leadership is over.
+    template <typename F>
+    auto guarded(F callback) {
+        return [weak = weak_from_this(), callback = std::move(callback)](auto&&... args) mutable {
+            if (auto alive = weak.lock()) callback(std::forward<decltype(args)>(args)...);
+        };
+    }
+
+    // Gives the node an order: it comes with its heartbeats, of which the next is soon, until it is
+    // reported done. The number.
+    uint64_t order(LiveNode& node,
+                   wire::OrderKind kind,
+                   std::unique_ptr<wire::ChunkGrantT> grant,
+                   NodeId about = {});
+
+    // The primary is to fill the joiner. Harmless if it was told so.
+    void order_fill(const ChunkRow& row);
+
+    // The decisions of administrators. Null: nothing, or its time is over.
+    const DirectiveRow* directive(Directive kind,
+                                  NodeId node = {},
+                                  std::string_view word = "") const;
+    const std::vector<DirectiveRow>& directives() const;
+    void direct(const DirectiveRow& row, std::function<void(Status)> done, bool withdraw = false);
+    // In maintenance, or being decommissioned.
+    bool is_drained(NodeId id) const;
+
+    // The session, known from now on, as renewed just now.
+    LiveSession& enroll(SessionId id);
+    // nullptr if there is no such session, or it is ending.
+    LiveSession* session(SessionId id);
+    // The same, if it is of this caller's credential.
+    LiveSession* session_of(const RpcPeer& caller, SessionId id);
+    LiveNode* node(NodeId id);
+    // Its lease runs and it has not said goodbye: it may be given work.
+    bool usable(NodeId id) const;
+    // Usable, and not only by a lease that its death did not end: its last beat has come.
+    bool heard(NodeId id) const;
+    // It may still be serving what it was told to.
+    bool may_serve(NodeId id) const;
+    // It was taken out of the chunk and may serve it all the same [3].
+    bool may_serve_removed(NodeId id, ChunkId chunk) const;
+    // It is here and has acknowledged that it is out of the chunk.
+    bool knows_removed(NodeId id, ChunkId chunk) const;
+    // Its primary has found that no member has all that was written.
+    bool is_lost(const ChunkRow& row) const;
+    std::set<ChunkId> lost_chunks() const;  // as far as their primaries name them
+    wire::NodeState state_of(NodeId id) const;
+    // It is away, but not for so long that others should take its place.
+    bool expected_back(NodeId id) const;
+    // There is room for all that clients answer from memory.
+    bool is_roomy() const;
+    // A node that is drained is usable only where too few others are.
+    std::vector<Candidate> candidates() const;
+    // The table of nodes, read again when one has changed.
+    const std::vector<NodeRow>& node_rows() const;
+    // Whether it has changed since then, as far as this leader can tell.
+    bool changed_since(NodeId id, uint64_t nodes_version) const;
+    // Cluster time: what the replicated state was stamped with, or our wall clock if that is ahead.
+    int64_t cluster_time();
+    // No later time is believed of a client.
+    Nanos latest_time();
+
+    // They answer with a heartbeat, which fetches what there is to be told: the next beat
+    // may be a second away.
+    void call(NodeId id);
+    void call_soon(LiveNode& node);  // once, at the end of this turn
+    void call_all();
+
+private:
+    void send_recall(const PendingRecall& recall);
+    void take(InodeId ino, std::function<void()> done);
+
+    int64_t last_time_ = 0;
+    uint64_t last_order_ = 0;
+    mutable std::vector<NodeRow> node_rows_;
+    mutable std::vector<DirectiveRow> directives_;
+    mutable std::map<NodeId, uint64_t> node_versions_;
+    mutable uint64_t node_rows_version_ = 0;
+};
+
+// An encoded MetaReply that says what went wrong.
+Bytes error_reply(Errc code, std::string_view text);
+Bytes encoded(const wire::MetaReplyT& reply);
+
+}  // namespace lumeofs::metad

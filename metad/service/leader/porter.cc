@@ -1,0 +1,123 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/service/leader/porter.h"
+
+#include "common/base/log.h"
+#include "common/base/network.h"
+#include "common/base/words.h"
+
+namespace lumeofs::metad {
+namespace {
+
+// A mount believes only the leader that its key has ended, and asks once a beat.
+constexpr Nanos kTimeToHear = 3 * kBeat;
+
+}  // namespace
+
+std::string name_of(const wire::CredentialT& key) {
+    return fmt::format("key {} (\"{}\")", key.id, key.name);
+}
+
+Status check_in_force(const wire::CredentialT& key, Nanos now) {
+    std::string why;
+    if (key.revoked_ns != 0) {
+        why = fmt::format("was revoked on {} by {}", date_text(key.revoked_ns), key.revoked_by);
+    } else if (key.expires_ns != 0 && key.expires_ns <= now) {
+        why = "expired on " + date_text(key.expires_ns);
+    } else if (Role{key.role} == Role::join && key.uses_left == 0) {
+        why = "is used up";
+    }
+    return why.empty() ? Status() : Status(Errc::acces, name_of(key) + " " + why);
+}
+
+std::map<std::string, auth::ChunkdKey> chunkd_keys(ClusterReads& state) {
+    std::map<std::string, auth::ChunkdKey> keys;
+    for (const auto& [id, key] : state.credentials()) {
+        const NodeId node{key.node};
+        const auto row = node && key.revoked_ns == 0 ? state.node(node) : std::nullopt;
+        if (row && !state.has_directive(wire::DirectiveKind::removed, node))
+            keys[row->address] = {node, id, key.generation};
+    }
+    return keys;
+}
+
+uint16_t generation_called(ClusterReads& state, std::string_view word) {
+    for (const DirectiveRow& row : state.directives()) {
+        if (row.kind == wire::DirectiveKind::keys && row.word == word)
+            return static_cast<uint16_t>(row.amount);
+    }
+    return 0;
+}
+
+Status follow_generations(ClusterReads& state, auth::ClusterKeys& keys) {
+    LFS_TRY(keys.use(generation_called(state, "current")));
+    return keys.retire_below(generation_called(state, "oldest"));
+}
+
+Porter::Porter(Loop& loop, ClusterReads& state, auth::ClusterKeys& keys, RpcServer& server)
+    : loop_(loop), state_(state), keys_(keys), server_(server), timer_(loop) {
+    keys_.gatekeeper = [this](const Hello& caller, const auto& from) {
+        return admit(caller, from);
+    };
+    keys_.own_ticket = [this](const auto& to, const Hello& own) { return own_ticket(to, own); };
+    timer_.repeat(kBeat / 2, [this] { tick(); });
+}
+
+Porter::~Porter() {
+    keys_.gatekeeper = [](const Hello&, const std::string&) { return Status(Errc::shutting_down); };
+    keys_.own_ticket = nullptr;
+}
+
+Status Porter::check(const Hello& caller) {
+    const uint64_t id = caller.login.credential;
+    if (id == 0) return {};
+    if (const wire::CredentialT* key = state_.credential(id))
+        return check_in_force(*key, loop_.wall_now());
+    if (id == auth::kFirstAdmin && state_.credentials().empty()) return {};
+    return Status(Errc::acces,
+                  fmt::format("it does not know key {}. Make one: lumeofs token create. If the "
+                              "metads have lost their disks, restore them instead (BACKUP.md)",
+                              id));
+}
+
+Status Porter::admit(const Hello& caller, const std::string& address) {
+    LFS_TRY(check(caller));
+    const wire::CredentialT* key = state_.credential(caller.login.credential);
+    const auto has_caller = [&address](const std::string& text) {
+        const std::optional<Network> network = Network::parse(text);
+        return network && network->contains(address);
+    };
+    if (!key || key->networks.empty() || std::ranges::any_of(key->networks, has_caller)) return {};
+    return Status(Errc::acces,
+                  fmt::format("{} may come from {} only, this is {}",
+                              name_of(*key),
+                              fmt::join(key->networks, ", "),
+                              host_of(address)));
+}
+
+std::optional<auth::Pass> Porter::own_ticket(const std::string& address, Hello own) {
+    if (own.role == Role::metad) return std::nullopt;
+    const auto chunkds = chunkd_keys(state_);
+    const auto there = chunkds.find(address);
+    if (there == chunkds.end() || !keys_.of(there->second.generation)) return std::nullopt;
+    own.login = {.valid_until = auth::ticket_time(loop_.wall_now() + auth::kTicketLife)};
+    return keys_.ticket_for(there->second, own);
+}
+
+void Porter::tick() {
+    const Status followed = follow_generations(state_, keys_);
+    if (std::exchange(trouble_, std::string(followed.text())) != followed.text() &&
+        !followed.is_ok())
+        LFS_LOG(error, "the cluster key is not renewed: {}", followed.text());
+    const auto before = std::exchange(refused_since_, {});
+    server_.close_if([&](const RpcPeer& peer) {
+        const Login& login = peer.hello().login;
+        if (login.is_set() && !keys_.of(login.generation)) return true;
+        if (check(peer.hello()).is_ok()) return false;
+        const auto known = before.find(login.credential);
+        const Nanos since = known == before.end() ? loop_.now() : known->second;
+        refused_since_[login.credential] = since;
+        return loop_.now() - since >= kTimeToHear;
+    });
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,100 @@
+// SPDX-License-Identifier: Apache-2.0
+// ReadLeases: which sessions keep what of the namespace: the attributes of an inode, and of a
+// directory also its names. Many sessions may have the same inode.
+// The leader's memory; a new leader starts with none. A session that attaches has dropped what it
+// kept, and says what its kernel still has. Nothing is changed before every session has attached
+// or has lost its lease [26, 32].
+//
+// *Recall first, then propose* [22]: a change of an inode blocks it (no new read leases), recalls
+// it from all others and is proposed only then. The session that makes the change keeps its own
+// lease: it knows the change. A recall is repeated until it is acknowledged.
+//
+// A contended inode gives no read leases for a while [39 recall storms]. The memory is bounded: a
+// session gets 256K at most; when there are `most` in all, only who has less than its share gets
+// more, so there are never twice as many. Beyond that a session has only what it has made or
+// surveyed, and its own cache bounds that.
+// single-thread: the metad loop.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <functional>
+#include <map>
+#include <set>
+#include <vector>
+
+#include "common/base/ids.h"
+#include "common/base/limits.h"
+#include "metad/service/leader/lease_table.h"
+
+namespace lumeofs::metad {
+
+class ReadLeases {
+public:
+    // `send` is called with each recall that starts, and again by resend().
+    ReadLeases(Term term, std::function<void(const PendingRecall&)> send, size_t most = 4 << 20)
+        : most_(most), last_number_(first_number(term)), send_(std::move(send)) {}
+
+    // True: the session may keep the inode from now on. False if it is being changed or contended.
+    bool grant(SessionId session, InodeId ino, Nanos now);
+    // Also if it is contended, or blocked by a writer who has not got it yet. False: somebody waits
+    // for recalls; `again` is called when nobody does.
+    bool grant_or_wait(SessionId session, InodeId ino, std::function<void()> again);
+    // For a session that has something of it already. It is recalled if somebody waits.
+    void give(SessionId session, InodeId ino, Nanos now);
+    void give_back(SessionId session, InodeId ino);
+    void forget(InodeId ino);  // it is gone
+    // For an attach: these, and no others.
+    void keep_only(SessionId session, const std::set<InodeId>& inodes, Nanos now);
+    // No other session has it, changes it, or has lately.
+    bool is_calm(SessionId session, InodeId ino, Nanos now) const;
+    bool has(SessionId session, InodeId ino) const;
+    bool others_have(SessionId session, InodeId ino) const;
+
+    // No new leases on the inode until as many unblock().
+    void block(InodeId ino);
+    void unblock(InodeId ino);
+    // Calls `done` (maybe at once) when no session but `session` has it. Requires:
+    // blocked, so that it stays so.
+    void recall_others(SessionId session, InodeId ino, Nanos now, std::function<void()> done);
+    // Of one session, if it has it. Requires: somebody waits for it, or it is a directory.
+    void recall(SessionId session, InodeId ino, Nanos now);
+    // The recall was obeyed. Other numbers than that of the pending recall are ignored.
+    void acknowledge(SessionId session, InodeId ino, uint64_t number);
+    // The session has dropped everything, or was fenced and ended.
+    void drop_session(SessionId session);
+
+    std::vector<PendingRecall> pending() const;  // oldest first
+    void resend(Nanos now, Nanos older_than);
+    size_t count() const { return count_; }  // leases of all sessions
+
+private:
+    struct Waiter {
+        SessionId session;
+        std::function<void()> done;
+    };
+    struct Inode {
+        std::map<SessionId, PendingRecall> readers;  // number 0: not recalled
+        int blocks = 0;
+        Nanos contended_until = 0;
+        SessionId changed_by;  // last
+        std::vector<Waiter> waiters;
+        std::vector<std::function<void()>> next;  // after all of them
+    };
+
+    void drop(SessionId session, InodeId ino);
+    void wake(InodeId ino);
+    void forget_if_idle(InodeId ino);
+    void forget_old_contention(Nanos now);
+
+    const size_t most_;
+    size_t count_ = 0;
+    uint64_t last_number_;
+    std::function<void(const PendingRecall&)> send_;
+    std::map<InodeId, Inode> inodes_;
+    std::map<SessionId, std::set<InodeId>> by_session_;
+    std::set<std::pair<InodeId, SessionId>> recalled_;  // with a recall under way
+    std::deque<InodeId> contended_;                     // by age
+};
+
+}  // namespace lumeofs::metad

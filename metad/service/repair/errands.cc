@@ -1,0 +1,60 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/service/repair/errands.h"
+
+#include <algorithm>
+
+namespace lumeofs::metad {
+
+namespace {
+
+constexpr Nanos kErrandPatience = 5 * kMinute;
+constexpr Nanos kRestMax = 10 * kMinute;
+constexpr size_t kRestsMax = 64 * 1024;
+
+}  // namespace
+
+void Errand::give(Leader& leader,
+                  NodeId node,
+                  wire::OrderKind kind,
+                  const ChunkRow& row,
+                  const Stripe& stripe,
+                  uint32_t shard) {
+    LiveNode& live = leader.nodes.at(node);
+    node_ = node;
+    since_ = leader.loop.now();
+    order_ =
+        leader.order(live, kind, std::make_unique<wire::ChunkGrantT>(StateMachine::to_grant(row)));
+    live.orders.at(order_).stripe = to_wire_ptr(stripe);
+    live.orders.at(order_).shard = shard;
+}
+
+// A node that is started again has no orders.
+bool Errand::has_failed(Leader& leader) {
+    if (order_ == 0) return false;
+    auto& orders = leader.nodes.at(node_).orders;
+    if (!leader.usable(node_) || leader.loop.now() - since_ > kErrandPatience) orders.erase(order_);
+    return !orders.contains(order_);
+}
+
+void Rests::failed(ChunkId id, Nanos now) {
+    if (rests_.size() >= kRestsMax) rests_.erase(rests_.begin());
+    Rest& rest = rests_[id];
+    rest.length = std::clamp(2 * rest.length, kBeat, kRestMax);
+    rest.until = now + rest.length;
+}
+
+bool Rests::has(ChunkId id, Nanos now) const {
+    const auto rest = rests_.find(id);
+    return rest != rests_.end() && now < rest->second.until;
+}
+
+std::vector<Candidate> move_targets(const Leader& leader) {
+    std::vector<Candidate> all = leader.candidates();
+    for (Candidate& one : all) {
+        one.usable = one.usable && leader.heard(one.node) && !leader.is_drained(one.node) &&
+                     !leader.nodes.at(one.node).full && one.free_bytes >= 2 * kChunkSize;
+    }
+    return all;
+}
+
+}  // namespace lumeofs::metad

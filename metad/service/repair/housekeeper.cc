@@ -1,0 +1,473 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/service/repair/housekeeper.h"
+
+#include <algorithm>
+
+#include "common/base/log.h"
+#include "common/base/planted_bug.h"
+#include "common/base/words.h"
+#include "metad/service/chunks/member_room.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr uint32_t kRowsLookedAt = 500;  // in one turn of one duty
+constexpr uint32_t kOrphansLookedAt = 4'000;
+constexpr uint32_t kOrphansPerCommand = 256;
+constexpr Nanos kOrphanGrace = kSecond;
+constexpr uint32_t kChunksPerBeat = 64;
+constexpr uint32_t kChunksPerStep = 200;  // their changes fit into one command
+constexpr Nanos kSoughtAt = 5 * kSecond;  // one node, by the primary of a lost chunk
+constexpr Nanos kSoughtAgain = 60 * kSecond;
+constexpr uint64_t kFreePercentBeforeTrash = 5;
+constexpr Nanos kTrashLeftAlone = 15 * kMinute;
+
+bool holds(const std::vector<NodeId>& nodes, NodeId node) {
+    return std::find(nodes.begin(), nodes.end(), node) != nodes.end();
+}
+
+}  // namespace
+
+void Housekeeper::tick() {
+    if (sessions_.recovering()) return;
+    free_orphans();
+    bound_trash();
+    clean_up();
+    follow_directives();
+    take_out();
+    repair(true);
+}
+
+void Housekeeper::joined() {
+    if (!sessions_.recovering()) repair(false);
+}
+
+// Not at once: who has just looked a name up that a rename has replaced may be about to open it,
+// and must find what it has looked up. A client that comes while it is being freed waits, and finds
+// it gone.
+void Housekeeper::free_orphans() {
+    if (orphans_running_) return;
+    const Nanos now = leader_.loop.now();
+    const InodeId first = orphan_cursor_;
+    const auto page = leader_.state.orphans(first, kOrphansLookedAt);
+    const bool last = page.size() < kOrphansLookedAt;
+    orphan_cursor_ = last ? InodeId{} : page.back();
+    std::map<InodeId, Nanos> unused;
+    wire::ApplyFreeOrphansT command;
+    for (InodeId ino : page) {
+        if (leader_.leases.is_open(ino)) continue;
+        const auto known = unused_orphans_.find(ino);
+        const Nanos since = known == unused_orphans_.end() ? now : known->second;
+        unused.emplace(ino, since);
+        if (now - since < kOrphanGrace || command.inodes.size() >= kOrphansPerCommand) continue;
+        command.inodes.push_back(ino.value);
+    }
+    unused_orphans_.erase(unused_orphans_.upper_bound(first),
+                          last ? unused_orphans_.end() : unused_orphans_.upper_bound(page.back()));
+    unused_orphans_.merge(unused);
+    if (command.inodes.empty()) return;
+    orphans_running_ = true;
+    const std::vector<uint64_t> freed = command.inodes;
+    for (uint64_t ino : freed) leader_.leases.block(InodeId{ino});
+    wire::CommandOpUnion op;
+    op.Set(std::move(command));
+    leader_.propose(std::move(op), [this, first, freed](const Result<wire::MetaReplyT>& reply) {
+        orphans_running_ = false;
+        if (reply.code() == Errc::not_leader) return;  // another one may free them yet
+        for (uint64_t ino : freed) leader_.leases.unblock(InodeId{ino}, leader_.loop.now());
+        if (!reply) return;
+        for (uint64_t ino : freed) {
+            if (!leader_.state.directory_of(InodeId{ino})) leader_.readers.forget(InodeId{ino});
+        }
+        orphan_cursor_ = first;
+        free_orphans();
+    });
+}
+
+// The room that a purge gives is seen only when the chunkds have let the copies go. So the trash
+// gives what is lacking, and is then left alone for a while.
+void Housekeeper::bound_trash() {
+    const Nanos now = leader_.loop.now();
+    if (now < trash_bounded_until_) return;
+    uint64_t total = 0, free = 0;
+    for (const auto& [id, node] : leader_.nodes) {
+        if (leader_.heard(id)) total += node.total_bytes, free += node.free_bytes;
+    }
+    const uint64_t wanted = total / 100 * kFreePercentBeforeTrash;
+    const uint64_t held = free < wanted ? leader_.state.in_trash().bytes : 0;
+    if (held == 0) return;
+    const uint64_t lacking = std::min(held, leader_.state.policy_of({}).stored_in(wanted - free));
+    LFS_LOG(warn, "the chunkds are nearly full: the oldest {} of the trash go", size_text(lacking));
+    cleanup_.trash_bytes = static_cast<int64_t>(std::min<uint64_t>(held - lacking, INT64_MAX));
+    trash_bounded_until_ = now + kTrashLeftAlone;
+}
+
+void Housekeeper::clean_up() {
+    if (cleanup_running_) return;
+    if (!leader_.state.cleanup_pending(cleanup_, leader_.cluster_time())) {
+        cleanup_ = {};
+        return;
+    }
+    cleanup_running_ = true;
+    wire::CommandOpUnion op;
+    op.Set(wire::ApplyCleanupT(cleanup_));
+    const Nanos next = leader_.loop.now() + kPurgeEvery;
+    leader_.propose(std::move(op), [this, next](const Result<wire::MetaReplyT>& reply) {
+        if (!reply || !reply->more) {
+            cleanup_running_ = false;
+            cleanup_ = {};
+            return;
+        }
+        leader_.loop.after(std::max<Nanos>(next - leader_.loop.now(), 0), leader_.guarded([this] {
+            cleanup_running_ = false;
+            clean_up();
+        }));
+    });
+}
+
+void Housekeeper::follow_directives() {
+    const DirectiveRow* speed = leader_.directive(Directive::speed);
+    leader_.pace.set_speed(speed ? static_cast<Speed>(speed->amount) : Speed::normal);
+    // Not at once: a clock that was set wrong for a while must end nothing for good.
+    for (const DirectiveRow& row : leader_.directives()) {
+        const bool over = row.until != 0 && leader_.loop.wall_now() - row.until > kDay;
+        if (over) return leader_.direct(row, {}, true);
+    }
+}
+
+// Nobody can be filled from a lost chunk. A node that was taken out of it earlier may have all of
+// it: each that is here is its joiner for a while, and asked by the primary (chunkd's
+// loss.h). Nobody twice in a minute.
+std::optional<wire::ConfigChangeT> Housekeeper::seek_holder(const ChunkRow& row) {
+    const Nanos now = leader_.loop.now();
+    Search& search = searches_[row.id];
+    wire::ConfigChangeT change = change_of(row);
+    if (row.joiner) {
+        if (std::exchange(search.node, row.joiner) != row.joiner) search.since = now;
+        if (leader_.usable(row.joiner) && now - search.since < kSoughtAt) {
+            leader_.order_fill(row);
+            return std::nullopt;
+        }
+        change.joiner = 0;
+        return change;
+    }
+    search.node = {};
+    const auto back = std::find_if(row.absent.begin(), row.absent.end(), [&](NodeId node) {
+        const auto asked = search.asked.find(node);
+        return leader_.knows_removed(node, row.id) &&
+               (asked == search.asked.end() || now - asked->second >= kSoughtAgain);
+    });
+    if (back == row.absent.end()) return std::nullopt;
+    search.asked[*back] = now;
+    change.joiner = back->value;
+    change.raise_epoch = false;
+    return change;
+}
+
+// Of all lost chunks, however many members they have: all of those may have lost it.
+void Housekeeper::seek_holders(std::vector<wire::ConfigChangeT>* changes) {
+    const std::set<ChunkId> lost = leader_.lost_chunks();
+    std::erase_if(searches_, [&lost](const auto& one) { return !lost.contains(one.first); });
+    auto at = lost.upper_bound(lost_cursor_);
+    for (uint32_t looked = 0; at != lost.end() && looked < kRowsLookedAt; ++at, ++looked) {
+        if (changes->size() >= kChunksPerBeat) break;
+        lost_cursor_ = *at;
+        const auto row = leader_.state.chunk(*at);
+        if (!row || !leader_.is_lost(*row) || !configs_.in_force(*row)) continue;
+        if (auto change = seek_holder(*row)) changes->push_back(std::move(*change));
+    }
+    if (at == lost.end()) lost_cursor_ = {};
+}
+
+// All members are dead, and nothing that counts is lost with them: no write is answered while there
+// are so few members, and no commit names an earlier one. Another node leads, and finds
+// that the chunk may go on from what is left (chunkd's loss.h): programs need not wait for ever.
+std::optional<wire::ConfigChangeT> Housekeeper::elsewhere(const ChunkRow& row) {
+    const bool may_hold_answered = row.reached.sequence != 0 ||
+                                   row.members.size() >= leader_.state.cluster().min_write_replicas;
+    const bool all_dead = std::all_of(row.members.begin(), row.members.end(), [this](NodeId node) {
+        return leader_.state_of(node) == wire::NodeState::offline;
+    });
+    if (may_hold_answered || !all_dead) return std::nullopt;
+    wire::ConfigChangeT change = change_of(row);
+    if (row.joiner) {
+        if (!leader_.usable(row.joiner)) {
+            change.joiner = 0;
+            return change;
+        }
+        change.members.insert(change.members.begin(), std::exchange(change.joiner, 0));
+        LFS_LOG(info,
+                "chunk {}: nothing was committed, and its members are dead: node {} leads",
+                row.id.value,
+                row.joiner.value);
+        return change;
+    }
+    const auto old = std::find_if(row.absent.begin(), row.absent.end(), [&](NodeId node) {
+        return leader_.knows_removed(node, row.id);
+    });
+    const auto home = old != row.absent.end() ? std::optional(*old) : next_home(leader_, row);
+    if (!home) return std::nullopt;
+    change.joiner = home->value;
+    change.raise_epoch = false;
+    return change;
+}
+
+// The one thing to do next for a chunk that has too few members; nothing if it must wait.
+std::optional<wire::ConfigChangeT> Housekeeper::next_step(const ChunkRow& row) {
+    if (!leader_.usable(row.members[0])) {
+        auto change = configs_.promotion(row);
+        return change ? change : elsewhere(row);
+    }
+    if (!configs_.in_force(row)) return std::nullopt;  // the primary must not hear of it yet [3]
+    if (leader_.is_lost(row)) return std::nullopt;     // see seek_holders()
+    if (row.joiner) {
+        if (leader_.usable(row.joiner)) {
+            if (!leader_.pace.under_way().contains(row.id)) {  // an earlier leader has begun it
+                leader_.pace.begin(
+                    row.id, {row.members[0], row.joiner, row.length}, leader_.loop.now());
+            }
+            leader_.order_fill(row);
+            return std::nullopt;
+        }
+        wire::ConfigChangeT change = change_of(row);
+        change.joiner = 0;
+        return change;
+    }
+    if (leader_.pace.under_way().contains(row.id)) return std::nullopt;  // planned in this round
+    // A node that has an older copy catches up by difference: cheaper than an empty one.
+    NodeId target;
+    bool expected = false;
+    for (NodeId node : row.absent) {
+        if (leader_.directive(Directive::decommission, node)) continue;
+        if (leader_.knows_removed(node, row.id) && !leader_.node(node)->full) target = node;
+        // One that is just back learns first which chunks it is out of.
+        const bool learns =
+            leader_.usable(node) && !leader_.knows_removed(node, row.id) &&
+            leader_.loop.now() - leader_.node(node)->here_since < leader_.settings.node_timeout;
+        expected |= learns || leader_.expected_back(node);
+    }
+    // A member that was only started again has its copy: it is waited for, as long as writes
+    // can go on without it.
+    const size_t least = std::max(1u, leader_.state.cluster().min_write_replicas);
+    if (!target && expected && row.members.size() >= least) return std::nullopt;
+    if (!target) {
+        const auto chosen = next_home(leader_, row);
+        if (!chosen) return std::nullopt;
+        target = *chosen;
+    }
+    // The rate holds back no copy that programs wait for, or that saves the last one.
+    // Nor is it charged: the others would wait for its debt.
+    const auto online = std::count_if(row.members.begin(), row.members.end(), [this](NodeId node) {
+        return leader_.usable(node);
+    });
+    const bool urgent = static_cast<size_t>(online) < std::max<size_t>(least, 2);
+    const Pace::Copy copy{row.members[0], target, urgent ? 0 : row.length};
+    const Nanos now = leader_.loop.now();
+    leader_.pace.note_repair(now);
+    if (urgent ? !leader_.pace.has_place(target) : !leader_.pace.allows(copy, now))
+        return std::nullopt;
+    leader_.pace.begin(row.id, copy, now);
+    wire::ConfigChangeT change = change_of(row);
+    change.joiner = target.value;
+    change.raise_epoch = false;
+    return change;
+}
+
+void Housekeeper::repair_page(const std::vector<ChunkRow>& rows,
+                              std::vector<wire::ConfigChangeT>* changes) {
+    for (const ChunkRow& row : rows) {
+        if (auto change = next_step(row)) changes->push_back(std::move(*change));
+    }
+}
+
+// A member whose node stays offline is replaced where there is a node to replace it with; otherwise
+// it stays a member: it comes back with its data, and needs no catching up if nothing was written.
+std::optional<wire::ConfigChangeT> Housekeeper::without(NodeId offline,
+                                                        const ChunkRow& row,
+                                                        const std::vector<Candidate>& candidates) {
+    if (!holds(row.members, offline)) return std::nullopt;
+    if (!leader_.usable(row.members[0])) return configs_.promotion(row);
+    // With so few members the next one comes first.
+    if (row.members.size() <= leader_.state.cluster().min_write_replicas) return next_step(row);
+    if (!configs_.in_force(row) || leader_.is_lost(row)) return std::nullopt;
+    if (choose_nodes(candidates, 1, row.members, leader_.prng).empty()) return std::nullopt;
+    wire::ConfigChangeT change = change_of(row);
+    std::erase(change.members, offline.value);
+    return change;
+}
+
+// They get the next free place: their turn may be hours away.
+void Housekeeper::repair_awaited(std::vector<wire::ConfigChangeT>* changes) {
+    for (const auto& [chunk, since] : configs_.awaited()) {
+        const auto row = leader_.state.chunk(chunk);
+        if (!row) continue;
+        const auto dead = std::ranges::find_if(row->members, [this](NodeId node) {
+            return leader_.state_of(node) == wire::NodeState::offline;
+        });
+        if (dead != row->members.end()) {
+            if (auto change = without(*dead, *row, leader_.candidates()))
+                changes->push_back(std::move(*change));
+        } else if (row->members.size() < leader_.state.cluster().min_write_replicas) {
+            repair_page({*row}, changes);
+        }
+    }
+}
+
+// All of them side by side, each from where its last turn ended: one of which nothing can be moved
+// must not hold up the others.
+void Housekeeper::replace_offline(std::vector<wire::ConfigChangeT>* changes) {
+    std::vector<NodeId> offline;
+    for (const auto& [id, node] : leader_.nodes) {
+        if (leader_.state_of(id) == wire::NodeState::offline) offline.push_back(id);
+    }
+    std::erase_if(offline_cursors_, [&](const auto& one) { return !holds(offline, one.first); });
+    if (offline.empty()) return;
+    if (planted_bug("metad.only_first_dead")) offline.resize(1);
+    const auto candidates = leader_.candidates();
+    const auto share = std::max(1u, kRowsLookedAt / static_cast<uint32_t>(offline.size()));
+    const size_t most = std::max<size_t>(1, kChunksPerBeat / offline.size());
+    for (NodeId id : offline) {
+        ChunkId& cursor = offline_cursors_[id];
+        const auto rows = leader_.state.chunks_of_node(id, cursor, share);
+        const size_t before = changes->size();
+        cursor = rows.size() < share ? ChunkId{} : rows.back().id;
+        for (const ChunkRow& row : rows) {
+            if (auto change = without(id, row, candidates)) changes->push_back(std::move(*change));
+            if (changes->size() - before < most) continue;
+            cursor = row.id;
+            break;
+        }
+    }
+}
+
+void Housekeeper::take_out() {
+    for (const NodeRow& row : leader_.node_rows()) {
+        if (row.state != static_cast<uint8_t>(wire::NodeState::removed)) continue;
+        const LiveNode* node = leader_.node(row.id);
+        if (leader_.directive(Directive::removed, row.id)) drop_garbage(row.id);
+        if (!node || node->taken_out || leader_.may_serve(row.id)) continue;
+        if (taking_out_.try_emplace(row.id).second) take_out_step(row.id);
+    }
+}
+
+// A node that was removed will never say that it has deleted anything.
+void Housekeeper::drop_garbage(NodeId id) {
+    wire::ApplyGarbageDoneT command;
+    command.node = id.value;
+    for (const GarbageRow& row : leader_.state.garbage_of_node(id, {}, kRowsLookedAt)) {
+        command.chunks.push_back(row.chunk.value);
+    }
+    if (command.chunks.empty()) return;
+    wire::CommandOpUnion op;
+    op.Set(std::move(command));
+    leader_.propose(std::move(op),
+                    [](const Result<wire::MetaReplyT>&) {});  // else in the next beat
+}
+
+void Housekeeper::take_out_step(NodeId id) {
+    ChunkId& after = taking_out_[id];
+    const auto rows = leader_.state.chunks_of_node(id, after, kChunksPerStep);
+    std::vector<wire::ConfigChangeT> changes;
+    for (const ChunkRow& row : rows) {
+        wire::ConfigChangeT change = change_of(row);
+        if (row.joiner == id) change.joiner = 0;
+        std::erase(change.members, id.value);
+        if (change.members.empty()) continue;  // nobody else ever had it
+        if (row.joiner != id && change.members.size() == row.members.size()) {
+            // Its old copy is remembered while the chunk may yet need it.
+            const bool whole = row.members.size() >= row.wanted && !leader_.is_lost(row);
+            if (!whole || !leader_.directive(Directive::removed, id)) continue;
+            change.written_off = {id.value};
+        }
+        const auto well = [this](uint64_t node) { return leader_.usable(NodeId{node}); };
+        if (row.members[0] == id) {
+            std::stable_partition(change.members.begin(), change.members.end(), well);
+        }
+        changes.push_back(std::move(change));
+    }
+    if (!changes.empty()) {
+        // Chunks that did not fit into the command, or have changed, are looked at again.
+        return configs_.change(std::move(changes), [this, id](const auto& grants) {
+            if (grants) return take_out_step(id);
+            taking_out_.erase(id);
+        });
+    }
+    if (rows.size() == kChunksPerStep) {
+        after = rows.back().id;
+        return leader_.loop.post(leader_.guarded([this, id] { take_out_step(id); }));
+    }
+    taking_out_.erase(id);
+    if (LiveNode* node = leader_.node(id)) node->taken_out = true;
+    wire::ChunkReportT nothing;  // it keeps its places in stripes, but not the trust
+    nothing.node = id.value;
+    nothing.end = UINT64_MAX;
+    shards().reported(nothing);
+    LFS_LOG(info, "chunkd {} is taken out of its chunks", id.value);
+}
+
+// Members of dead nodes have their share of each beat: there may always be something else to do.
+void Housekeeper::repair(bool beat) {
+    repair_due_ |= repair_running_ && beat;
+    if (repair_running_) return;
+    forget_ended_copies();
+    std::vector<wire::ConfigChangeT> changes;
+    seek_holders(&changes);
+    repair_awaited(&changes);
+    // A policy may want more than the cluster does by default.
+    const uint32_t wanted = leader_.state.totals().under_replicated > 0 ? kMaxReplicas : 0;
+    for (uint32_t members = 1; members < wanted && changes.size() < kChunksPerBeat; ++members) {
+        const auto first = leader_.state.under_replicated(members, ChunkId{}, kChunksPerBeat);
+        repair_page(first, &changes);
+        if (first.size() < kChunksPerBeat) continue;
+        // Those may all have to wait for something; the others get their turn.
+        ChunkId& cursor = repair_cursors_[members];
+        cursor = std::max(cursor, first.back().id);
+        const auto more = leader_.state.under_replicated(members, cursor, kChunksPerBeat);
+        repair_page(more, &changes);
+        cursor = more.size() < kChunksPerBeat ? ChunkId{} : more.back().id;
+    }
+    if (beat || changes.empty()) replace_offline(&changes);
+    Changes all{std::move(changes), {}};
+    mover_.finish_moves(&all);
+    mover_.begin_moves(&all);
+    carry_out(std::move(all));
+}
+
+void Housekeeper::move() {
+    if (repair_running_ || sessions_.recovering() || !mover_.has_work()) return;
+    Changes changes;
+    mover_.finish_moves(&changes);
+    mover_.begin_moves(&changes);
+    carry_out(std::move(changes));
+}
+
+void Housekeeper::forget_ended_copies() {
+    std::vector<ChunkId> ended;
+    for (const auto& [chunk, copy] : leader_.pace.under_way()) {
+        if (copy.is_coded) continue;
+        const auto row = leader_.state.chunk(chunk);
+        if (!row || row->joiner != copy.to) ended.push_back(chunk);
+    }
+    for (ChunkId chunk : ended) leader_.pace.give_up(chunk);
+}
+
+void Housekeeper::carry_out(Changes changes) {
+    if (changes.list.empty()) return;
+    repair_running_ = true;
+    auto changed = [this, told = std::move(changes.to_tell)](
+                       const Result<std::vector<wire::ChunkGrantT>>& grants) {
+        repair_running_ = false;
+        if (!grants) return;
+        configs_.tell_primaries(told, *grants);
+        for (const auto& grant : *grants) {
+            auto row = leader_.state.chunk(ChunkId{grant.chunk});
+            if (row && row->joiner && configs_.in_force(*row) && leader_.usable(row->members[0])) {
+                leader_.order_fill(*row);
+            }
+        }
+        if (std::exchange(repair_due_, false)) repair(true);
+    };
+    configs_.change(std::move(changes.list), std::move(changed));
+}
+
+}  // namespace lumeofs::metad

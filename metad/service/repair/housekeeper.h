@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+// Housekeeper: what the leader does on its own, a bounded bit every beat: frees unlinked files that
+// nobody has open, cuts tails, works through clean-ups, and repairs: promotes where the primary is
+// gone, fills new or returning replicas (first for programs that wait, then fewest copies), gives
+// up on joiners that died, moves replicas away from nodes that stay offline. Garbage is handed out
+// with heartbeats (node_service). The rate that repair leaves goes to the moves that
+// administrators have asked for (mover.h).
+//
+// A node whose disk is gone (`lumeofs node readmit`) is first taken out of every configuration that
+// has another member, then the next data directory that registers is its: until then nobody may
+// believe that it has what it had. Its chunks are filled again as those of any node that comes
+// back. single-thread: the metad loop.
+#pragma once
+
+#include "metad/service/chunks/config_service.h"
+#include "metad/service/leader/leader.h"
+#include "metad/service/repair/mover.h"
+#include "metad/service/sessions/session_service.h"
+
+namespace lumeofs::metad {
+
+class Housekeeper {
+public:
+    Housekeeper(Leader& leader, ConfigService& configs, SessionService& sessions)
+        : leader_(leader), configs_(configs), sessions_(sessions), mover_(leader, configs) {}
+
+    void tick();  // every beat, when recovered
+    // A joiner was filled, or given up: the next one can be.
+    void joined();
+    void move();  // often: moves go on page by page
+    const Mover& mover() const { return mover_; }
+    ShardKeeper& shards() { return mover_.shards(); }
+
+private:
+    struct Search {   // for a node that has all of a chunk
+        NodeId node;  // that is asked, since then
+        Nanos since = 0;
+        std::map<NodeId, Nanos> asked;
+    };
+    void free_orphans();
+    void bound_trash();
+    void clean_up();
+    void follow_directives();
+    void repair(bool beat);
+    void take_out();
+    void take_out_step(NodeId id);
+    void repair_page(const std::vector<ChunkRow>& rows, std::vector<wire::ConfigChangeT>* changes);
+    std::optional<wire::ConfigChangeT> next_step(const ChunkRow& row);
+    std::optional<wire::ConfigChangeT> elsewhere(const ChunkRow& row);
+    std::optional<wire::ConfigChangeT> seek_holder(const ChunkRow& row);
+    void seek_holders(std::vector<wire::ConfigChangeT>* changes);
+    void repair_awaited(std::vector<wire::ConfigChangeT>* changes);
+    void replace_offline(std::vector<wire::ConfigChangeT>* changes);
+    std::optional<wire::ConfigChangeT> without(NodeId offline,
+                                               const ChunkRow& row,
+                                               const std::vector<Candidate>& candidates);
+    void forget_ended_copies();
+    void carry_out(Changes changes);
+    void drop_garbage(NodeId id);
+
+    Leader& leader_;
+    ConfigService& configs_;
+    SessionService& sessions_;
+    Mover mover_;
+    bool orphans_running_ = false;
+    std::map<InodeId, Nanos> unused_orphans_;  // not open since then, as far as we have looked
+    InodeId orphan_cursor_;
+    bool cleanup_running_ = false;
+    wire::ApplyCleanupT cleanup_;  // the next one
+    Nanos trash_bounded_until_ = 0;
+    bool repair_running_ = false;
+    bool repair_due_ = false;             // a beat came meanwhile
+    std::map<ChunkId, Search> searches_;  // of lost ones
+    ChunkId lost_cursor_;
+    std::map<uint32_t, ChunkId> repair_cursors_;  // by the number of members
+    std::map<NodeId, ChunkId> offline_cursors_;
+    std::map<NodeId, ChunkId> taking_out_;  // a step is under way, for chunks after this one
+};
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,250 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/service/repair/mover.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/base/planted_bug.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr uint32_t kMovesPerPage = 100;
+
+bool costs_zone(const std::vector<Candidate>& all,
+                const std::vector<NodeId>& members,
+                NodeId from,
+                NodeId to) {
+    Loads zones;
+    for (const Candidate& one : all) zones.add_node(one.node, one.zone, 1);
+    return zones.costs_zone(members, {from, to});
+}
+
+}  // namespace
+
+bool Mover::has_work() const {
+    const Nanos now = leader_.loop.now();
+    return balancer_.is_wanted() ||
+           std::any_of(drains_.begin(), drains_.end(), [now](const auto& one) {
+               return one.second.rests_until <= now;
+           });
+}
+
+std::string Mover::hindrance(NodeId node) const {
+    const auto found = drains_.find(node);
+    const bool of_copies = found != drains_.end() && !found->second.hindrance.empty();
+    return of_copies ? found->second.hindrance : shards_.hindrance(node);
+}
+
+// --- the second step: a member goes --------------------------------------------------------------
+
+void Mover::finish_moves(Changes* changes) {
+    const auto rows = leader_.state.overfull(overfull_cursor_, kMovesPerPage);
+    if (rows.empty() && !overfull_cursor_) relieved_.clear();
+    overfull_cursor_ = rows.size() < kMovesPerPage ? ChunkId{} : rows.back().id;
+    for (const ChunkRow& row : rows) finish_move(row, changes);
+}
+
+void Mover::finish_move(const ChunkRow& row, Changes* changes) {
+    if (!leader_.usable(row.members[0])) {
+        if (auto promotion = configs_.promotion(row))
+            changes->list.push_back(std::move(*promotion));
+        return;
+    }
+    if (!configs_.in_force(row) || leader_.is_lost(row)) return;
+    wire::ConfigChangeT change = change_of(row);
+    if (row.joiner) {
+        if (leader_.usable(row.joiner)) return leader_.order_fill(row);
+        change.joiner = 0;
+    } else {
+        std::vector<Holder> members;
+        for (NodeId node : row.members) members.push_back(holder(node, row.id));
+        const auto goes =
+            surplus_member(members, row.wanted, leader_.state.cluster().min_write_replicas);
+        if (!goes) return;
+        std::erase(change.members, goes->value);
+        // The newest member takes the primary's place, so that primaries spread as copies do.
+        if (*goes == row.members[0]) std::reverse(change.members.begin(), change.members.end());
+        std::stable_partition(change.members.begin(), change.members.end(), [this](uint64_t node) {
+            return leader_.usable(NodeId{node});
+        });
+    }
+    relieved_.erase(row.id);
+    changes->to_tell.insert(row.id.value);
+    changes->list.push_back(std::move(change));
+}
+
+Holder Mover::holder(NodeId id, ChunkId chunk) const {
+    if (!leader_.heard(id)) {
+        const bool gone = leader_.state_of(id) == wire::NodeState::offline;
+        return {id, gone ? Holder::gone : Holder::expected_back};
+    }
+    const LiveNode& node = leader_.nodes.at(id);
+    Holder result{id, Holder::well, "", node.free_bytes};
+    for (const NodeRow& row : leader_.node_rows()) {
+        if (row.id == id) result.zone = row.zone;
+    }
+    if (leader_.directive(Directive::maintenance, id)) result.standing = Holder::in_maintenance;
+    if (node.full) result.standing = Holder::full;
+    if (relieved_.contains(chunk) && relieved_.at(chunk) == id) result.standing = Holder::relieved;
+    if (leader_.directive(Directive::decommission, id)) result.standing = Holder::leaving;
+    return result;
+}
+
+// --- the first step: a node joins ----------------------------------------------------------------
+
+// The drained nodes take turns.
+void Mover::begin_moves(Changes* changes) {
+    std::erase_if(drains_, [this](const auto& one) { return !leader_.is_drained(one.first); });
+    for (const DirectiveRow& row : leader_.directives()) {
+        if (leader_.is_drained(row.node)) drains_.try_emplace(row.node);
+    }
+    for (size_t tried = 0; tried < drains_.size(); ++tried) {
+        auto next = drains_.upper_bound(last_drained_);
+        if (next == drains_.end()) next = drains_.begin();
+        last_drained_ = next->first;
+        if (next->second.rests_until > leader_.loop.now()) continue;
+        drain(next->first, next->second, changes);
+        break;
+    }
+    rebalance(changes);
+}
+
+bool Mover::is_at_rest(const ChunkRow& row) const {
+    return !row.joiner && !leader_.pace.under_way().contains(row.id) && configs_.in_force(row) &&
+           !leader_.is_lost(row);
+}
+
+size_t Mover::count_heard(const ChunkRow& row) const {
+    return static_cast<size_t>(std::count_if(row.members.begin(),
+                                             row.members.end(),
+                                             [this](NodeId node) { return leader_.heard(node); }));
+}
+
+void Mover::drain(NodeId node, Drain& drain, Changes* changes) {
+    const bool for_good = leader_.directive(Directive::decommission, node) != nullptr;
+    const Nanos now = leader_.loop.now();
+    if (for_good ? leader_.pace.repairs(now) : !leader_.usable(node)) {
+        drain.rests_until = now + kBeat;
+        return;
+    }
+    const auto rows = leader_.state.chunks_of_node(node, drain.cursor, kMovesPerPage);
+    const std::vector<Candidate> places = move_targets(leader_);
+    for (const ChunkRow& row : rows) {
+        const auto stay = std::count_if(row.members.begin(), row.members.end(), [this](NodeId one) {
+            return leader_.usable(one) && !leader_.directive(Directive::maintenance, one);
+        });
+        const bool member = std::count(row.members.begin(), row.members.end(), node) != 0;
+        const bool needed = for_good ? count_heard(row) <= row.wanted
+                                     : stay < leader_.state.cluster().min_write_replicas;
+        if (member && leader_.is_lost(row)) drain.of_this_pass = "some of its chunks are lost";
+        if (member && is_at_rest(row)) {
+            if (needed && !copy_away(node, row, places, changes)) return;
+            if (!needed && !for_good && row.members[0] == node && !hand_over(row, changes)) return;
+        }
+        drain.cursor = row.id;
+    }
+    if (rows.size() == kMovesPerPage) return;
+    drain = {{}, now + 2 * kBeat, drain.of_this_pass, ""};
+}
+
+bool Mover::copy_away(NodeId node,
+                      const ChunkRow& row,
+                      const std::vector<Candidate>& targets,
+                      Changes* changes) {
+    const auto hindered = [&](const char* why) {
+        drains_[node].of_this_pass = why;
+        return true;
+    };
+    if (!leader_.usable(row.members[0])) {
+        if (auto promotion = configs_.promotion(row))
+            changes->list.push_back(std::move(*promotion));
+        return hindered("the primaries of some chunks are away");
+    }
+    const bool for_good = leader_.directive(Directive::decommission, node) != nullptr;
+    if (for_good && count_heard(row) < row.members.size()) {
+        return hindered("some chunks wait for a member that is away");
+    }
+    if (row.members.size() >= kMaxReplicas) return hindered("a chunk cannot have more members");
+    // The zone of the node is free for the copy that takes its place.
+    std::vector<NodeId> taken = row.members;
+    std::erase(taken, node);
+    for (NodeId old : row.absent) {
+        if (leader_.usable(old) && !leader_.knows_removed(old, row.id)) taken.push_back(old);
+    }
+    const auto chosen = choose_nodes(targets, 1, taken, leader_.prng);
+    if (chosen.empty()) return hindered("no other chunkd is online and has room for a copy");
+    if (for_good && costs_zone(targets, row.members, node, chosen[0])) {
+        return hindered(
+            "two copies would share a zone: no chunkd of another is online and has room");
+    }
+    if (!add_joiner(row, chosen[0], {Purpose::drain, node}, changes)) return false;
+    if (planted_bug("metad.member_goes_first")) {
+        std::erase(changes->list.back().members, node.value);
+        changes->list.back().raise_epoch = true;
+    }
+    return true;
+}
+
+// The old primary stays a member, so the new one serves nothing before the old one knows.
+bool Mover::hand_over(const ChunkRow& row, Changes* changes) {
+    wire::ConfigChangeT change = change_of(row);
+    std::stable_partition(change.members.begin(), change.members.end(), [this](uint64_t node) {
+        return leader_.heard(NodeId{node}) && !leader_.is_drained(NodeId{node});
+    });
+    const NodeId next{change.members[0]};
+    if (next == row.members[0] || count_heard(row) < row.members.size()) return true;
+    if (leader_.nodes.at(next).orders_of(wire::OrderKind::adopt) >= LiveNode::kOrdersMax)
+        return false;
+    changes->to_tell.insert(row.id.value);
+    changes->list.push_back(std::move(change));
+    return true;
+}
+
+bool Mover::add_joiner(const ChunkRow& row, NodeId to, Purpose purpose, Changes* changes) {
+    const Pace::Copy copy{row.members[0], to, row.length, purpose};
+    if (!leader_.pace.allows(copy, leader_.loop.now())) return false;
+    leader_.pace.begin(row.id, copy, leader_.loop.now());
+    wire::ConfigChangeT change = change_of(row);
+    change.joiner = to.value;
+    change.raise_epoch = false;
+    changes->list.push_back(std::move(change));
+    return true;
+}
+
+void Mover::rebalance(Changes* changes) {
+    const std::vector<ChunkRow> rows = balancer_.next_page(relieved_.empty() && shards_.is_idle());
+    if (rows.empty()) return;
+    std::vector<NodeId> places;
+    for (const Candidate& one : move_targets(leader_)) {
+        if (one.usable) places.push_back(one.node);
+    }
+    for (const ChunkRow& row : rows) {
+        if (row.stripe && !rebalance_shards(row, places)) return;
+        if (row.stripe) continue;
+        const bool whole = row.members.size() == row.wanted && count_heard(row) == row.wanted;
+        std::optional<Loads::Move> move;
+        if (whole && row.wanted < kMaxReplicas && is_at_rest(row) && !balancer_.loads().is_even()) {
+            move = balancer_.loads().best_move(row.members, row.length, places);
+        }
+        if (move && !leader_.knows_removed(move->to, row.id)) return;
+        if (move && !add_joiner(row, move->to, {Purpose::rebalance}, changes)) return;
+        if (move) relieved_[row.id] = move->from;
+        balancer_.passed(row, move);
+    }
+}
+
+// False: the pace does not allow it now.
+bool Mover::rebalance_shards(const ChunkRow& row, const std::vector<NodeId>& places) {
+    const StripeRow& stripe = *row.stripe;
+    std::optional<Loads::Move> move;
+    if (shards_.is_at_rest(stripe) && shards_.online(stripe) == stripe.width() &&
+        !balancer_.loads().is_even()) {
+        move = balancer_.loads().best_move(stripe.nodes, row.bytes_per_holder(), places);
+    }
+    if (move && !shards_.move(row, move->from, move->to, {Purpose::rebalance})) return false;
+    balancer_.passed(row, move);
+    return true;
+}
+
+}  // namespace lumeofs::metad

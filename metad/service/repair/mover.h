@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+// Mover: plans the moves of copies that administrators ask for. The housekeeper carries them out.
+//
+//   decommission  every copy on the node moves
+//   maintenance   the node hands its primaries over, and a chunk that could not be written without
+//                 it gets a further copy
+//   rebalance     copies move from fuller nodes to emptier ones (balancer.h)
+//
+// A move begins with a joiner, and ends when the chunk has a member too many and one goes. So no
+// chunk has a copy less on its way. Chunks between the two steps are found by an index of the
+// state: a new leader ends every move, also one whose directive was withdrawn.
+// Each call reads one page. single-thread: the metad loop.
+#pragma once
+
+#include "metad/service/chunks/config_service.h"
+#include "metad/service/repair/balancer.h"
+#include "metad/service/repair/shard_keeper.h"
+
+namespace lumeofs::metad {
+
+struct Changes {
+    std::vector<wire::ConfigChangeT> list;
+    std::set<uint64_t> to_tell;  // chunks whose primaries are to hear of it at once
+};
+
+class Mover {
+public:
+    Mover(Leader& leader, ConfigService& configs)
+        : leader_(leader), configs_(configs), balancer_(leader), shards_(leader) {}
+
+    bool has_work() const;
+    void finish_moves(Changes* changes);
+    void begin_moves(Changes* changes);
+
+    // Why chunks stayed on the node in the last pass over them; "" if none had to.
+    std::string hindrance(NodeId node) const;
+    const Balancer& balancer() const { return balancer_; }
+    ShardKeeper& shards() { return shards_; }
+
+private:
+    struct Drain {
+        ChunkId cursor;
+        Nanos rests_until = 0;
+        std::string hindrance, of_this_pass;
+    };
+
+    void finish_move(const ChunkRow& row, Changes* changes);
+    Holder holder(NodeId node, ChunkId chunk) const;
+    bool is_at_rest(const ChunkRow& row) const;
+    size_t count_heard(const ChunkRow& row) const;
+    void drain(NodeId node, Drain& drain, Changes* changes);
+    void rebalance(Changes* changes);
+    bool rebalance_shards(const ChunkRow& row, const std::vector<NodeId>& places);
+    // False: the pace does not allow it now, and the page is to go on here.
+    bool copy_away(NodeId node,
+                   const ChunkRow& row,
+                   const std::vector<Candidate>& targets,
+                   Changes* changes);
+    bool hand_over(const ChunkRow& row, Changes* changes);
+    bool add_joiner(const ChunkRow& row, NodeId to, Purpose purpose, Changes* changes);
+
+    Leader& leader_;
+    ConfigService& configs_;
+    Balancer balancer_;
+    ShardKeeper shards_;
+    std::map<NodeId, Drain> drains_;
+    NodeId last_drained_;
+    ChunkId overfull_cursor_;
+    std::map<ChunkId, NodeId> relieved_;  // for whose sake the rebalance has added a joiner
+};
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,204 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/service/repair/planner.h"
+
+#include <algorithm>
+
+#include "common/base/log.h"
+#include "common/base/planted_bug.h"
+
+namespace lumeofs::metad {
+
+namespace {
+
+constexpr uint32_t kPlannedPerPage = 200;
+constexpr size_t kReadyMax = 4'096;
+constexpr size_t kJobsAtLeast = 2;   // at a time; else one for every two nodes
+constexpr int kLastChunkWaits = 24;  // times as long, up to a day
+
+}  // namespace
+
+void Planner::go_on() {
+    growth_.go_on();
+    if (!cursor_ && leader_.loop.now() >= next_pass_) {
+        const bool has_policies = leader_.state.has_policies();
+        if (std::exchange(is_pass_due_, has_policies) || has_policies) read_page();
+    } else if (cursor_) {
+        read_page();
+    }
+    begin_jobs();
+}
+
+void Planner::tick() {
+    std::vector<ChunkId> failed;
+    for (auto& [chunk, job] : jobs_) {
+        if (job.errand.has_failed(leader_)) failed.push_back(chunk);
+    }
+    for (ChunkId chunk : failed) fail(chunk);
+    for (const StripeRow& stripe : leader_.state.unfinished_stripes(kPlannedPerPage)) {
+        if (stripe.is_job() && !jobs_.contains(stripe.chunk)) swap(stripe.id, 0, [](bool) {});
+    }
+}
+
+// --- the pass ------------------------------------------------------------------------------------
+
+void Planner::read_page() {
+    const auto rows = leader_.state.chunks(cursor_, kPlannedPerPage);
+    const auto nodes =
+        static_cast<size_t>(std::ranges::count_if(roomy_nodes(), &Candidate::usable));
+    wire::ApplyWantedT command;
+    for (const ChunkRow& row : rows) {
+        fewest_of_this_pass_ = std::min<size_t>(fewest_of_this_pass_, row.copies_wanted());
+        const std::optional<Policy> policy = policy_of(row);
+        if (!policy) continue;
+        const uint32_t wanted = policy->replicas;
+        if (row.wanted != wanted) {
+            command.chunks.push_back(row.id.value);
+            command.wanted.push_back(wanted);
+        }
+        if (!is_to_be_coded(row, *policy)) continue;
+        const std::string_view what = waits_for(row, *policy, nodes);
+        ++of_this_pass_[what];
+        if (what == kTurn && ready_.size() < kReadyMax) ready_.insert(row.id);
+    }
+    if (!command.chunks.empty()) {
+        propose(leader_, std::move(command), [this](bool) { is_pass_due_ = true; });
+    }
+    cursor_ = rows.size() < kPlannedPerPage ? ChunkId{} : rows.back().id;
+    if (cursor_) return;
+    waiting_ = std::exchange(of_this_pass_, {});
+    fewest_ = std::exchange(fewest_of_this_pass_, kMaxReplicas);
+    next_pass_ = leader_.loop.now() + kBeat / 2;
+}
+
+// Nothing: the chunk stays as it is.
+std::optional<Policy> Planner::policy_of(const ChunkRow& row) const {
+    if (row.is_coded() || !leader_.state.inode(row.last_owner)) return std::nullopt;
+    return leader_.state.policy_of(row.last_owner);
+}
+
+bool Planner::is_to_be_coded(const ChunkRow& row, const Policy& policy) const {
+    return policy.is_coded() && row.length >= leader_.settings.coded_min_bytes &&
+           row.reached.sequence != 0 && !row.origin;
+}
+
+// Shards are made before the copies go, and must not take the room that repair needs.
+std::vector<Candidate> Planner::roomy_nodes() const {
+    std::vector<Candidate> all = move_targets(leader_);
+    for (Candidate& one : all) {
+        one.usable = one.usable && one.free_bytes >= leader_.nodes.at(one.node).used_bytes / 9;
+    }
+    return all;
+}
+
+// Programs can set the mtime, but not the ctime. The end of a file may be that of a log, which is
+// not to go to and fro [42].
+bool Planner::is_cold(const ChunkRow& row, const Policy& policy) const {
+    if (planted_bug("chunkd.encodes_unsealed")) return true;  // else it seldom meets a writer
+    const auto attr = leader_.state.inode(row.last_owner);
+    if (!attr || leader_.leases.written_by_other({}, row.last_owner) ||
+        leader_.state.grower(row.last_owner)) {
+        return false;
+    }
+    const bool is_end = row.length < kChunkSize && policy.cold < kDay;
+    const Nanos cold = is_end ? std::min(kLastChunkWaits * policy.cold, kDay) : policy.cold;
+    return std::max(leader_.loop.wall_now(), leader_.state.last_now_ns()) - attr->ctime_ns >= cold;
+}
+
+// After the swap nobody tells a node that it was taken out, so each must know it before [3].
+std::string_view Planner::waits_for(const ChunkRow& row, const Policy& policy, size_t nodes) const {
+    if (jobs_.contains(row.id)) return kTurn;
+    if (nodes < policy.k + policy.m) return kNodes;
+    if (!is_cold(row, policy)) return kCold;
+    const auto is_heard = [this](NodeId node) { return leader_.heard(node); };
+    const auto knows = [&](NodeId node) { return leader_.knows_removed(node, row.id); };
+    if (row.joiner || row.members.size() != row.wanted ||
+        !std::ranges::all_of(row.members, is_heard) || !std::ranges::all_of(row.absent, knows) ||
+        !configs_.in_force(row) || leader_.is_lost(row)) {
+        return kCopies;
+    }
+    return rests_.has(row.id, leader_.loop.now()) ? kAgain : kTurn;
+}
+
+// --- jobs ----------------------------------------------------------------------------------------
+
+void Planner::begin_jobs() {
+    const Nanos now = leader_.loop.now();
+    if (ready_.empty() || leader_.pace.repairs(now) || !leader_.consensus.has_room()) return;
+    const std::vector<Candidate> roomy = roomy_nodes();
+    const size_t most = std::max(kJobsAtLeast, roomy.size() / 2);
+    for (uint32_t left = kPlannedPerPage; left > 0 && !ready_.empty() && jobs_.size() < most;
+         --left) {
+        const ChunkId id = ready_.extract(ready_.begin()).value();
+        const auto row = leader_.state.chunk(id);
+        const auto policy = row ? policy_of(*row) : std::nullopt;
+        if (!policy || !is_to_be_coded(*row, *policy) || jobs_.contains(id)) continue;
+        const auto nodes = choose_nodes(roomy, policy->k + policy->m, {}, leader_.prng);
+        if (waits_for(*row, *policy, nodes.size()) != kTurn || leader_.state.stripe_of_chunk(id))
+            continue;
+        Pace::Copy copy{row->members[0], nodes[0], row->length, {Purpose::conversion}};
+        if (copy.to == copy.from) copy.to = nodes[1];
+        copy.is_coded = true;
+        if (!leader_.pace.allows(copy, now)) {
+            ready_.insert(id);
+            return;
+        }
+        leader_.pace.begin(id, copy, now);
+        begin(*row, policy->k, nodes);
+    }
+}
+
+void Planner::begin(const ChunkRow& row, uint32_t k, const std::vector<NodeId>& nodes) {
+    wire::ApplyJobT command;
+    command.chunk = row.id.value;
+    command.epoch = row.epoch.value;
+    command.k = k;
+    Job& job = jobs_[row.id];
+    for (NodeId node : nodes) {
+        command.nodes.push_back(node.value);
+        job.starts[node] = leader_.nodes.at(node).incarnation;
+    }
+    propose(leader_, std::move(command), [this, id = row.id](bool begun) {
+        const auto sealed = leader_.state.chunk(id);
+        const auto stripe = leader_.state.stripe_of_chunk(id);
+        if (!begun || !sealed || !stripe || sealed->epoch != stripe->sealed) return fail(id);
+        jobs_.at(id).errand.give(
+            leader_, sealed->members[0], wire::OrderKind::encode, *sealed, *stripe);
+    });
+}
+
+// A node that has gone since it took its shard may come back without.
+void Planner::ended(ChunkId stripe, uint64_t order, const Result<uint32_t>& blocks) {
+    const auto job =
+        std::ranges::find_if(jobs_, [&](const auto& one) { return one.second.errand.is(order); });
+    if (job == jobs_.end()) return;
+    const ChunkId chunk = job->first;
+    const bool all_here = std::ranges::all_of(job->second.starts, [this](const auto& one) {
+        return leader_.heard(one.first) && leader_.nodes.at(one.first).incarnation == one.second;
+    });
+    if (!blocks)
+        LFS_LOG(info, "chunk {} was not encoded: {}", chunk.value, blocks.status().to_string());
+    if (!blocks || !all_here) return fail(chunk);
+    job->second.errand = {};
+    swap(stripe, *blocks, [this, chunk, bytes = *blocks * kBlockSize](bool swapped) {
+        if (!swapped) return fail(chunk);
+        jobs_.erase(chunk);
+        rests_.forget(chunk);
+        leader_.pace.finish(chunk, bytes, leader_.loop.now());
+        begin_jobs();
+    });
+}
+
+void Planner::swap(ChunkId stripe, uint32_t blocks, std::function<void(bool)> done) {
+    wire::ApplySwapT command;
+    command.stripe = stripe.value;
+    command.blocks = blocks;
+    propose(leader_, command, std::move(done));
+}
+
+void Planner::fail(ChunkId chunk) {
+    jobs_.erase(chunk);
+    leader_.pace.give_up(chunk);
+    rests_.failed(chunk, leader_.loop.now());
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,74 @@
+// SPDX-License-Identifier: Apache-2.0
+// Planner: makes chunks follow the policy of their owner. While any policy is set it goes round the
+// chunk table, a page at a time, and once more after the last one was removed.
+//
+// `replica:N` changes how many copies a chunk wants; repair and the mover do the rest. `ec:K+M`
+// converts a chunk when its file is cold and all of it is well:
+//   1. ApplyJob seals the chunk and gives the stripe an id.
+//   2. The primary is ordered to encode it (chunkd's encoder.h).
+//   3. ApplySwap puts the shards in the place of the copies, if the seal's epoch still holds.
+// A job that fails is forgotten here. A job that nobody here knows is given up, also one of
+// an earlier leader: its shards are garbage, and the next try has another id [87]. Conversions
+// give way to repair. Coded chunks stay as they are until they are written.
+// single-thread: the metad loop.
+#pragma once
+
+#include <set>
+
+#include "common/base/policy.h"
+#include "metad/service/chunks/config_service.h"
+#include "metad/service/repair/errands.h"
+#include "metad/service/repair/replica_growth.h"
+
+namespace lumeofs::metad {
+
+class Planner {
+public:
+    // Chunks that are to be coded and are not, by what they wait for.
+    using Waiting = std::map<std::string_view, uint64_t>;
+    static constexpr std::string_view kTurn = "their turn";
+    static constexpr std::string_view kCold = "their files to become cold";
+    static constexpr std::string_view kCopies = "all their copies to be online";
+    static constexpr std::string_view kNodes = "K+M chunkds that are online and below 90 %";
+    static constexpr std::string_view kAgain = "another try (reserved space is never coded)";
+
+    Planner(Leader& leader, ConfigService& configs) : leader_(leader), configs_(configs) {}
+
+    void go_on();  // often
+    void tick();   // every beat
+    void ended(ChunkId stripe, uint64_t order, const Result<uint32_t>& blocks);
+
+    const Waiting& waiting() const { return waiting_; }  // in the last pass
+    size_t fewest_copies() const { return fewest_; }     // that a chunk is to have, likewise
+
+private:
+    struct Job {
+        std::map<NodeId, Incarnation> starts;  // of its nodes
+        Errand errand;
+    };
+
+    void read_page();
+    std::vector<Candidate> roomy_nodes() const;
+    std::optional<Policy> policy_of(const ChunkRow& row) const;
+    bool is_to_be_coded(const ChunkRow& row, const Policy& policy) const;
+    std::string_view waits_for(const ChunkRow& row, const Policy& policy, size_t nodes) const;
+    bool is_cold(const ChunkRow& row, const Policy& policy) const;
+    void begin_jobs();
+    void begin(const ChunkRow& row, uint32_t k, const std::vector<NodeId>& nodes);
+    void swap(ChunkId stripe, uint32_t blocks, std::function<void(bool)> done);
+    void fail(ChunkId chunk);
+
+    Leader& leader_;
+    ConfigService& configs_;
+    ReplicaGrowth growth_{leader_};
+    bool is_pass_due_ = false;
+    Nanos next_pass_ = 0;
+    ChunkId cursor_;
+    Waiting waiting_, of_this_pass_;
+    size_t fewest_ = kMaxReplicas, fewest_of_this_pass_ = kMaxReplicas;
+    std::set<ChunkId> ready_;
+    std::map<ChunkId, Job> jobs_;  // by chunk
+    Rests rests_;
+};
+
+}  // namespace lumeofs::metad

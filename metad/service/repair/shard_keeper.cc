@@ -1,0 +1,278 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/service/repair/shard_keeper.h"
+
+#include <algorithm>
+
+#include "common/base/log.h"
+
+namespace lumeofs::metad {
+
+namespace {
+
+constexpr uint32_t kStripesPerPage = 100;
+constexpr uint32_t kReportedPerTurn = 2'048;
+constexpr size_t kReportsMax = 4'096;     // what is beyond is found by the next report
+constexpr size_t kDoubtsMax = 64 * 1024;  // more wait in their reports
+
+}  // namespace
+
+void ShardKeeper::tick() {
+    std::vector<ChunkId> failed;
+    for (auto& [id, task] : tasks_) {
+        if (task.errand.has_failed(leader_)) failed.push_back(id);
+    }
+    for (ChunkId id : failed) fail(id);
+    for (const StripeRow& stripe : leader_.state.unfinished_stripes(kStripesPerPage)) {
+        if (stripe.is_job() || tasks_.contains(stripe.id)) continue;
+        if (const auto row = leader_.state.any_chunk(stripe.id))
+            commit(*row, {}, false, [](bool) {});
+    }
+    std::erase_if(lost_, [this](ChunkId id) {
+        const auto stripe = leader_.state.stripe(id);
+        return !stripe || !rests_.has(id, leader_.loop.now() - kMinute);
+    });
+    take_strays();
+    plan();
+}
+
+void ShardKeeper::plan() {
+    read_reports();
+    mend_doubted();
+    for (const auto& [id, node] : leader_.nodes) {
+        if (leader_.state_of(id) == wire::NodeState::offline ||
+            leader_.directive(Directive::decommission, id)) {
+            empty(id, leaving_[id]);
+        } else {
+            leaving_.erase(id);
+        }
+    }
+}
+
+uint32_t ShardKeeper::online(const Stripe& stripe) const {
+    const auto task = tasks_.find(stripe.id);
+    const NodeId mended = task == tasks_.end() ? NodeId{} : task->second.node;
+    return static_cast<uint32_t>(std::ranges::count_if(stripe.nodes, [&](NodeId node) {
+        return leader_.usable(node) && node != mended && !doubts_.contains({stripe.id, node});
+    }));
+}
+
+size_t ShardKeeper::doubted() const {
+    const auto waiting = std::ranges::count_if(doubts_, [this](const auto& one) {
+        return leader_.usable(one.second) && !lost_.contains(one.first);
+    });
+    const auto in_place =
+        std::ranges::count_if(tasks_, [](const auto& one) { return !one.second.moves; });
+    return static_cast<size_t>(waiting + in_place);
+}
+
+bool ShardKeeper::is_at_rest(const StripeRow& stripe) const {
+    return !stripe.is_job() && !stripe.joiner && !tasks_.contains(stripe.id) &&
+           !rests_.has(stripe.id, leader_.loop.now());
+}
+
+std::string ShardKeeper::hindrance(NodeId node) const {
+    const auto found = leaving_.find(node);
+    return found == leaving_.end() ? "" : found->second.hindrance;
+}
+
+// --- shards that may be gone ---------------------------------------------------------------------
+
+void ShardKeeper::reported(const wire::ChunkReportT& report) {
+    Report page{NodeId{report.node}, ChunkId{report.after}, ChunkId{report.end}, {}};
+    for (const auto& one : report.chunks) {
+        if (one->epoch == kShardWhole.value && !one->doubtful) page.whole.emplace(one->chunk);
+        if (one->stripe) note_stray(page.node, *one);
+    }
+    if (reports_.size() < kReportsMax) reports_.push_back(std::move(page));
+    read_reports();
+}
+
+// A shard may have been made since the report. An order to mend it costs nothing then.
+void ShardKeeper::read_reports() {
+    for (uint32_t read = 0;
+         read < kReportedPerTurn && !reports_.empty() && doubts_.size() < kDoubtsMax;
+         read += kStripesPerPage) {
+        Report& report = reports_.front();
+        const auto ids = leader_.state.stripes_of_node(report.node, report.after, kStripesPerPage);
+        for (ChunkId id : ids) {
+            report.after = id;
+            if (id <= report.end && !report.whole.contains(id)) doubt(id, report.node);
+        }
+        if (ids.size() < kStripesPerPage || report.after >= report.end) reports_.pop_front();
+    }
+}
+
+void ShardKeeper::mend_doubted() {
+    for (size_t left = std::min<size_t>(kStripesPerPage, doubts_.size()); left > 0; --left) {
+        const auto next = doubts_.upper_bound(doubt_cursor_);
+        const auto [id, node] = doubt_cursor_ = next == doubts_.end() ? *doubts_.begin() : *next;
+        const auto stripe = leader_.state.stripe(id);
+        if (!stripe || !(stripe->lies_on(node) || stripe->joiner == node)) {
+            doubts_.erase({id, node});
+            continue;
+        }
+        if (!is_at_rest(*stripe) || !leader_.usable(node)) continue;
+        const auto row = leader_.state.any_chunk(id);
+        if (!row) continue;
+        const bool has_room = leader_.nodes.at(node).free_bytes >= kChunkSize;
+        const auto home = has_room ? stray(*stripe, node) : new_home(*stripe, node);
+        const Task task{home.value_or(node), stripe->shard_of(node), home.has_value()};
+        if (begin(*row, task, {}) && !task.moves) doubts_.erase({id, node});
+    }
+}
+
+// --- shards that adopted metadata does not know -------------------------------------------------
+
+void ShardKeeper::note_stray(NodeId node, const wire::HeldChunkT& held) {
+    const ChunkId id{held.chunk};
+    const auto known = leader_.state.stripe(id);
+    if (known && !known->is_job() && known->lies_on(node)) return;
+    if (strays_.size() >= kDoubtsMax && !strays_.contains(id)) return;
+    wire::StripeT& found = strays_.try_emplace(id, *held.stripe).first->second;
+    if (held.shard < found.nodes.size()) found.nodes[held.shard] = node.value;
+}
+
+// The node to which this shard had moved.
+std::optional<NodeId> ShardKeeper::stray(const StripeRow& stripe, NodeId old) const {
+    const auto found = strays_.find(stripe.id);
+    if (found == strays_.end() || found->second.nodes.size() != stripe.width()) return std::nullopt;
+    const NodeId node{found->second.nodes[stripe.shard_of(old)]};
+    return leader_.usable(node) && !stripe.lies_on(node) ? std::optional(node) : std::nullopt;
+}
+
+// Chunks that were coded after the metadata was saved: their primaries find that no copy is left.
+void ShardKeeper::take_strays() {
+    auto at = strays_.upper_bound(stray_cursor_);
+    for (uint32_t left = kReportedPerTurn / 4; left > 0 && at != strays_.end(); --left) {
+        const auto& [id, found] = *at;
+        stray_cursor_ = id;
+        const auto row = leader_.state.any_chunk(ChunkId{found.chunk});
+        if (row && !row->stripe && leader_.is_lost(*row) && stripe_of(&found)) {
+            wire::ApplySwapT command;
+            command.found = std::make_unique<wire::StripeT>(found);
+            command.epoch = row->epoch.value;
+            propose(leader_, std::move(command), [](bool) {});  // else in the next pass
+        }
+        const bool is_done =
+            !row || (row->stripe && to_wire_ptr(*row->stripe)->nodes == found.nodes);
+        at = is_done ? strays_.erase(at) : std::next(at);
+    }
+    if (at == strays_.end()) stray_cursor_ = {};
+}
+
+// --- nodes that go -------------------------------------------------------------------------------
+
+// The zone of the old node is free for the new one.
+std::optional<NodeId> ShardKeeper::new_home(const StripeRow& stripe, NodeId old) {
+    if (const auto has_it = stray(stripe, old)) return has_it;
+    std::vector<Candidate> targets = move_targets(leader_);
+    std::erase_if(targets, [old](const Candidate& one) { return one.node == old; });
+    const auto chosen = choose_nodes(targets, 1, stripe.nodes, leader_.prng);
+    return chosen.empty() ? std::nullopt : std::optional(chosen[0]);
+}
+
+// In each page those go first that can stand the fewest further losses.
+void ShardKeeper::empty(NodeId node, Leaving& leaving) {
+    const bool is_repair = leader_.state_of(node) == wire::NodeState::offline;
+    if (!is_repair && leader_.pace.repairs(leader_.loop.now())) return;
+    const auto ids = leader_.state.stripes_of_node(node, leaving.cursor, kStripesPerPage);
+    std::multimap<int, ChunkRow> by_spare;
+    for (ChunkId id : ids) {
+        auto row = leader_.state.any_chunk(id);
+        if (!row || !row->stripe->lies_on(node) || !is_at_rest(*row->stripe)) continue;
+        by_spare.emplace(int(online(*row->stripe)) - int(row->stripe->k), std::move(*row));
+    }
+    for (const auto& [spare, row] : by_spare) {
+        const auto home = new_home(*row.stripe, node);
+        if (!home) {
+            leaving.of_this_pass =
+                "no chunkd without a shard of the same chunk is online and has room";
+        } else if (spare < 0 && !leader_.usable(node) && !stray(*row.stripe, node)) {
+            leaving.of_this_pass = "too few shards of some chunks are online";
+        } else if (!move(row, node, *home, is_repair ? Purpose() : Purpose{Purpose::drain, node})) {
+            return;
+        }
+    }
+    if (ids.size() < kStripesPerPage) {
+        leaving = {{}, leaving.of_this_pass, ""};
+    } else {
+        leaving.cursor = ids.back();
+    }
+}
+
+// --- a task --------------------------------------------------------------------------------------
+
+bool ShardKeeper::move(const ChunkRow& row, NodeId from, NodeId to, Purpose purpose) {
+    return begin(row, {to, row.stripe->shard_of(from), true}, purpose);
+}
+
+// The rate holds back no shard of a chunk that could not stand another loss.
+bool ShardKeeper::begin(const ChunkRow& row, const Task& task, Purpose purpose) {
+    const StripeRow& stripe = *row.stripe;
+    const Nanos now = leader_.loop.now();
+    const bool is_repair = purpose.kind == Purpose::repair;
+    const bool urgent = is_repair && online(stripe) <= stripe.k;
+    Pace::Copy copy{stripe.nodes[task.shard], task.node, urgent ? 0 : stripe.part_bytes(), purpose};
+    if (is_repair) copy.from = stripe.nodes[leader_.prng.below(stripe.width())];
+    copy.is_coded = true;
+    if (is_repair) leader_.pace.note_repair(now);
+    if (urgent ? !leader_.pace.has_place(task.node) : !leader_.pace.allows(copy, now)) return false;
+    leader_.pace.begin(stripe.id, copy, now);
+    tasks_[stripe.id] = task;
+    const auto order = [this, row, id = stripe.id](bool may) {
+        if (!may) return fail(id);
+        Task& begun = tasks_.at(id);
+        begun.errand.give(
+            leader_, begun.node, wire::OrderKind::mend_shard, row, *row.stripe, begun.shard);
+    };
+    if (task.moves) {
+        commit(row, task, false, order);
+    } else {
+        order(true);
+    }
+    return true;
+}
+
+void ShardKeeper::commit(const ChunkRow& row,
+                         const Task& task,
+                         bool done,
+                         std::function<void(bool)> then) {
+    wire::ApplyShardT command;
+    command.chunk = row.id.value;
+    command.epoch = row.epoch.value;
+    command.index = task.shard;
+    command.node = task.node.value;
+    command.done = done;
+    propose(leader_, command, std::move(then));
+}
+
+void ShardKeeper::ended(ChunkId id, uint64_t order, const Result<uint32_t>& blocks) {
+    const auto task = tasks_.find(id);
+    if (task == tasks_.end() || !task->second.errand.is(order)) return;
+    const auto row = leader_.state.any_chunk(id);
+    if (blocks.code() == Errc::corrupt && row && lost_.insert(id).second) {
+        LFS_LOG(error, "chunk {}: too many of its shards are damaged or gone", row->id.value);
+    }
+    if (!blocks || !row) return fail(id);
+    const auto finish = [this, id, bytes = *blocks * kBlockSize](bool well) {
+        if (!well) return fail(id);
+        tasks_.erase(id);
+        rests_.forget(id);
+        lost_.erase(id);
+        leader_.pace.finish(id, bytes, leader_.loop.now());
+        if (tasks_.size() < leader_.settings.joins_per_node) plan();
+    };
+    if (!task->second.moves) return finish(true);
+    task->second.errand = {};
+    commit(*row, task->second, true, finish);
+}
+
+// Its joiner is given up in the next beat.
+void ShardKeeper::fail(ChunkId id) {
+    const auto task = tasks_.extract(id);
+    if (!task.mapped().moves) doubt(id, task.mapped().node);
+    leader_.pace.give_up(id);
+    rests_.failed(id, leader_.loop.now());
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,85 @@
+// SPDX-License-Identifier: Apache-2.0
+// ShardKeeper: keeps the shards of coded chunks whole, and moves them.
+//
+//   a node does not report a shard of its own   it is ordered to mend it, in place
+//   a node is offline, or is decommissioned     the shard moves
+//   the rebalance asks for it                   the shard moves
+//   adopted metadata does not know of a shard   it counts, if what it replaced is gone [18]
+//
+// A move is a joiner in the stripe's row, the same order to that node, and then the commit that
+// puts it in the old one's place. So no chunk has a shard less on its way. A stripe has one task at
+// a time. Tasks end with the leadership: the next leader gives their joiners up, and the nodes
+// report to it anew. Each turn reads a bounded number of rows. single-thread: the metad loop.
+#pragma once
+
+#include <deque>
+#include <set>
+
+#include "metad/service/repair/errands.h"
+
+namespace lumeofs::metad {
+
+class ShardKeeper {
+public:
+    explicit ShardKeeper(Leader& leader) : leader_(leader) {}
+
+    void tick();  // every beat
+    void reported(const wire::ChunkReportT& report);
+    void doubt(ChunkId stripe, NodeId node) { doubts_.emplace(stripe, node); }
+    void ended(ChunkId stripe, uint64_t order, const Result<uint32_t>& blocks);
+    // False: the pace does not allow it now.
+    bool move(const ChunkRow& row, NodeId from, NodeId to, Purpose purpose);
+
+    bool is_idle() const { return tasks_.empty(); }
+    bool is_at_rest(const StripeRow& stripe) const;
+    // Shards on nodes that are online, as far as they are not known to be gone.
+    uint32_t online(const Stripe& stripe) const;
+    size_t doubted() const;  // shards that a node online may lack
+    const std::set<ChunkId>& lost() const {
+        return lost_;
+    }  // stripes that too few shards are left of
+    // Why shards stayed on the node in the last pass over them; "" if none had to.
+    std::string hindrance(NodeId node) const;
+
+private:
+    struct Task {
+        NodeId node;
+        uint32_t shard = 0;
+        bool moves = false;
+        Errand errand = {};
+    };
+    struct Report {
+        NodeId node;
+        ChunkId after, end;  // still to be looked at
+        std::set<ChunkId> whole;
+    };
+    struct Leaving {
+        ChunkId cursor;
+        std::string hindrance, of_this_pass;
+    };
+
+    void plan();
+    void note_stray(NodeId node, const wire::HeldChunkT& held);
+    void take_strays();
+    std::optional<NodeId> stray(const StripeRow& stripe, NodeId old) const;
+    void read_reports();
+    void mend_doubted();
+    void empty(NodeId node, Leaving& leaving);
+    bool begin(const ChunkRow& row, const Task& task, Purpose purpose);
+    std::optional<NodeId> new_home(const StripeRow& stripe, NodeId old);
+    void commit(const ChunkRow& row, const Task& task, bool done, std::function<void(bool)> then);
+    void fail(ChunkId stripe);
+
+    Leader& leader_;
+    std::map<ChunkId, Task> tasks_;  // by stripe
+    Rests rests_;
+    std::deque<Report> reports_;
+    std::set<std::pair<ChunkId, NodeId>> doubts_;
+    std::pair<ChunkId, NodeId> doubt_cursor_;
+    std::set<ChunkId> lost_;
+    std::map<NodeId, Leaving> leaving_;
+    std::map<ChunkId, wire::StripeT> strays_;  // with the nodes that have reported them
+    ChunkId stray_cursor_;
+};
+
+}  // namespace lumeofs::metad

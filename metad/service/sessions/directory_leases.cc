@@ -1,0 +1,151 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/service/sessions/directory_leases.h"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+
+#include "common/base/planted_bug.h"
+#include "common/wire/footprint.h"
+#include "metad/service/sessions/directory_news.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr Nanos kPauseLeast = 2 * kSecond;
+constexpr Nanos kPauseMost = 64 * kSecond;
+constexpr size_t kPausesMax = 64 * 1024;  // then all are forgotten
+
+}  // namespace
+
+// A file that he has open is nobody else's alone. His write-backs must wait for no recall [29].
+InodeId DirectoryLeases::cover(SessionId session, InodeId ino) const {
+    const LeaseTable& leases = leader_.leases;
+    if (leases.has_open(session, ino) || leases.held(session, ino) != Lease::none) return {};
+    const InodeId directory = leader_.state.directory_of(ino);
+    if (directory != ino && planted_bug("metad.files_not_covered")) return {};
+    return directory && leases.written_by_other(session, directory) ? directory : InodeId{};
+}
+
+bool DirectoryLeases::revoke_covers(SessionId session,
+                                    const std::vector<InodeId>& inodes,
+                                    Task again) {
+    for (InodeId ino : inodes) {
+        const InodeId directory = cover(session, ino);
+        if (!directory) continue;
+        pause(directory);
+        leader_.leases.claim(session,
+                             directory,
+                             Claim::change,
+                             leader_.loop.now(),
+                             leader_.guarded(std::move(again)));
+        return true;
+    }
+    return false;
+}
+
+void DirectoryLeases::pause(InodeId directory) {
+    const Nanos now = leader_.loop.now();
+    if (pauses_.size() >= kPausesMax) pauses_.clear();
+    Pause& pause = pauses_[directory];
+    if (now >= pause.until) {
+        const bool recurs = now - pause.until < 2 * pause.length;
+        pause.length = recurs ? std::min(2 * pause.length, kPauseMost) : kPauseLeast;
+    }
+    pause.until = now + pause.length;
+}
+
+bool DirectoryLeases::grant(SessionId session, const wire::AttrT& directory, bool first_page) {
+    const InodeId ino{directory.ino};
+    const Nanos now = leader_.loop.now();
+    LeaseTable& leases = leader_.leases;
+    if (leases.held(session, ino) != Lease::write) {
+        if (!first_page) return false;  // he has lost it, and his log may not know yet
+        const auto pause = pauses_.find(ino);
+        const bool paused = pause != pauses_.end() && now < pause->second.until;
+        // While strangers may come, everything counts as open.
+        const bool calm = leader_.readers.is_calm(session, ino, now) ||
+                          planted_bug("metad.writer_beside_readers");
+        if (paused || directory.nlink == 0 || leases.is_open(ino) ||
+            !leases.grantable(session, ino) || !calm)
+            return false;
+        const bool counted =
+            !leader_.state.quotas_over(ino).empty() && !planted_bug("metad.log_below_quota");
+        if (counted || gates_.bars_lease(session, ino)) return false;
+        leases.grant(session, ino, Lease::write);
+    }
+    leader_.readers.give(session, ino, now);
+    return true;
+}
+
+// The directory itself is his alone if no other kernel must hear of its rename or removal.
+void DirectoryLeases::find_alone(const LiveSession& session, wire::MetaReplyT* page) const {
+    const InodeId directory{page->attr->ino};
+    if (!DirectoryNews::concerns_others(leader_, session.id, directory))
+        page->alone.push_back(directory.value);
+    const LeaseTable& leases = leader_.leases;
+    for (const auto& entry : page->entries) {
+        const InodeId ino{entry->ino};
+        if (!entry->attr || S_ISDIR(entry->attr->mode)) continue;
+        const bool one_name =
+            entry->attr->nlink == 1 && leader_.state.directory_of(ino) == directory;
+        if (!one_name && !planted_bug("metad.links_are_alone")) continue;
+        if (leases.only_opener(session.id, ino) && leases.grantable(session.id, ino) &&
+            !leases.stranger_may_hold(ino) && !leader_.readers.others_have(session.id, ino))
+            page->alone.push_back(ino.value);
+    }
+}
+
+// By the state before the batch. If an operation has moved a name since, that one was checked.
+bool DirectoryLeases::is_leased(SessionId session,
+                                const wire::LoggedOpT& op,
+                                const std::set<InodeId>& made) const {
+    const auto holds = [&](InodeId ino) {
+        return made.contains(ino) || leader_.leases.held(session, ino) == Lease::write;
+    };
+    const wire::Footprint print = wire::footprint_of(op.op);
+    if (print.write_lease) return holds(print.write_lease);
+    if (!std::ranges::all_of(print.names, holds, &wire::Footprint::Name::parent)) return false;
+    return std::ranges::all_of(leader_.state.lease_targets(op.op), [&](InodeId ino) {
+        return made.contains(ino) || holds(leader_.state.directory_of(ino));
+    });
+}
+
+void DirectoryLeases::check(SessionId session, wire::BatchT* batch) const {
+    std::set<InodeId> made;
+    for (const auto& op : batch->ops) {
+        const bool leased = is_leased(session, *op, made) || planted_bug("metad.batch_unchecked");
+        op->refused = leased ? 0 : static_cast<uint16_t>(Errc::recall);
+        if (op->op.AsMake()) made.insert(InodeId{op->ino});
+        op->open |= op->ino != 0 && leader_.leases.is_open(InodeId{op->ino});
+    }
+}
+
+void DirectoryLeases::made(LiveSession& session, InodeId ino, const wire::MakeT& op) {
+    const bool directory = S_ISDIR(op.mode);
+    const bool writer = (op.open_flags & static_cast<uint32_t>(wire::OpenFlags::write)) != 0;
+    leader_.readers.give(session.id, ino, leader_.loop.now());
+    if (directory) DirectoryNews::shown(session, ino);
+    if (op.open_flags != 0) leader_.leases.add_opener(session.id, ino, writer);
+    if ((directory || op.open_flags != 0) && leader_.leases.grantable(session.id, ino))
+        leader_.leases.grant(session.id, ino, directory || writer ? Lease::write : Lease::read);
+}
+
+void DirectoryLeases::applied(LiveSession& session,
+                              const wire::BatchT& batch,
+                              const wire::MetaReplyT& reply) {
+    size_t count = std::min<size_t>(reply.changes, batch.ops.size());
+    if (count > 0 && !reply.outcomes.empty() && reply.outcomes.back()->op == count - 1) --count;
+    for (size_t i = 0; i < count; ++i) {
+        const wire::LoggedOpT& op = *batch.ops[i];
+        const InodeId ino{op.ino};
+        if (const auto* make = op.op.AsMake()) {
+            made(session, ino, *make);
+        } else if (ino && !leader_.state.directory_of(ino)) {
+            leader_.readers.give_back(session.id, ino);
+            leader_.leases.give_back(session.id, ino, leader_.loop.now());
+        }
+    }
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+// DirectoryLeases: the rules for write leases of directories, which stand in the LeaseTable.
+//
+// The holder of one changes names there from memory, and sends them later, in batches. The lease
+// also *covers* the files that are charged to it. Of those he may change the ones that he
+// has made, or of which he was told that nobody else has anything of them: that are his *alone*.
+//
+//   N1  While a session has the lease, no other one has a read lease of the directory, nor anything
+//       of a file that is the holder's alone.
+//   N5  A batch touches only what its session has leased, and so it waits for no recall.
+//
+// Whoever else wants anything of these revokes the lease first: he sees all that was answered (I7).
+// Then it is not given for a while, and for longer each time that this recurs [39].
+// None is given below a quota: the leader counts each name there.
+// single-thread: the metad loop.
+#pragma once
+
+#include <map>
+#include <set>
+#include <vector>
+
+#include "metad/service/sessions/gates.h"
+
+namespace lumeofs::metad {
+
+class DirectoryLeases {
+public:
+    DirectoryLeases(Leader& leader, const Gates& gates) : leader_(leader), gates_(gates) {}
+
+    // Another session may have changes of the inode that it has not sent.
+    bool is_covered(SessionId session, InodeId ino) const { return bool(cover(session, ino)); }
+    // False: none of these is covered. True: a lease is being revoked, and `again` is called after
+    // that; there may be another one by then.
+    bool revoke_covers(SessionId session, const std::vector<InodeId>& inodes, Task again);
+
+    // For a page of a listing, before read leases are given with it. True: he has the lease.
+    bool grant(SessionId session, const wire::AttrT& directory, bool first_page);
+    // After them: adds `alone`.
+    void find_alone(const LiveSession& session, wire::MetaReplyT* page) const;
+
+    // Marks the operations that lack a lease.
+    void check(SessionId session, wire::BatchT* batch) const;
+    // The leases of what it has made begin, and those of what it has removed end.
+    void applied(LiveSession& session, const wire::BatchT& batch, const wire::MetaReplyT& reply);
+
+private:
+    struct Pause {
+        Nanos until = 0;
+        Nanos length = 0;
+    };
+
+    InodeId cover(SessionId session, InodeId ino) const;  // the directory; 0: none
+    void pause(InodeId directory);
+    bool is_leased(SessionId session,
+                   const wire::LoggedOpT& op,
+                   const std::set<InodeId>& made) const;
+    void made(LiveSession& session, InodeId ino, const wire::MakeT& op);
+
+    Leader& leader_;
+    const Gates& gates_;
+    std::map<InodeId, Pause> pauses_;
+};
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,245 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/service/sessions/lock_service.h"
+
+#include <algorithm>
+
+#include "common/base/planted_bug.h"
+#include "common/wire/codec.h"
+#include "common/wire/method.h"
+#include "metad/service/sessions/lock_index.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr Nanos kCourtesy = kSecond;
+constexpr Nanos kNoLockLeaseFor = 2 * kSecond;
+// The loop must go on, whatever programs ask for [40]. The rest has its turn with the next round.
+constexpr size_t kVerdictsPerRound = 64;
+constexpr int64_t kCircleSteps = 200'000;  // of a round; Linux gives up on long circles, too
+
+}  // namespace
+
+struct LockService::Round {
+    const std::vector<Lock> in_force;
+    const LockIndex index{in_force};
+    std::vector<Lock> offered = {};
+    size_t unhindered = 0;
+    int64_t circle_steps = 0;
+};
+
+// An offer is merged with what its owner has only so that F_GETLK names the range as Linux does.
+std::vector<Lock> LockService::File::in_force() const {
+    std::vector<Lock> locks = held;
+    for (const Request& one : queue) {
+        if (!one.is_offer()) continue;
+        const bool merged = queue.size() <= kVerdictsPerRound &&
+                            (!weakens(locks, one.lock) || planted_bug("metad.offer_weakens"));
+        merged ? set_lock(locks, one.lock) : locks.push_back(one.lock);
+    }
+    return locks;
+}
+
+bool LockService::knows_all(InodeId ino) {
+    all_attached_ = all_attached_ || std::ranges::all_of(leader_.sessions, [](const auto& one) {
+                        return one.second.known;
+                    });
+    return all_attached_ || ino > last_inherited_ || planted_bug("metad.locks_before_attach");
+}
+
+// --- what sessions say
+
+uint64_t LockService::opened(LiveSession& session, InodeId ino) {
+    if (files_.contains(ino) || !leader_.leases.only_opener(session.id, ino) || !knows_all(ino))
+        return 0;
+    File& file = files_[ino];
+    file.lessee = session.id;
+    return file.lease = ++session.grants;
+}
+
+void LockService::attached(LiveSession& session, const wire::OpenRecordT& open) {
+    const InodeId ino{open.ino};
+    // Locks end with the open: without one they would stay for ever.
+    if ((!open.lock_lease && !open.locks) || !leader_.leases.has_open(session.id, ino))
+        return closed(session.id, ino);
+    File& file = files_[ino];
+    take_over(file, session.id, open.locks ? *open.locks : wire::LocksT());
+    if (open.lock_lease) {
+        file.lessee = session.id;
+        file.lease = ++session.grants;
+    }
+    asked_.insert(ino);
+}
+
+wire::MetaReplyT LockService::declare(LiveSession& session, const wire::LocksT& said) {
+    const InodeId ino{said.ino};
+    wire::MetaReplyT reply;
+    const bool late = said.serial <= session.locks_serial;
+    if (late || !leader_.leases.has_open(session.id, ino) ||
+        said.held.size() + said.asked.size() > 2 * kMaxLocksPerFile) {
+        reply.errc = static_cast<uint16_t>(late ? Errc::conflict : Errc::nolck);
+        return reply;
+    }
+    session.locks_serial = said.serial;
+    File& file = files_[ino];
+    if (file.lessee == session.id && said.void_grants < file.lease) {  // they have crossed
+        reply.lock_lease = file.lease;
+        return reply;
+    }
+    take_over(file, session.id, said);
+    decide(ino, session.id);
+    for (const Request& one : file.queue) {
+        if (one.lock.session != session.id || !one.verdict) continue;
+        reply.verdicts.emplace_back(
+            one.number, row_of(one.obstacle), static_cast<uint16_t>(*one.verdict));
+    }
+    const bool calm = !file.queue.empty() && reply.verdicts.size() == file.queue.size() &&
+                      leader_.loop.now() >= file.contended_until;
+    if (calm && leader_.leases.only_opener(session.id, ino) && knows_all(ino)) {
+        take_over(file, session.id, {});
+        files_.erase(ino);
+        reply.verdicts.clear();
+        reply.lock_lease = opened(session, ino);
+    }
+    return reply;
+}
+
+// Requests that are still wanted keep their places and their verdicts.
+void LockService::take_over(File& file, SessionId session, const wire::LocksT& said) {
+    const Nanos now = leader_.loop.now();
+    if (file.lessee == session) {
+        file.lessee = {};
+        file.contended_until = now + kNoLockLeaseFor;
+    }
+    const size_t before = file.held.size() + file.queue.size();
+    if (said.closing) file.closing_until = now + kLastCloseLate;
+    std::erase_if(file.held, [&](const Lock& one) { return one.session == session; });
+    for (const wire::LockRow& row : said.held) file.held.push_back(lock_of(row, session));
+    std::map<uint64_t, const wire::LockAsked*> fresh;
+    for (const wire::LockAsked& one : said.asked) fresh[one.number()] = &one;
+    std::erase_if(file.queue, [&](const Request& one) {
+        const bool unwanted = one.lock.session == session && fresh.erase(one.number) == 0;
+        return unwanted && !(one.is_offer() && planted_bug("metad.offer_stays"));
+    });
+    for (const auto& [number, one] : fresh) {
+        file.queue.push_back(
+            {number, lock_of(one->row(), session), static_cast<LockWish>(one->wish()), now});
+    }
+    if ((counts_[session] += file.held.size() + file.queue.size() - before) == 0)
+        counts_.erase(session);
+}
+
+size_t LockService::locks_of(SessionId session) const {
+    const auto own = counts_.find(session);
+    return own == counts_.end() ? 0 : own->second;
+}
+
+void LockService::closed(SessionId session, InodeId ino) {
+    const auto found = files_.find(ino);
+    if (found == files_.end()) return;
+    File& file = found->second;
+    take_over(file, session, {});
+    decide(ino);
+    if (!file.lessee && file.held.empty() && file.queue.empty()) files_.erase(found);
+}
+
+// --- verdicts
+
+void LockService::decide(InodeId ino, SessionId asker) {
+    File& file = files_.at(ino);
+    if (file.queue.empty()) return;
+    asked_.insert(ino);
+    // A session with a verdict is called until it has declared what became of it.
+    const bool again = leader_.loop.now() - file.called_at >= kBeat;
+    if (again) file.called_at = leader_.loop.now();
+    if (file.lessee) {
+        if (again || asker) call(file.lessee, ino);
+        return;
+    }
+    if (!knows_all(ino)) return;
+    Round round{file.in_force()};
+    std::set<SessionId> called;
+    for (Request& one : file.queue) {
+        const bool is_new = !one.verdict && (one.verdict = judge(file, round, one));
+        if (is_new && one.is_offer()) round.offered.push_back(one.lock);
+        if (is_new || (again && one.verdict)) called.insert(one.lock.session);
+    }
+    called.erase(asker);
+    for (SessionId session : called) call(session, ino);
+}
+
+std::optional<Errc> LockService::judge(const File& file, Round& round, Request& request) {
+    const Nanos now = leader_.loop.now();
+    const Lock* obstacle = round.index.find_obstacle(request.lock);
+    if (obstacle == nullptr) obstacle = find_obstacle(round.offered, request.lock);
+    if (obstacle == nullptr) {
+        if (++round.unhindered > kVerdictsPerRound) return std::nullopt;
+        const auto is_own = [&](const Lock& one) { return one.same_owner(request.lock); };
+        const auto goes_first = [&](const Request& one) {
+            return &one < &request && !one.verdict && one.lock.conflicts(request.lock);
+        };
+        const bool yields = waits(request.wish) && now - request.since < kCourtesy &&
+                            std::ranges::any_of(file.queue, goes_first) &&
+                            std::ranges::none_of(round.in_force, is_own);
+        return yields ? std::nullopt : std::optional(Errc::ok);
+    }
+    if (!waits(request.wish)) {
+        if (now < std::min(file.closing_until, request.since + kLastCloseLate)) return std::nullopt;
+        request.obstacle = *obstacle;
+        if (obstacle->session != request.lock.session) request.obstacle.pid = 0;
+        return Errc::again;
+    }
+    const bool look = request.wish == LockWish::wait && round.circle_steps < kCircleSteps &&
+                      !std::exchange(request.looked_for_circle, true);
+    return look && closes_circle(request, &round.circle_steps) ? std::optional(Errc::deadlk)
+                                                               : std::nullopt;
+}
+
+// All who wait do so here: a client gives up its lock lease for that.
+bool LockService::closes_circle(const Request& newest, int64_t* steps) const {
+    using Owner = std::pair<SessionId, uint64_t>;
+    using Wait = std::pair<const File*, const Lock*>;
+    const int64_t last_step = *steps + kCircleSteps;
+    std::map<Owner, std::vector<Wait>> waiting;
+    std::vector<Wait> reached;
+    for (InodeId ino : asked_) {
+        const auto file = files_.find(ino);
+        if (file == files_.end()) continue;
+        *steps += 4 * std::ssize(file->second.queue);
+        for (const Request& one : file->second.queue) {
+            if (one.verdict || one.wish != LockWish::wait) continue;
+            (&one == &newest ? reached : waiting[{one.lock.session, one.lock.owner}])
+                .emplace_back(&file->second, &one.lock);
+        }
+    }
+    for (size_t next = 0; next < reached.size() && *steps < last_step; ++next) {
+        const auto [file, wanted] = reached[next];
+        *steps += std::ssize(file->held) + std::ssize(file->queue);
+        for (const Lock& held : file->in_force()) {
+            if (!held.conflicts(*wanted)) continue;
+            if (held.same_owner(newest.lock)) return true;
+            if (const auto his = waiting.extract({held.session, held.owner}))
+                reached.insert(reached.end(), his.mapped().begin(), his.mapped().end());
+        }
+    }
+    return false;
+}
+
+void LockService::tick() {
+    std::erase_if(asked_, [this](InodeId ino) {
+        return !files_.contains(ino) || files_.at(ino).queue.empty();
+    });
+    for (InodeId ino : asked_) decide(ino);
+}
+
+void LockService::call(SessionId id, InodeId ino, wire::RecallKind kind) {
+    const LiveSession* session = leader_.session(id);
+    if (!session || !session->peer) return;
+    wire::RecallT message;
+    message.session = id.value;
+    message.ino = ino.value;
+    message.kind = kind;
+    message.last_grant = session->grants;
+    session->peer->push(static_cast<uint16_t>(Method::recall), wire::encode<wire::Recall>(message));
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+// LockService: the locks of programs on all mounts, and who waits for them. The leader's memory.
+//
+// A client never sends a change. It *declares* all that it holds and wants of a file, and the
+// answer has the verdicts so far. So a message may be lost or repeated, and an Attach tells a new
+// leader the same. When there is a verdict for somebody else, he is *called* to declare again.
+//
+//   I12  Two programs never hold locks that conflict, unless the session of one was ended.
+//
+// - A yes is an offer. It is in force beside what the session holds, until a declaration has it
+//   among its locks or wants it no more: the program may have been interrupted [53 granted and
+//   interrupted].
+// - The only opener of a file has the *lock lease*, and decides by itself. Nothing is decided here
+//   before it has declared, and has named that grant void.
+// - Nothing is decided while a session has not attached to this leader and is not ended, but for
+//   files that are younger than this leadership [55 a new leader gives a lock].
+// - Locks end with the session, after its fence is in force [9].
+//
+// Waiters are served in order. A new one lets earlier ones go first for a second at most: so short
+// readers do not starve a writer, and courtesy closes no circle. single-thread: the metad loop.
+#pragma once
+
+#include "common/wire/lock_row.h"
+#include "metad/service/leader/leader.h"
+
+namespace lumeofs::metad {
+
+class LockService {
+public:
+    struct Request {
+        uint64_t number = 0;
+        Lock lock;
+        LockWish wish = LockWish::once;
+        Nanos since = 0;
+        std::optional<Errc> verdict = {};
+        Lock obstacle = {};
+        bool looked_for_circle = false;
+
+        bool is_offer() const { return verdict == Errc::ok && wish != LockWish::test; }
+    };
+    struct File {
+        SessionId lessee;
+        uint64_t lease = 0;  // the number of its grant
+        Nanos contended_until = 0;
+        std::vector<Lock> held;
+        std::vector<Request> queue;
+        Nanos closing_until = 0;  // a holder may be gone by then [54 it is free, go]
+        Nanos called_at = 0;
+
+        std::vector<Lock> in_force() const;
+    };
+
+    explicit LockService(Leader& leader)
+        : leader_(leader), last_inherited_(leader.state.last_inode()) {}
+
+    uint64_t opened(LiveSession& session, InodeId ino);  // the number of the lock lease, or 0
+    void attached(LiveSession& session, const wire::OpenRecordT& open);
+    wire::MetaReplyT declare(LiveSession& session, const wire::LocksT& said);
+    void closed(SessionId session, InodeId ino);
+    void tick();
+    size_t locks_of(SessionId session) const;  // held and wanted
+
+    // --- for people
+    const std::map<InodeId, File>& files() const { return files_; }
+    void call(SessionId session, InodeId ino, wire::RecallKind kind = wire::RecallKind::locks);
+
+private:
+    struct Round;  // one pass over the queue of a file
+
+    bool knows_all(InodeId ino);
+    void take_over(File& file, SessionId session, const wire::LocksT& said);
+    void decide(InodeId ino, SessionId asker = {});
+    std::optional<Errc> judge(const File& file, Round& round, Request& request);
+    bool closes_circle(const Request& newest, int64_t* steps) const;
+
+    Leader& leader_;
+    const InodeId last_inherited_;  // from earlier leaders
+    bool all_attached_ = false;
+    std::map<InodeId, File> files_;  // that are open
+    std::set<InodeId> asked_;        // those with a queue
+    std::map<SessionId, size_t> counts_;
+};
+
+}  // namespace lumeofs::metad

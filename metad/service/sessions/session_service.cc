@@ -1,0 +1,582 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/service/sessions/session_service.h"
+
+#include <utility>
+
+#include "common/base/planted_bug.h"
+#include "common/wire/codec.h"
+#include "metad/namespace/writer_name.h"
+#include "metad/service/chunks/config_service.h"
+#include "metad/service/leader/addresses.h"
+#include "metad/service/sessions/export_guard.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr uint32_t kLayoutWithOpen = 16;         // chunks whose grants ride on the reply of an open
+constexpr size_t kLostMax = kMaxBodyBytes / 16;  // that an answer has room for
+
+wire::MetaReplyT failed(Errc code, std::string_view text) {
+    wire::MetaReplyT reply;
+    reply.errc = static_cast<uint16_t>(code);
+    reply.text = text;
+    return reply;
+}
+
+wire::MetaReplyT failed(const Status& status) {
+    return failed(status.code() == Errc::noent ? Errc::stale : status.code(), status.text());
+}
+
+}  // namespace
+
+SessionService::SessionService(Leader& leader, ConfigService& configs)
+    : leader_(leader), configs_(configs), locks_(leader), last_tick_(leader.loop.now()) {
+    leader_.on_recall_from_absent = [this] { press_soon(); };
+    check_recovered();
+}
+
+void SessionService::handle(const std::shared_ptr<RpcPeer>& peer, const RpcRequest& request) {
+    auto message = wire::decode<wire::SessionRequest>(request.body);
+    if (!message) {
+        request.responder.reply_ok(error_reply(Errc::protocol, message.status().text()));
+        return;
+    }
+    const auto* opened = message->op.AsOpen();
+    const Trace trace = leader_.requests->begin(wire::EnumNameSessionOp(message->op.type),
+                                                SessionId{message->session},
+                                                InodeId{opened ? opened->ino : 0});
+    const bool recalls = opened != nullptr || message->op.AsAcquireLease() != nullptr;
+    const Answer answer = [=, responder = request.responder, requests = leader_.requests](
+                              const wire::MetaReplyT& reply) {
+        requests->end(trace,
+                      recalls ? &TimeParts::recall : &TimeParts::peers,
+                      !is_failure(static_cast<Errc>(reply.errc)));
+        responder.reply_ok(encoded(reply));
+    };
+    // A leader that was deposed and does not know it yet must not renew or grant anything [26].
+    leader_.consensus.read_barrier(
+        leader_.guarded([this,
+                         peer,
+                         answer,
+                         message = std::make_shared<wire::SessionRequestT>(std::move(*message))](
+                            const Status& status) {
+            if (!status.is_ok()) {
+                answer(failed(status.code(), status.text()));
+            } else {
+                dispatch(peer, *message, answer);
+            }
+        }));
+}
+
+// Others may wait for all else that a session says, or its lease depends on it.
+Status SessionService::check_share(const RpcPeer& peer, const wire::SessionRequestT& request) {
+    const uint64_t key = peer.hello().login.credential;
+    const wire::OpenT* open = request.op.AsOpen();
+    if (open && memory_.is_full(key) &&
+        !leader_.leases.has_open(SessionId{request.session}, InodeId{open->ino}))
+        return Status(Errc::nfile, "the mounts of this key have too many files open");
+    if ((request.op.AsAttach() || request.op.AsLocks()) && memory_.is_over(key))
+        return Status(Errc::busy, "this key has too much of the leader's memory");
+    if ((open || request.op.AsOpenSession()) && !leader_.passes.may_work(key, 1))
+        return Status(Errc::busy, Passes::kOverLimit);
+    return {};
+}
+
+void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
+                              const wire::SessionRequestT& request,
+                              const Answer& answer) {
+    if (const Status no = check_share(*peer, request); !no.is_ok()) return answer(failed(no));
+    if (const auto* op = request.op.AsOpenSession()) return open_session(peer, *op, answer);
+    const SessionId id{request.session};
+    LiveSession* session = leader_.session_of(*peer, id);
+    if (!session) return answer(failed(Errc::no_session, "the session was ended or never opened"));
+    if (session->evicted) return answer(failed(Errc::unavailable, "the session is being ended"));
+    if (const auto* op = request.op.AsAttach()) return attach(peer, id, *op, answer);
+    if (request.op.AsCloseSession()) return close_session(id, answer);
+    // On another connection than the attached one it is late: what it undoes may be of later [27].
+    if (!session->attached || session->peer != peer) {
+        return answer(failed(Errc::unavailable, "attach first"));
+    }
+    if (const auto* op = request.op.AsRenew()) return renew(*session, *op, answer);
+    if (const auto* op = request.op.AsOpen()) {
+        when_recovered([this, id, op = *op, answer] { open(id, op, answer); });
+    } else if (const auto* release = request.op.AsRelease()) {
+        close(id, InodeId{release->ino});
+        for (uint64_t ino : release->others) close(id, InodeId{ino});
+        answer({});
+    } else if (const auto* acquire_op = request.op.AsAcquireLease()) {
+        when_recovered([this, id, op = *acquire_op, answer] { acquire(id, op, answer); });
+    } else if (const auto* pages = request.op.AsSharePages()) {
+        when_recovered(
+            [this, id, ino = InodeId{pages->ino}, answer] { share_pages(id, ino, answer); });
+    } else if (const auto* locks = request.op.AsLocks()) {
+        // A file may leave the export while it is open: its locks can still be given up.
+        const bool is_open = leader_.leases.has_open(id, InodeId{locks->ino});
+        const Status inside = ExportGuard(leader_, id).check_inside(InodeId{locks->ino});
+        answer(is_open || inside.is_ok() ? locks_.declare(*session, *locks) : failed(inside));
+    } else if (const auto* back = request.op.AsGiveBack()) {
+        leader_.leases.give_back(id, InodeId{back->ino}, leader_.loop.now());
+        for (uint64_t ino : back->others)
+            leader_.leases.give_back(id, InodeId{ino}, leader_.loop.now());
+        answer({});
+    } else if (request.op.AsGiveBackRead()) {
+        leader_.readers.drop_session(id);
+        answer({});
+    } else if (const auto* ack = request.op.AsRecallAck()) {
+        if (ack->kind == wire::RecallKind::drop) {
+            leader_.readers.acknowledge(id, InodeId{ack->ino}, ack->recall);
+        } else if (ack->kind == wire::RecallKind::moved || ack->kind == wire::RecallKind::removed) {
+            news_.followed(id, ack->recall);
+        } else {
+            leader_.leases.acknowledge(id, InodeId{ack->ino}, ack->recall, leader_.loop.now());
+        }
+        answer({});
+    } else if (const auto* known = request.op.AsShown()) {
+        for (uint64_t ino : known->directories)
+            DirectoryNews::shown(*leader_.session(id), InodeId{ino});
+        answer({});
+    } else if (const auto* shown = request.op.AsShow()) {
+        if (shown->attr) show(id, shown->look, *shown->attr);
+        answer({});
+    } else if (const auto* obeying = request.op.AsObeying()) {
+        for (uint64_t ino : obeying->inodes) {
+            leader_.leases.obeying(id, InodeId{ino}, leader_.loop.now());
+        }
+        answer({});
+    } else if (const auto* report = request.op.AsReportChunk()) {
+        configs_.client_report(*report, id, [answer](const Result<wire::MetaReplyT>& reply) {
+            answer(reply ? *reply : failed(reply.code(), reply.status().text()));
+        });
+    } else {
+        answer(failed(Errc::protocol, "a session request without an operation that is known"));
+    }
+}
+
+void SessionService::open_session(const std::shared_ptr<RpcPeer>& peer,
+                                  const wire::OpenSessionT& op,
+                                  const Answer& answer) {
+    if (!leader_.state.is_bootstrapped()) {
+        return answer(failed(Errc::unavailable, "the cluster is being set up"));
+    }
+    if (leader_.settings.group == 0) {
+        const Result<uint32_t> group = group_for(*leader_.cluster, peer->hello(), op.volume);
+        if (!group) return answer(failed(group.status()));
+        if (*group != 0) return answer(way_to_group(leader_, *group));
+    }
+    if (const auto exported = export_of(*peer); !exported)
+        return answer(failed(Errc::acces, exported.status().text()));
+    wire::ApplyOpenSessionT command;
+    command.credential = peer->hello().login.credential;
+    const auto is_his = [&command](const auto& one) {
+        return command.credential != 0 && one.second.credential == command.credential;
+    };
+    if (std::ranges::count_if(leader_.sessions, is_his) >= kMaxSessions / 2)
+        return answer(failed(Errc::busy, "this key has half of all sessions"));
+    command.client_id_high = op.client_id_high;
+    command.client_id_low = op.client_id_low;
+    command.host = op.host;
+    command.mount = op.mount;
+    wire::CommandOpUnion command_op;
+    command_op.Set(std::move(command));
+    const auto applied = [this, peer, answer](const Result<wire::MetaReplyT>& opened) {
+        if (!opened) return answer(failed(opened.code(), opened.status().text()));
+        wire::MetaReplyT reply = *opened;
+        if (reply.errc == 0) {
+            const SessionId id{reply.session};
+            // A session that is new holds nothing: nothing to declare. One that was there when this
+            // leader came must attach all the same: this may be a late repeat of its first request.
+            const bool is_new = !leader_.sessions.contains(id);
+            LiveSession& session = leader_.enroll(id);
+            if (is_new) {
+                auto exported = export_of(*peer);
+                session.peer = peer;
+                session.credential = peer->hello().login.credential;
+                session.writer = id;
+                session.known = true;
+                session.attached = exported.is_ok();
+                if (exported) session.exported = std::move(*exported);
+            }
+            reply.keys = leader_.passes.give(peer->hello(), nullptr);
+            fill_nodes(leader_, &reply);
+            check_recovered();
+        }
+        answer(reply);
+    };
+    leader_.propose(std::move(command_op), applied);
+}
+
+Result<std::unique_ptr<wire::ExportT>> SessionService::export_of(const RpcPeer& peer) const {
+    return export_for(
+        leader_.state, *leader_.cluster, *leader_.settings.exports, peer.hello(), peer.address());
+}
+
+// A lease that the session may have given back already: by what the state says of that commit.
+Lease SessionService::declared_lease(SessionId id, const wire::OpenRecordT& open) const {
+    wire::MetaReplyT stored;
+    const bool released =
+        open.release_sequence != 0 &&
+        leader_.state.check_slot(id, open.release_slot, open.release_sequence, &stored) ==
+            SlotCheck::repeat &&
+        stored.errc == 0;
+    return released ? Lease::none : static_cast<Lease>(open.lease);
+}
+
+void SessionService::attach(const std::shared_ptr<RpcPeer>& peer,
+                            SessionId id,
+                            const wire::AttachT& op,
+                            const Answer& answer) {
+    LiveSession& session = *leader_.session(id);
+    if (op.number < session.last_attach) {
+        return answer(failed(Errc::superseded, "a later attach came first"));
+    }
+    auto exported = export_of(*peer);
+    if (exported.code() == Errc::noent)  // it would lose its writes over a slip of somebody else
+        return answer(failed(Errc::unavailable, exported.status().text()));
+    if (!exported) return answer(failed(exported.status()));
+    if (op.number > session.last_attach) {
+        session.declared = std::vector<wire::OpenRecordT>();
+        session.declared_bytes = 0;
+    }
+    session.last_attach = op.number;
+    session.last_renewed = leader_.loop.now();
+    for (const auto& open : op.opens)
+        session.declared_bytes += KeyMemory::bytes_of(session.declared.emplace_back(*open));
+    if (op.more) return answer({});
+    // Its writes from before a lapse must not land on those from now on [10], and a file that is
+    // being taken from it is not its own any more.
+    const auto row = leader_.state.session(id);
+    const bool lapsing = session.lapse == Lapse::wanted || proposed_.contains(id) || !row ||
+                         (row->lapsed != 0 && !fence_in_force(row->fence_number));
+    if (lapsing) {
+        return answer(failed(Errc::unavailable, "its lapse is not in force yet"));
+    }
+    if (row->lapsed != 0) session.lapse = Lapse::told;
+    session.peer = peer;
+    session.exported = std::move(*exported);
+    session.news.wanted = op.directory_news;
+    std::set<InodeId> lent;  // it has dropped the other read leases before it asked
+    ExportGuard guard(leader_, id);
+    std::erase_if(session.declared, [&](const wire::OpenRecordT& open) {
+        if (open.lent && guard.may_declare(InodeId{open.ino}, false))
+            lent.insert(InodeId{open.ino});
+        return open.lent;
+    });
+    leader_.readers.keep_only(id, lent, leader_.loop.now());
+    // A lease that was granted in an answer which the client had not got when it sent this is not
+    // declared and ends below: a repeat of the request must not be told of it again.
+    session.answered.clear();
+    session.locks_serial = std::max(session.locks_serial, op.locks_serial);
+    const std::vector<InodeId> lost = declare(session);
+    if (lost.size() > kLostMax) {
+        end(id, "others have had more of its leases than an answer can say");
+        return answer(failed(Errc::no_session, "the session was ended"));
+    }
+    cut_tails(id, lost, [this, id, lost, answer, number = op.number](bool ok) {
+        if (ok) return end_attach(id, number, lost, answer);
+        answer(failed(Errc::unavailable, "what it wrote to a file that it lost is not cut yet"));
+    });
+}
+
+// Bytes that the session has written beyond the sizes of files that it lost must never be seen, nor
+// grow into the file when it writes there again [7 uncommitted growth shows].
+void SessionService::cut_tails(SessionId id,
+                               const std::vector<InodeId>& lost,
+                               std::function<void(bool ok)> done) {
+    auto tails = [this, id, lost] {
+        std::vector<uint64_t> found;
+        for (InodeId ino : lost) {
+            const auto grower = leader_.state.grower(ino);
+            if (grower && grower->session == id) found.push_back(ino.value);
+        }
+        return found;
+    };
+    wire::ApplyCutTailsT command;
+    command.session = id.value;
+    command.inodes = tails();
+    if (command.inodes.empty()) return done(true);
+    wire::CommandOpUnion op;
+    op.Set(std::move(command));
+    leader_.propose(std::move(op),
+                    [tails, done = std::move(done)](const Result<wire::MetaReplyT>&) {
+                        done(tails().empty());
+                    });
+}
+
+// Takes over what the session says it holds. A lease that is not here is free only if this leader
+// has not known the session before, and the inode was not taken from it since it has lapsed [26].
+// Returns the others: lost.
+std::vector<InodeId> SessionService::declare(LiveSession& session) {
+    const SessionId id = session.id;
+    const Nanos now = leader_.loop.now();
+    const auto row = leader_.state.session(id);
+    const auto taken = [&](InodeId ino) {
+        return row && row->lapsed != 0 && leader_.state.taken(ino) > row->lapsed;
+    };
+    LeaseTable& leases = leader_.leases;
+    std::vector<InodeId> lost;
+    std::set<InodeId> declared;
+    ExportGuard guard(leader_, id);
+    session.declared_bytes = 0;
+    for (const wire::OpenRecordT& open : std::exchange(session.declared, {})) {
+        const InodeId ino{open.ino};
+        const Lease mode = declared_lease(id, open);
+        if (!guard.may_declare(ino, mode == Lease::write)) {
+            lost.push_back(ino);
+            continue;
+        }
+        if (open.readers + open.writers > 0) leases.add_opener(id, ino, open.writers > 0);
+        declared.insert(ino);
+        locks_.attached(session, open);
+        if (mode == Lease::none) {
+            leases.give_back(id, ino, now);
+            continue;
+        }
+        // An inode that is not there yet gets its lease with the batch that makes it.
+        if (leases.held(id, ino) != Lease::none || !leader_.state.directory_of(ino)) continue;
+        const bool free = !session.known && !taken(ino);
+        if (free && leases.grantable(id, ino)) {
+            leases.grant(id, ino, mode);
+        } else {
+            lost.push_back(ino);
+        }
+    }
+    for (InodeId ino : leases.opened_by(id)) {
+        if (declared.contains(ino)) {
+            continue;  // an open that was in doubt: asked again by the client
+        }
+        close(id, ino);
+    }
+    return lost;
+}
+
+void SessionService::end_attach(SessionId id,
+                                uint64_t number,
+                                const std::vector<InodeId>& lost,
+                                const Answer& answer) {
+    LiveSession* session = leader_.session(id);
+    if (!session) return answer(failed(Errc::no_session, "the session was ended"));
+    if (number < session->last_attach) {
+        return answer(failed(Errc::superseded, "a later attach came first"));
+    }
+    if (session->lapse == Lapse::wanted || session->lapse == Lapse::committed) {
+        return answer(failed(Errc::unavailable, "it has lapsed meanwhile"));
+    }
+    session->attached = session->known = true;
+    wire::MetaReplyT reply;
+    for (InodeId ino : lost) reply.lost.push_back(ino.value);
+    reply.lease_time_ns = static_cast<uint64_t>(leader_.settings.client_lease);
+    reply.cluster_time_ns = leader_.cluster_time();
+    reply.roomy = leader_.is_roomy();
+    session->writer = writer_name(*leader_.state.session(id));
+    reply.writer = session->writer.value;
+    if (session->exported) reply.exported = std::make_unique<wire::ExportT>(*session->exported);
+    if (session->peer) reply.keys = leader_.passes.give(session->peer->hello(), nullptr);
+    fill_nodes(leader_, &reply);
+    answer(reply);
+    leader_.leases.resend(leader_.loop.now(), 0);
+    leader_.readers.resend(leader_.loop.now(), 0);
+    watch_strangers();
+    check_recovered();
+}
+
+void SessionService::renew(LiveSession& session, const wire::RenewT& op, const Answer& answer) {
+    // It has had the answer to its attach, and so knows what it has lost: what it holds now counts
+    // for the next leader too.
+    if (session.lapse == Lapse::told) come_back(session.id);
+    wire::MetaReplyT reply;
+    if (!session.overdue) {
+        session.last_renewed = leader_.loop.now();
+        reply.lease_time_ns = static_cast<uint64_t>(leader_.settings.client_lease);
+    }
+    reply.cluster_time_ns = leader_.cluster_time();
+    reply.roomy = leader_.is_roomy();
+    reply.nodes_version = leader_.state.nodes_version();
+    if (op.nodes_version != reply.nodes_version) {
+        reply.nodes = node_addresses(leader_, op.nodes_version);
+    }
+    reply.keys = leader_.passes.give(session.peer->hello(), op.keys.get());
+    if (op.keys) session.key_generation = op.keys->generation;
+    answer(reply);
+}
+
+// A clean close: the client has had an answer to everything that it wrote, so nothing of it can be
+// under way and no fence is needed.
+void SessionService::close_session(SessionId id, const Answer& answer) {
+    leader_.sessions[id].ending = true;
+    wire::ApplyEndSessionT command;
+    command.session = id.value;
+    command.reason = "closed";
+    wire::CommandOpUnion op;
+    op.Set(std::move(command));
+    propose(id, std::move(op), [this, id, answer](bool ok) {
+        // In doubt: go_on_ending() ends it.
+        if (!ok) return answer(failed(Errc::unavailable, "the end of the session is in doubt"));
+        finish_end(id);
+        answer({});
+    });
+}
+
+bool SessionService::is_allowed(SessionId id, InodeId ino, bool writes, const Answer& refuse) {
+    ExportGuard guard(leader_, id);
+    const Status allowed = guard.check_data(ino, writes);
+    guard.count(allowed.code());
+    if (!allowed.is_ok()) refuse(failed(allowed));
+    return allowed.is_ok();
+}
+
+void SessionService::open(SessionId id, const wire::OpenT& op, const Answer& answer) {
+    const InodeId ino{op.ino};
+    const bool writer = (op.flags & static_cast<uint32_t>(wire::OpenFlags::write)) != 0;
+    if (!leader_.session(id)) return answer(failed(Errc::no_session, "the session was ended"));
+    if (holds_back([=, this] { open(id, op, answer); })) return;
+    if (!is_allowed(id, ino, writer, answer)) return;
+    if (directories_.revoke_covers(id, {ino}, [=, this] { open(id, op, answer); })) return;
+    if (!leader_.state.inode(ino)) return answer(failed(Errc::stale, "the inode is gone"));
+    if (writer && gates_.bars_lease(id, ino))
+        return gates_.wait(nullptr, [=, this] { open(id, op, answer); });
+    // Registered before the recall, so that an unlink meanwhile keeps the data.
+    leader_.leases.add_opener(id, ino, writer);
+    claim(id, ino, writer ? Lease::write : Lease::read, [=, this] {
+        LiveSession* session = leader_.session(id);
+        if (!session) return answer(failed(Errc::no_session, "the session was ended"));
+        if (holds_back([=, this] { open(id, op, answer); })) return;
+        wire::MetaReplyT reply;
+        auto attr = leader_.state.inode(ino);
+        if (!attr) {
+            close(id, ino);
+            return answer(failed(Errc::stale, "the inode is gone"));
+        }
+        if (!is_allowed(id, ino, writer, answer)) return;  // it may have been moved
+        reply.attr = std::make_unique<wire::AttrT>(std::move(*attr));
+        complete_open(*session, ino, writer, &reply);
+        dress(leader_, id, &reply);
+        answer(reply);
+    });
+}
+
+void SessionService::show(SessionId id, uint64_t look, wire::AttrT attr) {
+    ExportGuard(leader_, id).take_in_shown(&attr);
+    attr.ctime_ns = std::min(attr.ctime_ns, leader_.latest_time());  // other mounts go by it
+    leader_.leases.show(id, look, attr, leader_.loop.now());
+}
+
+void SessionService::close(SessionId id, InodeId ino) {
+    locks_.closed(id, ino);
+    leader_.leases.give_back(id, ino, leader_.loop.now());
+    leader_.leases.remove_opener(id, ino);
+}
+
+// Readers of pages and writers take turns: each goes behind whoever waits already.
+void SessionService::share_pages(SessionId id, InodeId ino, const Answer& answer) {
+    if (holds_back([=, this] { share_pages(id, ino, answer); })) return;
+    if (!is_allowed(id, ino, false, answer)) return;
+    auto claimed = [=, this] {
+        LiveSession* session = leader_.session(id);
+        if (!session) return answer(failed(Errc::no_session, "the session was ended"));
+        if (holds_back([=, this] { share_pages(id, ino, answer); })) return;
+        if (!leader_.readers.grant_or_wait(id, ino, [=, this] { share_pages(id, ino, answer); }))
+            return;
+        wire::MetaReplyT reply;
+        reply.grant_number = ++session->grants;
+        answer(reply);
+    };
+    leader_.leases.claim(id, ino, Claim::change, leader_.loop.now(), leader_.guarded(claimed));
+}
+
+// Recalls what contradicts a lease in this mode: that of another only opener, and for writing also
+// what others keep of the inode to read (no new read leases meanwhile, so that it stays so).
+void SessionService::claim(SessionId id, InodeId ino, Lease mode, std::function<void()> go) {
+    const Nanos now = leader_.loop.now();
+    if (mode != Lease::write) {
+        return leader_.leases.claim(id, ino, Claim::data, now, leader_.guarded(std::move(go)));
+    }
+    leader_.readers.block(ino);
+    auto claimed = leader_.guarded([this, id, ino, go = std::move(go)] {
+        // A reader of pages may have had his turn meanwhile.
+        leader_.readers.others_have(id, ino) && !planted_bug("ns.no_read_recall")
+            ? claim(id, ino, Lease::write, go)
+            : go();
+        leader_.readers.unblock(ino);
+    });
+    leader_.readers.recall_others(
+        id, ino, now, leader_.guarded([this, id, ino, now, claimed]() mutable {
+            leader_.leases.claim(id, ino, Claim::data, now, std::move(claimed));
+        }));
+}
+
+void SessionService::complete_open(LiveSession& session,
+                                   InodeId ino,
+                                   bool writer,
+                                   wire::MetaReplyT* reply) {
+    leader_.leases.add_opener(session.id, ino, writer);
+    const bool read_elsewhere = writer && leader_.readers.others_have(session.id, ino);
+    if (leader_.leases.only_opener(session.id, ino) && leader_.leases.grantable(session.id, ino) &&
+        !read_elsewhere && !leader_.state.tail_uncut(ino) && data_settled(ino) &&
+        !leader_.leases.stranger_may_hold(ino) && !(writer && gates_.bars_lease(session.id, ino))) {
+        leader_.leases.grant(session.id, ino, writer ? Lease::write : Lease::read);
+    }
+    reply->lease = static_cast<wire::LeaseMode>(leader_.leases.held(session.id, ino));
+    reply->lock_lease = locks_.opened(session, ino);
+    reply->grant_number = ++session.grants;
+    fill_layout(session.id, ino, writer && reply->lease == wire::LeaseMode::write, reply);
+}
+
+void SessionService::acquire(SessionId id, const wire::AcquireLeaseT& op, const Answer& answer) {
+    const InodeId ino{op.ino};
+    const auto mode = static_cast<Lease>(op.mode);
+    if (mode != Lease::read && mode != Lease::write) {
+        return answer(failed(Errc::protocol, "a lease is taken in mode read or write"));
+    }
+    if (!is_allowed(id, ino, mode == Lease::write, answer)) return;
+    if (directories_.revoke_covers(id, {ino}, [=, this] { acquire(id, op, answer); })) return;
+    if (!data_settled(ino)) {
+        return when_data_settled(ino, [=, this] { acquire(id, op, answer); });
+    }
+    claim(id, ino, mode, [=, this] {
+        LiveSession* session = leader_.session(id);
+        if (!session) return answer(failed(Errc::no_session, "the session was ended"));
+        if (holds_back([=, this] { acquire(id, op, answer); })) return;
+        if (!is_allowed(id, ino, mode == Lease::write, answer)) return;  // it may be new, or moved
+        if (!data_settled(ino)) return acquire(id, op, answer);  // the holder has lapsed meanwhile
+        if (mode == Lease::write && gates_.bars_lease(id, ino))
+            return gates_.wait(nullptr, [=, this] { acquire(id, op, answer); });
+        wire::MetaReplyT reply;
+        auto attr = leader_.state.inode(ino);
+        if (!attr) return answer(failed(Errc::stale, "the inode is gone"));
+        if (leader_.state.tail_uncut(ino)) {
+            return answer(failed(Errc::unavailable, "the file's tail is being cut"));
+        }
+        reply.attr = std::make_unique<wire::AttrT>(std::move(*attr));
+        // While others have it open the lease serves one operation only: the protocol of sharing.
+        if (op.transient || leader_.leases.only_opener(id, ino)) {
+            leader_.leases.grant(id, ino, mode);
+        }
+        reply.lease = static_cast<wire::LeaseMode>(leader_.leases.held(id, ino));
+        reply.grant_number = ++session->grants;
+        fill_layout(id, ino, reply.lease == wire::LeaseMode::write, &reply);
+        dress(leader_, id, &reply);
+        answer(reply);
+    });
+}
+
+void SessionService::fill_layout(SessionId id,
+                                 InodeId ino,
+                                 bool writable,
+                                 wire::MetaReplyT* reply) {
+    wire::MetaReplyT layout = leader_.state.layout(ino, 0, kLayoutWithOpen, id, writable);
+    if (layout.errc != 0) return;  // no regular file: nothing to lay out
+    if (writable) reply->quota = leader_.state.quota_room(ino);
+    reply->grants = std::move(layout.grants);
+    reply->data = std::move(layout.data);
+    // Whether these are all chunks of the file: the rest is asked for by GetLayout.
+    const uint64_t size = reply->attr ? reply->attr->size : 0;
+    reply->whole_layout = size <= uint64_t{kLayoutWithOpen} * kChunkSize;
+}
+
+void SessionService::peer_closed(const RpcPeer* peer) {
+    for (auto& [id, session] : leader_.sessions) {
+        if (session.peer.get() == peer) session.peer.reset();
+    }
+}
+
+}  // namespace lumeofs::metad

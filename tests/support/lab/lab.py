@@ -1,0 +1,264 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A cluster at the addresses and paths of the manuals, in namespaces of its own. See README.md."""
+import ctypes
+import glob
+import hashlib
+import http.client
+import json
+import os
+import random
+import re
+import shutil
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+
+import jsonschema
+
+import leaks
+
+CLONE_FILES = 0x400
+TOP = os.path.realpath(os.path.dirname(__file__) + "/../../..")
+BUILD = os.path.realpath(os.environ.get("BUILD", TOP + "/build"))
+with open(TOP + "/docs/api/openapi.json", encoding="utf-8") as described:
+    OPENAPI = json.load(described)
+
+
+def run_apart(test, keys=True):
+    """Runs test(Lab) as the first process of new namespaces: its end ends everything."""
+    signal.signal(signal.SIGTERM, signal.default_int_handler)
+    os.environ["BUILD"] = BUILD
+    if os.getpid() != 1 or not os.getcwd().endswith(".lumeofs-lab"):
+        with tempfile.TemporaryDirectory(".lumeofs-lab", dir=os.environ.get("TMPDIR",
+                                                                            "/var/tmp")) as place:
+            apart = ["unshare", "--net", "--pid", "--mount-proc", "--kill-child", sys.executable]
+            script = [os.path.abspath(sys.argv[0]), *sys.argv[1:]]
+            try:
+                sys.exit(subprocess.call(apart + ["-uB"] + script, cwd=place))
+            finally:
+                if kept := os.environ.get("LUMEO_KEEP_LOGS"):
+                    shutil.copytree(place + "/log/lumeofs", kept, dirs_exist_ok=True)
+    os.environ["PATH"] = f"{BUILD}/bin:{TOP}/build/tools:" + os.environ["PATH"]
+    os.environ.update(LUMEOFS_METADS="10.0.1.1,10.0.1.2,10.0.1.3", no_proxy="*")
+    sh(f"""ip link set lo up && ip route add local 10.0.0.0/16 dev lo && ln -s {BUILD}/bin bin
+           cp -a /etc etc && rm -rf etc/lumeofs && mkdir -p etc/lumeofs log/lumeofs mnt
+           mount --bind etc /etc && mount --bind log /var/log && ln -s /etc/lumeofs configs""")
+    try:
+        test(Lab(keys))
+        search_for_secrets()
+    finally:
+        os.kill(-1, signal.SIGKILL)  # of this namespace: a load may hang in its mount
+
+
+def search_for_secrets():
+    here, pids = os.getcwd(), filter(str.isdigit, os.listdir("/proc"))
+    of_hosts = glob.glob(here + "/etc/netns/*/lumeofs")  # their /etc/lumeofs
+    counts = leaks.check(here + "/etc/lumeofs", here, pids, of_hosts)
+    print("no leak: %d secrets, %d files" % counts)
+
+
+def sh(command, sees="", status=0):
+    done = subprocess.run(["bash", "-ec", command], text=True, errors="replace", timeout=180,
+                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT)
+    assert status in (None, done.returncode) and re.search(sees, done.stdout, re.M), (
+        f"{command}: expected status {status} and /{sees}/, found {done.returncode}:\n" +
+        done.stdout[-3000:])
+    return done.stdout
+
+
+def until(attempt, seconds=60):
+    """Tries until no assertion fails, and the result is true."""
+    deadline = time.monotonic() + seconds
+    while True:
+        try:
+            result = attempt()
+            assert result, f"not within {seconds} s"
+            return result
+        except (AssertionError, ConnectionError):
+            if time.monotonic() > deadline:
+                print(sh("lumeofs status", status=None))
+                raise
+        time.sleep(0.2)
+
+
+def check_answer(method, path, status, answer):
+    for pattern, operations in OPENAPI["paths"].items():
+        if re.fullmatch(
+                pattern.replace("{id}", "[^/]+").replace("{path}", ".*"),
+                path.split("?")[0]):
+            responses = operations[method.lower()]["responses"]
+            response = responses.get(str(status), OPENAPI["components"]["responses"]["Error"])
+            schema = {
+                **response["content"]["application/json"]["schema"], "components":
+                OPENAPI["components"]
+            }
+            return jsonschema.Draft202012Validator(schema).validate(answer)
+    raise LookupError(f"{path} is not in openapi.json")
+
+
+def http_port(name):
+    return (8999 if name.startswith("master") else 10000) + int(name[-1])
+
+
+class Lab:
+    def __init__(self, keys):
+        self.running, self.keys = {}, keys
+
+    def give_key(self, name):
+        """Each chunkd has a directory for it, since all are on one host."""
+        if not os.path.exists("configs/cluster.key"):
+            sh("lumeofs init --address 10.0.1.1 --data unused")
+        if name.startswith("datanode") and not os.path.exists(f"configs/{name}/chunkd.key"):
+            token = until(lambda: sh("lumeofs token create --role chunkd")).split()[-1]
+            sh(f"""lumeofs join {token} --node 10{name[-1]} \
+                   --etc configs/{name} --address 10.0.2.{name[-1]} --data unused""")
+
+    def configure(self, name, **more):
+        number = int(name[-1])
+        config = {
+            "node_id": name,
+            "http_port": http_port(name),
+            "data_dir": os.path.abspath(name),
+            "auth": None if self.keys else {"mode": "none"},
+            "log": {
+                "file": f"/var/log/lumeofs/{name}.log"
+            }
+        }
+        if name.startswith("master"):
+            peers = [{
+                "node_id": f"master-{i}",
+                "address": f"10.0.1.{i}"
+            } for i in sorted({1, 2, 3, number})]
+            config.update(address=f"10.0.1.{number}", peers=peers)
+        else:
+            config.update(address=f"10.0.2.{number}", master_address=os.environ["LUMEOFS_METADS"],
+                          reserve_percent=1)
+            if self.keys:
+                config.update(auth={"key_file": f"/etc/lumeofs/{name}/chunkd.key"})
+        with open(f"configs/{name}.json", "w", encoding="utf-8") as file:
+            json.dump(
+                {key: value
+                 for key, value in {
+                     **config,
+                     **more
+                 }.items() if value is not None}, file, indent=1)
+
+    def start(self, name, **environment):
+        if not os.path.exists(f"configs/{name}.json"):
+            self.configure(name)
+        if self.keys:
+            self.give_key(name)
+        program = "./bin/cluster-master" if name.startswith("master") else "./bin/datanode"
+        self.running[name] = subprocess.Popen([program, "-config", f"configs/{name}.json"], env={
+            **os.environ,
+            **environment
+        })
+
+    def stop(self, name, how=signal.SIGTERM):
+        self.running[name].send_signal(how)
+        return self.running.pop(name).wait(60)
+
+    def burn(self, name):
+        self.stop(name, signal.SIGKILL)
+        shutil.rmtree(name)
+
+    def up(self, chunkds):
+        for name in [f"master-{i}"
+                     for i in (1, 2, 3)] + [f"datanode-{i + 1}" for i in range(chunkds)]:
+            if name not in self.running:
+                self.start(name)
+        self.wait_until_stable(chunkds)
+        if self.keys and not os.path.exists("configs/client.key"):
+            sh("lumeofs token create --name lab --root | lumeofs join -")
+        sh("lumeofs-fuse $LUMEOFS_METADS mnt -o log_file=/var/log/lumeofs/mount.log")
+
+    def wait_until_stable(self, chunkds):
+        until(lambda: (now := self.status())["stable"] and now["chunkds"]["online"] == chunkds)
+
+    def api(self, request, at=None, expect=(200, 202)):
+        """`request`: "GET /nodes"; of the first metad that runs, unless `at` names a daemon."""
+        method, path = request.split()
+        at = at or min(name for name in list(self.running) if name.startswith("master"))
+        connection = http.client.HTTPConnection("127.0.0.1", http_port(at), timeout=60)
+        connection.request(method, "/api/v1" + path)
+        response = connection.getresponse()
+        answer = response.read()
+        connection.close()
+        if response.getheader("Content-Type") == "application/json":
+            answer = json.loads(answer)
+            check_answer(method, path, response.status, answer)
+        assert response.status in expect, f"{request} at {at}: {response.status} {answer}"
+        return answer
+
+    def status(self):
+        return self.api("GET /cluster/status")
+
+    def problems(self):
+        return {problem["code"] for problem in self.api("GET /cluster/health")["problems"]}
+
+    def leader(self):
+        return self.status()["raft"]["leader_id"]
+
+
+class Load(threading.Thread):
+    """Makes files, and then overwrites, syncs and reads back blocks all over them."""
+    BLOCK = 1 << 16
+
+    def __init__(self, files, mebibytes_each):
+        super().__init__(daemon=True)
+        self.versions = [[0] * (16 * mebibytes_each) for _ in range(files)]
+        self.times, self.ending, self.ended_well = [], False, False
+        for file, blocks in enumerate(self.versions):
+            with open(f"mnt/load{file}", "wb", 1 << 20) as out:
+                out.writelines(self.content(file, block) for block in range(len(blocks)))
+        self.is_apart = threading.Event()
+        self.start()
+        self.is_apart.wait()  # or it would take the pipe of a command along
+
+    def content(self, file, block):
+        name = f"{file} {block} {self.versions[file][block]}"
+        return hashlib.sha256(name.encode()).digest() * (self.BLOCK // 32)
+
+    def run(self):
+        # Else commands would inherit its open file, and wait for the cluster to close it.
+        ctypes.CDLL(None).unshare(CLONE_FILES)
+        self.is_apart.set()
+        while not self.ending:
+            file, block = random.randrange(len(self.versions)), random.randrange(
+                len(self.versions[0]))
+            began = time.monotonic()
+            fd = os.open(f"mnt/load{file}", os.O_RDWR | os.O_DIRECT)
+            assert os.pread(fd, self.BLOCK, block * self.BLOCK) == self.content(file, block)
+            self.versions[file][block] += 1
+            os.pwrite(fd, self.content(file, block), block * self.BLOCK)
+            os.fsync(fd)
+            os.close(fd)
+            self.times.append(time.monotonic() - began)
+        self.ended_well = True
+
+    def felt(self):
+        """Since the last call."""
+        until(lambda: len(self.times) >= 200 or not self.is_alive())
+        assert self.is_alive(), "the load has failed"
+        p50, p99, longest = map(self.quantile, (50, 99, 100))
+        self.times = []
+        return f"load p50 {p50:.0f} ms, p99 {p99:.0f} ms, longest {longest:.0f} ms"
+
+    def quantile(self, percent):
+        times = sorted(self.times)
+        return times[(len(times) - 1) * percent // 100] * 1000
+
+    def verify(self):
+        """Ends the load, and reads everything through a new mount."""
+        self.ending = True
+        self.join(120)
+        assert self.ended_well, "the load has failed"
+        sh("umount mnt && lumeofs-fuse $LUMEOFS_METADS mnt")
+        for file, blocks in enumerate(self.versions):
+            with open(f"mnt/load{file}", "rb", 1 << 20) as back:
+                for block in range(len(blocks)):
+                    assert back.read(self.BLOCK) == self.content(file, block), (file, block)
