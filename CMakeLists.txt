@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # LumeoFS: one static library per room (a wrong include cannot link), programs on top.
+#   -DLUMEO_DEVELOPMENT=ON             warnings are errors (scripts/dev build, CI)
 #   -DLUMEO_SANITIZE=address|thread    ASan+UBSan or TSan
 #   -DLUMEO_FUZZ=ON                    with clang: the programs of tests/fuzz (scripts/dev fuzz)
 #   -DLUMEO_PROFILE=generate|use       the simulation for long campaigns (scripts/dev seeds)
@@ -14,6 +15,7 @@ set(CMAKE_CXX_FLAGS_RELWITHDEBINFO "-O2 -g1")
 set(CMAKE_CXX_STANDARD 20)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 set(CMAKE_RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 
@@ -34,8 +36,13 @@ if(MOLD)
 endif()
 
 # -Wno-restrict: g++ 12 sees overlaps in std::string that are not there (GCC bug 105651).
-add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wswitch-enum -Werror -Wno-restrict
+add_compile_options(-Wall -Wextra -Wpedantic -Wshadow -Wconversion -Wswitch-enum -Wno-restrict
     -fpch-preprocess)
+# Off by default: a new compiler's warnings must not stop a user's or a packager's build.
+option(LUMEO_DEVELOPMENT "Treat warnings as errors, and trade memory for compile time" OFF)
+if(LUMEO_DEVELOPMENT)
+    add_compile_options(-Werror $<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1000000>)
+endif()
 if(LUMEO_PROFILE STREQUAL "generate")
     add_compile_options(-fno-pie -fprofile-generate)
     add_link_options(-no-pie -fprofile-generate)
@@ -53,11 +60,16 @@ endif()
 # The code for unwinding would take a tenth of the compiler's time. Three libraries need it, and get it:
 # CLI11, spdlog, doctest.
 add_compile_options(-fno-exceptions)
-# The compiler collects its garbage from 1 GB on, not from 128 MB on: a tenth of its time.
-add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1000000>)
 add_compile_definitions(_FILE_OFFSET_BITS=64 LUMEO_VERSION="${PROJECT_VERSION}")
 if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT LUMEO_SANITIZE AND NOT LUMEO_PROFILE)
-    add_compile_definitions(_FORTIFY_SOURCE=2)
+    # Distributions may already ask for a higher level, in their flags or in the compiler.
+    include(CheckCXXSourceCompiles)
+    set(CMAKE_REQUIRED_FLAGS -O2)
+    check_cxx_source_compiles("int main() { return _FORTIFY_SOURCE; }" LUMEO_ALREADY_FORTIFIED)
+    unset(CMAKE_REQUIRED_FLAGS)
+    if(NOT LUMEO_ALREADY_FORTIFIED)
+        add_compile_definitions(_FORTIFY_SOURCE=2)
+    endif()
 endif()
 if(LUMEO_SANITIZE STREQUAL "address")
     add_compile_options(-fsanitize=address,undefined -fno-sanitize-recover=undefined)
@@ -115,19 +127,12 @@ function(lumeo_doctest target)
     endif()
 endfunction()
 
-# lumeo_seldom_runs(TARGET…): code whose speed nobody notices is hardly optimised, and compiles in two
-# thirds of the time. lumeo_serves_people(TARGET…): what administrators wait for; three quarters.
-# mold takes the first copy of a template on its command line, so each daemon names its busy rooms first.
-function(lumeo_optimised level)
-    foreach(target ${ARGN})
-        target_compile_options(${target} PRIVATE $<$<NOT:$<CONFIG:Debug>>:${level}>)
-    endforeach()
-endfunction()
+# lumeo_seldom_runs(TARGET…): test code is barely optimised, which saves a third of its compile time.
+# Installed code always has the optimisation level of the build type.
 function(lumeo_seldom_runs)
-    lumeo_optimised(-Og ${ARGN})
-endfunction()
-function(lumeo_serves_people)
-    lumeo_optimised(-O1 ${ARGN})
+    foreach(target ${ARGN})
+        target_compile_options(${target} PRIVATE $<$<NOT:$<CONFIG:Debug>>:-Og>)
+    endforeach()
 endfunction()
 
 # lumeo_room(NAME DIR [LAYERS folder...] [LINKS lib...]): the static library lumeo_NAME from the *.cc

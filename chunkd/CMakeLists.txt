@@ -5,9 +5,7 @@ lumeo_room(chunkd_service chunkd/service LINKS lumeo_replication lumeo_store lum
 lumeo_room(chunkd_admin chunkd/admin LINKS lumeo_chunkd_service lumeo_admin)
 lumeo_room(chunkd chunkd LINKS lumeo_chunkd_admin lumeo_config)
 add_executable(lumeofs-chunkd main.cc)
-target_link_libraries(lumeofs-chunkd PRIVATE lumeo_chunkd_service lumeo_replication lumeo_store lumeo_rpc
-    lumeo_wire lumeo_env lumeo_chunkd)
-lumeo_serves_people(lumeo_chunkd_admin lumeo_chunkd)
+target_link_libraries(lumeofs-chunkd PRIVATE lumeo_chunkd)
 add_executable(lumeofs-chunkd-verify verify/main.cc)
 target_link_libraries(lumeofs-chunkd-verify PRIVATE lumeo_chunkd)
 lumeo_speaks_messages(lumeo_replication lumeo_chunkd_service lumeo_chunkd lumeo_chunkd_admin lumeofs-chunkd

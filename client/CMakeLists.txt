@@ -2,4 +2,3 @@
 lumeo_room(client client LAYERS coherence inode names rpc base LINKS lumeo_rpc lumeo_wire)
 lumeo_room(remote client/remote LINKS lumeo_client lumeo_admin)
 lumeo_speaks_messages(lumeo_client)
-lumeo_seldom_runs(lumeo_remote)

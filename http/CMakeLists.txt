@@ -21,4 +21,3 @@ set_source_files_properties(${embedded} PROPERTIES COMPILE_OPTIONS -Wno-overleng
 
 add_executable(lumeofs-http main.cc)
 target_link_libraries(lumeofs-http PRIVATE lumeo_http)
-lumeo_seldom_runs(lumeo_http lumeofs-http)

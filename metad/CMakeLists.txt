@@ -9,12 +9,9 @@ lumeo_room(metad_backup metad/backup LINKS lumeo_consensus lumeo_namespace lumeo
 lumeo_room(metad_admin metad/admin LINKS lumeo_metad_service lumeo_metad_backup lumeo_admin)
 lumeo_room(metad metad LINKS lumeo_metad_admin lumeo_config)
 add_executable(lumeofs-metad main.cc)
-target_link_libraries(lumeofs-metad PRIVATE lumeo_metad_service lumeo_consensus lumeo_namespace lumeo_raft
-    lumeo_rpc lumeo_wire lumeo_env lumeo_metad)
-lumeo_serves_people(lumeo_metad_admin lumeo_metad)
+target_link_libraries(lumeofs-metad PRIVATE lumeo_metad)
 lumeo_speaks_messages(lumeo_namespace lumeo_consensus lumeo_metad_service lumeo_metad_admin lumeo_metad)
 lumeo_room(metad_tool metad/tool LINKS lumeo_metad)
 add_executable(lumeofs-metad-tool tool/main.cc)
 target_link_libraries(lumeofs-metad-tool PRIVATE lumeo_metad_tool)
-lumeo_seldom_runs(lumeo_metad_backup lumeo_metad_tool lumeofs-metad-tool)
 lumeo_speaks_messages(lumeo_metad_backup lumeo_metad_tool lumeofs-metad-tool)
