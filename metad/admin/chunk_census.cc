@@ -19,7 +19,7 @@ ChunkCensus::Watched ChunkCensus::watched_now() const {
     for (const auto& [id, node] : leader_.nodes) {
         const bool leaves = none_spare ? leader_.is_drained(id)
                                        : leader_.directive(Directive::decommission, id) != nullptr;
-        if (leaves || !leader_.usable(id)) watched[id] = leader_.state_of(id);
+        if (leaves || !leader_.nodes.usable(id)) watched[id] = leader_.state_of(id);
     }
     return watched;
 }

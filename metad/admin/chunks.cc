@@ -22,9 +22,9 @@ std::string_view chunk_state(const LeaderParts& at, const ChunkRow& row) {
         return online < row.stripe->k ? "missing" : online < row.stripe->width() ? "short" : "ok";
     }
     const auto online =
-        std::ranges::count_if(row.members, [&](NodeId node) { return leader.usable(node); });
+        std::ranges::count_if(row.members, [&](NodeId node) { return leader.nodes.usable(node); });
     if (online == 0) return "missing";
-    if (leader.is_lost(row)) return "lost";
+    if (leader.nodes.is_lost(row)) return "lost";
     return online < row.wanted ? "short" : "ok";
 }
 

@@ -325,7 +325,7 @@ void list_sessions(Office& at, const ApiRequest& request, const ApiDone& done) {
         owed.emplace(recall.session, recall.ino);
     Paths paths(leader.state);
     std::vector<Json> items;
-    for (auto it = leader.sessions.upper_bound(SessionId{after}); it != leader.sessions.end();
+    for (auto it = leader.sessions.first_after(SessionId{after}); it != leader.sessions.end();
          ++it) {
         if (items.size() == limit) return done(api_list(items, items.back()["id"].number()));
         const auto& [id, live] = *it;

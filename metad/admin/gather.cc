@@ -101,7 +101,7 @@ ChunkdFacts chunkd_of(const LeaderParts& at, const NodeRow& row, const ChunkCoun
     node.address = row.address;
     node.zone = row.zone;
     node.state = leader.state_of(row.id);
-    node.late = node.online() && (!live.peer || !leader.heard(row.id));
+    node.late = node.online() && (!live.peer || !leader.nodes.heard(row.id));
     node.full = live.full;
     node.silent = now - std::max({live.last_beat, live.here_since, leader.since});
     node.in_state = node.online() ? now - live.here_since : node.silent;
@@ -154,7 +154,7 @@ std::set<ChunkId> unreadable_chunks(const Leader& leader, const std::map<std::st
     for (auto at = bad_at.begin(); at != bad_at.end() && looked_up++ < kBlocksLookedUp; ++at) {
         const auto row = leader.state.any_chunk(at->first.first);
         const auto may_have_it = [&](NodeId node) {
-            return leader.usable(node) && !at->second.contains(node);
+            return leader.nodes.usable(node) && !at->second.contains(node);
         };
         if (!row || (row->stripe && row->stripe->id != at->first.first)) continue;
         const auto good = std::ranges::count_if(row->holders(), may_have_it);
@@ -218,7 +218,7 @@ Facts gather(const LeaderParts& at,
         if (!leader.nodes.contains(row.id) || leader.directive(Directive::removed, row.id))
             continue;
         facts.chunkds.push_back(chunkd_of(at, row, count));
-        if (leader.usable(row.id)) facts.lost_chunks += leader.nodes.at(row.id).lost_chunks;
+        if (leader.nodes.usable(row.id)) facts.lost_chunks += leader.nodes.at(row.id).lost_chunks;
     }
     // A node that has died, or was started again, fails everybody.
     const auto was_here = [&](NodeId id) {
@@ -246,9 +246,9 @@ Facts gather(const LeaderParts& at,
     facts.fewest_by_policy = at.planner.fewest_copies();
     facts.to_convert = at.planner.waiting();
     for (const auto& [id, node] : leader.nodes)
-        facts.doubted_chunks += leader.usable(id) ? node.damaged_copies : 0;
+        facts.doubted_chunks += leader.nodes.usable(id) ? node.damaged_copies : 0;
     facts.count = count;
-    std::set<ChunkId> lost = leader.lost_chunks();
+    std::set<ChunkId> lost = leader.nodes.lost_chunks();
     lost.insert(at.shards.lost().begin(), at.shards.lost().end());
     facts.lost_files = files_of(leader, lost, paths);
     facts.missing_files = files_of(leader, count.missing, paths);

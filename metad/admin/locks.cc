@@ -39,9 +39,8 @@ Json lock_json(Leader& leader, const Lock& lock, const std::string& file, const 
 // A silent lessee may hold anything.
 std::vector<Lock> holders_of(const LockService::File& file, const Leader& leader) {
     std::vector<Lock> locks = file.in_force();
-    const auto lessee = leader.sessions.find(file.lessee);
-    if (lessee != leader.sessions.end() &&
-        (!lessee->second.peer || leader.loop.now() - lessee->second.last_renewed > 2 * kBeat)) {
+    const LiveSession* lessee = leader.sessions.find(file.lessee);
+    if (lessee && (!lessee->peer || leader.loop.now() - lessee->last_renewed > 2 * kBeat)) {
         locks.push_back({.type = LockType::write, .session = file.lessee});
     }
     return locks;
@@ -68,7 +67,7 @@ void await_broken(Office& at, InodeId ino, std::vector<Lock> left, Nanos waited,
     if (left.empty()) return then();
     for (const Lock& one : left) {
         if (waited % kBeat == 0) locks.call(one.session, ino, wire::RecallKind::break_locks);
-        const LiveSession* session = at.leader.session(one.session);
+        const LiveSession* session = at.leader.sessions.active(one.session);
         if (waited < kRecallLimit || !session || session->evicted) continue;
         at.parts.sessions.evict(one.session, [] {});
     }

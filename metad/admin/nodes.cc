@@ -166,12 +166,12 @@ void readmit(Office& at, NodeId id, const ApiDone& done) {
         return at.direct({Directive::removed, id}, true, done, [=] { done(taken); });
     }
     const LiveNode& node = leader.nodes.at(id);
-    if (leader.may_serve(id) && (node.last_beat == 0 || !node.refused.empty())) {
+    if (leader.nodes.may_serve(id) && (node.last_beat == 0 || !node.refused.empty())) {
         // This leader is new, or another disk came: the lease of the old one ends, or it is heard.
         leader.loop.after(kLookAgain, leader.guarded([&at, id, done] { readmit(at, id, done); }));
         return;
     }
-    if (leader.usable(id))
+    if (leader.nodes.usable(id))
         return done(api_error(409, "conflict", name + " is online with its disk"));
     const Nanos silent = node.last_beat != 0 ? leader.loop.now() - node.last_beat : kJustOnline;
     if (silent < kJustOnline && node.refused.empty()) {

@@ -99,7 +99,7 @@ Facts Office::gather_with_volumes(ChunkCount count) {
     std::vector<VolumeFacts> all = here.group() == 0 ? volumes.facts() : std::vector<VolumeFacts>();
     Watched nodes;
     for (const auto& [id, node] : leader.nodes) {
-        if (!leader.usable(id)) nodes.away.push_back(id);
+        if (!leader.nodes.usable(id)) nodes.away.push_back(id);
         if (leader.directive(Directive::decommission, id)) nodes.leaving.push_back(id);
         if (leader.directive(Directive::maintenance, id)) nodes.resting.push_back(id);
     }
@@ -173,7 +173,7 @@ std::vector<Daemon> Office::daemons() const {
         if (answers(member)) all.push_back({metad_name(member.node), member.address, true});
     }
     for (const NodeRow& row : leader.node_rows()) {
-        if (leader.usable(row.id)) all.push_back({chunkd_name(row.id), row.address});
+        if (leader.nodes.usable(row.id)) all.push_back({chunkd_name(row.id), row.address});
     }
     return all;
 }

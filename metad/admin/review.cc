@@ -52,7 +52,7 @@ bool Review::is_done() const {
     return !may_hear_more && !parts_.old.stops_service() && !parts_.old.is_adopting() &&
            walk_.stage == PieceWalk::ended && walked_for_ == newer_.size() &&
            std::ranges::all_of(leader_.nodes, [this](const auto& node) {
-               return !leader_.usable(node.first) || has_told(node.first);
+               return !leader_.nodes.usable(node.first) || has_told(node.first);
            });
 }
 
@@ -88,7 +88,7 @@ void Review::look_for_unknown() {
 }
 
 void Review::ask(const NodeRow& node) {
-    if (!leader_.usable(node.id)) return;
+    if (!leader_.nodes.usable(node.id)) return;
     const Incarnation start = leader_.nodes.at(node.id).incarnation;
     Listing& listing = listings_[node.id];
     if (listing.start != start) listing = {start};

@@ -228,8 +228,7 @@ Result<NodeId> metad_to_enrol(Office& at, const ApiRequest& request) {
 Result<NodeId> node_to_enrol(Leader& leader, const ApiRequest& request) {
     LFS_ASSIGN(const uint64_t named, request.number("node", 0, 1, kMaxNodeId));
     NodeId next = kFirstChunkd;
-    if (!leader.nodes.empty())
-        next.value = std::max(next.value, leader.nodes.rbegin()->first.value + 1);
+    next.value = std::max(next.value, leader.nodes.highest_id().value + 1);
     for (const auto& [id, key] : leader.state.credentials()) {
         next.value = std::max(next.value, key.node + 1);
         if (named == 0 || key.node != named || key.revoked_ns != 0) continue;

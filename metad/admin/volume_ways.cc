@@ -93,7 +93,7 @@ Json share_of(const Leader& leader) {
     for (const auto& [id, generation] : used)
         keys.push_back({{"id", id}, {"generation", generation}});
     for (const auto& [id, node] : leader.nodes) {
-        if (leader.usable(id)) online.emplace_back(id.value);
+        if (leader.nodes.usable(id)) online.emplace_back(id.value);
     }
     for (const DirectiveRow& row : leader.directives()) {
         if (row.kind == Directive::decommission) leaving.emplace_back(row.node.value);

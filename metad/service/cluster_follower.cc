@@ -58,7 +58,7 @@ std::optional<ClusterFollower::Difference> ClusterFollower::find_difference() {
         const DirectiveRow* has = row_like(own, row);
         if (has && has->until == row.until && has->amount == row.amount) continue;
         if (row.kind == Directive::format && row.amount < leader_.format()) continue;
-        if (row.kind != Directive::removed || leader_.node(row.node)) return Difference{row};
+        if (row.kind != Directive::removed || leader_.nodes.find(row.node)) return Difference{row};
     }
     for (const DirectiveRow& row : own) {
         if (is_followed(row) && row.kind != Directive::format && !row_like(theirs, row))
@@ -85,7 +85,7 @@ std::vector<SeatStep> ClusterFollower::find_steps() {
 void ClusterFollower::direct(const Difference& difference) {
     const DirectiveRow& row = difference.row;
     if (row.kind == Directive::removed && !difference.withdraw)
-        leader_.node(row.node)->taken_out = false;
+        leader_.nodes.find(row.node)->taken_out = false;
     is_proposing_ = true;
     leader_.direct(
         row, [this](const Status&) { is_proposing_ = false; }, difference.withdraw);

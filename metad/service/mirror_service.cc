@@ -9,7 +9,7 @@ namespace lumeofs::metad {
 
 // It sees and may replace everything, past all rights of users.
 Status MirrorService::check_right(SessionId asker) {
-    const LiveSession* session = leader_.session(asker);
+    const LiveSession* session = leader_.sessions.active(asker);
     if (!session) return Status(Errc::no_session, "the session was ended");
     const wire::CredentialT* key = leader_.cluster->state.credential(session->credential);
     if (session->credential != 0 && !(key && (key->mirror || Role{key->role} == Role::admin)))
@@ -44,7 +44,7 @@ Status MirrorService::prepare(SessionId asker, wire::MirrorStepT* step) {
 
 std::vector<wire::MirrorPieceT> MirrorService::lost_pieces() const {
     constexpr size_t kPiecesMax = 1'024, kLooksMax = 8 * kPiecesMax;
-    std::set<ChunkId> lost = leader_.lost_chunks();
+    std::set<ChunkId> lost = leader_.nodes.lost_chunks();
     lost.insert(housekeeper_.shards().lost().begin(), housekeeper_.shards().lost().end());
     std::vector<wire::MirrorPieceT> pieces;
     size_t looks = 0;

@@ -159,7 +159,7 @@ void NamespaceService::answer_query(const Asked& asked, const wire::AttrT* shown
         const bool writable = leader_.leases.held(session, ino) == Lease::write;
         reply = leader_.state.layout(ino, op->first, op->count, session, writable);
         // A number for what is read under the lease, so that a recall can name it [27].
-        if (LiveSession* live = leader_.session(session)) reply.grant_number = live->grants;
+        if (LiveSession* live = leader_.sessions.active(session)) reply.grant_number = live->grants;
         reply.lease = static_cast<wire::LeaseMode>(leader_.leases.held(session, ino));
     } else if (const auto* nodes = query.op.AsGetNodes()) {
         reply.nodes = node_addresses(leader_, nodes->known_version);
@@ -167,7 +167,7 @@ void NamespaceService::answer_query(const Asked& asked, const wire::AttrT* shown
     } else if (const auto* list = query.op.AsReadDir(); list && list->write) {
         const auto directory = leader_.state.inode(InodeId{list->ino});
         // A log would go past a limit of operations.
-        const LiveSession* asker = leader_.session(session);
+        const LiveSession* asker = leader_.sessions.active(session);
         if (directory && S_ISDIR(directory->mode) && asker &&
             !leader_.passes.is_limited(asker->credential) &&
             ExportGuard(leader_, session).check_data(InodeId{list->ino}, true).is_ok() &&
@@ -226,7 +226,7 @@ void NamespaceService::answer_listing(LiveSession& session,
 }
 
 void NamespaceService::keep_answer(const wire::QueryT& query, wire::MetaReplyT* reply) {
-    LiveSession* session = leader_.session(SessionId{query.session});
+    LiveSession* session = leader_.sessions.active(SessionId{query.session});
     if (!session) return;
     const bool found = reply->errc == 0;
     if (const auto* op = query.op.AsLookup()) {

@@ -55,7 +55,7 @@ bool has_grants(const wire::MetaReply& reply) {
 
 // A mount that has lapsed may be dead, and its host at work again. If it lives, it asks anew.
 Status check_asker(Leader& leader, SessionId id, const wire::MutationOpUnion& op) {
-    const LiveSession* session = leader.session(id);
+    const LiveSession* session = leader.sessions.active(id);
     if (!session) return Status(Errc::no_session, "the session was ended");
     if (session->lapse == Lapse::committed) return Status(Errc::unavailable, "attach first");
     if (leader.passes.has_ended(session->credential)) return Status(Errc::acces);
@@ -129,7 +129,7 @@ void NamespaceService::carry_out(wire::MutationOpUnion op, OwnDone done) {
 
 // True: it is not to be carried out. Its session has ended, or its slot has the answer.
 bool NamespaceService::is_answered(const RunningPtr& run) {
-    LiveSession* session = leader_.session(run->session);
+    LiveSession* session = leader_.sessions.active(run->session);
     const auto with = [&](const Bytes& reply) {
         finish(run, reply);
         return true;
@@ -221,7 +221,7 @@ void NamespaceService::propose_batch(const RunningPtr& run) {
     leader_.propose_raw(std::move(op), [this, run](const Result<Bytes>& bytes) {
         if (!bytes) return finish(run, error_reply(bytes.code(), bytes.status().text()));
         auto reply = wire::decode<wire::MetaReply>(*bytes);
-        if (LiveSession* session = leader_.session(run->session); session && reply) {
+        if (LiveSession* session = leader_.sessions.active(run->session); session && reply) {
             sessions_.directories().applied(*session, *run->mutation.batch, *reply);
             std::vector<std::unique_ptr<wire::ChunkGrantT>> grants;
             for (const auto& outcome : reply->outcomes) {
@@ -375,7 +375,7 @@ void NamespaceService::applied(const RunningPtr& run, Result<Bytes> reply) {
 Bytes NamespaceService::with_volatile_parts(const RunningPtr& run, Bytes reply) {
     const auto* make = run->mutation.op.AsMake();
     if (!make || make->open_flags == 0 || errc_of(reply) != Errc::ok) return reply;
-    LiveSession* session = leader_.session(run->session);
+    LiveSession* session = leader_.sessions.active(run->session);
     auto message = wire::decode<wire::MetaReply>(reply);
     if (!session || !message || !message->attr) return reply;
     const InodeId ino{message->attr->ino};
@@ -399,7 +399,7 @@ Bytes NamespaceService::with_volatile_parts(const RunningPtr& run, Bytes reply) 
 // are *now*: entries of the same batch may have changed them once more. An inode that somebody else
 // is changing is not kept.
 Bytes NamespaceService::with_changes(const RunningPtr& run, Bytes reply, bool read_leases) {
-    LiveSession* session = leader_.session(run->session);
+    LiveSession* session = leader_.sessions.active(run->session);
     if (!session || errc_of(reply) != Errc::ok) return reply;
     auto message = wire::decode<wire::MetaReply>(reply);
     if (!message) return reply;
@@ -449,12 +449,12 @@ void NamespaceService::finish(const RunningPtr& run, Bytes reply) {
     sessions_.gates().open(run->gate);
     if (run->own) return run->own(*wire::decode<wire::MetaReply>(reply));
     if (!run->mutation.op.AsTouch()) ExportGuard(leader_, run->session).count(errc_of(reply));
-    auto it = leader_.sessions.find(run->session);
-    if (it == leader_.sessions.end()) return;
-    auto flight = it->second.in_flight.find(run->mutation.slot);
-    if (flight == it->second.in_flight.end()) return;
+    LiveSession* session = leader_.sessions.find(run->session);
+    if (!session) return;
+    auto flight = session->in_flight.find(run->mutation.slot);
+    if (flight == session->in_flight.end()) return;
     const std::vector<Responder> waiting = std::move(flight->second.waiting);
-    it->second.in_flight.erase(flight);
+    session->in_flight.erase(flight);
     // The grants of a repeat may be old, and get no capabilities [97 a repeat for ever].
     const bool seals = leader_.settings.keys && !run->is_repeat &&
                        has_grants(*flatbuffers::GetRoot<wire::MetaReply>(reply.data()));

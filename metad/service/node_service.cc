@@ -85,7 +85,7 @@ Status check_address(Leader& leader, const wire::RegisterT& op, const std::strin
     }
     const auto chunkds = chunkd_keys(leader.state);
     const auto there = chunkds.find(op.address);
-    if (there == chunkds.end() || (comes_from_there && !leader.may_serve(there->second.node)))
+    if (there == chunkds.end() || (comes_from_there && !leader.nodes.may_serve(there->second.node)))
         return {};
     return Status(Errc::exist,
                   fmt::format("{0} says that it is at {1}, where {2} is: give it another "
@@ -208,7 +208,7 @@ void NodeService::register_node(const std::shared_ptr<RpcPeer>& peer,
     wire::ApplyNodeT command = command_of(op);
     const NodeId id{op.node};
     DiskLogs logs;
-    if (const LiveNode* known = leader_.node(id)) logs = known->disk_logs;
+    if (const LiveNode* known = leader_.nodes.find(id)) logs = known->disk_logs;
     const auto older = std::make_shared<DiskInfos>(older_disks(logs, op.disks));
     learn_disk_logs(&logs, op.disks);
     command.disk_logs = format_disk_logs(logs);
@@ -221,7 +221,7 @@ void NodeService::register_node(const std::shared_ptr<RpcPeer>& peer,
         reply.text = refusal(id, address, code, text);
         responder.reply_ok(wire::encode<wire::RegisterReply>(reply));
     };
-    LiveNode* live = leader_.node(id);
+    LiveNode* live = leader_.nodes.find(id);
     const bool taken_out = live && live->taken_out && !planted_bug("metad.no_way_back");
     if (leader_.directive(Directive::removed, id)) return refuse(Errc::perm, "");
     if (live && !taken_out && is_removed(id)) return refuse(Errc::busy, "");
@@ -232,11 +232,11 @@ void NodeService::register_node(const std::shared_ptr<RpcPeer>& peer,
         return refuse(taken.code(), std::string(taken.text()));
     if (live) live->registering = true;
     leader_.propose(std::move(command_op), [=, this](Result<wire::MetaReplyT> applied) {
-        if (LiveNode* earlier = leader_.node(id)) earlier->registering = false;
+        if (LiveNode* earlier = leader_.nodes.find(id)) earlier->registering = false;
         if (!applied) return refuse(applied.code(), std::string(applied.status().text()));
         if (applied->errc != 0) return refuse(static_cast<Errc>(applied->errc), applied->text);
         wire::RegisterReplyT reply;
-        LiveNode& node = leader_.nodes[id];
+        LiveNode& node = leader_.nodes.enroll(id);
         node.refused.clear();
         node.taken_out = false;
         const Incarnation incarnation{applied->incarnation};
@@ -247,7 +247,6 @@ void NodeService::register_node(const std::shared_ptr<RpcPeer>& peer,
             node.last_beat = 0;
             node.orders.clear();
         }
-        node.node = id;
         node.peer = peer;
         // One that is new, or was stopped for long, must not look dead until its first heartbeat.
         const bool was_due = node.goodbye || !node.incarnation;
@@ -284,7 +283,7 @@ bool NodeService::group_0_agrees(const wire::RegisterT& op) {
     const auto own = leader_.state.node(known->id);
     if (!own || has_its_disk(*own) || is_removed(own->id)) return true;
     LiveNode& live = leader_.nodes.at(own->id);
-    if (leader_.may_serve(own->id) || std::exchange(live.registering, true)) return false;
+    if (leader_.nodes.may_serve(own->id) || std::exchange(live.registering, true)) return false;
     wire::ApplyNodeT command;
     command.node = op.node;
     command.state = static_cast<uint8_t>(wire::NodeState::removed);
@@ -316,7 +315,7 @@ void NodeService::fill_cluster(wire::RegisterReplyT* reply) {
 void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
                             const wire::HeartbeatT& op,
                             const Responder& responder) {
-    LiveNode* node = leader_.node(NodeId{op.node});
+    LiveNode* node = leader_.nodes.find(NodeId{op.node});
     // One that is being taken in again [node readmit] was only cut off: it registers as who comes
     // back.
     if (!node || node->incarnation.value != op.incarnation || is_removed(node->node)) {
@@ -412,7 +411,7 @@ std::string NodeService::refusal(NodeId id,
             chunkd_name(id));
     } else if (code == Errc::conflict) {
         const auto row = leader_.state.node(id);
-        if (row && leader_.usable(id) && row->address != address) {
+        if (row && leader_.nodes.usable(id) && row->address != address) {
             text = fmt::format(
                 "node_id {} is in use by the chunkd at {}, which is online: a new "
                 "chunkd needs a node_id of its own",
@@ -430,7 +429,7 @@ std::string NodeService::refusal(NodeId id,
     } else if (code != Errc::exist) {
         return text;
     }
-    LiveNode* node = leader_.node(id);
+    LiveNode* node = leader_.nodes.find(id);
     if (node && std::exchange(node->refused, text) != text) LFS_LOG(warn, "refused: {}", text);
     return text;
 }

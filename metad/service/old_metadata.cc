@@ -97,7 +97,7 @@ void OldMetadata::tick() {
     if (leader_.loop.now() - leader_.since < leader_.settings.client_lease) return;
     if (leader_.sessions.empty()) return raise_epochs();
     for (const SessionRow& row : leader_.state.sessions()) {
-        const LiveSession* session = leader_.session(row.id);
+        const LiveSession* session = leader_.sessions.active(row.id);
         if (session && !session->evicted) sessions_.evict(row.id, [] {});
     }
 }

@@ -143,7 +143,8 @@ void Checkers::node_leases() {
     for (size_t i = 0; i < cluster_.chunkds(); ++i) {
         Process& process = cluster_.chunkd(i);
         if (!runs(process) || !process.chunkd->serving()) continue;
-        if (!leader->nodes.contains(NodeId{process.id}) || leader->may_serve(NodeId{process.id})) {
+        if (!leader->nodes.contains(NodeId{process.id}) ||
+            leader->nodes.may_serve(NodeId{process.id})) {
             continue;
         }
         cluster_.fail(fmt::format("I10: {} serves although its node lease is over", process.name));

@@ -25,7 +25,7 @@ bool LockBook::has_ended(const Life& life) {
         if (leader == nullptr) continue;
         const uint64_t term = leader->term.value;
         last_term_ = std::max(last_term_, term);
-        if (leader->session(SessionId{life.session})) {
+        if (leader->sessions.active(SessionId{life.session})) {
             seen_in_term_.try_emplace(life.session, term);
             // The leader that has ended it was cut off, and has not committed that.
             const auto ended = ended_in_term_.find(life.session);
@@ -91,7 +91,7 @@ void LockBook::tick(InodeId locked) {
     if (leader.term.value < last_term_) return;  // it was deposed, and does not know
     for (const auto& [key, hold] : holds_) {
         const SessionId session{hold.first.session};
-        const auto* live = leader.session(session);
+        const auto* live = leader.sessions.active(session);
         if (!has_session(hold.first) || !live || !live->attached || file.lessee == session)
             continue;
         const auto covers = [&, which = key.first, type = hold.second](const Lock& one) {

@@ -29,7 +29,7 @@ constexpr Nanos kQuick = kSecond / 2;
 
 bool is_disconnected(metad::MetadServer* server, SessionId id) {
     metad::Leader* leader = server ? server->service().leader() : nullptr;
-    const metad::LiveSession* session = leader ? leader->session(id) : nullptr;
+    const metad::LiveSession* session = leader ? leader->sessions.active(id) : nullptr;
     return session != nullptr && !session->peer;
 }
 

@@ -282,7 +282,7 @@ private:
         for (size_t i = 0; i < cluster_.chunkds(); ++i) {
             Process& process = cluster_.chunkd(i);
             const NodeId node{process.id};
-            if (runs(process) && process.chunkd->serving(group) && !leader->may_serve(node) &&
+            if (runs(process) && process.chunkd->serving(group) && !leader->nodes.may_serve(node) &&
                 leader->nodes.contains(node)) {
                 cluster_.fail(
                     fmt::format("I10: {} serves group {} without its lease", process.name, group));

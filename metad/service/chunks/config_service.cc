@@ -96,7 +96,7 @@ void ConfigService::change(std::vector<wire::ConfigChangeT> changes,
                 if (std::find(members.begin(), members.end(), node.value) != members.end()) {
                     continue;
                 }
-                LiveNode* live = leader_.node(node);
+                LiveNode* live = leader_.nodes.find(node);
                 if (live) live->removals[old.id] = {Epoch{grant->epoch}, live->lease_until};
                 if (live) leader_.call_soon(*live);
                 wait.removed.emplace_back(node, old.id);
@@ -132,7 +132,7 @@ bool ConfigService::in_force(const ChunkRow& row) const {
         return false;
     }
     return std::none_of(row.absent.begin(), row.absent.end(), [&](NodeId node) {
-        return leader_.may_serve_removed(node, row.id);
+        return leader_.nodes.may_serve_removed(node, row.id);
     });
 }
 
@@ -156,7 +156,7 @@ void ConfigService::condemn_deleted(NodeId node,
 // A late one is of an earlier removal, after which it was a member again: it says nothing of this
 // one.
 void ConfigService::acknowledged(NodeId id, const std::vector<uint64_t>& removals) {
-    LiveNode* node = leader_.node(id);
+    LiveNode* node = leader_.nodes.find(id);
     if (!node || removals.empty()) return;
     for (size_t i = 0; i + 1 < removals.size(); i += 2) {
         auto it = node->removals.find(ChunkId{removals[i]});
@@ -173,8 +173,8 @@ std::vector<uint64_t> ConfigService::surplus_copies(const ChunkRow& row, size_t 
     std::vector<uint64_t> nodes;
     for (NodeId node : row.absent) {
         const bool removed =
-            leader_.directive(Directive::removed, node) && !leader_.may_serve(node);
-        if (members >= row.wanted && (removed || leader_.knows_removed(node, row.id))) {
+            leader_.directive(Directive::removed, node) && !leader_.nodes.may_serve(node);
+        if (members >= row.wanted && (removed || leader_.nodes.knows_removed(node, row.id))) {
             nodes.push_back(node.value);
         }
     }
@@ -184,9 +184,9 @@ std::vector<uint64_t> ConfigService::surplus_copies(const ChunkRow& row, size_t 
 // All members have been here for a while, and whoever of them has lost something has said so by
 // now. Else what looks like a copy too many may be the last one.
 bool ConfigService::members_are_sure(const ChunkRow& row) const {
-    return !leader_.is_lost(row) &&
+    return !leader_.nodes.is_lost(row) &&
            std::all_of(row.members.begin(), row.members.end(), [this](NodeId id) {
-               return leader_.usable(id) &&
+               return leader_.nodes.usable(id) &&
                       leader_.loop.now() - leader_.nodes.at(id).here_since >= kSurplusKept;
            });
 }
@@ -220,7 +220,7 @@ void ConfigService::tick() {
     std::vector<Wait> ready;
     for (auto it = waits_.begin(); it != waits_.end();) {
         std::erase_if(it->removed, [this](const auto& removed) {
-            return !leader_.may_serve_removed(removed.first, removed.second);
+            return !leader_.nodes.may_serve_removed(removed.first, removed.second);
         });
         if (it->removed.empty()) {
             ready.push_back(std::move(*it));
@@ -240,13 +240,14 @@ void ConfigService::tick() {
 }
 
 std::optional<wire::ConfigChangeT> ConfigService::promotion(const ChunkRow& row) const {
-    if (leader_.may_serve(row.members[0])) return std::nullopt;
+    if (leader_.nodes.may_serve(row.members[0])) return std::nullopt;
     // One that a new leader has not heard yet goes on, but does not lead.
     std::vector<NodeId> alive, dead;
-    for (NodeId member : row.members) (leader_.may_serve(member) ? alive : dead).push_back(member);
+    for (NodeId member : row.members)
+        (leader_.nodes.may_serve(member) ? alive : dead).push_back(member);
     std::stable_partition(
-        alive.begin(), alive.end(), [this](NodeId member) { return leader_.usable(member); });
-    if (alive.empty() || !leader_.usable(alive[0])) return std::nullopt;
+        alive.begin(), alive.end(), [this](NodeId member) { return leader_.nodes.usable(member); });
+    if (alive.empty() || !leader_.nodes.usable(alive[0])) return std::nullopt;
     const uint32_t least = leader_.state.cluster().min_write_replicas;
     wire::ConfigChangeT change = change_of(row);
     change.members.clear();
@@ -292,7 +293,7 @@ void ConfigService::answer_report(const Report& report) {
     if (row->epoch.value > report.report.epoch || row->is_coded()) return reply_now();
     const NodeId primary = row->members[0];
     const bool about_primary = report.report.node == primary.value;
-    if (!about_primary || leader_.usable(primary)) {
+    if (!about_primary || leader_.nodes.usable(primary)) {
         // It is well as far as we know: told so after a while, the client tries again.
         if (about_primary && leader_.loop.now() - report.since < kReportPatience) {
             reports_.push_back(report);
@@ -329,7 +330,7 @@ void ConfigService::needed(const ChunkRow& row) {
 std::vector<NodeId> ConfigService::survivors(const ChunkRow& row,
                                              const wire::MemberFailureT& failure) const {
     const uint32_t least = std::max(1u, leader_.state.cluster().min_write_replicas);
-    const auto usable = [this](NodeId node) { return leader_.usable(node); };
+    const auto usable = [this](NodeId node) { return leader_.nodes.usable(node); };
     std::vector<NodeId> kept, lost;
     for (NodeId member : row.members) {
         const bool failed = std::find(failure.failed.begin(), failure.failed.end(), member.value) !=
@@ -376,14 +377,14 @@ bool ConfigService::is_cut_off(NodeId primary,
     const Nanos now = leader_.loop.now();
     const size_t failing = leader_.complaints.about(primary, now);
     return std::all_of(failed.begin(), failed.end(), [&](NodeId node) {
-        return leader_.heard(node) && leader_.complaints.about(node, now) < failing;
+        return leader_.nodes.heard(node) && leader_.complaints.about(node, now) < failing;
     });
 }
 
 // Only about who is heard: whoever is dead fails everybody.
 void ConfigService::note_complaints(NodeId primary, const std::vector<uint64_t>& failed) {
     for (uint64_t node : failed) {
-        if (node != primary.value && leader_.heard(NodeId{node})) {
+        if (node != primary.value && leader_.nodes.heard(NodeId{node})) {
             leader_.complaints.note(primary, NodeId{node}, leader_.loop.now());
         }
     }
@@ -496,7 +497,7 @@ void ConfigService::tell_primaries(const std::set<uint64_t>& chunks,
                                    const std::vector<wire::ChunkGrantT>& grants) {
     for (const wire::ChunkGrantT& grant : grants) {
         if (!chunks.contains(grant.chunk)) continue;
-        LiveNode* primary = leader_.node(NodeId{grant.members[0]});
+        LiveNode* primary = leader_.nodes.find(NodeId{grant.members[0]});
         if (primary == nullptr) continue;
         leader_.order(*primary, wire::OrderKind::adopt, std::make_unique<wire::ChunkGrantT>(grant));
     }
@@ -540,7 +541,7 @@ void ConfigService::join_done(const wire::JoinDoneT& report,
 }
 
 bool ConfigService::is_running(NodeId id, uint64_t incarnation) const {
-    const LiveNode* node = leader_.node(id);
+    const LiveNode* node = leader_.nodes.find(id);
     return node && !node->registering && node->incarnation.value == incarnation;
 }
 

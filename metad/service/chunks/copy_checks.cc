@@ -75,7 +75,7 @@ void CopyChecks::tick() {
             it = missing_.erase(it);
             continue;
         }
-        if (!leader_.usable(row->members[0])) {
+        if (!leader_.nodes.usable(row->members[0])) {
             auto change = configs_.promotion(*row);
             if (change && promotions.size() < kPromotionsAtOnce) {
                 promotions.push_back(std::move(*change));
@@ -93,7 +93,7 @@ void CopyChecks::tick() {
 
 void CopyChecks::order(const ChunkRow& row, Check* check) {
     const NodeId primary = row.members[0];
-    LiveNode* node = leader_.node(primary);
+    LiveNode* node = leader_.nodes.find(primary);
     if (!node || !configs_.in_force(row)) return;
     if (check->primary == primary && node->orders.contains(check->order)) return;
     if (node->orders_of(wire::OrderKind::check_copies) >= LiveNode::kOrdersMax) return;
@@ -106,7 +106,7 @@ void CopyChecks::order(const ChunkRow& row, Check* check) {
 }
 
 void CopyChecks::withdraw(const Check& check) {
-    if (LiveNode* node = leader_.node(check.primary)) node->orders.erase(check.order);
+    if (LiveNode* node = leader_.nodes.find(check.primary)) node->orders.erase(check.order);
 }
 
 void CopyChecks::done(NodeId primary, ChunkId chunk, uint64_t order) {

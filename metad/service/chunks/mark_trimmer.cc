@@ -76,7 +76,7 @@ bool MarkTrimmer::can_be_trimmed(const ChunkRow& row) const {
     return std::all_of(nodes.begin(), nodes.end(), [&](NodeId id) {
         const Copy copy = known == known_.end() ? Copy{} : copy_of(known->second, id);
         if (copy.epoch >= all_but_newest(row)) return true;
-        if (!leader_.usable(id)) return false;
+        if (!leader_.nodes.usable(id)) return false;
         const LiveNode& node = leader_.nodes.at(id);
         return node.orders.contains(copy.order) ||
                node.orders_of(wire::OrderKind::adopt) < LiveNode::kOrdersMax;
@@ -97,9 +97,9 @@ Epoch MarkTrimmer::least_known(const ChunkRow& row, const Copies& copies) {
 void MarkTrimmer::order(const ChunkRow& row, Copies* copies) {
     if (!configs_.in_force(row)) return;
     for (NodeId id : holders(row)) {
-        LiveNode* node = leader_.node(id);
+        LiveNode* node = leader_.nodes.find(id);
         Copy& copy = (*copies)[id];
-        if (copy.epoch >= all_but_newest(row) || !node || !leader_.usable(id)) continue;
+        if (copy.epoch >= all_but_newest(row) || !node || !leader_.nodes.usable(id)) continue;
         if (node->orders.contains(copy.order)) continue;  // when it is done there will be another
         copy.order =
             leader_.order(*node,
@@ -128,14 +128,14 @@ void MarkTrimmer::tick_soon() {
 // The configuration without members that cannot serve, and absent copies that cannot be reached
 // written off.
 std::optional<wire::ConfigChangeT> MarkTrimmer::without_lost(const ChunkRow& row) const {
-    if (!leader_.usable(row.members[0])) return configs_.promotion(row);
+    if (!leader_.nodes.usable(row.members[0])) return configs_.promotion(row);
     wire::ConfigChangeT change = change_of(row);
     for (NodeId node : row.absent) {
-        if (!leader_.may_serve(node)) change.written_off.push_back(node.value);
+        if (!leader_.nodes.may_serve(node)) change.written_off.push_back(node.value);
     }
     const uint32_t least = std::max(1u, leader_.state.cluster().min_write_replicas);
     for (NodeId node : row.members) {
-        if (!leader_.may_serve(node) && change.members.size() > least) {
+        if (!leader_.nodes.may_serve(node) && change.members.size() > least) {
             std::erase(change.members, node.value);
         }
     }

@@ -24,12 +24,12 @@ RoomMade make_room(Leader& leader, const ChunkRow& row, const std::vector<uint64
         const bool has_room = std::find(full.begin(), full.end(), member.value) == full.end();
         if (has_room) {
             kept.push_back(member);
-        } else if (LiveNode* node = leader.node(member)) {
+        } else if (LiveNode* node = leader.nodes.find(member)) {
             node->full = true;
         }
     }
     if (kept.size() == row.members.size()) return {};
-    const auto well = [&leader](NodeId node) { return leader.usable(node); };
+    const auto well = [&leader](NodeId node) { return leader.nodes.usable(node); };
     const size_t least = std::max(1u, leader.state.cluster().min_write_replicas);
     wire::ConfigChangeT change = change_of(row);
     if (static_cast<size_t>(std::count_if(kept.begin(), kept.end(), well)) >= least) {
@@ -39,7 +39,7 @@ RoomMade make_room(Leader& leader, const ChunkRow& row, const std::vector<uint64
         return {std::move(change), false};
     }
     if (row.joiner) {
-        if (leader.usable(row.joiner)) return {};
+        if (leader.nodes.usable(row.joiner)) return {};
         change.joiner = 0;
         return {std::move(change), false};
     }

@@ -51,7 +51,7 @@ void announce_chunks(Leader& leader, std::vector<std::unique_ptr<wire::ChunkGran
         }
     }
     for (const auto& [member, configs] : made) {
-        const LiveNode* node = leader.node(member);
+        const LiveNode* node = leader.nodes.find(member);
         if (!node || !node->peer) continue;
         node->peer->push(static_cast<uint16_t>(Method::adopt_config),
                          wire::encode<wire::ConfigReply>(configs));

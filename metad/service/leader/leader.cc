@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "common/base/cluster_time.h"
-#include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
 #include "metad/namespace/format.h"
@@ -39,14 +38,13 @@ Leader::Leader(Loop& loop_in,
       pace(settings.recovery_rate, settings.joins_per_node),
       requests(std::make_shared<RequestStats>(loop)) {
     for (const SessionRow& row : state.sessions()) {
-        LiveSession& live = enroll(row.id);
+        LiveSession& live = sessions.enroll(row.id);
         live.credential = row.credential;
         live.ending = row.state == SessionState::fenced;
     }
     for (const NodeRow& row : node_rows()) {
         if (row.role != static_cast<uint8_t>(Role::chunkd)) continue;
-        LiveNode& live = nodes[row.id];
-        live.node = row.id;
+        LiveNode& live = nodes.enroll(row.id);
         live.incarnation = row.incarnation;
         live.disk_logs = parse_disk_logs(row.disk_logs);
         live.disk_logs_saved = since;
@@ -55,17 +53,8 @@ Leader::Leader(Loop& loop_in,
     }
 }
 
-LiveSession& Leader::enroll(SessionId id) {
-    LiveSession& session = sessions[id];
-    if (!session.id) session.grants = first_number(term);
-    if (planted_bug("metad.grants_begin_anew")) session.grants %= uint64_t{1} << 40;
-    session.id = id;
-    session.last_renewed = loop.now();
-    return session;
-}
-
 void Leader::send_recall(const PendingRecall& recall) {
-    LiveSession* holder = session(recall.session);
+    LiveSession* holder = sessions.active(recall.session);
     if (holder && !holder->attached) on_recall_from_absent();
     if (!holder || !holder->peer) return;  // told again when it attaches
     wire::RecallT message;
@@ -126,13 +115,6 @@ void Leader::propose(wire::CommandOpUnion op, std::function<void(Result<wire::Me
     });
 }
 
-size_t LiveNode::orders_of(wire::OrderKind kind) const {
-    return static_cast<size_t>(
-        std::count_if(orders.begin(), orders.end(), [kind](const auto& order) {
-            return order.second.kind == kind;
-        }));
-}
-
 uint64_t Leader::order(LiveNode& node,
                        wire::OrderKind kind,
                        std::unique_ptr<wire::ChunkGrantT> grant,
@@ -149,7 +131,7 @@ uint64_t Leader::order(LiveNode& node,
 }
 
 void Leader::order_fill(const ChunkRow& row) {
-    LiveNode* primary = node(row.members[0]);
+    LiveNode* primary = nodes.find(row.members[0]);
     if (!primary) return;
     for (auto it = primary->orders.begin(); it != primary->orders.end();) {
         const wire::OrderT& given = it->second;
@@ -217,7 +199,7 @@ void Leader::call_all() {
 }
 
 void Leader::call(NodeId id) {
-    LiveNode* called = node(id);
+    LiveNode* called = nodes.find(id);
     if (!called) return;
     called->called = false;
     if (!called->peer) return;
@@ -228,76 +210,23 @@ void Leader::call(NodeId id) {
                        wire::encode<wire::LeaderHello>(hello));
 }
 
-LiveSession* Leader::session(SessionId id) {
-    auto it = sessions.find(id);
-    return it == sessions.end() || it->second.ending ? nullptr : &it->second;
-}
-
 // While a cluster changes over, a mount with a key may have opened its session in clear.
 LiveSession* Leader::session_of(const RpcPeer& caller, SessionId id) {
-    LiveSession* found = session(id);
+    LiveSession* found = sessions.active(id);
     if (!found || found->credential == caller.hello().login.credential) return found;
     return found->credential == 0 && settings.keys && settings.keys->optional ? found : nullptr;
 }
 
-LiveNode* Leader::node(NodeId id) {
-    auto it = nodes.find(id);
-    return it == nodes.end() ? nullptr : &it->second;
-}
-
-bool Leader::may_serve(NodeId id) const {
-    auto it = nodes.find(id);
-    return it != nodes.end() && it->second.may_serve(loop.now());
-}
-
-bool Leader::may_serve_removed(NodeId id, ChunkId chunk) const {
-    if (!may_serve(id)) return false;
-    const LiveNode& node = nodes.at(id);
-    const auto removal = node.removals.find(chunk);
-    if (removal == node.removals.end()) return !node.absent_known && chunk > node.absent_to;
-    return removal->second.until > loop.now();
-}
-
-bool Leader::knows_removed(NodeId id, ChunkId chunk) const {
-    if (!usable(id)) return false;
-    const LiveNode& node = nodes.at(id);
-    return (node.absent_known || chunk <= node.absent_to) && !node.removals.contains(chunk);
-}
-
-bool Leader::usable(NodeId id) const {
-    return nodes.contains(id) && nodes.at(id).is_usable(loop.now());
-}
-
-bool Leader::heard(NodeId id) const {
-    return usable(id) && loop.now() - nodes.at(id).last_beat < kBeat + kBeat / 2;
-}
-
-bool Leader::is_lost(const ChunkRow& row) const {
-    const auto primary = nodes.find(row.members[0]);
-    return primary != nodes.end() &&
-           std::binary_search(
-               primary->second.lost.begin(), primary->second.lost.end(), row.id.value);
-}
-
-std::set<ChunkId> Leader::lost_chunks() const {
-    std::set<ChunkId> lost;
-    for (const auto& [id, node] : nodes) {
-        if (!usable(id)) continue;
-        for (uint64_t chunk : node.lost) lost.insert(ChunkId{chunk});
-    }
-    return lost;
-}
-
 wire::NodeState Leader::state_of(NodeId id) const {
-    auto it = nodes.find(id);
-    if (it == nodes.end()) return wire::NodeState::unknown;
-    if (usable(id)) return wire::NodeState::online;
+    const LiveNode* node = nodes.find(id);
+    if (!node) return wire::NodeState::unknown;
+    if (nodes.usable(id)) return wire::NodeState::online;
     if (directive(Directive::maintenance, id)) return wire::NodeState::maintenance;
-    if (it->second.given_up || directive(Directive::removed, id)) return wire::NodeState::offline;
-    const Nanos heard = std::max(it->second.last_beat, listens_since);
+    if (node->given_up || directive(Directive::removed, id)) return wire::NodeState::offline;
+    const Nanos heard = std::max(node->last_beat, listens_since);
     const Nanos silent = loop.now() - heard;
-    if (it->second.goodbye && silent < settings.maintenance) return wire::NodeState::maintenance;
-    if (!it->second.goodbye && silent < settings.node_timeout) return wire::NodeState::suspect;
+    if (node->goodbye && silent < settings.maintenance) return wire::NodeState::maintenance;
+    if (!node->goodbye && silent < settings.node_timeout) return wire::NodeState::suspect;
     return wire::NodeState::offline;
 }
 
@@ -333,7 +262,7 @@ bool Leader::changed_since(NodeId id, uint64_t nodes_version) const {
 bool Leader::is_roomy() const {
     const auto roomy = std::ranges::count_if(nodes, [this](const auto& entry) {
         const LiveNode& node = entry.second;
-        return usable(node.node) && !node.full &&
+        return nodes.usable(node.node) && !node.full &&
                node.free_bytes >= std::max(node.total_bytes / 20, kRoomyBytes);
     });
     return consensus.has_room() && roomy >= std::max(1u, state.cluster().min_write_replicas);
@@ -361,14 +290,13 @@ std::vector<Candidate> Leader::candidates() const {
     });
     const ClusterRow copies = state.cluster();
     for (const NodeRow& row : node_rows()) {
-        auto it = nodes.find(row.id);
-        if (it == nodes.end()) continue;
+        if (!nodes.contains(row.id)) continue;
         const bool cut_off = choosy && is_cut_off(row.id);
         const bool leaving =
             row.state == static_cast<uint8_t>(wire::NodeState::removed) ||
             (staying >= copies.min_write_replicas && directive(Directive::decommission, row.id)) ||
             (staying >= copies.default_replicas && directive(Directive::maintenance, row.id));
-        const LiveNode& node = it->second;
+        const LiveNode& node = nodes.at(row.id);
         // Its last disk has failed: that is no want of room, and it will not beat much longer.
         const bool diskless = node.last_beat != 0 && node.total_bytes == 0;
         const bool may_have_room = node.last_beat == 0 || node.free_bytes >= kChunkSize;
@@ -382,7 +310,7 @@ std::vector<Candidate> Leader::candidates() const {
                           node.free_bytes,
                           node.is_usable(now) && !leaving && !cut_off && !diskless,
                           restarts && !leaving && may_have_room,
-                          !node.peer || !this->heard(row.id)});
+                          !node.peer || !nodes.heard(row.id)});
     }
     return result;
 }

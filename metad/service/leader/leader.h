@@ -20,16 +20,16 @@
 #include <vector>
 
 #include "common/env/request_stats.h"
-#include "common/rpc/peer.h"
 #include "metad/namespace/state_machine.h"
 #include "metad/placement/allocator.h"
 #include "metad/placement/pace.h"
 #include "metad/service/leader/complaints.h"
-#include "metad/service/leader/disk_logs.h"
 #include "metad/service/leader/disk_room.h"
 #include "metad/service/leader/lease_table.h"
+#include "metad/service/leader/node_registry.h"
 #include "metad/service/leader/passes.h"
 #include "metad/service/leader/read_leases.h"
+#include "metad/service/leader/session_registry.h"
 #include "metad/service/leader/volume_map.h"
 
 namespace lumeofs::metad {
@@ -56,97 +56,6 @@ struct ServiceSettings {
 
 using Directive = wire::DirectiveKind;
 
-enum class Lapse : uint8_t {
-    none,
-    wanted,
-    committed,  // nothing that it sent counts any more
-    told,       // and it has attached since: what it sends now does
-};
-
-// A client session as the leader sees it. The replicated state has the rest; this part is volatile.
-// The fate of one that does not answer is told in session_service.h.
-struct LiveSession {
-    SessionId id;
-    std::shared_ptr<RpcPeer> peer;  // null: not connected
-    bool known = false;             // has ever attached here: our tables have what it holds
-    bool attached = false;          // no: it must attach (again) before anything else
-    uint64_t last_attach = 0;       // number of that declaration
-    std::vector<wire::OpenRecordT> declared;  // so far, by an attach in pieces
-    uint64_t declared_bytes = 0;              // as KeyMemory counts them
-    Lapse lapse = Lapse::none;
-    bool overdue = false;       // it has not obeyed a recall for too long: not renewed [28]
-    bool ending = false;        // being fenced or closed: refused
-    Nanos last_renewed = 0;     // its leases end client_lease after that, at the latest
-    uint64_t grants = 0;        // number of the last grant: first_number(term) and up [27]
-    uint64_t locks_serial = 0;  // of its last declaration of locks
-    Rate operations;
-    bool evicted = false;  // by a person: not renewed, and ended when its leases are over
-    uint64_t credential = 0;
-    uint16_t key_generation = 0;              // that it has on disk; 0: it has not said
-    SessionId writer;                         // its name at the chunkds, since its last attach
-    std::unique_ptr<wire::ExportT> exported;  // likewise; null: everything
-
-    struct InFlight {  // a mutation that is being carried out
-        uint64_t sequence = 0;
-        std::vector<Responder> waiting;
-    };
-    struct Answered {  // reply with the volatile parts (lease) that was given
-        uint64_t sequence = 0;
-        Bytes reply;
-    };
-    struct News {  // directory_news.h
-        bool wanted = false;
-        std::vector<bool> shown;  // directories, by a remainder of their number
-        Nanos excused_until = 0;
-    };
-    News news;
-    std::map<uint32_t, InFlight> in_flight;
-    std::map<uint32_t, Answered> answered;
-};
-
-// A chunkd as the leader sees it. LiveNode is large on purpose: it is the one record of all that
-// ends with the leadership, and half of it repeats the last heartbeat.
-struct LiveNode {
-    struct Removal {  // from a chunk's configuration
-        Epoch epoch;
-        Nanos until = 0;  // it may serve the older one until then, by the lease that it had
-    };
-    NodeId node;
-    std::shared_ptr<RpcPeer> peer;
-    Incarnation incarnation;
-    Nanos lease_until = 0;  // by our clock; it may serve until then at the latest
-    Nanos last_beat = 0;    // 0: not heard in this term of leadership
-    Nanos here_since = 0;   // its start, or when this leader heard it first
-    bool goodbye = false;   // stopped cleanly: serves nothing
-    bool given_up = false;  // a person does not want to wait for it: offline until it is heard
-    uint64_t acked_fence = 0;
-    uint32_t last_volume = 0;
-    uint64_t total_bytes = 0;
-    uint64_t free_bytes = 0;
-    uint64_t used_bytes = 0;
-    bool full = false;  // a disk of it had no room for a write, and has none for a chunk
-    uint64_t chunks = 0;
-    uint64_t lost_chunks = 0;
-    uint64_t damaged_copies = 0;
-    std::vector<uint64_t> lost;  // the first of them, ascending
-    std::vector<wire::DiskInfoT> disks;
-    DiskLogs disk_logs;
-    Nanos disk_logs_saved = 0;            // in the replicated state
-    std::map<ChunkId, Removal> removals;  // that it must acknowledge
-    ChunkId absent_to;          // those of earlier leaders are among them, up to this chunk
-    bool absent_known = false;  // that is all of them
-    std::map<uint64_t, wire::OrderT> orders;
-    static constexpr size_t kOrdersMax = 128;  // of a kind
-    size_t orders_of(wire::OrderKind kind) const;
-    std::string refused;       // why its last registration was, for people
-    bool registering = false;  // a later start of it may be on its way into the state
-    bool taken_out = false;    // removed, and in no configuration that has another member
-    bool called = false;       // will be asked, at the end of this turn, to fetch its orders
-
-    bool may_serve(Nanos now) const { return !goodbye && lease_until > now; }
-    bool is_usable(Nanos now) const { return may_serve(now) && last_beat != 0; }
-};
-
 class Leader : public std::enable_shared_from_this<Leader> {
 public:
     Leader(Loop& loop_in,
@@ -167,8 +76,8 @@ public:
     Nanos listens_since = since;  // to chunkds: their silence counts from here
 
     Complaints complaints;
-    std::map<SessionId, LiveSession> sessions;
-    std::map<NodeId, LiveNode> nodes;
+    SessionRegistry sessions{loop, term};
+    NodeRegistry nodes{loop};
     LeaseTable leases;
     ReadLeases readers;
     DiskRoom disk;  // of this metad
@@ -212,26 +121,8 @@ public:
     // In maintenance, or being decommissioned.
     bool is_drained(NodeId id) const;
 
-    // The session, known from now on, as renewed just now.
-    LiveSession& enroll(SessionId id);
-    // nullptr if there is no such session, or it is ending.
-    LiveSession* session(SessionId id);
-    // The same, if it is of this caller's credential.
+    // The active session, if it is of this caller's credential.
     LiveSession* session_of(const RpcPeer& caller, SessionId id);
-    LiveNode* node(NodeId id);
-    // Its lease runs and it has not said goodbye: it may be given work.
-    bool usable(NodeId id) const;
-    // Usable, and not only by a lease that its death did not end: its last beat has come.
-    bool heard(NodeId id) const;
-    // It may still be serving what it was told to.
-    bool may_serve(NodeId id) const;
-    // It was taken out of the chunk and may serve it all the same [3].
-    bool may_serve_removed(NodeId id, ChunkId chunk) const;
-    // It is here and has acknowledged that it is out of the chunk.
-    bool knows_removed(NodeId id, ChunkId chunk) const;
-    // Its primary has found that no member has all that was written.
-    bool is_lost(const ChunkRow& row) const;
-    std::set<ChunkId> lost_chunks() const;  // as far as their primaries name them
     wire::NodeState state_of(NodeId id) const;
     // It is away, but not for so long that others should take its place.
     bool expected_back(NodeId id) const;

@@ -22,7 +22,7 @@ std::string Balancer::hindrance() const {
         if (leader_.directive(Directive::maintenance, id))
             return chunkd_name(id) + " is in maintenance";
         if (leader_.expected_back(id)) return chunkd_name(id) + " is expected back";
-        if (leader_.usable(id) && !leader_.heard(id))
+        if (leader_.nodes.usable(id) && !leader_.nodes.heard(id))
             return chunkd_name(id) + " has just fallen silent";
     }
     return "";
@@ -31,7 +31,7 @@ std::string Balancer::hindrance() const {
 Loads Balancer::empty_loads() const {
     Loads loads;
     for (const NodeRow& row : leader_.node_rows()) {
-        if (!leader_.usable(row.id) || leader_.is_drained(row.id)) continue;
+        if (!leader_.nodes.usable(row.id) || leader_.is_drained(row.id)) continue;
         loads.add_node(row.id, row.zone, leader_.nodes.at(row.id).total_bytes);
     }
     return loads;

@@ -32,7 +32,8 @@ void Errand::give(Leader& leader,
 bool Errand::has_failed(Leader& leader) {
     if (order_ == 0) return false;
     auto& orders = leader.nodes.at(node_).orders;
-    if (!leader.usable(node_) || leader.loop.now() - since_ > kErrandPatience) orders.erase(order_);
+    if (!leader.nodes.usable(node_) || leader.loop.now() - since_ > kErrandPatience)
+        orders.erase(order_);
     return !orders.contains(order_);
 }
 
@@ -51,7 +52,7 @@ bool Rests::has(ChunkId id, Nanos now) const {
 std::vector<Candidate> move_targets(const Leader& leader) {
     std::vector<Candidate> all = leader.candidates();
     for (Candidate& one : all) {
-        one.usable = one.usable && leader.heard(one.node) && !leader.is_drained(one.node) &&
+        one.usable = one.usable && leader.nodes.heard(one.node) && !leader.is_drained(one.node) &&
                      !leader.nodes.at(one.node).full && one.free_bytes >= 2 * kChunkSize;
     }
     return all;

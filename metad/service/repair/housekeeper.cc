@@ -91,7 +91,7 @@ void Housekeeper::bound_trash() {
     if (now < trash_bounded_until_) return;
     uint64_t total = 0, free = 0;
     for (const auto& [id, node] : leader_.nodes) {
-        if (leader_.heard(id)) total += node.total_bytes, free += node.free_bytes;
+        if (leader_.nodes.heard(id)) total += node.total_bytes, free += node.free_bytes;
     }
     const uint64_t wanted = total / 100 * kFreePercentBeforeTrash;
     const uint64_t held = free < wanted ? leader_.state.in_trash().bytes : 0;
@@ -144,7 +144,7 @@ std::optional<wire::ConfigChangeT> Housekeeper::seek_holder(const ChunkRow& row)
     wire::ConfigChangeT change = change_of(row);
     if (row.joiner) {
         if (std::exchange(search.node, row.joiner) != row.joiner) search.since = now;
-        if (leader_.usable(row.joiner) && now - search.since < kSoughtAt) {
+        if (leader_.nodes.usable(row.joiner) && now - search.since < kSoughtAt) {
             leader_.order_fill(row);
             return std::nullopt;
         }
@@ -154,7 +154,7 @@ std::optional<wire::ConfigChangeT> Housekeeper::seek_holder(const ChunkRow& row)
     search.node = {};
     const auto back = std::find_if(row.absent.begin(), row.absent.end(), [&](NodeId node) {
         const auto asked = search.asked.find(node);
-        return leader_.knows_removed(node, row.id) &&
+        return leader_.nodes.knows_removed(node, row.id) &&
                (asked == search.asked.end() || now - asked->second >= kSoughtAgain);
     });
     if (back == row.absent.end()) return std::nullopt;
@@ -166,14 +166,14 @@ std::optional<wire::ConfigChangeT> Housekeeper::seek_holder(const ChunkRow& row)
 
 // Of all lost chunks, however many members they have: all of those may have lost it.
 void Housekeeper::seek_holders(std::vector<wire::ConfigChangeT>* changes) {
-    const std::set<ChunkId> lost = leader_.lost_chunks();
+    const std::set<ChunkId> lost = leader_.nodes.lost_chunks();
     std::erase_if(searches_, [&lost](const auto& one) { return !lost.contains(one.first); });
     auto at = lost.upper_bound(lost_cursor_);
     for (uint32_t looked = 0; at != lost.end() && looked < kRowsLookedAt; ++at, ++looked) {
         if (changes->size() >= kChunksPerBeat) break;
         lost_cursor_ = *at;
         const auto row = leader_.state.chunk(*at);
-        if (!row || !leader_.is_lost(*row) || !configs_.in_force(*row)) continue;
+        if (!row || !leader_.nodes.is_lost(*row) || !configs_.in_force(*row)) continue;
         if (auto change = seek_holder(*row)) changes->push_back(std::move(*change));
     }
     if (at == lost.end()) lost_cursor_ = {};
@@ -191,7 +191,7 @@ std::optional<wire::ConfigChangeT> Housekeeper::elsewhere(const ChunkRow& row) {
     if (may_hold_answered || !all_dead) return std::nullopt;
     wire::ConfigChangeT change = change_of(row);
     if (row.joiner) {
-        if (!leader_.usable(row.joiner)) {
+        if (!leader_.nodes.usable(row.joiner)) {
             change.joiner = 0;
             return change;
         }
@@ -203,7 +203,7 @@ std::optional<wire::ConfigChangeT> Housekeeper::elsewhere(const ChunkRow& row) {
         return change;
     }
     const auto old = std::find_if(row.absent.begin(), row.absent.end(), [&](NodeId node) {
-        return leader_.knows_removed(node, row.id);
+        return leader_.nodes.knows_removed(node, row.id);
     });
     const auto home = old != row.absent.end() ? std::optional(*old) : next_home(leader_, row);
     if (!home) return std::nullopt;
@@ -214,14 +214,14 @@ std::optional<wire::ConfigChangeT> Housekeeper::elsewhere(const ChunkRow& row) {
 
 // The one thing to do next for a chunk that has too few members; nothing if it must wait.
 std::optional<wire::ConfigChangeT> Housekeeper::next_step(const ChunkRow& row) {
-    if (!leader_.usable(row.members[0])) {
+    if (!leader_.nodes.usable(row.members[0])) {
         auto change = configs_.promotion(row);
         return change ? change : elsewhere(row);
     }
-    if (!configs_.in_force(row)) return std::nullopt;  // the primary must not hear of it yet [3]
-    if (leader_.is_lost(row)) return std::nullopt;     // see seek_holders()
+    if (!configs_.in_force(row)) return std::nullopt;     // the primary must not hear of it yet [3]
+    if (leader_.nodes.is_lost(row)) return std::nullopt;  // see seek_holders()
     if (row.joiner) {
-        if (leader_.usable(row.joiner)) {
+        if (leader_.nodes.usable(row.joiner)) {
             if (!leader_.pace.under_way().contains(row.id)) {  // an earlier leader has begun it
                 leader_.pace.begin(
                     row.id, {row.members[0], row.joiner, row.length}, leader_.loop.now());
@@ -239,11 +239,13 @@ std::optional<wire::ConfigChangeT> Housekeeper::next_step(const ChunkRow& row) {
     bool expected = false;
     for (NodeId node : row.absent) {
         if (leader_.directive(Directive::decommission, node)) continue;
-        if (leader_.knows_removed(node, row.id) && !leader_.node(node)->full) target = node;
+        if (leader_.nodes.knows_removed(node, row.id) && !leader_.nodes.find(node)->full)
+            target = node;
         // One that is just back learns first which chunks it is out of.
-        const bool learns =
-            leader_.usable(node) && !leader_.knows_removed(node, row.id) &&
-            leader_.loop.now() - leader_.node(node)->here_since < leader_.settings.node_timeout;
+        const bool learns = leader_.nodes.usable(node) &&
+                            !leader_.nodes.knows_removed(node, row.id) &&
+                            leader_.loop.now() - leader_.nodes.find(node)->here_since <
+                                leader_.settings.node_timeout;
         expected |= learns || leader_.expected_back(node);
     }
     // A member that was only started again has its copy: it is waited for, as long as writes
@@ -258,7 +260,7 @@ std::optional<wire::ConfigChangeT> Housekeeper::next_step(const ChunkRow& row) {
     // The rate holds back no copy that programs wait for, or that saves the last one.
     // Nor is it charged: the others would wait for its debt.
     const auto online = std::count_if(row.members.begin(), row.members.end(), [this](NodeId node) {
-        return leader_.usable(node);
+        return leader_.nodes.usable(node);
     });
     const bool urgent = static_cast<size_t>(online) < std::max<size_t>(least, 2);
     const Pace::Copy copy{row.members[0], target, urgent ? 0 : row.length};
@@ -286,10 +288,10 @@ std::optional<wire::ConfigChangeT> Housekeeper::without(NodeId offline,
                                                         const ChunkRow& row,
                                                         const std::vector<Candidate>& candidates) {
     if (!holds(row.members, offline)) return std::nullopt;
-    if (!leader_.usable(row.members[0])) return configs_.promotion(row);
+    if (!leader_.nodes.usable(row.members[0])) return configs_.promotion(row);
     // With so few members the next one comes first.
     if (row.members.size() <= leader_.state.cluster().min_write_replicas) return next_step(row);
-    if (!configs_.in_force(row) || leader_.is_lost(row)) return std::nullopt;
+    if (!configs_.in_force(row) || leader_.nodes.is_lost(row)) return std::nullopt;
     if (choose_nodes(candidates, 1, row.members, leader_.prng).empty()) return std::nullopt;
     wire::ConfigChangeT change = change_of(row);
     std::erase(change.members, offline.value);
@@ -343,9 +345,9 @@ void Housekeeper::replace_offline(std::vector<wire::ConfigChangeT>* changes) {
 void Housekeeper::take_out() {
     for (const NodeRow& row : leader_.node_rows()) {
         if (row.state != static_cast<uint8_t>(wire::NodeState::removed)) continue;
-        const LiveNode* node = leader_.node(row.id);
+        const LiveNode* node = leader_.nodes.find(row.id);
         if (leader_.directive(Directive::removed, row.id)) drop_garbage(row.id);
-        if (!node || node->taken_out || leader_.may_serve(row.id)) continue;
+        if (!node || node->taken_out || leader_.nodes.may_serve(row.id)) continue;
         if (taking_out_.try_emplace(row.id).second) take_out_step(row.id);
     }
 }
@@ -375,11 +377,11 @@ void Housekeeper::take_out_step(NodeId id) {
         if (change.members.empty()) continue;  // nobody else ever had it
         if (row.joiner != id && change.members.size() == row.members.size()) {
             // Its old copy is remembered while the chunk may yet need it.
-            const bool whole = row.members.size() >= row.wanted && !leader_.is_lost(row);
+            const bool whole = row.members.size() >= row.wanted && !leader_.nodes.is_lost(row);
             if (!whole || !leader_.directive(Directive::removed, id)) continue;
             change.written_off = {id.value};
         }
-        const auto well = [this](uint64_t node) { return leader_.usable(NodeId{node}); };
+        const auto well = [this](uint64_t node) { return leader_.nodes.usable(NodeId{node}); };
         if (row.members[0] == id) {
             std::stable_partition(change.members.begin(), change.members.end(), well);
         }
@@ -397,7 +399,7 @@ void Housekeeper::take_out_step(NodeId id) {
         return leader_.loop.post(leader_.guarded([this, id] { take_out_step(id); }));
     }
     taking_out_.erase(id);
-    if (LiveNode* node = leader_.node(id)) node->taken_out = true;
+    if (LiveNode* node = leader_.nodes.find(id)) node->taken_out = true;
     wire::ChunkReportT nothing;  // it keeps its places in stripes, but not the trust
     nothing.node = id.value;
     nothing.end = UINT64_MAX;
@@ -461,7 +463,8 @@ void Housekeeper::carry_out(Changes changes) {
         configs_.tell_primaries(told, *grants);
         for (const auto& grant : *grants) {
             auto row = leader_.state.chunk(ChunkId{grant.chunk});
-            if (row && row->joiner && configs_.in_force(*row) && leader_.usable(row->members[0])) {
+            if (row && row->joiner && configs_.in_force(*row) &&
+                leader_.nodes.usable(row->members[0])) {
                 leader_.order_fill(*row);
             }
         }

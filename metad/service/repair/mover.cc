@@ -46,15 +46,15 @@ void Mover::finish_moves(Changes* changes) {
 }
 
 void Mover::finish_move(const ChunkRow& row, Changes* changes) {
-    if (!leader_.usable(row.members[0])) {
+    if (!leader_.nodes.usable(row.members[0])) {
         if (auto promotion = configs_.promotion(row))
             changes->list.push_back(std::move(*promotion));
         return;
     }
-    if (!configs_.in_force(row) || leader_.is_lost(row)) return;
+    if (!configs_.in_force(row) || leader_.nodes.is_lost(row)) return;
     wire::ConfigChangeT change = change_of(row);
     if (row.joiner) {
-        if (leader_.usable(row.joiner)) return leader_.order_fill(row);
+        if (leader_.nodes.usable(row.joiner)) return leader_.order_fill(row);
         change.joiner = 0;
     } else {
         std::vector<Holder> members;
@@ -66,7 +66,7 @@ void Mover::finish_move(const ChunkRow& row, Changes* changes) {
         // The newest member takes the primary's place, so that primaries spread as copies do.
         if (*goes == row.members[0]) std::reverse(change.members.begin(), change.members.end());
         std::stable_partition(change.members.begin(), change.members.end(), [this](uint64_t node) {
-            return leader_.usable(NodeId{node});
+            return leader_.nodes.usable(NodeId{node});
         });
     }
     relieved_.erase(row.id);
@@ -75,7 +75,7 @@ void Mover::finish_move(const ChunkRow& row, Changes* changes) {
 }
 
 Holder Mover::holder(NodeId id, ChunkId chunk) const {
-    if (!leader_.heard(id)) {
+    if (!leader_.nodes.heard(id)) {
         const bool gone = leader_.state_of(id) == wire::NodeState::offline;
         return {id, gone ? Holder::gone : Holder::expected_back};
     }
@@ -112,19 +112,20 @@ void Mover::begin_moves(Changes* changes) {
 
 bool Mover::is_at_rest(const ChunkRow& row) const {
     return !row.joiner && !leader_.pace.under_way().contains(row.id) && configs_.in_force(row) &&
-           !leader_.is_lost(row);
+           !leader_.nodes.is_lost(row);
 }
 
 size_t Mover::count_heard(const ChunkRow& row) const {
-    return static_cast<size_t>(std::count_if(row.members.begin(),
-                                             row.members.end(),
-                                             [this](NodeId node) { return leader_.heard(node); }));
+    return static_cast<size_t>(
+        std::count_if(row.members.begin(), row.members.end(), [this](NodeId node) {
+            return leader_.nodes.heard(node);
+        }));
 }
 
 void Mover::drain(NodeId node, Drain& drain, Changes* changes) {
     const bool for_good = leader_.directive(Directive::decommission, node) != nullptr;
     const Nanos now = leader_.loop.now();
-    if (for_good ? leader_.pace.repairs(now) : !leader_.usable(node)) {
+    if (for_good ? leader_.pace.repairs(now) : !leader_.nodes.usable(node)) {
         drain.rests_until = now + kBeat;
         return;
     }
@@ -132,12 +133,13 @@ void Mover::drain(NodeId node, Drain& drain, Changes* changes) {
     const std::vector<Candidate> places = move_targets(leader_);
     for (const ChunkRow& row : rows) {
         const auto stay = std::count_if(row.members.begin(), row.members.end(), [this](NodeId one) {
-            return leader_.usable(one) && !leader_.directive(Directive::maintenance, one);
+            return leader_.nodes.usable(one) && !leader_.directive(Directive::maintenance, one);
         });
         const bool member = std::count(row.members.begin(), row.members.end(), node) != 0;
         const bool needed = for_good ? count_heard(row) <= row.wanted
                                      : stay < leader_.state.cluster().min_write_replicas;
-        if (member && leader_.is_lost(row)) drain.of_this_pass = "some of its chunks are lost";
+        if (member && leader_.nodes.is_lost(row))
+            drain.of_this_pass = "some of its chunks are lost";
         if (member && is_at_rest(row)) {
             if (needed && !copy_away(node, row, places, changes)) return;
             if (!needed && !for_good && row.members[0] == node && !hand_over(row, changes)) return;
@@ -156,7 +158,7 @@ bool Mover::copy_away(NodeId node,
         drains_[node].of_this_pass = why;
         return true;
     };
-    if (!leader_.usable(row.members[0])) {
+    if (!leader_.nodes.usable(row.members[0])) {
         if (auto promotion = configs_.promotion(row))
             changes->list.push_back(std::move(*promotion));
         return hindered("the primaries of some chunks are away");
@@ -170,7 +172,8 @@ bool Mover::copy_away(NodeId node,
     std::vector<NodeId> taken = row.members;
     std::erase(taken, node);
     for (NodeId old : row.absent) {
-        if (leader_.usable(old) && !leader_.knows_removed(old, row.id)) taken.push_back(old);
+        if (leader_.nodes.usable(old) && !leader_.nodes.knows_removed(old, row.id))
+            taken.push_back(old);
     }
     const auto chosen = choose_nodes(targets, 1, taken, leader_.prng);
     if (chosen.empty()) return hindered("no other chunkd is online and has room for a copy");
@@ -190,7 +193,7 @@ bool Mover::copy_away(NodeId node,
 bool Mover::hand_over(const ChunkRow& row, Changes* changes) {
     wire::ConfigChangeT change = change_of(row);
     std::stable_partition(change.members.begin(), change.members.end(), [this](uint64_t node) {
-        return leader_.heard(NodeId{node}) && !leader_.is_drained(NodeId{node});
+        return leader_.nodes.heard(NodeId{node}) && !leader_.is_drained(NodeId{node});
     });
     const NodeId next{change.members[0]};
     if (next == row.members[0] || count_heard(row) < row.members.size()) return true;
@@ -227,7 +230,7 @@ void Mover::rebalance(Changes* changes) {
         if (whole && row.wanted < kMaxReplicas && is_at_rest(row) && !balancer_.loads().is_even()) {
             move = balancer_.loads().best_move(row.members, row.length, places);
         }
-        if (move && !leader_.knows_removed(move->to, row.id)) return;
+        if (move && !leader_.nodes.knows_removed(move->to, row.id)) return;
         if (move && !add_joiner(row, move->to, {Purpose::rebalance}, changes)) return;
         if (move) relieved_[row.id] = move->from;
         balancer_.passed(row, move);

@@ -109,11 +109,11 @@ std::string_view Planner::waits_for(const ChunkRow& row, const Policy& policy, s
     if (jobs_.contains(row.id)) return kTurn;
     if (nodes < policy.k + policy.m) return kNodes;
     if (!is_cold(row, policy)) return kCold;
-    const auto is_heard = [this](NodeId node) { return leader_.heard(node); };
-    const auto knows = [&](NodeId node) { return leader_.knows_removed(node, row.id); };
+    const auto is_heard = [this](NodeId node) { return leader_.nodes.heard(node); };
+    const auto knows = [&](NodeId node) { return leader_.nodes.knows_removed(node, row.id); };
     if (row.joiner || row.members.size() != row.wanted ||
         !std::ranges::all_of(row.members, is_heard) || !std::ranges::all_of(row.absent, knows) ||
-        !configs_.in_force(row) || leader_.is_lost(row)) {
+        !configs_.in_force(row) || leader_.nodes.is_lost(row)) {
         return kCopies;
     }
     return rests_.has(row.id, leader_.loop.now()) ? kAgain : kTurn;
@@ -173,7 +173,8 @@ void Planner::ended(ChunkId stripe, uint64_t order, const Result<uint32_t>& bloc
     if (job == jobs_.end()) return;
     const ChunkId chunk = job->first;
     const bool all_here = std::ranges::all_of(job->second.starts, [this](const auto& one) {
-        return leader_.heard(one.first) && leader_.nodes.at(one.first).incarnation == one.second;
+        return leader_.nodes.heard(one.first) &&
+               leader_.nodes.at(one.first).incarnation == one.second;
     });
     if (!blocks)
         LFS_LOG(info, "chunk {} was not encoded: {}", chunk.value, blocks.status().to_string());

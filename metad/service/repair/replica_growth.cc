@@ -18,7 +18,7 @@ void ReplicaGrowth::go_on() {
     if (!goal.grow_replicas || is_grown || is_proposing_ || !leader_.state.is_bootstrapped())
         return;
     const auto online = std::ranges::count_if(leader_.nodes, [this](const auto& node) {
-        return leader_.heard(node.first) && !leader_.is_drained(node.first);
+        return leader_.nodes.heard(node.first) && !leader_.is_drained(node.first);
     });
     const uint32_t possible = std::min(static_cast<uint32_t>(online), goal.default_replicas);
     if (possible > now.default_replicas) return raise(possible, now.min_write_replicas);

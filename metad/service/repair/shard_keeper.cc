@@ -52,13 +52,13 @@ uint32_t ShardKeeper::online(const Stripe& stripe) const {
     const auto task = tasks_.find(stripe.id);
     const NodeId mended = task == tasks_.end() ? NodeId{} : task->second.node;
     return static_cast<uint32_t>(std::ranges::count_if(stripe.nodes, [&](NodeId node) {
-        return leader_.usable(node) && node != mended && !doubts_.contains({stripe.id, node});
+        return leader_.nodes.usable(node) && node != mended && !doubts_.contains({stripe.id, node});
     }));
 }
 
 size_t ShardKeeper::doubted() const {
     const auto waiting = std::ranges::count_if(doubts_, [this](const auto& one) {
-        return leader_.usable(one.second) && !lost_.contains(one.first);
+        return leader_.nodes.usable(one.second) && !lost_.contains(one.first);
     });
     const auto in_place =
         std::ranges::count_if(tasks_, [](const auto& one) { return !one.second.moves; });
@@ -111,7 +111,7 @@ void ShardKeeper::mend_doubted() {
             doubts_.erase({id, node});
             continue;
         }
-        if (!is_at_rest(*stripe) || !leader_.usable(node)) continue;
+        if (!is_at_rest(*stripe) || !leader_.nodes.usable(node)) continue;
         const auto row = leader_.state.any_chunk(id);
         if (!row) continue;
         const bool has_room = leader_.nodes.at(node).free_bytes >= kChunkSize;
@@ -137,7 +137,7 @@ std::optional<NodeId> ShardKeeper::stray(const StripeRow& stripe, NodeId old) co
     const auto found = strays_.find(stripe.id);
     if (found == strays_.end() || found->second.nodes.size() != stripe.width()) return std::nullopt;
     const NodeId node{found->second.nodes[stripe.shard_of(old)]};
-    return leader_.usable(node) && !stripe.lies_on(node) ? std::optional(node) : std::nullopt;
+    return leader_.nodes.usable(node) && !stripe.lies_on(node) ? std::optional(node) : std::nullopt;
 }
 
 // Chunks that were coded after the metadata was saved: their primaries find that no copy is left.
@@ -147,7 +147,7 @@ void ShardKeeper::take_strays() {
         const auto& [id, found] = *at;
         stray_cursor_ = id;
         const auto row = leader_.state.any_chunk(ChunkId{found.chunk});
-        if (row && !row->stripe && leader_.is_lost(*row) && stripe_of(&found)) {
+        if (row && !row->stripe && leader_.nodes.is_lost(*row) && stripe_of(&found)) {
             wire::ApplySwapT command;
             command.found = std::make_unique<wire::StripeT>(found);
             command.epoch = row->epoch.value;
@@ -187,7 +187,7 @@ void ShardKeeper::empty(NodeId node, Leaving& leaving) {
         if (!home) {
             leaving.of_this_pass =
                 "no chunkd without a shard of the same chunk is online and has room";
-        } else if (spare < 0 && !leader_.usable(node) && !stray(*row.stripe, node)) {
+        } else if (spare < 0 && !leader_.nodes.usable(node) && !stray(*row.stripe, node)) {
             leaving.of_this_pass = "too few shards of some chunks are online";
         } else if (!move(row, node, *home, is_repair ? Purpose() : Purpose{Purpose::drain, node})) {
             return;

@@ -102,7 +102,7 @@ void DirectoryNews::end(uint64_t number) {
     const auto wait = waits_.extract(number);
     if (!wait) return;
     for (SessionId late : wait.mapped().left) {
-        if (LiveSession* session = leader_.session(late))
+        if (LiveSession* session = leader_.sessions.active(late))
             session->news.excused_until = leader_.loop.now() + kExcused;
     }
     wait.mapped().done();

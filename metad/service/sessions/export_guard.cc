@@ -56,8 +56,7 @@ std::vector<InodeId> inodes_of(const wire::MutationOpUnion& op) {
 }  // namespace
 
 ExportGuard::ExportGuard(Leader& leader, SessionId session) : leader_(leader), session_(session) {
-    const auto found = leader.sessions.find(session);
-    if (found != leader.sessions.end()) export_ = found->second.exported.get();
+    if (const LiveSession* live = leader.sessions.find(session)) export_ = live->exported.get();
     if (export_) ids_ = export_->ids.get();
 }
 
@@ -85,7 +84,7 @@ Status ExportGuard::check_inside(InodeId ino, uint64_t view) {
     // A new leader must believe a session that says that it has it open.
     const bool is_adrift =
         !state.directory_of(directory) &&
-        (leader_.leases.has_open(session_, ino) || !leader_.sessions[session_].known);
+        (leader_.leases.has_open(session_, ino) || !leader_.sessions.at(session_).known);
     return is_adrift || state.is_below(ino, root, &inside_) ? Status() : outside();
 }
 
@@ -238,7 +237,7 @@ void ExportGuard::give_out_xattr(std::string_view name, Bytes* value) const {
 }
 
 void dress(Leader& leader, SessionId id, wire::MetaReplyT* reply) {
-    const LiveSession* session = leader.session(id);
+    const LiveSession* session = leader.sessions.active(id);
     if (!session) return;
     ExportGuard(leader, id).give_out(reply);
     leader.passes.seal(*session, reply);

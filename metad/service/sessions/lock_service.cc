@@ -232,7 +232,7 @@ void LockService::tick() {
 }
 
 void LockService::call(SessionId id, InodeId ino, wire::RecallKind kind) {
-    const LiveSession* session = leader_.session(id);
+    const LiveSession* session = leader_.sessions.active(id);
     if (!session || !session->peer) return;
     wire::RecallT message;
     message.session = id.value;

@@ -133,7 +133,7 @@ void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
         answer({});
     } else if (const auto* known = request.op.AsShown()) {
         for (uint64_t ino : known->directories)
-            DirectoryNews::shown(*leader_.session(id), InodeId{ino});
+            DirectoryNews::shown(*leader_.sessions.active(id), InodeId{ino});
         answer({});
     } else if (const auto* shown = request.op.AsShow()) {
         if (shown->attr) show(id, shown->look, *shown->attr);
@@ -186,7 +186,7 @@ void SessionService::open_session(const std::shared_ptr<RpcPeer>& peer,
             // A session that is new holds nothing: nothing to declare. One that was there when this
             // leader came must attach all the same: this may be a late repeat of its first request.
             const bool is_new = !leader_.sessions.contains(id);
-            LiveSession& session = leader_.enroll(id);
+            LiveSession& session = leader_.sessions.enroll(id);
             if (is_new) {
                 auto exported = export_of(*peer);
                 session.peer = peer;
@@ -225,7 +225,7 @@ void SessionService::attach(const std::shared_ptr<RpcPeer>& peer,
                             SessionId id,
                             const wire::AttachT& op,
                             const Answer& answer) {
-    LiveSession& session = *leader_.session(id);
+    LiveSession& session = *leader_.sessions.active(id);
     if (op.number < session.last_attach) {
         return answer(failed(Errc::superseded, "a later attach came first"));
     }
@@ -353,7 +353,7 @@ void SessionService::end_attach(SessionId id,
                                 uint64_t number,
                                 const std::vector<InodeId>& lost,
                                 const Answer& answer) {
-    LiveSession* session = leader_.session(id);
+    LiveSession* session = leader_.sessions.active(id);
     if (!session) return answer(failed(Errc::no_session, "the session was ended"));
     if (number < session->last_attach) {
         return answer(failed(Errc::superseded, "a later attach came first"));
@@ -402,7 +402,7 @@ void SessionService::renew(LiveSession& session, const wire::RenewT& op, const A
 // A clean close: the client has had an answer to everything that it wrote, so nothing of it can be
 // under way and no fence is needed.
 void SessionService::close_session(SessionId id, const Answer& answer) {
-    leader_.sessions[id].ending = true;
+    leader_.sessions.at(id).ending = true;
     wire::ApplyEndSessionT command;
     command.session = id.value;
     command.reason = "closed";
@@ -427,7 +427,8 @@ bool SessionService::is_allowed(SessionId id, InodeId ino, bool writes, const An
 void SessionService::open(SessionId id, const wire::OpenT& op, const Answer& answer) {
     const InodeId ino{op.ino};
     const bool writer = (op.flags & static_cast<uint32_t>(wire::OpenFlags::write)) != 0;
-    if (!leader_.session(id)) return answer(failed(Errc::no_session, "the session was ended"));
+    if (!leader_.sessions.active(id))
+        return answer(failed(Errc::no_session, "the session was ended"));
     if (holds_back([=, this] { open(id, op, answer); })) return;
     if (!is_allowed(id, ino, writer, answer)) return;
     if (directories_.revoke_covers(id, {ino}, [=, this] { open(id, op, answer); })) return;
@@ -437,7 +438,7 @@ void SessionService::open(SessionId id, const wire::OpenT& op, const Answer& ans
     // Registered before the recall, so that an unlink meanwhile keeps the data.
     leader_.leases.add_opener(id, ino, writer);
     claim(id, ino, writer ? Lease::write : Lease::read, [=, this] {
-        LiveSession* session = leader_.session(id);
+        LiveSession* session = leader_.sessions.active(id);
         if (!session) return answer(failed(Errc::no_session, "the session was ended"));
         if (holds_back([=, this] { open(id, op, answer); })) return;
         wire::MetaReplyT reply;
@@ -471,7 +472,7 @@ void SessionService::share_pages(SessionId id, InodeId ino, const Answer& answer
     if (holds_back([=, this] { share_pages(id, ino, answer); })) return;
     if (!is_allowed(id, ino, false, answer)) return;
     auto claimed = [=, this] {
-        LiveSession* session = leader_.session(id);
+        LiveSession* session = leader_.sessions.active(id);
         if (!session) return answer(failed(Errc::no_session, "the session was ended"));
         if (holds_back([=, this] { share_pages(id, ino, answer); })) return;
         if (!leader_.readers.grant_or_wait(id, ino, [=, this] { share_pages(id, ino, answer); }))
@@ -533,7 +534,7 @@ void SessionService::acquire(SessionId id, const wire::AcquireLeaseT& op, const 
         return when_data_settled(ino, [=, this] { acquire(id, op, answer); });
     }
     claim(id, ino, mode, [=, this] {
-        LiveSession* session = leader_.session(id);
+        LiveSession* session = leader_.sessions.active(id);
         if (!session) return answer(failed(Errc::no_session, "the session was ended"));
         if (holds_back([=, this] { acquire(id, op, answer); })) return;
         if (!is_allowed(id, ino, mode == Lease::write, answer)) return;  // it may be new, or moved

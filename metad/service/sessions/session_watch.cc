@@ -87,7 +87,7 @@ void SessionService::watch_strangers() {
 bool SessionService::fence_in_force(uint64_t number) const {
     if (number == 0) return true;
     for (const auto& [id, node] : leader_.nodes) {
-        if (node.acked_fence < number && leader_.may_serve(id)) return false;
+        if (node.acked_fence < number && leader_.nodes.may_serve(id)) return false;
     }
     return true;
 }
@@ -106,7 +106,7 @@ void SessionService::propose(SessionId about,
 
 // Requires: its lease time is over, or it has closed: it shows nobody anything any more.
 void SessionService::end(SessionId id, const std::string& reason) {
-    LiveSession* session = leader_.session(id);
+    LiveSession* session = leader_.sessions.active(id);
     if (!session) return;
     LFS_LOG(warn, "session {} is fenced: {}", id.value, reason);
     session->ending = true;
@@ -129,7 +129,7 @@ void SessionService::end(SessionId id, const std::string& reason) {
 void SessionService::evict(SessionId id, std::function<void()> fenced) {
     const auto row = leader_.state.session(id);
     if (!row || row->state != SessionState::live) return fenced();
-    if (LiveSession* session = leader_.session(id)) {
+    if (LiveSession* session = leader_.sessions.active(id)) {
         session->evicted = true;
         if (leader_.loop.now() - session->last_renewed > leader_.settings.client_lease) {
             end(id, "evicted by an administrator");
@@ -143,14 +143,14 @@ void SessionService::evict(SessionId id, std::function<void()> fenced) {
 void SessionService::lapse(SessionId id) {
     if (proposed_.contains(id)) return;
     LFS_LOG(warn, "session {} is not there: others go on without it", id.value);
-    leader_.sessions[id].lapse = Lapse::wanted;
-    leader_.sessions[id].attached = false;
+    leader_.sessions.at(id).lapse = Lapse::wanted;
+    leader_.sessions.at(id).attached = false;
     wire::ApplyLapseT command;
     command.session = id.value;
     wire::CommandOpUnion op;
     op.Set(std::move(command));
     propose(id, std::move(op), [this, id](bool ok) {
-        LiveSession* session = leader_.session(id);
+        LiveSession* session = leader_.sessions.active(id);
         if (!ok || !session) return;
         session->lapse = Lapse::committed;
         // Now, or it attaches first and keeps what it does not give.
@@ -172,7 +172,7 @@ void SessionService::come_back(SessionId id) {
     wire::CommandOpUnion op;
     op.Set(std::move(command));
     propose(id, std::move(op), [this, id](bool ok) {
-        LiveSession* session = leader_.session(id);
+        LiveSession* session = leader_.sessions.active(id);
         if (!ok || !session) return;
         session->lapse = Lapse::none;
     });
@@ -198,7 +198,7 @@ void SessionService::press(Nanos now) {
     std::vector<PendingRecall> recalls = leader_.leases.pending();
     for (const PendingRecall& recall : leader_.readers.pending()) recalls.push_back(recall);
     for (const PendingRecall& recall : recalls) {
-        LiveSession* session = leader_.session(recall.session);
+        LiveSession* session = leader_.sessions.active(recall.session);
         if (!session) continue;
         const bool writes = recall.what != RecallWhat::drop &&
                             leader_.leases.held(recall.session, recall.ino) == Lease::write;
@@ -295,7 +295,7 @@ void SessionService::go_on_ending(SessionId id) {
     const auto row = leader_.state.session(id);
     if (!row) return finish_end(id);
     if (row->state != SessionState::fenced) {  // a clean close in doubt, or the fence was lost
-        leader_.sessions[id].ending = false;
+        leader_.sessions.at(id).ending = false;
         return end(id, "its end was not confirmed");
     }
     if (!fence_in_force(row->fence_number)) return;
@@ -310,7 +310,7 @@ void SessionService::go_on_ending(SessionId id) {
 }
 
 void SessionService::finish_end(SessionId id) {
-    leader_.sessions.erase(id);
+    leader_.sessions.remove(id);
     for (InodeId ino : leader_.leases.opened_by(id)) locks_.closed(id, ino);
     leader_.leases.drop_session(id, leader_.loop.now());
     leader_.readers.drop_session(id);

@@ -140,7 +140,7 @@ Cluster::Cluster(std::unique_ptr<sim::Cluster> servers, uint64_t seed)
         metad::Leader* leader = server == nullptr ? nullptr : server->service().leader();
         if (leader == nullptr) return false;
         for (size_t i = 0; i < servers_->chunkds(); ++i) {
-            if (!leader->heard(NodeId{chunkd_id(i)})) return false;
+            if (!leader->nodes.heard(NodeId{chunkd_id(i)})) return false;
         }
         return true;
     }));

@@ -50,7 +50,7 @@ struct Fixture : LeaderFixture {
         run();
         return row().members;
     }
-    void beat(NodeId id) { leader->nodes[id].last_beat = loop.now(); }
+    void beat(NodeId id) { leader->nodes.at(id).last_beat = loop.now(); }
 
     ConfigService configs{*leader};
     std::optional<Errc> told;  // ok: the configuration stands, and there is no room
@@ -68,7 +68,7 @@ TEST_CASE(
     Fixture t;
     for (NodeId node : {t.primary, t.others[0], t.others[1]}) t.beat(node);
     CHECK(t.report({t.primary}, Errc::gap) == Nodes{t.others[0], t.others[1], t.primary});
-    CHECK(t.leader->nodes[t.others[0]].orders_of(wire::OrderKind::adopt) == 1);
+    CHECK(t.leader->nodes.at(t.others[0]).orders_of(wire::OrderKind::adopt) == 1);
 }
 
 TEST_CASE("a copy that ends later is waited for while its node is away") {
@@ -104,7 +104,7 @@ TEST_CASE(
     Fixture t;
     t.loop.run_for(2500 * kMillisecond);  // both died at once; their leases run
     t.beat(t.primary);
-    REQUIRE(t.leader->usable(t.others[0]));
+    REQUIRE(t.leader->nodes.usable(t.others[0]));
     CHECK(t.report(t.others, Errc::disconnected) == Nodes{t.primary, t.others[0], t.others[1]});
     t.beat(t.others[0]);
     CHECK(t.report(t.others, Errc::disconnected) == Nodes{t.primary, t.others[0], t.others[1]});
@@ -152,7 +152,7 @@ TEST_CASE(
 
 TEST_CASE("a chunkd whose last disk has failed is not one without room") {
     Fixture t;
-    LiveNode& node = t.leader->nodes[t.primary];
+    LiveNode& node = t.leader->nodes.at(t.primary);
     node.total_bytes = node.free_bytes = 0;
     for (const Candidate& one : t.leader->candidates()) {
         CHECK(one.usable == (one.node != t.primary));
@@ -180,7 +180,7 @@ TEST_CASE("a copy too many is kept until all members have shown that they have l
     t.set_joiner(NodeId{14});
     t.set_members({t.primary, t.others[0], NodeId{14}});
     REQUIRE(t.row().absent == Nodes{surplus});
-    LiveNode& back = t.leader->nodes[surplus];
+    LiveNode& back = t.leader->nodes.at(surplus);
     const uint64_t chunk = t.row().id.value, epoch = t.row().epoch.value;
     const auto acknowledge = [&] {
         back.removals[ChunkId{chunk}] = {t.row().epoch, 0};
@@ -192,12 +192,12 @@ TEST_CASE("a copy too many is kept until all members have shown that they have l
         t.run();
         return t.row().absent.size();
     };
-    t.leader->nodes[t.primary].here_since = t.loop.now();  // all were started just now
+    t.leader->nodes.at(t.primary).here_since = t.loop.now();  // all were started just now
     acknowledge();
     CHECK(later(kSecond) == 1);
-    t.leader->nodes[t.primary].lost = {chunk};
+    t.leader->nodes.at(t.primary).lost = {chunk};
     CHECK(later(300 * kSecond) == 1);  // it may be the last one
-    t.leader->nodes[t.primary].lost = {};
+    t.leader->nodes.at(t.primary).lost = {};
     later(kSecond);
     CHECK(later(70 * kSecond) == 0);
 }
@@ -261,9 +261,9 @@ TEST_CASE("nobody is told that there is no room while a dead member may have som
     Fixture t;
     t.kill(t.others[1].value);
     SUBCASE("it died") {}
-    SUBCASE("it was stopped") { t.leader->nodes[t.others[1]].goodbye = true; }
+    SUBCASE("it was stopped") { t.leader->nodes.at(t.others[1]).goodbye = true; }
     SUBCASE("it had none") {
-        t.leader->nodes[t.others[1]].full = true;
+        t.leader->nodes.at(t.others[1]).full = true;
         t.report({t.primary}, Errc::nospc);
         CHECK(t.told == Errc::ok);
         return;
@@ -296,7 +296,7 @@ TEST_CASE("who reports a chunk that nobody can lead is answered in time, and not
 TEST_CASE("where too few would be left another copy is filled first, on a node with room") {
     Fixture t;
     t.set_members({t.primary, t.others[0]});
-    t.leader->nodes[t.others[1]].removals.clear();
+    t.leader->nodes.at(t.others[1]).removals.clear();
     SUBCASE("there is one") {
         CHECK(t.report({t.primary}, Errc::nospc).size() == 2);
         CHECK(t.row().joiner == t.others[1]);
@@ -304,7 +304,7 @@ TEST_CASE("where too few would be left another copy is filled first, on a node w
         CHECK(t.row().joiner == t.others[1]);
     }
     SUBCASE("there is none") {
-        t.leader->nodes[t.others[1]].free_bytes = kChunkSize - 1;
+        t.leader->nodes.at(t.others[1]).free_bytes = kChunkSize - 1;
         CHECK(t.report({t.primary}, Errc::nospc).size() == 2);
         CHECK(!t.row().joiner);
     }
@@ -313,7 +313,7 @@ TEST_CASE("where too few would be left another copy is filled first, on a node w
 TEST_CASE("a member that a new leader has not heard yet goes on before a dead one") {
     Fixture t;
     t.kill(t.primary.value);
-    t.leader->nodes[t.others[1]].last_beat = 0;
+    t.leader->nodes.at(t.others[1]).last_beat = 0;
     const auto change = t.configs.promotion(t.row());
     REQUIRE(change);
     CHECK(change->members == std::vector{t.others[0].value, t.others[1].value});

@@ -93,7 +93,7 @@ TEST_CASE("a check stays until a primary has done it, or the node is no member a
     CheckedCopies t;
     const ChunkRow& row = t.rows[0];
     t.report(row.members[2].value, {1, 2});
-    LiveNode& primary = *t.leader->node(row.members[0]);
+    LiveNode& primary = *t.leader->nodes.find(row.members[0]);
     REQUIRE(primary.orders.size() == 1);
     t.checks.tick();
     CHECK(primary.orders.size() == 1);  // once
@@ -106,17 +106,17 @@ TEST_CASE("a check stays until a primary has done it, or the node is no member a
     op.changes[0]->members = {row.members[1].value, row.members[2].value};
     REQUIRE(t.fs.command(op).changes == 1);
     t.checks.tick();
-    CHECK(t.leader->node(row.members[1])->orders.size() == 1);
+    CHECK(t.leader->nodes.find(row.members[1])->orders.size() == 1);
     CHECK(t.checks.pending() == 1);
-    const uint64_t order = t.leader->node(row.members[1])->orders.begin()->first;
+    const uint64_t order = t.leader->nodes.find(row.members[1])->orders.begin()->first;
     t.checks.done(row.members[0], row.id, order);  // by whom it was asked before
     CHECK(t.checks.pending() == 1);
     t.report(row.members[1].value, {1, 2});  // after the members were asked
     t.checks.done(row.members[1], row.id, order);
     CHECK(t.checks.pending() == 1);
-    t.leader->node(row.members[1])->orders.clear();
+    t.leader->nodes.find(row.members[1])->orders.clear();
     t.checks.tick();
-    const uint64_t again = t.leader->node(row.members[1])->orders.begin()->first;
+    const uint64_t again = t.leader->nodes.find(row.members[1])->orders.begin()->first;
     t.checks.done(row.members[1], row.id, again);
     CHECK(t.checks.pending() == 0);
 
@@ -150,7 +150,7 @@ TEST_CASE("checks that a primary does not come to do not hold up those of others
     std::set<ChunkId> seen;
     for (int i = 0; i < 100; ++i) {
         for (const NodeId id : {NodeId{12}, NodeId{13}}) {
-            for (auto& [number, order] : std::exchange(t.leader->node(id)->orders, {})) {
+            for (auto& [number, order] : std::exchange(t.leader->nodes.find(id)->orders, {})) {
                 seen.insert(ChunkId{order.grant->chunk});
                 t.checks.done(id, ChunkId{order.grant->chunk}, number);
             }
@@ -159,7 +159,7 @@ TEST_CASE("checks that a primary does not come to do not hold up those of others
     }
     CHECK(of_others >= 4000);
     CHECK(seen.size() == of_others);
-    CHECK(t.leader->node(NodeId{11})->orders.size() < 1000);  // nor is it given all at once
+    CHECK(t.leader->nodes.find(NodeId{11})->orders.size() < 1000);  // nor is it given all at once
 }
 
 }  // namespace lumeofs::metad

@@ -26,7 +26,7 @@ struct KeptHouse : LeaderFixture {
     }
     // Dead for longer than node_timeout.
     void lose(uint64_t id) {
-        LiveNode& node = leader->nodes[NodeId{id}];
+        LiveNode& node = leader->nodes.at(NodeId{id});
         node.lease_until = loop.now();
         node.last_beat = loop.now() - leader->settings.node_timeout;
     }
@@ -59,7 +59,7 @@ struct KeptHouse : LeaderFixture {
             done.chunk = row.id.value;
             done.epoch = row.epoch.value;
             done.joiner = row.joiner.value;
-            done.incarnation = leader->nodes[row.members[0]].incarnation.value;
+            done.incarnation = leader->nodes.at(row.members[0]).incarnation.value;
             done.ok = true;
             configs.join_done(done, [](const wire::ConfigReplyT&) {});
             run();
@@ -80,7 +80,7 @@ TEST_CASE("a node is filled with a few chunks at a time, and with the next when 
     t.joined();
     const size_t most = t.leader->settings.joins_per_node;
     CHECK(t.joiners() == most);
-    CHECK(t.leader->node(NodeId{11})->orders.size() == most);
+    CHECK(t.leader->nodes.find(NodeId{11})->orders.size() == most);
     t.joined();
     CHECK(t.joiners() == most);
     t.finish_one();
@@ -117,8 +117,8 @@ TEST_CASE("a chunkd that was stopped cleanly keeps its chunks for ten minutes") 
     const ChunkId chunk = t.chunk({11, 12, 13});
     t.loop.run_for(2 * t.leader->settings.node_timeout);
     t.lose(13);
-    t.leader->nodes[NodeId{13}].last_beat = t.loop.now();
-    t.leader->nodes[NodeId{13}].goodbye = true;
+    t.leader->nodes.at(NodeId{13}).last_beat = t.loop.now();
+    t.leader->nodes.at(NodeId{13}).goodbye = true;
     t.beats(590);
     CHECK(t.has(chunk, 13));
     t.beats(20);
@@ -145,11 +145,11 @@ TEST_CASE(
     t.run();
     for (int i = 0; i < 3; ++i) t.joined();
     REQUIRE(!told);  // its lease runs, and it has not acknowledged
-    CHECK(t.leader->nodes[NodeId{11}].orders.empty());
+    CHECK(t.leader->nodes.at(NodeId{11}).orders.empty());
     t.configs.acknowledged(NodeId{13}, {chunk.value, t.fs.sm->chunk(chunk)->epoch.value});
     CHECK(told);
     for (int i = 0; i < 3; ++i) t.joined();
-    CHECK(t.leader->nodes[NodeId{11}].orders.size() == 1);
+    CHECK(t.leader->nodes.at(NodeId{11}).orders.size() == 1);
 }
 
 TEST_CASE(
@@ -159,7 +159,7 @@ TEST_CASE(
     t.revive(14);
     const ChunkId two = t.chunk({11, 12});  // 13 was taken out
     const ChunkId three = t.chunk({11, 12, 13});
-    t.leader->nodes[NodeId{11}].lost = {two.value, three.value};
+    t.leader->nodes.at(NodeId{11}).lost = {two.value, three.value};
     t.loop.run_for(2 * t.leader->settings.node_timeout);
     t.lose(12);
     std::set<uint64_t> joiners;
@@ -171,7 +171,7 @@ TEST_CASE(
     }
     CHECK(joiners == std::set<uint64_t>{0, 13});  // not for ever: others may have it
     CHECK(t.has(three, 12));                      // it may have what the others lost
-    t.leader->nodes[NodeId{11}].lost = {};
+    t.leader->nodes.at(NodeId{11}).lost = {};
     t.beats(10);
     CHECK(t.fs.sm->chunk(two)->members.size() == 3);
 }
@@ -189,7 +189,7 @@ TEST_CASE("a chunk whose only member is dead begins elsewhere, if nothing was pr
     REQUIRE(t.fs.mutate(commit).errc == 0);
     t.loop.run_for(2 * t.leader->settings.node_timeout);
     for (uint64_t id : {11, 12}) {
-        t.leader->nodes[NodeId{id}].last_beat = t.loop.now();
+        t.leader->nodes.at(NodeId{id}).last_beat = t.loop.now();
         t.kill(id);
     }
     t.beats(10);
@@ -235,7 +235,7 @@ TEST_CASE("a dead node's chunks are copied, however many lost ones are sought me
     t.revive(14);
     const ChunkId cold = t.chunk({11, 12, 13});
     for (int i = 0; i < 1000; ++i) {
-        t.leader->nodes[NodeId{11}].lost.push_back(t.chunk({11, 12}).value);
+        t.leader->nodes.at(NodeId{11}).lost.push_back(t.chunk({11, 12}).value);
     }
     t.loop.run_for(2 * t.leader->settings.node_timeout);
     t.lose(12);

@@ -58,14 +58,13 @@ struct LeaderFixture {
         REQUIRE(fs.command(op).errc == 0);
     }
     void revive(uint64_t id) {
-        LiveNode& node = leader->nodes[NodeId{id}];
-        node.node = NodeId{id};
+        LiveNode& node = leader->nodes.enroll(NodeId{id});
         node.last_beat = loop.now();
         node.absent_known = true;  // it has acknowledged what it is out of
         node.lease_until = loop.now() + 1000 * kSecond;
         node.total_bytes = node.free_bytes = uint64_t{1} << 40;
     }
-    void kill(uint64_t id) { leader->nodes[NodeId{id}].lease_until = loop.now(); }
+    void kill(uint64_t id) { leader->nodes.at(NodeId{id}).lease_until = loop.now(); }
     void run() { loop.run_for(kMillisecond); }
 
     FakeLoop loop;

@@ -13,8 +13,8 @@ struct MarkedChunks : LeaderFixture {
     // The chunkds that are there do what they were ordered.
     void obey() {
         for (uint64_t id : fs.nodes) {
-            if (!leader->usable(NodeId{id})) continue;
-            auto orders = std::exchange(leader->nodes[NodeId{id}].orders, {});
+            if (!leader->nodes.usable(NodeId{id})) continue;
+            auto orders = std::exchange(leader->nodes.at(NodeId{id}).orders, {});
             for (const auto& [number, order] : orders) {
                 REQUIRE(order.kind == wire::OrderKind::adopt);
                 ++obeyed;
