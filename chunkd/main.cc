@@ -5,6 +5,7 @@
 #include "chunkd/config.h"
 #include "chunkd/server.h"
 #include "common/auth/key_file.h"
+#include "common/coding/code.h"
 #include "common/config/daemon_program.h"
 #include "common/env/service_manager.h"
 #include "common/rpc/detour.h"
@@ -15,6 +16,8 @@ using namespace lumeofs;
 int main(int argc, char** argv) {
     DaemonProgram program("lumeofs-chunkd", chunkd::load_chunkd_config);
     if (!program.begin(argc, argv)) return program.exit_status();
+    if (const Status backend = coding::check_backend(); !backend.is_ok())
+        return program.fail(backend);
 
     const AuthConfig& login = program.config().auth;
     const auto keys = auth::open_keyring<auth::TokenKeys>(

@@ -10,7 +10,6 @@ target_sources(lumeo_http PRIVATE ${CMAKE_BINARY_DIR}/generated/openapi.cc)
 set_source_files_properties(${CMAKE_BINARY_DIR}/generated/openapi.cc PROPERTIES
     COMPILE_OPTIONS -Wno-overlength-strings)
 
-find_file(DYGRAPHS dygraph.min.js PATHS /usr/share/javascript/dygraphs REQUIRED)  # libjs-dygraphs
 set(web ${CMAKE_SOURCE_DIR}/web)
 file(GLOB web_files CONFIGURE_DEPENDS ${web}/*.html ${web}/*.css ${web}/*.js ${web}/*.svg)
 set(embedded ${CMAKE_BINARY_DIR}/generated/web_files.cc)

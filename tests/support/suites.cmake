@@ -1,0 +1,40 @@
+# SPDX-License-Identifier: Apache-2.0
+# Registers tests with CTest. Each has one of the labels unit, sim, style and system.
+# LONG adds the label long, which only `scripts/selftest --full` runs. Exit status 77 is a skip.
+# SECONDS is the usual duration; CTest starts the longest tests first.
+set(PYTEST /usr/bin/python3 -B -m pytest -q -p no:cacheprovider)
+
+# lumeo_test(NAME LABEL [LONG] [SECONDS N] COMMAND …)
+function(lumeo_test name label)
+    cmake_parse_arguments(TEST "LONG" "SECONDS" "COMMAND" ${ARGN})
+    set(timeout 1800)
+    if(TEST_LONG OR LUMEO_SANITIZE)
+        set(timeout 7200)
+    endif()
+    if(NOT label STREQUAL "system")
+        # Real clusters run in parallel, and must get the processor before their leases expire.
+        list(PREPEND TEST_COMMAND nice -n 19)
+    endif()
+    if(TEST_LONG)
+        list(APPEND label long)
+    endif()
+    add_test(NAME ${name} COMMAND ${TEST_COMMAND} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+    set_tests_properties(${name} PROPERTIES LABELS "${label}" TIMEOUT ${timeout} SKIP_RETURN_CODE 77
+        COST "0${TEST_SECONDS}"
+        ENVIRONMENT "BUILD=${CMAKE_BINARY_DIR};PYTHONPATH=${CMAKE_SOURCE_DIR}/tests/support/lab")
+endfunction()
+
+# lumeo_cluster_test(NAME SECONDS [LONG] [ROOT_OPTIONAL] COMMAND…): mounts a real cluster.
+function(lumeo_cluster_test name seconds)
+    cmake_parse_arguments(TEST "LONG;ROOT_OPTIONAL" "" "" ${ARGN})
+    set(limit 1200)
+    if(TEST_LONG)
+        set(long LONG)
+        set(limit 3600)
+    endif()
+    if(TEST_ROOT_OPTIONAL)
+        set(optional --root-optional)
+    endif()
+    lumeo_test(${name} system ${long} SECONDS ${seconds} COMMAND
+        ${CMAKE_SOURCE_DIR}/tests/support/isolated ${optional} ${limit} ${TEST_UNPARSED_ARGUMENTS})
+endfunction()
