@@ -18,8 +18,8 @@
 namespace lumeofs::fusefs {
 namespace {
 
-// The buffer that libfuse gives read(2): 256 pages of data and one for the header.
-constexpr size_t kReceiveBytes = 256 * 4096 + 4096;
+// The buffer that libfuse gives read(2): the largest write and its header.
+constexpr size_t kReceiveBytes = Session::kMaxWriteBytes + 4096;
 constexpr int kRequestsPerTask = 16;  // then others on the loop have their turn
 // A program that has just been answered often asks again at once (the next name of a
 // path), and waking this process costs more than most requests: 47 us of which 17 are left
@@ -110,7 +110,9 @@ Status Session::mount() {
                           " (is it a directory, is /dev/fuse there, may you mount?)");
     }
     mounted_ = true;
-    static const fuse_custom_io io = {write_reply, read_request, nullptr, nullptr};
+    fuse_custom_io io = {};  // libfuse copies it; newer releases have more members
+    io.writev = write_reply;
+    io.read = read_request;
     if (fuse_session_custom_io(session_, &io, device) != 0) {
         return Status(Errc::io, "libfuse does not take the custom I/O functions");
     }
@@ -156,7 +158,7 @@ ssize_t Session::write_reply(int fd, iovec* parts, int count, void* user) {
 }
 
 ssize_t Session::read_request(int fd, void* into, size_t size, void* /*user*/) {
-    return read(fd, into, size);
+    return read(fd, into, std::min(size, kReceiveBytes));
 }
 
 // The kernel may keep names for long only if it was seen to give one back.

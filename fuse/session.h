@@ -40,6 +40,8 @@ class Session {
 public:
     // Reads that wait for a lease must leave room for the dirty pages of other files.
     static constexpr int kBackgroundRequests = 1'024;
+    // libfuse's default is 256 pages, which would overrun our buffer where pages exceed 4 KiB.
+    static constexpr unsigned kMaxWriteBytes = 1 << 20;
 
     Session(RealLoop& loop, client::Vfs& vfs, const MountOptions& options);
     ~Session();  // unmounts if still mounted

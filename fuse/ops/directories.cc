@@ -111,6 +111,7 @@ void init(void* session, fuse_conn_info* connection) {
     // Everything else that libfuse switches on by itself is off: splice costs more than it gains,
     // and the kernel's write-back cache would ignore sizes that other clients commit.
     connection->want = connection->capable & wanted;
+    connection->max_write = std::min(connection->max_write, Session::kMaxWriteBytes);
     connection->max_background = Session::kBackgroundRequests;
     connection->congestion_threshold = 48;
 }
