@@ -11,6 +11,8 @@ namespace {
 
 // A pre-shared key goes with a hash, and so with the ciphers of that hash: AES-256 has another.
 constexpr const char* kCiphers = "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256";
+// Security level 4 in openssl.cnf rules out X25519.
+constexpr const char* kGroups = "X25519:P-384";
 constexpr uint8_t kAes128GcmSha256[] = {0x13, 0x01};
 
 }  // namespace
@@ -67,8 +69,9 @@ struct TlsChannel::Hooks {
         SSL_CTX* context =
             SSL_CTX_new(side == Side::dialler ? TLS_client_method() : TLS_server_method());
         LFS_ASSERT(context != nullptr && SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) &&
+                   SSL_CTX_set_max_proto_version(context, TLS1_3_VERSION) &&
                    SSL_CTX_set_ciphersuites(context, kCiphers) &&
-                   SSL_CTX_set1_groups_list(context, "X25519") &&
+                   SSL_CTX_set1_groups_list(context, kGroups) &&
                    SSL_CTX_set_max_send_fragment(context, kRecordBytes) &&
                    SSL_CTX_set_num_tickets(context, 0));
         SSL_CTX_clear_options(context, SSL_OP_ENABLE_MIDDLEBOX_COMPAT | SSL_OP_ALLOW_NO_DHE_KEX);
