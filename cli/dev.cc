@@ -12,6 +12,7 @@
 #include "cli/dev_layout.h"
 #include "cli/dev_mount.h"
 #include "cli/process.h"
+#include "client/remote/remote_fs.h"
 #include "common/admin/admin_client.h"
 #include "common/base/words.h"
 #include "common/env/daemon.h"
@@ -231,6 +232,17 @@ bool stop_daemons(const std::vector<DevDaemon>& daemons, const std::string& role
     return good;
 }
 
+// A new file system belongs to root, who cannot even enter another user's mount.
+Status give_root_to_user(const Place& place) {
+    if (geteuid() == 0) return ok_status();
+    client::ClientOptions options;
+    options.metads = metads_of(place.shape);
+    options.mount_path = "lumeofs";
+    client::RemoteFs fs(admin_key(place.dir, place.shape));
+    LFS_TRY(fs.connect(options));
+    return fs.claim_empty_root();
+}
+
 Status bring_up(const Place& place, std::vector<DevDaemon>* started) {
     if (place.shape.embedded) {
         LFS_TRY(mount_cluster(place.dir, place.shape, kMountPatience));
@@ -281,6 +293,10 @@ int dev_up(const DevOptions& options) {
     const bool was_mounted = mount_pid(place->dir, place->shape) != 0;
     status = bring_up(*place, &started);
     if (status.is_ok()) {
+        if (const Status given = give_root_to_user(*place); !given.is_ok())
+            trouble(given.with_context("cannot make you the owner of the mount"));
+    }
+    if (status.is_ok()) {
         print_place(*place, started.empty() && was_mounted ? "already running" : "running");
         return 0;
     }
@@ -322,6 +338,7 @@ int dev_down(const DevOptions& options) {
             std::filesystem::remove(daemon.config_file, error);
             std::filesystem::remove(daemon.log_file, error);
             std::filesystem::remove(dev_key_file(place->dir, daemon.name), error);
+            std::filesystem::remove(dev_key_file(place->dir, daemon.name) + ".used", error);
         }
         for (const char* name : {"/daemons.json",
                                  "/mount.log",

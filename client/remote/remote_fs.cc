@@ -120,6 +120,19 @@ Status RemoteFs::rename(const std::string& from, const std::string& to, bool may
     });
 }
 
+Status RemoteFs::claim_empty_root() {
+    LFS_ASSIGN(const Attr root, find("/"));
+    if (root.uid != 0) return ok_status();
+    LFS_ASSIGN(const DirPage page, list_page(root.ino, 0));
+    if (!page.entries.empty()) return ok_status();
+    Inside& in = *inside_;
+    SetAttrs owner;
+    owner.uid = in.caller.uid;
+    owner.gid = in.caller.gid;
+    return to_status(await<Result<Attr>>(
+        in.loop, [&](auto done) { in.vfs->setattr(Caller{}, root.ino, {}, owner, done); }));
+}
+
 Status RemoteFs::remove(const std::string& path) {
     std::string parent, name;
     split(path, &parent, &name);

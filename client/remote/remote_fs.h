@@ -31,6 +31,9 @@ public:
     Result<std::vector<DirEntry>> list(InodeId directory);
     Result<DirPage> list_page(InodeId directory, uint64_t cookie);  // without "." and ".."
     Status rename(const std::string& from, const std::string& to, bool may_replace);
+    // Gives the root directory to this process's user and group, if it is root's and empty.
+    // Like a mount by root, this needs a cluster without keys or a key that allows root.
+    Status claim_empty_root();
     Status remove(const std::string& path);  // a file, or an empty directory
     // Made or emptied, for writing.
     Result<HandleId> create(const std::string& path, uint32_t mode);
