@@ -1,7 +1,9 @@
 # SPDX-License-Identifier: Apache-2.0
-# The fault harness is a program of scripts; ctest only proves that it works and can fail.
-add_test(NAME fault_tools COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/self_test)
-set_tests_properties(fault_tools PROPERTIES TIMEOUT 300)
-
-add_test(NAME bad_input COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/bad_input)
-set_tests_properties(bad_input PROPERTIES ENVIRONMENT BUILD=${CMAKE_BINARY_DIR} TIMEOUT 180)
+# fault_tools proves that the harness works and can fail.
+lumeo_test(fault_tools system COMMAND tests/fault/self_test)
+lumeo_test(bad_input system COMMAND tests/fault/bad_input)
+# The leader and each chunkd, then all six daemons at once.
+lumeo_cluster_test(kills 40 ROOT_OPTIONAL tests/support/with-cluster tests/fault/local_kills --kills 4)
+lumeo_cluster_test(hosts 100 tests/fault/campaign short)
+lumeo_cluster_test(partial_partitions 200 LONG tests/fault/cuts)
+lumeo_cluster_test(full_metads 100 LONG tests/fault/full_metads)

@@ -13,4 +13,4 @@ target_compile_definitions(lumeo_formats PRIVATE LUMEO_SCHEMAS="${schemas}"
     LUMEO_FIXTURES="${CMAKE_CURRENT_SOURCE_DIR}/fixtures")
 lumeo_doctest(lumeo_formats MESSAGES)
 set_target_properties(lumeo_formats PROPERTIES UNITY_BUILD ${LUMEO_ROOMS_AT_ONCE})
-add_test(NAME formats COMMAND lumeo_formats)
+lumeo_test(formats unit COMMAND $<TARGET_FILE:lumeo_formats>)

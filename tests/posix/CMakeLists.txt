@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Black-box test programs for a mounted file system. They link nothing of LumeoFS: they only see
-# the mount. `tests/posix/run` starts them; ctest only proves on a local directory that the tools
+# the mount. `tests/posix/run` starts them; posix_tools proves on a local directory that the tools
 # themselves work and can fail.
 add_executable(lfsx lfsx.cc lfsx_tester.cc lfsx_ops.cc)
 target_include_directories(lfsx PRIVATE ${PROJECT_SOURCE_DIR})
@@ -11,5 +11,5 @@ target_include_directories(posix_conformance PRIVATE ${PROJECT_SOURCE_DIR})
 target_precompile_headers(posix_conformance PRIVATE conformance/framework.h)
 lumeo_seldom_runs(posix_conformance)
 
-add_test(NAME posix_tools COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/self_test)
-set_tests_properties(posix_tools PROPERTIES ENVIRONMENT BUILD=${CMAKE_BINARY_DIR} TIMEOUT 300)
+lumeo_test(posix_tools system COMMAND tests/posix/self_test)
+lumeo_cluster_test(posix 150 ROOT_OPTIONAL tests/support/with-cluster tests/posix/two_mounts --quick)

@@ -1,3 +1,8 @@
 # SPDX-License-Identifier: Apache-2.0
-# The checks of the tree are tested themselves; the tree is checked by scripts/dev test and selftest.
-add_test(NAME tidy_rules COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/test_tidy.py)
+# The style checks of the tree, and the tests of those checks.
+lumeo_test(tidy style COMMAND scripts/tidy)
+lumeo_test(format style COMMAND scripts/format --check)
+foreach(tool clang-tidy flake8 mypy shellcheck)
+    lumeo_test(lint_${tool} style COMMAND scripts/lint ${tool})
+endforeach()
+lumeo_test(tidy_rules style COMMAND ${PYTEST} tests/tidy)

@@ -176,13 +176,6 @@ class TidyTest(unittest.TestCase):
         self.fires({"metad/raft/x.cc": SOURCE + "// " + "x" * 98 + "\n"}, "metad/raft/x.cc", 3,
                    "101 columns")
 
-    def test_format(self):
-        tree = {".clang-format": "BasedOnStyle: Google\nIndentWidth: 4\n",
-                "metad/raft/x.cc": SOURCE + "int a;\n"}
-        self.silent(tree)
-        tree["metad/raft/x.cc"] = SOURCE + "int  a;\n"
-        self.fires(tree, "metad/raft/x.cc", 1, "not formatted")
-
     def test_hazards(self):
         path = "metad/raft/x.cc"
         tree = {"docs/HAZARDS.md": "| 7 | torn log | story | cure |\n| 8 | late | story | cure |\n"}

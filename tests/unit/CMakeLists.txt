@@ -21,7 +21,7 @@ function(lumeo_unit name dir)
         target_compile_definitions(unit_${name} PRIVATE
             LUMEO_TESTDATA="${CMAKE_CURRENT_SOURCE_DIR}/${dir}/testdata")
     endif()
-    add_test(NAME unit_${name} COMMAND unit_${name})
+    lumeo_test(unit_${name} unit COMMAND $<TARGET_FILE:unit_${name}>)
 endfunction()
 
 lumeo_unit(base common/base LINKS lumeo_base)
@@ -51,6 +51,11 @@ lumeo_unit(fuse fuse MESSAGES LINKS lumeo_fuse)
 lumeo_unit(mirror mirror MESSAGES LINKS lumeo_mirror lumeo_simcluster)
 target_sources(unit_mirror PRIVATE client/fixture.cc)
 lumeo_unit(cli cli LINKS lumeo_cli)
+
+# These start threads, so ThreadSanitizer has something to check.
+set(threaded unit_env unit_rpc unit_namespace)
+set_property(TEST ${threaded} APPEND PROPERTY LABELS threads)
+add_custom_target(threaded_tests DEPENDS ${threaded})
 
 file(GLOB_RECURSE tests CONFIGURE_DEPENDS *_test.cc)
 get_property(built GLOBAL PROPERTY lumeo_unit_sources)

@@ -61,13 +61,19 @@ def search_for_secrets():
 
 
 def sh(command, sees="", status=0):
-    done = subprocess.run(["bash", "-ec", command], text=True, errors="replace", timeout=180,
+    done = subprocess.run(["bash", "-o", "pipefail", "-ec", command],
+                          text=True, errors="replace", timeout=180,
                           stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT)
     assert status in (None, done.returncode) and re.search(sees, done.stdout, re.M), (
         f"{command}: expected status {status} and /{sees}/, found {done.returncode}:\n" +
         done.stdout[-3000:])
     return done.stdout
+
+
+def figure(name, value):
+    """Prints a measurement for bench/targets. Tests do not judge speed."""
+    print(f"figure {name} {value:.4g}")
 
 
 def until(attempt, seconds=60):

@@ -3,13 +3,10 @@ add_executable(sdk_api_test api_test.cc)
 lumeo_doctest(sdk_api_test)
 target_link_libraries(sdk_api_test PRIVATE liblumeofs lumeo_test_main)
 
+lumeo_cluster_test(sdk_api 30 tests/system/sdk/run api)
 # A library with a sanitizer fits only programs that have it too.
-set(suites api)
 if(NOT LUMEO_SANITIZE)
-    list(APPEND suites installed example_c example_python)
+    lumeo_test(sdk_installed system COMMAND tests/system/sdk/run installed)
+    lumeo_cluster_test(sdk_example_c 10 tests/system/sdk/run example_c)
+    lumeo_cluster_test(sdk_example_python 10 tests/system/sdk/run example_python)
 endif()
-foreach(suite ${suites})
-    add_test(NAME sdk_${suite} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/run ${suite})
-    set_tests_properties(sdk_${suite} PROPERTIES ENVIRONMENT BUILD=${CMAKE_BINARY_DIR}
-        SKIP_RETURN_CODE 77 TIMEOUT 600)
-endforeach()

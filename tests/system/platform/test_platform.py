@@ -1,0 +1,66 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The programs work, or name the cause, on hosts unlike the developers'. See README.md."""
+import os
+import re
+import shutil
+import tempfile
+from pathlib import Path
+
+import pytest
+from lab import BUILD, TOP, sh
+
+UP = "bin/lumeofs dev up --dir cluster --metads 1 --chunkds 1"
+DOWN = "bin/lumeofs dev down --dir cluster --purge"
+WRITE_AND_READ = "seq 500000 > data; cp data cluster/mnt; cmp data cluster/mnt/data"
+AS_USER = "setpriv --reuid nobody --regid nogroup --clear-groups"
+
+
+@pytest.fixture(autouse=True)
+def workplace(monkeypatch):
+    """A directory with the programs that any user can reach."""
+    with tempfile.TemporaryDirectory(dir=os.environ.get("TMPDIR", "/var/tmp")) as place:
+        shutil.chown(place, "nobody")
+        monkeypatch.chdir(place)
+        sh(f"mkdir bin; cp {BUILD}/bin/lumeofs{{,-metad,-chunkd,-fuse,-http}} bin; chmod -R a+rx .")
+        yield
+        sh(DOWN)
+
+
+@pytest.mark.parametrize("options", ["", "--secure"])
+def test_a_user_owns_the_local_cluster(options):
+    # Some containers reserve /dev/fuse for root; Debian's mode is 666.
+    Path("as_user").write_text(f"""
+        trap '{DOWN}' EXIT
+        for round in 1 2; do
+            {UP} {options}
+            {WRITE_AND_READ}
+            stat -c %U:%G cluster/mnt
+            {DOWN}
+        done""")
+    sh(f"""unshare --mount sh -ec 'mkdir dev; mount -t tmpfs dev dev; mknod -m 666 dev/fuse c 10 229
+           mount --bind dev/fuse /dev/fuse; {AS_USER} sh -e < as_user'""", "^nobody:nogroup$")
+
+
+def test_writes_fit_the_buffer_with_large_pages():
+    sh(f"cc -shared -fPIC {Path(__file__).parent}/large_pages.c -o large_pages.so")
+    sh(f"LD_PRELOAD=$PWD/large_pages.so {UP}; {WRITE_AND_READ}")
+    sizes = re.search(r"buffer (\d+) max_write (\d+)", Path("cluster/mount.log").read_text())
+    assert int(sizes[2]) + 4096 <= int(sizes[1])
+
+
+@pytest.mark.parametrize("policy", ["MaxProtocol = TLSv1.2", "CipherString = DEFAULT@SECLEVEL=4"])
+def test_tls_works_under_a_system_policy(policy):
+    Path("openssl.cnf").write_text(
+        f"openssl_conf = a\n[a]\nssl_conf = b\n[b]\nsystem_default = c\n[c]\n{policy}\n")
+    sh(f"OPENSSL_CONF=$PWD/openssl.cnf {UP} --secure; {WRITE_AND_READ}")
+    sh("bin/lumeofs cat /data --dir cluster | cmp data")  # a client without that policy
+
+
+def test_chunkd_names_a_missing_coding_backend():
+    Path("libisal.so.2").touch()
+    sh(f"LD_LIBRARY_PATH=$PWD {UP}", "isa_l_rs_cauchy.*apt install libisal2", 1)
+
+
+def test_all_missing_dependencies_are_listed():
+    hidden = "-DCMAKE_DISABLE_FIND_PACKAGE_spdlog=ON -DNNG_LIBRARY="
+    sh(f"{TOP}/scripts/check-deps {hidden}", r"(?s)spdlog \(Debian: libspdlog-dev\).*libnng-dev", 1)
