@@ -124,6 +124,7 @@ void Connector::attempt_ended(Result<std::shared_ptr<Link>> link) {
     };
     handlers.on_closed = [this](const Status& why) { link_ended(why); };
     peer_ = RpcPeer::create(loop_, std::move(link).value(), std::move(handlers));
+    if (options_.carries_data) peer_->time_out_on_stall();
     auto peer = peer_;
     watch_silence();
     const Incarnation before = std::exchange(other_side_, peer->hello().incarnation);

@@ -36,7 +36,8 @@ struct ConnectorOptions {
     Nanos backoff_min = 10 * kMillisecond;
     Nanos backoff_max = 1 * kSecond;
     Nanos connect_timeout = kHandshakeTimeout;
-    Nanos silence_max = 0;  // 0: the link is kept
+    Nanos silence_max = 0;      // 0: the link is kept
+    bool carries_data = false;  // see RpcPeer::time_out_on_stall()
 };
 
 // Any of them may be empty.

@@ -7,6 +7,7 @@
 
 #include "common/base/assert.h"
 #include "common/rpc/allowance.h"
+#include "common/rpc/link_progress.h"
 #include "common/wire/frame.h"
 
 namespace lumeofs {
@@ -18,6 +19,7 @@ constexpr size_t kMaxWaitingCalls = size_t{4} * kMaxInFlightPerLink;
 constexpr size_t kMaxRequestsPending = size_t{2} * kMaxInFlightPerLink;
 constexpr size_t kMaxStatusTextBytes = 1024;
 constexpr Nanos kRetryDelay = 1 * kMillisecond;  // while the link has no room
+constexpr int kMaxTimeouts = 30;                 // that a call may take, whatever progress it makes
 
 bool too_big(const Bytes& body, const Buffer& payload) {
     return body.size() > kMaxBodyBytes || payload.size() > kMaxPayloadBytes;
@@ -184,7 +186,8 @@ void RpcPeer::call(uint16_t method, Bytes body, Buffer payload, Nanos timeout, R
     }
     const uint64_t id = ++last_id_;
     const Nanos deadline = timeout == 0 ? 0 : loop_.now() + timeout;
-    calls_.emplace_hint(calls_.end(), id, Call{std::move(done), deadline, false});
+    calls_.emplace_hint(
+        calls_.end(), id, Call{std::move(done), deadline, false, timeout, deadline - timeout});
     if (deadline != 0) {
         deadlines_.emplace(deadline, id);
         watch(deadline);
@@ -206,6 +209,7 @@ bool RpcPeer::push(uint16_t method, Bytes body, Buffer payload) {
     frame.method = method;
     frame.body = std::move(body);
     frame.payload = std::move(payload);
+    if (progress_) progress_->sent(kFrameHeaderBytes + frame.body.size() + frame.payload.size());
     return link_->send(std::move(frame));
 }
 
@@ -225,6 +229,8 @@ void RpcPeer::send_waiting() {
         if (call.deadline != 0) frame.deadline_ms = left_ms(call.deadline, loop_.now());
         call.sent = true;
         ++sent_;
+        if (progress_)
+            progress_->sent(kFrameHeaderBytes + frame.body.size() + frame.payload.size());
         // If this is refused the link is closing, and on_link_closed will end the call.
         link_->send(std::move(frame));
     }
@@ -237,6 +243,7 @@ void RpcPeer::send_waiting() {
 // The timer stands at the earliest deadline it ever had to; calls that end in time do not touch it.
 void RpcPeer::watch(Nanos deadline) {
     if (watched_ != 0 && watched_ <= deadline) return;
+    if (progress_) deadline = std::min(deadline, loop_.now() + LinkProgress::kSamplePeriod);
     watched_ = deadline;
     deadline_timer_.start(deadline - loop_.now(), [this] { expire(); });
 }
@@ -245,12 +252,30 @@ void RpcPeer::expire() {
     auto self = shared_from_this();
     watched_ = 0;
     const Nanos now = loop_.now();
+    if (progress_) progress_->sample(link_->taken(), link_->received(), now);
     while (!deadlines_.empty() && deadlines_.begin()->first <= now) {
         if (self.use_count() == 1) return;  // a callback dropped us; see on_link_closed
+        if (extend(deadlines_.begin()->second, now)) continue;
         finish(deadlines_.begin()->second, RpcReply{Status(Errc::timeout, "no answer"), {}, {}});
     }
     if (!deadlines_.empty()) watch(deadlines_.begin()->first);
     send_waiting();
+}
+
+void RpcPeer::time_out_on_stall() { progress_ = std::make_unique<LinkProgress>(); }
+
+Nanos RpcPeer::last_progress() const { return progress_ ? progress_->last_for(UINT64_MAX) : 0; }
+
+bool RpcPeer::extend(uint64_t id, Nanos now) {
+    if (!progress_) return false;
+    Call& call = calls_.at(id);
+    const Nanos deadline =
+        std::min(progress_->last_for(id) + call.timeout, call.began + kMaxTimeouts * call.timeout);
+    if (deadline <= now) return false;
+    deadlines_.erase({call.deadline, id});
+    deadlines_.emplace(deadline, id);
+    call.deadline = deadline;
+    return true;
 }
 
 void RpcPeer::finish(uint64_t id, RpcReply reply) {
@@ -272,6 +297,9 @@ void RpcPeer::on_frame(Frame frame) {
         case FrameKind::request: on_request(std::move(frame)); break;
         case FrameKind::reply: {
             const uint64_t id = frame.request_id;
+            // A late reply counts too: the calls behind it have moved up.
+            if (progress_ && !calls_.empty() && id <= last_id_)
+                progress_->answered(id, calls_.begin()->first, loop_.now());
             finish(id, reply_of(std::move(frame)));
             if (!waiting_.empty() || !replies_.empty()) send_waiting();
             break;

@@ -33,6 +33,7 @@
 
 namespace lumeofs {
 
+class LinkProgress;
 class RpcPeer;
 struct Allowance;
 
@@ -106,6 +107,12 @@ public:
     // Replaces the handlers, for example once it is known what the peer is.
     void set_handlers(RpcHandlers handlers);
 
+    // For links that carry file data: a call's timeout counts from its last progress
+    // (link_progress.h), so that time in a moving queue does not cause a repeat.
+    void time_out_on_stall();
+    // On such a link, when any call last made progress; otherwise 0.
+    Nanos last_progress() const;
+
     // From now on its requests count against this.
     void hold_to(std::shared_ptr<Allowance> allowance) { allowance_ = std::move(allowance); }
     // Of a frame that has not come whole, and of those that wait to be sent.
@@ -124,6 +131,8 @@ private:
         RpcDone done;
         Nanos deadline = 0;  // 0 = none
         bool sent = false;
+        Nanos timeout = 0;
+        Nanos began = 0;
     };
 
     RpcPeer(Loop& loop, std::shared_ptr<Link> link, RpcHandlers handlers);
@@ -134,6 +143,7 @@ private:
     void send_waiting();
     void watch(Nanos deadline);
     void expire();
+    bool extend(uint64_t id, Nanos now);
     void finish(uint64_t id, RpcReply reply);
     void fail_later(Status status, RpcDone done);
     void send_reply(uint64_t id, uint16_t method, const Status& status, Bytes body, Buffer payload);
@@ -152,9 +162,10 @@ private:
     size_t requests_pending_ = 0;
     std::deque<Frame> replies_;  // answers that the link had no room for
     uint64_t replies_bytes_ = 0;
-    std::shared_ptr<Allowance> allowance_;  // null: it has no bound but those of one link
-    uint64_t framed_ = 0;                   // the link's received() at its last frame
-    Nanos watched_ = 0;                     // what deadline_timer_ stands at, 0 = off
+    std::shared_ptr<Allowance> allowance_;    // null: it has no bound but those of one link
+    uint64_t framed_ = 0;                     // the link's received() at its last frame
+    Nanos watched_ = 0;                       // what deadline_timer_ stands at, 0 = off
+    std::unique_ptr<LinkProgress> progress_;  // null: deadlines are fixed
     Timer deadline_timer_;
     Timer retry_timer_;
 };
