@@ -33,8 +33,10 @@ struct SimNetwork::Side {
     Nanos next_arrival = 0;
     uint64_t waiting_bytes = 0;  // sent to this side, not yet delivered
     uint64_t received = 0;
-    uint64_t taken = 0;                           // by the other side's machine
-    std::deque<std::pair<Frame, uint64_t>> held;  // arrived at a blocked way
+    uint64_t taken = 0;                             // by the other side's machine
+    std::deque<std::pair<Frame, uint64_t>> held;    // arrived at a blocked way
+    std::deque<std::pair<Frame, uint64_t>> queued;  // wait for the interfaces
+    uint64_t transmitted = 0;                       // of the first of them
     uint64_t stall_event = 0;
     bool close_when_free = false;  // the other side gave up meanwhile
 };
@@ -67,8 +69,11 @@ public:
         auto other = side_->other.lock();
         return other ? other->waiting_bytes : 0;
     }
-    uint64_t received() const override { return side_->received; }
-    uint64_t taken() const override { return side_->taken; }
+    uint64_t received() const override { return side_->received + side_->transmitted; }
+    uint64_t taken() const override {
+        auto other = side_->other.lock();
+        return side_->taken + (other ? other->transmitted : 0);
+    }
     void close() override {
         if (std::exchange(closing_, true)) return;
         side_->network.close_both(side_, "the peer closed the connection");
@@ -205,7 +210,32 @@ void SimNetwork::send(const SidePtr& from, const SidePtr& to, Frame frame, uint6
 void SimNetwork::deliver(const SidePtr& to, Nanos when, Frame frame, uint64_t bytes) {
     to->waiting_bytes += bytes;
     world_.at(when, [this, to, frame = std::move(frame), bytes]() mutable {
-        arrive(to, std::move(frame), bytes);
+        if (interface_rate_ == 0 && to->queued.empty()) return arrive(to, std::move(frame), bytes);
+        to->queued.emplace_back(std::move(frame), bytes);
+        if (to->queued.size() == 1) transmit(to);
+    });
+}
+
+// One burst of a link at a time, so that the links of an interface take turns.
+void SimNetwork::transmit(const SidePtr& to) {
+    constexpr uint64_t kBurstBytes = 16 << 10;
+    const uint64_t burst = std::min(kBurstBytes, to->queued.front().second - to->transmitted);
+    const auto time = static_cast<Nanos>(interface_rate_ ? burst * kSecond / interface_rate_ : 0);
+    Nanos& sent = interfaces_[to->other_process].sends_until;
+    Nanos& received = interfaces_[to->process].receives_until;
+    sent = std::max(sent, world_.now()) + time;
+    received = std::max(received, world_.now()) + time;
+    world_.at(std::max(sent, received), [this, to, burst] {
+        if (to->closed) return to->queued.clear();
+        to->transmitted += burst;
+        const bool blocked = is_blocked(to->other_process, to->process);
+        if (blocked || to->transmitted == to->queued.front().second) {
+            auto [frame, bytes] = std::move(to->queued.front());
+            to->queued.pop_front();
+            to->transmitted = 0;
+            arrive(to, std::move(frame), bytes);
+        }
+        if (!to->queued.empty()) transmit(to);
     });
 }
 

@@ -66,6 +66,9 @@ public:
     bool is_blocked(ProcessId from, ProcessId to) const { return blocked_.contains({from, to}); }
     // Every frame takes so much longer on this way; 0: no more.
     void slow(ProcessId from, ProcessId to, Nanos delay) { slow_[{from, to}] = delay; }
+    // Gives each process an interface of this rate in each direction, which its links share
+    // equally. Frames queue when it is saturated.
+    void limit_interfaces(uint64_t bytes_per_second) { interface_rate_ = bytes_per_second; }
     void heal();
     // Ends all links between two processes, or all of one.
     void reset_links(ProcessId a, ProcessId b);
@@ -90,6 +93,7 @@ private:
     Nanos latency();
     void send(const SidePtr& from, const SidePtr& to, Frame frame, uint64_t bytes);
     void deliver(const SidePtr& to, Nanos when, Frame frame, uint64_t bytes);
+    void transmit(const SidePtr& to);
     void arrive(const SidePtr& to, Frame frame, uint64_t bytes);
     void hand_over(const SidePtr& to, Frame frame, uint64_t bytes);
     void close_side(const SidePtr& side, std::string why);
@@ -109,6 +113,12 @@ private:
     std::map<std::string, std::shared_ptr<Port>> ports_;
     std::vector<std::weak_ptr<Side>> sides_;                    // in order of making
     std::map<std::pair<NodeId, uint64_t>, ProcessId> holders_;  // by node and credential
+    struct Interface {
+        Nanos sends_until = 0;
+        Nanos receives_until = 0;
+    };
+    std::map<ProcessId, Interface> interfaces_;
+    uint64_t interface_rate_ = 0;  // 0: unlimited
     uint64_t fired_ = 0;
     uint64_t frames_ = 0;
 };
