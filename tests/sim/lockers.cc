@@ -153,7 +153,7 @@ private:
                 *numbers_, offset, [=, this, end = then("fault", [this](const auto& number) {
                                                  stored(*number);
                                              })](Kernel::Page* page) {
-                    // The limit in GUARANTEES.md: an old mapping reaches pages that others here
+                    // The limit in POSIX.md: an old mapping reaches pages that others here
                     // have read anew.
                     if (page == nullptr || opened_in_ != book_.life_of(life_.client))
                         return end(Result<uint64_t>(Errc::io));

@@ -17,7 +17,7 @@ NameKernel::NameKernel(Process& client, Prng random, bool expires)
     vfs_.set_kernel_caches(caches);
 }
 
-// Less than KernelView::kSettle, as GUARANTEES.md assumes.
+// Less than KernelView::kSettle, as POSIX.md assumes.
 void NameKernel::late(Task task) {
     const Nanos most = random_.chance(1, 3) ? 30 * kMillisecond : 100 * kMicrosecond;
     loop_.after(static_cast<Nanos>(random_.below(static_cast<uint64_t>(most))), std::move(task));

@@ -60,7 +60,7 @@ bool Trouble::may_damage(Process& process) {
     return true;
 }
 
-// GUARANTEES, "The same before a commit": one chunkd has lost a part, and another one, which has
+// docs/design/DATA.md, "Detecting loss": one chunkd has lost a part, and another one, which has
 // ended before that was repaired, stays away for 30 s.
 void Trouble::watch_last_copies() {
     constexpr Nanos kAway = 30 * kSecond;

@@ -121,7 +121,7 @@ void follow(const std::string& data) {
 }
 
 // From Linux 6.6 on a program that opens a growing file reads past the kernel's pages. Before, two
-// that do nothing else meet the moment of an append too often (docs/GUARANTEES.md).
+// that do nothing else meet the moment of an append too often (docs/POSIX.md).
 bool has_linux_6_6() {
     utsname name{};
     int major = 0, minor = 0;
