@@ -11,3 +11,14 @@ target_link_libraries(scale_bench PRIVATE lumeo_metad_service ${TCMALLOC_LIBRARY
 add_executable(volumes_bench EXCLUDE_FROM_ALL volumes_bench.cc)
 target_link_libraries(volumes_bench PRIVATE lumeo_simcluster)
 lumeo_speaks_messages(scale_bench volumes_bench)
+
+# `scripts/dev bench` builds these when it needs them.
+file(GLOB fsbench_sources CONFIGURE_DEPENDS fsbench/*.cc)
+add_executable(fsbench EXCLUDE_FROM_ALL ${fsbench_sources})
+target_link_libraries(fsbench PRIVATE lumeo_env)
+set_target_properties(fsbench PROPERTIES UNITY_BUILD ${LUMEO_ROOMS_AT_ONCE})
+add_executable(slow_disk EXCLUDE_FROM_ALL rig/slow_disk.cc)
+target_link_libraries(slow_disk PRIVATE PkgConfig::FUSE3)
+add_executable(slow_link EXCLUDE_FROM_ALL rig/slow_link.cc)
+add_executable(store_scale EXCLUDE_FROM_ALL rig/store_scale.cc)
+target_link_libraries(store_scale PRIVATE lumeo_store ${TCMALLOC_LIBRARY})

@@ -1,0 +1,68 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Assembles hosts, links and disks into a cluster.
+
+Bandwidths and disk speeds apply only inside `Rig.limited()`, so that a scenario prepares its
+files at full speed.
+"""
+
+import time
+from collections.abc import Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+from ..prerequisites import BUILD_BIN
+from .disk import Disk
+from .network import Host, Namespace
+from .sandbox import Sandbox, run, wait_until
+from .settings import Hardware
+
+
+class Rig(Sandbox):
+    def __init__(self, hardware: Hardware) -> None:
+        super().__init__()
+        self.hardware = hardware
+
+    def build(self) -> None:
+        hardware = self.hardware
+        run("mount", "-t", "tmpfs", "-o", "mode=700", "rig", self.directory)  # logs must not wait
+        self.switch = Namespace(self)
+        self.switch.run("ip link add bridge0 up type bridge")
+        count = hardware.servers + (0 if hardware.local else hardware.clients)
+        delayed = hardware.rtt_ms > 0
+        self.hosts = [Host(self, self.switch, number + 1, delayed) for number in range(count)]
+        self.servers, self.clients = self.hosts[:hardware.servers], self.hosts[-hardware.clients:]
+        if taps := [tap for host in self.hosts for tap in host.taps]:
+            delay = hardware.rtt_ms / 2e3
+            self.switch.start("links", BUILD_BIN / "slow_link", delay, *taps, pass_fds=taps)
+        for host in self.servers:
+            names = [f"{host.name}-disk{number}" for number in range(hardware.disks)]
+            host.disks = [Disk(self, name, hardware.disk_ms > 0) for name in names]
+        self.disks = [disk for host in self.servers for disk in host.disks]
+
+    def make_metadata_directory(self, host: Host) -> Path:
+        shared = self.hardware.meta_on_disk
+        path = (host.disks[0] if shared else Disk(self, f"{host.name}-meta", False)).path / "meta"
+        path.mkdir()
+        return path
+
+    def wait_for_idle_disks(self) -> None:
+        def are_idle() -> bool:
+            before = sum(disk.totals().bytes_written for disk in self.disks)
+            time.sleep(0.6)
+            return sum(disk.totals().bytes_written for disk in self.disks) - before < 1e6
+
+        wait_until(are_idle, "idle disks")
+
+    @contextmanager
+    def limited(self) -> Iterator[None]:
+        self._set_speeds(self.hardware)
+        try:
+            yield
+        finally:
+            self._set_speeds(Hardware(disk_mbs=0))
+
+    def _set_speeds(self, speeds: Hardware) -> None:
+        for disk in self.disks:
+            disk.set_speed(speeds.disk_ms, speeds.disk_mbs)
+        for host in self.hosts if self.hardware.mbit else []:
+            host.set_bandwidth(speeds.mbit)

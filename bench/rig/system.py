@@ -1,0 +1,74 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The interface of a file system under test. Each runs with three replicas and its defaults."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from abc import ABC, abstractmethod
+from pathlib import Path
+
+from .hardware import Rig
+from .sandbox import run, stop
+from .settings import Software
+
+
+class System(ABC):
+    fsync_reaches_disks = True
+
+    def __init__(self, rig: Rig, software: Software) -> None:
+        self.rig, self.software = rig, software
+        self.mount_options = ["-o", software.mount_options] if software.mount_options else []
+        self.mounts: list[Path] = []
+        self.mount_processes: list[subprocess.Popen[str]] = []
+        self.start_servers()
+        self.mounts = [rig.make_mount_point(f"{host.name}-mount") for host in rig.clients]
+        self.mount()
+        self.configure()
+
+    @abstractmethod
+    def start_servers(self) -> None:
+        """Starts the daemons, and returns when clients can mount."""
+
+    @abstractmethod
+    def mount_command(self, path: Path) -> list[object]:
+        """The command that serves a mount in the foreground."""
+
+    def configure(self) -> None:
+        """Applies settings that need a mount."""
+
+    def drain(self) -> None:
+        """Waits until the servers have all changes that the mounts have buffered."""
+
+    def incidents(self) -> dict[str, int]:
+        """Counts of log messages that a healthy cluster does not write."""
+        return {}
+
+    def count_in_logs(self, program: str, text: str) -> int:
+        logs = self.rig.directory.glob(f"*-{program}.log")
+        return sum(log.read_text().count(text) for log in logs)
+
+    def mount(self) -> None:
+        self.mount_processes = [
+            host.start(f"{host.name}-mount", *self.mount_command(path), *self.mount_options)
+            for host, path in zip(self.rig.clients, self.mounts)
+        ]
+        self.rig.wait_for_startup(lambda: all(map(os.path.ismount, self.mounts)), "the mounts")
+
+    def abort_mounts(self) -> None:
+        """Fails all pending calls."""
+        for process in self.mount_processes:
+            stop(process)
+
+    def make_cold(self) -> None:
+        """Empties the caches of the mounts, and the page caches of slow disks."""
+        self.drain()
+        for path in self.mounts:
+            run("umount", "--internal-only", path)
+            path.rmdir()  # also detaches clones of the mount in other mount namespaces
+            path.mkdir()
+        for process in self.mount_processes:
+            process.wait(60)
+        self.mount()
+        for disk in self.rig.disks:
+            disk.evict()
