@@ -22,7 +22,7 @@ void read_masters(JsonConfig& json, ChunkdConfig* config) {
     for (std::string& master : config->masters) {
         if (!master.ends_with(":9000")) continue;
         master = host_of(master) + ":9100";
-        config->remark = "master_address names port 9000, which is for HTTP: 9100 is taken";
+        config->remark = "master_address names port 9000, which is for HTTP: using 9100";
     }
 }
 
@@ -40,10 +40,9 @@ void read_data_dirs(JsonConfig& json, ChunkdConfig* config) {
 // Keys of the contract whose features come later: accepted only where they mean what is done.
 void read_reserved(JsonConfig& json) {
     if (json.choice("wal_sync_mode", "sync", {"sync", "async"}) != "sync") {
-        json.refuse(
-            "wal_sync_mode",
-            "\"sync\"; \"async\" is refused because a chunkd that lost unsynced writes in a "
-            "power cut would still count as a whole copy");
+        json.refuse("wal_sync_mode",
+                    "\"sync\"; \"async\" is refused because a replica that lost unsynced writes in "
+                    "a power failure would still count as complete");
     }
     json.number("read_threads", 16, 1, 1024);
 }

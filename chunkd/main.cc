@@ -42,7 +42,8 @@ int main(int argc, char** argv) {
         loop.stop();
         return program.fail(started);
     }
-    StateTeller teller(loop, [&] { return server->serving() ? "serving" : "waits for a leader"; });
+    StateTeller teller(loop,
+                       [&] { return server->serving() ? "serving" : "waiting for a leader"; });
     LFS_LOG(info,
             "chunkd {} listens on {}",
             program.config().node_id.value,

@@ -31,7 +31,7 @@ void MetadsFile::learn(const std::vector<std::unique_ptr<wire::NodeAddressT>>& n
     line.back() = '\n';
     if (std::exchange(line_, line) == line) return;
     if (const Status written = replace_file(fs_, path_, as_view(line)); !written.is_ok())
-        LFS_LOG(warn, "cannot note the metads in {}: {}", path_, written.to_string());
+        LFS_LOG(warn, "cannot save the list of metads in {}: {}", path_, written.to_string());
 }
 
 }  // namespace lumeofs::chunkd

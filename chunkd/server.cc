@@ -136,7 +136,7 @@ Status ChunkdServer::listen() {
     if (status.is_ok()) return status;
     return Status(Errc::config,
                   std::string(status.text()) +
-                      ": is another program there, and is it an address of this host?");
+                      ": check that the port is free and that the address belongs to this host");
 }
 
 Hello ChunkdServer::hello() const {

@@ -6,6 +6,7 @@
 #include <cstdlib>
 
 #include <sstream>
+#include "cli/help_topics.h"
 #include "common/base/words.h"
 #include "common/config/addresses.h"
 #include "common/env/daemon.h"
@@ -52,6 +53,7 @@ void add_commands(CLI::App& app, Arguments* out) {
             grouped ? app.get_subcommand(std::string(command.name.substr(0, space))) : &app;
         const std::string name(grouped ? command.name.substr(space + 1) : command.name);
         CLI::App* parser = group->add_subcommand(name, command.help);
+        parser->group(help_heading(command.name))->footer(help_examples(command.name));
         const char* common =
             command.is_local() ? " --dir=DIR" : " --metads=LIST --dir=DIR --key=FILE --json";
         // Only when it is named: the words of all commands would take a third of a short run.
@@ -66,14 +68,26 @@ void add_commands(CLI::App& app, Arguments* out) {
     }
 }
 
+// The error for a word that is not a subcommand of `parser`; empty if the mistake is another one.
+std::string unknown_subcommand(const CLI::App& parser) {
+    const std::vector<std::string> extra = parser.remaining();
+    if (extra.empty() || extra[0].starts_with('-')) return "";
+    std::string known;
+    for (const CLI::App* one : parser.get_subcommands({}))
+        known.append(known.empty() ? "" : ", ").append(one->get_name());
+    return known.empty() ? "" : "unknown command '" + extra[0] + "'; try " + known;
+}
+
 }  // namespace
 
 Arguments parse_arguments(const std::vector<std::string>& args) {
     Arguments out;
-    CLI::App app("LumeoFS: clusters, files and a local cluster for trying it", "lumeofs");
+    CLI::App app("Administer a LumeoFS cluster, work with its files, or run a local test cluster",
+                 "lumeofs");
     app.set_version_flag("--version", std::string("lumeofs ") + LUMEO_VERSION);
     app.require_subcommand(1);
     add_commands(app, &out);
+    app.footer("Run `lumeofs COMMAND --help` for options and examples.");
     std::vector<std::string> reversed(args.rbegin(), args.rend());  // as CLI11 wants it
     try {
         app.parse(reversed);
@@ -88,13 +102,14 @@ Arguments parse_arguments(const std::vector<std::string>& args) {
             !args.empty() && args[0][0] != '-' &&
             app.get_subcommands([&](CLI::App* one) { return one->check_name(args[0]); }).empty();
         const bool early = !args.empty() && (args[0] == "--dir" || args[0] == "--metads");
-        std::string what = unknown ? "there is no command '" + args[0] + "'" : error.what();
-        if (early) what = args[0] + " stands behind the command: lumeofs status " + args[0] + " …";
+        std::string what = unknown ? "unknown command '" + args[0] + "'" : error.what();
+        if (early) what = args[0] + " must follow the command: lumeofs status " + args[0] + " …";
         out.exit_status = kExitUsage;
         std::string reached;
         for (const CLI::App* at = &app; !at->get_subcommands().empty();) {
             at = at->get_subcommands()[0];
             reached += " " + at->get_name();
+            if (const std::string hint = unknown_subcommand(*at); !hint.empty()) what = hint;
         }
         out.text = "lumeofs: " + what + " (see lumeofs" + reached + " --help)\n";
     }

@@ -112,10 +112,10 @@ ApiAnswer Call::ask_node(const std::string& name, const ApiRequest& request) {
             if (metad.json["node_id"].text() != metad_name(parse_node_name(name))) continue;
             return admin().ask(metad.json["address"].text(), request);
         }
-        const char* other = (*this)["volume"].is_null() ? "is not of this cluster"
+        const char* other = (*this)["volume"].is_null() ? "belongs to another cluster"
                                                         : "has no open replica of this volume";
         return api_error(
-            503, "unreachable", name + " does not answer, or " + other, "lumeofs raft");
+            503, "unreachable", name + " does not respond, or " + other, "lumeofs raft");
     }
     const ApiAnswer node = ask(ApiRequest{"GET", "/nodes/" + name});
     return node.is_ok() ? admin().ask(node.json["address"].text(), request) : node;

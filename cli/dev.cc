@@ -65,7 +65,7 @@ Status lock_place(const std::string& dir) {
     if (!file) return Status(Errc::io, "cannot write in " + dir);
     if (flock(fileno(file), LOCK_EX | LOCK_NB) != 0) {
         std::fclose(file);
-        return Status(Errc::busy, "another lumeofs dev works in " + dir);
+        return Status(Errc::busy, "another lumeofs dev is running in " + dir);
     }
     return ok_status();  // the file stays open: the lock lives as long as we do
 }
@@ -87,7 +87,7 @@ Result<Place> plan_place(const DevOptions& options) {
     if (shape.mount.empty()) shape.mount = place.dir + "/mnt";
     LFS_TRY(check_shape(shape));
     if (shape.embedded && shape.metads != 1) {
-        return Status(Errc::config, "--embedded has one metad");
+        return Status(Errc::config, "--embedded supports only one metadata server");
     }
     const bool other = (options.embedded && !shape.embedded) || (options.secure && !shape.secure) ||
                        shape.metads != before.metads || shape.chunkds != before.chunkds ||
@@ -132,7 +132,7 @@ Status wait_until_it_listens(const DevDaemon& daemon, Nanos deadline) {
         const pid_t pid = pid_of(daemon);
         if (pid == 0) return log_end(daemon, "ended");
         if (port_is_listened_on(daemon.port)) return ok_status();
-        if (time_now() > deadline) return log_end(daemon, "does not listen");
+        if (time_now() > deadline) return log_end(daemon, "is not listening");
         wait_for_end(pid, 20 * kMillisecond);
     }
 }
@@ -176,7 +176,7 @@ Status wait_until_online(const Place& place) {
             if (pid_of(daemon) == 0) return log_end(daemon, "ended");
         }
         if (time_now() > deadline) {
-            return Status(Errc::timedout, "the cluster did not get healthy: " + health.text);
+            return Status(Errc::timedout, "the cluster did not become healthy: " + health.text);
         }
         look_again_later(100 * kMillisecond);
     }
@@ -223,7 +223,7 @@ bool stop_daemons(const std::vector<DevDaemon>& daemons, const std::string& role
             unlink(daemon->pid_file.c_str());
         } else {
             std::fprintf(stderr,
-                         "lumeofs dev: %s (pid %d) cannot be ended\n",
+                         "lumeofs dev: cannot stop %s (pid %d)\n",
                          daemon->name.c_str(),
                          static_cast<int>(pid));
             good = false;
@@ -276,7 +276,10 @@ void print_place(const Place& place, const char* what) {
     }
     const std::string dir = place.dir == default_dev_dir() ? "" : " --dir " + place.dir;
     std::printf(
-        "look:    lumeofs status%s\nend it:  lumeofs dev down%s\n", dir.c_str(), dir.c_str());
+        "Status:  lumeofs status%s\n"
+        "Stop:    lumeofs dev down%s\n",
+        dir.c_str(),
+        dir.c_str());
 }
 
 }  // namespace
@@ -352,7 +355,7 @@ int dev_down(const DevOptions& options) {
         std::filesystem::remove(place->shape.mount, error);
         std::filesystem::remove(place->dir, error);  // stays if something else is in it
     }
-    std::printf("%s: %zu daemons ended\n", options.purge ? "down and deleted" : "down", running);
+    std::printf("%s: %zu daemons stopped\n", options.purge ? "down and deleted" : "down", running);
     return status.is_ok() ? 0 : kTrouble;
 }
 
@@ -386,7 +389,7 @@ int dev_status(const DevOptions& options) {
         std::printf("%s\n", out.indented().c_str());
         return good ? 0 : kNotWhole;
     }
-    std::printf("%s\n", health.whole ? "healthy" : ("trouble: " + health.text).c_str());
+    std::printf("%s\n", health.whole ? "healthy" : ("problem: " + health.text).c_str());
     for (const DevDaemon& daemon : place->daemons) {
         const pid_t pid = pid_of(daemon);
         std::printf("%-10s 127.0.0.1:%-6u %s%s\n",

@@ -12,7 +12,7 @@ namespace {
 bool is_there(const std::string& file) { return access(file.c_str(), F_OK) == 0; }
 
 Result<auth::Token> token_in(const ApiAnswer& answer, const Json& line) {
-    if (!answer.is_ok()) return Status(Errc::io, "no key was made: " + answer.error_text());
+    if (!answer.is_ok()) return Status(Errc::io, "cannot create a key: " + answer.error_text());
     return auth::parse_token(auth::without_metads(line.text()));
 }
 

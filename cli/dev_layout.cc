@@ -77,19 +77,20 @@ DevDaemon daemon_of(const std::string& dir,
 Status check_shape(const DevShape& shape) {
     if (shape.metads != 1 && shape.metads != 3 && shape.metads != 5) {
         return Status(Errc::config,
-                      "--metads " + std::to_string(shape.metads) + ": 1, 3 or 5 are possible");
+                      "--metads " + std::to_string(shape.metads) + ": must be 1, 3 or 5");
     }
     if (shape.chunkds < 1 || shape.chunkds > kMaxDevChunkds) {
         return Status(Errc::config,
-                      "--chunkds " + std::to_string(shape.chunkds) + ": from 1 to " +
-                          std::to_string(kMaxDevChunkds) + " are possible");
+                      "--chunkds " + std::to_string(shape.chunkds) + ": values from 1 to " +
+                          std::to_string(kMaxDevChunkds) + " are allowed");
     }
     if (shape.embedded && shape.secure)
-        return Status(Errc::config, "--embedded has no network, so no --secure");
+        return Status(Errc::config,
+                      "--secure cannot be used with --embedded, which has no network");
     if (shape.base_port < 1'024 || shape.base_port > 64'000) {
         return Status(
             Errc::config,
-            "--base-port " + std::to_string(shape.base_port) + ": from 1024 to 64000 is possible");
+            "--base-port " + std::to_string(shape.base_port) + ": must be from 1024 to 64000");
     }
     return ok_status();
 }

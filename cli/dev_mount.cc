@@ -110,7 +110,7 @@ Status mount_cluster(const std::string& dir, const DevShape& shape, Nanos patien
     while (status.is_ok() && !is_mounted(shape.mount)) {
         if (wait_for_end(pid, 20 * kMillisecond)) {
             status = Status(Errc::io,
-                            "the mounting process ended; the end of " + log_file(dir) + ":\n" +
+                            "the mount process exited; the end of " + log_file(dir) + ":\n" +
                                 tail_of(log_file(dir), 10));
         } else if (time_now() > deadline) {
             status = Status(Errc::timedout,
@@ -122,7 +122,7 @@ Status mount_cluster(const std::string& dir, const DevShape& shape, Nanos patien
         auto looked = run_program({{"stat", shape.mount + "/."}, ""}, 20 * kSecond);
         if (looked && *looked == 0) return ok_status();
         status = Status(Errc::io,
-                        "the mount does not answer; the end of " + log_file(dir) + ":\n" +
+                        "the mount does not respond; the end of " + log_file(dir) + ":\n" +
                             tail_of(log_file(dir), 10));
     }
     ignore(unmount_cluster(dir, shape, false), "the first error is the one that counts");
@@ -145,14 +145,14 @@ Status unmount_cluster(const std::string& dir, const DevShape& shape, bool clust
     }
     if (pid != 0 && cluster_runs && !wait_for_end(pid, 2 * kSecond)) {
         std::fprintf(stderr,
-                     "waiting for the mount (pid %d): it writes data back, or is still mounted in "
+                     "waiting for the mount (pid %d): it is flushing data, or is still mounted in "
                      "another mount namespace\n",
                      pid);
     }
     Status status;
     if (pid != 0 && !wait_for_end(pid, cluster_runs ? kWriteBackPatience : 0)) {
         if (cluster_runs) {
-            status = Status(Errc::io, "the mounting process did not end by itself and was killed");
+            status = Status(Errc::io, "the mount process did not exit and was killed");
         }
         kill(pid, SIGKILL);
         wait_for_end(pid, 10 * kSecond);

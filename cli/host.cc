@@ -106,32 +106,35 @@ Result<std::string> own_address(const std::string& peer) {
     if (found.size() == 1) return found[0];
     const std::string routed = peer.empty() ? "" : address_towards(peer);
     if (std::ranges::count(found, routed) != 0) return routed;
-    return Status(Errc::config,
-                  fmt::format("under which address do others reach this host? It has {}: give "
-                              "--address HOST",
-                              found.empty() ? "none" : fmt::format("{}", fmt::join(found, ", "))));
+    return Status(
+        Errc::config,
+        fmt::format("cannot choose an address for this host, which has {}: give --address HOST",
+                    found.empty() ? "none" : fmt::format("{}", fmt::join(found, ", "))));
 }
 
 Status check_can_listen(const std::string& host, uint16_t port) {
     const int fd = attached_socket(host, std::to_string(port), SOCK_STREAM, bind);
     if (fd >= 0) return close(fd), ok_status();
-    return Status(Errc::config,
-                  fmt::format("cannot listen on {}:{}: {}. {}",
-                              host,
-                              port,
-                              std::strerror(-fd),
-                              fd == -EADDRINUSE ? "Stop the program that `ss -ltnp` names"
-                                                : "--address must be one of this host"));
+    return Status(
+        Errc::config,
+        fmt::format("cannot listen on {}:{}: {}. {}",
+                    host,
+                    port,
+                    std::strerror(-fd),
+                    fd == -EADDRINUSE ? "Stop the program that uses the port (see `ss -ltnp`)"
+                                      : "--address must be an address of this host"));
 }
 
 Status check_installed(Role daemon) {
     const std::string name = program_of(daemon);
     if (access((own_directory() + "/" + name).c_str(), X_OK) == 0) return ok_status();
-    return Status(Errc::config,
-                  fmt::format("{0} is not in {1}: install the package {0}{2}",
-                              name,
-                              own_directory(),
-                              daemon == Role::chunkd ? ", or give --metad for a metad alone" : ""));
+    return Status(
+        Errc::config,
+        fmt::format(
+            "{0} is not in {1}: install the package {0}{2}",
+            name,
+            own_directory(),
+            daemon == Role::chunkd ? ", or give --metad to run only a metadata server" : ""));
 }
 
 void give_to_daemons(const std::string& path) {
@@ -144,7 +147,7 @@ Status make_daemons_directory(const std::string& path, unsigned mode) {
     LFS_TRY(make_directories(parent_dir(path)));
     if (mkdir(path.c_str(), mode) == 0) return give_to_daemons(path), ok_status();
     if (errno == EEXIST) return ok_status();
-    return Status(Errc::config, fmt::format("cannot make {}: {}", path, std::strerror(errno)));
+    return Status(Errc::config, fmt::format("cannot create {}: {}", path, std::strerror(errno)));
 }
 
 bool has_unit(Role daemon) {
@@ -157,7 +160,7 @@ Status start_on_host(const HostDaemon& daemon) {
     if (by_unit ? systemctl({"enable", "--now", name}) : start_in_background(daemon))
         return ok_status();
     return Status(Errc::io,
-                  fmt::format("{} does not start{}. The end of {}:\n{}",
+                  fmt::format("{} failed to start{}. The end of {}:\n{}",
                               name,
                               by_unit ? " (see systemctl status " + name + ")" : "",
                               daemon.log_file,

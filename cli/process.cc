@@ -92,7 +92,7 @@ Result<int> run_program(const Program& program, Nanos patience) {
         if (left <= 0) {
             kill(pid, SIGKILL);  // not waited for: it may hang in the kernel
             if (fd >= 0) close(fd);
-            return Status(Errc::timeout, program.arguments[0] + " did not end in time");
+            return Status(Errc::timeout, program.arguments[0] + " did not exit in time");
         }
         pollfd wait = {fd, POLLIN, 0};
         poll(&wait, 1, static_cast<int>(std::min<Nanos>(left / kMillisecond + 1, 1000)));
@@ -218,7 +218,7 @@ Status make_directories(const std::string& path) {
         if (at != path.size() && path[at] != '/') continue;
         const std::string part = path.substr(0, at);
         if (mkdir(part.c_str(), 0755) != 0 && errno != EEXIST) {
-            return failed("cannot make the directory " + part, errno);
+            return failed("cannot create the directory " + part, errno);
         }
     }
     return ok_status();

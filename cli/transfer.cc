@@ -193,7 +193,7 @@ void download_tree(RemoteFs& remote,
                    Report& report) {
     if (is_directory(attr)) {
         if (mkdir(to.c_str(), attr.mode & 07777) != 0 && !files::is_directory(to)) {
-            return report.problem("cannot make " + to);
+            return report.problem("cannot create " + to);
         }
         auto entries = remote.list(attr.ino);
         if (!entries) return report.problem(from + ": " + words_of(entries.status()));
@@ -291,7 +291,7 @@ void verify_tree(RemoteFs& remote,
         return verify_file(remote, local, path, *attr, report);
     }
     if (!S_ISDIR(here.st_mode) || !is_directory(*attr)) {
-        return report.problem(path + " and " + local + " are not of one kind");
+        return report.problem(path + " and " + local + " have different file types");
     }
     std::set<std::string> names = local_names(local, report);
     auto entries = remote.list(attr->ino);
@@ -382,7 +382,7 @@ int list_directory(Call& call) {
 int print_file(Call& call) {
     return with_remote(call, [](RemoteFs& fs, const std::string& remote) -> Result<int> {
         LFS_ASSIGN(const client::Attr there, fs.find(remote));
-        if (!is_file(there)) return Status(Errc::inval, remote + " is no regular file");
+        if (!is_file(there)) return Status(Errc::inval, remote + " is not a regular file");
         LFS_TRY(read_remote(
             fs, there.ino, [](View part) { std::fwrite(part.data(), 1, part.size(), stdout); }));
         if (std::fflush(stdout) != 0 || std::ferror(stdout))
@@ -397,11 +397,11 @@ int clone_file(Call& call) {
         LFS_ASSIGN(const client::Attr source, fs.find(remote));
         const bool is_tree = is_directory(source) && call["recursive"].flag();
         if (!is_file(source) && !is_tree)
-            return Status(Errc::inval, remote + " is no regular file; a directory needs -r");
+            return Status(Errc::inval, remote + " is not a regular file; a directory needs -r");
         std::string target = call["clone"].text();
         if (const auto there = fs.find(target); there && is_directory(*there))
             target = below(target, last_part(remote));
-        if (fs.find(target)) return Status(Errc::exist, target + " is there already");
+        if (fs.find(target)) return Status(Errc::exist, target + " already exists");
         LFS_ASSIGN(const client::Opened from, is_tree ? client::Opened() : fs.open(source.ino));
         LFS_ASSIGN(const RemoteFs::Cloned done,
                    is_tree ? fs.clone_tree(source, target) : fs.clone(from, target));

@@ -253,7 +253,7 @@ void Mount::stop(Nanos patience, StatusDone done) {
         loop_.now() + patience,
         [this, patience, losses, lost = losses(), done = std::move(done)](Status status) {
             if (status.is_ok() && (losses() != lost || !inodes_.untold().tell_unmount().is_ok()))
-                status = Status(Errc::io, "the log names what was lost");
+                status = Status(Errc::io, "the log lists what was lost");
             finish_stop(patience, status, done);
         });
 }
@@ -290,9 +290,9 @@ void Mount::say_unwritten() const {
     known_names_.log().say_left();
     if (!known_names_.log().empty())
         LFS_LOG(error,
-                "the last changes of names are not written; they waited for {}",
+                "the last directory changes were not written; they waited for {}",
                 meta_.waits_for());
-    if (files_said > kFilesSaid) LFS_LOG(error, "and {} files more", files_said - kFilesSaid);
+    if (files_said > kFilesSaid) LFS_LOG(error, "and {} more files", files_said - kFilesSaid);
 }
 
 void Mount::finish_stop(Nanos patience, const Status& status, StatusDone done) {

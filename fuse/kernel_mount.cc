@@ -130,11 +130,11 @@ Status remount_kernel(const MountOptions& options) {
     // The kernel passes this flag over at a remount.
     if ((flags & ~top->flags & MS_DIRSYNC) != 0) others += " dirsync";
     if (others.empty()) return ok_status();
-    return Status(
-        Errc::inval,
-        fmt::format("{} has the new flags of mount(8), but not{}: that takes umount and mount",
-                    options.mount_point,
-                    others));
+    return Status(Errc::inval,
+                  fmt::format("{} was remounted with the new mount(8) flags, but not{}: unmount "
+                              "and mount again to change those",
+                              options.mount_point,
+                              others));
 }
 
 MountFlags::MountFlags(const MountOptions& options)

@@ -50,7 +50,7 @@ int g_parent = -1;
 void tell_parent(int exit_status) {
     if (g_parent < 0) return;
     const auto byte = static_cast<unsigned char>(exit_status);
-    if (write(g_parent, &byte, 1) != 1) LFS_LOG(warn, "the mounting process has gone");
+    if (write(g_parent, &byte, 1) != 1) LFS_LOG(warn, "the mount process has exited");
     close(g_parent);
     g_parent = -1;
 }
@@ -137,10 +137,11 @@ bool wait_is_over(const sigset_t& signals) {
 // With the reasons that can be found out.
 std::string no_leader(const MountOptions& options, const std::string& how_long) {
     const std::string why = why_unreachable(options.client.metads);
-    return fmt::format(
-        "no metad there has answered as leader {} ({})",
-        how_long,
-        why.empty() ? "they answer, but are no metads, or none of them leads yet" : why);
+    return fmt::format("no metadata leader responded {} ({})",
+                       how_long,
+                       why.empty()
+                           ? "the hosts respond, but are not metadata servers or have no leader yet"
+                           : why);
 }
 
 // For whoever looks at the terminal of mount(8) or at the log: what is being waited for.
@@ -218,15 +219,15 @@ Status explained(const Status& status, const MountOptions& options) {
     if (status.code() == Errc::timedout) {
         text = no_leader(options, fmt::format("within {} s", options.client.timeo / kSecond));
     } else if (status.code() == Errc::noent && options.client.subdir.starts_with("/@")) {
-        text = fmt::format("there is no directory {}; a volume is mounted as HOSTS:{}",
+        text = fmt::format("there is not a directory {}; a volume is mounted as HOSTS:{}",
                            options.client.subdir,
                            options.client.subdir.substr(1));
     } else if (status.code() == Errc::noent) {
-        text =
-            fmt::format("there is no directory {} in the file system; mount / and create it first",
-                        options.client.subdir);
+        text = fmt::format(
+            "there is not a directory {} in the file system; mount / and create it first",
+            options.client.subdir);
     } else if (status.code() == Errc::notdir) {
-        text = options.client.subdir + " is no directory in the file system, but a file";
+        text = options.client.subdir + " is a file, not a directory";
     }
     return Status(status.code(), text).with_context("cannot use the cluster at " + options.source);
 }
@@ -300,7 +301,8 @@ int run(MountOptions options) {
     started = started.is_ok() ? session.mount() : explained(started, options);
     if (!started.is_ok()) {
         const Status stopped = stop_client(loop, *vfs, kFailedPatience);
-        if (!stopped.is_ok()) LFS_LOG(warn, "the session ends late: {}", stopped.to_string());
+        if (!stopped.is_ok())
+            LFS_LOG(warn, "the session could not be closed immediately: {}", stopped.to_string());
         loop.run_and_wait([&] { vfs.reset(); });
         loop.stop();
         return fail(started);

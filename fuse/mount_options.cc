@@ -112,20 +112,28 @@ struct Word {
     void (*set)(MountOptions&);
 };
 constexpr Word kWords[] = {
-    {"soft", "give up waiting for the cluster", [](MountOptions& to) { to.client.soft = true; }},
-    {"hard", "wait for it (the default)", [](MountOptions& to) { to.client.soft = false; }},
-    {"allow_other", "other users may enter", [](MountOptions& to) { to.allow_other = true; }},
-    {"allow_root", "root may enter", [](MountOptions& to) { to.allow_root = true; }},
+    {"soft",
+     "fail operations when the cluster does not respond in time",
+     [](MountOptions& to) { to.client.soft = true; }},
+    {"hard",
+     "wait for the cluster indefinitely (the default)",
+     [](MountOptions& to) { to.client.soft = false; }},
+    {"allow_other", "allow access by other users", [](MountOptions& to) { to.allow_other = true; }},
+    {"allow_root", "allow access by root", [](MountOptions& to) { to.allow_root = true; }},
     {"auto_unmount",
      "unmount if this program dies",
      [](MountOptions& to) { to.auto_unmount = true; }},
-    {"acl", "POSIX ACLs count (the default)", [](MountOptions& to) { to.acl = true; }},
-    {"noacl", "only the mode counts; fewer requests", [](MountOptions& to) { to.acl = false; }},
-    {"sync_close", "close waits for the data", [](MountOptions& to) { to.sync_close = true; }},
-    {"remount", "change the flags of mount(8)", [](MountOptions& to) { to.remount = true; }},
-    {"sloppy",
-     "unknown options behind it are passed over",
-     [](MountOptions& to) { to.sloppy = true; }},
+    {"acl", "enforce POSIX ACLs (the default)", [](MountOptions& to) { to.acl = true; }},
+    {"noacl",
+     "check only mode bits, which needs fewer requests",
+     [](MountOptions& to) { to.acl = false; }},
+    {"sync_close",
+     "make close wait until the data is durable",
+     [](MountOptions& to) { to.sync_close = true; }},
+    {"remount",
+     "change the mount(8) flags of an existing mount",
+     [](MountOptions& to) { to.remount = true; }},
+    {"sloppy", "ignore unknown options after this one", [](MountOptions& to) { to.sloppy = true; }},
 };
 
 struct Number {
@@ -138,25 +146,10 @@ struct Number {
 constexpr uint64_t kMegabyte = 1 << 20;
 using Client = client::ClientOptions;
 constexpr Number kNumbers[] = {
-    {"timeo", 1, 86'400, "seconds that `soft` waits", &Client::timeo, kSecond},
-    {"read_ahead_mb",
-     0,
-     1'024,
-     "memory for reading ahead, for each file",
-     &Client::read_ahead_max,
-     kMegabyte},
-    {"cache_mb",
-     1,
-     65'536,
-     "memory for what was read ahead, of all files",
-     &Client::cache_limit,
-     kMegabyte},
-    {"dirty_mb",
-     1,
-     4'096,
-     "memory for data that is not written yet",
-     &Client::dirty_limit,
-     kMegabyte},
+    {"timeo", 1, 86'400, "timeout in seconds for `soft`", &Client::timeo, kSecond},
+    {"read_ahead_mb", 0, 1'024, "read-ahead memory per file", &Client::read_ahead_max, kMegabyte},
+    {"cache_mb", 1, 65'536, "total read-ahead memory", &Client::cache_limit, kMegabyte},
+    {"dirty_mb", 1, 4'096, "memory for buffered writes", &Client::dirty_limit, kMegabyte},
 };
 
 struct Text {
@@ -166,20 +159,20 @@ struct Text {
 };
 constexpr Text kTexts[] = {
     {"subdir",
-     "the directory of the file system that is mounted",
+     "the directory of the file system to mount",
      [](MountOptions& to, const std::string& text) {
          to.client.subdir = text;
          return true;
      }},
     {"snapdir",
-     "a name other than .snap for the snapshots of each directory",
+     "a name for the snapshot directory instead of .snap",
      [](MountOptions& to, const std::string& text) {
          to.client.snapdir = text;
          return !text.empty() && text.size() <= kMaxNameBytes && text != "." && text != ".." &&
                 text.find('/') == std::string::npos;
      }},
     {"kernel_cache",
-     "1, or 0 for a kernel that keeps no names and attributes",
+     "1, or 0 to disable kernel caching of names and attributes",
      [](MountOptions& to, const std::string& text) {
          to.kernel_cache = text != "0";
          return text == "0" || text == "1";
@@ -196,13 +189,13 @@ constexpr Text kTexts[] = {
          return parse_log_level(text, &to.log.level);
      }},
     {"log_file",
-     "where the log goes, instead of syslog",
+     "a log file to use instead of syslog",
      [](MountOptions& to, const std::string& text) {
          to.log.file = text;
          return true;
      }},
     {"status_file",
-     "an absolute path for what the mount says of itself at SIGUSR2",
+     "an absolute path for the status report written on SIGUSR2",
      [](MountOptions& to, const std::string& text) {
          to.status_file = text;
          return text.starts_with('/');
@@ -233,7 +226,7 @@ Status apply_option(const std::string& option, MountOptions* options) {
     const std::string value = equals == std::string::npos ? "" : option.substr(equals + 1);
     if (name == "kernel_cache_ms") {
         const std::string now = value == "0" ? "kernel_cache=0" : "kernel_cache=1";
-        LFS_LOG(warn, "{} is no option any more, and counts as {}", option, now);
+        LFS_LOG(warn, "{} is deprecated and is treated as {}", option, now);
         return apply_option(now, options);
     }
     if (const Text* text = find_row(kTexts, name); text != std::end(kTexts)) {
@@ -301,8 +294,8 @@ std::string mount_options_help() {
         text +=
             "  " + name + std::string(name.size() < 24 ? 24 - name.size() : 1, ' ') + help + "\n";
     };
-    add("dirsync", "changes of names wait until they are durable");
-    add("sync", "so do close and each write");
+    add("dirsync", "make directory operations durable before they return");
+    add("sync", "also make close and every write durable before they return");
     for (const Word& word : kWords) add(word.name, word.help);
     for (const Number& number : kNumbers) add(number.name + std::string("=N"), number.help);
     for (const Text& row : kTexts) add(row.name + std::string("=TEXT"), row.help);
@@ -322,7 +315,7 @@ Result<MountOptions> parse_mount_options(const std::vector<std::string>& args) {
         } else if (arg == "-f") {
             options.foreground = true;
         } else if (arg == "-o") {
-            if (i + 1 == args.size()) return wrong("-o needs options behind it");
+            if (i + 1 == args.size()) return wrong("-o requires a list of options");
             for (const std::string& option : split_options(args[++i])) {
                 LFS_TRY(apply_option(option, &options));
             }

@@ -97,7 +97,7 @@ Status Session::mount() {
     session_ = fuse_session_new(&args, &operations(), sizeof(fuse_lowlevel_ops), this);
     fuse_opt_free_args(&args);
     if (!session_) {
-        return Status(Errc::config, "libfuse refuses the mount options '" + kernel_options + "'");
+        return Status(Errc::config, "libfuse rejected the mount options '" + kernel_options + "'");
     }
     int device = -1;
     if (can_mount(options_)) {
@@ -105,16 +105,17 @@ Status Session::mount() {
     } else if (fuse_session_mount(session_, options_.mount_point.c_str()) == 0) {
         device = fuse_session_fd(session_);
     } else {
-        return Status(Errc::io,
-                      "cannot mount on " + options_.mount_point +
-                          " (is it a directory, is /dev/fuse there, may you mount?)");
+        return Status(
+            Errc::io,
+            "cannot mount on " + options_.mount_point +
+                " (check that it is a directory, that /dev/fuse exists and that you may mount)");
     }
     mounted_ = true;
     fuse_custom_io io = {};  // libfuse copies it; newer releases have more members
     io.writev = write_reply;
     io.read = read_request;
     if (fuse_session_custom_io(session_, &io, device) != 0) {
-        return Status(Errc::io, "libfuse does not take the custom I/O functions");
+        return Status(Errc::io, "libfuse rejected the custom I/O functions");
     }
     start_notifier();
     return ok_status();
@@ -126,7 +127,7 @@ void Session::start_notifier() {
     guard_ = Guard::start(device);
     if (!guard_ && !can_mount(options_)) {
         LFS_LOG(warn,
-                "mappings do not follow other mounts: as root, mount -t fusectl none "
+                "mmap will not see other clients' writes: as root, run mount -t fusectl none "
                 "/sys/fs/fuse/connections");
         return;
     }
@@ -173,8 +174,7 @@ void Session::start_kernel_caches(Task done) {
             telling_->notifier.expire(number(dir), std::move(names), std::move(obeyed));
         };
         if (works) vfs_.set_kernel_caches(all);
-        if (!works)
-            LFS_LOG(info, "the kernel was not seen to give names back: it keeps them for 50 ms");
+        if (!works) LFS_LOG(info, "no cache invalidation: names are cached for 50 ms");
         done();
     };
     telling_&& init_flags_.expires_names() ? telling_->expiry.run(tested) : tested(false);
@@ -262,7 +262,7 @@ void Session::let_unmount() {
     for (const client::OpStatus& op : vfs_.waiting()) {
         if (op.name != "getattr" || op.ino != vfs_.root() || op.waited < kUnmountPatience) continue;
         if (command_of(op.pid).find("umount") == std::string::npos) continue;
-        LFS_LOG(warn, "no metad answers: umount goes on without a look at the mount");
+        LFS_LOG(warn, "no metadata server responds: umount continues without checking the mount");
         vfs_.interrupt(op.op);
     }
 }

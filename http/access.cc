@@ -65,15 +65,14 @@ bool is_own_host(const std::string& header, const std::vector<std::string>& own_
 
 std::optional<ApiAnswer> refusal_by_key(bool guarded, const Visitor& visitor) {
     if (!visitor.local && !visitor.is_sealed) {
-        return api_error(
-            403,
-            "forbidden",
-            "other hosts need a token and TLS: give this daemon \"tls\" with cert_file "
-            "and key_file. A token that was sent in clear should be revoked");
+        return api_error(403,
+                         "forbidden",
+                         "other hosts need a token and TLS: configure \"tls\" with cert_file and "
+                         "key_file. Revoke any token that was sent unencrypted");
     }
     if (visitor.role) {
         if (right_of(*visitor.role) >= (guarded ? Right::admin : Right::view)) return std::nullopt;
-        return api_error(403, "forbidden", "this is not for the role of that token");
+        return api_error(403, "forbidden", "the token's role does not permit this request");
     }
     if (visitor.local && (!guarded || visitor.is_trusted)) return std::nullopt;
     return api_error(
@@ -116,21 +115,22 @@ std::optional<ApiAnswer> refusal(const ApiRequest& request,
     // Over TLS the certificate has said that the name is ours.
     if (!visitor.is_sealed && !is_own_host(visitor.host, own_names)) {
         return api_error(
-            421, "wrong_host", "ask by an address, by localhost, or by the name of this host");
+            421,
+            "wrong_host",
+            "the Host header must be an IP address, localhost or the name of this host");
     }
     const bool guarded = request.needs_more_than_view() || is_about_files(request);
     const std::string scheme = visitor.is_sealed ? "https://" : "http://";
     const bool other_origin = !visitor.origin.empty() && visitor.origin != scheme + visitor.host;
     if (other_origin || (guarded && visitor.fetch_site.ends_with("-site"))) {
-        return api_error(403, "forbidden", "pages of other sites may not ask here");
+        return api_error(403, "forbidden", "cross-origin requests are not allowed");
     }
     if (visitor.needs_key) return refusal_by_key(guarded, visitor);
     if (guarded && !visitor.local) {
-        return api_error(
-            403,
-            "forbidden",
-            "other hosts may ask questions only. For orders, files and profiles ask on this host, "
-            "or use the command lumeofs");
+        return api_error(403,
+                         "forbidden",
+                         "other hosts may only send queries. For admin commands, files and "
+                         "profiles, connect from this host or use the lumeofs command");
     }
     return std::nullopt;
 }

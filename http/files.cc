@@ -67,7 +67,7 @@ Result<Reply> get(const Files::Use& use,
     LFS_ASSIGN(const client::Attr found, use.fs->find(path));
     if (S_ISDIR(found.mode)) return listing(*use.fs, found.ino, request);
     if (!S_ISREG(found.mode))
-        return Reply(api_error(409, "conflict", path + " is no regular file"));
+        return Reply(api_error(409, "conflict", path + " is not a regular file"));
     LFS_ASSIGN(const client::Opened opened, use.fs->open(found.ino));
     const std::shared_ptr<Download> file(new Download{use, opened.handle});
     const uint64_t size = opened.attr.size;
@@ -195,7 +195,7 @@ private:
 Result<Files::Use> Files::use(const std::string& volume) {
     Use use{take_place(places_), nullptr};
     if (!use.place)
-        return Status(Errc::again, fmt::format("{} transfers are under way", kTransfersAtOnce));
+        return Status(Errc::again, fmt::format("{} transfers are in progress", kTransfersAtOnce));
     std::lock_guard lock(mutex_);
     std::erase_if(fs_, [](const auto& one) { return one.second.expired(); });
     if ((use.fs = fs_[volume].lock())) return use;
@@ -225,9 +225,9 @@ std::unique_ptr<Exchange> Files::exchange(const ApiRequest& request,
     const auto answer = [=, this]() -> Result<Reply> {
         if (conditional)
             return Reply(
-                api_error(501, "not_available", "Content-Range and If-Match are not served"));
+                api_error(501, "not_available", "Content-Range and If-Match are not supported"));
         if (request.is_order() && request.method != "DELETE")
-            return Reply(api_error(405, "wrong_method", "files take GET, PUT or DELETE"));
+            return Reply(api_error(405, "wrong_method", "files support only GET, PUT and DELETE"));
         if (!request.is_order() && request.arguments["stat"].flag()) {
             Json about = {{"path", path}, {"after", request.arguments["after"]}};
             if (!volume.empty()) about.set("volume", volume);

@@ -20,7 +20,8 @@ public:
 
     std::optional<Reply> begin() override {
         if (announced_ <= kMaxArgumentBytes) return std::nullopt;
-        return api_error(413, "too_large", "a body may have " + size_text(kMaxArgumentBytes));
+        return api_error(
+            413, "too_large", "the request body is limited to " + size_text(kMaxArgumentBytes));
     }
     bool take(View body) override { return (body_ += as_text(body)).size() <= kMaxArgumentBytes; }
     Reply finish() override {
@@ -52,7 +53,7 @@ std::unique_ptr<Exchange> Forward::exchange(ApiRequest request,
 
 ApiAnswer Forward::check(const std::string& token, const std::string& address) {
     const auto place = take_place(places_);
-    if (!place) return api_error(429, "busy", "too many questions at once");
+    if (!place) return api_error(429, "busy", "too many concurrent requests");
     const Json arguments = {{"token", token.substr(0, 200)}, {"address", address + ":0"}};
     return admin_.ask(admin_.metads()[0], {"POST", "/login/check", arguments});
 }
@@ -61,7 +62,7 @@ Reply Forward::ask(const ApiRequest& given, const std::string& uri) {
     if (given.path == "/openapi.json" && !given.is_order())
         return {200, "application/json", kOpenApi};
     const auto place = take_place(places_);
-    if (!place) return api_error(429, "busy", "too many questions at once");
+    if (!place) return api_error(429, "busy", "too many concurrent requests");
     ApiRequest request{given.method, given.path, {}, given.caller};
     for (const std::string& name : given.arguments.keys()) {
         if (name != "redirect") request.arguments.set(name, given.arguments[name]);

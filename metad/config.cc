@@ -32,7 +32,7 @@ void read_peers(JsonConfig& json, MetadConfig* config) {
     // The second of a group that grows by `lumeofs join` knows no third yet.
     const bool joins = json.flag("joins", false);
     if ((count == 2 && !joins) || count > 7)
-        json.refuse("peers", "1 metad, or 3 to 7: two bear no failure");
+        json.refuse("peers", "1 metad, or 3 to 7: two cannot tolerate a failure");
     const auto self = std::find_if(config->peers.begin(),
                                    config->peers.end(),
                                    [&](const PeerConfig& p) { return p.node == config->node_id; });
@@ -68,7 +68,7 @@ ExportRules read_exports(JsonConfig& json) {
         if (squash == "root") rule.ids = wire::squashing_root();
         if (squash == "all") rule.ids = wire::squashing_all(wire::kNobodyId, wire::kNobodyId);
     }
-    if (json.has("exports") && rules.empty()) json.refuse("exports", "left out, or not empty");
+    if (json.has("exports") && rules.empty()) json.refuse("exports", "omitted or not empty");
     return rules;
 }
 
@@ -86,9 +86,11 @@ Result<MetadConfig> read(JsonConfig json) {
     if (const std::string vip = json.text("vip_address", "none"); is_vip(vip, config.address))
         config.vip_address = vip;
     else if (vip != "none")
-        json.refuse("vip_address", "an IPv4 address of no single host, such as 10.1.2.140");
+        json.refuse("vip_address",
+                    "an IPv4 address that no host uses as its own, such as 10.1.2.140");
     config.port = static_cast<uint16_t>(json.number("port", config.port, 1, 65535));
-    if (config.port == 9000) json.refuse("port", "another one, such as 9100: 9000 is for HTTP");
+    if (config.port == 9000)
+        json.refuse("port", "a different port, such as 9100: 9000 is for HTTP");
     config.http_port = {
         static_cast<uint16_t>(json.number("http_port", config.http_port.number, 0, 65535)),
         !json.has("http_port")};

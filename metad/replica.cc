@@ -97,11 +97,10 @@ Status Replica::keep_last_state() {
     LFS_TRY(put_damaged_state_back(files_, state_file()));
     return Status(
         Errc::corrupt,
-        fmt::format("the metadata database {} is damaged or lost, and no other metad has it: it is "
-                    "left as it is. Put a copy of {} back, all of it. Without one, copy out what "
-                    "can be read: delete {} and {}-copied, and start this metad; it serves until "
-                    "somebody reads "
-                    "a damaged page, and can be started again",
+        fmt::format("the metadata database {} is damaged or lost, and no other metad has it; it "
+                    "was left unchanged. Restore a complete copy of {}. If you have none, salvage "
+                    "what is readable: delete {} and {}-copied, and start this metad; it runs "
+                    "until a damaged page is read, and can then be restarted",
                     state_file(),
                     dir_,
                     suspect_file(),
@@ -115,7 +114,7 @@ void Replica::state_unreadable(const Status& why) {
     LFS_LOG(error, "the metadata database cannot be used: {}", why.to_string());
     if (place_.group != 0) {
         LFS_LOG(error,
-                "if this comes at each start, and two other metads have the volume: "
+                "if this happens at every start and two other metads have the volume: "
                 "lumeofs-metad-tool set-aside {} --group {}",
                 config_.data_dir,
                 place_.group);

@@ -92,7 +92,10 @@ void MetadServer::note_peers() {
         if (std::exchange(*noted, text) == text) return;
         if (const Status put = replace_file(env_.fs, config_.peers_file, as_view(text));
             !put.is_ok())
-            LFS_LOG(warn, "cannot note the metads in {}: {}", config_.peers_file, put.to_string());
+            LFS_LOG(warn,
+                    "cannot save the list of metads in {}: {}",
+                    config_.peers_file,
+                    put.to_string());
     });
 }
 
@@ -102,13 +105,14 @@ Status MetadServer::check_key() const {
     const ClusterRow own = state().cluster();
     if (key.cluster_id_high == own.cluster_id_high && key.cluster_id_low == own.cluster_id_low)
         return ok_status();
-    return Status(Errc::config,
-                  fmt::format("{} is the key of another cluster than {}. Copy it from another "
-                              "metad; or, for a cluster without keys, start it as before, and "
-                              "run lumeofs init --metads {}",
-                              config_.auth.key_file,
-                              config_.data_dir,
-                              config_.listen_address()));
+    return Status(
+        Errc::config,
+        fmt::format(
+            "{} belongs to a different cluster than {}. Copy it from another metad; or, for a "
+            "cluster without authentication, start it as before and run lumeofs init --metads {}",
+            config_.auth.key_file,
+            config_.data_dir,
+            config_.listen_address()));
 }
 
 // The mark is there while metad/tool/refound.h exchanges log and state.
@@ -117,8 +121,8 @@ Status MetadServer::check_restore() const {
     if (!is_mixed) return ok_status();
     return Status(Errc::config,
                   "a restore into " + config_.data_dir +
-                      " has not come to its end: run it again. After force-single, first move all "
-                      "that is in its before-restore back");
+                      " did not finish: run it again. After force-single, first move the contents "
+                      "of its before-restore back");
 }
 
 // With keys the id of a cluster is that of its key. An emptied metad that knows no others would
@@ -129,19 +133,18 @@ Status MetadServer::check_first_start() {
     LFS_ASSIGN(const bool has_disk, env_.fs.exists(config_.data_dir + "/raft/identity"));
     LFS_ASSIGN(const bool is_used, env_.fs.exists(mark));
     if (is_used && !has_disk && config_.peers.size() == 1) {
-        return Status(
-            Errc::config,
-            fmt::format("{} is empty, but this key has a cluster already ({}). Is its disk "
-                        "mounted? If there are other metads, name all in \"peers\". For a "
-                        "new cluster move {} away, and run lumeofs init",
-                        config_.data_dir,
-                        mark,
-                        parent_dir(mark)));
+        return Status(Errc::config,
+                      fmt::format("{} is empty, but this key already belongs to a cluster ({}). Is "
+                                  "its disk mounted? If there are other metads, list them all in "
+                                  "\"peers\". For a new cluster, move {} away and run lumeofs init",
+                                  config_.data_dir,
+                                  mark,
+                                  parent_dir(mark)));
     }
     if (const auto made = is_used ? Status() : env_.fs.open(mark, {.create = true}).status();
         !made.is_ok())
         LFS_LOG(
-            warn, "cannot make {}, which guards against an emptied disk: {}", mark, made.text());
+            warn, "cannot create {}, which guards against an emptied disk: {}", mark, made.text());
     return ok_status();
 }
 
@@ -222,7 +225,7 @@ Status MetadServer::open_ballast() {
     const uint64_t least = disk_.ballast_bytes() / 8;
     if (files_.held() >= least) return ok_status();
     return Status(Errc::nospc,
-                  fmt::format("the disk of {} is full: this metad goes on when {} MiB are free",
+                  fmt::format("the disk of {} is full: this metad resumes when {} MiB are free",
                               config_.data_dir,
                               (least >> 20) + 1));
 }
@@ -232,12 +235,10 @@ Status MetadServer::find_directory() {
     // answers would be safe nowhere.
     const Result<bool> there = env_.fs.exists(config_.data_dir + "/raft/identity");
     if (there && !*there) {
-        return Status(
-            Errc::io,
-            config_.data_dir +
-                " was deleted or replaced under this metad: it ends. "
-                "Start it with the right directory; if that is lost, `lumeofs status` says "
-                "what to do");
+        return Status(Errc::io,
+                      config_.data_dir +
+                          " was deleted or replaced while this metad was running: exiting. Start "
+                          "it with the correct directory; if that is lost, see `lumeofs status`");
     }
     return ok_status();
 }
@@ -253,7 +254,7 @@ Status MetadServer::measure_disk() {
 void MetadServer::use_disk() {
     disk_.reusable_bytes = state().reusable_bytes();
     if (disk_.low() && !was_low_) {
-        LFS_LOG(error, "the disk of {} is full: nothing new is made", config_.data_dir);
+        LFS_LOG(error, "the disk of {} is full: nothing can be created", config_.data_dir);
     }
     was_low_ = disk_.low();
     for_each_replica([this](Replica& one) { one.use_disk(disk_); });

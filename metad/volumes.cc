@@ -190,7 +190,7 @@ Status Volumes::open(Room& room, bool founds) {
     LFS_ASSIGN(const bool is_half_restored, fs.exists(dir_of(room) + "/restoring"));
     if (is_half_restored)
         return Status(Errc::config,
-                      "a restore into " + dir_of(room) + " has not ended: run it again");
+                      "a restore into " + dir_of(room) + " did not finish: run it again");
     LFS_ASSIGN(const bool is_put_back, fs.exists(dir_of(room) + kPutBack));
     LFS_TRY(fs.make_dirs(dir_of(room)));
     LFS_TRY(fs.sync_dir(parent_dir(dir_of(room))));

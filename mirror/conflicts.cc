@@ -6,7 +6,7 @@
 namespace lumeofs::mirror {
 namespace {
 
-constexpr const char* kPinned = "the name stays as it is there: it cannot be given anew";
+constexpr const char* kPinned = "the name cannot be recreated there and is left unchanged";
 
 class Scales {
 public:
@@ -54,7 +54,7 @@ private:
         if (lost_.made.contains(dir) ? !placed_.contains(dir) : since_.gone.contains(dir))
             return "its directory is not there";
         if (since_.gone.contains(item.ino)) return "it was removed there";
-        return at(item.at) ? "another one has that name there" : nullptr;
+        return at(item.at) ? "another file has that name there" : nullptr;
     }
     void note(Item item, const char* conflict) {
         item.conflict = conflict ? conflict : "";

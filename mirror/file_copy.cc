@@ -40,7 +40,7 @@ Status FileCopy::copy_data(const Attr& from, const Opened& to) {
         LFS_ASSIGN(client::ReadData read,
                    line_.call<client::ReadData>(
                        source_, &Vfs::read, file.handle, at, std::min(kAtOnce, end - at)));
-        if (read.size == 0) return Status(Errc::io, "it has become shorter");
+        if (read.size == 0) return Status(Errc::io, "it was truncated");
         read.join();
         LFS_TRY(line_.wait<uint64_t>(
             [&](auto done) { target_.vfs().write({}, to.handle, at, read.parts[0], done); }));
@@ -137,7 +137,7 @@ Status FileCopy::write_over(HandleId near, const Opened& to, uint64_t size) {
                 const uint64_t more,
                 line_.call<uint64_t>(
                     target_, &Vfs::copy_file_range, near, at, to.handle, at, data.end() - at));
-            if (more == 0) return Status(Errc::io, "it has become shorter");
+            if (more == 0) return Status(Errc::io, "it was truncated");
             at += more;
         }
     }

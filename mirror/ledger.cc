@@ -39,7 +39,7 @@ Status Ledger::open(InodeId dir, const std::string& name, bool to_write) {
         InodeId ino, copy;
         Name at;
         if (!(words >> state >> ino.value >> copy.value >> at.dir.value) || words.get() != ' ')
-            return Status(Errc::corrupt, "it is damaged. Remove it, and all is weighed anew");
+            return Status(Errc::corrupt, "it is damaged. Remove it to compare everything again");
         std::getline(words, at.name, '\0');
         take(state, ino, copy, at);
     }

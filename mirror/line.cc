@@ -48,7 +48,7 @@ struct Line::Running : std::enable_shared_from_this<Running> {
             return;
         }
         const Status why(Errc::timedout,
-                         down ? down->why_down() : "a request has got no answer for a minute");
+                         down ? down->why_down() : "a request received no response for a minute");
         line.home.restart();
         line.away.restart();
         finish(why);

@@ -26,7 +26,7 @@ constexpr int kExitConfig = 78;
 constexpr Nanos kConnectPatience = 8 * kSecond;
 constexpr const char* kUsage =
     "usage: lumeofs-mirror [--volume NAME] [--etc DIR] [--key FILE]\n"
-    "Keeps a volume of two sites alike. `lumeofs mirror create` sets it up.\n";
+    "Mirrors a volume between two sites. Set it up with `lumeofs mirror create`.\n";
 
 volatile sig_atomic_t is_to_end = 0;
 
@@ -94,8 +94,8 @@ Status run_command(Line& line, const Settings& settings, const std::string& comm
             return up.with_context("only the other site knows its last changes");
         return settings.away_keys ? up
                                   : up.with_context(
-                                        "if the other site has keys, give the line of `lumeofs "
-                                        "token create --mirror` there");
+                                        "if the other site uses authentication, give the token "
+                                        "from `lumeofs token create --mirror` there");
     }
     if (command == "create") return create(line, settings, every);
     const Reunion what = command == "lost"    ? Reunion::lost

@@ -14,8 +14,8 @@ Move stuck(std::string why) { return {.kind = Move::stuck, .why = std::move(why)
 
 Move without_common_cut() {
     return stuck(
-        "the sites have no cut in common: the metadata of one was put back. Delete the mirror, and "
-        "make it anew from the site that is to serve");
+        "the sites have no snapshot in common: the metadata of one was rolled back. Delete the "
+        "mirror and create it again from the intended primary");
 }
 
 // It names the common cut as the other site has it.
@@ -80,7 +80,9 @@ Move next_move(const Views& sites, bool is_warm) {
     if (one.role == MirrorRole::serving && other.role == MirrorRole::serving) {
         if (one.history != other.history)
             return step(sites, one.history < other.history ? 0 : 1, MirrorVerb::depose);
-        return stuck("both sites take writes: `lumeofs synceronly on` at one, and make it anew");
+        return stuck(
+            "both sites accept writes: run `lumeofs synceronly on` at one, and create the mirror "
+            "again");
     }
     for (size_t at : {size_t{0}, size_t{1}}) {
         const wire::MirrorStateT &own = *sites[at].state, &peer = *sites[1 - at].state;
@@ -91,7 +93,9 @@ Move next_move(const Views& sites, bool is_warm) {
         if (own.role == MirrorRole::following && !own.yielded && peer.yielded)
             return step(sites, at, MirrorVerb::promote);
     }
-    return stuck("no site serves: `lumeofs mirror promote --force` at the one that is to");
+    return stuck(
+        "neither site is the primary: run `lumeofs mirror promote --force` at the intended "
+        "primary");
 }
 
 }  // namespace lumeofs::mirror

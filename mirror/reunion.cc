@@ -99,7 +99,7 @@ Result<InodeId> Meeting::aside_directory(InodeId above, const std::string& name,
         dir = line_.call<Attr>(serving_, &Vfs::mkdir, above, name, 0700u);
     LFS_TRY(dir);
     if (above == kRootInode && (dir->uid != 0 || dir->mode != (S_IFDIR | 0700)))
-        return Status(Errc::perm, "its first directory must be root's alone, with mode 700");
+        return Status(Errc::perm, "its top directory must be owned by root and have mode 700");
     return dir->ino;
 }
 
@@ -172,7 +172,7 @@ Result<std::vector<Item>> Meeting::weigh_lost(bool against_serving) {
     LFS_TRY(trouble);
     for (Item& item : items) {
         if (item.kind == Item::edit && !item.conflict.empty() && ledger_.was_begun(item))
-            item.conflict += ", maybe by a run that was broken off, and is torn then";
+            item.conflict += ", possibly by an interrupted run that left it incomplete";
     }
     return items;
 }
@@ -292,20 +292,21 @@ Status tell_items(Meeting& meeting, Reunion what, const wire::MirrorCut& common,
         if (is_conflict && what == Reunion::apply && item.kind != Item::remove &&
             !item.is_directory) {
             laid = meeting.lay_aside(item, aside + path);
-            text += laid.is_ok() ? "; see " + aside + path
-                                 : "; it is not laid aside: " + words_of(laid);
+            text +=
+                laid.is_ok() ? "; see " + aside + path : "; no copy was saved: " + words_of(laid);
         }
         const char* verdict = what == Reunion::lost    ? ""
                               : is_conflict            ? "CONFLICT "
                               : what == Reunion::apply ? "taken    "
                                                        : "clean    ";
-        if (!say(verdict + tame(text))) return Status(Errc::intr, "broken off: it may be repeated");
+        if (!say(verdict + tame(text)))
+            return Status(Errc::intr, "interrupted: it is safe to run this again");
         if (laid.code() != Errc::io) LFS_TRY(laid.with_context(aside + path));
         ++count, conflicts += is_conflict ? 1 : 0;
     }
     const std::string earlier =
         meeting.earlier == 0 ? "" : fmt::format("; {} there already", meeting.earlier);
-    say(fmt::format("{} after cut {} of {}{}{}",
+    say(fmt::format("{} after mirror snapshot {} of {}{}{}",
                     count_text(count, "change"),
                     common.number(),
                     date_text(common.taken_ns()),
@@ -324,11 +325,12 @@ Status reunite(Line& line, Reunion what, const Say& say) {
                              &serving = *(is_home ? away : home).state;
     if (replaced.role != wire::MirrorRole::deposed || serving.role != wire::MirrorRole::serving) {
         return Status(Errc::inval,
-                      "the sites are not split: see `lumeofs mirror status`. Before lumeofs-mirror "
-                      "has reached both it is too early, after `rejoin` too late");
+                      "the sites are not split: see `lumeofs mirror status`. This works only after "
+                      "lumeofs-mirror has reached both sites and before `rejoin`");
     }
     if (replaced.common.taken_ns() != serving.common.taken_ns())
-        return Status(Errc::inval, "the sites have no cut in common: compare their files by hand");
+        return Status(Errc::inval,
+                      "the sites have no snapshot in common: compare their files manually");
     Site& loser = is_home ? line.home : line.away;
     Meeting meeting(line, loser, is_home ? line.away : line.home);
     LFS_TRY(meeting.read(

@@ -24,12 +24,12 @@ Status pair_sites(Line& line, uint64_t random, Nanos every) {
             line.home.meta().hello().cluster_id_low == line.away.meta().hello().cluster_id_low;
     });
     if (is_one_cluster)
-        return Status(Errc::inval, "that is this very cluster: run this at the other site");
+        return Status(Errc::inval, "a cluster cannot mirror itself: run this at the other site");
     if (away.state->role != MirrorRole::none) {
         if (own.role != MirrorRole::none && own.pair == away.state->pair) return {};
         return Status(
             Errc::exist,
-            line.away.name() + " has another mirror: `lumeofs mirror delete` there ends it");
+            line.away.name() + " has another mirror: remove it with `lumeofs mirror delete` there");
     }
     wire::MirrorOrderT order;
     order.every_ns = every;
@@ -40,7 +40,7 @@ Status pair_sites(Line& line, uint64_t random, Nanos every) {
         LFS_ASSIGN(own, line.step(line.home, order));
     } else if (own.lane <= away.state->lane) {
         return Status(Errc::exist,
-                      "an earlier try was broken off: `lumeofs mirror delete` ends it");
+                      "an earlier attempt was interrupted: remove it with `lumeofs mirror delete`");
     }
     order.verb = wire::MirrorVerb::lead;
     order.pair = own.pair;
@@ -79,8 +79,8 @@ void Rounds::tell(size_t at) {
 
 void Rounds::set_trouble(const std::string& trouble) {
     if (std::exchange(trouble_, trouble) == trouble) return;
-    if (trouble.empty()) LFS_LOG(info, "the mirror goes on");
-    if (!trouble.empty()) LFS_LOG(warn, "the mirror stands: {}", trouble);
+    if (trouble.empty()) LFS_LOG(info, "mirroring has resumed");
+    if (!trouble.empty()) LFS_LOG(warn, "mirroring is stalled: {}", trouble);
     line_.on_loop([&] { report_.trouble = trouble; });
 }
 

@@ -37,7 +37,7 @@ Status Settings::read() {
         return Status(
             Errc::config,
             file("sites") +
-                " is missing: this is for a host on which `lumeofs mirror create` was run");
+                " is missing: run this on the host where `lumeofs mirror create` was run");
     }
     LFS_ASSIGN(home, parse_metads(first));
     LFS_ASSIGN(away, parse_metads(second));

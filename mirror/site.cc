@@ -33,7 +33,7 @@ std::string Site::name() const { return "the site of " + options_.metads.front()
 
 std::string Site::why_down() const {
     const std::string refusal = meta().refusal();
-    return name() + (refusal.empty() ? " does not answer" : " refuses: " + refusal);
+    return name() + (refusal.empty() ? " does not respond" : " refuses: " + refusal);
 }
 
 void Site::change(wire::MutationOpUnion op, Done<wire::MetaReplyT> done) {

@@ -76,8 +76,8 @@ int sync_in_time(const Order& order, int copy) {
     };
     if (!ends_within(kSilentMs)) {
         std::fprintf(stderr,
-                     "umount: %s: waiting up to a minute for the cluster to take the last changes; "
-                     "see `lumeofs status`\n",
+                     "umount: %s: waiting up to a minute for the last changes to be written; see "
+                     "`lumeofs status`\n",
                      order.directory.c_str());
         if (!ends_within(kPatienceMs)) kill(child, SIGKILL);
     }
@@ -91,11 +91,11 @@ std::string complaint(int error) {
     switch (error) {
         case 0:
         case EACCES: return "";
-        case ENOTCONN: return "lumeofs-fuse had died; what nobody had synced may be lost";
+        case ENOTCONN: return "lumeofs-fuse had died; unsynced changes may be lost";
         case EIO:
         case ENOSPC:
-            return "changes that the mount had answered are lost; its log names them (log_file, or "
-                   "`journalctl -t lumeofs-fuse`)";
+            return "changes that the mount had acknowledged are lost; its log lists them "
+                   "(log_file, or `journalctl -t lumeofs-fuse`)";
         case ETIMEDOUT:
             return "the last changes may not be durable yet; lumeofs-fuse tries for another "
                    "minute, "

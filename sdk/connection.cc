@@ -99,7 +99,7 @@ public:
 
     void stop(client::StatusDone done) {
         for (const auto& [number, call] : std::exchange(calls_, {}))
-            call->end(Status(Errc::canceled, "the connection was ended"));
+            call->end(Status(Errc::canceled, "the connection was closed"));
         vfs_->stop(settings_.client.soft ? settings_.client.timeo : kStopPatience, std::move(done));
     }
 
@@ -121,9 +121,9 @@ private:
     Status explained(const Status& status) const {
         const client::ClientOptions& options = settings_.client;
         std::string text(status.text());
-        if (status.code() == Errc::timedout) text = "no metad there has answered as leader in time";
+        if (status.code() == Errc::timedout) text = "no metadata leader responded in time";
         if (status.code() == Errc::noent || status.code() == Errc::notdir)
-            text = "there is no directory " + options.subdir;
+            text = "there is not a directory " + options.subdir;
         return Status(status.code(),
                       fmt::format("cannot use the cluster at {}: {}",
                                   fmt::join(options.metads, ","),
@@ -160,7 +160,7 @@ Status Connection::open(Settings settings, Connected connected) {
     auto* start = new Start{std::move(settings), std::move(connected)};
     if (start_thread(live, start)) return ok_status();
     delete start;
-    return Status(Errc::again, "no thread can be started");
+    return Status(Errc::again, "cannot start a thread");
 }
 
 // The last answer comes when the loop, its thread and its sockets are gone.

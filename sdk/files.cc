@@ -138,7 +138,8 @@ Result<Work> open(const char* path, int flags, uint32_t mode) {
                         O_ACCMODE | O_CREAT | O_EXCL | O_TRUNC | O_APPEND | O_NOFOLLOW | O_SYNC |
                             O_DSYNC | O_CLOEXEC | O_LARGEFILE));
     const Opening how{where, flags, mode};
-    if (how.has(O_ACCMODE)) return Status(Errc::inval, "O_WRONLY and O_RDWR exclude each other");
+    if (how.has(O_ACCMODE))
+        return Status(Errc::inval, "O_WRONLY and O_RDWR are mutually exclusive");
     if (how.has(O_TRUNC) && (flags & O_ACCMODE) == O_RDONLY)
         return Status(Errc::inval, "O_TRUNC needs O_WRONLY or O_RDWR");
     return Work([=](const CallPtr& call) { try_open(call, how); });

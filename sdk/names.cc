@@ -106,7 +106,7 @@ lumeofs_attr shown(const Attr& attr) {
 Status check_flags(int flags, int known) {
     if ((flags & ~known) == 0) return ok_status();
     const auto others = static_cast<unsigned>(flags & ~known);
-    return Status(Errc::inval, fmt::format("this call does not take the flags {:#x}", others));
+    return Status(Errc::inval, fmt::format("this call does not support the flags {:#x}", others));
 }
 
 Status check_given(const void* pointer, const char* name) {
@@ -139,7 +139,7 @@ Result<Work> setattr(const char* path, int flags, const lumeofs_attr* attr) {
     if ((flags & LUMEOFS_SET_ATIME) != 0) set.atime = FileTime::of(attr->atime_ns);
     if ((flags & LUMEOFS_SET_MTIME) != 0) set.mtime = FileTime::of(attr->mtime_ns);
     if (set.uid == UINT32_MAX || set.gid == UINT32_MAX)
-        return Status(Errc::inval, "-1 is no id: leave its flag out");
+        return Status(Errc::inval, "-1 is not a valid ID: omit its flag");
     return Work([=](const CallPtr& call) {
         find(call, where, last_of(flags), [=](const Attr& found) {
             if ((flags & kFields) == 0) return call->end(ok_status());

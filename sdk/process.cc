@@ -60,7 +60,9 @@ int64_t result_of(const Outcome& outcome) {
 // Before any lock is taken: in a child, its holder may not exist.
 int64_t check_caller() {
     if (const pid_t home = g_home; home != 0 && home != getpid())
-        return failed(ECHILD, "the parent has connected before its fork: exec, or fork first");
+        return failed(
+            ECHILD,
+            "the parent process connected before fork: call exec, or fork before connecting");
     return t_in_log ? failed(EDEADLK, "a log function must not call the library") : 0;
 }
 
@@ -95,7 +97,8 @@ Request connecting(const char* source, const char* key_file, const char* options
 Request disconnecting(lumeofs_fs fs) {
     return [=](Reply reply) {
         if (t_in_callback && !reply.is_callback)
-            return Status(Errc::deadlk, "it waits for callbacks: use lumeofs_disconnect_async");
+            return Status(Errc::deadlk,
+                          "this call would wait for callbacks: use lumeofs_disconnect_async");
         const auto connection = connection_of(fs);
         if (!connection || !connection->disconnect(std::move(reply))) return not_connected();
         std::lock_guard lock(connections().mutex);

@@ -113,16 +113,19 @@ void slow_requests(Here& here, const ApiRequest&, const ApiDone& done) {
 void metrics(Here& here, const ApiRequest&, const ApiDone& done) {
     Metrics out(here.name, here.requests);
     out.counter(
-        "heartbeats_total", "Heartbeats that a leader has answered", here.metad.beats().answered);
-    out.counter("heartbeat_failures_total", "Heartbeats that none has", here.metad.beats().failed);
+        "heartbeats_total", "Heartbeats acknowledged by a leader", here.metad.beats().answered);
+    out.counter("heartbeat_failures_total",
+                "Heartbeats that no leader acknowledged",
+                here.metad.beats().failed);
     if (here.driver == nullptr) return done(out.answer());
     const store::ChunkStore& store = here.driver->store();
     const auto [read, written] = mbps_of(here);
-    out.gauge("chunk_count", "Copies on this chunkd", store.chunk_count());
+    out.gauge("chunk_count", "Replicas on this chunk server", store.chunk_count());
     out.gauge("read_throughput_mbps", "MB/s read in the last ten seconds", read);
     out.gauge("write_throughput_mbps", "MB/s written in the last ten seconds", written);
-    out.gauge(
-        "io_latency_ms", "p99 of the slowest disk in the last minute", as_ms(store.disk_p99()));
+    out.gauge("io_latency_ms",
+              "p99 latency of the slowest disk over the last minute",
+              as_ms(store.disk_p99()));
     out.counter("blocks_corrupt_total",
                 "Blocks that did not match their checksums",
                 store.stats().bad_blocks_seen);
@@ -130,7 +133,7 @@ void metrics(Here& here, const ApiRequest&, const ApiDone& done) {
     for (size_t i = 0; i < disks.size(); ++i) {
         const store::DiskSpaceInfo& space = disks[i].space;
         out.gauge("disk_usage_percent",
-                  "Of the space that chunks can have",
+                  "Percentage of the space available to chunks that is in use",
                   percent(space.used_bytes, space.used_bytes + space.free_bytes),
                   {{"disk", disks[i].dir}});
         for (const auto& [dir, io] :
@@ -138,7 +141,7 @@ void metrics(Here& here, const ApiRequest&, const ApiDone& done) {
             const Json labels = {{"disk", disks[i].dir}, {"dir", dir}};
             out.counter("io_bytes_total", "Bytes of chunks", io->bytes, labels);
             out.histogram("disk_io_duration_seconds",
-                          "A read, or a batch with its sync",
+                          "Time for a read, or for a write batch and its sync",
                           io->times.ever(),
                           labels);
         }
@@ -179,8 +182,7 @@ void verify(Here& here, const ApiRequest& request, const ApiDone& done) {
     task.bytes_per_second = round.byte_rate.per_second(here.loop.now());
     task.started = round.started;
     for (const store::DiskInfo& disk : store.disks()) {
-        if (disk.state != store::DiskState::ok)
-            task.why = disk.dir + " has failed, and is not read";
+        if (disk.state != store::DiskState::ok) task.why = disk.dir + " has failed and is skipped";
     }
     const uint64_t repaired = here.driver->statistics().repaired_blocks - round.repaired_before;
     done({request.is_order() ? 202 : 200,
@@ -234,7 +236,7 @@ void remains(Here& here, const ApiRequest& request, const ApiDone& done) {
     const store::ChunkMeta& meta = found->meta;
     if (const auto copy = replication::decode_record(meta.blob);
         copy && (!copy->complete || copy->config.origin))
-        return done(api_error(404, "not_found", "this copy was never filled"));
+        return done(api_error(404, "not_found", "this replica was never populated"));
     const std::optional<uint32_t> shard = replication::shard_in(meta);
     done({200,
           {{"trash", found->trash},
@@ -337,7 +339,7 @@ AdminService::AdminService(Loop& loop, Transport& transport, Here here)
                     return route.handler(here_, request, done);
                 done(api_error(503,
                                "unavailable",
-                               here_.name + " is not registered with a metad: its log says why"));
+                               here_.name + " is not registered with a metad: see its log"));
             });
     }
     add_process_routes(router_, here_.name, loop, transport);

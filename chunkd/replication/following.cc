@@ -107,7 +107,7 @@ Status Following::apply(const wire::ReplicateT& message, Buffer payload) {
         LFS_TRY(copy_.create(true));
     }
     if (!copy_.whole() && message.fill == 0) {
-        return Status(Errc::not_found, "this copy was never filled");
+        return Status(Errc::not_found, "this replica was never populated");
     }
     if (from_wire(message.previous.get()) != copy_.applied() &&
         !planted_bug("chunkd.no_reconcile")) {

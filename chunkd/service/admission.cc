@@ -21,7 +21,7 @@ Admission::~Admission() {
 Status Admission::admit(const Hello& caller) const {
     const Login& login = caller.login;
     if (barred_.contains(login.credential))
-        return Status(Errc::acces, fmt::format("key {} has ended", login.credential));
+        return Status(Errc::acces, fmt::format("key {} is no longer valid", login.credential));
     const bool is_late = login.valid_until != 0 && offsets_.contains(0) &&
                          login.valid_until < auth::ticket_time(loop_.now() + offsets_.at(0));
     return is_late ? Status(Errc::acces, "the ticket has expired") : Status();

@@ -112,7 +112,7 @@ void ChunkStore::drop_doubles() {
 
 Status ChunkStore::absent(ChunkId chunk) const {
     if (lost(chunk)) {
-        return Status(Errc::io, "the disk of chunk " + chunk.to_string() + " was taken out");
+        return Status(Errc::io, "the disk of chunk " + chunk.to_string() + " was taken offline");
     }
     return Status(Errc::not_found, "no chunk " + chunk.to_string());
 }
@@ -148,7 +148,7 @@ Status ChunkStore::create(const WriteRecord& record, const Done& done) {
     std::stable_partition(candidates.begin(), candidates.end(), [&](const auto& one) {
         return record.origin && one.first >= kChunkSize && one.second == find(record.origin);
     });
-    Status result(Errc::nospc, "no disk has room for a new chunk");
+    Status result(Errc::nospc, "no disk has space for a new chunk");
     for (const auto& [free, disk] : candidates) {
         if (free == 0) break;
         result = disk->write(record, {}, done, nullptr);

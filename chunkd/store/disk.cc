@@ -105,9 +105,9 @@ Status Disk::open() {
     if (found.code() == Errc::not_found && identity.ready) {
         return Status(
             Errc::corrupt,
-            fmt::format("{0}: the index is missing or cannot be read, and only it knows what "
-                        "is where on this disk. Restore {0}/index, or move all of {0} away and "
-                        "start again: its chunks are then copied from the other chunkds",
+            fmt::format("{0}: the index is missing or cannot be read, so the chunks on this disk "
+                        "cannot be located. Restore {0}/index, or move all of {0} away and restart "
+                        "to re-replicate its chunks from the other chunkds",
                         identity.dir));
     }
     if (found.code() != Errc::not_found) LFS_TRY(found);
@@ -151,14 +151,13 @@ Status Disk::expect_log(uint64_t synced_upto) {
 // at once, and replay will start behind the gap.
 Status Disk::note_loss() {
     chunks_.note_loss();
-    LFS_LOG(
-        error,
-        "disk {} ({}): something that had been synced is missing: it was damaged, emptied, or put "
-        "back to an earlier state. Its {} chunks are compared with the copies of the other chunkds "
-        "before they are used. Nothing has to be done unless this repeats: then replace the disk",
-        health_.disk(),
-        claimed_.identity.dir,
-        chunks_.living());
+    LFS_LOG(error,
+            "disk {} ({}): synced data is missing: the disk was damaged, emptied or rolled back. "
+            "Its {} chunks are compared with the other replicas before use. No action is needed "
+            "unless this recurs: then replace the disk",
+            health_.disk(),
+            claimed_.identity.dir,
+            chunks_.living());
     return checkpoint_now();
 }
 

@@ -20,7 +20,7 @@ void Health::take_out(DiskState state, const Status& why) {
     if (!ok()) return;
     state_ = state;
     reason_ = why.to_string();
-    LFS_LOG(error, "disk {} ({}) is taken out: {}", disk_, dir_, reason_);
+    LFS_LOG(error, "disk {} ({}) is taken offline: {}", disk_, dir_, reason_);
     taken_out_(why);
 }
 

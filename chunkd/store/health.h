@@ -23,7 +23,7 @@ public:
     bool ok() const { return state_ == DiskState::ok; }
     DiskState state() const { return state_; }
     const std::string& reason() const { return reason_; }
-    Status error() const { return Status(Errc::io, dir_ + " was taken out: " + reason_); }
+    Status error() const { return Status(Errc::io, dir_ + " was taken offline: " + reason_); }
 
     // Work on the disk ended with `status`, which is passed on. Errors take the disk out; for
     // check() `corrupt` and `nospc` are none.

@@ -70,15 +70,14 @@ void Space::warn_if_small() {
     const uint64_t total = file_system().total_bytes;
     const uint64_t kept = reserve() + wal_.allocated_bytes();
     if (total == 0 || total >= kept + kChunkSize) return;
-    LFS_LOG(
-        warn,
-        "disk {} ({}) of {} MiB takes no chunks: {} MiB are for its log and kept free, and a chunk "
-        "needs {}. Use a larger disk, or a smaller wal_max_size",
-        health_.disk(),
-        health_.dir(),
-        total >> 20,
-        kept >> 20,
-        kChunkSize >> 20);
+    LFS_LOG(warn,
+            "disk {} ({}) of {} MiB is too small for chunks: {} MiB are reserved for its log and "
+            "as free space, and a chunk needs {}. Use a larger disk or a smaller wal_max_size",
+            health_.disk(),
+            health_.dir(),
+            total >> 20,
+            kept >> 20,
+            kChunkSize >> 20);
 }
 
 }  // namespace lumeofs::store

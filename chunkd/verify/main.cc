@@ -19,7 +19,7 @@ namespace {
 constexpr const char* kConfigurations = "/etc/lumeofs";
 constexpr const char* kUsage =
     "usage: lumeofs-chunkd-verify [--checksum] [-config FILE.json]...\n"
-    "without a file: every chunkd that is configured in /etc/lumeofs\n";
+    "Without -config, verifies every chunk server configured in /etc/lumeofs.\n";
 
 struct Found {
     uint64_t chunks = 0, bad = 0, repaired = 0;
@@ -63,12 +63,13 @@ Result<Found> verify(FileSystem& fs, const chunkd::ChunkdConfig& config) {
     for (bool runs = true; runs && answer.is_ok();) {
         runs = answer.json["state"].text() == "running";
         if (!pause_daemon(kSecond / 4))
-            return Status(Errc::intr, "interrupted; the chunkd goes on");
+            return Status(Errc::intr, "interrupted; the chunk server continues the scrub");
         answer = admin.ask(config.listen_address(), {"GET", "/verify/status"});
     }
     if (!answer.is_ok()) return Status(Errc::io, answer.error_text());
     const Json& round = answer.json;
-    if (round["state"].text() == "idle") return Status(Errc::io, "it was started again meanwhile");
+    if (round["state"].text() == "idle")
+        return Status(Errc::io, "it was restarted during the scrub");
     if (!round["why"].is_null()) return Status(Errc::io, round["why"].text());
     return Found{round["done"].number(), round["bad_blocks"].number(), round["repaired"].number()};
 }

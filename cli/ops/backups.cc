@@ -43,7 +43,8 @@ Result<uint64_t> rate_of(std::string text) {
     }
     const uint64_t count = parse_number(text).value_or(0);
     if (count <= UINT32_MAX && count * unit >= 100'000) return count * unit;
-    return Status(Errc::inval, "--rate must be bytes in a second, such as 50M; at least 100K");
+    return Status(Errc::inval,
+                  "--rate must be in bytes per second, such as 50M, and at least 100K");
 }
 
 // One that has all that was committed when this began, and does not lead, if there is such a one.
@@ -62,7 +63,8 @@ Result<std::string> choose_metad(Call& call, const std::set<std::string>& busy, 
     });
     if (metads.empty()) {
         return Status(Errc::unavailable,
-                      named.empty() ? "no metad answers: " + refusal : named + " does not answer");
+                      named.empty() ? "no metadata server responds: " + refusal
+                                    : named + " does not respond");
     }
     const auto rank = [&](const ApiAnswer& one) {
         return std::tuple(one.json["applied_index"].number() >= *wanted,
@@ -72,7 +74,8 @@ Result<std::string> choose_metad(Call& call, const std::set<std::string>& busy, 
     const ApiAnswer best = std::ranges::max(metads, {}, rank);
     if (!std::get<0>(rank(best))) return Status(Errc::busy, named + " lags behind the others");
     if (best.json["leader_id"].is_null())
-        fmt::print(stderr, "lumeofs: nobody leads: this backup may lack the last changes\n");
+        fmt::print(stderr,
+                   "lumeofs: there is no leader: this backup may lack the latest changes\n");
     return best.json["address"].text();
 }
 
@@ -106,7 +109,8 @@ Result<backup::Stored> fetch_into(Call& call, const std::string& dir) {
         const ApiRequest request{"GET", "/backup/streams/" + stream.second, {{"piece", piece}}};
         ApiAnswer answer = call.admin().ask(stream.first, request);
         if (answer.error_code() == "unreachable") answer = call.admin().ask(stream.first, request);
-        if (!answer.raw) return Status(Errc::io, "the backup broke off: " + answer.error_text());
+        if (!answer.raw)
+            return Status(Errc::io, "the backup was interrupted: " + answer.error_text());
         if (answer.raw->empty()) break;
         LFS_TRY(file.append(as_view(*answer.raw)));
         if (const Nanos left = due - time_now(); left > 0) look_again_later(left);
@@ -125,8 +129,8 @@ std::string schedule_text(const Json& answer) {
     const Json plan = answer["schedule"];
     if (plan.is_null()) return "there is no schedule: lumeofs backup schedule --to DIR\n";
     return format(
-        "each metad writes into {} on its host, daily from {} UTC on, an hour apart; kept {}, and "
-        "at least {} full; {}\n",
+        "each metadata server writes to {} on its host, daily from {} UTC, an hour apart; kept {}, "
+        "and at least {} full; {}\n",
         printable(plan["to"].text()),
         plan["daily"].text(),
         plan["keep"].text(),
@@ -157,7 +161,7 @@ ApiAnswer ask_when_reviewed(Call& call, std::string_view route) {
          call.admin().ask_leader(call.request(route)).json["state"].text() == "running";
          ++turn) {
         if (turn == 10)
-            fmt::print(stderr, "lumeofs: the chunkds are being asked for their copies\n");
+            fmt::print(stderr, "lumeofs: collecting replica lists from the chunk servers\n");
         look_again_later(kSecond / 4);
     }
     return call.ask(route);
@@ -166,7 +170,7 @@ ApiAnswer ask_when_reviewed(Call& call, std::string_view route) {
 std::string not_asked_text(const Json& review) {
     std::string text;
     for (const Json& name : review["not_asked"].items())
-        text += format("{} is away, and was not asked\n", name.text());
+        text += format("{} is offline and was not checked\n", name.text());
     return text;
 }
 
@@ -228,7 +232,8 @@ int list_backups(Call& call) {
         dir = now.json["schedule"]["to"].text();
     }
     if (dir.empty())
-        return backup_failed(call, Status(Errc::inval, "there is no schedule: name a folder"));
+        return backup_failed(
+            call, Status(Errc::inval, "there is no schedule: specify a backup directory"));
     PosixFileSystem fs;
     const auto files = backup::list_folder(fs, dir);
     if (!files) return backup_failed(call, files.status());
@@ -256,8 +261,8 @@ int show_backup(Call& call) {
     PosixFileSystem fs;
     const std::string path = call["backup"].text();
     if (fs.list(path))
-        return backup_failed(call,
-                             Status(Errc::inval, "a folder: see lumeofs backup list " + path));
+        return backup_failed(
+            call, Status(Errc::inval, "this is a directory: see lumeofs backup list " + path));
     if (const auto whole = backup::read_through(fs, path); !whole)
         return backup_failed(call, whole.status());
     return call.tell({200, stored_json(backup::look_at(fs, path)).set("is_whole", true)},
@@ -305,8 +310,9 @@ int list_newer(Call& call) {
         for (const Json& file : list["items"].items())
             text += printable(file["path"].text()) + "\n";
         if (const uint64_t more = list["not_named"].number(); more > 0) {
-            text += format("and {} that an earlier leader found: written, coded or deleted since\n",
-                           count_text(more, "file"));
+            text += format(
+                "and {} found by an earlier leader: written, erasure-coded or deleted since\n",
+                count_text(more, "file"));
         }
         return (text.empty() ? "no file is known to have newer data\n" : text) +
                not_asked_text(list);
@@ -319,19 +325,18 @@ int free_unknown(Call& call) {
     const auto show = [frees](const Json& found) {
         const uint64_t copies = found["copies"].number();
         const std::string size = size_text(found["bytes"].number());
-        if (copies == 0) return "the metadata knows all copies\n" + not_asked_text(found);
+        if (copies == 0) return "there are no unreferenced replicas\n" + not_asked_text(found);
         if (frees) {
             return format(
-                "copies: {}, with {}, go into the trash of their chunkds: see lumeofs gc\n",
+                "replicas being moved to the chunk servers' trash: {} ({}); see lumeofs gc\n",
                 copies,
                 size);
         }
         return format(
-            "copies that the metadata does not know: {0}, with {1}\n{2}They hold the files that "
-            "were "
-            "made after the restored time. Take what you need of them first, by `lumeofs backup "
-            "extract` of a later backup.\nNothing has changed. To free them: lumeofs gc resume "
-            "--copies {0}\n",
+            "unreferenced replicas: {0} ({1})\n"
+            "{2}They belong to files created after the restore point. First recover any that you "
+            "need from a later backup with `lumeofs backup extract`.\n"
+            "Nothing has changed. To free them: lumeofs gc resume --copies {0}\n",
             copies,
             size,
             not_asked_text(found));

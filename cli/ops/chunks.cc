@@ -94,11 +94,11 @@ int verify(Call& call) {
     const ApiAnswer file = ask_file(call);
     if (!file.is_ok()) return call.complain(file);
     if (S_ISDIR(std::strtoul(file.json["mode"].text().c_str(), nullptr, 8))) {
-        return call.complain(
-            api_error(400,
-                      "bad_request",
-                      call["file"].text() + " is a directory: verify a file, or all of a chunkd",
-                      "lumeofs scrub start NODE"));
+        return call.complain(api_error(
+            400,
+            "bad_request",
+            call["file"].text() + " is a directory: verify a file, or scrub a chunk server",
+            "lumeofs scrub start NODE"));
     }
     const std::vector<Json> chunks = file.json["chunks"].items();
     std::vector<Json> findings;
@@ -106,8 +106,8 @@ int verify(Call& call) {
     for (const Json& chunk : chunks) {
         const ApiAnswer read = call.ask("POST /chunks/" + chunk["chunk_id"].text() + "/repair");
         if (!read.is_ok() && read.status != 409) return call.complain(read);
-        const std::string state =
-            read.is_ok() ? chunk["state"].text() : "no good copy is online: see lumeofs status";
+        const std::string state = read.is_ok() ? chunk["state"].text()
+                                               : "no intact replica is online: see lumeofs status";
         if (state != "ok") findings.push_back({{"chunk", chunk["chunk_id"]}, {"state", state}});
         for (Json& copy : read.json["copies"].items()) {
             ++copies;

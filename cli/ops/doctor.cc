@@ -51,8 +51,8 @@ void try_links(Call& call, Visit& visit) {
                           target["id"].text(),
                           address,
                           why),
-                   "Their traffic takes a detour, or waits.",
-                   "look at routes, and open the port",
+                   "Traffic between them is relayed or blocked.",
+                   "check the routes and open the port",
                    format("ssh {} firewall-cmd --add-port={}/tcp",
                           host_of(address),
                           lumeofs::port_of(address)));
@@ -67,8 +67,8 @@ void look_at_disks(Visit& visit) {
                        format("a disk of {} took {:.0f} ms in the last minute (p99)",
                               node["id"].text(),
                               took),
-                       "Writes wait as long.",
-                       "see what else uses it",
+                       "Writes are delayed by the same amount.",
+                       "check what else uses the disk",
                        "ssh " + host_of(node["address"].text()) + " iostat -x 1");
         }
         for (const Json& disk : node["disks"].items()) {
@@ -81,8 +81,9 @@ void look_at_disks(Visit& visit) {
         if (paths.size() < 2) continue;
         visit.find("advice",
                    format("on {} one file system holds {}", place.first, fmt::join(paths, ", ")),
-                   "Its space is counted more than once, and its failure takes them all.",
-                   "give each data_dir a disk of its own, unless this cluster is a trial");
+                   "Its space is counted more than once, and one disk failure affects all these "
+                   "directories.",
+                   "put each data_dir on its own disk, unless this is a test cluster");
     }
 }
 
@@ -97,8 +98,8 @@ void look_at_releases(Visit& visit) {
         parts.push_back(format("{} on {}", release, fmt::join(names, ", ")));
     visit.find("VERSIONS_MIXED",
                format("the releases differ: {}", fmt::join(parts, "; ")),
-               "The format of the cluster does not rise.",
-               "install one release on all nodes, and restart them",
+               "The cluster format cannot be upgraded.",
+               "install the same release on all nodes and restart them",
                "lumeofs upgrade");
 }
 
@@ -113,15 +114,15 @@ void look_at_vip(Call& call, Visit& visit) {
             call.admin().ask(format("{}:{}", vip, lumeofs::port_of(address)), {"GET", "/status"});
         if (there.json["id"].text() == leader) continue;
         visit.find("advice",
-                   there.is_ok()
-                       ? format("the virtual address {} is at {}, and {} leads",
-                                vip,
-                                there.json["id"].text(),
-                                leader)
-                       : format("no metad answers at the virtual address: {}", there.error_text()),
+                   there.is_ok() ? format("the virtual address {} is at {}, but the leader is {}",
+                                          vip,
+                                          there.json["id"].text(),
+                                          leader)
+                                 : format("no metadata server responds at the virtual address: {}",
+                                          there.error_text()),
                    there.is_ok() ? "It does not follow the leader."
-                                 : "Programs that know only this address cannot start.",
-                   "see that keepalived runs on each metad's host",
+                                 : "Clients that know only this address cannot connect.",
+                   "check that keepalived is running on each metadata server",
                    "ssh " + host_of(address) + " systemctl status keepalived");
     }
 }
@@ -149,8 +150,8 @@ int doctor(Call& call) {
             visit.find(
                 "LINK_BROKEN",
                 format("this host cannot reach {}: {}", known[i]["id"].text(), own[i].error_text()),
-                "A mount here takes a detour, or waits.",
-                "look at routes, and open the port");
+                "Traffic from mounts on this host is relayed or blocked.",
+                "check the routes and open the port");
         }
     }
     try_links(call, visit);
@@ -164,12 +165,12 @@ int doctor(Call& call) {
     call.tell({200, found}, [&visit](const Json& all) {
         return table_text(all["nodes"],
                           "NODE=id ADDRESS=address RELEASE=release DISK-P99=io_latency_ms") +
-               format("\nlooked at {}, clocks, disks, releases and settings: {}\n",
+               format("\nchecked {}, clocks, disks, releases and settings: {}\n",
                       count_text(visit.links, "link"),
                       count_text(visit.findings.size(), "finding")) +
                (all["can_mount"].flag()
                     ? ""
-                    : "this host cannot mount: /dev/fuse does not open (modprobe fuse)\n") +
+                    : "this host cannot mount: cannot open /dev/fuse (try modprobe fuse)\n") +
                problems_text(all["problems"]);
     });
     const auto expected = [](const Json& one) { return one["severity"].text() == "info"; };

@@ -22,7 +22,7 @@ ApiAnswer ask_mount(const std::string& path) {
     const ssize_t size = getxattr(path.c_str(), kStatsAttribute, text.data(), text.size());
     if (size >= 0) return {200, Json::parse(text.substr(0, static_cast<size_t>(size)))};
     return api_error(
-        404, "not_found", path + " is not in a mount of LumeoFS", "findmnt -t fuse.lumeofs");
+        404, "not_found", path + " is not in a LumeoFS mount", "findmnt -t fuse.lumeofs");
 }
 
 ApiAnswer take_look(Call& call) {
@@ -201,7 +201,7 @@ int show_profile(Call& call) {
                 table_text(all["disks"],
                            "DISK=path READS=reads WRITES=writes BYTES=bytes P50=p50_ms P99=p99_ms");
         return text + format(
-                          "\nP99 is of the last minute; in it the longest task of the loop took "
+                          "\nP99 covers the last minute, in which the longest event loop task took "
                           "{:.1f} ms\n",
                           all["loop"]["max_ms"].real());
     });

@@ -20,7 +20,7 @@ int show_raft(Call& call) {
     std::vector<Json> all;
     for (const ApiAnswer& answer : answers) {
         all.push_back(answer.json);
-        if (!answer.is_ok()) all.back().set("trouble", "not reached");
+        if (!answer.is_ok()) all.back().set("trouble", "unreachable");
     }
     call.tell(api_list(all),
               as_table("METAD=node_id ADDRESS=address ROLE=role TERM=term LEADER=leader_id "
@@ -35,7 +35,7 @@ int show_members(Call& call) {
                        "METAD=id ADDRESS=address ROLE=role DISK=disk LAG=lag SILENT=last_heard_ms");
         for (const Json& member : group["members"].items()) {
             if (member["came_back_empty"].flag())
-                text += format("{0} has another disk now: lumeofs raft readmit {0}\n",
+                text += format("{0} has a different disk now: lumeofs raft readmit {0}\n",
                                member["id"].text());
         }
         return text;
@@ -58,7 +58,7 @@ int transfer_leadership(Call& call) {
     ApiRequest request = call.request("POST /raft/transfer-leadership");
     request.arguments.set("to", call["node"]);
     return call.tell(call.ask(request),
-                     [](const Json& now) { return now["leader_id"].text() + " leads\n"; });
+                     [](const Json& now) { return now["leader_id"].text() + " is the leader\n"; });
 }
 
 int compact_log(Call& call) {

@@ -65,7 +65,7 @@ Result<Json> insist(const std::string& what,
         const Nanos waited = time_now() - began;
         if (answer.status == 403 || waited >= kSetupPatience) return Status(Errc::timeout, text);
         if (waited < kSilentPatience || std::exchange(has_told, true)) continue;
-        fmt::print(stderr, "lumeofs: waiting up to {}, as {}\n", time_text(kSetupPatience), text);
+        fmt::print(stderr, "lumeofs: waiting up to {}: {}\n", time_text(kSetupPatience), text);
     }
 }
 
@@ -135,11 +135,12 @@ Status HostSetup::plan_daemon(Role role) const {
     for (const std::string& dir : dirs) {
         std::error_code absent;
         if (is_named && !std::filesystem::is_directory(dir.substr(0, dir.rfind('/') + 1), absent))
-            return wrong_setup(dir.substr(0, dir.rfind('/')) + " is no directory: mount that disk");
-        if (std::ranges::count(dirs, dir) > 1) return wrong_setup("--disks takes each disk once");
+            return wrong_setup(dir.substr(0, dir.rfind('/')) +
+                               " is not a directory: mount that disk");
+        if (std::ranges::count(dirs, dir) > 1)
+            return wrong_setup("--disks lists the same disk twice");
         if (!std::filesystem::is_empty(dir, absent) && !absent)
-            return wrong_setup(dir +
-                               " is not empty, and stays. For a new daemon move it away first");
+            return wrong_setup(dir + " is not empty. Move it away before setting up a new server");
     }
     return ok_status();
 }
@@ -151,14 +152,15 @@ Status HostSetup::plan_metad(const Json& offer) {
         return one["votes"].flag() && one["node_id"].number() != replaced;
     });
     if (call_["learner"].flag() && votes < 3)
-        return wrong_setup("--learner is for a further metad, when three others vote");
+        return wrong_setup("--learner requires three voting metadata servers");
     bool is_found = false;
     for (const Json& member : members) {
         const std::string name = metad_name(NodeId{member["node_id"].number()});
         const std::string at = member["address"].text();
         if (member["node_id"].number() == replaced) {
             if (member["answers"].flag())
-                return wrong_setup(name + " runs, at " + at + ": only a lost metad is replaced");
+                return wrong_setup(name + " is running at " + at +
+                                   ": only a lost metadata server can be replaced");
             is_found = true;
         } else if (at == format("{}:{}", address_, kMetadPort)) {
             return wrong_setup(
@@ -166,7 +168,7 @@ Status HostSetup::plan_metad(const Json& offer) {
         }
     }
     if (replaces() && !is_found)
-        return wrong_setup("no metad is called " + call_["replace"].text() +
+        return wrong_setup("no metadata server is named " + call_["replace"].text() +
                            ": lumeofs raft members");
     return ok_status();
 }
@@ -177,12 +179,14 @@ Status HostSetup::plan(const Json& offer, const std::string& peer) {
                goes_on ? configuration_of(role_)["address"].text() : address_of(call_, peer));
     if (is_loopback(address_ + ":0")) {
         return wrong_setup(format(
-            "no other host reaches {}: give its --address. For a trial: lumeofs dev up", address_));
+            "other hosts cannot reach {}: give --address. For a test cluster: lumeofs dev up",
+            address_));
     }
     if (role_ == Role::chunkd && (call_["metad"].flag() || call_["learner"].flag() || replaces()))
-        return wrong_setup("this token is for a chunkd: lumeofs token create --role metad");
+        return wrong_setup("this token is for a chunk server: lumeofs token create --role metad");
     if (!runs_chunkd() && !call_["disks"].is_null())
-        return wrong_setup("--disks is for a chunkd, and this host is to have a metad alone");
+        return wrong_setup(
+            "--disks applies to a chunk server, but this host will run only a metadata server");
     if (role_ == Role::metad && !offer.is_null()) LFS_TRY(plan_metad(offer));
     if (role_ == Role::metad) LFS_TRY(plan_daemon(Role::metad));
     // A host with a chunkd may get a metad later.
@@ -242,7 +246,7 @@ Result<Json> HostSetup::ask(const std::string& what, const ApiRequest& request) 
 Status HostSetup::check_reached(const HostDaemon& daemon) {
     const std::string address = format("{}:{}", daemon.address, daemon.port);
     LFS_ASSIGN(const Json link,
-               ask("no leader answers", {"GET", "/debug/link", {{"address", address}}}));
+               ask("no leader responds", {"GET", "/debug/link", {{"address", address}}}));
     if (link["reached"].flag()) return ok_status();
     return Status(Errc::unavailable,
                   format("the leader cannot reach {} ({}): open ports {} and {} of this host",
@@ -256,7 +260,7 @@ Status HostSetup::check_reached(const HostDaemon& daemon) {
 Status HostSetup::enter_group() {
     const std::string own = configured_name(Role::metad);
     const ApiRequest entry{"POST", "/raft/members", {{"id", own}, {"role", "learner"}}};
-    LFS_ASSIGN(const Json group, ask(own + " is not taken in", entry));
+    LFS_ASSIGN(const Json group, ask(own + " has not been added to the group", entry));
     std::vector<std::string> learners;
     size_t voters = 0;
     for (const Json& member : group["members"].items()) {
@@ -271,14 +275,15 @@ Status HostSetup::enter_group() {
     learners.push_back(own);
     for (const std::string& name : learners)
         LFS_TRY(
-            ask(name + " gets no vote", {"POST", "/raft/members/" + name + "/promote"}).status());
+            ask(name + " has not become a voter", {"POST", "/raft/members/" + name + "/promote"})
+                .status());
     return ok_status();
 }
 
 Status HostSetup::bring_up_chunkd() {
     if (!has_key_of(Role::chunkd)) {
         LFS_ASSIGN(const Json made,
-                   ask("no token is made", {"POST", "/tokens", {{"role", "chunkd"}}}));
+                   ask("cannot create a token", {"POST", "/tokens", {{"role", "chunkd"}}}));
         LFS_ASSIGN(const auth::Token token, token_of(made));
         LFS_ASSIGN(const Enrolment chunkd, enrol_with({token, admin_->metads()}, {}));
         LFS_TRY(write(chunkd));
@@ -290,7 +295,7 @@ Status HostSetup::bring_up_chunkd() {
     const std::string address = format("{}:{}", daemon.address, daemon.port);
     AdminClient own({address}, auth::TokenKeys(keys, node).own_admin(), true);
     const auto health = [&] { return own.ask(address, {"GET", "/health"}); };
-    LFS_TRY(insist(chunkd_name(node) + " does not serve", health).status());
+    LFS_TRY(insist(chunkd_name(node) + " is not ready", health).status());
     return admin_ ? check_reached(daemon) : ok_status();
 }
 
@@ -304,7 +309,7 @@ Status HostSetup::give_mount_key() {
         const std::string name = ++number == 1 ? plain : format("{}.{}", plain, number);
         return admin_->ask_leader({"POST", "/tokens", {{"name", name}, {"root", true}}});
     };
-    LFS_ASSIGN(const Json made, insist("no key is made for mounts", create));
+    LFS_ASSIGN(const Json made, insist("cannot create a key for mounts", create));
     LFS_ASSIGN(const auth::Token key, token_of(made));
     return auth::write_key_file(auth::key_file_of(Role::client), {key});
 }
@@ -331,24 +336,25 @@ Result<Json> HostSetup::report(bool is_first) {
     std::string text;
     for (const Role role : {Role::metad, Role::chunkd}) {
         if (role == Role::metad ? role_ != role : !runs_chunkd()) continue;
-        text += format("{} runs at {}", configured_name(role), address_);
-        text += has_unit(role)
-                    ? "\n"
-                    : format(", but not under systemd. After a boot: lumeofs-{} -config {}\n",
-                             role_name(role),
-                             config_file_of(role, kEtc));
+        text += format("{} is running at {}", configured_name(role), address_);
+        text +=
+            has_unit(role)
+                ? "\n"
+                : format(", but not under systemd. After a reboot, run: lumeofs-{} -config {}\n",
+                         role_name(role),
+                         config_file_of(role, kEtc));
     }
     if (!admin_) {
         return Json{{"message",
-                     text + "Old chunks get their share of it by `lumeofs rebalance start`. This "
-                            "host has no key to mount with: SECURITY.md says how it gets one."}};
+                     text + "Run `lumeofs rebalance start` to move existing data to it. This host "
+                            "has no key for mounting: see SECURITY.md."}};
     }
     const auto status = [this] { return admin_->ask_leader({"GET", "/cluster/status"}); };
     const auto serves = [&](const Json& now) {
         return !is_first || !runs_chunkd() || now["can_write"].flag();
     };
-    LFS_TRY(insist("the cluster takes no writes", status, serves).status());
-    LFS_ASSIGN(const Json group, ask("no leader answers", {"GET", "/raft/members"}));
+    LFS_TRY(insist("the cluster is not accepting writes", status, serves).status());
+    LFS_ASSIGN(const Json group, ask("no leader responds", {"GET", "/raft/members"}));
     std::vector<std::string> voters;
     for (const Json& member : group["members"].items()) {
         const std::string at = member["address"].text();
@@ -360,21 +366,21 @@ Result<Json> HostSetup::report(bool is_first) {
                                  .text();
     Json out = {{"mount", format("mount -t fuse.lumeofs {}:/ /mnt", fmt::join(voters, ","))},
                 {"dashboard", http.empty() ? Json() : Json("http://" + http + "/")}};
-    text += voters.size() == 1 ? "One metad votes. With three hosts all do, and any may fail.\n"
-                               : format("{} metads vote.\n", voters.size());
+    text += voters.size() == 1
+                ? "Not fault-tolerant until 3 hosts have joined.\n"
+                : format("The cluster has {} voting metadata servers.\n", voters.size());
     if (is_first) {
         const Json wanted = {{"role", "metad"}, {"uses", 2}};
-        LFS_ASSIGN(const Json made, ask("no token is made", {"POST", "/tokens", wanted}));
+        LFS_ASSIGN(const Json made, ask("cannot create a token", {"POST", "/tokens", wanted}));
         out.set("join", "lumeofs join " + made["token"].text());
         text += format(
-            "\nOn two more hosts, within a day. Keep the line secret: it opens the whole cluster.\n"
-            "    {}\n",
+            "\nRun this on two more hosts within a day. Keep it secret: it gives full access to "
+            "the cluster.\n    {}\n",
             out["join"].text());
     }
     if (!http.empty()) {
-        text += format(
-            "\nThe dashboard, for a browser on this host (from others: SECURITY.md):\n    {}\n",
-            out["dashboard"].text());
+        text += format("\nDashboard (from this host; for remote access see SECURITY.md):\n    {}\n",
+                       out["dashboard"].text());
     }
     return out.set("message", text + "\nTo mount:\n    " + out["mount"].text());
 }
@@ -384,7 +390,7 @@ Result<Json> finish_host(HostSetup& setup, const std::vector<std::string>& metad
     const Result<Json> done = up.is_ok() ? setup.report(metads.empty()) : up;
     if (done) return unlink(kUnfinished.c_str()), done;
     return Status(done.code(),
-                  format("{}\nWhen that is mended, the same command goes on from here.",
+                  format("{}\nFix the problem, then run the same command again to continue.",
                          done.status().text()));
 }
 
@@ -395,7 +401,8 @@ Status check_same_cluster(Role role, const auth::Token& token) {
     if (keys[0].cluster_id_high == token.cluster_id_high &&
         keys[0].cluster_id_low == token.cluster_id_low)
         return ok_status();
-    return wrong_setup(file + " is of another cluster than this token, and stays");
+    return wrong_setup(file +
+                       " belongs to a different cluster than this token and was left unchanged");
 }
 
 }  // namespace
@@ -405,7 +412,7 @@ bool is_setup_unfinished() { return !check_absent(kUnfinished).is_ok(); }
 Result<Json> found_on_host(Call& call) {
     const bool goes_on = is_setup_unfinished() && has_key_of(Role::metad);
     if (goes_on && configuration_of(Role::metad)["joins"].flag())
-        return wrong_setup("this host has begun to join a cluster: repeat its `lumeofs join`");
+        return wrong_setup("this host has an unfinished join: repeat its `lumeofs join`");
     for (const Role role : {Role::metad, Role::admin, Role::chunkd, Role::client}) {
         if (!goes_on) LFS_TRY(check_absent(auth::key_file_of(role)));
     }

@@ -33,14 +33,14 @@ Result<std::string> etc_of(Call& call) {
     const std::string etc = call["etc"].is_null() ? std::string(auth::kKeyDirectory)
                                                   : absolute_path(call["etc"].text());
     if (make_directories(etc).is_ok() && access(etc.c_str(), W_OK) == 0) return etc;
-    return wrong_setup("cannot write in " + etc + ": be root, or give --etc DIR");
+    return wrong_setup("cannot write in " + etc + ": run as root, or give --etc DIR");
 }
 
 Status refuse_host_options(Call& call, std::string_view why) {
     for (const char* option : {"disks", "metad", "learner", "replace"}) {
         if (!call[option].is_null())
             return wrong_setup(
-                format("--{} is for a host that is set up whole, but {}", option, why));
+                format("--{} applies only to the full setup of a new host, but {}", option, why));
     }
     return ok_status();
 }
@@ -54,7 +54,13 @@ Result<bool> wants_files_only(Call& call, const std::string& etc, Role role) {
     const std::string file = config_file_of(role, etc);
     if (is_setup_unfinished() || !call["replace"].is_null() || check_absent(file).is_ok())
         return false;
-    LFS_TRY(refuse_host_options(call, file + " is there already"));
+    if (!call["disks"].is_null() && !check_absent(config_file_of(Role::chunkd, etc)).is_ok()) {
+        return wrong_setup(
+            format("this host has already joined. To add a disk: give its directory to the user "
+                   "lumeofs, add it to \"data_dir\" in {}, and restart lumeofs-chunkd",
+                   config_file_of(Role::chunkd, etc)));
+    }
+    LFS_TRY(refuse_host_options(call, file + " already exists"));
     return true;
 }
 
@@ -84,13 +90,12 @@ struct Daemon {
         if (address.empty()) {
             LFS_TRY(write_daemon_files(given, etc, {}));
             return format(
-                "{0} is written. The configuration of the {1} needs \"auth\": "
-                "{{\"key_file\": \"{0}\"}}",
+                "Wrote {0}. The configuration of the {1} needs \"auth\": {{\"key_file\": \"{0}\"}}",
                 key_file,
                 name);
         }
         LFS_TRY(write_daemon_files(given, etc, given.config(address).set("data_dir", data_dir)));
-        return format("{} is written. Start: lumeofs-{} -config {}", key_file, name, config_file);
+        return format("Wrote {}. Start: lumeofs-{} -config {}", key_file, name, config_file);
     }
 };
 
@@ -124,7 +129,7 @@ Result<Json> init(Call& call) {
     LFS_TRY(write_first_admin({key}, etc));
     if (!is_new) note_metads(etc, call.admin().metads());
     if (!metad.address.empty()) note_metads(etc, *parse_metads(metad.address));
-    return saying(next + "\nThen, for chunkds: lumeofs token create --role chunkd --uses 3");
+    return saying(next + "\nThen, for chunk servers: lumeofs token create --role chunkd --uses 3");
 }
 
 Result<Json> join_daemon(Call& call, const std::string& etc, const Invitation& invitation) {
@@ -137,7 +142,7 @@ Result<Json> join_daemon(Call& call, const std::string& etc, const Invitation& i
     if (!files_only) return join_with_host(call, invitation, offer);
     LFS_ASSIGN(const Daemon daemon, Daemon::plan(call, etc, role));
     if (role == Role::chunkd && daemon.address.empty() && call["node"].is_null())
-        return wrong_setup(daemon.config_file + " is there: give its node_id, as --node N");
+        return wrong_setup(daemon.config_file + " already exists: give its node_id with --node N");
     LFS_ASSIGN(const Enrolment given,
                enrol_with(invitation, role == Role::chunkd ? call["node"] : Json()));
     note_metads(etc, given.addresses());
@@ -165,8 +170,7 @@ Result<Json> join(Call& call) {
     LFS_ASSIGN(const std::string etc, etc_of(call));
     const auth::Token& token = invitation.token;
     if (token.role == Role::join) return join_daemon(call, etc, invitation);
-    LFS_TRY(
-        refuse_host_options(call, format("this is a key of the role {}", role_name(token.role))));
+    LFS_TRY(refuse_host_options(call, format("this key has the role {}", role_name(token.role))));
     const std::string file = auth::key_file_of(token.role, etc);
     LFS_TRY(check_absent(file));
     // A host may be prepared while the cluster is out of its reach.
@@ -175,7 +179,7 @@ Result<Json> join(Call& call) {
     if (tried.status == 403) return Status(Errc::acces, tried.error_text());
     LFS_TRY(auth::write_key_file(file, {token}));
     if (invitation.names_metads || tried.is_ok()) note_metads(etc, invitation.metads);
-    return saying(file + " is written");
+    return saying(file + " was written");
 }
 
 Result<Json> ask_to_join(const Invitation& invitation, const ApiRequest& request) {
@@ -183,10 +187,11 @@ Result<Json> ask_to_join(const Invitation& invitation, const ApiRequest& request
     if (answer.is_ok()) return answer.json;
     const char* help = "";
     if (answer.status == 503) {
-        help = "\nDoes the cluster run, and may this host connect to that port?";
+        help = "\nCheck that the cluster is running and that this host can connect to that port.";
     } else if (answer.status == 403) {
         help =
-            "\nFor a new token, on a metad's host: lumeofs token create --role chunkd (or metad)";
+            "\nFor a new token, run on a metadata server: lumeofs token create --role chunkd (or "
+            "metad)";
     }
     return Status(Errc::acces, answer.error_text() + help);
 }
@@ -233,13 +238,13 @@ Result<Enrolment> enrol_with(const Invitation& invitation, const Json& node) {
     }
     if (given.keys.empty() || given.node.number() == 0)
         return Status(Errc::protocol,
-                      "the leader is of an older release: upgrade the cluster first");
+                      "the leader runs an older release: upgrade the cluster first");
     return given;
 }
 
 Status check_absent(const std::string& file) {
     if (access(file.c_str(), F_OK) != 0) return ok_status();
-    return wrong_setup(file + " is there already, and stays. To replace it, move it away first");
+    return wrong_setup(file + " already exists. To replace it, move it away first");
 }
 
 Result<std::string> address_of(Call& call, const std::string& peer) {

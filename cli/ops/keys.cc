@@ -13,8 +13,8 @@ constexpr Nanos kFirstMetadPatience = 5 * kSecond;
 
 std::string copies_text(const Json& keys, std::string_view fate) {
     if (keys["maybe_copied"].items().empty()) return "";
-    std::string text =
-        format("these were given out earlier, and one copy of each is renewed. {}:\n", fate);
+    std::string text = format(
+        "these keys were issued earlier, and one copy of each has been renewed. {}:\n", fate);
     for (const Json& who : keys["maybe_copied"].items())
         text += format("   {}\n", printable(who.text()));
     return text;
@@ -24,16 +24,16 @@ std::string generations_text(const Json& keys) {
     const uint64_t current = keys["current"].number(), oldest = keys["oldest"].number();
     std::string text = format("generation {} is in use\n", current);
     if (oldest == current) return text;
-    text += format("those from {} on count until `lumeofs key retire`\n", oldest);
+    text += format("generations from {} on remain valid until `lumeofs key retire`\n", oldest);
     for (const Json& who : keys["behind"].items())
         text += format("   not renewed yet: {}\n", printable(who.text()));
-    return text + copies_text(keys, "Any other needs `lumeofs key renew --key FILE` first");
+    return text + copies_text(keys, "Any other copy needs `lumeofs key renew --key FILE` first");
 }
 
 // The second question tells the cluster that the file is written.
 ApiAnswer renew_key_file(Call& call) {
     if (!call.key() || call.key()->id == 0)
-        return api_error(400, "bad_request", "name the file of a token: --key FILE");
+        return api_error(400, "bad_request", "specify the token file: --key FILE");
     const ApiRequest request{"POST", "/login/renew"};
     const ApiAnswer answer = call.ask(request);
     const Result<auth::Token> key = auth::parse_token(answer.json["key"].text());
@@ -68,7 +68,7 @@ int create_token(Call& call) {
     const std::string volume = call["volume"].is_null() ? "" : " " + call["volume"].text();
     const auto show = [&](const Json& key) {
         fmt::print(stderr,
-                   "key {} (\"{}\") is made. {}\n",
+                   "key {} (\"{}\") created. {}\n",
                    key["id"].text(),
                    key["name"].text(),
                    key["role"].text() == "mirror"
@@ -120,7 +120,7 @@ int retire_keys(Call& call) {
     }
     return call.tell("POST /keys/retire", [](const Json& keys) {
         return generations_text(keys) +
-               copies_text(keys, "Any other is locked out: replace it with that one");
+               copies_text(keys, "Any other copy is now invalid: replace it with the renewed one");
     });
 }
 

@@ -39,13 +39,13 @@ std::string mirror_text(const Json& mirror) {
     };
     Rows rows = {
         {"this site",
-         role == "serving"     ? "serves"
-         : role == "following" ? "follows"
-                               : "was replaced"},
+         role == "serving"     ? "primary"
+         : role == "following" ? "secondary"
+                               : "former primary"},
         {"state", mirror["state"].text() + (why.empty() ? "" : ": " + printable(why))},
-        {"common cut",
-         cut_text(mirror) + (mirror["is_final"].flag() ? ", taken behind the write fence" : "")},
-        {"lag", format("{}; a cut every {}", time("lag_seconds"), time("every_seconds"))}};
+        {"last snapshot",
+         cut_text(mirror) + (mirror["is_final"].flag() ? ", taken in read-only mode" : "")},
+        {"lag", format("{}; a snapshot every {}", time("lag_seconds"), time("every_seconds"))}};
     if (mirror["runs_on"].is_null()) return table_text(rows);
     rows.push_back({"lumeofs-mirror",
                     format("on {}; {} copied since its start, up to {} left",
@@ -61,8 +61,8 @@ int take_over(Call& call, const char* verb) {
     ApiAnswer last = call.ask(about_mirror(call, "GET"));
     if (last.json["role"].text() == "serving" && last.json["state"].text() != "split") {
         return call.tell(last, [](const Json& mirror) {
-            return "this site serves the volume " + mirror["volume"].text() +
-                   " already: nothing has changed\n";
+            return "this site is already the primary for volume " + mirror["volume"].text() +
+                   ": nothing has changed\n";
         });
     }
     const bool was_replaced = last.json["role"].text() == "deposed";
@@ -73,7 +73,8 @@ int take_over(Call& call, const char* verb) {
         last = call.ask(wishes ? about_mirror(call, "POST", verb) : about_mirror(call, "GET"));
         if (!last.is_ok() && next_wish != 0)
             fmt::print(stderr,
-                       "lumeofs: the other site may be fenced: repeat this, or run `{}` there\n",
+                       "lumeofs: the other site may be read-only: repeat this command, or run `{}` "
+                       "there\n",
                        command_for_volume("lumeofs synceronly off", volume_of(call)));
         if (wishes) next_wish = time_now() + kWishAgain;
     }
@@ -81,10 +82,10 @@ int take_over(Call& call, const char* verb) {
         const std::string volume = mirror["volume"].text();
         const std::string after_force =
             (was_replaced
-                 ? "   the other site takes writes until lumeofs-mirror reaches it. Then: "
-                 : "   what the other site has changed since is only there. When it is back: ") +
+                 ? "   the other site accepts writes until lumeofs-mirror reaches it. Then: "
+                 : "   later changes exist only at the other site. When it is back: ") +
             command_for_volume("lumeofs mirror conflicts", volume) + "\n";
-        return format("this site serves the volume {}; the common cut is {}\n{}",
+        return format("this site is the primary for volume {}; the last common snapshot is {}\n{}",
                       volume,
                       cut_text(mirror),
                       by_force ? after_force : "");
@@ -147,7 +148,7 @@ int rejoin_mirror(Call& call) {
     return call.tell(call.ask(about_mirror(call, "POST", "/rejoin")), [](const Json& mirror) {
         if (mirror["state"].text() == "waiting") return mirror_text(mirror);
         return format(
-            "{}what only this site had stays in /.snap/before-rejoin-{}, until you delete that "
+            "{}changes unique to this site stay in /.snap/before-rejoin-{} until you delete that "
             "snapshot\n",
             mirror_text(mirror),
             mirror["cut"].text());
@@ -158,8 +159,8 @@ int delete_mirror(Call& call) {
     return call.tell(call.ask(about_mirror(call, "DELETE")), [](const Json& mirror) {
         return sentence_for_volume(
             "the mirror of " + mirror["volume"].text() +
-                " has ended here: run this at the other site too, if that is there\n"
-                "   if this site has a write fence, that stays until `lumeofs synceronly off`\n",
+                " was deleted here: run this at the other site too, if it still exists\n"
+                "   if this site is read-only, it stays so until `lumeofs synceronly off`\n",
             mirror["volume"].text());
     });
 }

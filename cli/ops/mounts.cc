@@ -21,7 +21,7 @@ int sync_now(const std::string& path) {
     std::binary_semaphore ended(0);
     const std::jthread speaker([&ended] {
         if (!ended.try_acquire_for(kSilent))
-            std::fputs("waiting for the cluster; `lumeofs status` tells if it is well\n", stderr);
+            std::fputs("waiting for the cluster; check its health with `lumeofs status`\n", stderr);
     });
     const int error = getxattr(path.c_str(), kSyncAttribute, nullptr, 0) < 0 ? errno : 0;
     ended.release();
@@ -41,8 +41,8 @@ int sync_mount(Call& call) {
         return call.complain(
             api_error(500,
                       "lost",
-                      "changes that this mount had answered are lost: " + why,
-                      "see the log of lumeofs-fuse; lumeofs file info INODE tells a path"));
+                      "changes that this mount had acknowledged are lost: " + why,
+                      "see the log of lumeofs-fuse; lumeofs file info INODE shows the path"));
     }
     if (error == ETIMEDOUT || error == ENOTCONN) {
         return call.complain(api_error(503,
@@ -53,7 +53,7 @@ int sync_mount(Call& call) {
     const bool foreign = error == ENODATA || error == EOPNOTSUPP;
     return call.complain(api_error(404,
                                    "not_found",
-                                   path + (foreign ? " is not in a mount of LumeoFS" : ": " + why),
+                                   path + (foreign ? " is not in a LumeoFS mount" : ": " + why),
                                    "findmnt -t fuse.lumeofs"));
 }
 

@@ -47,12 +47,12 @@ int set_maintenance(Call& call) {
         [ends = call["end"].flag()](const Json& node) {
             const std::string name = node["id"].text(), until = node["until_at"].text();
             if (ends && node["state"].text() == "maintenance")
-                return format("the maintenance of {} ends as soon as it answers\n", name);
+                return format("the maintenance of {} ends as soon as it responds\n", name);
             if (until.empty()) return format("{} has the state {}\n", name, node["state"].text());
             return format("{} is in maintenance until {}\n{}", name, until, may_stop_text(node)) +
                    (node["safe_to_stop"].flag()
                         ? "afterwards: lumeofs node maintenance " + name + " --end\n"
-                        : "ask again: lumeofs node can-stop " + name + "\n");
+                        : "check again: lumeofs node can-stop " + name + "\n");
         });
 }
 
@@ -63,10 +63,10 @@ int decommission(Call& call) {
                     [&call] { return call.ask("GET /nodes/*/decommission-status"); });
     const std::string name = last.json["id"].text(), state = last.json["state"].text();
     const auto show = [&](const Json& task) {
-        if (state == "idle") return name + " is not being emptied\n";
+        if (state == "idle") return name + " is not being drained\n";
         if (state == "done") return format("{0} is empty\nnext: lumeofs node remove {0}\n", name);
         return format(
-            "{}\nfollow it: lumeofs node decommission {} --wait\n", task_text(task), name);
+            "{}\nto watch progress: lumeofs node decommission {} --wait\n", task_text(task), name);
     };
     return call.tell(last, show, stops || state != "idle");
 }

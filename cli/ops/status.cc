@@ -23,26 +23,36 @@ std::string coloured(const std::string& health) {
                   health);
 }
 
+std::string tolerance_text(const Json& spare) {
+    const uint64_t metads = spare["metads"].number(), chunkds = spare["chunkds"].number();
+    return format(
+        "{}. {}.",
+        metads == 0 ? "One more metadata server failure stops the cluster"
+                    : "Service survives " + count_text(metads, "more metadata server failure"),
+        chunkds == 0 ? "One more chunk server failure can lose data"
+                     : "Data survives " + count_text(chunkds, "more chunk server failure"));
+}
+
 std::string service_text(const Json& status) {
-    if (status["raft"].is_null() && !status["can_read"].flag()) return "all programs wait";
+    if (status["raft"].is_null() && !status["can_read"].flag())
+        return "all file operations are blocked";
     for (const Json& problem : status["problems"].items()) {
         if (problem["code"].text() != "METADATA_OLD") continue;
-        return problem["title"].text().starts_with("volume ") ? "the programs on a volume wait"
-                                                              : "all programs wait";
+        return problem["title"].text().starts_with("volume ")
+                   ? "file operations on a volume are blocked"
+                   : "all file operations are blocked";
     }
     if (!status["can_read"].flag()) return "some files cannot be read";
     for (const Json& problem : status["problems"].items()) {
         if (problem["code"].text() != "SYNCER_ONLY") continue;
         return problem["title"].text().starts_with("volume ")
-                   ? "files can be read; not every volume takes writes"
+                   ? "files can be read; some volumes are read-only"
                    : "files can be read, but not written";
     }
-    if (!status["can_write"].flag()) return "files can be read; some writes wait or fail";
+    if (!status["can_write"].flag()) return "files can be read; some writes block or fail";
     const Json spare = status["tolerates"];
     if (spare.is_null()) return "files can be read and written";  // a mount's key is told no more
-    return format("files can be read and written; {} may fail without a stop, {} without a loss",
-                  count_text(spare["metads"].number(), "master"),
-                  count_text(spare["chunkds"].number(), "datanode"));
+    return "files can be read and written. " + tolerance_text(spare);
 }
 
 // Only where there is something.
@@ -50,7 +60,7 @@ std::string kept_text(const Json& status) {
     const uint64_t files = status["trash"]["files"].number(),
                    snapshots = status["snapshots"].number();
     if (files + snapshots == 0) return "";
-    return format("kept       {}; {} with {} in the trash\n",
+    return format("retained   {}; {} with {} in the trash\n",
                   count_text(snapshots, "snapshot"),
                   count_text(files, "inode"),
                   size_text(status["trash"]["bytes"].number()));
@@ -67,14 +77,14 @@ std::string status_text(const Json& status) {
     };
     const Json space = status["capacity"], data = status["data"];
     return head +
-           format("masters    {}, {} leads for {}; {}; {} with {}\n",
+           format("masters    {} metadata servers online, leader {} for {}; {}; {} with {}\n",
                   part("metads"),
                   status["raft"]["leader_id"].text(),
                   age_text(status["raft"]["leads_seconds"]),
                   count_text(status["clients"]["total"].number(), "client"),
                   count_text(data["files"].number(), "inode"),
                   size_text(data["bytes"].number())) +
-           format("datanodes  {}; {} of {} free after copies\n",
+           format("datanodes  {} chunk servers online; {} of {} free after replication\n",
                   part("chunkds"),
                   size_text(space["usable_free_bytes"].number()),
                   size_text(space["usable_bytes"].number())) +
@@ -148,7 +158,8 @@ int show_status(Call& call) {
         const int failed = call.tell(answer, status_text);
         if (answer.error_code() == "no_leader" && !call.admin().metads().empty()) {
             fmt::print(stderr,
-                       "   next: start the metads. If all are lost for good, see docs/BACKUP.md\n");
+                       "   next: start the metadata servers. If all are permanently lost, see "
+                       "docs/BACKUP.md\n");
         }
         if (!watch)
             return std::max(failed, answer.json["health"].text() == "healthy" ? 0 : kExitTrouble);
@@ -169,7 +180,7 @@ int explain(Call& call) {
     }
     if (kinds.empty())
         return call.complain(
-            api_error(404, "not_found", "no problem has the code " + code, "lumeofs explain"));
+            api_error(404, "not_found", "unknown problem code " + code, "lumeofs explain"));
     if (code.empty())
         return call.tell(api_list(kinds), as_table("CODE=code SEVERITY=severity CAUSE=cause"));
     return call.tell({200, kinds[0]}, [](const Json& kind) {
@@ -186,7 +197,9 @@ int show_events(Call& call) {
     const auto good = std::ranges::find_if(answers, &ApiAnswer::is_ok);
     for (const ApiAnswer& one : answers) {
         if (good != answers.end() && one.status == 503)
-            fmt::print(stderr, "lumeofs: events are lacking, see its log: {}\n", one.error_text());
+            fmt::print(stderr,
+                       "lumeofs: some events are missing; see the server's log: {}\n",
+                       one.error_text());
     }
     return call.tell(good != answers.end() ? *good : call.ask(request), [](const Json& list) {
         std::vector<Json> events = list["items"].items();
@@ -227,7 +240,8 @@ std::string and_more(const Json& items, const Json& count) {
 
 std::string other_locks(const Json& locks) {
     if (locks["others"].items().empty()) return "";
-    return "\nThe same programs still hold these. `lumeofs client break FILE` takes each away:\n" +
+    return "\nThe same processes still hold these locks. Break each with `lumeofs client break "
+           "FILE`:\n" +
            table_text(locks["others"], kLockColumns) +
            and_more(locks["others"], locks["others_count"]);
 }
@@ -279,7 +293,7 @@ int call_api(Call& call) {
     if (!request.arguments.is_object() || request.path.find('?') != std::string::npos) {
         return call.complain(api_error(400,
                                        "bad_request",
-                                       "arguments are a JSON object behind the path",
+                                       "arguments must be a JSON object after the path",
                                        R"(lumeofs api GET /nodes '{"role":"chunkd"}')"));
     }
     const ApiAnswer answer = call["node"].is_null() ? call.admin().ask_leader(request)

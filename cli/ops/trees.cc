@@ -35,7 +35,7 @@ std::string policy_text(const Json& answer) {
     text += answer["inherited"].flag() ? " (inherited)\n" : "\n";
     for (const Json& some : answer["waiting"].items()) {
         text += "  in the whole cluster " + count_text(some["chunks"].number(), "chunk") +
-                " to be coded, waiting for " + printable(some["for"].text()) + "\n";
+                " to be erasure-coded, waiting for " + printable(some["for"].text()) + "\n";
     }
     return text;
 }

@@ -49,10 +49,11 @@ private:
         if (now.json["safe_to_stop"].flag()) {
             if (cluster.json["raft"]["leader_id"].text() != name_) return "";
             const ApiAnswer handed = call_.ask("POST /raft/transfer-leadership");
-            return handed.is_ok() ? "it has just handed over" : handed.error_text();
+            return handed.is_ok() ? "it has just transferred leadership" : handed.error_text();
         }
         if (call_["anyway"].flag()) return "";
-        return now.json["stop_reason"].text() + " (with --anyway programs wait for it)";
+        return now.json["stop_reason"].text() +
+               " (--anyway restarts it regardless, and clients wait)";
     }
 
     std::string has_started_again() {
@@ -64,16 +65,16 @@ private:
             const ApiAnswer given = is_told_ ? ApiAnswer() : call_.admin().ask(address_, order);
             is_told_ = given.is_ok();
             is_final_ = given.status == 403 || given.status == 409;
-            return given.is_ok() ? "it has not ended" : given.error_text();
+            return given.is_ok() ? "it has not stopped" : given.error_text();
         }
-        return format("it has not come back: see its log on {}", host_of(address_));
+        return format("it has not restarted: see its log on {}", host_of(address_));
     }
 
     // A metad has applied all that was committed when it came back. A chunkd has got the writes
     // that it missed.
     std::string has_caught_up() {
         const ApiAnswer health = call_.admin().ask(address_, {"GET", "/health"});
-        if (!health.is_ok()) return "it does not serve: see its log on " + host_of(address_);
+        if (!health.is_ok()) return "it is not ready: see its log on " + host_of(address_);
         if (is_metad()) {
             if (committed_ == 0)
                 committed_ = call_.ask("GET /raft/status").json["commit_index"].number();
@@ -84,8 +85,9 @@ private:
         const ApiAnswer cluster = call_.ask("GET /cluster/status");
         if (!cluster.is_ok()) return cluster.error_text();
         const uint64_t lacking = cluster.json["data"]["short"].number();
-        return lacking <= short_before_ ? ""
-                                        : "copies are lacking of " + count_text(lacking, "chunk");
+        return lacking <= short_before_
+                   ? ""
+                   : "replicas are missing for " + count_text(lacking, "chunk");
     }
 
     Call& call_;
@@ -101,11 +103,13 @@ std::string format_text(const Json& cluster) {
     const std::string has = format("the cluster has format {}", now);
     if (newest == now) return has + "\n";
     if (!cluster["hindrance"].is_null())
-        return format("{}; {} waits: {}\n", has, newest, cluster["hindrance"].text());
-    return format("{}, so you can still go back. It gets {} in {}, or by: lumeofs upgrade finish\n",
-                  has,
-                  newest,
-                  time_text(static_cast<Nanos>(cluster["rises_in_seconds"].number()) * kSecond));
+        return format("{}; format {} is pending: {}\n", has, newest, cluster["hindrance"].text());
+    return format(
+        "{}, so you can still downgrade. It moves to format {} in {}, or when you run: lumeofs "
+        "upgrade finish\n",
+        has,
+        newest,
+        time_text(static_cast<Nanos>(cluster["rises_in_seconds"].number()) * kSecond));
 }
 
 // By order: one that was merely stopped has that state, too.
@@ -115,10 +119,11 @@ bool is_in_maintenance(Call& call, const Json& node) {
 }
 
 int stop_upgrade(Call& call, const std::string& why) {
-    return call.complain(api_error(409,
-                                   "conflict",
-                                   "no further node is restarted. " + why,
-                                   "lumeofs upgrade status; mend it, and repeat this command"));
+    return call.complain(
+        api_error(409,
+                  "conflict",
+                  "no further node will be restarted. " + why,
+                  "lumeofs upgrade status; fix the problem and repeat this command"));
 }
 
 }  // namespace
@@ -166,7 +171,7 @@ int upgrade(Call& call) {
                      time_text(time_now() - began)));
     }
     return call.tell("GET /upgrade", [&due](const Json& cluster) {
-        return (due.empty() ? "each node runs what is installed on it\n" : "") +
+        return (due.empty() ? "every node is running its installed release\n" : "") +
                format_text(cluster);
     });
 }

@@ -27,14 +27,15 @@ int tell_rebalance(Call& call, std::string_view route) {
     const auto status = [&call] { return call.ask("GET /rebalance/status"); };
     return call.tell(call.follow(call.ask(route), status), [](const Json& task) {
         return format(
-                   "{}\nchunks fill {:.2f} % of the emptiest chunkd and {:.2f} % of the fullest\n",
+                   "{}\nchunks fill {:.2f} % of the emptiest chunk server and {:.2f} % of the "
+                   "fullest\n",
                    task_text(task),
                    task["least_percent"].real(),
                    task["most_percent"].real()) +
                (task["done"].number() == 0
                     ? ""
                     : count_text(task["done"].number(), "chunk") +
-                          " moved; old copies go into the trash after a minute: see lumeofs gc\n");
+                          " moved; old replicas go to the trash after a minute: see lumeofs gc\n");
     });
 }
 
@@ -43,7 +44,7 @@ int tell_garbage(Call& call, std::string_view route) {
     const auto status = [&call] { return call.ask("GET /gc/status"); };
     return call.tell(call.follow(begun, status), [&begun](const Json& task) {
         return task_text(task) + "\n" +
-               table_text(Rows{{"deleted or moved copies",
+               table_text(Rows{{"deleted or moved replicas",
                                 format("{} with {}; kept for {} h, unless --now",
                                        task["copies_waiting"].text(),
                                        size_text(task["bytes_waiting"].number()),
@@ -69,7 +70,7 @@ int tell_scrub(Call& call, std::string_view route) {
         last = status();
     }
     const auto show = [](const Json& task) {
-        return format("{}\n{} read, {}, {} mended\n",
+        return format("{}\n{} read, {}, {} repaired\n",
                       task_text(task),
                       count_text(task["done"].number(), "chunk"),
                       count_text(task["bad_blocks"].number(), "bad block"),

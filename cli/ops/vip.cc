@@ -63,10 +63,8 @@ Result<VipPlan> plan_vip(Call& call) {
     in_addr parsed;
     if (inet_pton(AF_INET, plan.vip.c_str(), &parsed) != 1 ||
         parse_number(plan.length).value_or(0) - 1 >= 32) {
-        return bad_vip(
-            "--vip takes an address with the length of its network, such as "
-            "10.1.2.140/24; not '" +
-            given + "'");
+        return bad_vip("--vip takes an address with a prefix length, such as 10.1.2.140/24; not '" +
+                       given + "'");
     }
     plan.config_file = (call["etc"].is_null() ? std::string(auth::kKeyDirectory)
                                               : absolute_path(call["etc"].text())) +
@@ -76,7 +74,7 @@ Result<VipPlan> plan_vip(Call& call) {
     if (!plan.config.is_object())
         return bad_vip(plan.config_file + " cannot be read: run this as root on a metad's host");
     if (plan.config["http_port"].text() == "0")
-        return bad_vip("keepalived asks by HTTP who leads: take \"http_port\": 0 out of " +
+        return bad_vip("keepalived finds the leader over HTTP: remove \"http_port\": 0 from " +
                        plan.config_file);
     LFS_ASSIGN(plan.own, ipv4_of(plan.config["address"].text()));
     LFS_ASSIGN(plan.interface, interface_of(plan.own));
@@ -84,7 +82,8 @@ Result<VipPlan> plan_vip(Call& call) {
     if (!group.is_ok()) return Status(Errc::unavailable, group.error_text());
     for (const Json& member : group.json["members"].items()) {
         LFS_ASSIGN(const std::string host, ipv4_of(host_of(member["address"].text())));
-        if (host == plan.vip) return bad_vip(host + " is a metad's own address: take a free one");
+        if (host == plan.vip)
+            return bad_vip(host + " is a metadata server's own address: choose an unused one");
         plan.metads.push_back(host);
     }
     std::ranges::sort(plan.metads);
@@ -164,19 +163,19 @@ bool rewrite_config(const std::string& file, const Json& config) {
 Result<std::string> install_vip(VipPlan plan) {
     if (const auto old = read_whole_file(kKeepalivedFile); old && !old->starts_with(kOurMark)) {
         return bad_vip(
-            format("{} is somebody else's, and stays. Add to it what this command prints "
-                   "without --install, or move it away",
+            format("{} was not written by LumeoFS and was left unchanged. Add the output of this "
+                   "command without --install to it, or move it away",
                    kKeepalivedFile));
     }
     LFS_TRY(make_directories(parent_dir(kKeepalivedFile)));
     if (!write_whole_file(kKeepalivedFile, keepalived_text(plan)))
-        return Status(Errc::io, format("cannot write {}: be root", kKeepalivedFile));
+        return Status(Errc::io, format("cannot write {}: run as root", kKeepalivedFile));
     if (!rewrite_config(plan.config_file, plan.config.set("vip_address", plan.vip)))
         return Status(Errc::io, "cannot write " + plan.config_file);
     return format(
-        "{} is written, and {} has \"vip_address\"\n"
+        "wrote {}, and {} has \"vip_address\"\n"
         "next: systemctl restart keepalived\n"
-        "when all metads' hosts have that: lumeofs upgrade --all",
+        "after doing this on all metadata servers: lumeofs upgrade --all",
         kKeepalivedFile,
         plan.config_file);
 }

@@ -36,7 +36,7 @@ ApiAnswer await_volume(Call& call, ApiAnswer now) {
     for (int unled = 0; now.is_ok() && !now.json["settled"].flag();) {
         unled = now.json["leader_id"].is_null() ? unled + 1 : 0;
         if (unled > kLooksWithoutLeader)
-            return api_error(503, "unavailable", "nobody leads the volume", "lumeofs status");
+            return api_error(503, "unavailable", "the volume has no leader", "lumeofs status");
         if (const Json why = now.json["hindrance"]; !why.is_null())
             return api_error(409, "conflict", why.text(), "lumeofs volume query");
         look_again_later(kSecond / 10);
@@ -60,7 +60,7 @@ std::string volume_text(const Json& volume) { return volumes_text({volume}); }
 int list_volumes(Call& call) {
     return call.tell("GET /volumes version", [](const Json& map) {
         return volumes_text(map["items"].items()) +
-               format("version {} of the map; * leads\n", map["version"].text());
+               format("volume map version {}; * marks the leader\n", map["version"].text());
     });
 }
 
@@ -96,7 +96,7 @@ int move_volume(Call& call) {
     if (last.is_ok() && wanted_metads(last.json) != wanted_metads(begun.json))
         return call.complain(api_error(409,
                                        "conflict",
-                                       "a later change has sent the volume elsewhere",
+                                       "a later command moved the volume elsewhere",
                                        "lumeofs volume history"));
     return call.tell(last, volume_text);
 }

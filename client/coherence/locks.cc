@@ -269,8 +269,8 @@ void Locks::drop_held(InodeId ino) {
     for (const Lock& one : std::exchange(files_[ino].held, {})) {
         if (planted_bug("client.lost_lock_forgotten") || !lost_.add(ino, one)) continue;
         LFS_LOG(error,
-                "process {0} has lost its lock on inode {1}, by `lumeofs client break` or with its "
-                "session: it gets EIO for all changes until it closes that file",
+                "process {0} has lost its lock on inode {1} through `lumeofs client break` or the "
+                "end of its session: all its changes fail with EIO until it closes that file",
                 one.pid,
                 ino.value);
     }

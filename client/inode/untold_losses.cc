@@ -8,7 +8,7 @@ namespace {
 
 constexpr size_t kInodesNoted = 64 * 1024;
 
-Status names_lost() { return Status(Errc::io, "changes of names were lost"); }
+Status names_lost() { return Status(Errc::io, "directory changes were lost"); }
 
 }  // namespace
 

@@ -194,15 +194,16 @@ void NameLog::drop_all(const Status& why) {
     while (!entries_.empty()) dropped.push_back(pop());
     if (changes > 0) {
         LFS_LOG(error,
-                "the last {} changes of names are lost, and fsync will say so: {}",
+                "the last {} directory changes are lost, and fsync will report it: {}",
                 changes,
-                why.code() == Errc::recall ? "others have gone on while this mount was away"
-                                           : why.to_string());
+                why.code() == Errc::recall
+                    ? "other clients took over while this mount was disconnected"
+                    : why.to_string());
         ++losses_;
         changes_lost_ += changes;
         on_lost_(dropped);
     }
-    wake(changes > 0 ? Status(Errc::io, "earlier changes of names were lost") : Status());
+    wake(changes > 0 ? Status(Errc::io, "earlier directory changes were lost") : Status());
     const Errc again = why.code() == Errc::no_session ? Errc::no_session : Errc::recall;
     for (const Entry& entry : dropped) {
         if (entry.done) entry.done({Status(again), {}});

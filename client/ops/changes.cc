@@ -89,7 +89,7 @@ void Changes::go_on(const ChangePtr& change) {
     NameLog& log = names_.log();
     NameCache& cache = names_.cache();
     if (log.losses() != change->losses)
-        return change->done({Status(Errc::io, "earlier changes of names were lost"), {}});
+        return change->done({Status(Errc::io, "earlier directory changes were lost"), {}});
     const auto again = [=, this] { go_on(change); };
     const auto* rename = change->op.AsRename();
     const bool data_first =

@@ -73,9 +73,12 @@ void Names::start(const std::string& subdir, StatusDone done) {
                 options_.subdir_is_in_export ? subdir : path_below(exported->path, subdir);
             if (inside) return start(*inside, done);
             const std::string& path = exported->path;
-            return done(Status(
-                Errc::acces,
-                fmt::format("{} opens {}: mount HOST:{} or below it", exported->of, path, path)));
+            return done(
+                Status(Errc::acces,
+                       fmt::format("{} gives access to {}: mount HOST:{} or a directory under it",
+                                   exported->of,
+                                   path,
+                                   path)));
         }
         if (!attr.is_ok()) return done(attr.status());
         if (!S_ISDIR(attr->mode)) return done(Status(Errc::notdir));

@@ -37,14 +37,14 @@ bool is_final(Errc code) {
 }  // namespace
 
 Status every_copy_lost(uint64_t chunk) {
-    LFS_LOG(error, "every copy of chunk {} is lost", chunk);
-    return Status(Errc::io, "every copy of chunk " + std::to_string(chunk) + " is lost");
+    LFS_LOG(error, "every replica of chunk {} is lost", chunk);
+    return Status(Errc::io, "every replica of chunk " + std::to_string(chunk) + " is lost");
 }
 
 Status every_copy_damaged(uint64_t chunk) {
-    LFS_LOG(error, "chunk {} has a block that is damaged on every member", chunk);
+    LFS_LOG(error, "chunk {} has a block that is damaged in every replica", chunk);
     return Status(Errc::io,
-                  "a block of chunk " + std::to_string(chunk) + " is damaged on every member");
+                  "a block of chunk " + std::to_string(chunk) + " is damaged in every replica");
 }
 
 wire::ChunkGrantT ChunkRef::to_read() const {

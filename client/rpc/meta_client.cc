@@ -309,7 +309,7 @@ void MetaClient::resend_all() {
 }
 
 std::string MetaClient::waits_for() const {
-    if (!refusal().empty()) return "a metad that lets it in: " + refusal();
+    if (!refusal().empty()) return "a metad that accepts this client: " + refusal();
     if (!ready()) {
         return session_.number == 0
                    ? "a metadata leader that opens a session"

@@ -211,7 +211,7 @@ void MetaClient::on_probe(size_t at, uint64_t number, bool attach, Nanos sent, R
     if (answer.status.is_ok() && answer.reply.group != 0) return go_to_group(answer.reply);
     const bool wants_other = !options_.volume.empty() && options_.volume != kDefaultVolume;
     if (answer.status.is_ok() && wants_other && group_ == 0)
-        answer.status = Status(Errc::not_found, "this cluster's release has no volumes");
+        answer.status = Status(Errc::not_found, "this cluster's release does not support volumes");
     const Errc code = answer.status.code();
     if (answer.status.is_ok()) {
         learn(answer.reply);
@@ -288,7 +288,8 @@ void MetaClient::Session::extend(Nanos sent, const wire::MetaReplyT& reply) {
 }
 
 void MetaClient::session_lost() {
-    LFS_LOG(warn, "session {} was ended by the cluster: what was in doubt fails", session_.number);
+    LFS_LOG(
+        warn, "session {} was ended by the cluster: unconfirmed operations fail", session_.number);
     ++counts_.sessions_lost;
     session_ = new_session();
     slots_.reset();

@@ -113,8 +113,8 @@ void AdminClient::seek(const std::shared_ptr<Search>& search, const std::string&
         found.anybody |= metad;
         if (answer.status == 403) found.refusal = answer;
         if (!found.reasons.empty()) found.reasons += "; ";
-        found.reasons += metad                  ? address + " does not lead"
-                         : answer.status == 404 ? address + " is no metad"
+        found.reasons += metad                  ? address + " is not the leader"
+                         : answer.status == 404 ? address + " is not a metadata server"
                                                 : answer.error_text();
         seek(search, answer.json["leader_address"].text());
         for (const Json& peer : answer.json["peers"].items()) seek(search, peer.text());
@@ -127,7 +127,7 @@ void AdminClient::seek(const std::shared_ptr<Search>& search, const std::string&
 }
 
 ApiAnswer AdminClient::ask_leader(const ApiRequest& request, Nanos patience, Json* leader) {
-    if (metads_.empty()) return api_error(503, "no_leader", "no metad is known");
+    if (metads_.empty()) return api_error(503, "no_leader", "no metadata server is known");
     RealLoop& loop = running_->loop;
     const Nanos deadline = loop.now() + patience;
     for (Nanos pause = 0;; pause = kSeekAgain) {
@@ -150,7 +150,7 @@ ApiAnswer AdminClient::ask_leader(const ApiRequest& request, Nanos patience, Jso
         } else if (!found.anybody || loop.now() + kSeekAgain > deadline) {
             return api_error(503,
                              "no_leader",
-                             "no metad leader could be asked (" + found.reasons + ")",
+                             "cannot reach a metadata leader (" + found.reasons + ")",
                              found.anybody ? "lumeofs status" : "");
         }
     }

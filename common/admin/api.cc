@@ -120,7 +120,8 @@ ApiAnswer api_error(const Status& status) {
 }
 
 ApiAnswer not_leader(const std::string& leader) {
-    ApiAnswer answer = api_error(503, "no_leader", "this metad does not lead", "lumeofs status");
+    ApiAnswer answer =
+        api_error(503, "no_leader", "this metad is not the leader", "lumeofs status");
     if (!leader.empty()) answer.json.set("leader_address", leader);
     return answer;
 }

@@ -25,7 +25,7 @@ ApiAnswer unreachable(const std::string& address, const Status& why) {
 ApiAnswer answer_of(const std::string& address, const RpcReply& reply, Nanos patience) {
     if (reply.status.code() == Errc::timeout) {
         return api_error(
-            503, "unreachable", address + " has not answered for " + time_text(patience));
+            503, "unreachable", address + " has not responded for " + time_text(patience));
     }
     if (reply.status.code() == Errc::unavailable)
         return not_leader("");  // dropped with a leadership

@@ -65,23 +65,23 @@ Json slow_json(const RequestStats::Slow& slow) {
 }
 
 Metrics::Metrics(std::string node, const RequestStats& requests) : node_(std::move(node)) {
-    gauge("build_info", "The release that runs", 1, {{"release", own_release().name}});
+    gauge("build_info", "Running release", 1, {{"release", own_release().name}});
     uint64_t errors = 0;
     for (const auto& [name, one] : requests.operations()) {
         const std::string op = operation_name(name);
-        const char* help = "Requests of clients that were answered";
+        const char* help = "Completed client requests";
         const uint64_t good = one.times.ever().count - one.errors;
         counter("requests_total", help, good, {{"op", op}, {"result", "ok"}});
         counter("requests_total", help, one.errors, {{"op", op}, {"result", "error"}});
         histogram("request_duration_seconds",
-                  "From a request to its answer",
+                  "Time from a request to its response",
                   one.times.ever(),
                   {{"op", op}});
         errors += one.errors;
     }
     counter("rpc_errors_total", "Requests that this daemon could not serve", errors);
     if (const Timings* turns = requests.loop().turns()) {
-        histogram("loop_turn_duration_seconds", "One task of the loop", turns->ever());
+        histogram("loop_turn_duration_seconds", "Duration of an event loop task", turns->ever());
     }
 }
 

@@ -22,8 +22,9 @@ Json judge_group(const std::vector<ApiAnswer>& metads) {
         if (!metad.is_ok()) {
             next.push_back(
                 {{"text",
-                  "start the metad at " + own["address"].text() + ", or see why it is silent"},
-                 {"command", "ssh " + host_of(own["address"].text()) + " pgrep -a lumeofs"}});
+                  "start the metadata server at " + own["address"].text() + " if it is stopped"},
+                 {"command",
+                  "ssh " + host_of(own["address"].text()) + " systemctl start lumeofs-metad"}});
         } else if (!own["trouble"].is_null()) {
             // A metad that has the data knows what comes first.
             next.insert(has_log ? next.begin() : next.end(),
@@ -32,15 +33,17 @@ Json judge_group(const std::vector<ApiAnswer>& metads) {
         }
     }
     if (next.empty())
-        next.push_back({{"text", "they may not reach each other"}, {"command", "lumeofs doctor"}});
+        next.push_back(
+            {{"text", "check that they can reach each other"}, {"command", "lumeofs doctor"}});
     if (2 * std::ranges::count_if(metads, has_metadata) <= std::ssize(metads)) {
-        next.push_back({{"text", "if most or all metads are lost for good, see docs/BACKUP.md"},
-                        {"command", Json()}});
+        next.push_back(
+            {{"text", "if most or all metadata servers are permanently lost, see docs/BACKUP.md"},
+             {"command", Json()}});
     }
     const Json problem = {{"code", kKind->code},
                           {"severity", "critical"},
                           {"title",
-                           fmt::format("no metad leads; {} of {} answer",
+                           fmt::format("there is no metadata leader; {} of {} servers respond",
                                        std::ranges::count_if(metads, &ApiAnswer::is_ok),
                                        metads.size())},
                           {"age_seconds", age},

@@ -64,10 +64,10 @@ void restart(Loop& loop, const ApiRequest& request, const ApiDone& done) {
         return done(api_error(409, "conflict", "this daemon has no process of its own"));
     const Json start = request.arguments["start"];
     if (!start.is_null() && start.text() != std::to_string(start_id()))
-        return done({200, {{"message", "that start has ended already"}}});
+        return done({200, {{"message", "the server has already restarted"}}});
     find_installed(loop, [&loop, done](const Result<Release>& found) {
         if (!found) return done(api_error(409, "conflict", found.status().text()));
-        done({202, {{"message", "it ends, and starts again as release " + found->name}}});
+        done({202, {{"message", "restarting as release " + found->name}}});
         loop.after(kAnswerLeaves, ask_for_restart);
     });
 }

@@ -69,7 +69,7 @@ void Router::add(std::string_view route, Right right, Handler handler) {
 
 void Router::on_request(const RpcRequest& request, const RpcPeer& from) {
     if (request.body.size() > 2 * kMaxArgumentBytes) {
-        return request.responder.reply(Status(Errc::toobig, "the question is too long"));
+        return request.responder.reply(Status(Errc::toobig, "the request is too long"));
     }
     const auto message = wire::decode<wire::AdminRequest>(request.body);
     if (!message) return request.responder.reply(message.status());
@@ -128,8 +128,10 @@ void Router::run(const Route& route, const ApiRequest& request, const ApiDone& d
     }
     if (right_of(request.from.role) < route.right) {
         const std::string_view role = role_name(request.from.role);
-        return done(api_error(
-            403, "forbidden", fmt::format("{} is not for the role {}", request.path, role)));
+        return done(
+            api_error(403,
+                      "forbidden",
+                      fmt::format("{} is not permitted for the role {}", request.path, role)));
     }
     if (!request.is_order() || request.is_about_login()) return route.handler(request, done);
     const bool bare = request.arguments.keys().empty();

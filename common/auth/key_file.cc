@@ -30,7 +30,7 @@ Result<std::string> read_private_file(const std::string& path) {
     struct stat info = {};
     if (stat(path.c_str(), &info) != 0 || access(path.c_str(), R_OK) != 0)
         return wrong_file(path, fmt::format("cannot be read: {}", std::strerror(errno)));
-    if (!S_ISREG(info.st_mode)) return wrong_file(path, "is no regular file");
+    if (!S_ISREG(info.st_mode)) return wrong_file(path, "is not a regular file");
     if ((info.st_mode & 077) != 0) {
         const mode_t mode = info.st_mode & 07777;
         return wrong_file(path,
@@ -75,7 +75,7 @@ Result<Tokens> read_key_file_as_guest(const std::string& path, std::initializer_
     const Role wanted = *roles.begin();
     return wrong_file(
         path,
-        fmt::format("has key {} of the role {}, and this needs one of {}: {}",
+        fmt::format("has key {} with the role {}, but the role {} is required: {}",
                     key.id,
                     role_name(key.role),
                     role_name(wanted),

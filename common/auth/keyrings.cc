@@ -31,7 +31,7 @@ Status Keyring::hold(const Token& token) {
     alike.secret = token.secret;
     const Token* held = of(token.generation);
     if (token != (held ? *held : alike))
-        return Status(Errc::inval, "that is no further generation of this key");
+        return Status(Errc::inval, "that is not a newer generation of this key");
     Tokens more = tokens_;
     if (!held) more.push_back(token);
     return change(std::move(more));
@@ -125,7 +125,7 @@ void TokenKeys::take(const wire::KeysGivenT& given) {
     tickets_until_ = given.tickets_until;
     const Status kept = given.token.empty() ? retire_below(given.oldest) : take_token(given.token);
     if (std::exchange(trouble_, std::string(kept.text())) != kept.text() && !kept.is_ok())
-        LFS_LOG(error, "the key is not renewed: {}", kept.text());
+        LFS_LOG(error, "cannot renew the key: {}", kept.text());
 }
 
 // Only a chunkd is called, and so needs its older generations.

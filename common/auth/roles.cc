@@ -66,7 +66,7 @@ Status check_role(Role caller, Role listener, uint16_t method) {
         return Status(Errc::nosys,
                       fmt::format("a {} has no method {}", role_name(listener), method));
     return Status(Errc::perm,
-                  fmt::format("method {} of a {} is not for the role {}",
+                  fmt::format("method {} of a {} is not permitted for the role {}",
                               method,
                               role_name(listener),
                               role_name(caller)));

@@ -118,7 +118,8 @@ Status TlsChannel::failure(int result) {
     if (SSL_get_error(ssl_.get(), result) == SSL_ERROR_WANT_READ) return ok_status();
     const char* reason = ERR_reason_error_string(ERR_peek_error());
     ERR_clear_error();
-    return Status(Errc::protocol, std::string("TLS: ") + (reason ? reason : "it was ended"));
+    return Status(Errc::protocol,
+                  std::string("TLS: ") + (reason ? reason : "the connection was closed"));
 }
 
 Result<bool> TlsChannel::shake() {
@@ -127,7 +128,8 @@ Result<bool> TlsChannel::shake() {
         LFS_TRY(failure(result));
         return false;
     }
-    if (SSL_session_reused(ssl_.get()) != 1) return Status(Errc::protocol, "TLS: without our key");
+    if (SSL_session_reused(ssl_.get()) != 1)
+        return Status(Errc::protocol, "TLS: the peer did not use our key");
     return true;
 }
 
@@ -157,7 +159,7 @@ Status TlsChannel::seal(View plain, Bytes* out) {
     output_ = &own_output_;
     if (sealed) return ok_status();
     ERR_clear_error();
-    return Status(Errc::protocol, "TLS: nothing can be sealed any more");
+    return Status(Errc::protocol, "TLS: cannot encrypt any more data");
 }
 
 }  // namespace lumeofs::auth

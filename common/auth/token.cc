@@ -84,12 +84,12 @@ Result<Token> parse_token(std::string_view line) {
     line = line.substr(0, line.find_last_not_of(kSpace) + 1);
     const std::vector<std::string_view> parts = parts_of(line);
     if (parts.empty() || parts[0] != "lfs1")
-        return Status(Errc::config, "this is no key: a key is one line that begins with lfs1.");
+        return Status(Errc::config, "invalid key: a key is one line that begins with lfs1.");
     if (parts.size() != kTokenParts || parts.back() != check_of(line.substr(0, line.rfind('.'))))
-        return Status(Errc::config, "the key is cut or mistyped: copy its whole line again");
+        return Status(Errc::config, "the key is truncated or mistyped: copy the whole line again");
     const std::optional<Token> token = token_of(parts);
     if (!token || token_line(*token) != line)
-        return Status(Errc::config, "the key is of a kind that this release does not know");
+        return Status(Errc::config, "this release does not support this type of key");
     return *token;
 }
 

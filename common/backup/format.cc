@@ -74,7 +74,7 @@ Status Decoder::append(size_t count, Bytes* to) {
     LFS_ASSIGN(const size_t got, read_(offset_, MutableView(*to).last(count)));
     offset_ += got;
     if (got == count) return {};
-    return Status(Errc::corrupt, fmt::format("it is not whole: it ends at byte {}", offset_));
+    return Status(Errc::corrupt, fmt::format("it is truncated at byte {}", offset_));
 }
 
 Status Decoder::check_sum(View bytes) {
@@ -87,7 +87,7 @@ Result<Head> Decoder::head() {
     Bytes bytes;
     LFS_TRY(append(kMagic.size() + sizeof kRevision, &bytes));
     if (!as_text(bytes).starts_with(kMagic))
-        return Status(Errc::corrupt, "it is no backup of LumeoFS");
+        return Status(Errc::corrupt, "it is not a LumeoFS backup");
     if (const auto found = get_le<uint32_t>(bytes.data() + kMagic.size()); found != kRevision) {
         return Status(Errc::config,
                       fmt::format("it has format revision {}, this program knows {}: it is "
@@ -122,7 +122,7 @@ Result<Bytes> Decoder::piece() {
     }
     LFS_ASSIGN(const size_t more, read_(offset_, bytes));
     if (more == 0) return out;
-    return Status(Errc::corrupt, fmt::format("something follows its end at byte {}", offset_));
+    return Status(Errc::corrupt, fmt::format("unexpected data after its end at byte {}", offset_));
 }
 
 void append_command(View command, Bytes* piece) {

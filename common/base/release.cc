@@ -7,17 +7,17 @@ namespace lumeofs {
 
 Status Release::check_format(uint64_t format) const {
     if (format >= oldest_format && format <= newest_format) return ok_status();
-    return Status(Errc::config,
-                  fmt::format("the cluster has format {}, and release {} works in {} to {}: {}",
-                              format,
-                              name,
-                              oldest_format,
-                              newest_format,
-                              format > newest_format
-                                  ? "install the release of the other nodes. There is no way "
-                                    "back once an upgrade is finished"
-                                  : "bring all nodes to the release in between first, and run "
-                                    "`lumeofs upgrade finish`"));
+    return Status(
+        Errc::config,
+        fmt::format("the cluster has format {}, but release {} supports {} to {}: {}",
+                    format,
+                    name,
+                    oldest_format,
+                    newest_format,
+                    format > newest_format ? "install the release that the other nodes run. A "
+                                             "finished upgrade cannot be rolled back"
+                                           : "upgrade all nodes to the intermediate release first, "
+                                             "and run `lumeofs upgrade finish`"));
 }
 
 }  // namespace lumeofs

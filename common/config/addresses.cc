@@ -23,10 +23,10 @@ Result<std::string> parse_one(std::string_view text) {
         const char* end = number.data() + number.size();
         const auto parsed = std::from_chars(number.data(), end, port);
         if (parsed.ec != std::errc() || parsed.ptr != end || port < 1 || port > 65535) {
-            return Status(Errc::config, "'" + number + "' is no port");
+            return Status(Errc::config, "'" + number + "' is not a valid port");
         }
     }
-    if (host.empty()) return Status(Errc::config, "a host is empty");
+    if (host.empty()) return Status(Errc::config, "a host name is empty");
     return host + ":" + std::to_string(port);
 }
 
@@ -57,7 +57,7 @@ Result<Source> parse_source(std::string_view text) {
     source.path = text.substr(slash);
     if (text[colon + 1] != '@') return source;
     source.volume = text.substr(colon + 2, slash - colon - 2);
-    if (source.volume.empty()) return wrong("no volume is named behind the @");
+    if (source.volume.empty()) return wrong("the volume name after @ is missing");
     return source;
 }
 

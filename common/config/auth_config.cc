@@ -18,13 +18,14 @@ std::string path_in(JsonConfig& json, std::string_view key, const std::string& u
 
 Status AuthConfig::explained(const Status& why, std::string_view cure) const {
     if (unsaid.empty()) return why;
-    return Status(Errc::config,
-                  fmt::format("\"address\" is {}, which others can reach, and there is no key: {}. "
-                              "Make one: {}   (to let everybody in: \"auth\": {{\"mode\": "
-                              "\"none\"}})",
-                              unsaid,
-                              why.text(),
-                              cure));
+    return Status(
+        Errc::config,
+        fmt::format(
+            "\"address\" is {}, which other hosts can reach, but there is no key: {}. Create one: "
+            "{}   (to disable authentication: \"auth\": {{\"mode\": \"none\"}})",
+            unsaid,
+            why.text(),
+            cure));
 }
 
 AuthConfig read_auth(JsonConfig& json, const std::string& address, const std::string& usual_file) {
@@ -42,7 +43,7 @@ AuthConfig read_auth(JsonConfig& json, const std::string& address, const std::st
     if (json.has("tls")) {
         JsonConfig tls = json.section("tls");
         config.tls_files = {path_in(tls, "cert_file", ""), path_in(tls, "key_file", "")};
-        if (tls.has("ca_file")) tls.refuse("ca_file", "left out: callers show tokens");
+        if (tls.has("ca_file")) tls.refuse("ca_file", "omitted: clients authenticate with tokens");
     }
     return config;
 }

@@ -75,7 +75,7 @@ std::string advice(std::string_view key, const std::set<std::string, std::less<>
         least = far;
         nearest = &one;
     }
-    return nearest ? fmt::format("did you mean \"{}\"?", *nearest) : "the keys here are: " + all;
+    return nearest ? fmt::format("did you mean \"{}\"?", *nearest) : "valid keys are: " + all;
 }
 
 std::string whole_number(std::string_view unit, uint64_t low, uint64_t high) {
@@ -156,8 +156,7 @@ Result<JsonConfig> JsonConfig::parse(std::string_view text, std::string file_nam
         return Status(Errc::config, file->name + ": must be one JSON object");
     }
     if (!twice.empty()) {
-        return Status(Errc::config,
-                      fmt::format("{}: \"{}\" stands there twice", file->name, twice));
+        return Status(Errc::config, fmt::format("{}: \"{}\" appears twice", file->name, twice));
     }
     file->nodes.push_back(Node{&file->root, "", {}});
     Node* root = &file->nodes.back();
@@ -265,7 +264,7 @@ std::vector<std::string> JsonConfig::required_texts(std::string_view key) {
     std::vector<std::string> found = texts(key);
     bool fits = !found.empty();
     for (const std::string& one : found) fits = fits && !one.empty();
-    if (!fits) refuse(key, "a string that is not empty, or a list of such");
+    if (!fits) refuse(key, "a non-empty string or a list of non-empty strings");
     return found;
 }
 

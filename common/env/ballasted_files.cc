@@ -73,7 +73,7 @@ bool BallastedFiles::make_room(uint64_t bytes) {
     const std::lock_guard guard(mutex_);
     if (ballast_.held() == 0 || ballast_.held() < bytes) return false;
     const Result<bool> given = ballast_.give(std::min(ballast_.held(), std::max(bytes, kRoomStep)));
-    if (!given) LFS_LOG(error, "the ballast cannot be used: {}", given.status().to_string());
+    if (!given) LFS_LOG(error, "the reserved space cannot be used: {}", given.status().to_string());
     return given && *given;
 }
 

@@ -116,7 +116,7 @@ void begin_anew(char** argv, const char* program) {
     constexpr unsigned int kFirst = 3;
     close_range(kFirst, UINT32_MAX, CLOSE_RANGE_CLOEXEC);
     execv(program, argv);
-    std::perror("lumeofs: cannot begin anew");
+    std::perror("lumeofs: cannot restart");
     _exit(kExitFailure);
 }
 

@@ -95,8 +95,8 @@ Status HttpCompanion::listen(const std::string& host, HttpPort port) {
     if (error == 0) return ok_status();
     return Status(
         Errc::config,
-        fmt::format("cannot listen for HTTP on {}:{}: {}. \"address\" must be one of this "
-                    "host, \"http_port\" a free port, or 0 for no HTTP",
+        fmt::format("cannot listen for HTTP on {}:{}: {}. \"address\" must belong to this host, "
+                    "and \"http_port\" must be a free port, or 0 to disable HTTP",
                     host,
                     port.number,
                     std::strerror(error)));
@@ -121,7 +121,8 @@ void HttpCompanion::spawn() {
     int ends[2];
     if (pipe2(ends, O_CLOEXEC) != 0) return try_again(std::strerror(errno));
     const std::string line = (given_key_ = key()) + "\n";
-    if (write(ends[1], line.data(), line.size()) < 0) LFS_LOG(warn, "lumeofs-http gets no key");
+    if (write(ends[1], line.data(), line.size()) < 0)
+        LFS_LOG(warn, "cannot pass the key to lumeofs-http");
     posix_spawn_file_actions_t files;
     posix_spawn_file_actions_init(&files);
     posix_spawn_file_actions_adddup2(&files, ends[0], STDIN_FILENO);
@@ -149,14 +150,14 @@ void HttpCompanion::look() {
     }
     // Any child: a metad that has begun anew has the one of its former self, too.
     if (waitpid(-1, &status, WNOHANG) != pid_) return trouble_.clear();
-    try_again(WIFSIGNALED(status) ? fmt::format("it ended by signal {}", WTERMSIG(status))
-                                  : fmt::format("it ended with status {}", WEXITSTATUS(status)));
+    try_again(WIFSIGNALED(status) ? fmt::format("it was killed by signal {}", WTERMSIG(status))
+                                  : fmt::format("it exited with status {}", WEXITSTATUS(status)));
 }
 
 void HttpCompanion::try_again(const std::string& why) {
     pid_ = 0;
     if (life_line_ >= 0) close(std::exchange(life_line_, -1));
-    if (std::exchange(trouble_, why) != why) LFS_LOG(warn, "lumeofs-http does not run: {}", why);
+    if (std::exchange(trouble_, why) != why) LFS_LOG(warn, "lumeofs-http is not running: {}", why);
     if (loop_.now() - started_ > kLongestPause) pause_ = kSecond;
     timer_.start(pause_, [this] { spawn(); });
     pause_ = std::min(2 * pause_, kLongestPause);

@@ -22,7 +22,8 @@ void* of_profiler(const char* name) {
 }  // namespace
 
 Status begin_cpu_profile() {
-    if (g_profile >= 0) return Status(Errc::busy, "a profile is being taken: ask when it is done");
+    if (g_profile >= 0)
+        return Status(Errc::busy, "a profile is already being taken: try again later");
     const auto start = reinterpret_cast<int (*)(const char*)>(of_profiler("ProfilerStart"));
     if (start == nullptr) {
         return Status(Errc::nosys, "profiles need a library: apt install libgoogle-perftools4");
@@ -30,7 +31,7 @@ Status begin_cpu_profile() {
     g_profile = memfd_create("profile", MFD_CLOEXEC);
     if (start(("/proc/self/fd/" + std::to_string(g_profile)).c_str()) != 0) return ok_status();
     close(std::exchange(g_profile, -1));
-    return Status(Errc::io, "the profiler does not start");
+    return Status(Errc::io, "cannot start the profiler");
 }
 
 std::string end_cpu_profile() {
@@ -49,9 +50,9 @@ __attribute__((no_sanitize("vptr"))) Result<std::string> heap_profile() {
     const auto instance = reinterpret_cast<MallocExtension* (*)()>(
         dlsym(RTLD_DEFAULT, "_ZN15MallocExtension8instanceEv"));
     if (instance == nullptr || std::getenv("TCMALLOC_SAMPLE_PARAMETER") == nullptr) {
-        return Status(Errc::nosys,
-                      "this daemon takes no samples of its memory: start it with "
-                      "TCMALLOC_SAMPLE_PARAMETER=524288");
+        return Status(
+            Errc::nosys,
+            "heap sampling is off: start this daemon with TCMALLOC_SAMPLE_PARAMETER=524288");
     }
     std::string profile;
     instance()->GetHeapSample(&profile);

@@ -131,7 +131,7 @@ void Connector::attempt_ended(Result<std::shared_ptr<Link>> link) {
     const bool same = up_told_ && before && before == other_side_;
     if (!same) {
         if (std::exchange(up_told_, true) && events->on_down) {
-            events->on_down(Status(Errc::disconnected, "the other side has started anew"));
+            events->on_down(Status(Errc::disconnected, "the peer has restarted"));
         }
         if (!alive.expired() && events->on_up) events->on_up(*peer);
     }

@@ -20,7 +20,7 @@ Status refused(Errc why, const Hello& own, const Hello& peer) {
     if (why != Errc::config) return Status(why, "refused by " + describe(peer));
     return Status(why,
                   "wrong cluster: this is " + describe(own) +
-                      ", who answers belongs to another: wrong address, or wrong data directory");
+                      ", but the peer belongs to another: wrong address, or wrong data directory");
 }
 
 Hello with_login(Hello hello, const std::optional<auth::Pass>& pass) {
@@ -104,7 +104,8 @@ Status Conversation::hear_caller(View hello) {
         const bool may = !keys || keys->is_optional();
         answer(may ? check_caller() : Status(Errc::acces, describe(peer_) + " has no key"));
     } else if (!keys) {
-        answer(Status(Errc::nosys, describe(peer_) + " has a key, and this program takes none"));
+        answer(Status(Errc::nosys,
+                      describe(peer_) + " has a key, but authentication is disabled here"));
     } else if (const auto secret = keys->secret_of(peer_);
                !secret || !auth::is_proven(hello, *secret)) {
         answer(Status(Errc::acces, describe(peer_) + " has a wrong key"));
@@ -133,7 +134,8 @@ Status Conversation::hear_clear_answer(View hello, View hint) {
     if (!message) return Status(Errc::protocol, message.status().text());
     const std::string who = describe(message->hello);
     if (message->refusal == Errc::ok || message->refusal == Errc::nosys)
-        return Status(Errc::nosys, who + " takes no keys, and this program has one");
+        return Status(Errc::nosys,
+                      who + " has authentication disabled, but this program has a key");
     const Status fits = check_hello(own_, message->hello);
     const std::string why = !fits.is_ok() ? std::string(fits.text())
                             : hint.empty()
@@ -150,10 +152,10 @@ Status Conversation::hear_answer(View hello) {
     if (!pass_ && message.refusal == Errc::acces)
         return Status(
             Errc::acces,
-            describe(peer_) + " wants a key, and this program has none: lumeofs join TOKEN");
+            describe(peer_) + " requires a key, but this program has none: lumeofs join TOKEN");
     if (message.refusal != Errc::ok) return refused(message.refusal, own_, peer_);
     if (pass_ && (peer_.role != pass_->role || (pass_->node && peer_.node != pass_->node)))
-        return Status(Errc::protocol, "another one answers than was called: " + describe(peer_));
+        return Status(Errc::protocol, "an unexpected server responded: " + describe(peer_));
     open();
     return ok_status();
 }

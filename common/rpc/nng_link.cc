@@ -67,7 +67,7 @@ void NngConnection::start(std::shared_ptr<NngHub> hub,
         hub->doorway.enter(
             number, host_of(connection->peer_address()), [weak = std::weak_ptr(connection)] {
                 if (const auto self = weak.lock())
-                    self->failed(Status(Errc::busy, "too many have not logged in yet"));
+                    self->failed(Status(Errc::busy, "too many pending handshakes"));
             });
     }
     connection->go_on_with_hello();

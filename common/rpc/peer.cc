@@ -331,7 +331,8 @@ void RpcPeer::on_request(Frame frame) {
     }
     if (allowance_) {
         if (allowance_->is_used_up())
-            return responder.reply(Status(Errc::busy, "this key has too much under way"));
+            return responder.reply(
+                Status(Errc::busy, "this key has too many requests in progress"));
         state->allowance = allowance_;
         state->bytes = Allowance::kBytesPerRequest + frame.body.size() + frame.payload.size();
         allowance_->asked += state->bytes;

@@ -10,7 +10,7 @@ namespace {
 
 Result<backup::Keeper*> keeper_of(const Here& here) {
     if (here.backups != nullptr) return here.backups;
-    return Status(Errc::nosys, "this metad makes no backups");
+    return Status(Errc::nosys, "this metadata server does not take backups");
 }
 
 Json schedule_json(const Here& here) {
@@ -37,7 +37,8 @@ Json review_json(const Review& review, bool is_wanted) {
 }
 
 ApiAnswer still_looking(std::string_view next) {
-    return api_error(409, "busy", "the chunkds are still being asked: nothing has changed", next);
+    return api_error(
+        409, "busy", "the chunk servers are still being queried: nothing has changed", next);
 }
 
 }  // namespace
@@ -115,7 +116,7 @@ void accept_newer(Office& at, const ApiRequest&, const ApiDone& done) {
     const std::string files = count_text(at.review.most_files(), "file");
     at.review.accept([=](const Status& status) {
         if (!status.is_ok()) return done(api_error(status));
-        done({200, {{"message", "accepted: " + files + " with newer data, named no more"}}});
+        done({200, {{"message", "accepted: " + files + " with newer data, marked as checked"}}});
     });
 }
 
@@ -131,8 +132,9 @@ void show_or_free_unknown(Office& at, const ApiRequest& request, const ApiDone& 
         return done(api_error(
             409,
             "would_lose_data",
-            fmt::format(
-                "the number of unknown copies is {}, not {}: nothing has changed", copies, agreed),
+            fmt::format("the number of unreferenced replicas is {}, not {}: nothing has changed",
+                        copies,
+                        agreed),
             "lumeofs gc resume"));
     }
     at.review.free_unknown([=](const Status& status) {

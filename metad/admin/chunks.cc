@@ -124,11 +124,11 @@ void repair_chunk(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const ChunkRow row, chunk_named(at.leader, request.subject));
     const std::string_view state = chunk_state(at.parts, row);
     if (state == "missing" || state == "lost") {
-        return done(
-            api_error(409,
-                      "no_good_copy",
-                      fmt::format("chunk {} is {}: no good copy is online", row.id.value, state),
-                      "lumeofs status"));
+        return done(api_error(
+            409,
+            "no_good_copy",
+            fmt::format("chunk {} is {}: no intact replica is online", row.id.value, state),
+            "lumeofs status"));
     }
     std::vector<std::string> addresses;
     for (NodeId node : row.holders())
@@ -152,7 +152,7 @@ void repair_chunk(Office& at, const ApiRequest& request, const ApiDone& done) {
             if (found == "missing" && row.stripe) at.parts.shards.doubt(stored, node);
             if (found == "missing" && !row.stripe) at.parts.copies.doubt(stored, node);
             if (found == "corrupt" || found == "differs")
-                task.why = "no copy can mend " + copy["node"].text();
+                task.why = "no replica is available to repair " + copy["node"].text();
         }
         if (task.left > 0) task.state = task.why.empty() ? "running" : "stuck";
         done({202,

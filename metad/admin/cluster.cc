@@ -204,8 +204,9 @@ void cluster_config(Office& at, const ApiRequest&, const ApiDone& done) {
         out.set(key, {{"value", value}, {"from", from}, {"live", false}});
     };
     const ClusterRow cluster = at.leader.state.cluster();
-    const char* origin = at.leader.settings.grow_replicas ? "the chunkds that have come so far"
-                                                          : "the founding of the cluster";
+    const char* origin = at.leader.settings.grow_replicas
+                             ? "the number of chunk servers that have joined"
+                             : "the cluster's initial configuration";
     add("default_replicas", cluster.default_replicas, origin);
     add("min_write_replicas", cluster.min_write_replicas, origin);
     for (const std::string& key : at.here.config.keys()) {
@@ -213,10 +214,10 @@ void cluster_config(Office& at, const ApiRequest&, const ApiDone& done) {
     }
     add("node_lease_ms",
         at.leader.settings.node_lease / kMillisecond,
-        "election_timeout; writes wait so long for a dead chunkd");
+        "election_timeout; how long writes wait for a failed chunk server");
     add("client_lease_ms",
         at.leader.settings.client_lease / kMillisecond,
-        "election_timeout; changes wait so long for a dead client");
+        "election_timeout; how long changes wait for a failed client");
     done({200, out});
 }
 
@@ -255,7 +256,7 @@ void own_status(Here& here, const ApiRequest&, const ApiDone& done) {
 void mute(Office& at, const ApiRequest& request, const ApiDone& done) {
     if (find_problem_kind(request.subject) == nullptr) {
         return done(api_error(
-            404, "not_found", "no problem has the code " + request.subject, "lumeofs explain"));
+            404, "not_found", "unknown problem code " + request.subject, "lumeofs explain"));
     }
     DirectiveRow row{Directive::mute, {}, request.subject};
     if (const Json named = request.arguments["node"]; !named.is_null()) {

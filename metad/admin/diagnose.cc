@@ -14,24 +14,24 @@ using Problems = std::vector<Problem>;
 using fmt::format;
 using wire::NodeState;
 
-Problem::Step look_at_host(const std::string& address) {
-    return {"start it, or see why it is silent",
-            format("ssh {} pgrep -a lumeofs", host_of(address))};
+Problem::Step look_at_host(const std::string& address, std::string_view role) {
+    return {"start it if it is stopped",
+            format("ssh {} systemctl start lumeofs-{}", host_of(address), role)};
 }
 
 // --- chunkds -------------------------------------------------------------------------------------
 
 std::string impact_of_absence(const Facts& facts, const ChunkdFacts& node) {
-    std::string text = format("the cluster has {} of {} with too few copies",
+    std::string text = format("the cluster has {} of {} with too few replicas",
                               chunks_text(facts, facts.count.all_short()),
                               facts.chunks);
     if (node.waited_for > 0 && facts.chunkds_online() >= facts.wanted)
-        text += "; copying begins in " + time_text(node.waited_for);
+        text += "; repair begins in " + time_text(node.waited_for);
     std::vector<std::string> needed;
     for (const auto& [id, of] : facts.count.nodes) {
         if (of.needed > 0) needed.push_back(chunkd_name(id));
     }
-    if (needed.size() > 4) return text + "; stop no other chunkd now";
+    if (needed.size() > 4) return text + "; do not stop another chunk server now";
     return needed.empty() ? text
                           : format("{}; do not stop {} now", text, fmt::join(needed, " or "));
 }
@@ -50,9 +50,9 @@ void look_at_absent(const Facts& facts, const ChunkdFacts& node, Problems& found
     if (emptied || !node.refused.empty()) return;
     Problem problem{"NODE_DOWN",
                     name,
-                    place + " does not answer",
-                    {look_at_host(node.address),
-                     {"if it is gone for good", "lumeofs node remove " + name + " --lost"}},
+                    place + " does not respond",
+                    {look_at_host(node.address, "chunkd"),
+                     {"if it is permanently lost", "lumeofs node remove " + name + " --lost"}},
                     impact_of_absence(facts, node)};
     problem.age = node.silent;
     if (node.state == NodeState::suspect)
@@ -60,7 +60,8 @@ void look_at_absent(const Facts& facts, const ChunkdFacts& node, Problems& found
     if (node.state == NodeState::maintenance) {
         problem.kind = "MAINTENANCE";
         problem.title = place + " was stopped";
-        problem.next = {{"if it takes longer", "lumeofs node maintenance " + name + " --hours 4"}};
+        problem.next = {
+            {"to extend the maintenance", "lumeofs node maintenance " + name + " --hours 4"}};
     }
     found.push_back(std::move(problem));
 }
@@ -68,13 +69,12 @@ void look_at_absent(const Facts& facts, const ChunkdFacts& node, Problems& found
 void look_at_online(const Facts& facts, const ChunkdFacts& node, Problems& found) {
     const std::string name = chunkd_name(node.id);
     if (node.full) {
-        found.push_back({"NODE_FULL",
-                         name,
-                         format("{} is full: {} are free", name, size_text(node.free_bytes))});
+        found.push_back(
+            {"NODE_FULL", name, format("{} is full: {} free", name, size_text(node.free_bytes))});
     } else if (node.used_percent() >= 80 || node.free_bytes < kChunkSize) {
         found.push_back({"SPACE_LOW",
                          name,
-                         format("{} has {} left, beside {} of chunks",
+                         format("{} has {} free and stores {} of chunks",
                                 name,
                                 size_text(node.free_bytes),
                                 size_text(node.used_bytes))});
@@ -87,14 +87,15 @@ void look_at_online(const Facts& facts, const ChunkdFacts& node, Problems& found
         found.push_back(
             {"DISK_FAILED",
              name,
-             format("{}: disk {} failed and was taken out", name, fmt::join(failed, ", "))});
+             format("{}: disk {} failed and was taken offline", name, fmt::join(failed, ", "))});
     }
     if (node.maintenance_until == 0) return;
     const std::string why = why_not_stop(facts, node);
     found.push_back(
         {"MAINTENANCE",
          name,
-         format("{} runs, and is in maintenance until {}", name, date_text(node.maintenance_until)),
+         format(
+             "{} is running and in maintenance until {}", name, date_text(node.maintenance_until)),
          {{"when the work is done", "lumeofs node maintenance " + name + " --end"}},
          why.empty() ? "it may be stopped now" : "do not stop it yet: " + why});
 }
@@ -108,13 +109,13 @@ void look_at_chunkds(const Facts& facts, Problems& found) {
             found.push_back({"DRAINING",
                              name,
                              name + " is empty",
-                             {{"take it out", "lumeofs node remove " + name}},
+                             {{"remove it", "lumeofs node remove " + name}},
                              "none"});
         } else {
             found.push_back({"DRAINING",
                              name,
-                             name + " is being emptied",
-                             {{"to keep it", "lumeofs node decommission " + name + " --stop"}}});
+                             name + " is being drained",
+                             {{"to cancel", "lumeofs node decommission " + name + " --stop"}}});
             found.back().task = node.migration;
             if (node.migration->state == "stuck") found.back().kind = "MOVE_STUCK";
         }
@@ -123,8 +124,8 @@ void look_at_chunkds(const Facts& facts, Problems& found) {
         const std::string pair = chunkd_name(one) + " and " + chunkd_name(other);
         found.push_back({"LINK_BROKEN",
                          pair,
-                         pair + " do not reach each other",
-                         {{"try all links", "lumeofs doctor"}}});
+                         pair + " cannot reach each other",
+                         {{"check all links", "lumeofs doctor"}}});
     }
 }
 
@@ -140,12 +141,12 @@ void look_at_places(const Facts& facts, Problems& found) {
         found.push_back(
             {"WRITES_WAIT",
              "",
-             format("{} online; writing needs {}", count_text(online, "chunkd"), facts.least),
-             {{"start those that are down", "lumeofs nodes"}}});
+             format("{} online; writing needs {}", count_text(online, "chunk server"), facts.least),
+             {{"start the servers that are down", "lumeofs nodes"}}});
         if (facts.chunkds.empty()) {
             found.back().next = {
-                {"in a new cluster start a chunkd. If there were files, the metads have begun anew "
-                 "on empty disks: stop them, and restore (BACKUP.md)",
+                {"in a new cluster, start a chunk server. If the cluster held files, the metadata "
+                 "servers have started on empty disks: stop them and restore a backup (BACKUP.md)",
                  "lumeofs backup restore DIR"}};
         }
     } else if (frozen > 0) {
@@ -153,7 +154,7 @@ void look_at_places(const Facts& facts, Problems& found) {
             {"WRITES_WAIT",
              "",
              chunks_text(facts, frozen) + " can be read but not written",
-             {{"start the chunkds that are down, or copy now", "lumeofs recovery start"}},
+             {{"start the chunk servers that are down, or repair now", "lumeofs recovery start"}},
              "",
              frozen});
     }
@@ -161,36 +162,36 @@ void look_at_places(const Facts& facts, Problems& found) {
         found.push_back(
             {"SPACE_FULL",
              "",
-             format("{} of {} with room for a chunk, and new data needs {}: programs get ENOSPC",
-                    roomy,
-                    count_text(online, "chunkd"),
-                    facts.least),
-             {{"add disks or chunkds; or delete files, then", "lumeofs gc run --now"}}});
+             format(
+                 "{} of {} with space for a chunk, but new data needs {}: writes fail with ENOSPC",
+                 roomy,
+                 count_text(online, "chunk server"),
+                 facts.least),
+             {{"add disks or chunk servers; or delete files, then run", "lumeofs gc run --now"}}});
     }
     const size_t zones = count_zones(facts, {});
     if (zones < facts.wanted && online >= facts.wanted) {
         found.push_back({"ZONE_SHORT",
                          "",
-                         format("{} copies share {}", facts.wanted, count_text(zones, "zone"))});
+                         format("{} replicas share {}", facts.wanted, count_text(zones, "zone"))});
     }
-    if (facts.wanted == 1) found.push_back({"ONE_COPY", "", "each chunk has one copy only"});
+    if (facts.wanted == 1) found.push_back({"ONE_COPY", "", "each chunk has only one replica"});
 }
 
 // --- chunks --------------------------------------------------------------------------------------
 
 Problem lost_chunks(const Facts& facts) {
     std::vector<Problem::Step> next = {
-        {"bring back a disk that had them; the files", "lumeofs chunks --state lost"},
-        {"if no such disk is left, delete and restore", "lumeofs rm FILE"}};
+        {"reattach a disk that held them; to list the files", "lumeofs chunks --state lost"},
+        {"if no such disk is left, delete the files and restore them", "lumeofs rm FILE"}};
     if (facts.generation > 0) {
-        next.insert(
-            next.begin(),
-            {"the data of a file that was deleted since the restored time is kept for a day",
-             "lumeofs backup extract BACKUP FILE --to DIR"});
+        next.insert(next.begin(),
+                    {"the data of files deleted after the restore point is kept for a day",
+                     "lumeofs backup extract BACKUP FILE --to DIR"});
     }
     return {"CHUNKS_LOST",
             "",
-            count_text(facts.lost_chunks, "chunk") + " of which no node has all that was written",
+            count_text(facts.lost_chunks, "chunk") + " with no complete replica",
             next,
             "",
             facts.lost_chunks,
@@ -200,39 +201,41 @@ Problem lost_chunks(const Facts& facts) {
 void look_at_chunks(const Facts& facts, Problems& found) {
     if (facts.lost_chunks > 0) found.push_back(lost_chunks(facts));
     if (const auto& files = facts.corrupt_files; !files.empty()) {
-        found.push_back(
-            {"CHUNKS_CORRUPT",
-             "",
-             count_text(files.size(), "file") + " with a block that is bad in every copy online",
-             {},
-             "",
-             files.size(),
-             files});
+        found.push_back({"CHUNKS_CORRUPT",
+                         "",
+                         count_text(files.size(), "file") +
+                             " with a block that is corrupt in every online replica",
+                         {},
+                         "",
+                         files.size(),
+                         files});
     }
     const uint64_t missing = facts.count.with_fewer_than(1);
     if (missing > 0) {
-        found.push_back({"CHUNKS_MISSING",
-                         "",
-                         chunks_text(facts, missing) + " without a copy online",
-                         {{"start a chunkd that has them", "lumeofs chunks --state missing"}},
-                         "",
-                         missing,
-                         facts.missing_files});
+        found.push_back(
+            {"CHUNKS_MISSING",
+             "",
+             chunks_text(facts, missing) + " with no replica online",
+             {{"start a chunk server that holds them", "lumeofs chunks --state missing"}},
+             "",
+             missing,
+             facts.missing_files});
         for (const auto& [id, of] : facts.count.nodes) {
             if (of.last_copies == 0 || facts.chunkd(id) != nullptr) continue;
-            found.back().next.push_back({"one that was removed has some; if its disk is found",
-                                         "lumeofs node readmit " + chunkd_name(id)});
+            found.back().next.push_back(
+                {"a removed server holds some of them; if its disk is available",
+                 "lumeofs node readmit " + chunkd_name(id)});
         }
         found.back().next.push_back(
-            {"if all their disks are lost, delete and restore", "lumeofs rm FILE"});
+            {"if all their disks are lost, delete the files and restore them", "lumeofs rm FILE"});
     }
     const uint64_t few = facts.count.all_short() - missing - facts.count.planned;
     if (few > 0) {
         Problem problem{
             "CHUNKS_SHORT",
             "",
-            format("{} with fewer than {} copies", chunks_text(facts, few), facts.wanted),
-            {{"follow the repair", "lumeofs recovery status"}},
+            format("{} with fewer than {} replicas", chunks_text(facts, few), facts.wanted),
+            {{"watch the repair", "lumeofs recovery status"}},
             "",
             few,
             {},
@@ -240,7 +243,7 @@ void look_at_chunks(const Facts& facts, Problems& found) {
         if (const uint64_t last = facts.count.with_fewer_than(2) - missing; last > 0)
             problem.title += format(", {} with only one", last);
         if (facts.count.homeless > 0)
-            problem.next = {{"start or add a chunkd, or make room", "lumeofs nodes"}};
+            problem.next = {{"start or add a chunk server, or free up space", "lumeofs nodes"}};
         if (facts.repair.state == "stuck") {
             problem.kind = "REPAIR_STUCK";
             problem.next.clear();
@@ -250,8 +253,8 @@ void look_at_chunks(const Facts& facts, Problems& found) {
     if (facts.rebalance.state != "idle" && facts.rebalance.state != "done") {
         found.push_back({"REBALANCING",
                          "",
-                         "chunks move to emptier chunkds",
-                         {{"to end it", "lumeofs rebalance stop"}}});
+                         "chunks are moving to emptier chunk servers",
+                         {{"to stop", "lumeofs rebalance stop"}}});
         found.back().task = facts.rebalance;
         if (facts.rebalance.state == "stuck") found.back().kind = "MOVE_STUCK";
     }
@@ -264,7 +267,7 @@ void look_at_newer(const Facts& facts, Problems& found) {
                      format("{}{} whose data may be newer than the restored metadata",
                             facts.newer.whole ? "" : "at least ",
                             count_text(facts.newer.count, "file")),
-                     {{"all of them", "lumeofs backup newer"},
+                     {{"list the files", "lumeofs backup newer"},
                       {"when they are checked or replaced", "lumeofs backup newer --accept"}},
                      "",
                      facts.newer.count,
@@ -274,7 +277,7 @@ void look_at_newer(const Facts& facts, Problems& found) {
 void look_at_conversions(const Facts& facts, Problems& found) {
     for (const auto& [what, chunks] : facts.to_convert) {
         const std::string title =
-            format("{} to be coded, waiting for {}", count_text(chunks, "chunk"), what);
+            format("{} to be erasure-coded, waiting for {}", count_text(chunks, "chunk"), what);
         if (what == Planner::kTurn) found.push_back({"CONVERTING", "", title, {}, "", chunks});
         if (what == Planner::kNodes)
             found.push_back({"CONVERSION_BLOCKED", "", title, {}, "", chunks});
@@ -294,17 +297,19 @@ bool has_other_history(const Facts& facts, const std::string& metad) {
 void look_at_metads(const Facts& facts, Problems& found) {
     if (!facts.group_has_room) {
         found.push_back(
-            {"METADATA_FULL", "", "the disks of the metads are full: nothing new can be made"});
+            {"METADATA_FULL", "", "the metadata disks are full: nothing can be created"});
     }
     if (!facts.group.trouble.empty()) found.push_back({"METAD_TROUBLE", "", facts.group.trouble});
     if (facts.leaders_fall_silent) {
         found.push_back({"LEADER_UNSTABLE",
                          "",
-                         "three leaders fell silent within 15 min",
-                         {{"measure disks and links", "lumeofs doctor"}}});
+                         "three leaders stopped responding within 15 min",
+                         {{"check disks and links", "lumeofs doctor"}}});
     }
     const std::string impact =
-        spare_metads(facts) == 0 ? "stop no other metad now: all programs would wait" : "";
+        spare_metads(facts) == 0
+            ? "do not stop another metadata server now: all file operations would block"
+            : "";
     for (const auto& member : facts.group.members) {
         const std::string name = metad_name(member.node);
         const std::string place = name + " (" + member.address + ") ";
@@ -319,17 +324,18 @@ void look_at_metads(const Facts& facts, Problems& found) {
                                     size_text(facts.leader_disk.kept_bytes))});
         }
         if (member.came_back_empty) {
-            found.push_back({"METAD_REPLACED",
-                             name,
-                             place + "came back with another disk and has no vote",
-                             {{"if the old disk is lost for good", "lumeofs raft readmit " + name}},
-                             impact});
+            found.push_back(
+                {"METAD_REPLACED",
+                 name,
+                 place + "restarted with a different disk and cannot vote",
+                 {{"if the old disk is permanently lost", "lumeofs raft readmit " + name}},
+                 impact});
         } else if (!answers(member)) {
             found.push_back({"METAD_DOWN",
                              name,
-                             place + "does not answer",
-                             {look_at_host(member.address),
-                              {"if it is gone for good", "lumeofs raft remove " + name}},
+                             place + "does not respond",
+                             {look_at_host(member.address, "metad"),
+                              {"if it is permanently lost", "lumeofs raft remove " + name}},
                              impact});
             found.back().age = member.silent_for;
         } else if (const auto seen = facts.seen.find(name);
@@ -337,22 +343,23 @@ void look_at_metads(const Facts& facts, Problems& found) {
             found.push_back(
                 {"METAD_TROUBLE",
                  name,
-                 place + "gets nothing: its cluster.key is from before a `lumeofs key rotate`",
-                 {{"give it that of another metad, and start it again",
+                 place + "cannot replicate: its cluster.key predates a `lumeofs key rotate`",
+                 {{"copy the key from another metadata server and restart it",
                    format("scp /etc/lumeofs/cluster.key {}:/etc/lumeofs/",
                           host_of(member.address))}},
                  impact});
         } else if (member.learner && has_other_history(facts, name)) {
-            found.push_back({"METAD_TROUBLE",
-                             name,
-                             place + "still has the metadata from before the restore, and no vote",
-                             {{"waiting does not help: stop it, set that aside, and start it",
-                               "lumeofs-metad-tool set-aside DATA_DIR"},
-                              {"if the restore was a mistake, see docs/BACKUP.md", ""}},
-                             impact});
+            found.push_back(
+                {"METAD_TROUBLE",
+                 name,
+                 place + "still has the metadata from before the restore and cannot vote",
+                 {{"stop it, set its metadata aside and start it again",
+                   "lumeofs-metad-tool set-aside DATA_DIR"},
+                  {"if the restore was a mistake, see docs/BACKUP.md", ""}},
+                 impact});
         } else if (member.learner && !member.standby) {
             found.push_back(
-                {"METAD_FILLING", name, place + "is being filled and has no vote yet", {}, impact});
+                {"METAD_FILLING", name, place + "is catching up and cannot vote yet", {}, impact});
         }
     }
 }
@@ -366,7 +373,7 @@ void look_at_daemon(const std::string& name,
     const Json& own = seen.status;
     if (!own["http_trouble"].is_null()) {
         found.push_back(
-            {"HTTP_DOWN", name, name + " answers no HTTP: " + own["http_trouble"].text()});
+            {"HTTP_DOWN", name, name + " is not serving HTTP: " + own["http_trouble"].text()});
     }
     if (const Json why = own["backup"]["trouble"]; !why.is_null())
         found.push_back({"BACKUP_FAILED", name, name + " cannot write a backup: " + why.text()});
@@ -390,20 +397,21 @@ void look_at_daemon(const std::string& name,
         found.push_back({"BLOCKS_CORRUPT",
                          name,
                          format("{} has {}", name, count_text(bad, "bad block")),
-                         {{"read all of it, and mend", "lumeofs scrub start " + name}},
+                         {{"verify and repair its data", "lumeofs scrub start " + name}},
                          "",
                          bad});
     }
-    if (own["is_open"].flag()) found.push_back({"AUTH_OFF", name, name + " lets everybody in"});
+    if (own["is_open"].flag())
+        found.push_back({"AUTH_OFF", name, name + " accepts unauthenticated connections"});
     if (own["debug_log"].flag()) {
-        found.push_back({"DEBUG_LOG", name, name + " logs at the level debug"});
+        found.push_back({"DEBUG_LOG", name, name + " has debug logging enabled"});
         found.back().told_after = kHour;
     }
     if (own["restart_needed"].flag()) {
         found.push_back({"RESTART_NEEDED",
                          name,
-                         name + " runs a program that was replaced",
-                         {{"restart the nodes in turn", "lumeofs upgrade"}}});
+                         name + " needs a restart to run the installed program",
+                         {{"restart the nodes one at a time", "lumeofs upgrade"}}});
     }
     if (leader.is_null()) return;
     if (own["release"].text() != leader["release"].text()) {
@@ -427,17 +435,18 @@ void look_at_daemon(const std::string& name,
 
 void look_at_clients(const Facts& facts, Problems& found) {
     if (facts.clients_attach)
-        found.push_back({"CLIENTS_ATTACH", "", "the new leader waits for clients to attach"});
+        found.push_back(
+            {"CLIENTS_ATTACH", "", "the new leader is waiting for clients to reconnect"});
     for (const StuckClient& client : facts.stuck_clients) {
         const std::string id = client.session.to_string();
         found.push_back(
             {"CLIENT_STUCK",
              "session " + id,
-             format("{} has kept others from {} for {}",
+             format("{} has blocked access to {} for {}",
                     client.who,
                     client.file,
                     time_text(client.since)),
-             {{"if it may lose what it has not written", "lumeofs client evict " + id}}});
+             {{"if losing its buffered writes is acceptable", "lumeofs client evict " + id}}});
         found.back().age = client.since;
     }
 }
@@ -450,20 +459,20 @@ std::vector<Problem> diagnose(const Facts& facts) {
         const std::string& why = facts.group.trouble;
         return {{"NO_LEADER",
                  "",
-                 why.empty() ? "no metad leads" : why,
-                 {{"what each metad waits for", "lumeofs raft"}}}};
+                 why.empty() ? "there is no metadata leader" : why,
+                 {{"show the state of each metadata server", "lumeofs raft"}}}};
     }
     // The chunkds are kept out: nothing is known of them, or of chunks.
     if (facts.adopting)
         return {{"METADATA_OLD",
                  "",
                  "an earlier state of the metadata is being adopted",
-                 {{"nothing is to be done: this ends by itself", "lumeofs status --watch"}}}};
+                 {{"no action is needed; to watch progress", "lumeofs status --watch"}}}};
     if (facts.metadata_old) {
         return {{"METADATA_OLD",
                  "",
-                 "the metads have an earlier state than the chunkds have obeyed",
-                 {{"the ways on", "lumeofs explain METADATA_OLD"}}}};
+                 "the metadata is older than the state that the chunk servers last saw",
+                 {{"see the recovery options", "lumeofs explain METADATA_OLD"}}}};
     }
     look_at_metads(facts, found);
     look_at_chunkds(facts, found);

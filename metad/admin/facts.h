@@ -131,7 +131,7 @@ struct Facts {
     Progress repair{"repair"}, rebalance{"rebalance"};
 
     std::vector<VolumeFacts> volumes;
-    std::string why_not_whole = "the chunks are being counted: ask again";
+    std::string why_not_whole = "the chunks are being counted: try again";
 
     bool clients_attach = false;
     std::optional<Nanos> fenced_for;  // no client writes

@@ -46,7 +46,7 @@ Progress repair_of(const Leader& leader, const ChunkCount& count, Nanos due_sinc
         task.state = task.done == 0 ? "idle" : "done";
     } else if (still > kStuckAfter) {
         task.state = "stuck";
-        if (task.why.empty()) task.why = "no copy has come to its end for a minute";
+        if (task.why.empty()) task.why = "no chunk was repaired in the last minute";
     } else if (blocked > 0 && blocked == task.left) {
         task.state = "paused";
     } else {
@@ -68,7 +68,7 @@ Progress drain_of(const LeaderParts& at, const DirectiveRow& asked, const ChunkC
         task.state = "done";
     } else if (!at.leader.pace.is_under_way(purpose)) {
         const bool yields = for_good && at.leader.pace.repairs(at.leader.loop.now());
-        task.why = yields ? "repair goes first" : at.mover.hindrance(asked.node);
+        task.why = yields ? "repair has priority" : at.mover.hindrance(asked.node);
         if (!task.why.empty()) task.state = "paused";
     }
     return task;
@@ -79,8 +79,9 @@ Progress rebalance_of(const LeaderParts& at) {
     if (asked == nullptr) return {"rebalance"};
     const Balancer& balancer = at.mover.balancer();
     if (asked->until != 0) {
-        const char* why =
-            balancer.loads().is_even() ? "" : "as even as whole chunks, zones and room allow";
+        const char* why = balancer.loads().is_even()
+                              ? ""
+                              : "as balanced as chunk sizes, zones and free space allow";
         return {"rebalance", "done", why, asked->amount};
     }
     Progress task = progress_of(at.leader, "rebalance", {Purpose::rebalance});
@@ -182,9 +183,9 @@ std::vector<StuckClient> stuck_clients(const Leader& leader, Paths& paths) {
 
 std::vector<std::pair<std::string, uint64_t>> blocked_repairs(const ChunkCount& count) {
     std::vector<std::pair<std::string, uint64_t>> all = {
-        {"a chunkd is expected back with its copies", count.awaited},
-        {"no copy is online", count.with_fewer_than(1)},
-        {"no further chunkd is online and has room", count.homeless}};
+        {"waiting for an offline chunk server to return", count.awaited},
+        {"no replica is online", count.with_fewer_than(1)},
+        {"no other online chunk server has free space", count.homeless}};
     std::erase_if(all, [](const auto& one) { return one.second == 0; });
     return all;
 }

@@ -48,8 +48,9 @@ Json group_json(const Here& here) {
 Result<NodeId> metad_named(const std::string& text) {
     const NodeId id = parse_node_name(text);
     if (id && (text.starts_with('m') || parse_number(text))) return id;
-    return Status(Errc::inval,
-                  "a metad is named by its node_id, or as master-1; not as '" + text + "'");
+    return Status(
+        Errc::inval,
+        "specify a metadata server by node_id or by a name such as master-1, not '" + text + "'");
 }
 
 // A learner that was just added needs a moment before it can be promoted.
@@ -86,7 +87,9 @@ Result<std::vector<NodeId>> weigh_replicas(Here& here,
             return Status(Errc::conflict, metad_name(metad) + " " + why);
         };
         if (answers[i].json["metads"].text() != metads_of(cluster))
-            return refusal("knows other metads than this one. Wait until `lumeofs raft` is well");
+            return refusal(
+                "has a different list of metadata servers. Wait until `lumeofs raft` shows no "
+                "problem");
         Json replica;
         for (const Json& one : answers[i].json["items"].items()) {
             if (one["group"].number() == here.group()) replica = one;
@@ -95,10 +98,10 @@ Result<std::vector<NodeId>> weigh_replicas(Here& here,
             without.push_back(metad);
         } else if (replica["last_index"].is_null()) {
             return refusal(
-                "has not opened its replica, which may have more: " +
+                "has not opened its replica, which may be newer: " +
                 (replica["trouble"].is_null() ? "try again" : replica["trouble"].text()));
         } else if (end_of_log(replica) > std::pair(own.last_term.value, own.last.value)) {
-            return refusal("has more of this volume: recover it there");
+            return refusal("has a newer replica of this volume: recover it there");
         }
     }
     return without;
@@ -112,8 +115,8 @@ void take_in(Here& here, const GroupOrder& order, const ApiDone& done) {
         if (answer.status == 400 && keys && keys->oldest().generation > 1) {
             return done(api_error(Status(
                 Errc::inval,
-                answer.error_text() + ". If it runs, its cluster.key may be from before a `lumeofs "
-                                      "key rotate`: give it that of another metad")));
+                answer.error_text() + ". If it is running, its cluster.key may predate a `lumeofs "
+                                      "key rotate`: copy the key from another metadata server")));
         }
         Office* office = answer.is_ok() ? here.office() : nullptr;
         if (office == nullptr) return done(answer);
@@ -125,7 +128,8 @@ void await_successor(Here& here, Nanos deadline, const ApiDone& done) {
     const NodeId leader = here.consensus.leader();
     if (leader && leader != here.self()) return done({200, {{"leader_id", metad_name(leader)}}});
     if (here.loop.now() > deadline)
-        return done(api_error(503, "unavailable", "nobody has taken over", "lumeofs raft"));
+        return done(
+            api_error(503, "unavailable", "no other server took over as leader", "lumeofs raft"));
     here.loop.after(kRaftTick, [=, &here] { await_successor(here, deadline, done); });
 }
 
@@ -168,7 +172,7 @@ void add_member(Office& at, const ApiRequest& request, const ApiDone& done) {
         if (found.is_ok()) return add(found.json["id"].text());
         const std::string advice =
             found.status == 403
-                ? "give the new metad the cluster.key of another, and start it again ("
+                ? "copy cluster.key from another metadata server to the new one and restart it ("
                 : "start the new metad first, with an empty data_dir (";
         done(api_error(409, "conflict", advice + found.error_text() + ")"));
     });
@@ -191,8 +195,8 @@ void remove_member(Office& at, const ApiRequest& request, const ApiDone& done) {
     const auto members = at.here.consensus.status().members;
     if (std::ranges::count(members, id, &ConsensusStatus::Member::node) == 0 &&
         !at.leader.directive(Directive::retired, id)) {
-        return done(
-            api_error(404, "not_found", metad_name(id) + " is no member", "lumeofs raft members"));
+        return done(api_error(
+            404, "not_found", metad_name(id) + " is not a member", "lumeofs raft members"));
     }
     // Not from inside the apply of the directive.
     const Task remove = [=, &at] {
@@ -259,22 +263,22 @@ void adopt_metadata(Office& at, const ApiRequest& request, const ApiDone& done) 
     if (!at.parts.old.stops_service()) {
         return done(api_error(409,
                               "conflict",
-                              "no chunkd knows of newer metadata: there is nothing to adopt",
+                              "no chunk server has seen newer metadata: there is nothing to adopt",
                               "lumeofs status"));
     }
     if (!request.arguments["lost"].flag()) {
         return done(api_error(409,
                               "would_lose_data",
-                              "this gives up, for good, all that was made or changed since that "
-                              "state. If the newer disks of the metads are lost, add --lost",
+                              "this permanently discards everything created or changed since that "
+                              "state. If the newer metadata disks are lost, add --lost",
                               "lumeofs explain METADATA_OLD"));
     }
     at.parts.old.adopt([=, &at](const Status& status) {
         if (!status.is_ok()) return done(api_error(status));
         done({200,
               {{"message",
-                "the cluster goes on from this state, and what was newer is lost; `lumeofs status` "
-                "says when it serves"},
+                "the cluster continues from this state, and newer changes are lost; `lumeofs "
+                "status` shows when it is ready"},
                {"members", group_json(at.here)["members"]}}});
     });
 }

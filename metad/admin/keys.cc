@@ -107,15 +107,17 @@ void spread(Office& at, const auth::Token& key, const ApiDone& done) {
         if (lacking.empty()) return commit_generation(at, "current", key.generation, done);
         done(api_error(409,
                        "busy",
-                       fmt::format("nothing has changed: each metad must take the new key, and {} "
-                                   "did not",
+                       fmt::format("nothing has changed: every metadata server must accept the new "
+                                   "key, and {} did not",
                                    fmt::join(lacking, ", ")),
                        "lumeofs raft"));
     };
     ask_other_metads(at, hold, &ApiAnswer::is_ok, then);
 }
 
-ApiAnswer not_for_caller() { return api_error(Status(Errc::perm, "this is not for your key")); }
+ApiAnswer not_for_caller() {
+    return api_error(Status(Errc::perm, "your key does not permit this"));
+}
 
 }  // namespace
 
@@ -132,7 +134,7 @@ void rotate_key(Office& at, const ApiRequest&, const ApiDone& done) {
         std::max(generation_called(at.leader.state, "newest"),
                  std::ranges::max(keys->tokens(), {}, &auth::Token::generation).generation);
     if (at.is_rotating || newest == UINT16_MAX)
-        return done(api_error(409, "busy", "a rotation is under way", "lumeofs key"));
+        return done(api_error(409, "busy", "a rotation is in progress", "lumeofs key"));
     at.is_rotating = true;
     const ApiDone ended = [&at, done](const ApiAnswer& answer) {
         at.is_rotating = false;
@@ -155,9 +157,9 @@ void retire_keys(Office& at, const ApiRequest&, const ApiDone& done) {
         const std::span named(behind.begin(), std::min(behind.size(), kHoldersNamed));
         done(api_error(409,
                        "busy",
-                       fmt::format("an older key is still used by {}{}. Daemons and mounts renew "
-                                   "theirs when they run; one that is not needed may be revoked. "
-                                   "That of a host's mounts is in /etc/lumeofs/client.key there",
+                       fmt::format("an older key is still used by {}{}. Running servers and mounts "
+                                   "renew their keys automatically; revoke any key that is no "
+                                   "longer needed. A host's mounts use its /etc/lumeofs/client.key",
                                    fmt::join(named, ", "),
                                    named.size() < behind.size() ? " and others" : ""),
                        "lumeofs key renew --key FILE"));

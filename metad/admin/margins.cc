@@ -67,7 +67,7 @@ std::string why_not_stop(const Facts& facts, const ChunkdFacts& node) {
     if (!node.online()) return "";
     if (facts.chunkds_online() <= facts.least) {
         return format("{} would be left, and writing needs {}",
-                      count_text(facts.chunkds_online() - 1, "chunkd"),
+                      count_text(facts.chunkds_online() - 1, "chunk server"),
                       facts.least);
     }
     for (const ChunkdFacts& other : facts.chunkds) {
@@ -76,11 +76,11 @@ std::string why_not_stop(const Facts& facts, const ChunkdFacts& node) {
             other.id >= node.id)
             continue;
         return chunkd_name(other.id) +
-               " runs in maintenance too: stop that one first, or end its maintenance";
+               " is also in maintenance and still running: stop it first, or end its maintenance";
     }
     const ChunkCount::OfNode of = facts.count.of(node.id);
     if (of.needed > 0) {
-        return format("{} would have fewer than {} copies online",
+        return format("{} would have fewer than {} replicas online",
                       chunks_text(facts, of.needed),
                       facts.least);
     }
@@ -88,21 +88,22 @@ std::string why_not_stop(const Facts& facts, const ChunkdFacts& node) {
     if (node.decommissioning && of.held == 0) return "";
     // The census does not read chunks that have all their members, but for those of drained nodes.
     if (facts.wanted <= facts.least && node.chunks > 0 && !node.migration) {
-        return "no copy is spare, as min_write_replicas is default_replicas: begin a maintenance";
+        return "there is no spare replica, because min_write_replicas equals default_replicas: put "
+               "the server into maintenance first";
     }
     for (const ChunkdFacts& other : facts.chunkds) {
         if (other.late && other.id != node.id)
-            return chunkd_name(other.id) + " has just fallen silent";
+            return chunkd_name(other.id) + " has just stopped responding";
     }
     if (facts.doubted_chunks == 0) return "";
-    return format("the copies of {} are being checked: ask again",
+    return format("the replicas on {} are being checked: try again",
                   count_text(facts.doubted_chunks, "chunk"));
 }
 
 std::string why_not_stop(const Facts& facts, const ConsensusStatus::Member& metad) {
     if (metad.learner || !answers(metad) || spare_metads(facts) > 0)
         return why_volumes_need(facts, metad.node);
-    return "the metads that are left would be no majority";
+    return "the remaining metadata servers would not form a majority";
 }
 
 std::string why_not_decommission(const Facts& facts, const ChunkdFacts& node) {
@@ -117,20 +118,20 @@ std::string why_not_decommission(const Facts& facts, const ChunkdFacts& node) {
         }
     }
     if (staying < facts.wanted) {
-        return format("{} would be left for {} copies: add a chunkd first",
-                      count_text(staying, "chunkd"),
+        return format("{} would be left for {} replicas: add a chunk server first",
+                      count_text(staying, "chunk server"),
                       facts.wanted);
     }
     if (room < moving) {
         return format(
-            "{} are to move, and the others have {} free: add a chunkd, or free deleted chunks by "
-            "`lumeofs gc run --now`",
+            "{} must be moved, but the other servers have {} free: add a chunk server, or reclaim "
+            "space with `lumeofs gc run --now`",
             size_text(moving),
             size_text(room));
     }
     const size_t zones = count_zones(facts, node.id);
     if (zones >= std::min<size_t>(facts.wanted, count_zones(facts, {}))) return "";
-    return format("{} would be left for {} copies: add a chunkd in another zone first",
+    return format("{} would be left for {} replicas: add a chunk server in another zone first",
                   count_text(zones, "zone"),
                   facts.wanted);
 }

@@ -60,7 +60,7 @@ bool has_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
     if (at.leader.state.mirror().role != MirrorRole::none) return true;
     done(api_error(404,
                    "not_found",
-                   fmt::format("the volume {} has no mirror: docs/MIRROR.md says how it gets one",
+                   fmt::format("the volume {} has no mirror: see docs/MIRROR.md to create one",
                                request.subject),
                    "lumeofs mirror"));
     return false;
@@ -101,12 +101,14 @@ void wish_to_serve(Office& at, wire::MirrorWish wish, const ApiDone& done, bool 
                       "lumeofs explain MIRROR_STOPPED");
     }
     if (!at.parts.mirror.lost_pieces().empty()) {
-        return refuse("this site has lost data. The next cuts bring it again, if the other has it",
-                      "lumeofs status");
+        return refuse(
+            "this site has lost data. The next mirror snapshots restore it if the other site has "
+            "it",
+            "lumeofs status");
     }
     const wire::MirrorReportT& report = at.parts.mirror.report();
     if (wish == wire::MirrorWish::promote && !report.other_is_fenced)
-        return refuse("the other site takes writes", "lumeofs mirror switch");
+        return refuse("the other site accepts writes", "lumeofs mirror switch");
     at.parts.mirror.wish(wish);
     done({202, mirror_json(at)});
 }
@@ -126,7 +128,7 @@ std::optional<MirrorFacts> mirror_facts(const LeaderParts& at) {
     facts.every = mirror.every_ns;
     facts.lag = std::max<Nanos>(0, at.leader.loop.wall_now() - since);
     facts.trouble = is_heard ? sentence_for_volume(report.trouble, volume_of(at.leader))
-                             : "lumeofs-mirror is not heard";
+                             : "lumeofs-mirror is not reporting";
     facts.trouble_for = is_heard ? 0 : std::min(at.mirror.silent_for(), facts.lag);
     facts.left_bytes = report.left_bytes;
     facts.cut_stall = report.cut_stall_ns;
@@ -139,18 +141,19 @@ void diagnose_mirror(const Facts& facts, std::vector<Problem>& found) {
         const bool follows = facts.mirror && !mirror.serves;
         found.push_back({"SYNCER_ONLY",
                          "",
-                         follows ? "the other site serves the volume"
-                                 : "the volume takes no writes of clients"});
+                         follows ? "the other site is the primary for this volume"
+                                 : "the volume is read-only for clients"});
         found.back().age = *facts.fenced_for;
         if (follows && !mirror.is_deposed)
-            found.back().next = {{"nothing is to be done; to see the copy", "lumeofs mirror"}};
-        if (mirror.is_deposed) found.back().next = {{"the way on", "lumeofs explain MIRROR_SPLIT"}};
+            found.back().next = {{"no action is needed; to see the mirror", "lumeofs mirror"}};
+        if (mirror.is_deposed)
+            found.back().next = {{"see the recovery steps", "lumeofs explain MIRROR_SPLIT"}};
     }
     if (mirror.is_split) {
         found.push_back({"MIRROR_SPLIT",
                          "",
-                         mirror.is_deposed ? "the other site was promoted in the place of this one"
-                                           : "the site that this one has replaced is back"});
+                         mirror.is_deposed ? "the other site was promoted to replace this one"
+                                           : "the former primary site is back online"});
     } else if (!mirror.trouble.empty()) {
         found.push_back(
             {"MIRROR_STOPPED",
@@ -175,11 +178,13 @@ void add_mirror_metrics(Office& at, Metrics& out) {
     for (const Json& mirror : all_mirrors(at)) {
         const Json of = {{"volume", mirror["volume"]}};
         const bool serves = mirror["role"].text() == "serving";
-        out.gauge("mirror_serves", "1 at the site that serves", serves ? 1 : 0, of);
+        out.gauge("mirror_serves", "1 at the primary site", serves ? 1 : 0, of);
         for (const auto& [figure, help] :
-             {std::pair("lag_seconds", "The age of the common cut"),
-              {"left_bytes", "Of the present cut, at most"},
-              {"cut_stall_ms", "Writers waited for the last cut, at most"}})
+             {std::pair("lag_seconds", "Age of the last mirror snapshot that both sites have"),
+              {"left_bytes",
+               "Upper bound on the bytes left to copy for the current mirror snapshot"},
+              {"cut_stall_ms",
+               "Upper bound on the write stall caused by the last mirror snapshot"}})
             out.gauge(std::string("mirror_") + figure, help, mirror[figure], of);
     }
 }
@@ -209,13 +214,13 @@ void rejoin_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
     const MirrorRole role = at.leader.state.mirror().role;
     if (const std::string trouble = mirror_facts(at.parts)->trouble;
         role == MirrorRole::deposed && at.parts.mirror.hears_program() && !trouble.empty())
-        return done(api_error(409, "conflict", "this site cannot follow the other: " + trouble));
+        return done(api_error(409, "conflict", "this site cannot mirror the other: " + trouble));
     if (role == MirrorRole::deposed) return order_mirror(at, wire::MirrorVerb::rejoin, done);
     if (role == MirrorRole::following) return done({200, mirror_json(at)});
     done(api_error(409,
                    "conflict",
-                   "this site serves. Only one that was replaced can rejoin, once lumeofs-mirror "
-                   "has reached both sites and told it so"));
+                   "this site is the primary. Only a former primary can rejoin, after "
+                   "lumeofs-mirror has reached both sites and demoted it"));
 }
 
 void delete_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
@@ -224,8 +229,8 @@ void delete_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
         return order_mirror(at, wire::MirrorVerb::forget, done);
     done(api_error(409,
                    "conflict",
-                   "that cannot be taken back: a new mirror copies everything again, into an "
-                   "empty volume. If you mean it, add --for-good"));
+                   "this cannot be undone: a new mirror copies everything again into an empty "
+                   "volume. To confirm, add --for-good"));
 }
 
 }  // namespace lumeofs::metad

@@ -19,7 +19,7 @@ void add_cluster_metrics(const Report& report, Metrics& out) {
             });
             if (muted && count == 0) continue;
             out.gauge("problem",
-                      "Problems of this code now; see lumeofs explain CODE",
+                      "Current problems by code; see lumeofs explain CODE",
                       count,
                       {{"code", kind.code},
                        {"severity", severity_name(kind.severity)},
@@ -41,7 +41,7 @@ void add_cluster_metrics(const Report& report, Metrics& out) {
     for (const ChunkdFacts& node : facts.chunkds) {
         if (node.migration) left[node.migration->kind] += node.migration->left;
         out.gauge("datanode_up",
-                  "1 while the leader hears this chunkd",
+                  "1 while the leader receives heartbeats from this chunk server",
                   node.online() ? 1 : 0,
                   {{"datanode", chunkd_name(node.id)}});
     }
@@ -53,16 +53,18 @@ void add_cluster_metrics(const Report& report, Metrics& out) {
 void add_tree_metrics(StateMachine& state, Metrics& out) {
     constexpr uint32_t kQuotasShown = 1'000;
     out.gauge("snapshots", "Snapshots of all directories", state.snapshot_count());
-    out.gauge("trash_bytes", "Lengths of the files in the trash", state.in_trash().bytes);
+    out.gauge("trash_bytes", "Total size of the files in the trash", state.in_trash().bytes);
     Paths paths(state, 5 * kQuotasShown);
     for (const RuleRow& rule : state.quotas({}, kQuotasShown)) {
         if (!state.inode(rule.ino)) continue;
         const Sums used = state.sums_below(rule.ino);
         const Json labels = {{"path", paths.called(rule.ino)}};
-        out.gauge("quota_current_bytes", "Bytes below a quota", used.bytes, labels);
-        out.gauge("quota_current_inodes", "Inodes below a quota", used.inodes(), labels);
-        out.gauge("quota_limit_bytes", "Its hard limit; 0: none", rule.bytes.hard, labels);
-        out.gauge("quota_limit_inodes", "Its hard limit; 0: none", rule.inodes.hard, labels);
+        out.gauge("quota_current_bytes", "Bytes counted against a quota", used.bytes, labels);
+        out.gauge("quota_current_inodes", "Inodes counted against a quota", used.inodes(), labels);
+        out.gauge(
+            "quota_limit_bytes", "Hard limit of the quota; 0 for none", rule.bytes.hard, labels);
+        out.gauge(
+            "quota_limit_inodes", "Hard limit of the quota; 0 for none", rule.inodes.hard, labels);
     }
 }
 
@@ -80,27 +82,27 @@ void metrics(Here& here, const ApiRequest&, const ApiDone& done) {
     const Totals totals = here.state.totals();
     Office* office = here.office();
     Metrics out(metad_name(here.self()), here.service.requests());
-    out.gauge("raft_is_leader", "1 on the metad that leads", office != nullptr ? 1 : 0);
-    out.gauge("raft_term", "The term of Raft", raft.term.value);
-    out.gauge("raft_commit_index", "The last entry that is committed", raft.commit.value);
-    out.gauge("raft_last_index", "The last entry of the log", raft.last.value);
-    out.gauge("raft_log_bytes", "The size of the log", raft.log_bytes);
+    out.gauge("raft_is_leader", "1 on the metadata leader", office != nullptr ? 1 : 0);
+    out.gauge("raft_term", "Current Raft term", raft.term.value);
+    out.gauge("raft_commit_index", "Index of the last committed Raft entry", raft.commit.value);
+    out.gauge("raft_last_index", "Index of the last Raft log entry", raft.last.value);
+    out.gauge("raft_log_bytes", "Size of the Raft log", raft.log_bytes);
     out.counter("elections_total", "Leaders that this metad has seen", figures.elections);
     out.histogram("raft_sync_duration_seconds",
-                  "A write of the log with its sync",
+                  "Time to write and sync the Raft log",
                   figures.syncs.times.ever());
     out.histogram("raft_commit_duration_seconds",
-                  "From a proposal to its answer",
+                  "Time from a Raft proposal to its result",
                   figures.commits.times.ever());
     out.gauge("metadata_count", "Inodes", totals.inodes);
     out.gauge("backup_last_success_seconds",
-              "When this metad has written its last full backup, since 1970; 0: never",
+              "Unix time of this server's last full backup; 0 for never",
               last_backup(here) / kSecond);
     out.gauge("clients", "Sessions", totals.sessions);
     out.gauge(
-        "garbage_copies", "Copies of deleted chunks that are in no trash yet", totals.garbage);
+        "garbage_copies", "Replicas of deleted chunks not yet moved to the trash", totals.garbage);
     out.gauge("api_latency_ms",
-              "p99 of the requests of the last minute",
+              "p99 request latency over the last minute",
               as_ms(here.service.requests().lately().quantile(0.99)));
     if (office != nullptr && office->last_report())
         add_cluster_metrics(*office->last_report(), out);

@@ -109,7 +109,7 @@ std::optional<ApiAnswer> refusal_to_remove(Office& at,
     const auto refuse = [&](const std::string& text, ChunkId example, const std::string& next) {
         const auto row = at.leader.state.any_chunk(example);
         const std::string file =
-            row ? ", of " + Paths(at.leader.state, 300).called(row->owner) + " for one" : "";
+            row ? ", of " + Paths(at.leader.state, 300).called(row->owner) + " among others" : "";
         return api_error(409, "would_lose_data", name + " " + text + file, "lumeofs node " + next);
     };
     if (node.online() && !node.decommissioning) {
@@ -124,11 +124,11 @@ std::optional<ApiAnswer> refusal_to_remove(Office& at,
     if (of.held > 0 && node.online())
         return refuse(holds, of.example, "decommission " + name + " --wait");
     if (of.held > 0 && !given["lost"].flag())
-        return refuse("is away, and " + holds, of.example, "remove " + name + " --lost");
+        return refuse("is offline and " + holds, of.example, "remove " + name + " --lost");
     for (const ChunkdFacts& other : facts.chunkds) {
         if (of.held > 0 && other.late)
             return api_error(
-                409, "busy", chunkd_name(other.id) + " has just fallen silent: ask again");
+                409, "busy", chunkd_name(other.id) + " has just stopped responding: try again");
     }
     // A copy that is online may be known to be old, or be in doubt.
     const uint64_t doubted = std::min(of.held, facts.doubted_chunks);
@@ -138,9 +138,9 @@ std::optional<ApiAnswer> refusal_to_remove(Office& at,
     if (at_stake == 0 || given["chunks"].number() == at_stake) return std::nullopt;
     return api_error(409,
                      "would_lose_data",
-                     fmt::format("{} may have the last good copy of {}. Start it, or the other "
-                                 "chunkds that are down, and let repair end. "
-                                 "Only to GIVE UP the data in these chunks, add --chunks {}",
+                     fmt::format("{} may have the last intact replica of {}. Start it or the other "
+                                 "offline chunk servers, and wait for repair to finish. To accept "
+                                 "LOSING the data in these chunks, add --chunks {}",
                                  name,
                                  count_text(at_stake, "chunk"),
                                  at_stake),
@@ -157,11 +157,10 @@ void readmit(Office& at, NodeId id, const ApiDone& done) {
         {{"id", name},
          {"state", "removed"},
          {"message",
-          name +
-              " is taken in with whatever disk it comes with. It gets the copies that are lacking, "
-              "and its share of the others by `lumeofs rebalance start`. Wipe no old disk before "
-              "the cluster is healthy: it may have the last copy of something, and can be taken in "
-              "again"}}};
+          name + " is readmitted with the disk it next starts with. It receives missing replicas "
+                 "automatically; run `lumeofs rebalance start` to move other data to it. Do not "
+                 "wipe the old disk until the cluster is healthy: it may hold the last replica of "
+                 "a chunk, and can be readmitted"}}};
     if (leader.directive(Directive::removed, id)) {
         return at.direct({Directive::removed, id}, true, done, [=] { done(taken); });
     }
@@ -270,10 +269,10 @@ void remove_node(Office& at, const ApiRequest& request, const ApiDone& done) {
                             {{"id", name},
                              {"state", "removed"},
                              {"message",
-                              name + " is removed: stop it if it runs" +
+                              name + " is removed: stop it if it is still running" +
                                   (request.arguments["chunks"].is_null()
                                        ? ""
-                                       : ". `lumeofs status` names the files that are given up")}}};
+                                       : ". `lumeofs status` lists the lost files")}}};
     if (at.leader.directive(Directive::removed, id)) return done(removed);
     with_chunkd(at, name, done, [=, &at](const Facts& facts, const ChunkdFacts& node) {
         if (const auto refusal = refusal_to_remove(at, facts, node, request.arguments))

@@ -86,7 +86,7 @@ void Office::find_stuck_moves(Facts& facts) {
         moved_[node] = {task.done, same ? before.at(node).second : now};
         if (now - moved_[node].second < patience) return;
         task.state = "stuck";
-        if (task.why.empty()) task.why = "no move comes to its end";
+        if (task.why.empty()) task.why = "no chunk migration is completing";
     };
     if (leader.pace.repairs(now)) return;
     if (facts.rebalance.state == "running") look({}, facts.rebalance);
@@ -159,7 +159,7 @@ void Office::follow(std::vector<Problem>& problems) {
         here.note(LogLevel::info,
                   name.first,
                   name.second,
-                  fmt::format("over{}{} after {}",
+                  fmt::format("resolved{}{} after {}",
                               name.second.empty() ? "" : " for ",
                               name.second,
                               time_text(now - known.since)));

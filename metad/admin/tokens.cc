@@ -88,7 +88,7 @@ Status read_export(StateMachine& state,
     for (const char* name : {"export", "ro", "as", "uids"}) {
         if (key->mirror && !given[name].is_null())
             return Status(Errc::inval,
-                          fmt::format("a mirror needs everything: leave {} out", name));
+                          fmt::format("a mirror token needs full access: omit {}", name));
     }
     key->exported->path = given["export"].is_null() ? "/" : given["export"].text();
     LFS_ASSIGN(const InodeId root,
@@ -151,13 +151,16 @@ const wire::CredentialT* find_key(Leader& leader, const std::string& text) {
 
 Status check_key_name(Leader& leader, const ApiRequest& request, const std::string& name) {
     const auto is_plain = [](unsigned char c) { return std::isalnum(c) || strchr("._-@", c); };
-    if (name.empty() || name.size() > kKeyNameMax || parse_number(name) ||
-        name.find('\0') != std::string::npos || !std::ranges::all_of(name, is_plain)) {
-        return wrong_argument(request, "name", "a word of up to 64 letters, digits and ._-@");
+    if (name.empty()) return Status(Errc::inval, "--name is required");
+    if (name.size() > kKeyNameMax || parse_number(name) || name.find('\0') != std::string::npos ||
+        !std::ranges::all_of(name, is_plain)) {
+        return wrong_argument(
+            request, "name", "up to 64 letters, digits and ._-@ (not only digits)");
     }
     const wire::CredentialT* other = find_key(leader, name);
     if (!other) return {};
-    return Status(Errc::exist, name_of(*other) + " has that name: choose another, or revoke it");
+    return Status(Errc::exist,
+                  name_of(*other) + " already has that name: choose another, or revoke it");
 }
 
 Json key_json(Leader& leader, const wire::CredentialT& key, Nanos now) {
@@ -261,8 +264,8 @@ void end_sessions_of(Office& at, uint64_t credential, Nanos patient_until, const
             return done(api_error(409,
                                   "not_everywhere",
                                   "the key is revoked, but no leader of the volume " + unheard +
-                                      " is heard: if one is cut off, the key still works there. "
-                                      "Mend that, and ask again",
+                                      " is reachable: a partitioned leader still accepts the key. "
+                                      "Fix that and try again",
                                   "lumeofs volume query"));
         }
         const Task again = [=, &at] { end_sessions_of(at, credential, patient_until, done); };
@@ -274,7 +277,7 @@ void end_sessions_of(Office& at, uint64_t credential, Nanos patient_until, const
 
 Result<auth::ClusterKeys*> keys_of(const Here& here) {
     if (const auto& keys = here.service.settings().keys) return keys.get();
-    return Status(Errc::inval, "this cluster has no keys: SECURITY.md says how it gets them");
+    return Status(Errc::inval, "this cluster has no authentication: see SECURITY.md to enable it");
 }
 
 void list_tokens(Office& at, const ApiRequest& request, const ApiDone& done) {
@@ -331,7 +334,7 @@ void revoke_token(Office& at, const ApiRequest& request, const ApiDone& done) {
     const wire::CredentialT* found = find_key(at.leader, request.subject);
     if (!found) {
         return done(api_error(
-            404, "not_found", "no valid key is called " + request.subject, "lumeofs token list"));
+            404, "not_found", "no valid key is named " + request.subject, "lumeofs token list"));
     }
     wire::CredentialT key = *found;
     const Nanos now = at.leader.loop.wall_now();
@@ -345,7 +348,7 @@ void revoke_token(Office& at, const ApiRequest& request, const ApiDone& done) {
 void enrol(Office& at, const ApiRequest& request, const ApiDone& done) {
     const wire::CredentialT* found = at.leader.state.credential(request.from.login.credential);
     if (!found || request.from.role != Role::join)
-        return done(api_error(Status(Errc::perm, "this is for a token to join with")));
+        return done(api_error(Status(Errc::perm, "this request requires a join token")));
     if (const Status over = check_in_force(*found, at.leader.loop.wall_now()); !over.is_ok())
         return done(api_error(over));
     const auth::ClusterKeys& keys = *at.leader.settings.keys;

@@ -125,7 +125,7 @@ Status Work::read_cursor(const ApiRequest& request) {
     const auto entry = parse_number(given.substr(0, colon)),
                restored = parse_number(given.substr(colon + 1));
     if (!entry || !restored || *entry > kNewest)
-        return Status(Errc::inval, "after must be the `next` of the answer before");
+        return Status(Errc::inval, "after must be the `next` value of the previous response");
     cursor = *entry;
     last = *restored;
     return Status();
@@ -273,7 +273,7 @@ void restore_trash(Office& at, const ApiRequest& given, const ApiDone& done) {
         const ApiAnswer in_use = api_error(
             409,
             "conflict",
-            work->path + " is there, and " +
+            work->path + " exists, and " +
                 (older ? "an earlier one is in the trash" : "none of that name is in the trash"),
             older ? fmt::format("lumeofs trash restore {0} --to {0}.old", work->path) : "");
         if (older && !to) work->otherwise = in_use;

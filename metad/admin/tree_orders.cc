@@ -15,8 +15,8 @@ Result<std::vector<std::string>> names_in(const ApiRequest& request, std::string
     const bool has_dots = std::ranges::count(names, ".") + std::ranges::count(names, "..") > 0;
     if (!path.empty() && path.size() <= kMaxPathBytes && !has_dots) return names;
     return Status(Errc::inval,
-                  fmt::format("{} must lead from the root of the file system, without . and .., "
-                              "and have up to 4096 bytes; found '{}'",
+                  fmt::format("{} must start at the root of the file system, contain no . or .., "
+                              "and have at most 4096 bytes; found '{}'",
                               key,
                               path.substr(0, kMaxNameBytes)));
 }

@@ -133,7 +133,7 @@ void change_snapshot(
 void show_sums(Office& at, const ApiRequest& request, const ApiDone& done) {
     with_path(at, request, done, [=, &at](InodeId ino, const std::string& path) {
         if (!is_directory(at, ino))
-            return done(api_error(Status(Errc::inval, path + " is no directory")));
+            return done(api_error(Status(Errc::inval, path + " is not a directory")));
         const Sums sums = at.leader.state.sums_below(ino);
         done({200,
               {{"path", path}, {"files", sums.files}, {"dirs", sums.dirs}, {"bytes", sums.bytes}}});
@@ -179,7 +179,8 @@ void set_quota(Office& at, const ApiRequest& request, const ApiDone& done) {
             settings.emplace_back(name, request.arguments[key]);
     }
     if (settings.empty())
-        return done(api_error(Status(Errc::inval, "give a limit of bytes or inodes, or a grace")));
+        return done(
+            api_error(Status(Errc::inval, "give a byte limit, an inode limit or a grace period")));
     with_path(at, request, done, [=, &at](InodeId ino, const std::string& path) {
         set_rules(at, ino, path, settings, done, [=, &at] {
             done({200, quota_json(at, at.leader.state.rule(ino), path)});

@@ -30,7 +30,7 @@ Json garbage_json(Office& at, const std::vector<ApiAnswer>& answers) {
         if (!since.empty() && (oldest.empty() || since < oldest)) oldest = since;
     }
     task.state = task.left > 0 ? "running" : task.done > 0 ? "done" : "idle";
-    if (silent > 0) task.why = count_text(silent, "chunkd") + " did not answer";
+    if (silent > 0) task.why = count_text(silent, "chunk server") + " did not respond";
     return task.json().merge({{"copies_waiting", copies},
                               {"bytes_waiting", bytes},
                               {"oldest_at", Json::unless_empty(oldest)},
@@ -65,7 +65,8 @@ ApiAnswer shards_answer(const Office& at, const Facts& facts, bool any_coded, No
     if (can > 0 || !facts.count.whole) {
         if (task.state == "idle" || task.state == "done") task.state = "running";
     } else if (silent) {
-        task = {"repair", "running", chunkd_name(silent) + " has just fallen silent: ask again"};
+        task = {
+            "repair", "running", chunkd_name(silent) + " has just stopped responding: try again"};
     } else if (cannot > 0) {
         task = {"repair", "stuck", "too few good shards are online"};
     } else {
@@ -177,7 +178,8 @@ void ask_about_garbage(Office& at, const ApiRequest& request, const ApiDone& don
                           at.leader.guarded([=, &at](const std::vector<ApiAnswer>& answers) {
                               Json out = garbage_json(at, answers);
                               if (request.arguments["now"].flag()) {
-                                  out.set("message", "the data of deleted files is gone for good");
+                                  out.set("message",
+                                          "the data of deleted files is permanently erased");
                               }
                               done({request.is_order() ? 202 : 200, out});
                           }));

@@ -51,7 +51,7 @@ Status check_all_heard(const std::string& volume,
     return Status(
         Errc::conflict,
         fmt::format(
-            "{} may be in use: nothing is heard of {}. Start them, or remove those that are lost",
+            "{} may be in use: no response from {}. Start them, or remove those that are lost",
             volume,
             names_of(silent)));
 }
@@ -153,8 +153,8 @@ Result<uint32_t> VolumeDesk::next_group(const VolumeMap& map) const {
     }
     if (silent > told.size()) {
         return Status(Errc::conflict,
-                      "half of the chunkds must be online: only they know all volumes, should the "
-                      "map be an old one. See `lumeofs node`");
+                      "at least half of the chunk servers must be online to confirm that the "
+                      "volume map is current. See `lumeofs node`");
     }
     // One chunkd against all others is believed only so far: its key must not use all numbers up.
     constexpr uint32_t kForgottenMax = 16;
@@ -163,8 +163,9 @@ Result<uint32_t> VolumeDesk::next_group(const VolumeMap& map) const {
     last = std::max(last, std::min(told[1], kLastGroup));
     last = std::clamp(told[0], last, last + kForgottenMax);
     if (last < kLastGroup) return last + 1;
-    return Status(Errc::conflict,
-                  fmt::format("this cluster has made all {} volumes that it can", kLastGroup));
+    return Status(
+        Errc::conflict,
+        fmt::format("this cluster has reached its lifetime limit of {} volumes", kLastGroup));
 }
 
 std::optional<wire::MapChangeT> VolumeDesk::upkeep(const VolumeMap& map) const {

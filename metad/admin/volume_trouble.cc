@@ -42,8 +42,8 @@ Problem problem_of(const Json& said, const ProblemKind& kind, const VolumeFacts&
     if (kind.code == "METADATA_OLD") {
         if (!volume.share["is_adopting"].flag())
             one.next.push_back(
-                {"to go on from this state", "lumeofs raft adopt --lost --volume " + name});
-        one.impact = "the programs on this volume wait";
+                {"to continue from this state", "lumeofs raft adopt --lost --volume " + name});
+        one.impact = "file operations on this volume are blocked";
     } else {
         one.impact = said["impact"].text();
     }
@@ -60,10 +60,10 @@ Problem without_leader(const VolumeFacts& one, bool was_restored) {
         "VOLUME_DOWN",
         "@" + volume.name,
         fmt::format("volume {} has no leader; it is on {}", volume.name, names_of(volume.wanted)),
-        {{"start those of its metads that are down", "lumeofs volume query"}}};
+        {{"start its offline metadata servers", "lumeofs volume query"}}};
     if (was_restored)
         problem.next.push_back(
-            {"a restore forgets metads, and one of those may have it: take each one in first",
+            {"a metadata server dropped by the restore may hold it: add each one again first",
              "lumeofs raft add NODE --learner"});
     const auto last = [](const auto& replica) { return end_of_log(replica.second); };
     const auto best = std::ranges::max_element(one.replicas, {}, last);
@@ -78,10 +78,11 @@ Problem without_leader(const VolumeFacts& one, bool was_restored) {
                  "lumeofs raft recover {} --volume {}", metad_name(best->first), volume.name)});
     }
     const bool is_new = volume.state == wire::VolumeState::creating;
-    problem.next.push_back(
-        {is_new ? "if the metad that was making it is lost and removed, give it up and make it anew"
-                : "if all its disks are lost, restore it (VOLUMES.md), or give it up",
-         "lumeofs volume delete " + volume.name + " --lost"});
+    problem.next.push_back({is_new
+                                ? "if the metadata server that was creating it is lost and "
+                                  "removed, delete the volume and create it again"
+                                : "if all its disks are lost, restore it (VOLUMES.md) or delete it",
+                            "lumeofs volume delete " + volume.name + " --lost"});
     problem.told_after = (is_new ? 5 : 1) * kElectionTimeoutMax;
     return problem;
 }
@@ -96,8 +97,8 @@ void look_for_two_leaders(const VolumeFacts& one, std::vector<Problem>& found) {
     found.push_back(
         {"VOLUME_DOWN",
          "@" + one.volume.name,
-         fmt::format("volume {} is there twice, led by {}", one.volume.name, names_of(leaders)),
-         {{"choose one; stop the metads of the other, and run on each",
+         fmt::format("volume {} exists twice, led by {}", one.volume.name, names_of(leaders)),
+         {{"choose one; stop the metadata servers of the other, and run on each",
            fmt::format("lumeofs-metad-tool set-aside DATA_DIR --group {}", one.volume.group)}}});
     found.back().told_after = kElectionTimeoutMax;
 }
@@ -131,24 +132,25 @@ void look_at_replicas(const VolumeFacts& one, bool was_restored, std::vector<Pro
         found.push_back(
             {"VOLUME_SHORT",
              about,
-             fmt::format("volume {} is led by {}, which does not answer the cluster's leader",
+             fmt::format("volume {} is led by {}, which does not respond to the cluster's leader",
                          name,
                          metad_name(one.followed())),
-             {{"mend the way between the two; to see them", "lumeofs raft"}}});
+             {{"fix the network between them; to see their state", "lumeofs raft"}}});
         found.back().told_after = kElectionTimeoutMax;
     } else if (!one.leader()) {
         found.push_back(without_leader(one, was_restored));
         found.back().title += why;
     } else if (!one.volume.settled && is_whole && why.empty()) {
-        found.push_back({"VOLUME_MOVING",
-                         about,
-                         fmt::format("volume {} moves to {}", name, names_of(one.volume.wanted)),
-                         {{"how far it is", "lumeofs volume query"}}});
+        found.push_back(
+            {"VOLUME_MOVING",
+             about,
+             fmt::format("volume {} is moving to {}", name, names_of(one.volume.wanted)),
+             {{"watch progress", "lumeofs volume query"}}});
     } else if (!lacking.empty()) {
         found.push_back({"VOLUME_SHORT",
                          about,
                          fmt::format("volume {} lacks {}{}", name, names_of(lacking), why),
-                         {{"how each one is", "lumeofs volume query"}}});
+                         {{"show the state of each server", "lumeofs volume query"}}});
     }
 }
 
@@ -194,7 +196,7 @@ std::string add_counts(const std::vector<VolumeFacts>& volumes,
         why = fmt::format(
             "the chunks of the volume {} {}",
             one.volume.name,
-            one.leader() ? "are being counted: ask again" : "cannot be counted: it has no leader");
+            one.leader() ? "are being counted: try again" : "cannot be counted: it has no leader");
     }
     return why;
 }
@@ -242,7 +244,8 @@ std::string why_volumes_need(const Facts& facts, NodeId metad) {
         const bool counts = one.leader() ? seat != seats.end() && seat->votes && seat->is_well
                                          : one.replicas.contains(metad);
         if (counts && spare_seats(one) == 0)
-            return "the volume " + one.volume.name + " would have no majority of its metads";
+            return "the volume " + one.volume.name +
+                   " would lose the majority of its metadata servers";
     }
     return "";
 }

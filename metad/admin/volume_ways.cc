@@ -14,7 +14,7 @@ constexpr Nanos kCountPatience = 1'200 * kMillisecond;
 
 Status check_is_metad(const Here& here, const ApiRequest& request) {
     if (here.volumes != nullptr && request.from.login.credential == 0) return {};
-    return Status(Errc::perm, "this is for the metads");
+    return Status(Errc::perm, "only metadata servers may send this request");
 }
 
 AdminService* replica_of(Here& here, uint64_t group) {
@@ -192,7 +192,8 @@ void ask_volume(Here& here, const Volume& volume, const ApiRequest& request, con
         *left = leads ? 0 : *left - 1;
         if (leads) return done(answer);
         if (*left == 0)
-            done(api_error(503, "no_leader", "nobody leads the volume " + name, "lumeofs status"));
+            done(api_error(
+                503, "no_leader", "there is no leader for the volume " + name, "lumeofs status"));
     };
     for (const auto& one : metads)
         here.asker.ask(one.address, passed, request.patience(), answered);

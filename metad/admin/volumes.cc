@@ -25,15 +25,14 @@ Status check_volume_name(const VolumeMap& map, const std::string& name) {
                           name.substr(0, 100) + "'");
     }
     if (name != kDefaultVolume && !map.named(name)) return {};
-    return Status(Errc::exist, "there is a volume " + name + " already");
+    return Status(Errc::exist, "the volume " + name + " already exists");
 }
 
 Result<Volume> volume_to_change(const VolumeMap& map, const std::string& name) {
     if (name != kDefaultVolume) return map.named(name);
-    return Status(
-        Errc::conflict,
-        "the volume default also keeps the cluster's map: it has its name for good, and is "
-        "on all metads (`lumeofs raft`)");
+    return Status(Errc::conflict,
+                  "the volume default holds the volume map: it keeps its name and stays on all "
+                  "metadata servers (`lumeofs raft`)");
 }
 
 Result<NodeId> metad_called(const Leader& leader, const std::string& text) {
@@ -52,10 +51,11 @@ Result<std::vector<NodeId>> hosts_named(Office& at, const VolumeMap& map, const 
         LFS_ASSIGN(const NodeId id, metad_called(at.leader, word));
         const auto host = std::ranges::find(hosts, id, &Host::node);
         if (host == hosts.end())
-            return Status(Errc::conflict,
-                          word + " hosts no volumes: `lumeofs volume join " + word + "` lets it");
+            return Status(
+                Errc::conflict,
+                word + " hosts no volumes: `lumeofs volume join " + word + "` enables it");
         if (!host->answers)
-            return Status(Errc::conflict, word + " does not answer: start it first");
+            return Status(Errc::conflict, word + " does not respond: start it first");
         if (std::ranges::count(named, id) != 0)
             return Status(Errc::inval, word + " is named twice");
         named.push_back(id);
@@ -101,7 +101,8 @@ Json volume_json(const Office& at, const VolumeFacts& one, bool is_now = true) {
     }
     for (const auto& member : at.leader.consensus.status().members) {
         if (is_now && !volume.settled && volume.wants(member.node) && !answers(member))
-            hindrance = metad_name(member.node) + " does not answer: this goes on when it does";
+            hindrance =
+                metad_name(member.node) + " does not respond: this continues when it is back";
     }
     return {{"name", volume.name},
             {"group", volume.group},
@@ -170,7 +171,7 @@ std::optional<ApiAnswer> refusal_to_delete(const Office& at,
         if (one.followed())
             return api_error(409,
                              "busy",
-                             fmt::format("{} may be in use: {} leads it, but does not answer here",
+                             fmt::format("{} may be in use: its leader {} does not respond",
                                          name,
                                          metad_name(one.followed())),
                              "lumeofs status");
@@ -180,25 +181,24 @@ std::optional<ApiAnswer> refusal_to_delete(const Office& at,
         if (const std::vector<NodeId> left = one.not_empty(); !left.empty())
             return api_error(409,
                              "would_lose_data",
-                             fmt::format("{} is not lost: something is left on {}. Wait for its "
-                                         "leader, or recover it. Only to GIVE that UP, run there "
-                                         "`lumeofs-metad-tool set-aside DATA_DIR --group {}`",
+                             fmt::format("{} is not lost: a replica remains on {}. Wait for its "
+                                         "leader, or recover it. To DISCARD that replica, run "
+                                         "`lumeofs-metad-tool set-aside DATA_DIR --group {}` there",
                                          name,
                                          names_of(left),
                                          one.volume.group),
                              "lumeofs status");
         if (given["lost"].flag()) return std::nullopt;
-        return api_error(
-            409,
-            "would_lose_data",
-            "nobody leads " + name +
-                ", so nobody knows what it holds. Only to GIVE UP all of it, add --lost",
-            "lumeofs status");
+        return api_error(409,
+                         "would_lose_data",
+                         "there is no leader for " + name +
+                             ", so its contents are unknown. To DISCARD all of it, add --lost",
+                         "lumeofs status");
     }
     if (!one.share["mirror"].is_null()) {
         return api_error(409,
                          "busy",
-                         name + " has a mirror: end that first, at both sites",
+                         name + " has a mirror: delete the mirror at both sites first",
                          "lumeofs mirror delete " + name);
     }
     if (const uint64_t clients = one.share["clients"].number(); clients > 0) {
@@ -213,8 +213,8 @@ std::optional<ApiAnswer> refusal_to_delete(const Office& at,
     return api_error(
         409,
         "would_lose_data",
-        fmt::format("{} has {} with {}, trash and snapshots counted. No backup brings them "
-                    "back. Only to DELETE them for good, add --files {}",
+        fmt::format("{} has {} with {}, including trash and snapshots. A metadata backup cannot "
+                    "restore them. To DELETE them permanently, add --files {}",
                     name,
                     count_text(files, "file"),
                     size_text(one.share["bytes"].number()),
@@ -281,8 +281,9 @@ void create_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
             LFS_ASSIGN(volume.wanted, hosts_named(at, map, on.text()));
         }
         if (volume.wanted.size() < std::clamp<size_t>(hosts.size(), 1, 2))
-            return Status(Errc::conflict,
-                          "too few of the metads that host volumes answer: see `lumeofs raft`");
+            return Status(
+                Errc::conflict,
+                "too few of the metadata servers that host volumes respond: see `lumeofs raft`");
         return change_of(volume, name + " is made on " + names_of(volume.wanted));
     };
     const auto found = [=, &at](const Result<wire::MapChangeT>& made) {
@@ -325,8 +326,8 @@ void delete_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
         };
         at.volumes.change(request.caller, make, [done](const Result<wire::MapChangeT>& made) {
             if (!made) return done(api_error(made.status()));
-            done(
-                {200, {{"message", made->what + "; `lumeofs gc` says when its space comes back"}}});
+            done({200,
+                  {{"message", made->what + "; `lumeofs gc` shows when its space is reclaimed"}}});
         });
     });
 }
@@ -349,7 +350,7 @@ void set_hosting(Office& at, const ApiRequest& request, const ApiDone& done) {
             return Status(Errc::conflict,
                           fmt::format("{} would be left for volumes, which need {}: start or add "
                                       "another one first",
-                                      count_text(static_cast<uint64_t>(left), "metad"),
+                                      count_text(static_cast<uint64_t>(left), "metadata server"),
                                       kHostsOfVolume));
         }
         wire::MapChangeT change;
@@ -361,7 +362,7 @@ void set_hosting(Office& at, const ApiRequest& request, const ApiDone& done) {
     at.volumes.change(request.caller, make, [=, &at](const Result<wire::MapChangeT>& made) {
         if (!made && made.code() != Errc::exist) return done(api_error(made.status()));
         const std::string rest =
-            joins           ? ": new ones go there first; `lumeofs volume move` brings others"
+            joins ? ": it is preferred for new volumes; use `lumeofs volume move` for existing ones"
             : names.empty() ? ""
                             : fmt::format(" once {} moved: `lumeofs volume` shows it",
                                           count_text(names.size(), "volume"));

@@ -117,7 +117,7 @@ void Keeper::look_into_folder() {
 }
 
 Status Keeper::write_to(const std::string& dir) {
-    if (job_ || aside_) return Status(Errc::busy, "this metad is writing a backup: ask again");
+    if (job_ || aside_) return Status(Errc::busy, "this metad is writing a backup: try again");
     begin({Kind::full, dir, std::nullopt});
     return {};
 }
@@ -193,7 +193,7 @@ void Keeper::aside(std::function<Status()> work, std::function<void(const Status
 
 void Keeper::open_stream(std::function<void(Result<uint64_t>)> opened) {
     const auto is_busy = [this] { return stream_ && stream_->source; };
-    const Status busy(Errc::busy, "somebody else is fetching a backup from this metad");
+    const Status busy(Errc::busy, "another backup is being fetched from this metadata server");
     if (is_busy()) return opened(busy);
     auto made = [=, this, alive = std::weak_ptr(alive_)](Result<std::shared_ptr<Source>> source) {
         if (alive.expired()) return;
@@ -206,7 +206,7 @@ void Keeper::open_stream(std::function<void(Result<uint64_t>)> opened) {
 
 Result<Bytes> Keeper::read_stream(uint64_t id, uint64_t piece) {
     if (!stream_ || stream_->id != id)
-        return Status(Errc::noent, "this metad has no such stream, or no longer: begin anew");
+        return Status(Errc::noent, "this backup stream is unknown or has expired: start again");
     Stream& stream = *stream_;
     stream.used_at = loop_.now();
     if (stream.given != 0 && piece == stream.given - 1) return stream.last;

@@ -40,7 +40,7 @@ void Source::full(const Metad& metad, Made made) {
             const uint64_t length = std::min<uint64_t>(kPieceBytes, pin->size_bytes() - offset);
             if (length == 0) return Bytes();
             LFS_ASSIGN(Bytes bytes, pin->read(offset, length));
-            if (bytes.size() != length) return Status(Errc::io, "the database ends too early");
+            if (bytes.size() != length) return Status(Errc::io, "the database is truncated");
             offset += length;
             return bytes;
         };
@@ -62,7 +62,7 @@ std::shared_ptr<Source> Source::log(const Metad& metad, const Position& from) {
             append_command(is_command ? View(*entry.payload) : View(), &piece);
             if (piece.size() >= kPieceBytes) break;
         }
-        if (piece.empty()) return Status(Errc::io, "the log gives no entry");
+        if (piece.empty()) return Status(Errc::io, "cannot read an entry from the log");
         return piece;
     };
     return std::shared_ptr<Source>(new Source(metad, Kind::log, from, pieces));

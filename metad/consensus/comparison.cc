@@ -122,7 +122,7 @@ void Comparison::found_wrong() {
     wrong_since_ = loop_.now();
     LFS_LOG(error,
             "the database of this metad differs from that of a majority (entry {}): it is set "
-            "aside, and another one taken from the leader",
+            "aside and replaced with the leader's",
             found_.index.value);
     differs_();
     if (!raft_.leads()) return;
@@ -134,8 +134,8 @@ std::string Comparison::trouble() const {
     if (doubt_) return kStatesInDoubt;
     if (others_wrong_.empty()) return "";
     return fmt::format(
-        "the database of metad {} differs from that of a majority: it takes another one when it "
-        "starts again",
+        "the database of metad {} differs from that of a majority: it is replaced at the next "
+        "restart",
         others_wrong_.begin()->value);
 }
 

@@ -40,8 +40,7 @@ inline constexpr Nanos kCompareEvery = 2 * kSecond;
 inline constexpr Nanos kCompareRoundEvery = 3600 * kSecond;
 
 inline constexpr const char* kStatesInDoubt =
-    "the databases of the metads differ, and no majority says which is right: bring back those "
-    "that are away";
+    "the databases of the metads differ, and no majority agrees: start the offline metads";
 
 struct Verdict {
     std::optional<Finding> right;  // of a majority

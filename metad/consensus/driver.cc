@@ -311,8 +311,9 @@ void RaftDriver::follow_role() {
         const std::string silent = group_.silent(kElectionTimeoutMax);
         LFS_LOG(info, "no longer leader of term {}", leadership_->term.value);
         if (!silent.empty()) {
-            LFS_LOG(
-                warn, "not heard: {}. Without a majority of the metads all changes wait", silent);
+            LFS_LOG(warn,
+                    "unreachable: {}. Without a majority of the metads, all changes block",
+                    silent);
         }
         leadership_.reset();
         publish_leadership();
@@ -479,24 +480,23 @@ Status RaftDriver::check_life(const Sender& sender) {
         Status status = is_older && options_.on_put_back ? options_.on_put_back() : Status();
         if (status.is_ok()) status = become_another();
         if (!status.is_ok()) fail(status);
-        return Status(
-            Errc::fenced,
-            fmt::format("this disk was replaced or put back to an older state, and has no "
-                        "vote. If there is no better one, run: {}",
-                        readmit_command(options_.node)));
+        return Status(Errc::fenced,
+                      fmt::format("this disk was replaced or rolled back and cannot vote. If no "
+                                  "newer disk exists, run: {}",
+                                  readmit_command(options_.node)));
     }
     const Witness* known = others_.find(sender.node);
     if (known == nullptr) return Status();
     if (known->life != sender.start.life) others_.learn_entries(raft_.status());
     if (!went_back(sender.start, *known)) return Status();
     links_.introduce_to(sender.node);  // tells it
-    return Status(Errc::fenced, "its disk was put back to an older state");
+    return Status(Errc::fenced, "its disk was rolled back");
 }
 
 Status RaftDriver::become_another() {
     raft_.end();
     follow_role();
-    fail_waiters(Status(Errc::not_leader, "this metad has no vote any more"));
+    fail_waiters(Status(Errc::not_leader, "this metad can no longer vote"));
     snapshots_.give_up(Status(Errc::unavailable));
     LFS_TRY(raft_.become_another());
     follow(raft_.status().membership);
@@ -512,8 +512,8 @@ void RaftDriver::heard(const Sender& sender) {
     if (other_disk && leader() && member != nullptr && group_.came_back_empty(*member) &&
         member->role == raft::MemberRole::voter) {
         LFS_LOG(warn,
-                "metad {} came back with another disk: it has no vote. If the old disk is lost for "
-                "good, run: {}",
+                "metad {} restarted with a different disk and cannot vote. If the old disk is "
+                "permanently lost, run: {}",
                 sender.node.value,
                 readmit_command(sender.node));
     }

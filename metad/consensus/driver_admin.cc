@@ -31,21 +31,23 @@ void RaftDriver::order(const GroupOrder& order, GroupAnswer done) {
         case GroupOrder::promote: return changes_.promote(node, done);
         case GroupOrder::recover: return changes_.recover(order, done);
         case GroupOrder::compact:
-            return compaction_.start(true, [done] { done(std::string("the log is cut")); });
+            return compaction_.start(true, [done] { done(std::string("the log is compacted")); });
         case GroupOrder::remove:
             if (const Status may = changes_.may_remove(node); !may.is_ok()) return done(may);
             if (node != options_.node) return changes_.remove(node, done);
             ignore(transfer_leadership({}), "the asker comes again");
-            return done(Status(Errc::not_leader, "the leader hands over before it is removed"));
+            return done(
+                Status(Errc::not_leader, "the leader transfers leadership before it is removed"));
         case GroupOrder::transfer: break;
     }
     const raft::Member* next = group_.find(node);
     if (node && !(group_.membership().is_voter(node) && group_.answers(*next))) {
-        return done(Status(Errc::conflict,
-                           metad_name(node) + " cannot lead: it has no vote, or does not answer"));
+        return done(
+            Status(Errc::conflict,
+                   metad_name(node) + " cannot lead: it is not a voter, or does not respond"));
     }
     const Status begun = transfer_leadership(node);
-    done(begun.is_ok() ? Result(std::string("the leader hands over")) : begun);
+    done(begun.is_ok() ? Result(std::string("leadership is being transferred")) : begun);
 }
 
 void RaftDriver::note_leader() {
@@ -71,9 +73,9 @@ void RaftDriver::note_leader() {
 Status RaftDriver::transfer_leadership(NodeId target) {
     if (!running_) return Status(Errc::unavailable, "consensus has stopped");
     if (!target) target = group_.successor(raft_.status().followers, false);
-    if (!target) return Status(Errc::unavailable, "nobody else can lead now");
+    if (!target) return Status(Errc::unavailable, "no other server can lead now");
     const Errc code = raft_.step(raft::TransferLeadership{target})->code;
-    return code == Errc::ok ? Status() : Status(code, "cannot hand over now");
+    return code == Errc::ok ? Status() : Status(code, "cannot transfer leadership now");
 }
 
 // Told again and again while it lasts: what does not come about now is tried again then.
@@ -141,14 +143,13 @@ std::string RaftDriver::trouble() const {
     if (options_.neighbours) return "";  // the status of the cluster speaks for a volume
     if (const std::string advice = group_.needs_people(); !advice.empty()) return advice;
     if (raft_.lacks_state()) {
-        return raft_.leads()
-                   ? "its database was lost or damaged: another metad leads as soon as it "
-                     "has all that this one has in its log"
-                   : "its database was lost or damaged: it waits for one from the leader";
+        return raft_.leads() ? "its database was lost or damaged: another metad takes over once it "
+                               "has caught up with this one's log"
+                             : "its database was lost or damaged: it waits for one from the leader";
     }
     if (const std::string states = comparison_.trouble(); ready_ && !states.empty()) return states;
     if (const raft::Member* awaited = group_.awaited()) {
-        return fmt::format("the cluster begins to serve when metad {} has joined",
+        return fmt::format("the cluster becomes available when metad {} has joined",
                            awaited->id.value);
     }
     return leader() ? who_has_no_vote(group_, options_.is_retired) : group_.no_leader();

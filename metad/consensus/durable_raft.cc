@@ -67,13 +67,13 @@ std::optional<raft::ProposalOutcome> DurableRaft::step(const raft::Event& event)
         std::exchange(contradicted_, *update.contradicted) == *update.contradicted) {
         give_up_state(Status(
             Errc::conflict,
-            fmt::format("entry {} was committed here, and the leader has another one: the disks of "
-                        "other metads have lost what they had acknowledged. This metad has all of "
-                        "it, up to entry {}. If that is worth more than what was changed since, "
-                        "stop all metads and copy this data_dir before anything else. Started "
-                        "again, this metad takes the state of the others",
-                        update.contradicted->value,
-                        state_.applied().value)));
+            fmt::format(
+                "entry {} was committed here, but the leader has a different one: other metads "
+                "have lost acknowledged writes. This metad has all entries up to {}. If these "
+                "matter more than the changes made since, stop all metads and copy this data_dir "
+                "first. After a restart, this metad adopts the state of the others",
+                update.contradicted->value,
+                state_.applied().value)));
     }
     return update.proposal;
 }

@@ -22,9 +22,9 @@ std::string who_knows(const Group& group) {
     }
     if (who.empty()) return "";
     return fmt::format(
-        "no new cluster is founded: there is cluster {} already, and no metad that has its data is "
-        "heard. Start that one with its disk. If the disk is lost for good, and all files with it, "
-        "empty the data_dir of {} to begin a new cluster",
+        "not creating a new cluster: cluster {} already exists, but no metad with its data is "
+        "reachable. Start that metad with its disk. If the disk and all files are permanently "
+        "lost, empty the data_dir of {} to create a new cluster",
         known.to_string(),
         who);
 }
@@ -51,9 +51,9 @@ std::string why_it_waits(const Group& group) {
     for (const auto& [node, other] : group.all_heard()) {
         if (!other.cluster || other.peers != 0) continue;
         return fmt::format(
-            "this metad is empty, and metad {} belongs to cluster {} already: this one takes no "
-            "part until it is taken in. If it is new, or its old disk is lost for good, run: {} "
-            "(without a leader do first what metad {} says)",
+            "this metad is empty, and metad {} already belongs to cluster {}: this one is inactive "
+            "until it is admitted. If it is new, or its old disk is permanently lost, run: {} (if "
+            "there is no leader, first follow the advice of metad {})",
             node.value,
             other.cluster.to_string(),
             readmit_command(group.own().node),
@@ -64,14 +64,14 @@ std::string why_it_waits(const Group& group) {
         const Introduction* other = group.heard(peer.id, kIntroductionHolds);
         if (other == nullptr || other->peers == group.checksum_of_peers()) continue;
         return fmt::format(
-            "metad {} has another list of peers in its configuration than this one: "
-            "a new cluster needs the same on all",
+            "metad {} has a different list of peers in its configuration: a new cluster needs the "
+            "same list on all servers",
             peer.id.value);
     }
     const std::string silent = group.silent(kIntroductionHolds);
-    if (silent.empty()) return "a new cluster is being founded";
-    return "this metad is empty, and a new cluster begins only when all its metads are there; not "
-           "heard: " +
+    if (silent.empty()) return "a new cluster is being created";
+    return "this metad is empty, and a new cluster starts only when all its metads are running; "
+           "unreachable: " +
            silent;
 }
 

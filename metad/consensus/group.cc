@@ -121,15 +121,15 @@ std::string Group::needs_people() const {
         });
     if (others_lost && other_members().empty() && (members.size() > 1 || !member)) {
         return fmt::format(
-            "no other metad has a vote: their disks are new, or may have lost something. If there "
-            "are no better ones, go on with what this one has: lumeofs raft recover {}. Changes "
-            "that had not reached it are lost then",
+            "no other metad can vote: their disks are new or may have lost data. If no newer disks "
+            "exist, continue from this one: lumeofs raft recover {}. Changes that had not reached "
+            "it will be lost",
             own_.node.value);
     }
     if (member) return "";
     return fmt::format(
-        "the disk of this metad was replaced, or put back to an older state: it has "
-        "no vote. If there is no better one, run: {}. If it was removed from the group, stop it",
+        "the disk of this metad was replaced or rolled back, so it cannot vote. If no newer disk "
+        "exists, run: {}. If it was removed from the group, stop it",
         readmit_command(own_.node));
 }
 
@@ -148,8 +148,8 @@ std::string Group::no_leader() const {
     const std::string who = silent(kElectionTimeoutMax);
     if (who.empty()) return "no leader is known";
     return fmt::format(
-        "no leader is known, and not heard: {}. Start whoever is down; if its disk "
-        "is lost for good, with an empty data_dir",
+        "no leader is known; unreachable: {}. Start the servers that are down; use an empty "
+        "data_dir if a disk is permanently lost",
         who);
 }
 

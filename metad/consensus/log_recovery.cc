@@ -20,14 +20,13 @@ constexpr const char* kWayBack =
 Status LogRecovery::damaged(const LogStore::Segment& segment,
                             uint64_t offset,
                             std::string_view why) const {
-    return Status(
-        Errc::corrupt,
-        fmt::format("the Raft log is damaged: {} at offset {}: {}. This was durable once, so "
-                    "this node does not vote or serve with what is left. {}",
-                    segment.path,
-                    offset,
-                    why,
-                    kWayBack));
+    return Status(Errc::corrupt,
+                  fmt::format("the Raft log is damaged: {} at offset {}: {}. Synced entries are "
+                              "affected, so this node will not vote or serve requests. {}",
+                              segment.path,
+                              offset,
+                              why,
+                              kWayBack));
 }
 
 Status LogRecovery::run(uint64_t synced_hint) {

@@ -101,19 +101,20 @@ void MemberChanges::change(const raft::MembershipProposed& change,
     const Errc code = propose(change, [done](const Result<Bytes>& reply) { done(reply.status()); });
     if (code != Errc::ok)
         done(Status(code,
-                    "the group takes this change when the last one is done, and its members have "
-                    "caught up: ask again"));
+                    "the previous membership change must finish and all members must catch up "
+                    "first: try again"));
 }
 
 void MemberChanges::promote(NodeId node, const Answer& done) {
     const std::string name = metad_name(node);
     const raft::Member* member = group_.find(node);
-    if (member == nullptr) return done(Status(Errc::noent, name + " is no member"));
-    if (is_voter(*member)) return done(name + " votes");
+    if (member == nullptr) return done(Status(Errc::noent, name + " is not a member"));
+    if (is_voter(*member)) return done(name + " is a voter");
     if (!group_.answers(*member))
-        return done(Status(Errc::conflict, name + " does not answer: start it first"));
-    change({Kind::promote, *member},
-           [=](const Status& status) { done(status.is_ok() ? Result(name + " votes") : status); });
+        return done(Status(Errc::conflict, name + " does not respond: start it first"));
+    change({Kind::promote, *member}, [=](const Status& status) {
+        done(status.is_ok() ? Result(name + " is a voter") : status);
+    });
 }
 
 Status MemberChanges::may_remove(NodeId node) const {
@@ -125,17 +126,16 @@ Status MemberChanges::may_remove(NodeId node) const {
         if (self || (group_.answers(member) && !group_.heard(member.id)->lacks_state)) ++answering;
     }
     if (answering > left / 2) return ok_status();
-    return Status(
-        Errc::conflict,
-        fmt::format(
-            "without {}, {} of {} would answer, which is no majority: start or add others first",
-            metad_name(node),
-            answering,
-            count_text(left, "voter")));
+    return Status(Errc::conflict,
+                  fmt::format("without {}, only {} of {} would be online, which is not a majority: "
+                              "start or add other servers first",
+                              metad_name(node),
+                              answering,
+                              count_text(left, "voter")));
 }
 
 void MemberChanges::remove(NodeId node, const Answer& done) {
-    const std::string gone = metad_name(node) + " is no member any more: stop it";
+    const std::string gone = metad_name(node) + " is no longer a member: stop it";
     const raft::Member* member = group_.find(node);
     if (member == nullptr) return done(gone);
     change({Kind::remove, *member},
@@ -143,7 +143,7 @@ void MemberChanges::remove(NodeId node, const Answer& done) {
 }
 
 void MemberChanges::take_in(NodeId node, raft::MemberRole role, Answer done) {
-    if (planted_bug("consensus.no_way_back")) return done(Status(Errc::inval, "not taken in"));
+    if (planted_bug("consensus.no_way_back")) return done(Status(Errc::inval, "not admitted"));
     const Readmission asked{node, role, loop_.now(), std::move(done)};
     if (!readmitted(asked)) readmissions_.push_back(asked);
 }
@@ -181,7 +181,7 @@ bool MemberChanges::readmitted(const Readmission& asked) {
                                      : "; it votes as soon as it has caught up";
     if (node == raft_.storage().identity.node ||
         (here != nullptr && member != nullptr && !group_.came_back_empty(*member))) {
-        return say(fmt::format("metad {} is a member with the disk that it has{}",
+        return say(fmt::format("metad {} is a member with its current disk{}",
                                node.value,
                                member != nullptr && is_voter(*member) ? "" : vote));
     }
@@ -191,19 +191,21 @@ bool MemberChanges::readmitted(const Readmission& asked) {
         const Errc code = propose(change, [asked, vote](const Result<Bytes>& reply) {
             if (!reply) return asked.done(Status(Errc::unavailable, reply.status().text()));
             asked.done(
-                fmt::format("metad {} is taken in with its new disk{}", asked.node.value, vote));
+                fmt::format("metad {} is admitted with its new disk{}", asked.node.value, vote));
         });
         if (code == Errc::ok) return true;
     }
     if (loop_.now() - asked.asked_at < kReadmitPatience) return false;
     if (here != nullptr) {
-        return say(Status(Errc::unavailable, "the group takes no change now: ask again"));
+        return say(
+            Status(Errc::unavailable, "the group cannot change its membership now: try again"));
     }
-    return say(Status(Errc::inval,
-                      fmt::format("metad {} is {}, and does not answer: start it, with an empty "
-                                  "data_dir if its disk is lost for good, and run this again",
-                                  node.value,
-                                  member == nullptr ? "no member" : "a member with its old disk")));
+    return say(
+        Status(Errc::inval,
+               fmt::format("metad {} is {}, and does not respond: start it, with an empty data_dir "
+                           "if its disk is permanently lost, and run this again",
+                           node.value,
+                           member == nullptr ? "not a member" : "a member with its old disk")));
 }
 
 // Without a majority of disks no leader can ever be elected. Only if nobody else has a vote, or
@@ -216,21 +218,20 @@ void MemberChanges::recover(const GroupOrder& order, const Answer& done) {
     if (!group_.has_log()) return refuse("this metad has no log itself");
     if (raft_.soft().leader) return refuse("there is a leader: nothing is lost");
     if (raft_.lacks_state())
-        return refuse("the database of this metad is lost itself. To recover another one: " +
+        return refuse("this metad has lost its own database. To recover from another one: " +
                       raft_.storage().how_to_replace);
     const auto may_have_disk = [&](NodeId other) {
         if (is_gone_) {
             return refuse(
-                fmt::format("metad {} may still have its replica. If it is lost for good, remove "
-                            "it. If it has no more than this one (`lumeofs raft status --volume "
-                            "NAME`): {}. Then run this again",
+                fmt::format("metad {} may still have its replica. If it is permanently lost, "
+                            "remove it. If it is not newer than this one (`lumeofs raft status "
+                            "--volume NAME`): {}. Then run this again",
                             other.value,
                             raft_.storage().how_to_replace));
         }
         refuse(fmt::format(
-            "metad {} may still have its disk. If it is lost for good, or has less than "
-            "this one, move its data_dir away, start it with an empty one, and run "
-            "this again",
+            "metad {} may still have its disk. If that is permanently lost or older than this one, "
+            "move its data_dir away, start it with an empty one, and run this again",
             other.value));
     };
     const auto is_gone = [&](NodeId other) {
@@ -252,10 +253,11 @@ void MemberChanges::recover(const GroupOrder& order, const Answer& done) {
         const Introduction* said = group_.heard(member.id, kIntroductionHolds);
         if (said == nullptr) return may_have_disk(member.id);
         if (std::pair(said->last_term, said->last) > std::pair(core.last_term, core.last)) {
-            return refuse(fmt::format("metad {} has more than this one: lumeofs raft recover {}{}",
-                                      member.id.value,
-                                      member.id.value,
-                                      is_gone_ ? " --volume NAME" : ""));
+            return refuse(
+                fmt::format("metad {} has newer data than this one: lumeofs raft recover {}{}",
+                            member.id.value,
+                            member.id.value,
+                            is_gone_ ? " --volume NAME" : ""));
         }
         if (!group_.is_standby(member.id)) member.role = raft::MemberRole::learner;
         member.disk = said->disk;
@@ -263,8 +265,9 @@ void MemberChanges::recover(const GroupOrder& order, const Answer& done) {
     LFS_LOG(warn, "going on alone from entry {}, by command", core.last.value);
     raft_.step(raft::Found{std::move(next)});
     raft_.step(raft::Campaign{});
-    done(fmt::format("the cluster goes on with what metad {} has; the others get it from there",
-                     node.value));
+    done(fmt::format(
+        "the cluster continues from the state of metad {}; the others replicate from it",
+        node.value));
 }
 
 }  // namespace lumeofs::consensus

@@ -70,8 +70,8 @@ Status Storage::open_all(const StorageOptions& options, ReplicatedState& state) 
     if (!LogStore::told_synced(fs, log_options(options))) {
         // It may have less than it has promised: as a disk that was put back.
         LFS_LOG(error,
-                "{}/log.synced is missing or damaged. Nobody can tell whether the log has lost its "
-                "end, so this disk has no vote any more",
+                "{}/log.synced is missing or damaged. The log may be truncated, so this disk can "
+                "no longer vote",
                 dir);
         identity.node_uuid = options.new_node_uuid;
     }
@@ -99,10 +99,10 @@ Status Storage::first_start(const StorageOptions& options, const ReplicatedState
         if (!segments.empty() || voted) {
             return Status(
                 Errc::corrupt,
-                fmt::format("{}/identity is missing, but there is a Raft log beside it. Put "
-                            "the file back, or {}",
-                            dir,
-                            how_to_replace));
+                fmt::format(
+                    "{}/identity is missing, but a Raft log exists. Restore the file, or {}",
+                    dir,
+                    how_to_replace));
         }
     }
     if (state.applied().value != 0) {
@@ -179,8 +179,8 @@ Status Storage::become_another(Uuid node_uuid) {
 Status Storage::check_disk(Uuid of_cluster, Uuid to_disk) {
     if (to_disk && to_disk != identity.node_uuid && !planted_bug("consensus.wiped_node_votes")) {
         return Status(Errc::fenced,
-                      fmt::format("its group knows this metad with another disk ({}, this is {}). "
-                                  "If that one is lost for good, run: {}",
+                      fmt::format("the group has a different disk on record for this metad ({}, "
+                                  "this is {}). If that disk is permanently lost, run: {}",
                                   to_disk.to_string(),
                                   identity.node_uuid.to_string(),
                                   readmit_command(identity.node)));
@@ -188,7 +188,7 @@ Status Storage::check_disk(Uuid of_cluster, Uuid to_disk) {
     if (of_cluster && of_cluster == identity.cluster) return Status();
     if (of_cluster && !identity.cluster && to_disk) return join_cluster(of_cluster);
     return Status(Errc::protocol,
-                  fmt::format("it is of cluster {}, this metad of {}",
+                  fmt::format("it belongs to cluster {}, this metad to {}",
                               of_cluster.to_string(),
                               identity.cluster.to_string()));
 }

@@ -85,7 +85,7 @@ Result<std::vector<NodeId>> place_chunk(const std::vector<Candidate>& candidates
         chosen.size() + static_cast<size_t>(awaited) >= least) {
         return Status(Errc::unavailable, "too few chunkds are online");
     }
-    return Status(Errc::nospc, "too few chunkds have room for a chunk");
+    return Status(Errc::nospc, "too few chunkds have space for a chunk");
 }
 
 std::vector<NodeId> place_near(const std::vector<Candidate>& candidates,

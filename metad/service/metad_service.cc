@@ -230,7 +230,7 @@ void MetadService::greet() {
 }
 
 void MetadService::name_leader(const RpcRequest& request) const {
-    const Status why(Errc::not_leader, "this metad does not lead");
+    const Status why(Errc::not_leader, "this metad is not the leader");
     refuse(request, why, consensus_.leader(), consensus_.leader_address());
 }
 

@@ -13,11 +13,10 @@ Status MirrorService::check_right(SessionId asker) {
     if (!session) return Status(Errc::no_session, "the session was ended");
     const wire::CredentialT* key = leader_.cluster->state.credential(session->credential);
     if (session->credential != 0 && !(key && (key->mirror || Role{key->role} == Role::admin)))
-        return Status(Errc::perm, "this key is not a mirror's: `lumeofs token create --mirror`");
+        return Status(Errc::perm, "this is not a mirror key: use `lumeofs token create --mirror`");
     if (!session->exported) return {};
-    return Status(
-        Errc::perm,
-        "a mirror needs all of the volume, with root, and not only to read: see \"exports\"");
+    return Status(Errc::perm,
+                  "a mirror needs read-write root access to the whole volume: see \"exports\"");
 }
 
 Status MirrorService::prepare(SessionId asker, wire::MirrorStepT* step) {

@@ -162,7 +162,7 @@ void NamespaceService::start(const RunningPtr& run) {
     if (const Status no = ExportGuard(leader_, run->session).check(mutation.op); !no.is_ok())
         return finish(run, error_reply(no.code(), no.text()));
     if (!leader_.consensus.has_room() && leader_.state.needs_room(mutation)) {
-        return finish(run, error_reply(Errc::nospc, "the disks of the metadata are full"));
+        return finish(run, error_reply(Errc::nospc, "the metadata disks are full"));
     }
     const wire::Footprint print = wire::footprint_of(mutation.op);
     run->takes_all_leases = print.takes_all_leases && !planted_bug("metad.clone_leaves_lease");

@@ -75,20 +75,20 @@ Status check_address(Leader& leader, const wire::RegisterT& op, const std::strin
         if (metad.address != op.address &&
             (comes_from_there || port_of(metad.address) != port_of(op.address)))
             continue;
-        return Status(Errc::exist,
-                      fmt::format("{} says that it is at {}, which may lead to {} ({}): give it "
-                                  "another \"port\"",
-                                  chunkd_name(NodeId{op.node}),
-                                  op.address,
-                                  metad_name(metad.node),
-                                  metad.address));
+        return Status(
+            Errc::exist,
+            fmt::format("{} advertises {}, which may lead to {} ({}): give it another \"port\"",
+                        chunkd_name(NodeId{op.node}),
+                        op.address,
+                        metad_name(metad.node),
+                        metad.address));
     }
     const auto chunkds = chunkd_keys(leader.state);
     const auto there = chunkds.find(op.address);
     if (there == chunkds.end() || (comes_from_there && !leader.nodes.may_serve(there->second.node)))
         return {};
     return Status(Errc::exist,
-                  fmt::format("{0} says that it is at {1}, where {2} is: give it another "
+                  fmt::format("{0} advertises {1}, which {2} already uses: give it another "
                               "\"address\" or \"port\". If {2} is gone: lumeofs node remove {2}",
                               chunkd_name(NodeId{op.node}),
                               op.address,
@@ -137,7 +137,7 @@ void NodeService::handle(const std::shared_ptr<RpcPeer>& peer, const RpcRequest&
         const bool is_out = leader_.directive(Directive::removed, caller.node) &&
                             !message->op.AsRegister() && !message->op.AsHeartbeat();
         if (is_out || sender_of(message->op) != caller.node)
-            return request.responder.reply(Status(Errc::perm, "this key is not of that node"));
+            return request.responder.reply(Status(Errc::perm, "this key belongs to another node"));
     }
     auto node_request = std::make_shared<wire::NodeRequestT>(std::move(*message));
     leader_.consensus.read_barrier(leader_.guarded(
@@ -401,12 +401,11 @@ std::string NodeService::refusal(NodeId id,
                                  Errc code,
                                  std::string text) {
     if (code == Errc::busy) {
-        text = fmt::format("chunkd {} is being taken in again: it registers when that is done",
-                           id.value);
+        text = fmt::format("chunkd {} is being readmitted and will register afterwards", id.value);
     } else if (code == Errc::perm) {
         text = fmt::format(
-            "{} was removed from the cluster: stop it. To use it again, say "
-            "`lumeofs node readmit {}`",
+            "{} was removed from the cluster: stop it. To use it again, run `lumeofs node readmit "
+            "{}`",
             chunkd_name(id),
             chunkd_name(id));
     } else if (code == Errc::conflict) {
@@ -419,10 +418,10 @@ std::string NodeService::refusal(NodeId id,
                 row->address);
         } else {
             text = fmt::format(
-                "{} came with another or an emptied data directory: what the cluster "
-                "believes to be there is not. Bring back the right one with its chunkd.identity, "
-                "or, if that is lost, say `lumeofs node readmit {}`: its chunks are then filled "
-                "again from the other copies. A new chunkd needs a node_id of its own",
+                "{} started with a different or empty data directory, so its replicas are missing. "
+                "Restore the original directory with its chunkd.identity or, if that is lost, run "
+                "`lumeofs node readmit {}` to re-replicate its chunks. A new chunkd needs a "
+                "node_id of its own",
                 chunkd_name(id),
                 chunkd_name(id));
         }

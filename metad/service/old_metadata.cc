@@ -44,8 +44,8 @@ void OldMetadata::compare(NodeId node, const wire::Standing* obeyed) {
     const DirectiveRow* found = leader_.directive(Directive::outdated);
     if (proposed_ > 0 || (found && found->amount >= obeyed->generation())) return;
     LFS_LOG(error,
-            "{} has obeyed generation {}, term {}, entry {}, which this leader (generation {}, "
-            "term {}) does not have: {}",
+            "{} has seen generation {}, term {}, entry {}, which this leader (generation {}, term "
+            "{}) does not have: {}",
             chunkd_name(node),
             obeyed->generation(),
             obeyed->term(),

@@ -26,7 +26,7 @@ namespace lumeofs::metad {
 class OldMetadata {
 public:
     static constexpr const char* kRefusal =
-        "the metads have an earlier state than the cluster had: `lumeofs status` says what helps";
+        "the metadata was rolled back to an earlier state: see `lumeofs status`";
 
     OldMetadata(Leader& leader, SessionService& sessions) : leader_(leader), sessions_(sessions) {}
 

@@ -65,7 +65,7 @@ Status each_command(FileSystem& fs,
     };
     LFS_TRY(backup::read_through(fs, log.path, split));
     if (index == log.head.at.index) return {};
-    return Status(Errc::corrupt, log.path + " has other entries than its head says");
+    return Status(Errc::corrupt, log.path + " has entries that do not match its header");
 }
 
 // Reads all of it, so nothing of a damaged one is replayed.
@@ -114,7 +114,7 @@ Status replay_logs(FileSystem& fs, const backup::Head& full, Nanos until, Image*
             last = backup::file_name(head);
             obstacle.clear();  // another metad's log has bridged it
         } else if (obstacle.empty()) {
-            obstacle = fits ? log.path + " does not go on from there" : fits.status().text();
+            obstacle = fits ? log.path + " does not continue from there" : fits.status().text();
         }
     }
     for (const Stored& one : files) {
@@ -224,7 +224,7 @@ Result<Image> image_of_folder(FileSystem& fs,
         return Status(
             Errc::corrupt,
             fmt::format(
-                "{}. No other backup stands in for it{}",
+                "{}. No other backup can replace it{}",
                 damage,
                 image.code() == Errc::corrupt ? "" : ": " + std::string(image.status().text())));
     }
@@ -236,7 +236,7 @@ Result<Image> image_of_folder(FileSystem& fs,
                                   date_text(image->as_of),
                                   image->origin));
     }
-    fmt::print(stderr, "{}. {} and the logs stand in for it\n", damage, image->origin);
+    fmt::print(stderr, "{}. Using {} and the logs instead\n", damage, image->origin);
     return image;
 }
 
@@ -247,7 +247,7 @@ Nanos wall_time() { return RealLoop().wall_now(); }
 Result<std::unique_ptr<Scratch>> Scratch::make(const std::string& prefix) {
     std::string path = prefix + "XXXXXX";
     if (mkdtemp(path.data()) == nullptr)
-        return Status(Errc::io, fmt::format("cannot make {}: {}", path, std::strerror(errno)));
+        return Status(Errc::io, fmt::format("cannot create {}: {}", path, std::strerror(errno)));
     auto scratch = std::make_unique<Scratch>();
     scratch->dir_ = path;
     return scratch;
@@ -278,18 +278,20 @@ Result<Image> image_of_backup(FileSystem& fs,
     const Stored full = backup::look_at(fs, path);
     LFS_TRY(full.trouble);
     if (full.head.kind != Kind::full)
-        return Status(Errc::inval, path + " is a log: name its folder, or a full backup");
-    if (until && full.head.at.time > *until) {
         return Status(Errc::inval,
-                      fmt::format("{} is of {}, which is later: name an older one, or the folder",
-                                  path,
-                                  date_text(full.head.at.time)));
+                      path + " is a log backup: specify its directory or a full backup");
+    if (until && full.head.at.time > *until) {
+        return Status(
+            Errc::inval,
+            fmt::format("{} is from {}, which is later: specify an older backup or the directory",
+                        path,
+                        date_text(full.head.at.time)));
     }
     LFS_ASSIGN(Image image, empty_image(fs, full.path, scratch));
     LFS_TRY(unpack(fs, full.path, image.scratch->dir() + kDatabase));
     LFS_TRY(open_copy(fs, &image));
     if (image.state->applied().value != full.head.at.index || !image.state->is_bootstrapped())
-        return Status(Errc::corrupt, full.path + " has another database than its head says");
+        return Status(Errc::corrupt, full.path + " has a database that does not match its header");
     image.term = full.head.term;
     image.as_of = full.head.taken_at;
     if (until) LFS_TRY(replay_logs(fs, full.head, *until, &image));

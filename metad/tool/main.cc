@@ -21,16 +21,17 @@ using namespace lumeofs::metad::tool;
 namespace {
 
 constexpr const char* kUsage = R"(usage: lumeofs-metad-tool COMMAND …
-  check SOURCE                      read all of it; exit status 0 if it is good
-  digest SOURCE                     a sum of all rows: equal for equal entries
-  dump SOURCE [--path PATH]         inode, mode, owner, group, size, mtime, path
+  check SOURCE                      verify the metadata; exit with status 0 if it is intact
+  digest SOURCE                     print a checksum of all rows, to compare replicas
+  dump SOURCE [--path PATH]         list inode, mode, owner, group, size, mtime and path
   extract SOURCE --path PATH --to DIR --metads HOST,… [--key FILE]
-  restore BACKUP --config FILE…     the first of these metads gets it, the others are set aside
-          [--lost]                  hosts of other metads that do not answer will not come back
-  set-aside DATA_DIR                empty it, and keep what it has in DATA_DIR/before-restore
-          [--group N]               instead of the cluster's and `default`, that of this volume
-  force-single DATA_DIR             go on with this metad alone: the others are lost for good
-BACKUP is a file or a folder of backups, and takes --until WHEN: '2027-01-31 14:02:00' (local),
+                                    copy a file or directory tree to DIR
+  restore BACKUP --config FILE…     restore to the first server and set the others aside
+          [--lost]                  confirm that unreachable metadata servers are lost
+  set-aside DATA_DIR                move the metadata to DATA_DIR/before-restore
+          [--group N]               act on this volume instead of the cluster and `default`
+  force-single DATA_DIR             continue with this server alone; all others are lost
+BACKUP is a backup file or directory, and takes --until WHEN: '2027-01-31 14:02:00' (local),
 2027-01-31T13:02:00Z, @SECONDS, or end. SOURCE is a BACKUP, or the data_dir of a stopped metad.
 A copy of the database is made in $TMPDIR (/var/tmp), or in the data_dir that is changed.
 )";
@@ -66,7 +67,7 @@ std::optional<Nanos> parse_moment(const std::string& text) {
 
 Result<std::unique_ptr<HeldDataDir>> hold_used(const std::string& dir) {
     LFS_ASSIGN(const bool is_used, fs.exists(dir + "/raft"));
-    if (!is_used) return Status(Errc::noent, dir + " is no data_dir of a metad");
+    if (!is_used) return Status(Errc::noent, dir + " is not the data_dir of a metadata server");
     return HeldDataDir::take(fs, dir);
 }
 
@@ -140,26 +141,28 @@ Status extract(const Given& given) {
     const ApiAnswer asked = admin.ask_leader({"GET", "/cluster/status"});
     if (!asked.is_ok()) return Status(Errc::unavailable, asked.error_text());
     if (asked.json["cluster"]["id"].text() != id)
-        return Status(Errc::config, image.origin + " is of another cluster than these metads");
+        return Status(Errc::config,
+                      image.origin + " belongs to a different cluster than these metadata servers");
     Remains remains(*image.state, admin);
     return extract_tree(image, remains, given["--path"], given["--to"]);
 }
 
 Status check_key_fits(const MetadConfig& config, const Image& image) {
-    const char* const help = "; a backup holds no key: bring back the cluster.key that it had";
+    const char* const help = "; backups contain no key: restore the original cluster.key";
     const auto tokens = auth::read_key_file(config.auth.key_file, {Role::metad});
     if (!tokens) return Status(Errc::config, std::string(tokens.status().text()) + help);
     const ClusterRow own = image.state->cluster();
     if (tokens->front().cluster_id_high == own.cluster_id_high &&
         tokens->front().cluster_id_low == own.cluster_id_low)
         return {};
-    return Status(Errc::config, config.auth.key_file + " is of another cluster" + help);
+    return Status(Errc::config, config.auth.key_file + " belongs to another cluster" + help);
 }
 
 void tell_next(const std::string& name, const char* others) {
     fmt::print(
-        "next: start {}. From then on there is no way back: what is newer than this state is given "
-        "up.\n{}\n`lumeofs status` says when it serves, and names files whose data is gone, or "
+        "next: start {}. That cannot be undone: changes newer than this state are discarded.\n"
+        "{}\n"
+        "`lumeofs status` shows when the cluster is ready, and lists files whose data is lost or "
         "newer.\n",
         name,
         others);
@@ -179,15 +182,14 @@ Status check_peers_are_all(const MetadConfig& config, const std::string& config_
         return check_stopped(all, true);
     return Status(
         Errc::config,
-        fmt::format(
-            "{0} names {1} metads ({2}), but \"peers\" of {3} only {4}. In the "
-            "configuration of each metad, name all: \"peers\": [{{\"node_id\": 1, "
-            "\"address\": \"HOST\"}}, …]. If there are to be fewer, take the others out of {0}",
-            noted,
-            metads->size(),
-            line,
-            config_file,
-            config.peers.size()));
+        fmt::format("{0} names {1} metads ({2}), but \"peers\" of {3} only {4}. List them all in "
+                    "each metad's configuration: \"peers\": [{{\"node_id\": 1, \"address\": "
+                    "\"HOST\"}}, …]. To run fewer, remove the others from {0}",
+                    noted,
+                    metads->size(),
+                    line,
+                    config_file,
+                    config.peers.size()));
 }
 
 // The volume's leader takes the metads in that the map wants.
@@ -201,9 +203,9 @@ Status restore_volume(Image image, const std::vector<std::unique_ptr<HeldDataDir
         tell_aside(aside);
     }
     fmt::print(
-        "restored the volume of group {0}\nnext: on each other metad that has it, "
-        "lumeofs-metad-tool set-aside DATA_DIR --group {0}. Then start all. From then on "
-        "there is no way back.\n",
+        "restored the volume of group {0}\n"
+        "next: on each other metad that has it, run lumeofs-metad-tool set-aside DATA_DIR --group "
+        "{0}. Then start them all. That cannot be undone.\n",
         group);
     return {};
 }
@@ -215,7 +217,7 @@ Status restore(const Given& given) {
         if (name != "--config") continue;
         if (const auto is_there = fs.exists(file); is_there && !*is_there)
             return Status(Errc::config,
-                          "there is no " + file + ": bring it back, or write it (BACKUP.md)");
+                          "there is no " + file + ": restore or recreate it (BACKUP.md)");
         LFS_ASSIGN(configs.emplace_back(), load_metad_config(fs, file));
         LFS_TRY(check_peers_are_all(configs.back(), file));
         LFS_ASSIGN(held.emplace_back(), HeldDataDir::take(fs, configs.back().data_dir));
@@ -255,8 +257,8 @@ Status restore(const Given& given) {
     for (const raft::Member& one : others)
         fmt::print("{} is expected at {}\n", metad_name(one.id), one.address);
     tell_next(metad_name(config.node_id),
-              "Start the other metads empty (lumeofs-metad-tool set-aside DATA_DIR): they join by "
-              "themselves.");
+              "Start the other metads empty (lumeofs-metad-tool set-aside DATA_DIR): they join "
+              "automatically.");
     return {};
 }
 
@@ -280,13 +282,14 @@ Status force_single(const Given& given) {
     LFS_ASSIGN(Image image, image_of_data_dir(fs, given.source, held->scratch()));
     const std::string name = metad_name(image.member.id);
     if (image.member.address.empty())
-        return Status(Errc::inval, name + " was removed from its group: take another one");
+        return Status(Errc::inval, name + " was removed from its group: use another server");
     LFS_TRY(check_stopped(image.others, true));
     describe(image);
     fmt::print(
-        "{} will go on alone. Changes that only the other metads had are lost, and open files give "
-        "EIO.\nIf another disk is left, look at it first (check): take the one with the highest "
-        "entry.\nTo go on, type: {}\n",
+        "{} will continue alone. Changes that only the other metads had are lost, and open files "
+        "return EIO.\n"
+        "If another disk survives, run check on it first and use the one with the highest entry.\n"
+        "To continue, type: {}\n",
         name,
         kConsent);
     std::fflush(stdout);
@@ -296,7 +299,7 @@ Status force_single(const Given& given) {
     image.lost = std::exchange(image.others, {});
     LFS_ASSIGN(const std::string aside, held->refound(std::move(image), {}));
     tell_aside(aside);
-    tell_next(name, "Add new metads by lumeofs join TOKEN --metad.");
+    tell_next(name, "Add new metads with lumeofs join TOKEN --metad.");
     return {};
 }
 
@@ -323,7 +326,7 @@ Status run(std::vector<std::string> words) {
     for (size_t i = 2; i < words.size(); i += 2) {
         if (!words[i].starts_with("--") ||
             command->options.find(words[i] + " ") == std::string::npos)
-            return Status(Errc::inval, words[0] + " takes no " + words[i]);
+            return Status(Errc::inval, words[0] + " does not accept " + words[i]);
         given.options.emplace(words[i], words[i + 1]);
     }
     if (given.options.contains("--until") && !(given.until = parse_moment(given["--until"]))) {

@@ -104,18 +104,16 @@ Status check_stopped(const std::vector<raft::Member>& metads, bool lost) {
     for (const raft::Member& one : metads) {
         const Found found = look_for_metad(one.address);
         if (found == Found::no_answer && !lost) {
-            return Status(
-                Errc::busy,
-                fmt::format(
-                    "the host of {} ({}) does not answer, so that metad may still serve: all "
-                    "that it has done since the backup would be given up. Stop it. If that host is "
-                    "gone for good, add --lost",
-                    metad_name(one.id),
-                    one.address));
+            return Status(Errc::busy,
+                          fmt::format("the host of {} ({}) does not respond, so that metad may "
+                                      "still be running: all its changes since the backup would be "
+                                      "lost. Stop it. If that host is permanently lost, add --lost",
+                                      metad_name(one.id),
+                                      one.address));
         }
         if (found != Found::running) continue;
         return Status(Errc::busy,
-                      fmt::format("{} runs at {}: stop all metads first",
+                      fmt::format("{} is running at {}: stop all metads first",
                                   one.id ? metad_name(one.id) : "a metad",
                                   one.address));
     }

@@ -65,7 +65,7 @@ Status Remains::is_gone(ChunkId id) const {
     return Status(Errc::nodata,
                   fmt::format("no chunkd has chunk {} any more{}",
                               id.value,
-                              silent_.empty() ? "" : ", but one was not asked: " + silent_));
+                              silent_.empty() ? "" : ", but one could not be queried: " + silent_));
 }
 
 Status Remains::read_shards(const Stripe& stripe, uint64_t length, const Sink& sink) {

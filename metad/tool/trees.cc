@@ -63,7 +63,7 @@ Status each_entry(StateMachine& state,
             const std::string& name = entry->name;
             if (!entry->attr || name.empty() || name == "." || name == ".." ||
                 name.find_first_of(std::string("/\0", 2)) != std::string::npos) {
-                return Status(Errc::corrupt, shown(path) + " has an entry that cannot be");
+                return Status(Errc::corrupt, shown(path) + " has an invalid entry");
             }
             LFS_TRY(visit(*entry->attr, name));
             next.cookie = entry->cookie;
@@ -90,7 +90,7 @@ Status dump(StateMachine& state, const Attr& attr, const std::string& path) {
 
 Status checked(int result, const std::string& path) {
     if (result == 0) return {};
-    return Status(Errc::io, fmt::format("cannot make {}: {}", shown(path), std::strerror(errno)));
+    return Status(Errc::io, fmt::format("cannot create {}: {}", shown(path), std::strerror(errno)));
 }
 
 // A directory is its maker's alone until all that is in it is done.
@@ -168,7 +168,7 @@ struct Extraction {
         if (S_ISDIR(attr.mode)) {
             if (std::ranges::count(to, '/') > kDeepest || to.size() > kLongestDirectory) {
                 ++gone;
-                fmt::print("left out, as it lies too deep: {}\n", shown(path));
+                fmt::print("skipped, nested too deeply: {}\n", shown(path));
                 return {};
             }
             LFS_TRY(checked(mkdir(to.c_str(), 0700), to));
@@ -222,7 +222,7 @@ Status extract_tree(Image& image,
                work.newer,
                work.gone);
     if (work.gone == 0) return {};
-    return Status(Errc::nodata, count_text(work.gone, "file") + " could not be brought back");
+    return Status(Errc::nodata, count_text(work.gone, "file") + " could not be recovered");
 }
 
 }  // namespace lumeofs::metad::tool

@@ -20,9 +20,12 @@ Status narrow(StateMachine& state, const ExportRule& rule, wire::ExportT* export
     std::map<InodeId, bool> inner, outer;
     if (!state.is_below(InodeId{exported->root}, *root, &inner)) {
         if (!state.is_below(*root, InodeId{exported->root}, &outer)) {
-            return Status(
-                Errc::acces,
-                fmt::format("{} opens {}, and {} {}", exported->of, exported->path, of, rule.path));
+            return Status(Errc::acces,
+                          fmt::format("{} gives access to {}, and {} {}",
+                                      exported->of,
+                                      exported->path,
+                                      of,
+                                      rule.path));
         }
         exported->root = root->value;
         exported->path = rule.path;
@@ -56,7 +59,7 @@ Result<uint32_t> group_for(ClusterView& cluster, const Hello& caller, const std:
     }
     const Volume* found = cluster.map().find(group);
     if (!found || found->state != wire::VolumeState::creating) return group;
-    return Status(Errc::unavailable, "the volume " + found->name + " is being made");
+    return Status(Errc::unavailable, "the volume " + found->name + " is being created");
 }
 
 Result<InodeId> directory_at(StateMachine& state, std::string_view path) {
@@ -67,7 +70,7 @@ Result<InodeId> directory_at(StateMachine& state, std::string_view path) {
         at += name.size();
     }
     if (ino && path.starts_with('/') && state.directory_of(*ino) == *ino) return *ino;
-    return Status(Errc::noent, fmt::format("there is no directory {} in the file system", path));
+    return Status(Errc::noent, fmt::format("there is not a directory {} in the file system", path));
 }
 
 Result<std::unique_ptr<wire::ExportT>> export_for(StateMachine& state,
@@ -87,7 +90,7 @@ Result<std::unique_ptr<wire::ExportT>> export_for(StateMachine& state,
         const uint32_t opens = exported->group.value_or(exported->path == "/" ? group : 0);
         if (opens != group) {
             return Status(Errc::acces,
-                          fmt::format("{} opens the volume {}, not {}",
+                          fmt::format("{} gives access to the volume {}, not {}",
                                       exported->of,
                                       name_of_group(cluster, opens),
                                       volume));

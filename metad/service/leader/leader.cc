@@ -96,8 +96,8 @@ Nanos Leader::latest_time() { return std::max(cluster_time(), loop.wall_now() + 
 void Leader::propose_raw(wire::CommandOpUnion op, std::function<void(Result<Bytes>)> done) {
     if (const uint32_t needed = needed_format(op); needed > 0 && needed > format()) {
         const Status refusal(Errc::nosys,
-                             fmt::format("this needs the cluster's format {}, and it has {}: see "
-                                         "`lumeofs upgrade status`",
+                             fmt::format("this needs cluster format {}, but the cluster has {}: "
+                                         "see `lumeofs upgrade status`",
                                          needed,
                                          format()));
         return loop.post(guarded([done, refusal] { done(refusal); }));

@@ -27,7 +27,8 @@ void add_ticket(const auth::ClusterKeys& keys,
 
 class Passes {
 public:
-    static constexpr std::string_view kOverLimit = "this key has had its operations of this second";
+    static constexpr std::string_view kOverLimit =
+        "this key has reached its limit of operations per second";
 
     explicit Passes(Leader& leader) : leader_(leader) {}
 

@@ -74,8 +74,8 @@ Status Porter::check(const Hello& caller) {
         return check_in_force(*key, loop_.wall_now());
     if (id == auth::kFirstAdmin && state_.credentials().empty()) return {};
     return Status(Errc::acces,
-                  fmt::format("it does not know key {}. Make one: lumeofs token create. If the "
-                              "metads have lost their disks, restore them instead (BACKUP.md)",
+                  fmt::format("unknown key {}. Create one: lumeofs token create. If the metads "
+                              "have lost their disks, restore them instead (BACKUP.md)",
                               id));
 }
 
@@ -88,7 +88,7 @@ Status Porter::admit(const Hello& caller, const std::string& address) {
     };
     if (!key || key->networks.empty() || std::ranges::any_of(key->networks, has_caller)) return {};
     return Status(Errc::acces,
-                  fmt::format("{} may come from {} only, this is {}",
+                  fmt::format("{} is allowed only from {}, not from {}",
                               name_of(*key),
                               fmt::join(key->networks, ", "),
                               host_of(address)));

@@ -17,13 +17,13 @@ bool Balancer::is_wanted() const {
 }
 
 std::string Balancer::hindrance() const {
-    if (leader_.pace.repairs(leader_.loop.now())) return "repair goes first";
+    if (leader_.pace.repairs(leader_.loop.now())) return "repair has priority";
     for (const auto& [id, node] : leader_.nodes) {
         if (leader_.directive(Directive::maintenance, id))
             return chunkd_name(id) + " is in maintenance";
         if (leader_.expected_back(id)) return chunkd_name(id) + " is expected back";
         if (leader_.nodes.usable(id) && !leader_.nodes.heard(id))
-            return chunkd_name(id) + " has just fallen silent";
+            return chunkd_name(id) + " has just stopped responding";
     }
     return "";
 }

@@ -161,13 +161,14 @@ bool Mover::copy_away(NodeId node,
     if (!leader_.nodes.usable(row.members[0])) {
         if (auto promotion = configs_.promotion(row))
             changes->list.push_back(std::move(*promotion));
-        return hindered("the primaries of some chunks are away");
+        return hindered("the primaries of some chunks are offline");
     }
     const bool for_good = leader_.directive(Directive::decommission, node) != nullptr;
     if (for_good && count_heard(row) < row.members.size()) {
-        return hindered("some chunks wait for a member that is away");
+        return hindered("some chunks are waiting for an offline replica");
     }
-    if (row.members.size() >= kMaxReplicas) return hindered("a chunk cannot have more members");
+    if (row.members.size() >= kMaxReplicas)
+        return hindered("a chunk has reached its maximum number of replicas");
     // The zone of the node is free for the copy that takes its place.
     std::vector<NodeId> taken = row.members;
     std::erase(taken, node);
@@ -176,10 +177,10 @@ bool Mover::copy_away(NodeId node,
             taken.push_back(old);
     }
     const auto chosen = choose_nodes(targets, 1, taken, leader_.prng);
-    if (chosen.empty()) return hindered("no other chunkd is online and has room for a copy");
+    if (chosen.empty()) return hindered("no other online chunk server has space for a replica");
     if (for_good && costs_zone(targets, row.members, node, chosen[0])) {
         return hindered(
-            "two copies would share a zone: no chunkd of another is online and has room");
+            "two replicas would share a zone: no online chunk server in another zone has space");
     }
     if (!add_joiner(row, chosen[0], {Purpose::drain, node}, changes)) return false;
     if (planted_bug("metad.member_goes_first")) {

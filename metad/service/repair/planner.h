@@ -28,9 +28,11 @@ public:
     using Waiting = std::map<std::string_view, uint64_t>;
     static constexpr std::string_view kTurn = "their turn";
     static constexpr std::string_view kCold = "their files to become cold";
-    static constexpr std::string_view kCopies = "all their copies to be online";
-    static constexpr std::string_view kNodes = "K+M chunkds that are online and below 90 %";
-    static constexpr std::string_view kAgain = "another try (reserved space is never coded)";
+    static constexpr std::string_view kCopies = "all their replicas to be online";
+    static constexpr std::string_view kNodes =
+        "K+M chunk servers that are online and below 90 % full";
+    static constexpr std::string_view kAgain =
+        "a retry (preallocated space is never erasure-coded)";
 
     Planner(Leader& leader, ConfigService& configs) : leader_(leader), configs_(configs) {}
 

@@ -186,7 +186,7 @@ void ShardKeeper::empty(NodeId node, Leaving& leaving) {
         const auto home = new_home(*row.stripe, node);
         if (!home) {
             leaving.of_this_pass =
-                "no chunkd without a shard of the same chunk is online and has room";
+                "every online chunk server with free space already holds a shard of the chunk";
         } else if (spare < 0 && !leader_.nodes.usable(node) && !stray(*row.stripe, node)) {
             leaving.of_this_pass = "too few shards of some chunks are online";
         } else if (!move(row, node, *home, is_repair ? Purpose() : Purpose{Purpose::drain, node})) {

@@ -16,7 +16,7 @@ namespace {
 
 Status outside() { return Status(Errc::stale, "that is outside of the export"); }
 Status read_only() { return Status(Errc::rofs, "the export is read-only"); }
-Status behind_fence() { return Status(Errc::rofs, "the volume takes no writes: synceronly"); }
+Status behind_fence() { return Status(Errc::rofs, "the volume is read-only: synceronly"); }
 
 void map_acl(std::string_view name,
              Bytes* value,

@@ -76,7 +76,7 @@ Status SessionService::check_share(const RpcPeer& peer, const wire::SessionReque
         !leader_.leases.has_open(SessionId{request.session}, InodeId{open->ino}))
         return Status(Errc::nfile, "the mounts of this key have too many files open");
     if ((request.op.AsAttach() || request.op.AsLocks()) && memory_.is_over(key))
-        return Status(Errc::busy, "this key has too much of the leader's memory");
+        return Status(Errc::busy, "this key uses too much of the leader's memory");
     if ((open || request.op.AsOpenSession()) && !leader_.passes.may_work(key, 1))
         return Status(Errc::busy, Passes::kOverLimit);
     return {};

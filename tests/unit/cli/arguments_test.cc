@@ -4,6 +4,7 @@
 #include <doctest/doctest.h>
 
 #include <cstdlib>
+#include <sstream>
 
 using namespace lumeofs;
 using namespace lumeofs::cli;
@@ -18,6 +19,42 @@ TEST_CASE("each command has its help") {
         CHECK(parsed.exit_status == 0);
         CHECK((parsed.text.find("--dir") != std::string::npos) == (command.run != nullptr));
     }
+}
+
+TEST_CASE("the main help lists every command under a topic") {
+    const std::string help = parse_arguments({"--help"}).text;
+    CHECK(help.find("\nCluster health:\n  status ") != std::string::npos);
+    CHECK(help.find("Subcommands:") == std::string::npos);
+}
+
+TEST_CASE("every example in the help is a valid use of its command") {
+    size_t examples = 0;
+    for (const Command& command : commands()) {
+        if (command.name.find(' ') != std::string_view::npos) continue;
+        std::istringstream help(parse_arguments({std::string(command.name), "--help"}).text);
+        for (std::string line; std::getline(help, line);) {
+            if (!line.starts_with("  lumeofs ")) continue;
+            CAPTURE(line);
+            std::istringstream typed(line.substr(10));
+            std::vector<std::string> args;
+            for (std::string word; typed >> word;) args.push_back(word);
+            const Arguments parsed = parse_arguments(args);
+            REQUIRE(parsed.exit_status == -1);
+            CHECK(parsed.command->name.starts_with(command.name));
+            ++examples;
+        }
+    }
+    CHECK(examples > 30);
+}
+
+TEST_CASE("an unknown subcommand is named, with the valid ones") {
+    const Arguments parsed = parse_arguments({"snapshot", "rollback", "/home", "s1"});
+    CHECK(parsed.exit_status == 64);
+    CHECK(parsed.text ==
+          "lumeofs: unknown command 'rollback'; try list, create, delete, rename (see lumeofs "
+          "snapshot --help)\n");
+    CHECK(parse_arguments({"dev", "begin"})
+              .text.starts_with("lumeofs: unknown command 'begin'; try up, "));
 }
 
 TEST_CASE("a command with its options") {

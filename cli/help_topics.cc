@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "cli/help_topics.h"
+
+namespace lumeofs::cli {
+namespace {
+
+struct Topic {
+    const char* heading;
+    std::string_view commands;  // each between two spaces
+};
+
+constexpr Topic kTopics[] = {
+    {"Cluster health", " status explain doctor events mute "},
+    {"Setup and servers", " nodes node raft volume upgrade vip init join config dev "},
+    {"Data maintenance", " recovery rebalance gc scrub chunks chunk verify "},
+    {"Files and directories", " file upload download ls cat clone rm dirstat policy quota "},
+    {"Data protection", " snapshot trash backup synceronly mirror "},
+    {"Clients and access", " sessions client token key audit sync "},
+    {"Monitoring and API", " top stats profile slow metrics api "},
+};
+
+constexpr std::string_view kExamples[] = {
+    "status --watch",
+    "explain NODE_DOWN",
+    "mute NODE_DOWN datanode-2 --for 2h",
+    "node maintenance datanode-2 --hours 2",
+    "node maintenance datanode-2 --end",
+    "node decommission datanode-2 --wait",
+    "node remove datanode-2",
+    "raft transfer master-2",
+    "raft readmit master-3",
+    "volume create projects",
+    "upgrade status",
+    "recovery speed fast",
+    "rebalance start --wait",
+    "scrub start datanode-1 --wait",
+    "chunks --state missing",
+    "file info /docs/report.pdf",
+    "verify /docs/report.pdf",
+    "upload report.pdf /docs/report.pdf",
+    "download /docs/report.pdf report.pdf",
+    "ls /docs",
+    "clone /images/base.img /images/vm1.img",
+    "policy set /archive ec:4+2",
+    "quota set /home/anna --bytes 90G:100G",
+    "snapshot create /home monday",
+    "snapshot delete /home monday",
+    "trash time /home 7d",
+    "trash restore /home/anna/notes.txt",
+    "backup now --to /backup/lumeofs",
+    "backup schedule --to /backup/lumeofs --daily 02:00 --keep 30d",
+    "backup restore /backup/lumeofs",
+    "init --address 10.0.0.1 --disks /disk1,/disk2",
+    "join TOKEN --address 10.0.0.2 --disks /disk1,/disk2",
+    "token create --name web --export /www --ro",
+    "token create --role chunkd --uses 3",
+    "token revoke web",
+    "api GET /nodes",
+    "dev up --chunkds 4",
+};
+
+}  // namespace
+
+std::string help_heading(std::string_view command) {
+    if (command.find(' ') == std::string_view::npos) {
+        std::string word = " ";
+        word.append(command).append(" ");
+        for (const Topic& topic : kTopics) {
+            if (topic.commands.find(word) != std::string_view::npos) return topic.heading;
+        }
+    }
+    return "Subcommands";
+}
+
+std::string help_examples(std::string_view command) {
+    const std::string prefix = std::string(command) + " ";
+    std::string lines;
+    for (const std::string_view example : kExamples) {
+        if (example.starts_with(prefix)) lines.append("\n  lumeofs ").append(example);
+    }
+    return lines.empty() ? lines : "Examples:" + lines;
+}
+
+}  // namespace lumeofs::cli
