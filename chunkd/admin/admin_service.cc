@@ -72,6 +72,7 @@ void status(Here& here, const ApiRequest&, const ApiDone& done) {
     for (size_t i = 0; i < std::min(bad.size(), kBadBlocksNamed); ++i)
         first_bad.push_back({{"chunk", bad[i].chunk.to_string()}, {"block", bad[i].block}});
     const auto [read, written] = mbps_of(here);
+    const store::StoreStats totals = store.stats();
     done({200,
           process_json(here.name, here.loop, here.http)
               .merge({{"role", "chunkd"},
@@ -82,6 +83,10 @@ void status(Here& here, const ApiRequest&, const ApiDone& done) {
                       {"read_mbps", read},
                       {"write_mbps", written},
                       {"io_latency_ms", as_ms(store.disk_p99())},
+                      {"reads", totals.reads},
+                      {"writes", totals.writes},
+                      {"corrupt_blocks", totals.bad_blocks_seen},
+                      {"log_bytes", totals.log_live_bytes},
                       {"copied_bytes", here.driver->statistics().filled_blocks * kBlockSize},
                       {"disks", disks}})});
 }

@@ -114,6 +114,8 @@ void ChunkCensus::count(const ChunkRow& row) {
         if (!of.example || others == 0) of.example = row.id;
     }
     if (last_watched != node_) return;  // each chunk counts once
+    if (std::ranges::any_of(row.holders(), [this](NodeId node) { return is_away(node); }))
+        ++count_.on_offline_nodes;
     if (online <= (row.stripe ? 1 : leader_.state.cluster().min_write_replicas)) {
         for (NodeId member : row.holders()) count_.nodes[member].needed += is_away(member) ? 0 : 1;
     }

@@ -2,6 +2,7 @@
 // Chunks and files: where their copies are, and whether these are good.
 #include "common/base/file_time.h"
 #include "common/base/words.h"
+#include "metad/admin/legacy_fields.h"
 #include "metad/admin/node_names.h"
 #include "metad/admin/paths.h"
 #include "metad/admin/routes.h"
@@ -45,15 +46,17 @@ Json replicas_json(const Leader& leader, const ChunkRow& row, std::string_view k
 }
 
 Json chunk_json(const LeaderParts& at, const ChunkRow& row, Paths& paths) {
-    return {{"id", row.id.to_string()},
-            {"state", chunk_state(at, row)},
-            {"epoch", row.epoch.to_string()},
-            {"file",
-             {{"inode", row.owner.to_string()}, {"path", Json::unless_empty(paths.of(row.owner))}}},
-            {"index", row.index},
-            {"length_bytes", row.length},
-            {"wanted", row.stripe ? row.stripe->width() : row.wanted},
-            {"replicas", replicas_json(at.leader, row, "node")}};
+    Json out = {
+        {"id", row.id.to_string()},
+        {"state", chunk_state(at, row)},
+        {"epoch", row.epoch.to_string()},
+        {"file",
+         {{"inode", row.owner.to_string()}, {"path", Json::unless_empty(paths.of(row.owner))}}},
+        {"index", row.index},
+        {"length_bytes", row.length},
+        {"wanted", row.stripe ? row.stripe->width() : row.wanted},
+        {"replicas", replicas_json(at.leader, row, "node")}};
+    return out.merge(legacy_chunk_fields(at.leader, row));
 }
 
 Result<ChunkRow> chunk_named(const Leader& leader, const std::string& text) {
@@ -184,11 +187,15 @@ void show_file(Office& at, const ApiRequest& request, const ApiDone& done) {
                           {"index", grant->index},
                           {"size", row->length},
                           {"state", chunk_state(at.parts, *row)},
-                          {"replicas", replicas_json(at.leader, *row, "node_id")}});
+                          {"replicas", replicas_json(at.leader, *row, "node_id")},
+                          {"epoch", row->epoch.value},
+                          {"wanted", row->stripe ? row->stripe->width() : row->wanted}});
+        chunks.back().merge(legacy_chunk_fields(at.leader, *row));
     }
+    const std::string name = path.empty() ? Paths(state, 400).called(ino) : path;
     done({200,
           {{"file_id", ino.to_string()},
-           {"file_name", path.empty() ? Paths(state, 400).called(ino) : path},
+           {"file_name", name},
            {"file_size", attr->size},
            {"inode", ino.to_string()},
            {"mode", fmt::format("{:06o}", attr->mode)},
@@ -197,6 +204,10 @@ void show_file(Office& at, const ApiRequest& request, const ApiDone& done) {
            {"gid", attr->gid},
            {"allocated_bytes", attr->allocated},
            {"mtime_at", date_text(FileTime(attr->mtime).ns())},
+           {"path", name},
+           {"size", attr->size},
+           {"allocated", attr->allocated},
+           {"mtime_ns", FileTime(attr->mtime).ns()},
            {"inline", attr->is_inline},
            {"open", at.leader.leases.is_open(ino)},
            {"chunks", chunks},

@@ -4,6 +4,7 @@
 #include "common/admin/process_routes.h"
 #include "common/base/release.h"
 #include "common/base/words.h"
+#include "metad/admin/legacy_fields.h"
 #include "metad/admin/node_names.h"
 #include "metad/admin/paths.h"
 #include "metad/admin/routes.h"
@@ -137,6 +138,8 @@ Json status_json(const Leader& leader, const Report& report) {
     out.set("clients",
             {{"total", leader.sessions.size() + facts.of_volumes("clients")},
              {"waiting", facts.stuck_clients.size()}});
+    out.set("raft", legacy_leader_fields(leader).merge(out["raft"]));
+    out.merge(legacy_status_fields(leader, facts));
     return out.set("as_of", date_text(leader.loop.wall_now()));
 }
 
@@ -340,6 +343,8 @@ void list_sessions(Office& at, const ApiRequest& request, const ApiDone& done) {
                          {"state", live.ending ? "fenced" : "live"},
                          {"connected", live.peer != nullptr},
                          {"last_heard_ms", (now - live.last_renewed) / kMillisecond},
+                         {"session", id.value},
+                         {"silent_ms", (now - live.last_renewed) / kMillisecond},
                          {"open_files", leader.leases.opened_by(id).size()},
                          {"ops_per_s", static_cast<uint64_t>(live.operations.per_second(now))},
                          {"owes", owed.contains(id) ? Json(paths.called(owed[id])) : Json()}});

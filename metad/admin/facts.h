@@ -24,6 +24,7 @@ struct ChunkCount {
     bool whole = true;                     // else: at least so many
     std::map<size_t, uint64_t> by_copies;  // chunks that are short, by their copies online
     uint64_t short_bytes = 0;
+    uint64_t on_offline_nodes = 0;  // chunks with a replica or shard on a node that is not online
     uint64_t coded_few = 0;  // of them: below min_write_replicas, but a write needs no shards
     uint64_t coded_short = 0, coded_missing = 0;  // of them: K shards are online, or fewer
     // Of those that are short and have a copy online:
@@ -56,6 +57,8 @@ struct ChunkdFacts {
     uint64_t total_bytes = 0, free_bytes = 0, used_bytes = 0, chunks = 0;
     std::vector<wire::DiskInfoT> disks;
     std::string refused;
+    uint64_t incarnation = 0, pending_orders = 0;
+    bool sent_heartbeat = false;  // to this leader
     std::optional<Progress> migration;
 
     bool online() const { return state == wire::NodeState::online; }

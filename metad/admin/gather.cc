@@ -116,6 +116,9 @@ ChunkdFacts chunkd_of(const LeaderParts& at, const NodeRow& row, const ChunkCoun
     node.chunks = live.chunks;
     node.disks = live.disks;
     node.refused = live.refused;
+    node.incarnation = row.incarnation.value;
+    node.pending_orders = live.orders.size();
+    node.sent_heartbeat = live.last_beat != 0;
     if (const DirectiveRow* asked = leader.directive(Directive::maintenance, row.id)) {
         node.maintenance_until = asked->until;
         node.waited_for = asked->until - leader.loop.wall_now();

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The life of a node: its record, maintenance, decommission, removal, and its way back.
 #include "common/base/words.h"
+#include "metad/admin/legacy_fields.h"
 #include "metad/admin/node_names.h"
 #include "metad/admin/paths.h"
 #include "metad/admin/routes.h"
@@ -40,7 +41,9 @@ Json record_of(const Facts& facts, const ConsensusStatus::Member& metad) {
                 {"number", metad.node.value},
                 {"role", "metad"},
                 {"state", answers(metad) ? "online" : "offline"},
-                {"last_heard_ms", metad.silent_for / kMillisecond}};
+                {"last_heard_ms", metad.silent_for / kMillisecond},
+                {"node", metad.node.value},
+                {"silent_ms", metad.silent_for / kMillisecond}};
     return out.merge(common_fields(facts, name, metad.address, why_not_stop(facts, metad)));
 }
 
@@ -52,7 +55,8 @@ Json record_of(const Facts& facts, const ChunkdFacts& node, Nanos wall) {
                          {"state", disk.failed ? "failed" : "ok"},
                          {"total_bytes", disk.total_bytes},
                          {"free_bytes", disk.free_bytes},
-                         {"chunks", disk.chunks}});
+                         {"chunks", disk.chunks},
+                         {"failed", disk.failed}});
     }
     const std::string name = chunkd_name(node.id);
     Json out = {{"id", name},
@@ -61,6 +65,7 @@ Json record_of(const Facts& facts, const ChunkdFacts& node, Nanos wall) {
                 {"state", state_text(node)},
                 {"last_heard_ms", node.silent / kMillisecond}};
     out.merge(common_fields(facts, name, node.address, why_not_stop(facts, node)));
+    out.merge(legacy_chunkd_fields(facts, node));
     return out.merge(
         {{"zone", node.zone},
          {"running", node.online()},
