@@ -219,13 +219,13 @@ Status explained(const Status& status, const MountOptions& options) {
     if (status.code() == Errc::timedout) {
         text = no_leader(options, fmt::format("within {} s", options.client.timeo / kSecond));
     } else if (status.code() == Errc::noent && options.client.subdir.starts_with("/@")) {
-        text = fmt::format("there is not a directory {}; a volume is mounted as HOSTS:{}",
+        text = fmt::format("there is no directory {}; a volume is mounted as HOSTS:{}",
                            options.client.subdir,
                            options.client.subdir.substr(1));
     } else if (status.code() == Errc::noent) {
-        text = fmt::format(
-            "there is not a directory {} in the file system; mount / and create it first",
-            options.client.subdir);
+        text =
+            fmt::format("there is no directory {} in the file system; mount / and create it first",
+                        options.client.subdir);
     } else if (status.code() == Errc::notdir) {
         text = options.client.subdir + " is a file, not a directory";
     }

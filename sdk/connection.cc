@@ -123,7 +123,7 @@ private:
         std::string text(status.text());
         if (status.code() == Errc::timedout) text = "no metadata leader responded in time";
         if (status.code() == Errc::noent || status.code() == Errc::notdir)
-            text = "there is not a directory " + options.subdir;
+            text = "there is no directory " + options.subdir;
         return Status(status.code(),
                       fmt::format("cannot use the cluster at {}: {}",
                                   fmt::join(options.metads, ","),

@@ -26,7 +26,7 @@ std::string coloured(const std::string& health) {
 std::string tolerance_text(const Json& spare) {
     const uint64_t metads = spare["metads"].number(), chunkds = spare["chunkds"].number();
     return format(
-        "{}. {}.",
+        "{}. {}",
         metads == 0 ? "One more metadata server failure stops the cluster"
                     : "Service survives " + count_text(metads, "more metadata server failure"),
         chunkds == 0 ? "One more chunk server failure can lose data"
@@ -77,7 +77,7 @@ std::string status_text(const Json& status) {
     };
     const Json space = status["capacity"], data = status["data"];
     return head +
-           format("masters    {} metadata servers online, leader {} for {}; {}; {} with {}\n",
+           format("masters    {} metadata servers online, {} has led for {}; {}; {} with {}\n",
                   part("metads"),
                   status["raft"]["leader_id"].text(),
                   age_text(status["raft"]["leads_seconds"]),

@@ -105,7 +105,7 @@ std::string format_text(const Json& cluster) {
     if (!cluster["hindrance"].is_null())
         return format("{}; format {} is pending: {}\n", has, newest, cluster["hindrance"].text());
     return format(
-        "{}, so you can still downgrade. It moves to format {} in {}, or when you run: lumeofs "
+        "{}, so you can still go back. It moves to format {} in {}, or when you run: lumeofs "
         "upgrade finish\n",
         has,
         newest,
@@ -171,7 +171,7 @@ int upgrade(Call& call) {
                      time_text(time_now() - began)));
     }
     return call.tell("GET /upgrade", [&due](const Json& cluster) {
-        return (due.empty() ? "every node is running its installed release\n" : "") +
+        return (due.empty() ? "each node runs what is installed on it\n" : "") +
                format_text(cluster);
     });
 }

@@ -14,8 +14,8 @@ Status Release::check_format(uint64_t format) const {
                     name,
                     oldest_format,
                     newest_format,
-                    format > newest_format ? "install the release that the other nodes run. A "
-                                             "finished upgrade cannot be rolled back"
+                    format > newest_format ? "install the release of the other nodes. There is no "
+                                             "way back once an upgrade is finished"
                                            : "upgrade all nodes to the intermediate release first, "
                                              "and run `lumeofs upgrade finish`"));
 }

@@ -23,7 +23,7 @@ Result<std::string> parse_one(std::string_view text) {
         const char* end = number.data() + number.size();
         const auto parsed = std::from_chars(number.data(), end, port);
         if (parsed.ec != std::errc() || parsed.ptr != end || port < 1 || port > 65535) {
-            return Status(Errc::config, "'" + number + "' is not a valid port");
+            return Status(Errc::config, "'" + number + "' is no port");
         }
     }
     if (host.empty()) return Status(Errc::config, "a host name is empty");

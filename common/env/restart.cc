@@ -36,7 +36,7 @@ struct FormatsQuestion {
 };
 
 Status no_program() {
-    return Status(Errc::io, restart_state.program + " cannot be run: reinstall it");
+    return Status(Errc::io, restart_state.program + " does not run: install it again");
 }
 
 // The line is written at once.

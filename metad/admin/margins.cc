@@ -103,7 +103,7 @@ std::string why_not_stop(const Facts& facts, const ChunkdFacts& node) {
 std::string why_not_stop(const Facts& facts, const ConsensusStatus::Member& metad) {
     if (metad.learner || !answers(metad) || spare_metads(facts) > 0)
         return why_volumes_need(facts, metad.node);
-    return "the remaining metadata servers would not form a majority";
+    return "the remaining metadata servers would have no majority";
 }
 
 std::string why_not_decommission(const Facts& facts, const ChunkdFacts& node) {

@@ -43,7 +43,7 @@ void ask_releases(Office& at,
 
 // Why it would not come back from a restart; null if it would.
 Json restart_trouble(uint64_t format, const Json& said) {
-    if (said.is_null()) return "it does not report its release";
+    if (said.is_null()) return "it does not say its release";
     const Json installed = said["installed"];
     if (installed.is_null()) return said["trouble"];
     const Release next{installed["release"].text(),
@@ -62,7 +62,7 @@ void raise_format(Office& at, const ApiDone& done) {
         if (!outlook.hindrance.empty())
             return done(api_error(409, "conflict", outlook.hindrance, "lumeofs upgrade status"));
         if (outlook.newest == at.leader.format()) return done(answer(has + " already"));
-        const std::string text = has + " now: nodes cannot be downgraded to a release without it";
+        const std::string text = has + " now: no node can go back to a release without it";
         at.direct({.kind = Directive::format, .amount = outlook.newest},
                   false,
                   done,
@@ -81,13 +81,13 @@ FormatOutlook judge_format(uint64_t format, const std::vector<NodeRelease>& node
         outlook.newest = std::max(outlook.newest, node.said["newest_format"].number());
     for (const auto& [name, said] : nodes) {
         if (said["restart_needed"].flag()) {
-            outlook.hindrance = name + " is not running the installed program";
+            outlook.hindrance = name + " does not run the program that is installed";
         } else if (outlook.newest == format || said["newest_format"].number() == outlook.newest) {
             continue;
         } else if (said.is_null()) {
-            outlook.hindrance = name + " does not report its release: start it or remove it";
+            outlook.hindrance = name + " does not say its release: start it, or remove it";
         } else {
-            outlook.hindrance = fmt::format("{} runs release {}, which does not support format {}",
+            outlook.hindrance = fmt::format("{} runs release {}, which has no format {}",
                                             name,
                                             said["release"].text(),
                                             outlook.newest);

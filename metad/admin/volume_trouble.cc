@@ -245,7 +245,7 @@ std::string why_volumes_need(const Facts& facts, NodeId metad) {
                                          : one.replicas.contains(metad);
         if (counts && spare_seats(one) == 0)
             return "the volume " + one.volume.name +
-                   " would lose the majority of its metadata servers";
+                   " would have no majority of its metadata servers";
     }
     return "";
 }

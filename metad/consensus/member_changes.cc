@@ -127,7 +127,7 @@ Status MemberChanges::may_remove(NodeId node) const {
     }
     if (answering > left / 2) return ok_status();
     return Status(Errc::conflict,
-                  fmt::format("without {}, only {} of {} would be online, which is not a majority: "
+                  fmt::format("without {}, only {} of {} would be online, leaving no majority: "
                               "start or add other servers first",
                               metad_name(node),
                               answering,

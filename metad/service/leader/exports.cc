@@ -70,7 +70,7 @@ Result<InodeId> directory_at(StateMachine& state, std::string_view path) {
         at += name.size();
     }
     if (ino && path.starts_with('/') && state.directory_of(*ino) == *ino) return *ino;
-    return Status(Errc::noent, fmt::format("there is not a directory {} in the file system", path));
+    return Status(Errc::noent, fmt::format("there is no directory {} in the file system", path));
 }
 
 Result<std::unique_ptr<wire::ExportT>> export_for(StateMachine& state,

@@ -30,7 +30,7 @@ TEST_CASE("only a key in force, of this cluster, from its network logs in") {
         CHECK(refusal_of(c, forged) != "");
     }
     CHECK(refusal_of(c, c.token({{"name", "far"}, {"net", "10.9.0.0/16"}}))
-              .find("may come from 10.9.0.0/16 only") != std::string::npos);
+              .find("is allowed only from 10.9.0.0/16,") != std::string::npos);
     const auth::Token brief = c.token({{"name", "brief"}, {"expires", "1m"}});
     CHECK(refusal_of(c, brief) == "");
     c.run_for(kMinute);
@@ -213,15 +213,14 @@ TEST_CASE("a metad with the key from before a rotation is told as that") {
     };
     const auto problems = [&] { return c.order({"GET", "/cluster/status"}).json.compact(); };
     REQUIRE(come_back_with(old).error_text() == "");
-    CHECK(problems().find("cluster.key is from before") != std::string::npos);
+    CHECK(problems().find("cluster.key predates") != std::string::npos);
     CHECK(problems().find("scp /etc/lumeofs/cluster.key") != std::string::npos);
     CHECK(problems().find("METAD_FILLING") == std::string::npos);
     REQUIRE(come_back_with(c.servers().metad(c.leader()).key_file).is_ok());
     CHECK(problems().find("METAD_") == std::string::npos);
     REQUIRE(c.order({"POST", "/keys/retire"}).is_ok());
     c.run_for(5 * kSecond);
-    CHECK(come_back_with(old).error_text().find("cluster.key may be from before") !=
-          std::string::npos);
+    CHECK(come_back_with(old).error_text().find("cluster.key may predate") != std::string::npos);
 }
 
 TEST_CASE("a key does no more in a second than it may") {

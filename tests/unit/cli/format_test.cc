@@ -27,8 +27,10 @@ TEST_CASE("a group without a leader is told of with those who are missing") {
                                      {503, {{"address", "b:9100"}}}});
     CHECK(status["health"].text() == "damaged");
     const std::string text = problems_text(status["problems"]);
-    for (const char* part :
-         {"NO_LEADER", "1 of 2 answer", "master-1: it waits", "start the metad at b:9100"}) {
+    for (const char* part : {"NO_LEADER",
+                             "1 of 2 servers respond",
+                             "master-1: it waits",
+                             "start the metadata server at b:9100"}) {
         CHECK_MESSAGE(text.find(part) != std::string::npos, text);
     }
 }

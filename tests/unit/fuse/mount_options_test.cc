@@ -39,7 +39,7 @@ TEST_CASE("hosts, ports and the directory of a source") {
     CHECK(says(refusal("h1:/a", "subdir=/b"), "give one of them"));
     CHECK(says(refusal("h1:http"), "'http' is no port"));
     CHECK(says(refusal("h1:0"), "'0' is no port"));
-    CHECK(says(refusal(",h2:/x"), "a host is empty"));
+    CHECK(says(refusal(",h2:/x"), "a host name is empty"));
 }
 
 TEST_CASE("numbers have bounds, and what is unknown is named") {

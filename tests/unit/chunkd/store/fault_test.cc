@@ -290,7 +290,7 @@ TEST_CASE("the others go on without a disk that is missing, and its directory is
         const DiskInfo missing = f.store->disks()[1];
         CHECK(missing.state == DiskState::failed);
         CHECK(missing.uuid == uuid);
-        CHECK(missing.reason.find("/two holds nothing of disk") != std::string::npos);
+        CHECK(missing.reason.find("/two does not contain disk") != std::string::npos);
         CHECK(missing.reason.find("data_dir") != std::string::npos);
         CHECK(f.store->chunk_count() == on_one + start);
         REQUIRE(f.create(ChunkId{10 + start}).is_ok());

@@ -192,7 +192,7 @@ TEST_CASE("no damage of a single file makes old or wrong contents") {
             if (!opened.is_ok()) {
                 ++refused;
                 REQUIRE(path.find("/index/") != std::string::npos);
-                REQUIRE(opened.to_string().find("copied from the other chunkds") !=
+                REQUIRE(opened.to_string().find("re-replicate its chunks from the other chunkds") !=
                         std::string::npos);
                 continue;
             }

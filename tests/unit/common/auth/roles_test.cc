@@ -34,7 +34,7 @@ TEST_CASE("each role may send only its own methods, and only to their listener")
         }
     }
     CHECK(check_role(client, metad, 60).to_string() ==
-          "perm: method 60 of a metad is not for the role client");
+          "perm: method 60 of a metad is not permitted for the role client");
     CHECK(check_role(client, metad, 40).to_string() == "nosys: a metad has no method 40");
 }
 

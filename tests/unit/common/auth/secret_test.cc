@@ -63,9 +63,9 @@ TEST_CASE("a token that is cut or mistyped is refused, and not shown") {
         }
     }
     CHECK(parse_token("{}").status().text() ==
-          "this is no key: a key is one line that begins with lfs1.");
+          "invalid key: a key is one line that begins with lfs1.");
     CHECK(parse_token(std::string(kLine) + "\n" + std::string(kLine)).status().text() ==
-          "the key is cut or mistyped: copy its whole line again");
+          "the key is truncated or mistyped: copy the whole line again");
     // Their checks fit.
     for (const char* line :
          {"lfs1.king.1.1.782riWdFIwEFAAAAAAAAAA.-_v7-_v7-_v7-_v7-_v7-_v7-_v7-_v7-_v7-_v7-_s.9dCmzq",
@@ -75,7 +75,7 @@ TEST_CASE("a token that is cut or mistyped is refused, and not shown") {
           "ZKXz4R",
           "lfs1.admin.1.1.782riWdFIwEFAAAAAAAAAA.short.2Yk1Q8"}) {
         CHECK(parse_token(line).status().text() ==
-              "the key is of a kind that this release does not know");
+              "this release does not support this type of key");
     }
 }
 

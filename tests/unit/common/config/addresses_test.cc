@@ -9,9 +9,9 @@ TEST_CASE("lists of metads get the default port, and errors name the part that i
     using List = std::vector<std::string>;
     CHECK(*parse_metads("h1") == List{"h1:9100"});
     CHECK(*parse_metads("h1, 10.0.0.2:9200") == List{"h1:9100", "10.0.0.2:9200"});
-    const std::pair<const char*, const char*> wrong[] = {{"", "a host is empty"},
-                                                         {"h1,,h2", "a host is empty"},
-                                                         {":9100", "a host is empty"},
+    const std::pair<const char*, const char*> wrong[] = {{"", "a host name is empty"},
+                                                         {"h1,,h2", "a host name is empty"},
+                                                         {":9100", "a host name is empty"},
                                                          {"h1:", "'' is no port"},
                                                          {"h1:9100x", "'9100x' is no port"},
                                                          {"h1:0,h2", "'0' is no port"},

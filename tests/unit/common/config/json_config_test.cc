@@ -43,7 +43,7 @@ TEST_CASE("each mistake is one line that names file, key, value and what is allo
               .starts_with("f.json: is not valid JSON at line 3, column 1: "));
     CHECK(error_of("").starts_with("f.json: is not valid JSON at line 1, column 1: "));
     CHECK(error_of("[]") == "f.json: must be one JSON object");
-    CHECK(error_of(R"({"node_id": 1, "node_id": 2})") == "f.json: \"node_id\" stands there twice");
+    CHECK(error_of(R"({"node_id": 1, "node_id": 2})") == "f.json: \"node_id\" appears twice");
     CHECK(error_of("{}") ==
           "f.json: \"node_id\" is missing; it must be a whole number from 1 to 100");
     CHECK(error_of(R"({"node_id": "x"})") ==
@@ -66,5 +66,5 @@ TEST_CASE("an unknown key is named before what is missing for it, with the one t
     CHECK(error_of(R"({"node_id": 1, "log": {"levle": "info"}})") ==
           "f.json: unknown key \"log.levle\"; did you mean \"level\"?");
     CHECK(error_of(R"({"node_id": 1, "log": {"colour": 1}})") ==
-          "f.json: unknown key \"log.colour\"; the keys here are: level");
+          "f.json: unknown key \"log.colour\"; valid keys are: level");
 }

@@ -201,7 +201,7 @@ TEST_CASE("login: those with keys and those without") {
     Call without(kClient, std::nullopt, cluster_keys());
     CHECK(without.is_refused_early());
     CHECK(without.dialler.status.text().ends_with(
-        "wants a key, and this program has none: lumeofs join TOKEN"));
+        "requires a key, but this program has none: lumeofs join TOKEN"));
     CHECK(Call(kClient, pass_of(kClient), nullptr).talk().code() == Errc::nosys);
 
     // As an older release answers, or somebody on the path.

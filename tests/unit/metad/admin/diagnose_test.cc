@@ -204,7 +204,7 @@ TEST_CASE("a volume with two leaders is down") {
     Facts facts = all_well();
     VolumeFacts& one = volume_on(facts, 3);
     one.replicas[NodeId{1}] = one.replicas[NodeId{6}] = {{"share", one.share}};
-    CHECK(diagnose(facts).at(0).title == "volume v is there twice, led by master-1,master-6");
+    CHECK(diagnose(facts).at(0).title == "volume v exists twice, led by master-1,master-6");
 }
 
 TEST_CASE("a node is not emptied if the others are too few, too full or in too few zones") {
@@ -214,10 +214,12 @@ TEST_CASE("a node is not emptied if the others are too few, too full or in too f
         return why_not_decommission(facts, facts.chunkds[0]);
     };
     CHECK(why_not([](Facts&) {}).empty());
-    CHECK(why_not([](Facts& f) { f.chunkds.pop_back(); }).starts_with("2 chunkds would be left"));
+    CHECK(why_not([](Facts& f) {
+              f.chunkds.pop_back();
+          }).starts_with("2 chunk servers would be left"));
     CHECK(why_not([](Facts& f) {
               f.chunkds[0].used_bytes *= 4;
-          }).starts_with("25.0 GiB are to move"));
+          }).starts_with("25.0 GiB must be moved"));
     CHECK(why_not([](Facts& f) {
               f.chunkds[1].zone = f.chunkds[2].zone = "a";
           }).starts_with("2 zones"));

@@ -66,7 +66,7 @@ TEST_CASE(
 TEST_CASE("the status says it if too few chunkds have room for new data") {
     OneChunk t;
     t.all_beat();
-    const std::string problem = "programs get ENOSPC";
+    const std::string problem = "writes fail with ENOSPC";
     CHECK(t.box.status().find(problem) == std::string::npos);
     CHECK(t.box.status().find("SPACE") == std::string::npos);
     t.nodes[0]->free_bytes = kChunkSize - 1;
@@ -141,7 +141,7 @@ TEST_CASE("a cluster is not healthy while a metad has no vote") {
     filled.node = NodeId{3};
     filled.learner = true;
     t.box.consensus.told.members = {filled};
-    const std::string problem = "master-3 () is being filled and has no vote yet";
+    const std::string problem = "master-3 () is catching up and cannot vote yet";
     CHECK(t.box.status().find(problem) != std::string::npos);
     t.box.consensus.told.members[0].learner = false;
     CHECK(t.box.status().find(problem) == std::string::npos);

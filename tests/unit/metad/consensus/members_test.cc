@@ -67,7 +67,7 @@ TEST_CASE("two emptied metads do not begin a new cluster") {
     REQUIRE(cluster.start(1).is_ok());
     REQUIRE(cluster.start(2).is_ok());
     CHECK(cluster.wait_for_leader(20 * kSecond) == 0);
-    CHECK(says(cluster.driver(1), "not heard: metad 3"));
+    CHECK(says(cluster.driver(1), "unreachable: metad 3"));
     REQUIRE(cluster.start(3).is_ok());
     CHECK(cluster.wait_for_leader(20 * kSecond) == 0);
     CHECK(says(cluster.driver(1), "lumeofs raft readmit 1"));
@@ -224,7 +224,7 @@ TEST_CASE("a cluster begins when all are there, quickly, and only once") {
     REQUIRE(cluster.start(1).is_ok());
     REQUIRE(cluster.start(3).is_ok());
     CHECK(cluster.wait_for_leader(20 * kSecond) == 0);
-    CHECK(says(cluster.driver(1), "not heard: metad 2"));
+    CHECK(says(cluster.driver(1), "unreachable: metad 2"));
     REQUIRE(cluster.start(2).is_ok());
     CHECK(cluster.wait_for_leader(kSecond / 2) == 1);
     CHECK(all_vote(cluster.driver(1).status()));
@@ -322,7 +322,7 @@ TEST_CASE("different lists of peers found nothing") {
     cluster.node(2).options.peers.push_back({NodeId{4}, raft::MemberRole::voter, "metad4:9100"});
     cluster.start_all();
     CHECK(cluster.wait_for_leader(5 * kSecond) == 0);
-    CHECK(says(cluster.driver(1), "metad 2 has another list of peers"));
+    CHECK(says(cluster.driver(1), "metad 2 has a different list of peers"));
 }
 
 // Power goes, or the whole disk, at each operation of the founding on each node.
