@@ -54,7 +54,7 @@ async function send(path, question) {
     if (response.ok) Object.assign(question, { value: body, at: new Date() });
     else error = { code: body.error.code, message: body.error.message, next: body.error.next };
   } catch {
-    error = { code: "silent", message: `${location.host} does not answer` };
+    error = { code: "silent", message: `${location.host} does not respond` };
   }
   if (error && !isSilence(error)) question.value = undefined;
   Object.assign(question, { error, sent: undefined, ended: performance.now() });
@@ -68,7 +68,7 @@ function sendDue() {
       const every = document.hidden ? HIDDEN_EVERY_MS : question.every;
       if (now - question.ended >= every) send(path, question);
     } else if (now - question.sent > OVERDUE_MS && !isSilence(question.error)) {
-      question.error = { code: "silent", message: `${location.host} does not answer` };
+      question.error = { code: "silent", message: `${location.host} does not respond` };
       return redraw();
     }
   }

@@ -18,8 +18,8 @@ const unled = (error) => ({
   problems: [{
     code: "NO_LEADER",
     severity: "critical",
-    title: "no metad leads",
-    impact: "Programs wait, and go on when there is a leader.",
+    title: "there is no metadata leader",
+    impact: "File operations block until a leader is elected.",
     subjects: [],
     next: [{ text: error.message, command: "lumeofs status" }],
   }],

@@ -18,10 +18,10 @@ function counts(data) {
     tile(label, number ? state(whole(number), tone) : "0", h("div.small", text));
   return h("div.tiles",
     tile("Chunks", whole(data.chunks), h("div.small", `${size(data.bytes)} of files`)),
-    trouble("Short", data.short - data.missing, "warn", "have too few copies"),
-    trouble("Missing", data.missing, "bad", "have no copy online"),
-    trouble("Lost", data.lost, "bad", "have no whole copy"),
-    trouble("Bad blocks", data.corrupt, "warn", "wait to be mended"));
+    trouble("Short", data.short - data.missing, "warn", "have too few replicas"),
+    trouble("Missing", data.missing, "bad", "have no replica online"),
+    trouble("Lost", data.lost, "bad", "have no complete replica"),
+    trouble("Bad blocks", data.corrupt, "warn", "await repair"));
 }
 
 function chunkTable({ items, next }, query) {
@@ -32,12 +32,12 @@ function chunkTable({ items, next }, query) {
   return [
     table(items, {
       File: ({ file }) => h("span.path", file.path ?? `inode ${file.inode}`),
-      "#Part": (chunk) => chunk.index,
+      "#Index": (chunk) => chunk.index,
       State: (chunk) => state(chunk.state),
       "#Size": (chunk) => size(chunk.length_bytes),
-      Copies: (chunk) => h("div.copies", chunk.replicas.map(copy)),
+      Replicas: (chunk) => h("div.copies", chunk.replicas.map(copy)),
     }, none),
-    next && h("p.more", h("a", { href: address({ ...query, after: next }) }, "Look further")),
+    next && h("p.more", h("a", { href: address({ ...query, after: next }) }, "Next page")),
   ];
 }
 
@@ -46,11 +46,11 @@ function files(data, given) {
   const gravest = TROUBLES.find((word) => data[word] > 0);
   const query = { state: given.get("state") ?? gravest, node: given.get("node") };
   const links = [...TROUBLES, "all"].map((word) => [word, address({ ...query, state: word })]);
-  const title = query.state === "all" ? "Chunks" : "Files in trouble";
+  const title = query.state === "all" ? "Chunks" : "Affected files";
   const heading = [query.node ? `${title} on ${query.node}` : title,
     choices("State of chunks", query.state, links)];
   if (!query.state || data[query.state] === 0) {
-    const text = query.state ? `No chunk is ${query.state}.` : "Every chunk has all its copies.";
+    const text = query.state ? `No chunk is ${query.state}.` : "Every chunk has all its replicas.";
     return section(heading, note(text));
   }
   const asked = new URLSearchParams({ limit: 50 });
@@ -72,10 +72,10 @@ function work(title, path, rows, every) {
 
 function upkeep(tasks) {
   const copies = (one) => h("div", `${count(one.chunks, "chunk")} with ${one.copies} online`);
-  return section("Work", h("div.plots",
+  return section("Background tasks", h("div.plots",
     work("Repair", "/recovery/status", (one) => [
       ["To copy", size(one.bytes_left)],
-      ["Copies", one.by_copies.length && one.by_copies.map(copies)],
+      ["Replicas", one.by_copies.length && one.by_copies.map(copies)],
       ["Speed", one.speed]]),
     work("Rebalance", "/rebalance/status", (one) => [
       ["Fullest", `${figure(one.most_percent)} %`],
@@ -98,12 +98,12 @@ function quotas({ items, next }) {
       Bytes: (one) => used(one.used_bytes, one.limit_bytes ?? one.soft_bytes, size),
       Inodes: (one) => used(one.used_inodes, one.limit_inodes ?? one.soft_inodes, whole),
     }, "No directory has a quota."),
-    next && h("p.more", h("code", "lumeofs quota list"), " has the rest."),
+    next && h("p.more", h("code", "lumeofs quota list"), " shows the rest."),
   ];
 }
 
 export function data({ status }, { query }) {
-  if (!status.raft) return note("Only a leader knows this, and there is none.");
+  if (!status.raft) return note("Unavailable until a leader is elected.");
   return [
     counts(status.data),
     upkeep(status.tasks),

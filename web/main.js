@@ -46,9 +46,9 @@ function staleNotice({ stale, at, metads }) {
   const others = metads.filter((one) => one.http_address !== location.host);
   return h("div.card.notice", { role: "alert" },
     h("h2", "This page is stale"),
-    h("p", `${capital(stale.message)}. `, at && `All below is as it was at ${clock(at)}. `,
-      "The cluster may well go on without this master. The page keeps trying."),
-    others.length > 0 && h("p.links", "Every master has this page:", others.map(link)),
+    h("p", `${capital(stale.message)}. `, at && `The data below is from ${clock(at)}. `,
+      "The cluster may still be available without this server. Retrying."),
+    others.length > 0 && h("p.links", "Other metadata servers:", others.map(link)),
     command("lumeofs status"));
 }
 
@@ -57,15 +57,15 @@ function refused({ code, message }) {
   const wantsToken = code === "token_required" || code === "forbidden";
   if (!wantsToken || !isSecureContext) {
     const port = location.port || 80;
-    return h("div.card.door", h("h1", "This master does not tell"),
+    return h("div.card.door", h("h1", "Access denied"),
       h("p", prose(wantsToken
-        ? "The cluster has keys, so other hosts need a token and TLS: see `tls` in SECURITY.md."
+        ? "Authentication is on, so other hosts need a token and TLS: see `tls` in SECURITY.md."
         : `${capital(message)}.`)),
-      h("p", `Or look through a tunnel, at localhost:${port}:`),
+      h("p", `Or use an SSH tunnel and open localhost:${port}:`),
       command(`ssh -L ${port}:localhost:${port} ${location.hostname}`));
   }
-  return h("form.card.door", h("h1", "This cluster wants a token"),
-    h("p", "One that may only look is enough. It is kept in this tab, until the tab is closed."),
+  return h("form.card.door", h("h1", "This cluster requires a token"),
+    h("p", "A read-only token is enough. It is stored until you close this tab."),
     command("lumeofs token create --role metrics --name dashboard"),
     h("label", "Token",
       h("input", { type: "password", required: "", autocomplete: "off", pattern: "\\s*[!-~]+\\s*" })),
@@ -77,8 +77,8 @@ function footer({ status }) {
   const { metads, chunkds, capacity, cluster: about } = status ?? {};
   return h("footer.inside",
     about && [
-      h("span", `masters ${share(metads)}`),
-      h("span", `datanodes ${share(chunkds)}`),
+      h("span", `metadata servers ${share(metads)}`),
+      h("span", `chunk servers ${share(chunkds)}`),
       h("span", `${size(capacity.usable_free_bytes)} free`),
       h("span", { title: about.id }, `cluster ${about.id.slice(0, 8)}`),
       h("span", `release ${about.release}`),
@@ -89,7 +89,7 @@ function footer({ status }) {
 
 function content(known, where) {
   if (known.refusal) return refused(known.refusal);
-  if (!known.status) return !known.stale && h("p.note.asking", "Asking the cluster…");
+  if (!known.status) return !known.stale && h("p.note.asking", "Connecting…");
   const page = Object.hasOwn(PAGES, where.page)
     ? PAGES[where.page](known, where)
     : note(`There is no page ${where.page}.`);

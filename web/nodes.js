@@ -29,7 +29,7 @@ function mayStop(node) {
 export function nodeTile(node, status) {
   const word = stateWord(node, status);
   const isChunkd = node.role === "chunkd";
-  const away = !isUp(node) && `silent for ${span(node.last_heard_ms / 1000)}`;
+  const away = !isUp(node) && `no response for ${span(node.last_heard_ms / 1000)}`;
   return h(`a.card.node.${toneOf(word)}`, { href: `#/nodes/${encodeURIComponent(node.id)}` },
     h("div.top", h("b", node.id), state(word)),
     h("div.small", node.host, node.zone && ` · ${node.zone}`),
@@ -46,7 +46,7 @@ function allNodes(items, status) {
   };
   const latency = (node) => (isUp(node) ? millis(node.io_latency_ms) : null);
   return [
-    section("Datanodes", table(of("chunkd"), {
+    section("Chunk servers", table(of("chunkd"), {
       ...first,
       Space: space,
       "#Chunks": (node) => whole(node.chunks),
@@ -55,26 +55,26 @@ function allNodes(items, status) {
         return failed ? state(`${failed} of ${disks.length} failed`, "bad") : disks.length || null;
       },
       "#Disk p99": latency,
-      "May stop": mayStop,
-    }, "No datanode has joined yet.")),
-    section("Masters", table(of("metad"), {
+      "Safe to stop": mayStop,
+    }, "No chunk server has joined yet.")),
+    section("Metadata servers", table(of("metad"), {
       ...first,
       Release: (node) => node.release,
       "#Disk p99": latency,
-      "May stop": mayStop,
+      "Safe to stop": mayStop,
     })),
   ];
 }
 
 function steps(node) {
-  const first = step("ask again just before you stop it", `lumeofs node can-stop ${node.id}`);
+  const first = step("check again before stopping it", `lumeofs node can-stop ${node.id}`);
   if (node.role === "metad") return [first, step("move the leader", "lumeofs raft transfer")];
   return [
     first,
     node.until_at
       ? step("end its maintenance", `lumeofs node maintenance ${node.id} --end`)
-      : step("work on it for longer", `lumeofs node maintenance ${node.id} --hours 4`),
-    step("retire it", `lumeofs node decommission ${node.id} --wait`),
+      : step("start a maintenance period", `lumeofs node maintenance ${node.id} --hours 4`),
+    step("decommission it", `lumeofs node decommission ${node.id} --wait`),
   ];
 }
 
@@ -92,23 +92,23 @@ function oneNode(node, status) {
         ["Zone", node.zone],
         ["Release", node.release],
         ["Since", node.since_at && time(node.since_at)],
-        ["Heard", `${span(node.last_heard_ms / 1000)} ago`],
+        ["Last seen", `${span(node.last_heard_ms / 1000)} ago`],
         ["Space", isChunkd && space(node)],
-        ["Holds", isChunkd && h("a", { href: chunks }, count(node.chunks, "chunk"))],
+        ["Stores", isChunkd && h("a", { href: chunks }, count(node.chunks, "chunk"))],
         ["Disks", isUp(node) &&
           `${isChunkd ? `${flow(node)}; ` : ""}p99 ${millis(node.io_latency_ms)}`]))),
       section("Maintenance", h("div.card", fields(
-        ["May stop", mayStop(node) ?? "it is away"],
+        ["Safe to stop", mayStop(node) ?? "it is offline"],
         ["Until", node.until_at && time(node.until_at)],
-        ["Now", node.migration && task(node.migration)],
-        ["How to", steps(node)])))),
+        ["Progress", node.migration && task(node.migration)],
+        ["Commands", steps(node)])))),
     isChunkd && section("Disks", table(node.disks, {
       Path: (disk) => h("span.path", disk.path),
       State: (disk) => state(isUp(node) ? disk.state : "unknown"),
       "#Size": (disk) => size(disk.total_bytes),
       "#Free": (disk) => size(disk.free_bytes),
       "#Chunks": (disk) => whole(disk.chunks),
-    }, "The leader has not heard of its disks.")),
+    }, "This server has not reported its disks.")),
   ];
 }
 

@@ -12,18 +12,18 @@ function figures({ capacity, metads, chunkds, raft, clients, data, trash, snapsh
   const small = (text) => h("div.small", text);
   const kept = trash.files + snapshots > 0;
   return h("div.tiles",
-    tile("Masters", share(metads),
-      small(`${raft.leader_id} leads for ${span(raft.leads_seconds)}`)),
-    tile("Datanodes", share(chunkds),
+    tile("Metadata servers", share(metads),
+      small(`${raft.leader_id} has led for ${span(raft.leads_seconds)}`)),
+    tile("Chunk servers", share(chunkds),
       small(`hold ${count(data.chunks, "chunk")}`)),
     tile("Clients", whole(clients.total),
-      small(clients.waiting ? `others wait for ${clients.waiting}` : "none holds others up")),
+      small(clients.waiting ? `${clients.waiting} blocking others` : "none blocking others")),
     tile("Stored", size(data.bytes),
       small(`in ${count(data.files, "inode")}`),
       kept && small(`${count(snapshots, "snapshot")}; ${count(trash.files, "inode")} ` +
         `with ${size(trash.bytes)} in the trash`)),
     tile("Free", size(capacity.usable_free_bytes),
-      small(`of ${size(capacity.usable_bytes)} after copies`),
+      small(`of ${size(capacity.usable_bytes)} after replication`),
       fill("Space used", capacity.used_percent)));
 }
 
@@ -32,7 +32,7 @@ export function now({ status, nodes }) {
     ? section("Nodes", answer(nodes, ({ items }) =>
       ["metad", "chunkd"].map((role) => h("div.nodes",
         items.filter((node) => node.role === role).map((node) => nodeTile(node, status))))))
-    : section("Masters", answer(ask("/raft/status"), ({ members }) => memberTable(members)));
+    : section("Metadata servers", answer(ask("/raft/status"), ({ members }) => memberTable(members)));
   return [
     h("div.problems", status.problems.map(problem)),
     h("div", status.raft && figures(status)),

@@ -73,9 +73,9 @@ export const choices = (label, chosen, links) =>
 
 // `show(value)` if the question has an answer, else why it has none.
 export function answer({ value, error, at }, show) {
-  if (value) return [show(value), isSilence(error) && h("p.old", `As it was at ${clock(at)}.`)];
-  if (!error) return h("p.note.asking", "Asking…");
-  if (error.code === "no_leader") return note("Only a leader knows this, and there is none.");
+  if (value) return [show(value), isSilence(error) && h("p.old", `Last updated at ${clock(at)}.`)];
+  if (!error) return h("p.note.asking", "Loading…");
+  if (error.code === "no_leader") return note("Unavailable until a leader is elected.");
   return note(capital(error.message), error.next && [": ", h("code", error.next)]);
 }
 
@@ -97,6 +97,6 @@ export function problem(one) {
         ["Cause", one.cause && prose(one.cause)],
         ["Impact", capital(one.impact)],
         ["Files", files.length && files.map((file) => h("div.path", file))],
-        ["Now", one.task && task(one.task)],
+        ["Progress", one.task && task(one.task)],
         ["Next", one.next.map((next) => step(next.text, next.command))]));
 }

@@ -18,10 +18,10 @@ export function clients() {
       Key: (one) => one.key && h("span.text", one.key),
       "#Open files": (one) => whole(one.open_files),
       "#Requests/s": (one) => whole(one.ops_per_s),
-      "#Heard": (one) => ago(one.last_heard_ms),
-      "Others wait for": (one) => path(one.owes),
+      "#Last seen": (one) => ago(one.last_heard_ms),
+      "Blocks others on": (one) => path(one.owes),
       "#Session": (one) => one.id,
-    }, "No client is there.");
+    }, "No clients are connected.");
   const locks = ({ items, count }) => [
     table(items, {
       File: (one) => path(one.file),
@@ -30,7 +30,7 @@ export function clients() {
       Lock: (one) => h("span.short", `${one.kind}, ${one.type}`),
       "#Range": (one) => one.range,
       "#Since": (one) => one.since_at && time(one.since_at),
-    }, "No program holds a lock or waits for one."),
+    }, "No process holds or is waiting for a lock."),
     count > items.length && h("p.more", `And ${whole(count - items.length)} more.`),
   ];
   return [
@@ -43,15 +43,15 @@ export function clients() {
 export function memberTable(members) {
   const known = members.some((one) => one.match_index != null);
   return table(members, {
-    Master: (one) => nodeLink(one.id),
-    Role: (one) => (one.came_back_empty ? state("has another disk", "warn") : state(one.role)),
+    Server: (one) => nodeLink(one.id),
+    Role: (one) => (one.came_back_empty ? state("disk changed", "warn") : state(one.role)),
     Address: (one) => one.address,
     ...(known && {
-      "#Has up to": (one) => (one.match_index == null ? null : whole(one.match_index)),
-      "#Behind by": (one) => (one.lag == null ? null : whole(one.lag)),
-      "#Heard": (one) => ago(one.last_heard_ms),
+      "#Match index": (one) => (one.match_index == null ? null : whole(one.match_index)),
+      "#Lag": (one) => (one.lag == null ? null : whole(one.lag)),
+      "#Last seen": (one) => ago(one.last_heard_ms),
     }),
-  }, "This master belongs to no group yet.");
+  }, "This server belongs to no group yet.");
 }
 
 export function raft({ status }) {
@@ -61,7 +61,7 @@ export function raft({ status }) {
     h("div.tiles",
       tile("Leader", one.leader_id ?? state("none", "bad"),
         small(one.leader_address ?? `for ${span(one.leaderless_seconds)}`)),
-      tile("This master", one.node_id, small(one.role)),
+      tile("This server", one.node_id, small(one.role)),
       tile("Term", whole(one.term)),
       tile("Committed", whole(one.commit_index), small(`${whole(one.applied_index)} applied`)),
       tile("Log", size(one.log_bytes),
@@ -100,7 +100,7 @@ export function slow() {
   const requests = ({ items }) => table(items, {
     When: (one) => time(one.timestamp),
     Request: (one) => h("b", one.method),
-    "#Took": (one) => millis(one.duration_ms),
+    "#Duration": (one) => millis(one.duration_ms),
     "Spent in": (one) => parts(one.parts),
     File: (one) => path(one.path ?? (one.inode && `inode ${one.inode}`)),
     Client: (one) => path(one.client),
@@ -114,12 +114,12 @@ export function slow() {
     "#p99": lately("p99_ms"),
     "#Longest": lately("max_ms"),
     "Spent in": (one) => parts(one.parts),
-  }, "This leader has answered no request yet.");
+  }, "This leader has served no requests yet.");
   const aside = (text) => h("span.aside", text);
   return [
     section(["Slow requests", aside("recall: waiting for another client; peers: for other nodes")],
       answer(ask("/stats/slow-requests"), requests)),
-    section(["All requests of the leader", aside("times are of the last minute")],
+    section(["All requests of the leader", aside("times cover the last minute")],
       answer(ask("/stats"), kinds)),
   ];
 }
@@ -132,12 +132,13 @@ export function events(cluster, { query }) {
     leaders: (one) => one.code === "LEADER",
   };
   const chosen = Object.hasOwn(kinds, query.get("only")) ? query.get("only") : "all";
-  const links = Object.keys(kinds).map((kind) => [kind, `#/events?only=${kind}`]);
+  const label = (kind) => (kind === "orders" ? "commands" : kind);
+  const links = Object.keys(kinds).map((kind) => [label(kind), `#/events?only=${kind}`]);
   const list = ({ items }) => table(items.filter(kinds[chosen]), {
     When: (one) => time(one.at),
     Kind: (one) => h("code", one.code),
     What: (one) => h("span.text", one.text),
   }, "Nothing of this kind is among the last 300 events.");
-  return section(["Events", choices("Kind of events", chosen, links)],
+  return section(["Events", choices("Kind of events", label(chosen), links)],
     answer(ask("/events?limit=300"), list));
 }

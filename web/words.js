@@ -36,14 +36,18 @@ export function clock(moment) {
 
 export function service(status) {
   const isOld = status.problems.some((problem) => problem.code === "METADATA_OLD");
-  if (isOld || (!status.raft && !status.can_read)) return "all programs wait";
+  if (isOld || (!status.raft && !status.can_read)) return "all file operations are blocked";
   if (!status.can_read) return "some files cannot be read";
-  if (!status.can_write) return "files can be read; some writes wait or fail";
+  if (!status.can_write) return "files can be read; some writes block or fail";
   if (!status.tolerates) return "files can be read and written";
-  return (
-    `files can be read and written; ${count(status.tolerates.metads, "master")} may fail ` +
-    `without a stop, ${count(status.tolerates.chunkds, "datanode")} without a loss`
-  );
+  const { metads, chunkds } = status.tolerates;
+  const uptime = metads
+    ? `Service survives ${count(metads, "more metadata server failure")}`
+    : "One more metadata server failure stops the cluster";
+  const data = chunkds
+    ? `Data survives ${count(chunkds, "more chunk server failure")}`
+    : "One more chunk server failure can lose data";
+  return `files can be read and written. ${uptime}. ${data}`;
 }
 
 export function progress(task) {

@@ -9,13 +9,13 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "No metad leads: all programs wait. Run lumeofs status"
+          summary: "No metadata leader: all file operations are blocked. Run lumeofs status"
       - alert: DataNodeDown
         expr: max by (code) (lumeofs_problem{code="NODE_DOWN", muted="false"}) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "A chunkd is away, and not for maintenance. Run lumeofs status"
+          summary: "A chunk server is offline outside maintenance. Run lumeofs status"
       - alert: DiskSpaceLow
         expr: lumeofs_disk_usage_percent > 90
         for: 5m
@@ -33,19 +33,19 @@ groups:
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "Programs wait or fail. Run lumeofs explain {{ $labels.code }}"
+          summary: "File operations are blocked or failing. Run lumeofs explain {{ $labels.code }}"
       - alert: LumeoFSDegraded
         expr: max by (code) (lumeofs_problem{severity="warning", muted="false", code!~"NODE_DOWN|LEADER_UNSTABLE"}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "One more failure could hurt. Run lumeofs explain {{ $labels.code }}"
+          summary: "The cluster is degraded. Run lumeofs explain {{ $labels.code }}"
       - alert: LumeoFSLeaderUnstable
         expr: max by (code) (lumeofs_problem{code="LEADER_UNSTABLE", muted="false"}) > 0
         for: 0s
         labels: {severity: warning}
         annotations:
-          summary: "Leaders keep falling silent. Run lumeofs doctor"
+          summary: "The metadata leader keeps failing. Run lumeofs doctor"
       - alert: LumeoFSCommitStalled
         expr: lumeofs_raft_last_index > lumeofs_raft_commit_index and changes(lumeofs_raft_commit_index[2m]) == 0
         for: 1m

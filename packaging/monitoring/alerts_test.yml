@@ -36,12 +36,12 @@ tests:
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: critical}
-            exp_annotations: {summary: "No metad leads: all programs wait. Run lumeofs status"}
+            exp_annotations: {summary: "No metadata leader: all file operations are blocked. Run lumeofs status"}
       - alertname: DataNodeDown
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: warning, code: NODE_DOWN}
-            exp_annotations: {summary: "A chunkd is away, and not for maintenance. Run lumeofs status"}
+            exp_annotations: {summary: "A chunk server is offline outside maintenance. Run lumeofs status"}
       - alertname: DiskSpaceLow
         eval_time: 16m
         exp_alerts:
@@ -56,17 +56,17 @@ tests:
         eval_time: 12m
         exp_alerts:
           - exp_labels: {severity: critical, code: CHUNKS_MISSING}
-            exp_annotations: {summary: "Programs wait or fail. Run lumeofs explain CHUNKS_MISSING"}
+            exp_annotations: {summary: "File operations are blocked or failing. Run lumeofs explain CHUNKS_MISSING"}
       - alertname: LumeoFSDegraded
         eval_time: 16m
         exp_alerts:
           - exp_labels: {severity: warning, code: CHUNKS_SHORT}
-            exp_annotations: {summary: "One more failure could hurt. Run lumeofs explain CHUNKS_SHORT"}
+            exp_annotations: {summary: "The cluster is degraded. Run lumeofs explain CHUNKS_SHORT"}
       - alertname: LumeoFSLeaderUnstable
         eval_time: 11m
         exp_alerts:
           - exp_labels: {severity: warning, code: LEADER_UNSTABLE}
-            exp_annotations: {summary: "Leaders keep falling silent. Run lumeofs doctor"}
+            exp_annotations: {summary: "The metadata leader keeps failing. Run lumeofs doctor"}
       - alertname: LumeoFSCommitStalled
         eval_time: 14m
         exp_alerts:

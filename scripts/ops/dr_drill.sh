@@ -23,7 +23,7 @@ await() {  # await WHAT COMMAND…
     what=$1 deadline=$(($(date +%s) + 120))
     shift
     until "$@" >/dev/null 2>&1; do
-        [ "$(date +%s)" -lt "$deadline" ] || { say "FAILED: waited in vain for $what"; exit 1; }
+        [ "$(date +%s)" -lt "$deadline" ] || { say "FAILED: timed out waiting for $what"; exit 1; }
         sleep 0.1
     done
 }
@@ -61,7 +61,7 @@ await "the load" has_files $(($(wc -l <"$work/written") + 20))
 for number in 1 2 3; do
     pid=$(cat "$cluster/metad$number.pid")
     kill -KILL "$pid"
-    await "the end of metad$number" is_dead "$pid" "$cluster/metad$number"
+    await "metad$number to exit" is_dead "$pid" "$cluster/metad$number"
     rm -rf "$cluster/metad$number"
 done
 : >"$work/enough"
@@ -69,8 +69,8 @@ began=$(date +%s.%N)
 "$here/restore_backup.sh" "$work/backups/latest" --dir "$cluster" >/dev/null
 say "restore seconds: $(seconds)"
 for number in 1 2 3; do lumeofs dev start "metad$number" --dir "$cluster" >/dev/null; done
-await "the mount that has stayed" timeout 60 dd if="$work/manifest" of="$mnt/after" conv=fsync
-say "seconds until the mount that has stayed writes again: $(seconds)"
+await "the existing mount" timeout 60 dd if="$work/manifest" of="$mnt/after" conv=fsync
+say "seconds until the existing mount writes again: $(seconds)"
 await "a healthy cluster" lumeofs dev healthy --dir "$cluster"
 say "seconds until healthy: $(seconds)"
 wait "$load" || true
@@ -80,7 +80,7 @@ load=
 lumeofs dev down --dir "$cluster" >/dev/null 2>&1 || true
 lumeofs dev up --dir "$cluster" >/dev/null
 say "newest file restored: $(find "$mnt" -name 'f*' -printf '%T+ %P\n' | sort | tail -n 1)"
-say "files written in all: $(wc -l <"$work/written")"
+say "total files written: $(wc -l <"$work/written")"
 compared=$("$here/verify_data.sh" "$mnt" "$work/manifest") || { say "$compared"; say FAILED; exit 1; }
 say "$compared"
 say PASSED
