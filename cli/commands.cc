@@ -447,7 +447,7 @@ constexpr Word kWords[] = {
     {"--limit=N", "Show at most N entries (default: 100)"},
     {"--log", "Also back up the Raft log, for point-in-time recovery"},
     {"--log-every=TIME", "Back up the Raft log at this interval (default: 1m)"},
-    {"--lost", "Confirm permanent loss"},
+    {"--lost", "Confirm permanent loss: the offline servers or disks will not return"},
     {"--max-ops=N", "Maximum metadata operations per second (default: unlimited)"},
     {"--metad", "Run only a metadata server, without a chunk server"},
     {"--metads=LIST", "Metadata servers: HOST:PORT,HOST:PORT… (default: $LUMEOFS_METADS)"},

@@ -43,7 +43,7 @@ std::string mirror_text(const Json& mirror) {
          : role == "following" ? "secondary"
                                : "former primary"},
         {"state", mirror["state"].text() + (why.empty() ? "" : ": " + printable(why))},
-        {"last snapshot",
+        {"last common snapshot",
          cut_text(mirror) + (mirror["is_final"].flag() ? ", taken in read-only mode" : "")},
         {"lag", format("{}; a snapshot every {}", time("lag_seconds"), time("every_seconds"))}};
     if (mirror["runs_on"].is_null()) return table_text(rows);

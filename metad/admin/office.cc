@@ -159,7 +159,7 @@ void Office::follow(std::vector<Problem>& problems) {
         here.note(LogLevel::info,
                   name.first,
                   name.second,
-                  fmt::format("resolved{}{} after {}",
+                  fmt::format("over{}{} after {}",
                               name.second.empty() ? "" : " for ",
                               name.second,
                               time_text(now - known.since)));
