@@ -7,6 +7,7 @@
 #include "common/auth/key_file.h"
 #include "common/coding/code.h"
 #include "common/config/daemon_program.h"
+#include "common/env/legacy_data.h"
 #include "common/env/service_manager.h"
 #include "common/rpc/detour.h"
 #include "common/rpc/nng_transport.h"
@@ -18,6 +19,8 @@ int main(int argc, char** argv) {
     if (!program.begin(argc, argv)) return program.exit_status();
     if (const Status backend = coding::check_backend(); !backend.is_ok())
         return program.fail(backend);
+    const Status supported = refuse_legacy_data(program.fs(), program.config().data_dirs);
+    if (!supported.is_ok()) return program.fail(supported);
 
     const AuthConfig& login = program.config().auth;
     const auto keys = auth::open_keyring<auth::TokenKeys>(

@@ -7,6 +7,7 @@
 
 #include "common/auth/key_file.h"
 #include "common/config/daemon_program.h"
+#include "common/env/legacy_data.h"
 #include "common/env/service_manager.h"
 #include "common/env/side_threads.h"
 #include "common/rpc/detour.h"
@@ -38,6 +39,8 @@ Status start_with_room(const std::function<Status()>& start) {
 int main(int argc, char** argv) {
     DaemonProgram program("lumeofs-metad", metad::load_metad_config);
     if (!program.begin(argc, argv)) return program.exit_status();
+    const Status supported = refuse_legacy_data(program.fs(), {program.config().data_dir});
+    if (!supported.is_ok()) return program.fail(supported);
 
     metad::Db::tune_library();
     const AuthConfig& login = program.config().auth;

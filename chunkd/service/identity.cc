@@ -86,8 +86,8 @@ Result<std::unique_ptr<NodeIdentity>> NodeIdentity::open(FileSystem& fs,
     if (known.empty()) {
         return Status(
             Errc::corrupt,
-            fmt::format("{} and its copies are damaged. Restore one of them, or take this chunkd "
-                        "in again as one with an empty directory",
+            fmt::format("{} and its copies are damaged. Restore one of them, or start this chunkd "
+                        "with an empty directory and run `lumeofs node readmit`",
                         identity->paths_.front()));
     }
     if (!all_alike) LFS_TRY(identity->save());
@@ -100,7 +100,7 @@ Status NodeIdentity::join_cluster(uint64_t high, uint64_t low) {
         return Status(
             Errc::config,
             fmt::format("{} belongs to another cluster: expected {:016x}{:016x}, the metad "
-                        "is of {:016x}{:016x}. Use an empty directory, or that cluster's "
+                        "reports {:016x}{:016x}. Use an empty directory, or that cluster's "
                         "master_address",
                         paths_.front(),
                         cluster_high,
@@ -150,12 +150,12 @@ Result<NodeId> NodeIdentity::parse(const Result<Bytes>& file) {
     const size_t end = std::min(text.rfind("sum "), text.size());
     if (std::sscanf(text.c_str() + end, "sum %" SCNu64 "\n", &sum) != 1 ||
         checksum(as_view(std::string_view(text).substr(0, end))) != sum) {
-        return Status(Errc::corrupt, "does not verify");
+        return Status(Errc::corrupt, "checksum mismatch");
     }
     if (fields < 6 || revision != kRevision) {
         return Status(Errc::config,
-                      fmt::format("format revision {}, this program knows {}: start the "
-                                  "release of lumeofs-chunkd that has written it",
+                      fmt::format("format revision {}, this program supports {}: run the "
+                                  "release of lumeofs-chunkd that wrote it",
                                   revision,
                                   kRevision));
     }
@@ -172,14 +172,14 @@ Status NodeIdentity::save() {
                                    cluster_low);
     if (obeyed_ != Standing{}) text += fmt::format("obeyed {}\n", fmt::join(obeyed_, " "));
     text += fmt::format("sum {}\n", checksum(as_view(text)));
-    Status result(Errc::io, "no data directory can be written to");
+    Status result(Errc::io, "no data directory is writable");
     for (const std::string& path : paths_) {
         Status written = replace_file(fs_, path + kCopy, as_view(text));
         if (written.is_ok()) written = replace_file(fs_, path, as_view(text));
         if (written.is_ok()) {
             result = written;  // one of them is enough
         } else {
-            LFS_LOG(warn, "{} is not written: {}", path, written.to_string());
+            LFS_LOG(warn, "cannot write {}: {}", path, written.to_string());
         }
     }
     return result;

@@ -48,8 +48,8 @@ Result<std::vector<std::string>> checked_lines(const Bytes& bytes, const std::st
         return Status(
             Errc::corrupt,
             path +
-                " does not verify: it was damaged or edited. Restore the file, or give this "
-                "chunkd an empty directory and let the cluster copy its chunks again");
+                " has a bad checksum: it was damaged or edited. Restore the file, or give this "
+                "chunkd an empty directory and let the cluster rebuild its replicas");
     }
     std::vector<std::string> lines;
     size_t start = 0;
@@ -82,8 +82,8 @@ Result<Identity> read_identity(FileSystem& fs, const std::string& dir) {
         identity.older |= format == std::to_string(older);
     if (format != std::to_string(kDiskRevision) && !identity.older) {
         return Status(Errc::config,
-                      fmt::format("{}: format revision {}, this program knows {}: start the "
-                                  "release of lumeofs-chunkd that has written it",
+                      fmt::format("{}: format revision {}, this program supports {}: run the "
+                                  "release of lumeofs-chunkd that wrote it",
                                   path,
                                   format,
                                   kDiskRevision));
@@ -116,7 +116,7 @@ void read_record(FileSystem& fs,
     const auto lines = bytes.is_ok() ? checked_lines(*bytes, path)
                                      : Result<std::vector<std::string>>(bytes.status());
     if (!lines.is_ok()) {
-        LFS_LOG(warn, "{} is not used: {}", path, lines.status().to_string());
+        LFS_LOG(warn, "ignoring {}: {}", path, lines.status().to_string());
         return;
     }
     for (const std::string& line : *lines) {
@@ -147,7 +147,7 @@ Result<Identity> identity_from_records(FileSystem& fs,
             !parse_hex128(uuid, &identity.uuid_high, &identity.uuid_low)) {
             continue;
         }
-        LFS_LOG(warn, "{}/identity was lost or damaged and is written again: disk {}", dir, uuid);
+        LFS_LOG(warn, "{}/identity was lost or damaged; rewriting it for disk {}", dir, uuid);
         identity.older = true;  // as far as is known: the index has the last word
         return identity;
     }
@@ -178,13 +178,12 @@ Status check_owner(const Identity& identity, const StoreOptions& options) {
 }
 
 Status missing(const std::string& dir, const std::string& uuid) {
-    return Status(
-        Errc::io,
-        fmt::format("disk missing: {} holds nothing of disk {}. Mount it and start again. "
-                    "If it is lost for good, name another directory in its place in "
-                    "data_dir, or none",
-                    dir,
-                    uuid));
+    return Status(Errc::io,
+                  fmt::format("disk missing: {} does not contain disk {}. Mount it and restart. "
+                              "If it is permanently lost, replace or remove this directory in "
+                              "data_dir",
+                              dir,
+                              uuid));
 }
 
 // A directory in which nothing is may be where its disk should be mounted: it is left alone.
@@ -219,7 +218,7 @@ Status check_new_dir(FileSystem& fs,
         return Status(
             Errc::config,
             fmt::format("{} is neither a chunkd data directory (no 'identity' in it) nor empty "
-                        "(found '{}'): name an empty directory",
+                        "(found '{}'): use an empty directory",
                         dir,
                         name));
     }
@@ -235,7 +234,7 @@ void tell_forgotten(const std::map<std::string, RecordedDisk>& record,
             });
         if (found) continue;
         LFS_LOG(warn,
-                "disk {} is forgotten: it was in {}, and no directory of data_dir holds it now",
+                "dropping disk {}: it was at {}, and no directory in data_dir contains it now",
                 uuid,
                 disk.dir);
     }
@@ -253,7 +252,7 @@ Status write_records(FileSystem& fs,
     if (!options.record_path.empty()) paths.push_back(options.record_path);
     if (paths.empty()) return ok_status();  // no disk works, and each says why
     text = with_sum(std::move(text));
-    Status result(Errc::io, "no record of the node's disks could be written");
+    Status result(Errc::io, "cannot write the node's disk list to any directory");
     for (const std::string& path : paths) {
         auto old = read_file(fs, path, kSmallFileMax);
         Status written;
@@ -261,7 +260,7 @@ Status write_records(FileSystem& fs,
         if (written.is_ok()) {
             result = written;  // one of them is enough
         } else {
-            LFS_LOG(warn, "{} is not written: {}", path, written.to_string());
+            LFS_LOG(warn, "cannot write {}: {}", path, written.to_string());
         }
     }
     return result;

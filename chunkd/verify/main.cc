@@ -9,6 +9,7 @@
 #include "common/auth/key_file.h"
 #include "common/base/words.h"
 #include "common/env/daemon.h"
+#include "common/env/legacy_data.h"
 #include "common/env/posix_file_system.h"
 #include "common/rpc/nng_transport.h"
 
@@ -52,6 +53,7 @@ Result<Found> read_disks(FileSystem& fs, const chunkd::ChunkdConfig& config) {
 }
 
 Result<Found> verify(FileSystem& fs, const chunkd::ChunkdConfig& config) {
+    LFS_TRY(refuse_legacy_data(fs, config.data_dirs));
     LFS_ASSIGN(
         const auto keys,
         auth::open_keyring<auth::TokenKeys>(config.auth.key_file, {Role::chunkd}, config.node_id));

@@ -5,10 +5,10 @@
 
 #include <cstdio>
 
-#include "chunkd/config.h"
 #include "chunkd/server.h"
 #include "common/env/await.h"
 #include "common/env/daemon.h"
+#include "common/env/legacy_data.h"
 #include "common/env/side_threads.h"
 #include "common/rpc/connector.h"
 #include "common/rpc/inproc_transport.h"
@@ -88,6 +88,7 @@ Status Cluster::listen_for_questions(const std::string& address, NodeId metad) {
 Status Cluster::start_on_loop(const std::vector<std::string>& files) {
     Parts& parts = *parts_;
     LFS_ASSIGN(const auto metad_config, metad::load_metad_config(parts.fs, files[0]));
+    LFS_TRY(refuse_legacy_data(parts.fs, {metad_config.data_dir}));
     if (!metad_config.auth.key_file.empty() || !metad_config.exports.empty())
         return Status(Errc::config, files[0] + ": an embedded cluster has no keys and no exports");
     parts.metad = std::make_unique<metad::MetadServer>(metad::MetadEnv{parts.loop,
@@ -103,6 +104,7 @@ Status Cluster::start_on_loop(const std::vector<std::string>& files) {
     LFS_TRY(parts.metad->start());
     for (size_t i = 1; i < files.size(); ++i) {
         LFS_ASSIGN(const auto config, chunkd::load_chunkd_config(parts.fs, files[i]));
+        LFS_TRY(refuse_legacy_data(parts.fs, config.data_dirs));
         parts.chunkds.push_back(std::make_unique<chunkd::ChunkdServer>(
             chunkd::ChunkdEnv{parts.loop, parts.fs, parts.inside, system_random(), fail}, config));
         LFS_TRY(parts.chunkds.back()->start());

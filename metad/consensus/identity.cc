@@ -68,8 +68,8 @@ Result<Identity> load_identity(FileSystem& fs, const std::string& path) {
     Identity identity;
     if (!parse_number(lines["format_revision"], 10, &revision) || revision != kStorageRevision) {
         return Status(Errc::config,
-                      fmt::format("{}: format revision {}, this program knows {}: start the "
-                                  "release of lumeofs-metad that has written it",
+                      fmt::format("{}: format revision {}, this program supports {}: run the "
+                                  "release of lumeofs-metad that wrote it",
                                   path,
                                   lines["format_revision"],
                                   kStorageRevision));
@@ -81,7 +81,7 @@ Result<Identity> load_identity(FileSystem& fs, const std::string& path) {
         !parse_uuid(lines["life"], &identity.life) ||
         !parse_number(lines["log_id"], 16, &identity.log_id) ||
         !parse_uuid(lines["known_cluster"], &identity.known)) {
-        return Status(Errc::corrupt, path + " does not have the form of an identity");
+        return Status(Errc::corrupt, path + " is not a valid identity file");
     }
     return identity;
 }

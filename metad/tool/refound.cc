@@ -10,6 +10,7 @@
 
 #include "common/base/words.h"
 #include "common/env/daemon.h"
+#include "common/env/legacy_data.h"
 #include "metad/backup/schedule.h"
 #include "metad/consensus/storage.h"
 #include "metad/namespace/format.h"
@@ -121,6 +122,7 @@ Status check_stopped(const std::vector<raft::Member>& metads, bool lost) {
 }
 
 Result<std::unique_ptr<HeldDataDir>> HeldDataDir::take(FileSystem& fs, const std::string& dir) {
+    LFS_TRY(refuse_legacy_data(fs, {dir}));
     std::unique_ptr<HeldDataDir> held(new HeldDataDir(fs, dir));
     struct stat owner {};
     if (stat(dir.c_str(), &owner) == 0 || stat(parent_dir(dir).c_str(), &owner) == 0) {
