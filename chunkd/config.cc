@@ -77,8 +77,10 @@ Result<ChunkdConfig> read(JsonConfig json) {
         static_cast<uint32_t>(json.number("max_concurrent_writes", 100, 1, 100'000));
     config.read_cache_size =
         json.number("read_cache_size", config.read_cache_size, 0, uint64_t{1} << 40, "bytes");
-    config.scrub_rate_mbps = static_cast<uint32_t>(
-        json.number("scrub_rate_mbps", config.scrub_rate_mbps, 0, 1'000, "megabytes per second"));
+    // Release dbbb53f allowed up to 100,000. Such values stay valid and select the highest rate.
+    const uint64_t scrub_rate =
+        json.number("scrub_rate_mbps", config.scrub_rate_mbps, 0, 100'000, "megabytes per second");
+    config.scrub_rate_mbps = static_cast<uint32_t>(std::min<uint64_t>(scrub_rate, 1'000));
     JsonConfig log = json.section("log");
     parse_log_level(log.choice("level", "info", {"trace", "debug", "info", "warn", "error", "off"}),
                     &config.log.level);

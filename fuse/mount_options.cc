@@ -195,10 +195,10 @@ constexpr Text kTexts[] = {
          return true;
      }},
     {"status_file",
-     "an absolute path for the status report written on SIGUSR2",
+     "a file to which the mount writes its status on SIGUSR2",
      [](MountOptions& to, const std::string& text) {
          to.status_file = text;
-         return text.starts_with('/');
+         return !text.empty();
      }},
 };
 

@@ -129,6 +129,8 @@ Result<MetadConfig> read(JsonConfig json) {
         kMillisecond;
     config.recovery_rate_mbps = json.number(
         "recovery_rate_mbps", config.recovery_rate_mbps, 0, 1'000'000, "megabytes per second");
+    // Accepted for configurations of release dbbb53f, where it had no effect either.
+    json.number("slow_request_ms", 500, 1, 3'600'000, "milliseconds");
     JsonConfig log = json.section("log");
     parse_log_level(log.choice("level", "info", {"trace", "debug", "info", "warn", "error", "off"}),
                     &config.log.level);
