@@ -18,6 +18,10 @@ namespace lumeofs::metad {
 namespace {
 
 // The loop copies so much by itself, in some 10 ms, and all that is left after so many turns.
+// This bound also avoids the WAL-reset race of SQLite before 3.51.3 (sqlite.org/wal.html), which
+// loses commits. The race needs a checkpoint that starts on a fully copied WAL while another
+// connection resets it. copy_more() starts a concurrent checkpoint only if more than this many
+// bytes are uncopied, so no reset is possible then; all other checkpoints run on the writer.
 constexpr uint64_t kShortCopyBytes = uint64_t{2} << 20;
 constexpr int kMaxCopies = 10;
 constexpr int kFirstWithSums = 11;  // revision

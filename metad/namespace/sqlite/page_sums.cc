@@ -37,7 +37,10 @@ constexpr sqlite3_int64 kFrameHeader = 24;
 constexpr sqlite3_int64 kFrame = kFrameHeader + kPage;
 
 constexpr int kStep = 1 << 20;  // by which a file grows on a full disk
-constexpr std::array<uint8_t, kStep> kZeros{};
+// SQLite's unix VFS keeps only 17 bits of the length of a write.
+constexpr std::array<uint8_t, 64 << 10> kZeros{};
+// SQLite peeks into the header before it reads the first page, also in an empty file.
+constexpr sqlite3_int64 kDatabaseHeader = 100;
 
 enum class Kind : uint8_t { database, wal, other };
 
@@ -69,8 +72,6 @@ int damaged(const SummedFile& file, sqlite3_int64 offset) {
 }
 
 int check_pages(const SummedFile& file, const uint8_t* bytes, int amount, sqlite3_int64 offset) {
-    // Smaller pieces are SQLite's first look at the header; the page itself is read later.
-    if (offset % kPage != 0 || amount % kPage != 0) return SQLITE_OK;
     if (planted_bug("ns.pages_unchecked")) return SQLITE_OK;
     for (int at = 0; at < amount; at += kPage) {
         const uint8_t* page = bytes + at;
@@ -120,13 +121,38 @@ int check_frame(sqlite3_file* file, const uint8_t* page, sqlite3_int64 page_at) 
     return good ? SQLITE_OK : damaged(of(file), page_at);
 }
 
+// From release 3.45 on, SQLite reads parts of overflow pages directly, past its page cache.
+int read_partial_pages(sqlite3_file* file, void* into, int amount, sqlite3_int64 offset) {
+    const auto skipped = static_cast<int>(offset % kPage);
+    const int size = (skipped + amount + kPage - 1) / kPage * kPage;
+    Bytes pages(static_cast<size_t>(size));
+    int code = below(file)->pMethods->xRead(below(file), pages.data(), size, offset - skipped);
+    if (code == SQLITE_OK || code == SQLITE_IOERR_SHORT_READ)
+        code = check_pages(of(file), pages.data(), size, offset - skipped);
+    if (code == SQLITE_OK) std::memcpy(into, pages.data() + skipped, static_cast<size_t>(amount));
+    return code;
+}
+
 int x_read(sqlite3_file* file, void* into, int amount, sqlite3_int64 offset) {
+    const bool has_pages = of(file).kind == Kind::database && offset + amount > kDatabaseHeader;
+    if (has_pages && (offset % kPage != 0 || amount % kPage != 0))
+        return read_partial_pages(file, into, amount, offset);
     const int code = below(file)->pMethods->xRead(below(file), into, amount, offset);
-    if (code != SQLITE_OK || of(file).kind == Kind::other) return code;
+    if (code != SQLITE_OK) return code;
     const auto* bytes = static_cast<const uint8_t*>(into);
-    if (of(file).kind == Kind::database) return check_pages(of(file), bytes, amount, offset);
+    if (has_pages) return check_pages(of(file), bytes, amount, offset);
+    if (of(file).kind != Kind::wal) return SQLITE_OK;
     const bool frame_page = amount == kPage && (offset - kWalHeader) % kFrame == kFrameHeader;
     return frame_page ? check_frame(file, bytes, offset) : SQLITE_OK;
+}
+
+// Appends zeros until the file reaches `end` or the disk is full.
+void grow_to(sqlite3_file* file, sqlite3_int64 end) {
+    const sqlite3_io_methods& io = *below(file)->pMethods;
+    constexpr auto kPiece = static_cast<int>(kZeros.size());
+    sqlite3_int64 at = 0;
+    if (io.xFileSize(below(file), &at) != SQLITE_OK) return;
+    while (at < end && io.xWrite(below(file), kZeros.data(), kPiece, at) == SQLITE_OK) at += kPiece;
 }
 
 int write_with_room(sqlite3_file* file, const void* from, int amount, sqlite3_int64 offset) {
@@ -138,7 +164,7 @@ int write_with_room(sqlite3_file* file, const void* from, int amount, sqlite3_in
     while (code == SQLITE_FULL && make_room && make_room(kStep)) {
         // The WAL grows by some pages now and then, and nothing stands behind its end: all of the
         // step is taken at once, or others take the rest.
-        if (of(file).kind == Kind::wal) write(kZeros.data(), kStep);
+        if (of(file).kind == Kind::wal) grow_to(file, offset + kStep);
         code = write(from, amount);
     }
     return code;

@@ -51,6 +51,7 @@ int x_read(sqlite3_file* file, void* into, int amount, sqlite3_int64 offset) {
 }
 
 int x_write(sqlite3_file* file, const void* from, int amount, sqlite3_int64 offset) {
+    amount &= 0x1ffff;  // as SQLite's unix VFS does
     View view(static_cast<const uint8_t*>(from), static_cast<size_t>(amount));
     Status status = of(file).file->write_at(static_cast<uint64_t>(offset), view);
     return status.is_ok() ? SQLITE_OK : code_of(status, SQLITE_IOERR_WRITE);
