@@ -187,13 +187,13 @@ private:
 };
 
 // True on file systems where a direct write into written space changes no metadata (btrfs, for one,
-// writes elsewhere, and overlayfs may have anything below it).
+// writes elsewhere, and overlayfs may have anything below it). XFS remaps an extent that is
+// shared, which any `cp` of the file can cause at any time.
 bool overwrites_in_place(int fd) {
     constexpr auto kExt4 = 0xEF53;
-    constexpr auto kXfs = 0x58465342;
     struct statfs attributes {};
     if (fstatfs(fd, &attributes) < 0) return false;
-    return attributes.f_type == kExt4 || attributes.f_type == kXfs;
+    return attributes.f_type == kExt4;
 }
 
 class PosixFileLock final : public FileLock {
