@@ -20,7 +20,8 @@ Status Checkpoint::begin() {
     return log_.vouch_for_log();
 }
 
-Status Checkpoint::carry_some(size_t most, bool* done) {
+Status Checkpoint::carry_some(size_t most, bool* done, const Enough& enough) {
+    const std::pair start(next_key_, next_block_);
     std::vector<Item> items;
     while (next_key_ < keys_.size() && items.size() < most) {
         const Chunk* chunk = chunks_.in_memory(keys_[next_key_]);
@@ -30,8 +31,11 @@ Status Checkpoint::carry_some(size_t most, bool* done) {
             next_block_ = 0;
         }
     }
+    LFS_ASSIGN(const bool all, carry(items, enough));
+    // Written images have left the overlay, so gathering again finds only the others.
+    if (!all) std::tie(next_key_, next_block_) = start;
     *done = next_key_ >= keys_.size();
-    return carry(items);
+    return ok_status();
 }
 
 // Adds the images of batches up to `upto` from next_block_ on, whole units at a time, until there
@@ -61,7 +65,7 @@ void Checkpoint::gather(const Chunk& chunk, uint64_t upto, size_t most, std::vec
     }
 }
 
-Status Checkpoint::carry(std::vector<Item>& items) {
+Result<bool> Checkpoint::carry(std::vector<Item>& items, const Enough& enough) {
     std::sort(items.begin(), items.end(), [](const Item& a, const Item& b) {
         return a.home_block < b.home_block;
     });
@@ -74,8 +78,11 @@ Status Checkpoint::carry(std::vector<Item>& items) {
             ++end;
         }
         LFS_TRY(carry_run(items.data() + first, end - first));
+        const auto images =
+            std::ranges::count_if(items.data() + first, items.data() + end, &Item::carried);
+        if (images > 0 && enough && enough(static_cast<size_t>(images))) return end == items.size();
     }
-    return ok_status();
+    return true;
 }
 
 Status Checkpoint::carry_run(const Item* items, size_t count) {

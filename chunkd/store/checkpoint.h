@@ -32,7 +32,10 @@ public:
     Status begin();
     // About `most` blocks, in the order of their places at home, so that what was written to many
     // small chunks in a row is one write again. *done: there are no more.
-    Status carry_some(size_t most, bool* done);
+    // `enough` is asked after each write, with its number of images. If it says true, the remaining
+    // blocks wait for the next call.
+    using Enough = std::function<bool(size_t)>;
+    Status carry_some(size_t most, bool* done, const Enough& enough = {});
     Status finish();
 
 private:
@@ -44,7 +47,7 @@ private:
     };
 
     void gather(const Chunk& chunk, uint64_t upto, size_t most, std::vector<Item>& items);
-    Status carry(std::vector<Item>& items);
+    Result<bool> carry(std::vector<Item>& items, const Enough& enough = {});  // false: items remain
     Status carry_run(const Item* items, size_t count);
     Status carry_trash();
     Status keep_undo(Chunk& chunk, uint32_t block, uint64_t home_block);

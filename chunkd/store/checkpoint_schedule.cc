@@ -15,11 +15,13 @@ constexpr size_t kPieceBlocks = 256;
 
 }  // namespace
 
+uint64_t CheckpointSchedule::threshold() const {
+    return options_.checkpoint_bytes != 0 ? options_.checkpoint_bytes : options_.wal_max_size / 4;
+}
+
 void CheckpointSchedule::consider() {
     if (slice_timer_.running() || !health_.ok() || loop_.now() < not_before_) return;
-    const uint64_t wanted =
-        options_.checkpoint_bytes != 0 ? options_.checkpoint_bytes : options_.wal_max_size / 4;
-    if (wal_.live_bytes() >= wanted) return start();
+    if (wal_.live_bytes() >= threshold()) return start();
     if (!age_timer_.running() && options_.checkpoint_age > 0) {
         age_timer_.start(options_.checkpoint_age, [this] { start(); });
     }
@@ -37,12 +39,21 @@ void CheckpointSchedule::slice() {
     if (!checkpoint) {
         checkpoint = make_();
         status = checkpoint->begin();
+        live_at_slice_ = wal_.live_bytes();
     }
+    // Each write may cost a seek, so the time is checked after each. But above its threshold the
+    // log must not outgrow the checkpoint: a slice then writes at least as much as was logged.
+    const uint64_t live = wal_.live_bytes();
+    const uint64_t from = std::max(std::exchange(live_at_slice_, live), threshold());
+    uint64_t owed = std::min<uint64_t>((live - std::min(from, live)) / kBlock, kPieceBlocks);
+    const auto enough = [&](size_t written) {
+        owed -= std::min<uint64_t>(owed, written);
+        return owed == 0 && loop_.now() - before >= kSliceTime;
+    };
     bool done = false;
-    for (uint32_t pieces = 0;
-         status.is_ok() && pieces < kSlicePieces && !done && loop_.now() - before < kSliceTime;
+    for (uint32_t pieces = 0; status.is_ok() && pieces < kSlicePieces && !done && !enough(0);
          ++pieces) {
-        status = checkpoint->carry_some(kPieceBlocks, &done);
+        status = checkpoint->carry_some(kPieceBlocks, &done, enough);
     }
     if (status.is_ok() && !done) {
         under_way_ = std::move(checkpoint);

@@ -40,6 +40,7 @@ public:
     void stop();
 
 private:
+    uint64_t threshold() const;  // of live log bytes
     void slice();
     Status ended(const Status& status);
 
@@ -51,6 +52,7 @@ private:
     StoreStats& stats_;
     const Make make_;
     std::unique_ptr<Checkpoint> under_way_;  // between two slices
+    uint64_t live_at_slice_ = 0;             // log bytes at the last one
     Nanos not_before_ = 0;                   // after one that found no space
     Timer slice_timer_;                      // runs from the start of one to its last slice
     Timer age_timer_;

@@ -186,8 +186,10 @@ Result<std::vector<uint32_t>> Home::allocate(uint32_t count, uint32_t hint, bool
     units.reserve(count);
     uint32_t& cursor = direct ? cursor_ : image_cursor_;
     const uint32_t from = hint != kNoUnit ? hint + 1 : cursor;
-    if (direct && options_.fill_ahead > 0 && free_written_ < count &&
-        uint64_t{count} * kUnitBytes <= kFillPiece / 2) {
+    const uint64_t bytes = uint64_t{count} * kUnitBytes;
+    const bool small = direct && bytes <= kFillPiece / 2;
+    if (small) fill_credit_ = std::min(fill_credit_ + 2 * bytes, options_.fill_ahead);
+    if (small && options_.fill_ahead > 0 && free_written_ < count) {
         for (uint64_t filled = 0; filled < kFillAtOnce;) {
             LFS_ASSIGN(uint32_t more, fill_piece());
             if (more == 0) break;
@@ -351,13 +353,14 @@ Status Home::sync_files() {
 }
 
 Result<bool> Home::fill_step() {
-    if (free_written_ * kUnitBytes >= options_.fill_ahead) return false;
+    if (fill_credit_ == 0 || free_written_ * kUnitBytes >= options_.fill_ahead) return false;
     if (free_units() * kUnitBytes < options_.fill_ahead) {
         LFS_ASSIGN(bool grown, grow(1));
         if (!grown && free_units() <= free_written_) return false;
     }
     LFS_ASSIGN(uint32_t filled, fill_piece());
     if (filled == 0) return false;
+    fill_credit_ -= std::min(fill_credit_, uint64_t{filled} * kUnitBytes);
     LFS_TRY(sync_uncovered());
     return true;
 }

@@ -157,6 +157,9 @@ private:
     uint32_t image_cursor_ = 0;  // and the next image
     Buffer zeros_;
     uint32_t fill_cursor_ = 0;
+    // Bytes that fill_step() may still write. Only small direct writes earn more: a stream of large
+    // ones would have all its space written twice.
+    uint64_t fill_credit_ = options_.fill_ahead;
     uint64_t syncs_ = 0;
 };
 
