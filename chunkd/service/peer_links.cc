@@ -38,6 +38,7 @@ void PeerLinks::learn(const std::vector<std::unique_ptr<wire::NodeAddressT>>& no
         how.address = one->address;
         how.hello = events_.hello;
         how.silence_max = events_.silence;
+        how.carries_data = true;
         ConnectorEvents on;
         on.on_up = [this, node](RpcPeer&) {
             down_since_.erase(node);

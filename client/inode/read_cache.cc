@@ -46,7 +46,24 @@ std::shared_ptr<Segment> ReadCache::add(uint64_t offset, uint64_t length) {
     segments_[offset] = segment;
     bytes_ += length;
     budget_->bytes_ += length;
+    last_fetch_ = budget_->fetched_ += length;
     return segment;
+}
+
+// A file is being streamed if more than its first read-ahead is unread, and others have not fetched
+// a whole budget since its last fetch.
+uint64_t ReadCache::fair_share() const {
+    constexpr uint64_t kMinShare = 4 * kReadAheadMin;
+    const uint64_t limit = budget_->limit_;
+    uint64_t streams = 1;
+    auto other = budget_->by_use_.rbegin();
+    for (uint64_t seen = 1; other != budget_->by_use_.rend() && seen < limit / kMinShare;
+         ++seen, ++other) {
+        if (budget_->fetched_ - (*other)->last_fetch_ > limit) break;
+        const uint64_t end = (*other)->segments_.rbegin()->second->end();
+        if (*other != this && end > (*other)->read_to_ + kReadAheadMin) ++streams;
+    }
+    return limit / streams;
 }
 
 void ReadCache::erase(std::map<uint64_t, std::shared_ptr<Segment>>::iterator at) {

@@ -57,6 +57,7 @@ private:
     friend class ReadCache;
     const uint64_t limit_;
     uint64_t bytes_ = 0;
+    uint64_t fetched_ = 0;          // ever, by all caches
     std::list<ReadCache*> by_use_;  // those that hold something, the newest use last
 };
 
@@ -76,6 +77,10 @@ public:
     // Everything that ends at or before `offset` was consumed.
     void drop_before(uint64_t offset);
     void clear();
+    void note_read(uint64_t end) { read_to_ = end; }
+    // This file's part of the budget, which the files that are being streamed share equally.
+    // Readers that stay within it do not evict each other's unread data.
+    uint64_t fair_share() const;
     uint64_t bytes() const { return bytes_; }
 
 private:
@@ -84,6 +89,8 @@ private:
     std::shared_ptr<CacheBudget> budget_;
     std::list<ReadCache*>::iterator place_;  // in by_use_, while something is held
     std::map<uint64_t, std::shared_ptr<Segment>> segments_;
+    uint64_t read_to_ = 0;
+    uint64_t last_fetch_ = 0;  // the budget's fetched_ at that time
     uint64_t bytes_ = 0;
 };
 

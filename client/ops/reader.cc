@@ -75,10 +75,7 @@ struct Reader::Parts {
 };
 
 Reader::Reader(MetaClient& meta, ChunkClient& chunks, const ClientOptions& options)
-    : meta_(meta),
-      chunks_(chunks),
-      // As much is kept behind the reader, for what comes out of order.
-      window_max_(std::min(options.read_ahead_max, options.cache_limit / 2)) {}
+    : meta_(meta), chunks_(chunks), window_max_(options.read_ahead_max) {}
 
 void Reader::read(const Caller& caller,
                   const HandlePtr& file,
@@ -122,7 +119,11 @@ void Reader::read_leased(const ReadPtr& read, Done<ReadData> done) {
     const uint64_t size = std::min(read->range.length, held.size - offset);
     if (held.small()) return done(slice_inline(held.inline_data, offset, size));
     ReadAhead& read_ahead = read->file->read_ahead;
-    const uint64_t ahead = read_ahead.on_read(offset, size, window_max_);
+    held.cache.note_read(offset + size);
+    // Half of the share lies ahead of the reader and a quarter behind, for reads that come out of
+    // order. The rest allows for the segments at both ends.
+    const uint64_t share = held.cache.fair_share();
+    const uint64_t ahead = read_ahead.on_read(offset, size, std::min(window_max_, share / 2));
     const uint64_t last = std::min(std::max(ahead, offset + size), held.size);
     if (!held.layout.knows(chunk_index(offset), chunk_index(offset + size - 1))) {
         ++inode->opens.pending;
@@ -134,7 +135,7 @@ void Reader::read_leased(const ReadPtr& read, Done<ReadData> done) {
             });
     }
     if (ahead != 0) {
-        const uint64_t behind = read_ahead.window() + kReadAheadSegment;
+        const uint64_t behind = std::min(read_ahead.window() + kReadAheadSegment, share / 4);
         if (offset > behind) held.cache.drop_before(offset - behind);
     }
     read_chunks(*read, size, &held.cache, held.layout.chunks, std::move(done));
@@ -268,6 +269,8 @@ void Reader::read_chunks(Read& read,
 void Reader::prefetch(const InodePtr& inode, uint64_t from, uint64_t to) {
     Held& held = *inode->held;
     const Layout& layout = held.layout;
+    // Each request may cost a seek, so a large window advances in whole segments.
+    const uint64_t step = std::clamp((to - from) / 4, kReadAheadMin, kReadAheadSegment);
     while (from < to) {
         if (auto segment = held.cache.find(from)) {
             from = segment->end();
@@ -276,7 +279,8 @@ void Reader::prefetch(const InodePtr& inode, uint64_t from, uint64_t to) {
         const uint64_t boundary = (from / kReadAheadSegment + 1) * kReadAheadSegment;
         const uint64_t end = std::min({to, boundary, held.cache.next_start(from)});
         // Small steps are put off until they are worth a request, except at the end of the file.
-        if (end - from < kReadAheadMin && end != boundary && end != held.size) return;
+        if (end - from < (end == to ? step : kReadAheadMin) && end != boundary && end != held.size)
+            return;
         const uint32_t index = chunk_index(from);
         auto chunk = layout.chunks.find(index);
         if (chunk == layout.chunks.end()) {

@@ -90,6 +90,8 @@ void ChunkClient::stop() {
     renewals_.clear();
     for (auto& [id, node] : nodes_) {
         node.connector->stop();
+        node.reads.clear();
+        node.writes.clear();
     }
 }
 
@@ -104,7 +106,7 @@ void ChunkClient::later(Nanos wait, Task task) {
 void ChunkClient::learn_node(const wire::NodeAddressT& address) {
     if (address.role != static_cast<uint8_t>(Role::chunkd) || address.address.empty()) return;
     transport_.learn(address.address, Role::chunkd);
-    Node& node = nodes_[address.node];
+    Node& node = nodes_.try_emplace(address.node, loop_).first->second;
     if (node.connector) {
         if (node.connector->address() == address.address) return;
         node.connector->set_address(address.address);
@@ -116,6 +118,7 @@ void ChunkClient::learn_node(const wire::NodeAddressT& address) {
     how.address = address.address;
     how.hello = [this] { return events_.hello(); };
     how.silence_max = events_.link_silence;
+    how.carries_data = true;
     ConnectorEvents on;
     on.on_down = [this, id](const Status&) { link_failed(id); };
     on.on_failure = [this, id](const Status&) { link_failed(id); };
@@ -156,6 +159,39 @@ void ChunkClient::call(
     }
     it->second.connector->call(
         method, std::move(body), std::move(payload), timeout, std::move(answered));
+}
+
+void ChunkClient::transfer(uint64_t id, uint64_t chunk, Transfer request) {
+    const auto node = nodes_.find(id);
+    const uint64_t bytes = request.payload.size() + request.reply_bytes;
+    if (node == nodes_.end() || bytes <= FlowWindow::kSmallBytes) {
+        return call(id,
+                    request.method,
+                    std::move(request.body),
+                    std::move(request.payload),
+                    kRpcTimeout,
+                    std::move(request.reply));
+    }
+    FlowWindow& window = request.payload.empty() ? node->second.reads : node->second.writes;
+    const auto queued = std::make_shared<Transfer>(std::move(request));
+    const auto start = [this, id, queued, &window](FlowWindow::Ticket ticket) {
+        if (!queued->needed()) return false;
+        auto answered = [queued, ticket, &window](const Status& status, auto reply, Buffer data) {
+            window.finish(ticket, status);
+            queued->reply(status, std::move(reply), std::move(data));
+        };
+        call(id,
+             queued->method,
+             std::move(queued->body),
+             std::move(queued->payload),
+             kRpcTimeout,
+             std::move(answered));
+        return true;
+    };
+    const auto fail = [this, queued](const Status& why) {
+        later(0, [queued, why] { queued->reply(why, {}, {}); });
+    };
+    window.submit({chunk, bytes, start, fail});
 }
 
 // --- writes
@@ -227,15 +263,18 @@ void ChunkClient::send_write(uint64_t number) {
     request.offset = write.offset;
     request.length = write.length;
     request.checksums = write.checksums;
-    call(write.node,
-         static_cast<uint16_t>(Method::write_chunk),
-         wire::encode<wire::WriteChunk>(request),
-         write.data,
-         kRpcTimeout,
-         [this, number, try_number = write.try_number](
-             const Status& status, wire::ChunkReplyT reply, const Buffer&) {
-             on_written(number, try_number, status, std::move(reply));
-         });
+    auto answered = [this, number, try_number = write.try_number](
+                        const Status& status, wire::ChunkReplyT reply, const Buffer&) {
+        on_written(number, try_number, status, std::move(reply));
+    };
+    transfer(write.node,
+             grant.chunk,
+             {static_cast<uint16_t>(Method::write_chunk),
+              wire::encode<wire::WriteChunk>(request),
+              write.data,
+              0,
+              [this, number] { return writes_.contains(number); },
+              answered});
 }
 
 void ChunkClient::on_written(uint64_t number,

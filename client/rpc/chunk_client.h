@@ -7,6 +7,7 @@
 // come again there, and no write runs more than kWritesAhead ahead of it. A read goes to one
 // member, at random places rotated; on failure, slowness or a bad checksum the next member is asked
 // at once; hedges (asking a second before the first has failed) stay under 5 % of the reads.
+// Large transfers pass a window for each chunkd and direction (flow_window.h).
 // Checksums are made here and verified here: no byte is believed without. Final errors: nospc,
 // noent (the chunk is gone), no_session (writes only), and what a chunkd says of arguments. All
 // else is waited out; stop() drops what is left. single-thread: the loop.
@@ -19,6 +20,7 @@
 #include <vector>
 
 #include "client/base/types.h"
+#include "client/rpc/flow_window.h"
 #include "common/base/prng.h"
 #include "common/env/loop.h"
 #include "common/env/transport.h"
@@ -104,6 +106,9 @@ public:
 
 private:
     struct Node {
+        explicit Node(Loop& loop) : reads(loop), writes(loop) {}
+        FlowWindow reads;
+        FlowWindow writes;
         std::unique_ptr<Connector> connector;  // connects at the first use
         Nanos avoid_until = 0;                 // reads prefer others
         Nanos full_since = 0;  // it has said to all writes since that it has no room
@@ -132,6 +137,17 @@ private:
     using Reply = std::function<void(const Status&, wire::ChunkReplyT, Buffer)>;
     void call(
         uint64_t node, uint16_t method, Bytes body, Buffer payload, Nanos timeout, Reply reply);
+    // As call(), through the node's window. A request that is no longer `needed` when its turn
+    // comes is dropped without a reply.
+    struct Transfer {
+        uint16_t method = 0;
+        Bytes body;
+        Buffer payload;
+        uint64_t reply_bytes = 0;
+        std::function<bool()> needed;
+        Reply reply;
+    };
+    void transfer(uint64_t node, uint64_t chunk, Transfer request);
     void link_failed(uint64_t node);
 
     void start_write(Write write);
@@ -149,6 +165,8 @@ private:
     void start_read(const ReadPtr& read);
     void finish_read(const ReadPtr& read, Result<Buffer> result);
     void ask_next(const ReadPtr& read);
+    void ask(const ReadPtr& read, uint64_t node);
+    bool move_to_idle_member(const ReadPtr& read);
     uint64_t pick_member(const Read& read);
     void on_read(const ReadPtr& read,
                  uint64_t node,
@@ -156,7 +174,9 @@ private:
                  Status status,
                  wire::ChunkReplyT reply,
                  Buffer payload);
+    void watch_read(const ReadPtr& read, Nanos wait);
     void on_slow(const ReadPtr& read);
+    Nanos silence_limit() const;
     void next_round(const ReadPtr& read, Errc why);
 
     void ask_extents(InodeId ino,
@@ -188,7 +208,7 @@ private:
     std::shared_ptr<char> alive_;                           // timers and links look at it
     Nanos usual_read_ = 10 * kMillisecond;                  // moving average of answered reads
     uint64_t read_count_ = 0;                               // also the serial numbers
-    uint64_t hedge_count_ = 0;
+    uint64_t hedge_bytes_ = 256 << 10;                      // that hedges may still read
     uint64_t requests_sent_ = 0;
     uint64_t retries_ = 0;
     uint64_t corrupt_replies_ = 0;

@@ -26,6 +26,10 @@ struct ChunkClient::Read {
     uint64_t start = 0;           // rotation: where the first round begins
     std::vector<uint64_t> asked;  // members of this round
     uint64_t redirect = 0;        // the primary, if a member named it: asked next
+    Nanos asked_at = 0;           // when the last of `asked` was
+    enum class Request : uint8_t { queued, sent, withdrawn };
+    std::shared_ptr<Request> request;  // to that member
+    bool may_hedge = false;
     int under_way = 0;
     int rounds = 0;
     bool settled = false;  // only the primary may answer [100]

@@ -16,9 +16,10 @@ namespace lumeofs::client {
 namespace {
 
 constexpr Nanos kHedgeMin = 20 * kMillisecond;
-constexpr Nanos kGiveUpOn = 500 * kMillisecond;  // then another member is asked whatever the budget
+constexpr Nanos kGiveUpOn = 500 * kMillisecond;  // of silence: then the budget does not count
 constexpr Nanos kAvoid = 2 * kSecond;
-constexpr uint64_t kHedgeShare = 20;  // at most one read in so many is hedged
+constexpr uint64_t kHedgeShare = 20;  // at most one byte in so many is hedged
+constexpr uint64_t kHedgeBurstBytes = kMaxIoBytes;
 
 // Beyond what the chunk has, or what the file shows of it: zeros.
 Buffer padded(Buffer bytes, uint64_t length) {
@@ -75,6 +76,7 @@ ChunkClient::ReadPtr ChunkClient::new_read(InodeId ino,
     read->start = read->chunk->grant.chunk + range.offset / (uint64_t{4} << 20);
     read->settled = events_.is_in_snapshot(ino) && !read->chunk->grant.stripe;
     if (read->settled) read->start = 0;
+    hedge_bytes_ = std::min(hedge_bytes_ + range.length / kHedgeShare, kHedgeBurstBytes);
     read->serial = ++read_count_;
     reads_.emplace(read->serial, read);
     return read;
@@ -128,6 +130,10 @@ void ChunkClient::ask_next(const ReadPtr& read) {
         if (read->under_way == 0) next_round(read, Errc::unavailable);
         return;
     }
+    ask(read, node);
+}
+
+void ChunkClient::ask(const ReadPtr& read, uint64_t node) {
     read->asked.push_back(node);
     ++read->under_way;
     if (read->asked.size() > 1 || read->rounds > 0) ++retries_;
@@ -138,46 +144,86 @@ void ChunkClient::ask_next(const ReadPtr& read) {
     request.length = read->length;
     request.settled = read->settled;
     request.sums_only = read->sums_only;
-    const Nanos sent = loop_.now();
     const uint64_t round = read->round_number;
-    const bool hedges = read->asked.size() == 1 && !read->chunk->grant.stripe && !request.settled;
-    const Nanos wait = hedges ? std::max(kHedgeMin, usual_read_ * 4) : kGiveUpOn;
-    read->slow.start(std::min(wait, kGiveUpOn), [this, weak = std::weak_ptr<Read>(read)] {
-        if (auto strong = weak.lock()) on_slow(strong);
-    });
-    call(node,
-         static_cast<uint16_t>(Method::read_chunk),
-         wire::encode<wire::ReadChunk>(request),
-         {},
-         kRpcTimeout,
-         [this, read, node, sent, round](Status status, wire::ChunkReplyT reply, Buffer payload) {
-             if (round == read->round_number) --read->under_way;
-             if (!read->done) return;
-             on_read(read, node, sent, std::move(status), std::move(reply), std::move(payload));
-         });
+    read->asked_at = loop_.now();
+    // A hedge of an erasure-coded chunk would cost K reads.
+    read->may_hedge = read->asked.size() == 1 && !read->chunk->grant.stripe && !request.settled;
+    watch_read(read,
+               read->may_hedge ? std::clamp(usual_read_ * 4, kHedgeMin, kGiveUpOn) : kGiveUpOn);
+    const uint64_t bytes = read->sums_only ? 0 : read->length;
+    using enum Read::Request;
+    const auto state = read->request =
+        std::make_shared<Read::Request>(bytes > FlowWindow::kSmallBytes ? queued : sent);
+    auto needed = [read, state] {
+        if (*state == queued) *state = sent;
+        return read->done && *state == sent;
+    };
+    auto answered = [=, this, began = read->asked_at](Status status, auto reply, Buffer payload) {
+        if (*state == withdrawn) return;
+        *state = sent;
+        if (round == read->round_number) --read->under_way;
+        if (!read->done) return;
+        on_read(read, node, began, std::move(status), std::move(reply), std::move(payload));
+    };
+    transfer(node,
+             read->chunk->grant.chunk,
+             {static_cast<uint16_t>(Method::read_chunk),
+              wire::encode<wire::ReadChunk>(request),
+              {},
+              bytes,
+              needed,
+              answered});
 }
 
+// A request that has not left yet changes its server at no cost.
+bool ChunkClient::move_to_idle_member(const ReadPtr& read) {
+    for (const uint64_t member : read->chunk->grant.members) {
+        const auto node = nodes_.find(member);
+        if (read->was_asked(member) || node == nodes_.end()) continue;
+        if (node->second.reads.is_full() || node->second.avoid_until > loop_.now()) continue;
+        *read->request = Read::Request::withdrawn;
+        read->asked.pop_back();
+        --read->under_way;
+        ask(read, member);
+        return true;
+    }
+    return false;
+}
+
+void ChunkClient::watch_read(const ReadPtr& read, Nanos wait) {
+    read->slow.start(wait, [this, weak = std::weak_ptr<Read>(read)] {
+        if (auto strong = weak.lock()) on_slow(strong);
+    });
+}
+
+// Where all reads are slow, a server that is busy with its disk is silent for longer.
+Nanos ChunkClient::silence_limit() const {
+    return std::clamp(2 * usual_read_, kGiveUpOn, kRpcTimeout);
+}
+
+// A server that delivers is only busy, and a second request would add to the load. So a late read
+// is hedged within the budget, and only a silent server is given up.
 void ChunkClient::on_slow(const ReadPtr& read) {
-    if (!read->done) return;
-    if (read->chunk->grant.stripe) {  // a hedge costs K reads there
-        if (auto it = nodes_.find(read->asked.back()); it != nodes_.end()) {
-            it->second.avoid_until = loop_.now() + kAvoid;
-        }
+    if (!read->done || read->asked.empty()) return;
+    const auto node = nodes_.find(read->asked.back());
+    if (node == nodes_.end()) return ask_next(read);
+    const Nanos now = loop_.now();
+    const bool is_queued = *read->request == Read::Request::queued;
+    if (is_queued && read->may_hedge && move_to_idle_member(read)) return;
+    // Small reads have no window that bounds their queue, and are cheap to repeat.
+    const RpcPeer* peer =
+        read->length > FlowWindow::kSmallBytes ? node->second.connector->peer() : nullptr;
+    const Nanos silence = now - std::max(read->asked_at, peer ? peer->last_progress() : 0);
+    if (silence >= silence_limit()) {
+        node->second.avoid_until = now + kAvoid;
         return ask_next(read);
     }
-    const bool by_budget = read->asked.size() == 1 && usual_read_ * 4 < kGiveUpOn;
-    if (by_budget) {
-        if (hedge_count_ * kHedgeShare > read_count_) {  // over budget: only when really late
-            read->slow.start(kGiveUpOn - std::max(kHedgeMin, usual_read_ * 4),
-                             [this, weak = std::weak_ptr<Read>(read)] {
-                                 auto strong = weak.lock();
-                                 if (strong && strong->done) ask_next(strong);
-                             });
-            return;
-        }
-        ++hedge_count_;
+    const bool is_late = !is_queued && now - read->asked_at >= 3 * usual_read_;
+    if (read->may_hedge && is_late && hedge_bytes_ >= read->length) {
+        hedge_bytes_ -= read->length;
+        return ask_next(read);
     }
-    ask_next(read);
+    watch_read(read, std::min(silence_limit() - silence, FlowWindow::kQueueTime));
 }
 
 void ChunkClient::on_read(const ReadPtr& read,

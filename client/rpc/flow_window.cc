@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/rpc/flow_window.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace lumeofs::client {
+namespace {
+
+constexpr Nanos kBaseLatencyAge = 30 * kSecond;
+
+}  // namespace
+
+void FlowWindow::submit(Transfer transfer) {
+    waiting_.push_back(std::move(transfer));
+    start_waiting();
+}
+
+void FlowWindow::start_waiting(bool stalled) {
+    for (auto next = waiting_.begin(); next != waiting_.end() && (stalled || !is_full());) {
+        const bool held = std::ranges::any_of(flights_, [&](const auto& entry) {
+            return entry.second.chunk == next->chunk && (entry.second.overtaken || is_full());
+        });
+        if (!held && next->start(++last_ticket_)) {
+            flights_[last_ticket_] = {next->chunk, next->bytes, delivered_, loop_.now()};
+            counted_bytes_ += next->bytes;
+        }
+        next = held ? std::next(next) : waiting_.erase(next);
+    }
+    if (!waiting_.empty() && !stall_timer_.running())
+        stall_timer_.start(kStallTime, [this] { start_waiting(true); });
+}
+
+void FlowWindow::finish(Ticket ticket, const Status& status) {
+    const Flight flight = flights_.extract(ticket).mapped();
+    if (!flight.overtaken) counted_bytes_ -= flight.bytes;
+    if (status.is_ok()) {
+        stall_timer_.stop();
+        if (!flight.overtaken) measure(flight);
+        for (auto& [number, older] : flights_) {
+            if (flight.sent - older.sent < kQueueTime) break;
+            if (!std::exchange(older.overtaken, true)) counted_bytes_ -= older.bytes;
+        }
+    } else if (status.code() == Errc::timeout || status.code() == Errc::disconnected) {
+        std::erase_if(waiting_, [&](const Transfer& transfer) {
+            if (transfer.chunk == flight.chunk) transfer.fail(status);
+            return transfer.chunk == flight.chunk;
+        });
+    }
+    start_waiting();
+}
+
+// The rate is what was delivered while this transfer was in flight.
+void FlowWindow::measure(const Flight& flight) {
+    const Nanos now = loop_.now();
+    const Nanos latency = std::max(now - flight.sent, kMicrosecond);
+    if (base_latency_ == 0 || latency < base_latency_ || now - base_latency_at_ > kBaseLatencyAge) {
+        // Bounded, or a standing queue would count as latency and grow with each period.
+        base_latency_ = std::min(latency, kQueueTime);
+        base_latency_at_ = now;
+    }
+    delivered_ += flight.bytes;
+    const Nanos target = base_latency_ + kQueueTime;
+    const double rate = double(delivered_ - flight.delivered_before) / double(latency);
+    const auto fitting = static_cast<uint64_t>(rate * double(target));
+    // A quick transfer in a half-empty window understates the rate, so only a late one shrinks it.
+    limit_ = latency > target ? std::min(limit_, fitting) : std::clamp(fitting, limit_, 2 * limit_);
+    limit_ = std::clamp(limit_, kMinBytes, kMaxBytes);
+}
+
+void FlowWindow::clear() {
+    waiting_.clear();
+    flights_.clear();
+    counted_bytes_ = 0;
+    stall_timer_.stop();
+}
+
+}  // namespace lumeofs::client
