@@ -37,9 +37,10 @@ Status failed(const std::string& what, int error) {
 // kernel shows the new program's arguments: `running_pid` must not take it for a stranger then.
 void await_arguments(pid_t pid) {
     const std::string file = "/proc/" + std::to_string(pid) + "/cmdline";
-    for (const Nanos end = time_now() + kSecond; time_now() < end;) {
+    const auto ours = read_whole_file("/proc/self/cmdline");  // it shows these first, then none
+    for (const Nanos end = time_now() + 10 * kSecond; time_now() < end;) {
         auto text = read_whole_file(file);
-        if (!text || !text->empty()) return;
+        if (!text || !is_alive(pid) || (!text->empty() && (!ours || *text != *ours))) return;
         sched_yield();
     }
 }
