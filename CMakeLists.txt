@@ -47,6 +47,10 @@ option(LUMEO_DEVELOPMENT "Treat warnings as errors, and trade memory for compile
 if(LUMEO_DEVELOPMENT)
     add_compile_options(-Werror $<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1000000>)
 endif()
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13)
+    # False positives for the inactive member of std::variant and std::optional.
+    add_compile_options(-Wno-maybe-uninitialized)
+endif()
 if(LUMEO_PROFILE STREQUAL "generate")
     add_compile_options(-fno-pie -fprofile-generate)
     add_link_options(-no-pie -fprofile-generate)

@@ -5,7 +5,6 @@
 #include "chunkd/config.h"
 #include "chunkd/server.h"
 #include "common/auth/key_file.h"
-#include "common/coding/code.h"
 #include "common/config/daemon_program.h"
 #include "common/env/legacy_data.h"
 #include "common/env/service_manager.h"
@@ -17,8 +16,6 @@ using namespace lumeofs;
 int main(int argc, char** argv) {
     DaemonProgram program("lumeofs-chunkd", chunkd::load_chunkd_config);
     if (!program.begin(argc, argv)) return program.exit_status();
-    if (const Status backend = coding::check_backend(); !backend.is_ok())
-        return program.fail(backend);
     const Status supported = refuse_legacy_data(program.fs(), program.config().data_dirs);
     if (!supported.is_ok()) return program.fail(supported);
 

@@ -11,6 +11,7 @@
 #include "common/base/planted_bug.h"
 #include "common/base/release.h"
 #include "common/base/words.h"
+#include "common/coding/code.h"
 #include "common/wire/frame.h"
 
 namespace lumeofs::chunkd {
@@ -46,6 +47,7 @@ Status ChunkdServer::open_disks() {
 }
 
 Status ChunkdServer::start() {
+    LFS_TRY(coding::check_backend());
     LFS_TRY(open_disks());
     first_ = make_tenant(0, env_.loop, env_.transport);
     if (store_) first_->use(*store_);

@@ -197,8 +197,9 @@ constexpr Text kTexts[] = {
     {"status_file",
      "a file to which the mount writes its status on SIGUSR2",
      [](MountOptions& to, const std::string& text) {
-         to.status_file = text;
-         return !text.empty();
+         std::error_code error;  // the mount leaves its working directory later
+         to.status_file = std::filesystem::absolute(text, error);
+         return !error;
      }},
 };
 

@@ -49,7 +49,8 @@ Status refuse_legacy_data(FileSystem& fs, const std::vector<std::string>& data_d
             data_dir +
                 " was written by LumeoFS release dbbb53f, whose format this release cannot "
                 "open. Nothing was changed. Keep the directory and copy the file system to "
-                "a new cluster with lumeofs-migrate; see docs/MIGRATION.md");
+                "a new cluster with /usr/share/lumeofs/migrate/lumeofs-migrate (package "
+                "lumeofs-client); see docs/MIGRATION.md");
     }
     return ok_status();
 }
