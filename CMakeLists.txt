@@ -47,7 +47,7 @@ option(LUMEO_DEVELOPMENT "Treat warnings as errors, and trade memory for compile
 if(LUMEO_DEVELOPMENT)
     add_compile_options(-Werror $<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=1000000>)
 endif()
-if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU" AND CMAKE_CXX_COMPILER_VERSION VERSION_GREATER_EQUAL 13)
+if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
     # False positives for the inactive member of std::variant and std::optional.
     add_compile_options(-Wno-maybe-uninitialized)
 endif()
