@@ -170,6 +170,8 @@ set(programs lumeofs lumeofs-metad lumeofs-chunkd lumeofs-chunkd-verify lumeofs-
 list(APPEND programs lumeofs-metad-tool)
 list(APPEND programs lumeofs-mirror)
 install(DIRECTORY scripts/ops/ DESTINATION share/lumeofs/scripts USE_SOURCE_PERMISSIONS FILES_MATCHING PATTERN *.sh)
+install(DIRECTORY scripts/migrate DESTINATION share/lumeofs USE_SOURCE_PERMISSIONS
+    PATTERN README.md EXCLUDE PATTERN __pycache__ EXCLUDE)
 install(TARGETS ${programs} RUNTIME DESTINATION bin)
 install(TARGETS mount.fuse.lumeofs umount.fuse.lumeofs RUNTIME DESTINATION sbin)
 install(TARGETS lumeofs-http RUNTIME DESTINATION libexec/lumeofs)
