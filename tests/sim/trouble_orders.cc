@@ -97,7 +97,7 @@ void Trouble::operate() {
     using metad::Directive;
     for (const auto& [id, node] : book->nodes) {
         const std::string path = "/nodes/" + chunkd_name(id);
-        const bool refused = !node.refused.empty() && !book->usable(id);
+        const bool refused = !node.refused.empty() && !book->nodes.usable(id);
         if (refused || book->directive(Directive::removed, id)) ask({"POST", path + "/readmit"});
         if (!healing_) continue;
         if (book->directive(Directive::maintenance, id)) ask({"DELETE", path + "/maintenance"});
