@@ -127,11 +127,13 @@ TEST_CASE("saturated links cause no repeated transfer and no failover") {
     CHECK(streams.term() == term);
 }
 
-TEST_CASE("queued transfers fail over together when a chunk server falls silent") {
+TEST_CASE("queued transfers fail over together when a chunk server stops running") {
     constexpr Nanos kTransfer = 1 * kSecond;
     Streams streams({1, 16, 4 * kMiB, 100'000'000});
     streams.start_writing();
-    SUBCASE("writes") {}
+    Nanos failover = kNodeLease;
+    // Its host still takes bytes, so primaries treat it as a busy replica and wait longer.
+    SUBCASE("writes") { failover = kRpcTimeout + kBusyMemberPatience; }
     SUBCASE("reads") {
         streams.finish();
         streams.start_reading();
@@ -140,7 +142,7 @@ TEST_CASE("queued transfers fail over together when a chunk server falls silent"
     servers.pause(servers.chunkd(0));
     const Nanos began = streams.cluster.now();
     streams.finish();
-    CHECK(streams.cluster.now() - began < 5 * kSecond + kTransfer);
+    CHECK(streams.cluster.now() - began < failover + kTransfer);
 }
 
 TEST_CASE("a blocked chunk does not hold up other chunks of its server") {
