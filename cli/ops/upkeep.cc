@@ -44,7 +44,7 @@ int tell_garbage(Call& call, std::string_view route) {
     const auto status = [&call] { return call.ask("GET /gc/status"); };
     return call.tell(call.follow(begun, status), [&begun](const Json& task) {
         return task_text(task) + "\n" +
-               table_text(Rows{{"deleted or moved replicas",
+               table_text(Rows{{"deleted or moved copies",
                                 format("{} with {}; kept for {} h, unless --now",
                                        task["copies_waiting"].text(),
                                        size_text(task["bytes_waiting"].number()),

@@ -80,7 +80,7 @@ std::string why_not_stop(const Facts& facts, const ChunkdFacts& node) {
     }
     const ChunkCount::OfNode of = facts.count.of(node.id);
     if (of.needed > 0) {
-        return format("{} would have fewer than {} replicas online",
+        return format("{} would have fewer than {} copies online",
                       chunks_text(facts, of.needed),
                       facts.least);
     }
