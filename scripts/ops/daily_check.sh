@@ -24,7 +24,7 @@ mkdir -p "$logs" && true >"$report" || exit 1
     df -hl -x tmpfs -x devtmpfs
     lumeofs gc status
     lumeofs backup
-    printf '\n5. 错误日志 / today's latest errors on this host\n'
+    printf '\n5. 错误日志 / latest errors logged today on this host\n'
     grep -hs "^$(date +%Y-%m-%d) [^ ]* error " "$logs"/*.log | sort | tail -n 20
 } >"$report" 2>&1
 echo "巡检完成 / report: $report"
