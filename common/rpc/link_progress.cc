@@ -8,13 +8,17 @@ namespace {
 
 // The link's counters also include pings and the overhead of TLS.
 constexpr uint64_t kNoiseBytes = 1024;
-constexpr uint64_t kOverheadShare = 4;
 
 }  // namespace
 
 void LinkProgress::add(Step step) {
     while (!steps_.empty() && steps_.back().after_call >= step.after_call) steps_.pop_back();
     steps_.push_back(step);
+}
+
+void LinkProgress::sent(uint64_t call, uint64_t bytes) {
+    newest_sent_ = std::max(newest_sent_, call);
+    sent_bytes_ += bytes;
 }
 
 void LinkProgress::answered(uint64_t call, uint64_t oldest_open, Nanos now) {
@@ -25,9 +29,16 @@ void LinkProgress::answered(uint64_t call, uint64_t oldest_open, Nanos now) {
 }
 
 void LinkProgress::sample(uint64_t taken, uint64_t received, Nanos now) {
-    const bool drains = taken > taken_ + sent_bytes_ + sent_bytes_ / kOverheadShare + kNoiseBytes;
-    const bool arrives = !was_answered_ && received > received_ + kNoiseBytes;
-    if (drains || arrives) add({newest_answered_, now});
+    const uint64_t drained = taken - std::min(taken, taken_);
+    if (std::min(drained, backlog_) > kNoiseBytes)
+        add({std::max(newest_answered_, newest_delivered_), now});
+    if (!was_answered_ && received > received_ + kNoiseBytes) add({newest_answered_, now});
+
+    if (drained >= backlog_) newest_delivered_ = newest_sampled_;
+    backlog_ += sent_bytes_;
+    backlog_ -= std::min(backlog_, drained);
+    if (backlog_ == 0) newest_delivered_ = newest_sent_;
+    newest_sampled_ = newest_sent_;
     taken_ = taken;
     received_ = received;
     sent_bytes_ = 0;

@@ -209,7 +209,7 @@ bool RpcPeer::push(uint16_t method, Bytes body, Buffer payload) {
     frame.method = method;
     frame.body = std::move(body);
     frame.payload = std::move(payload);
-    if (progress_) progress_->sent(kFrameHeaderBytes + frame.body.size() + frame.payload.size());
+    if (progress_) progress_->sent(0, kFrameHeaderBytes + frame.body.size() + frame.payload.size());
     return link_->send(std::move(frame));
 }
 
@@ -230,7 +230,8 @@ void RpcPeer::send_waiting() {
         call.sent = true;
         ++sent_;
         if (progress_)
-            progress_->sent(kFrameHeaderBytes + frame.body.size() + frame.payload.size());
+            progress_->sent(frame.request_id,
+                            kFrameHeaderBytes + frame.body.size() + frame.payload.size());
         // If this is refused the link is closing, and on_link_closed will end the call.
         link_->send(std::move(frame));
     }

@@ -17,16 +17,17 @@ TEST_CASE("a reply is progress for later calls only") {
     CHECK(progress.last_for(6) == 40);
 }
 
-TEST_CASE("a draining backlog is progress, and filling a socket is not") {
+TEST_CASE("a draining backlog is progress only for the calls in it") {
     LinkProgress progress;
-    progress.sent(100'000);
+    progress.sent(1, 100'000);
     progress.sample(100'200, 40, 10);
     CHECK(progress.last_for(1) == 0);
-    progress.sent(1'000'000);
+    progress.sent(2, 1'000'000);
     progress.sample(300'000, 80, 20);
     progress.sample(500'000, 80, 30);
     progress.sample(500'040, 120, 40);  // a ping
-    CHECK(progress.last_for(1) == 30);
+    CHECK(progress.last_for(1) == 0);
+    CHECK(progress.last_for(2) == 30);
 }
 
 TEST_CASE("a partly received reply is progress for the calls that were not overtaken") {
