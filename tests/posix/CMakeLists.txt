@@ -13,3 +13,4 @@ lumeo_seldom_runs(posix_conformance)
 
 lumeo_test(posix_tools system COMMAND tests/posix/self_test)
 lumeo_cluster_test(posix 150 ROOT_OPTIONAL tests/support/with-cluster tests/posix/two_mounts --quick)
+set_tests_properties(posix PROPERTIES RUN_SERIAL ON)  # it syncs and drops the whole machine's caches

@@ -6,7 +6,10 @@ import os
 import re
 
 TOKEN = re.compile(rb"lfs1\.[a-z]+\.\d+\.\d+\.[\w-]{22}\.([\w-]{43})")
-PIECE, OVERLAP = 1 << 22, 256
+PIECE, OVERLAP = 1 << 20, 256
+ZEROS = bytes(PIECE + OVERLAP)
+TEXT_LENGTH = 43  # of a secret in base64; in hex it is longer, and its bytes are shorter
+IS_TEXT = bytes(bool(re.match(rb"[\w-]", bytes([byte]))) for byte in range(256))
 
 
 def spellings(keys):
@@ -43,8 +46,17 @@ def pieces(path):
 
 
 def holds(path, secrets):
-    return any(TOKEN.search(piece) or any(secret in piece for secret in secrets)
-               for piece in pieces(path))
+    """Most pieces are zeros or have no long word, which saves most of the searches."""
+    binary = [secret for secret in secrets if len(secret) < TEXT_LENGTH]
+    for piece in pieces(path):
+        if ZEROS.startswith(piece):
+            continue
+        has_word = b"\1" * TEXT_LENGTH in piece.translate(IS_TEXT)
+        if has_word and TOKEN.search(piece):
+            return True
+        if any(secret in piece for secret in (secrets if has_word else binary)):
+            return True
+    return False
 
 
 def check(keys, top, pids, left_out=()):
