@@ -5,6 +5,7 @@
 #include "chunkd/config.h"
 #include "chunkd/server.h"
 #include "common/auth/key_file.h"
+#include "common/coding/code.h"
 #include "common/config/daemon_program.h"
 #include "common/env/legacy_data.h"
 #include "common/env/service_manager.h"
@@ -13,8 +14,14 @@
 
 using namespace lumeofs;
 
+// Also serves -check-config, which must fail where a start would.
+static Result<chunkd::ChunkdConfig> load_usable_config(FileSystem& fs, const std::string& path) {
+    LFS_TRY(coding::check_backend());
+    return chunkd::load_chunkd_config(fs, path);
+}
+
 int main(int argc, char** argv) {
-    DaemonProgram program("lumeofs-chunkd", chunkd::load_chunkd_config);
+    DaemonProgram program("lumeofs-chunkd", load_usable_config);
     if (!program.begin(argc, argv)) return program.exit_status();
     const Status supported = refuse_legacy_data(program.fs(), program.config().data_dirs);
     if (!supported.is_ok()) return program.fail(supported);

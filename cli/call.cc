@@ -32,6 +32,7 @@ Call::Call(const Json& given, std::vector<std::string> metads)
     if (!dir.empty()) return;
     const auto noted = read_whole_file(metads_file(auth::kKeyDirectory));
     const auto known = parse_metads(noted ? noted->substr(0, noted->find('\n')) : "");
+    if (known) guess_.clear();
     metads_ = known ? *known : std::vector<std::string>{"127.0.0.1:9100"};
 }
 

@@ -129,13 +129,14 @@ std::string schedule_text(const Json& answer) {
     const Json plan = answer["schedule"];
     if (plan.is_null()) return "there is no schedule: lumeofs backup schedule --to DIR\n";
     return format(
-        "each metadata server writes to {} on its host, daily from {} UTC, an hour apart; kept {}, "
-        "and at least {} full; {}\n",
+        "each metadata server writes to {} on its host, daily from {} UTC, an hour apart\n"
+        "retention: {}, minimum number of full backups: {}; {}\n",
         printable(plan["to"].text()),
         plan["daily"].text(),
         plan["keep"].text(),
         plan["keep_full"].text(),
-        plan["log_every"].is_null() ? "no log" : "the log every " + plan["log_every"].text());
+        plan["log_every"].is_null() ? "no log backups"
+                                    : "log backups every " + plan["log_every"].text());
 }
 
 int run_metad_tool(const Call& call, const char* command, const std::vector<std::string>& more) {

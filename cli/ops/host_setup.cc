@@ -364,8 +364,10 @@ Result<Json> HostSetup::report(bool is_first) {
     const std::string http = admin_->ask(format("{}:{}", address_, kMetadPort), {"GET", "/status"})
                                  .json["http_address"]
                                  .text();
-    Json out = {{"mount", format("mount -t fuse.lumeofs {}:/ /mnt", fmt::join(voters, ","))},
-                {"dashboard", http.empty() ? Json() : Json("http://" + http + "/")}};
+    Json out = {
+        {"mount",
+         format("mount -t fuse.lumeofs {}:/ /mnt -o _netdev,allow_other", fmt::join(voters, ","))},
+        {"dashboard", http.empty() ? Json() : Json("http://" + http + "/")}};
     text += voters.size() == 1
                 ? "Not fault-tolerant until 3 hosts have joined.\n"
                 : format("The cluster has {} voting metadata servers.\n", voters.size());

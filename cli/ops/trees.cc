@@ -122,7 +122,7 @@ int keep_trash(Call& call) {
 int restore_trash(Call& call) {
     const ApiAnswer answer = work_through(call, about_path(call, "POST /trash/restore to since"));
     const auto text = [](const Json& all) {
-        std::string line = "restored: " + count_text(all["done"].number(), "name") + "\n";
+        std::string line = "restored: " + count_text(all["done"].number(), "item") + "\n";
         if (all["left_out"].number() == 0) return line;
         return line + format("left in the trash: {} ({})\n   next: lumeofs trash list\n",
                              all["left_out"].number(),

@@ -22,7 +22,7 @@ Problem::Step look_at_host(const std::string& address, std::string_view role) {
 // --- chunkds -------------------------------------------------------------------------------------
 
 std::string impact_of_absence(const Facts& facts, const ChunkdFacts& node) {
-    std::string text = format("the cluster has {} of {} with too few replicas",
+    std::string text = format("the cluster has {} with too few replicas, of {} in total",
                               chunks_text(facts, facts.count.all_short()),
                               facts.chunks);
     if (node.waited_for > 0 && facts.chunkds_online() >= facts.wanted)

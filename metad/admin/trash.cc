@@ -72,7 +72,8 @@ void with_way(Office& at,
         done(api_error(404,
                        "not_found",
                        std::string(inode_of(at.leader.state, request).status().text()) +
-                           "; nor is it in the trash",
+                           "; nor is it in the trash, which is off by default and skips files "
+                           "younger than a minute",
                        "lumeofs trash list"));
     });
 }

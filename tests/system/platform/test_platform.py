@@ -59,6 +59,9 @@ def test_tls_works_under_a_system_policy(policy):
 def test_chunkd_names_a_missing_coding_backend():
     Path("libisal.so.2").touch()
     sh(f"LD_LIBRARY_PATH=$PWD {UP}", "isa_l_rs_cauchy.*apt install libisal2", 1)
+    check = "bin/lumeofs-chunkd -config cluster/chunkd1.json -check-config"
+    sh(check)
+    sh(f"LD_LIBRARY_PATH=$PWD {check}", "libisal2", 78)
 
 
 def test_all_missing_dependencies_are_listed():
