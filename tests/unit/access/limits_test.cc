@@ -132,7 +132,7 @@ TEST_CASE("a chunkd cannot register the address of another daemon [103]") {
         CHECK(answer_to(metad).find("may lead to master-") != std::string::npos);
         CHECK(answer_to("vip" + metad.substr(metad.find(':'))) != "");
     }
-    CHECK(answer_to(other).find("where chunkd-12 is") != std::string::npos);
+    CHECK(answer_to(other).find("which chunkd-12 already uses") != std::string::npos);
     c.kill_chunkd(1);
     c.run_for(kMinute);
     CHECK(answer_to(other).find("lumeofs node remove chunkd-12") != std::string::npos);
