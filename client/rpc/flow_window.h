@@ -27,7 +27,7 @@ public:
     static constexpr uint64_t kMinBytes = 2 << 20;
     static constexpr uint64_t kMaxBytes = kMaxQueuedBytesPerLink;
     static constexpr Nanos kQueueTime = 250 * kMillisecond;
-    static constexpr Nanos kStallTime = 2 * kQueueTime;
+    static constexpr Nanos kStallTime = kQueueTime;
 
     using Ticket = uint64_t;
     struct Transfer {
