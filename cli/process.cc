@@ -37,10 +37,9 @@ Status failed(const std::string& what, int error) {
 // kernel shows the new program's arguments: `running_pid` must not take it for a stranger then.
 void await_arguments(pid_t pid) {
     const std::string file = "/proc/" + std::to_string(pid) + "/cmdline";
-    const auto ours = read_whole_file("/proc/self/cmdline");  // it shows these first, then none
-    for (const Nanos end = time_now() + 10 * kSecond; time_now() < end;) {
+    for (const Nanos end = time_now() + kSecond; time_now() < end;) {
         auto text = read_whole_file(file);
-        if (!text || !is_alive(pid) || (!text->empty() && (!ours || *text != *ours))) return;
+        if (!text || !text->empty()) return;
         sched_yield();
     }
 }
@@ -122,12 +121,13 @@ pid_t running_pid(const std::string& pid_file,
     const std::string proc = "/proc/" + std::to_string(pid);
     char target[4096];
     const ssize_t length = readlink((proc + "/exe").c_str(), target, sizeof target);
-    if (length <= 0) return 0;
-    std::string exe(target, static_cast<size_t>(length));
+    // Empty for a process that holds a key: it is not dumpable, so only root may read the link.
+    std::string exe(target, length > 0 ? static_cast<size_t>(length) : 0);
     auto arguments = read_whole_file(proc + "/cmdline");
     if (!arguments) return 0;
     // Rebuilt since it was started: a linker may have renamed the old file before it was deleted.
-    if (exe.ends_with(" (deleted)")) exe = arguments->substr(0, arguments->find('\0'));
+    if (exe.empty() || exe.ends_with(" (deleted)"))
+        exe = arguments->substr(0, arguments->find('\0'));
     if (base_name(exe) != program_name) return 0;
     const std::string wanted = argument + '\0';
     return arguments->find(wanted) == std::string::npos ? 0 : pid;
