@@ -3,6 +3,12 @@
 # LONG adds the label long, which only `scripts/selftest --full` runs. Exit status 77 is a skip.
 # SECONDS is the usual duration; CTest starts the longest tests first.
 set(PYTEST /usr/bin/python3 -B -m pytest -q -p no:cacheprovider)
+# Suites run `cmake --install` as root. Its manifests must stay writable for the build's owner.
+foreach(manifest install_manifest.txt install_manifest_sdk.txt)
+    if(NOT EXISTS ${CMAKE_BINARY_DIR}/${manifest})
+        file(TOUCH ${CMAKE_BINARY_DIR}/${manifest})
+    endif()
+endforeach()
 
 # lumeo_test(NAME LABEL [LONG] [SECONDS N] COMMAND …)
 function(lumeo_test name label)
