@@ -11,7 +11,6 @@
 #include "common/base/planted_bug.h"
 #include "common/base/release.h"
 #include "common/base/words.h"
-#include "common/coding/code.h"
 #include "common/wire/frame.h"
 
 namespace lumeofs::chunkd {
@@ -36,18 +35,23 @@ std::vector<std::string> ChunkdServer::store_dirs() const {
     return dirs;
 }
 
+std::function<void(const std::string&, View)> ChunkdServer::save_later() {
+    return [this](const std::string& path, View bytes) {
+        if (store_) store_->save_beside(path, bytes);
+    };
+}
+
 Status ChunkdServer::open_disks() {
     std::vector<std::string> dirs;
     for (const std::string& dir : store::mounted_dirs(env_.fs, store_dirs())) {
         dirs.push_back(parent_dir(dir));
     }
     LFS_ASSIGN(identity_, NodeIdentity::open(env_.fs, dirs, config_.node_id, prng_));
-    standings_ = std::make_unique<Standings>(env_.loop, env_.fs, dirs);
+    standings_ = std::make_unique<Standings>(env_.loop, env_.fs, dirs, save_later());
     return identity_->has_cluster() ? open_store() : Status();
 }
 
 Status ChunkdServer::start() {
-    LFS_TRY(coding::check_backend());
     LFS_TRY(open_disks());
     first_ = make_tenant(0, env_.loop, env_.transport);
     if (store_) first_->use(*store_);
@@ -242,7 +246,8 @@ bool ChunkdServer::beaten(uint32_t group, const wire::HeartbeatReplyT& reply) {
     if (const auto& told = reply.standing) {
         const Standings::Standing newest{
             told->generation(), told->term(), told->index(), told->reign()};
-        group == 0 ? identity_->obey(newest, env_.loop.now()) : standings_->obey(group, newest);
+        group == 0 ? identity_->obey(newest, env_.loop.now(), save_later())
+                   : standings_->obey(group, newest);
     }
     if (group != 0) return true;
     if (planted_bug("volumes.one_lease_for_all"))
@@ -309,7 +314,7 @@ void ChunkdServer::stop(std::function<void()> done) {
     const bool was_serving = !stopped_;
     if (was_serving) {
         stop_serving();
-        if (identity_) identity_->save_obeyed();
+        if (identity_) identity_->save_obeyed(save_later());
         if (standings_) standings_->save();
         if (store_) ignore(store_->flush(), "the disk was taken out; its log is replayed");
     }

@@ -96,6 +96,7 @@ private:
     bool beaten(uint32_t group, const wire::HeartbeatReplyT& reply);
     void learn(const std::vector<std::unique_ptr<wire::NodeAddressT>>& nodes,
                const wire::VolumeListT* volumes);
+    std::function<void(const std::string&, View)> save_later();
     void begin_upkeep();
     Hello hello() const;
     void stop_serving();

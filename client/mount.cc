@@ -224,6 +224,8 @@ ChunkEvents Mount::chunk_events() {
     };
     on.doubt_session = [this] { meta_.renew_now(); };
     on.link_silence = options_.link_silence;
+    on.zone = options_.zone;
+    on.is_local = options_.is_local;
     return on;
 }
 

@@ -24,6 +24,7 @@
 #include "common/auth/key_file.h"
 #include "common/env/await.h"
 #include "common/env/daemon.h"
+#include "common/env/local_address.h"
 #include "common/rpc/detour.h"
 #include "common/rpc/nng_transport.h"
 #include "fuse/callers.h"
@@ -251,6 +252,7 @@ sigset_t take_signals() {
 client::ClientOptions options_of_this_host(const MountOptions& options) {
     client::ClientOptions ours = options.client;
     ours.host = host_name();
+    ours.is_local = is_local_address;
     ours.mount_path = options.mount_point;
     ours.is_dying = is_dying;
     ours.belongs_to = belongs_to;

@@ -171,6 +171,12 @@ constexpr Text kTexts[] = {
          return !text.empty() && text.size() <= kMaxNameBytes && text != "." && text != ".." &&
                 text.find('/') == std::string::npos;
      }},
+    {"zone",
+     "the zone whose replicas are read first",
+     [](MountOptions& to, const std::string& text) {
+         to.client.zone = text;
+         return !text.empty();
+     }},
     {"kernel_cache",
      "1, or 0 to disable kernel caching of names and attributes",
      [](MountOptions& to, const std::string& text) {

@@ -13,6 +13,7 @@
 #include "common/base/words.h"
 #include "common/config/addresses.h"
 #include "common/env/daemon.h"
+#include "common/env/local_address.h"
 
 namespace lumeofs::sdk {
 namespace {
@@ -105,6 +106,7 @@ Result<Settings> settings_of(const char* source, const char* key_file, const cha
     LFS_TRY(take_key(key_file, &settings.client));
     settings.caller = this_process();
     settings.client.host = host_name();
+    settings.client.is_local = is_local_address;
     settings.client.mount_path =
         fmt::format("liblumeofs:{:.64}[{}]", program_invocation_short_name, getpid());
     return settings;

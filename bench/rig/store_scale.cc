@@ -20,7 +20,7 @@ namespace lumeofs {
 namespace {
 
 using Path = const std::string&;
-uint64_t bytes_read = 0, largest_write = 0, home_writes = 0, syncs = 0;
+std::atomic<uint64_t> bytes_read = 0, largest_write = 0, home_writes = 0, syncs = 0;
 
 // A hollow file has a size and no contents.
 struct CountedFile final : File {
@@ -31,7 +31,7 @@ struct CountedFile final : File {
         return real->read_at(at, into);
     }
     Status write_at(uint64_t at, View bytes) override {
-        largest_write = std::max(largest_write, bytes.size());
+        largest_write = std::max(largest_write.load(), bytes.size());
         return write_vector_at(at, {bytes});
     }
     Status write_vector_at(uint64_t at, const std::vector<View>& parts) override {
@@ -46,6 +46,7 @@ struct CountedFile final : File {
         ++syncs;
         return Status();
     }
+    bool may_have_holes() override { return false; }
     Result<uint64_t> size() override { return real->size(); }
 
     std::unique_ptr<File> real;
@@ -127,16 +128,30 @@ void fill(RealLoop& loop, store::ChunkStore& store, uint64_t chunks, uint64_t by
 }
 
 // Deletes every second chunk until 512 MiB are free, and writes as much in full chunks.
-void age(store::ChunkStore& store) {
+void age(RealLoop& loop, store::ChunkStore& store) {
     constexpr uint64_t kBytes = 512 << 20;
-    const uint64_t count = store.chunk_count(), each = store.space().used_bytes / count;
-    for (uint64_t chunk = 2; chunk <= std::min(count, 2 * kBytes / each); chunk += 2)
-        require(store.remove(ChunkId{chunk}, {}));
-    while (!store.trash(1).empty()) require(store.purge_trash(INT64_MAX, 1000, {}).status());
-    require(store.checkpoint_now());
-    home_writes = 0;
-    for (uint64_t chunk = 1; chunk <= kBytes / kChunkSize; ++chunk)
-        write_chunk(store, ChunkId{count + chunk}, kChunkSize);
+    uint64_t count = 0;
+    loop.run_and_wait([&] {
+        count = store.chunk_count();
+        const uint64_t each = store.space().used_bytes / count;
+        for (uint64_t chunk = 2; chunk <= std::min(count, 2 * kBytes / each); chunk += 2) {
+            require(store.check_tables(ChunkId{chunk}).status());
+            require(store.remove(ChunkId{chunk}, {}));
+        }
+        while (!store.trash(1).empty()) require(store.purge_trash(INT64_MAX, 1000, {}).status());
+        require(store.checkpoint_now());
+        home_writes = 0;
+    });
+    for (uint64_t chunk = count + 1; chunk <= count + kBytes / kChunkSize; ++chunk) {
+        loop.run_and_wait([&] {  // lets the data area grow, as a server does
+            store.prepare({ChunkId{chunk}, 0, kChunkSize, store::Access::Use::write}, [] {});
+            require(store.flush());
+        });
+        loop.run_and_wait([&] {
+            write_chunk(store, ChunkId{chunk}, kChunkSize);
+            require(store.flush());
+        });
+    }
     report("after deletions, mean extent of a 4 MiB write",
            kBytes / 1024.0 / double(home_writes),
            "KiB");
@@ -147,14 +162,13 @@ void inspect(store::ChunkStore& store) {
     const std::filesystem::directory_iterator descriptors("/proc/self/fd");
     report("open files", double(std::ranges::distance(descriptors)), "");
     report("start, syncs", double(syncs), "");
-    report("start, read", double(std::exchange(bytes_read, 0)) / 1e6, "MB");
+    report("start, read", double(bytes_read.exchange(0)) / 1e6, "MB");
     report("start, peak memory", peak_megabytes(), "MB");
     for (uint64_t chunk = 1; chunk <= store.chunk_count(); ++chunk)
         require(store.check_tables(ChunkId{chunk}).status());
     report("index check, read", double(bytes_read) / 1e6, "MB");
     report("index check, processor", processor_seconds() - start_seconds, "s");
     report("index check, peak memory", peak_megabytes(), "MB");
-    age(store);
     report("start, processor", start_seconds, "s");
 }
 
@@ -184,6 +198,7 @@ int main(int argc, char** argv) {
         store = std::move(*opened);
         if (argc == 2) inspect(*store);
     });
+    if (argc == 2) age(loop, *store);
     if (argc == 4) fill(loop, *store, std::stoul(argv[2]), std::stoul(argv[3]));
     loop.run_and_wait([&] { store.reset(); });
     loop.stop();

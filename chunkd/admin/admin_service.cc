@@ -52,7 +52,9 @@ void health(Here& here, const ApiRequest&, const ApiDone& done) {
 void status(Here& here, const ApiRequest&, const ApiDone& done) {
     const store::ChunkStore& store = here.driver->store();
     std::vector<Json> disks;
+    std::string stalling;
     for (const store::DiskInfo& disk : store.disks()) {
+        if (disk.slow) stalling += (stalling.empty() ? "" : ", ") + disk.dir;
         const bool good = disk.state == store::DiskState::ok;
         const Result<DiskSpace> space = good ? here.fs.space(disk.dir) : Result(DiskSpace());
         disks.push_back(
@@ -83,6 +85,7 @@ void status(Here& here, const ApiRequest&, const ApiDone& done) {
                       {"read_mbps", read},
                       {"write_mbps", written},
                       {"io_latency_ms", as_ms(store.disk_p99())},
+                      {"stalling", Json::unless_empty(stalling)},
                       {"reads", totals.reads},
                       {"writes", totals.writes},
                       {"corrupt_blocks", totals.bad_blocks_seen},
@@ -131,6 +134,9 @@ void metrics(Here& here, const ApiRequest&, const ApiDone& done) {
     out.gauge("io_latency_ms",
               "p99 latency of the slowest disk over the last minute",
               as_ms(store.disk_p99()));
+    out.counter("disk_blocking_calls_total",
+                "Disk calls that bypassed the I/O queue and blocked the server",
+                store.stats().blocking_calls);
     out.counter("blocks_corrupt_total",
                 "Blocks that did not match their checksums",
                 store.stats().bad_blocks_seen);

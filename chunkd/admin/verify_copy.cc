@@ -43,6 +43,12 @@ void read_on(Here& here, Reading reading, const ApiDone& done) {
                       {"digest", fmt::format("{:016x}", reading.digest)}}});
     }
     const uint64_t size = std::min(kPiece, reading.length - reading.at);
+    const store::Access access{
+        reading.chunk, reading.at, size, store::Access::Use::verify, IoPriority::background};
+    const auto retry = [=, &here] {
+        if (here.driver != nullptr) read_on(here, reading, done);
+    };
+    if (!here.driver->prepare(access, retry)) return;
     std::vector<uint32_t> bad;
     const auto blocks = store.read_from_disk(reading.chunk, reading.at, size, &bad);
     if (!blocks && bad.empty()) return done(api_error(blocks.status()));

@@ -42,6 +42,17 @@ WaitingList::Task ClientRequests::again(std::shared_ptr<Request> request) {
     };
 }
 
+// After the wait, lease, epoch and fence are checked again.
+template <typename Request>
+bool ClientRequests::prepare(const store::Access& access, const std::shared_ptr<Request>& request) {
+    const bool ready = host_.prepare(access, [this, self = replica_.shared_from_this(), request] {
+        --preparing_;
+        handle(request);
+    });
+    if (!ready) ++preparing_;
+    return ready;
+}
+
 void ClientRequests::wait(Nanos deadline, WaitingList::Task task) {
     waiting_.add(deadline, std::move(task));
     host_.wake(copy_.chunk());
@@ -175,7 +186,9 @@ void ClientRequests::handle(const std::shared_ptr<ClientWrite>& write) {
         case WriteStep::find_room: return lead->room().find(write);
         case WriteStep::done_already: return answer_ok(write->answer);
         case WriteStep::join: return lead->join(write);
-        case WriteStep::accept: return lead->accept(write);
+        case WriteStep::accept:
+            if (prepare(write->access(), write)) lead->accept(write);
+            return;
         case WriteStep::refuse: return answer(write->answer, plan.errc, plan.send_config);
     }
 }
@@ -234,12 +247,23 @@ void ClientRequests::handle(const std::shared_ptr<ClientRead>& read) {
             if (settling_.size() >= kWaitingMax) return answer(read->answer, Errc::busy);
             settling_.add(read->deadline, again(read));
             return host_.wake(copy_.chunk());
-        case ReadStep::serve: return serve(*read);
+        case ReadStep::serve: {
+            const Use use = read->extents ? Use::tables : Use::read;
+            if (prepare({copy_.chunk(), read->offset, read->length, use, IoPriority::user, view()},
+                        read))
+                serve(*read);
+            return;
+        }
         case ReadStep::from_origin:
             return replica_.primaryship()->cloning()->origin().ask(
                 {read->offset, read->length, read->extents, read->reserved_too}, read->answer);
         case ReadStep::refuse: return answer(read->answer, plan.errc, plan.send_config);
     }
+}
+
+store::ReadView ClientRequests::view() const {
+    const bool newest = copy_.role() != Role::serving || planted_bug("chunkd.read_undecided");
+    return newest ? store::ReadView::newest : store::ReadView::committed;
 }
 
 void ClientRequests::serve(const ClientRead& read) const {
@@ -269,13 +293,8 @@ void ClientRequests::serve(const ClientRead& read) const {
         reply.checksums = piece_checksums(read.offset, payload.view());
         return read.answer(std::move(reply), std::move(payload));
     }
-    const bool newest = copy_.role() != Role::serving || planted_bug("chunkd.read_undecided");
     std::vector<uint32_t> bad;
-    auto blocks = host_.store().read(copy_.chunk(),
-                                     read.offset,
-                                     read.length,
-                                     newest ? store::ReadView::newest : store::ReadView::committed,
-                                     &bad);
+    auto blocks = host_.store().read(copy_.chunk(), read.offset, read.length, view(), &bad);
     if (!blocks.is_ok()) {
         // The client moves on to another member; we heal ourselves meanwhile.
         if (!bad.empty()) {

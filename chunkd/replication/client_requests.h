@@ -29,6 +29,11 @@ struct ClientWrite {
     ChunkAnswer answer;
     std::shared_ptr<void> place;  // while it waits for service
     std::optional<Epoch> asked;   // ours when metad was asked for the configuration that it names
+
+    store::Access access() const {
+        const Use use = request.kind == wire::WriteKind::zero ? Use::change : Use::write;
+        return {ChunkId{request.grant->chunk}, request.offset, request.length, use};
+    }
 };
 struct ClientRead {
     Configuration grant;
@@ -71,7 +76,12 @@ public:
     void wait(const std::shared_ptr<ClientWrite>& write);
     void run_waiting(bool expired = false);
     bool any_waits() const { return waiting_.size() != 0; }
-    bool idle() const { return waiting_.size() + asking_.size() + settling_.size() == 0; }
+    bool idle() const {
+        return waiting_.size() + asking_.size() + settling_.size() + preparing_ == 0;
+    }
+    bool waits_for_others() const {
+        return waiting_.size() + asking_.size() + settling_.size() != 0;
+    }
     // Metad has answered about this chunk, and what it said was adopted; not ok: it could not be
     // asked. Or a newer configuration has come by another way.
     void metad_answered(const Status& status) { asking_.run(!status.is_ok()); }
@@ -85,6 +95,9 @@ private:
     WaitingList::Task again(std::shared_ptr<Request> request);
     template <typename Request>
     void ask_metad(const std::shared_ptr<Request>& request);
+    template <typename Request>
+    bool prepare(const store::Access& access, const std::shared_ptr<Request>& request);
+    store::ReadView view() const;
     void wait(Nanos deadline, WaitingList::Task task);
     WriteFacts facts(const ClientWrite& write) const;
     ReadFacts facts(const ClientRead& read) const;
@@ -100,6 +113,7 @@ private:
     WaitingList waiting_;   // for service
     WaitingList asking_;    // for metad's word on the configuration
     WaitingList settling_;  // for a write to be decided; tried again with each tick
+    size_t preparing_ = 0;  // for the disk
 };
 
 }  // namespace lumeofs::replication

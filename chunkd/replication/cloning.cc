@@ -93,6 +93,18 @@ void Cloning::fetch(const Piece& piece) {
 }
 
 void Cloning::write(const Piece& piece, const wire::ChunkReplyT& reply, Buffer bytes) {
+    const auto retry = lead_.guarded([=, this] {
+        --asking_;
+        if (lead_.is_over()) return;
+        write(piece, reply, bytes);
+        go_on();
+    });
+    store::Access access{copy_.chunk(), piece.offset, piece.length, Use::write};
+    access.origin = copy_.config().origin;
+    if (!host_.prepare(access, retry)) {
+        ++asking_;
+        return;
+    }
     NamedWrite named;
     named.kind = piece.data ? wire::WriteKind::data : wire::WriteKind::reserve;
     named.offset = piece.offset;

@@ -3,6 +3,8 @@
 
 #include <algorithm>
 
+#include "chunkd/replication/relay.h"
+
 namespace lumeofs::replication {
 
 void Complaints::about_us(Nanos now) {
@@ -24,7 +26,14 @@ void Complaints::about(std::vector<OtherCopy>& others, Nanos now) {
     for (OtherCopy& one : others) {
         if (one.failing_since == 0) continue;
         if (one.trouble == OtherCopy::Trouble::late) {
-            if (one.gone_for(kBusyMemberPatience, now) &&
+            // Members of older releases report no progress, so their timeouts may only mean load.
+            const bool is_silent =
+                one.last_error == Errc::timedout ||
+                (one.last_error == Errc::timeout && host_.relay().is_supported(one.node));
+            const bool stays_silent = is_silent &&
+                                      one.retry_at - one.failing_since >= kSilentPatience &&
+                                      !host_.store().load(copy_.chunk()).stalled;
+            if ((stays_silent || one.gone_for(kBusyMemberPatience, now)) &&
                 (latest == nullptr || one.failing_since < latest->failing_since)) {
                 latest = &one;
             }

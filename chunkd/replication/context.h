@@ -65,12 +65,20 @@ auto guarded_by(std::weak_ptr<Owner> owner, F callback) {
     };
 }
 
+using Use = store::Access::Use;
+
+// Of repair, moves and erasure coding, in blocks.
+inline store::Access in_background(ChunkId chunk, uint32_t first, uint64_t count, Use use) {
+    return {chunk, first * kBlockSize, count * kBlockSize, use, IoPriority::background};
+}
+
 using GatherDone = std::function<void(Result<wire::GatheredChunkT>)>;
 using ChunkAnswer = std::function<void(wire::ChunkReplyT, Buffer)>;
 using StatusDone = std::function<void(const Status&)>;
 
 class ChunkReplica;
 class Outbox;
+class Relay;
 
 // The driver, as a chunk's state machine sees it.
 class ReplicaHost {
@@ -105,6 +113,9 @@ public:
     virtual void write_decided() = 0;
     // To other nodes and to metad, put together with what other chunks say.
     virtual Outbox& outbox() = 0;
+    virtual Relay& relay() = 0;
+    // A configuration from metad waits for the disk. It may remove us, so nothing is served (I10).
+    virtual bool is_adopting(ChunkId chunk) const = 0;
     // There is a link to the node, or was lately: it can be asked, or will be.
     virtual bool in_reach(NodeId node) const = 0;
     // Newer than this start of ours, and we have lost no disk since: nobody can have lost a copy
@@ -122,6 +133,21 @@ public:
     // Fetches these blocks from other members and writes them back; `done` when
     // nothing more is tried.
     virtual void repair(ChunkId chunk, const std::vector<uint32_t>& blocks, StatusDone done) = 0;
+
+    // For callbacks of the store, which outlives the driver of a volume.
+    template <typename F>
+    auto while_alive(F callback) {
+        return guarded_by(std::weak_ptr(lifetime_), std::move(callback));
+    }
+    std::weak_ptr<char> lifetime() const { return lifetime_; }
+    // See ChunkStore::prepare().
+    template <typename F>
+    bool prepare(const store::Access& access, F retry) {
+        return store().prepare(access, while_alive(std::move(retry)));
+    }
+
+private:
+    const std::shared_ptr<char> lifetime_ = std::make_shared<char>();
 };
 
 }  // namespace lumeofs::replication

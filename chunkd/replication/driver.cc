@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <utility>
 
-#include "chunkd/replication/other_copy.h"
+#include "chunkd/replication/primaryship.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
@@ -13,7 +13,8 @@ namespace lumeofs::replication {
 
 namespace {
 
-constexpr uint64_t kGatherReplyBytes = 1u << 20;
+constexpr size_t kSlowChunksMax = 64;
+constexpr Nanos kSlowWriteKept = 30 * kSecond;
 
 void refuse(const ChunkAnswer& answer, Errc errc) {
     wire::ChunkReplyT reply;
@@ -45,7 +46,10 @@ void Driver::open_outbox() {
     Outbox::Events on;
     on.on_configs = [this](const wire::ConfigReplyT& reply) { adopt_all(reply); };
     on.on_answered = [this](ChunkId chunk, const Status& status) {
-        if (const Replica one = table_.find(chunk)) one->requests().metad_answered(status);
+        adoptions_.run_in_order(chunk, 0, [this, chunk, status](const Task&) {
+            if (const Replica one = table_.find(chunk)) one->requests().metad_answered(status);
+            return true;
+        });
     };
     on.on_full = [this](ChunkId chunk) {
         if (const Replica one = table_.find(chunk)) one->told_full();
@@ -83,7 +87,7 @@ void Driver::stop() {
 
 bool Driver::quiet() const {
     const auto all = table_.all();
-    return *writes_ == 0 &&
+    return *writes_ == 0 && inbox_.empty() && peer_inbox_.empty() &&
            std::all_of(all.begin(), all.end(), [](const Replica& one) { return one->idle(); });
 }
 
@@ -94,24 +98,97 @@ void Driver::write(
     if (!request.grant) return refuse(answer, Errc::corrupt);
     auto grant = from_wire(*request.grant);
     if (!grant.is_ok()) return refuse(answer, Errc::corrupt);
-    auto found = table_.get(ChunkId{request.grant->chunk});
-    if (!found.is_ok()) return refuse(answer, found.code());
-    if (*writes_ - *waiting_writes_ >= options_.max_concurrent_writes) {
-        return refuse(answer, Errc::busy);
-    }
-    ++*writes_;
+    if (inbox_.is_full()) return refuse(answer, Errc::busy);
     auto write = std::make_shared<ClientWrite>();
     write->request = std::move(request);
     write->grant = std::move(grant).value();
     write->payload = std::move(payload);
     write->forwarded = forwarded;
     write->deadline = deadline;
-    write->answer = [answer = std::move(answer), count = writes_](wire::ChunkReplyT reply,
-                                                                  Buffer bytes) {
+    write->answer = std::move(answer);
+    inbox_.run(write->payload.size(),
+               std::bind_front(&Driver::try_write, this, write, loop_.now()));
+}
+
+bool Driver::try_write(const std::shared_ptr<ClientWrite>& write, Nanos since, const Task& retry) {
+    const store::DiskLoad load = store_.load(write->access().chunk);
+    note_write(write->access().chunk, load);
+    if (load.stalled) {
+        hand_over(*write->request.grant);
+        refuse(write->answer, Errc::unavailable);
+        return true;
+    }
+    if (!store_.prepare(write->access(), retry)) return false;
+    const Result<Replica> found = table_.get(write->access().chunk);
+    if (!found.is_ok()) {
+        refuse(write->answer, found.code());
+        return true;
+    }
+    if (*writes_ - *waiting_writes_ >= options_.max_concurrent_writes) {
+        want_slot_.push_back(retry);
+        return false;
+    }
+    ++*writes_;
+    if (write->deadline != 0) write->deadline += loop_.now() - since;  // it was told to wait
+    write->answer = [answer = std::move(write->answer),
+                     count = writes_,
+                     freed = while_alive([this] { slot_freed(); })](wire::ChunkReplyT reply,
+                                                                    Buffer bytes) {
         --*count;
+        freed();
         answer(std::move(reply), std::move(bytes));
     };
     (*found)->requests().handle(write);
+    return true;
+}
+
+void Driver::slot_freed() {
+    if (want_slot_.empty()) return;
+    loop_.post(while_alive([this] {
+        while (!want_slot_.empty() &&
+               *writes_ - *waiting_writes_ < options_.max_concurrent_writes) {
+            const Task retry = std::move(want_slot_.front());
+            want_slot_.pop_front();
+            retry();
+        }
+    }));
+}
+
+// Our disk hangs. Errc::gap makes the next member the primary and removes nobody, so a pause of all
+// disks costs no replica. Metad ignores it unless we are the primary in this epoch.
+void Driver::hand_over(const wire::ChunkGrantT& grant) {
+    const ChunkId chunk{grant.chunk};
+    if (!started_ || grant.members.size() < 2 || !handed_over_.insert(chunk).second) return;
+    outbox_->report(chunk, Epoch{grant.epoch}, {self()}, Errc::gap);
+    loop_.after(kRpcTimeout, while_alive([this, chunk] { handed_over_.erase(chunk); }));
+}
+
+void Driver::note_write(ChunkId chunk, const store::DiskLoad& load) {
+    if (load.slow && slow_writes_.size() < kSlowChunksMax) slow_writes_[chunk] = loop_.now();
+}
+
+std::vector<uint64_t> Driver::slow_chunks() {
+    std::erase_if(slow_writes_, [this](const auto& write) {
+        const Replica replica = table_.find(write.first);
+        return loop_.now() - write.second > kSlowWriteKept || !replica ||
+               !replica->copy().is_member();
+    });
+    std::vector<uint64_t> chunks;
+    for (const auto& [chunk, time] : slow_writes_) chunks.push_back(chunk.value);
+    return chunks;
+}
+
+void Driver::report_progress(ChunkId chunk, const Responder& to) {
+    to.report_progress([this, chunk, alive = lifetime()] {
+        if (alive.expired() || store_.load(chunk).stalled) return false;
+        const Replica replica = table_.find(chunk);
+        if (!replica) return true;
+        const auto lead = replica->primaryship();
+        return !replica->requests().waits_for_others() &&
+               (!lead || std::ranges::none_of(lead->others(), [](const OtherCopy& other) {
+                   return other.failing_since != 0;
+               }));
+    });
 }
 
 void Driver::note_lost(ChunkId chunk, bool lost) {
@@ -125,6 +202,7 @@ void Driver::note_lost(ChunkId chunk, bool lost) {
 std::shared_ptr<void> Driver::waiting_place() {
     if (*waiting_writes_ >= options_.max_concurrent_writes) return nullptr;
     ++*waiting_writes_;
+    slot_freed();
     return {waiting_writes_.get(), [count = waiting_writes_](void*) { --*count; }};
 }
 
@@ -142,8 +220,9 @@ void Driver::read_as(const Request& request, Nanos deadline, ChunkAnswer answer)
     if (request.grant->stripe) return shards_.serve(request, answer);
     auto grant = from_wire(*request.grant);
     if (!grant.is_ok()) return refuse(answer, Errc::corrupt);
-    auto found = table_.get(ChunkId{request.grant->chunk});
-    if (!found.is_ok()) return refuse(answer, found.code());
+    const ChunkId chunk{request.grant->chunk};
+    const store::DiskLoad load = store_.load(chunk);
+    if (load.stalled || load.crowded) return refuse(answer, Errc::busy);
     auto read = std::make_shared<ClientRead>();
     read->grant = std::move(grant).value();
     read->session = SessionId{request.session};
@@ -157,7 +236,12 @@ void Driver::read_as(const Request& request, Nanos deadline, ChunkAnswer answer)
     }
     read->deadline = deadline;
     read->answer = std::move(answer);
-    (*found)->requests().handle(read);
+    inbox_.run(0, [this, chunk, read](const Task& retry) {
+        if (!store_.prepare({chunk}, retry)) return false;
+        const Result<Replica> found = table_.get(chunk);
+        found.is_ok() ? (*found)->requests().handle(read) : refuse(read->answer, found.code());
+        return true;
+    });
 }
 
 // ------------------------------------------------------------------------------------- other nodes
@@ -180,9 +264,13 @@ void Driver::on_peer_push(NodeId sender, const RpcPush& push) {
         if (ChunkReplica* one = find(ChunkId{point.chunk()})) {
             one->following().on_commit_point(sender, from_wire(&point.name()));
         } else if (store_.has(ChunkId{point.chunk()})) {
-            auto loaded = table_.get(ChunkId{point.chunk()});
-            if (loaded.is_ok())
-                (*loaded)->following().on_commit_point(sender, from_wire(&point.name()));
+            inbox_.run(0, [this, sender, point](const Task& retry) {
+                if (!store_.prepare({ChunkId{point.chunk()}}, retry)) return false;
+                auto loaded = table_.get(ChunkId{point.chunk()});
+                if (loaded.is_ok())
+                    (*loaded)->following().on_commit_point(sender, from_wire(&point.name()));
+                return true;
+            });
         }
     }
 }
@@ -196,6 +284,7 @@ void Driver::peer_up(NodeId node) {
 
 void Driver::peer_down(NodeId node) {
     linked_.erase(node);
+    relay_.forget(node);
     unlinked_at_[node] = loop_.now();
     link_failed(node);
 }
@@ -233,139 +322,8 @@ std::vector<uint64_t> Driver::in_doubt_of(NodeId primary) {
     return found;
 }
 
-void Driver::answer_gather(NodeId sender, const wire::GatherT& message, Responder to) {
-    // Answers come as the disk makes them durable; the last one sends the reply.
-    struct Open {
-        wire::GatherReplyT reply;
-        size_t missing = 0;
-        uint64_t bytes = 0;
-        Responder to;
-    };
-    auto open = std::make_shared<Open>();
-    open->to = std::move(to);
-    open->missing = message.configs.size() + 1;
-    open->reply.free_bytes = free_bytes();
-    open->reply.chunks.resize(message.configs.size());
-    if (message.list_in_doubt) open->reply.in_doubt = in_doubt_of(sender);
-    auto finish_one = [open] {
-        if (--open->missing == 0) open->to.reply_ok(wire::encode<wire::GatherReply>(open->reply));
-    };
-    for (size_t i = 0; i < message.configs.size(); ++i) {
-        open->reply.chunks[i] = std::make_unique<wire::GatheredChunkT>();
-        wire::GatheredChunkT& slot = *open->reply.chunks[i];
-        slot.errc = static_cast<uint16_t>(Errc::corrupt);
-        auto config = message.configs[i] ? from_wire(*message.configs[i])
-                                         : Result<Configuration>(Errc::corrupt);
-        auto one = config.is_ok() ? table_.get(ChunkId{message.configs[i]->chunk})
-                                  : Result<Replica>(config.status());
-        if (!one.is_ok()) {
-            slot.errc = static_cast<uint16_t>(one.code());
-            finish_one();
-            continue;
-        }
-        const auto gathered = [open, i, finish_one](wire::GatheredChunkT chunk) {
-            open->bytes += 100 + 64 * chunk.in_doubt.size();
-            if (open->bytes > kGatherReplyBytes && i > 0) {
-                // Too much for one message: asked again on its own.
-                chunk.in_doubt.clear();
-                chunk.errc = static_cast<uint16_t>(Errc::busy);
-            }
-            *open->reply.chunks[i] = std::move(chunk);
-            finish_one();
-        };
-        const Incarnation start{message.incarnation};
-        (*one)->requests().after_metad(config->epoch, [=, one = *one, config = *config] {
-            one->following().on_gather(sender, start, config, gathered);
-        });
-    }
-    finish_one();
-}
-
-void Driver::on_peer_request(NodeId sender, RpcRequest request) {
-    const Responder to = request.responder;
-    if (!started_) return to.reply(Status(Errc::unavailable, "this chunkd is not registered yet"));
-    // `Table` is the request, its config names the chunk; `act` gets both.
-    auto with_chunk = [&](auto message, auto&& act) {
-        if (!message.is_ok()) return to.reply(message.status());
-        if (!message->config) return to.reply(Status(Errc::corrupt, "no configuration"));
-        if (!sender_is_current(sender, message->incarnation)) {
-            return to.reply(Status(Errc::fenced, "a later start of your node is known here"));
-        }
-        auto config = from_wire(*message->config);
-        if (!config.is_ok()) return to.reply(config.status());
-        auto one = table_.get(ChunkId{message->config->chunk});
-        if (!one.is_ok()) return to.reply(one.status());
-        if (options_.believes_peers || config->epoch <= (*one)->config().epoch)
-            return act(**one, *config, *message);
-        (*one)->requests().after_metad(config->epoch,
-                                       [act, one = *one, config = *config, message = *message] {
-                                           act(*one, config, message);
-                                       });
-    };
-    auto replica_answer = [to](const wire::ReplicaReplyT& reply, const Buffer&) {
-        to.reply_ok(wire::encode<wire::ReplicaReply>(reply));
-    };
-    switch (static_cast<Method>(request.method)) {
-        case Method::replicate:
-            return with_chunk(
-                wire::decode<wire::Replicate>(request.body),
-                [=, payload = std::move(request.payload)](
-                    ChunkReplica& one, const Configuration& config, const auto& message) {
-                    one.following().on_replicate(sender, config, message, payload, replica_answer);
-                });
-        case Method::copy_blocks:
-            return with_chunk(
-                wire::decode<wire::CopyBlocks>(request.body),
-                [=, payload = std::move(request.payload)](
-                    ChunkReplica& one, const Configuration& config, const auto& message) {
-                    one.following().on_copy(sender, config, message, payload, replica_answer);
-                });
-        case Method::compare_blocks:
-            return with_chunk(
-                wire::decode<wire::CompareBlocks>(request.body),
-                [=](ChunkReplica& one, const Configuration& config, const auto& message) {
-                    one.on_compare(sender,
-                                   config,
-                                   message,
-                                   [to](const wire::CompareReplyT& reply, Buffer payload) {
-                                       to.reply_ok(wire::encode<wire::CompareReply>(reply),
-                                                   std::move(payload));
-                                   });
-                });
-        case Method::gather: {
-            auto message = wire::decode<wire::Gather>(request.body);
-            if (!message.is_ok()) return to.reply(message.status());
-            if (!sender_is_current(sender, message->incarnation)) {
-                return to.reply(Status(Errc::fenced, "a later start of your node is known here"));
-            }
-            if (message->configs.size() > kGathersPerMessage) {
-                return to.reply(Status(Errc::toobig, "too many chunks in one gather"));
-            }
-            return answer_gather(sender, *message, to);
-        }
-        case Method::read_shard:
-        case Method::put_shard: return shards_.on_request(std::move(request));
-        case Method::mutation:
-        case Method::query:
-        case Method::session:
-        case Method::recall:
-        case Method::leader_hello:
-        case Method::node:
-        case Method::admin:
-        case Method::write_chunk:
-        case Method::read_chunk:
-        case Method::chunk_extents:
-        case Method::commit_point:
-        case Method::adopt_config:
-        case Method::open_lane:
-        case Method::lanes:
-        case Method::raft:
-        case Method::snapshot_piece: break;
-    }
-    to.reply(Status(Errc::nosys, "not a request between chunkds"));
-}
-
 void Driver::repair(ChunkId chunk, const std::vector<uint32_t>& blocks, StatusDone done) {
+    if (!prepare({chunk}, [=, this] { repair(chunk, blocks, done); })) return;
     if (shards_.has(chunk)) return shards_.heal(chunk, blocks, std::move(done));
     repair_.repair(chunk, blocks, std::move(done));
 }
@@ -390,14 +348,18 @@ void Driver::write_decided() {
 void Driver::adopt_all(const wire::ConfigReplyT& reply) {
     for (const auto& grant : reply.grants) {
         if (!grant || grant->stripe) continue;
-        adopt(*grant, {});
-        ChunkReplica* one = find(ChunkId{grant->chunk});
-        const bool goes_on = std::find(reply.goes_on.begin(), reply.goes_on.end(), grant->chunk) !=
-                             reply.goes_on.end();
-        if (one != nullptr) {
-            one->told_reached(from_wire(grant->reached.get()),
-                              goes_on ? Epoch{grant->epoch} : Epoch{});
-        }
+        const bool goes_on = std::ranges::count(reply.goes_on, grant->chunk) != 0;
+        adopt(*grant,
+              true,
+              {},
+              [this,
+               goes_on,
+               chunk = grant->chunk,
+               epoch = grant->epoch,
+               reached = from_wire(grant->reached.get())] {
+                  if (ChunkReplica* one = find(ChunkId{chunk}))
+                      one->told_reached(reached, goes_on ? Epoch{epoch} : Epoch{});
+              });
     }
     // Deleted: nobody is to be told of its members any more. Its copy waits for the order [19].
     for (uint64_t chunk : reply.unknown) table_.forget(ChunkId{chunk}, Errc::not_found);
@@ -407,14 +369,37 @@ void Driver::adopt(const wire::ChunkGrantT& grant, StatusDone done) {
     adopt(grant, true, std::move(done));
 }
 
-void Driver::adopt(const wire::ChunkGrantT& grant, bool from_metad, StatusDone done) {
-    auto config = from_wire(grant);
-    auto one = config.is_ok() ? table_.get(ChunkId{grant.chunk}) : Result<Replica>(config.status());
-    if (one.is_ok()) (*one)->adopt(*config, from_metad, done);
-    Epoch& wanted = behind_[ChunkId{grant.chunk}];
-    wanted = std::max(wanted, Epoch{grant.epoch});
-    if (one.is_ok() && (*one)->config().epoch >= wanted) behind_.erase(ChunkId{grant.chunk});
-    if (!one.is_ok() && done) done(one.status());
+bool Driver::prepare_cut(ChunkId chunk, const Configuration& config, const Task& retry) {
+    if (!store_.prepare({chunk}, retry)) return false;
+    if (config.marks.empty()) return true;
+    const Result<store::ChunkMeta> meta = store_.meta(chunk);
+    const auto cut = meta ? shrink_step(config.marks, meta->epoch) : std::nullopt;
+    return !cut || store_.prepare({chunk, cut->truncate_to, kChunkSize, Use::change}, retry);
+}
+
+// `then` runs when the configuration is in force here, and `done` when it is durable.
+void Driver::adopt(const wire::ChunkGrantT& grant, bool from_metad, StatusDone done, Task then) {
+    const ChunkId chunk{grant.chunk};
+    const Epoch epoch{grant.epoch};
+    behind_[chunk] = std::max(behind_[chunk], epoch);
+    adopting_.insert(chunk);
+    adoptions_.run_in_order(
+        chunk, 0, [=, this, config = from_wire(grant), start = incarnation_](const Task& retry) {
+            if (config.is_ok() && !prepare_cut(chunk, *config, retry)) return false;
+            adopting_.erase(adopting_.find(chunk));
+            if (start != incarnation_) {  // metad tells the new start what holds now
+                if (done) done(Status(Errc::canceled));
+                return true;
+            }
+            auto one = config.is_ok() ? table_.get(chunk) : Result<Replica>(config.status());
+            if (one.is_ok()) (*one)->adopt(*config, from_metad, done);
+            Epoch& wanted = behind_[chunk];
+            wanted = std::max(wanted, epoch);
+            if (one.is_ok() && (*one)->config().epoch >= wanted) behind_.erase(chunk);
+            if (!one.is_ok() && done) done(one.status());
+            if (then) then();
+            return true;
+        });
 }
 
 void Driver::fill_joiner(const wire::ChunkGrantT& grant, NodeId joiner, StatusDone done) {
@@ -457,6 +442,22 @@ void Driver::disk_failed() {
 // have heard of later ones. A node that was given a copy again since keeps it: the order is late.
 void Driver::remove_chunk(ChunkId chunk, Epoch epoch, StatusDone done) {
     if (group_of(chunk) != group()) return done(Status(Errc::inval, "a chunk of another volume"));
+    after_earlier_orders(chunk, [=, this] { remove_now(chunk, epoch, done); });
+}
+
+void Driver::after_earlier_orders(ChunkId chunk, Task order) {
+    adoptions_.run_in_order(chunk, 0, [this, chunk, order = std::move(order)](const Task& retry) {
+        if (!store_.prepare({chunk}, retry)) return false;
+        order();
+        return true;
+    });
+}
+
+void Driver::mend_shard(const Stripe& stripe, uint32_t shard, CountDone done) {
+    after_earlier_orders(stripe.id, [=, this] { shards_.mend(stripe, shard, done); });
+}
+
+void Driver::remove_now(ChunkId chunk, Epoch epoch, const StatusDone& done) {
     if (shards_.has(chunk)) return shards_.remove(chunk, done);
     table_.note_removed(chunk, epoch);
     if (!store_.has(chunk)) {

@@ -19,7 +19,9 @@
 #include <vector>
 
 #include "chunkd/replication/block_repair.h"
+#include "chunkd/replication/inbox.h"
 #include "chunkd/replication/outbox.h"
+#include "chunkd/replication/relay.h"
 #include "chunkd/replication/replica_table.h"
 #include "chunkd/replication/shards.h"
 
@@ -28,7 +30,7 @@ namespace lumeofs::replication {
 struct DriverOptions {
     NodeId self;
     uint32_t max_concurrent_writes =
-        100;                          // more are answered busy; as many again may wait for service
+        100;                          // more wait in the inbox; as many again may wait for service
     bool believes_peers = true;       // else it learns epochs from metad alone (I29)
     size_t replicas_max = 64 * 1024;  // idle state machines beyond this are forgotten
     uint32_t group = 0;               // it knows no chunk of another one
@@ -59,6 +61,11 @@ public:
     void read(const wire::ReadChunkT& request, Nanos deadline, ChunkAnswer answer) override;
     void extents(const wire::ChunkExtentsT& request, Nanos deadline, ChunkAnswer answer) override;
 
+    // Keeps the sender of a request from timing out while it only waits for busy disks and links.
+    void report_progress(ChunkId chunk, const Responder& to);
+    // Some that were recently written on a slow disk.
+    std::vector<uint64_t> slow_chunks();
+
     // --- other chunkds
     void on_peer_request(NodeId sender, RpcRequest request);
     void on_peer_push(NodeId sender, const RpcPush& push);
@@ -79,6 +86,7 @@ public:
     void check_copies(const wire::ChunkGrantT& grant, StatusDone done);
     // To the store's trash, if our copy is not newer than `epoch` (conflict if it is).
     void remove_chunk(ChunkId chunk, Epoch epoch, StatusDone done);
+    void mend_shard(const Stripe& stripe, uint32_t shard, CountDone done);  // see Shards::mend
 
     // A disk was taken out: what it held is not held any more.
     void disk_failed();
@@ -114,6 +122,8 @@ public:
         return chunk <= reported_to_ && !behind_.contains(chunk);
     }
     Outbox& outbox() override { return *outbox_; }
+    Relay& relay() override { return relay_; }
+    bool is_adopting(ChunkId chunk) const override { return adopting_.contains(chunk); }
     void repair(ChunkId chunk, const std::vector<uint32_t>& blocks, StatusDone done) override;
 
 private:
@@ -121,7 +131,21 @@ private:
 
     template <typename Request>
     void read_as(const Request& request, Nanos deadline, ChunkAnswer answer);
-    void adopt(const wire::ChunkGrantT& grant, bool from_metad, StatusDone done);
+    void adopt(const wire::ChunkGrantT& grant, bool from_metad, StatusDone done, Task then = {});
+    bool prepare_cut(ChunkId chunk, const Configuration& config, const Task& retry);
+    bool try_write(const std::shared_ptr<ClientWrite>& write, Nanos since, const Task& retry);
+    void after_earlier_orders(ChunkId chunk, Task order);
+    void remove_now(ChunkId chunk, Epoch epoch, const StatusDone& done);
+    void slot_freed();
+    void hand_over(const wire::ChunkGrantT& grant);
+    void note_write(ChunkId chunk, const store::DiskLoad& load);
+    // driver_peers.cc
+    template <typename Table, typename Act>
+    void with_chunk(NodeId sender, RpcRequest request, Act act);
+    void gather_one(NodeId sender,
+                    Incarnation start,
+                    const wire::ChunkGrantT* grant,
+                    const std::function<void(wire::GatheredChunkT)>& answer);
     void open_outbox();
     void link_failed(NodeId node);
     void answer_gather(NodeId sender, const wire::GatherT& message, Responder to);
@@ -157,6 +181,14 @@ private:
     std::function<void()> write_decided_;
     BlockRepair repair_;
     Shards shards_{*this, store_};
+    Relay relay_{*this, loop_};
+    Inbox inbox_;       // of clients
+    Inbox peer_inbox_;  // separate: the writes of clients wait for these
+    std::deque<Task> want_slot_;
+    Inbox adoptions_;
+    std::multiset<ChunkId> adopting_;
+    std::set<ChunkId> handed_over_;  // lately
+    std::map<ChunkId, Nanos> slow_writes_;
 };
 
 }  // namespace lumeofs::replication

@@ -38,6 +38,7 @@ private:
     bool is_settled();
     Status measure();
     bool has_data(uint32_t first, uint32_t count) const;
+    Result<bool> read_cells(uint32_t first, uint32_t count);
     Result<Row> make_row(uint32_t first, uint32_t count);
     void next_row();
     void send(const Row& row);
@@ -50,6 +51,7 @@ private:
     CountDone done_;
     std::vector<store::Extent> extents_;
     ShardSums table_;
+    Row cells_;                        // of the next row, as far as they are read
     uint32_t next_ = 0, sent_to_ = 0;  // blocks of a shard
     size_t unanswered_ = 0;
 };
@@ -70,6 +72,8 @@ void Encoder::begin(int tries) {
                                  [self = shared_from_this(), tries] { self->begin(tries + 1); }));
         return;
     }
+    const auto retry = [self = shared_from_this(), tries] { self->begin(tries); };
+    if (!driver_.prepare(in_background(chunk_, 0, kBlocksPerChunk, Use::tables), retry)) return;
     if (const Status status = measure(); !status.is_ok()) return end(status);
     next_row();
 }
@@ -95,22 +99,33 @@ bool Encoder::has_data(uint32_t first, uint32_t count) const {
     return false;
 }
 
-Result<Encoder::Row> Encoder::make_row(uint32_t first, uint32_t count) {
-    Row row;
-    std::map<uint32_t, Buffer> cells;
-    std::vector<bool> all_holes(count, true);
-    for (uint32_t shard = 0; shard < stripe_.k; ++shard) {
+// False: next_row() runs again when the disk has answered.
+Result<bool> Encoder::read_cells(uint32_t first, uint32_t count) {
+    while (cells_.size() < stripe_.k) {
         // K parts may be a few blocks more than a chunk can have.
-        const uint64_t from = std::min((shard * stripe_.part() + first) * kBlockSize, kChunkSize);
+        const uint64_t from =
+            std::min((cells_.size() * stripe_.part() + first) * kBlockSize, kChunkSize);
         const uint64_t length = std::min(count * kBlockSize, kChunkSize - from);
+        const auto retry = [self = shared_from_this()] { self->next_row(); };
+        if (!driver_.prepare({chunk_, from, length, Use::read, IoPriority::background}, retry))
+            return false;
         store::BlockData cell;
         if (length > 0) {
             LFS_ASSIGN(cell, driver_.store().read(chunk_, from, length));
         }
-        row.push_back(filled_up(std::move(cell), count));
-        row.back().first_block = first;
-        cells[shard] = row.back().data;
-        for (uint32_t i = 0; i < count; ++i) all_holes[i] = all_holes[i] && row.back().hole[i];
+        cells_.push_back(filled_up(std::move(cell), count));
+        cells_.back().first_block = first;
+    }
+    return true;
+}
+
+Result<Encoder::Row> Encoder::make_row(uint32_t first, uint32_t count) {
+    Row row = std::exchange(cells_, {});
+    std::map<uint32_t, Buffer> cells;
+    std::vector<bool> all_holes(count, true);
+    for (uint32_t shard = 0; shard < stripe_.k; ++shard) {
+        cells[shard] = row[shard].data;
+        for (uint32_t i = 0; i < count; ++i) all_holes[i] = all_holes[i] && row[shard].hole[i];
     }
     std::vector<uint32_t> parities(stripe_.m());
     std::iota(parities.begin(), parities.end(), stripe_.k);
@@ -136,8 +151,11 @@ void Encoder::next_row() {
     if (sent_to_ > part) return end(stripe_.blocks);
     while (next_ < part) {
         const uint32_t first = next_, count = std::min(kCellBlocks, part - first);
+        const Result<bool> is_read = has_data(first, count) ? read_cells(first, count) : true;
+        if (!is_read.is_ok()) return end(is_read.status());
+        if (!*is_read) return;
         next_ += count;
-        if (!has_data(first, count)) continue;
+        if (cells_.empty()) continue;
         const Result<Row> row = make_row(first, count);
         if (!row) return end(row.status());
         for (size_t shard = 0; shard < row->size(); ++shard) {

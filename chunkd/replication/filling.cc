@@ -64,6 +64,13 @@ void Filling::tick(Nanos now) {
 // ----------------------------------------------------------------------------------------- compare
 
 void Filling::compare(bool start) {
+    asking_ = true;
+    const auto retry = guarded([this, start] {
+        asking_ = false;
+        if (stage_ != Stage::giving_up) compare(start);
+    });
+    if (!host_.prepare(in_background(copy_.chunk(), next_block_, kCompareStep, Use::tables), retry))
+        return;
     wire::CompareBlocksT message;
     message.config = copy_.grant();
     message.incarnation = host_.incarnation().value;
@@ -71,7 +78,6 @@ void Filling::compare(bool start) {
     message.start = start;
     message.first = next_block_;
     message.count = std::min(kCompareStep, static_cast<uint32_t>(kBlocksPerChunk - next_block_));
-    asking_ = true;
     host_.outside().call_node(
         node_,
         Method::compare_blocks,
@@ -128,8 +134,15 @@ void Filling::compared(bool start, const RpcReply& rpc) {
 // -------------------------------------------------------------------------------------------- copy
 
 void Filling::copy() {
-    while (!runs_.empty() && copies_ < kCopiesInFlight && !repairing_) {
+    while (!runs_.empty() && copies_ < kCopiesInFlight && !repairing_ && !fetching_) {
         const Run run = take_run();
+        const auto retry = guarded([this] {
+            fetching_ = false;
+            copy();
+        });
+        fetching_ =
+            !host_.prepare(in_background(copy_.chunk(), run.first, run.second, Use::read), retry);
+        if (fetching_) return runs_.push_front(run);
         std::vector<uint32_t> bad;
         auto blocks = host_.store().read(copy_.chunk(),
                                          uint64_t{run.first} * kBlockSize,

@@ -83,6 +83,7 @@ private:
     std::deque<Run> runs_;     // to copy
     std::set<uint32_t> lost_;  // blocks that no member has
     bool repairing_ = false;   // those that do not verify here
+    bool fetching_ = false;    // the first run, from our disk
     uint32_t copies_ = 0;      // on their way
     uint64_t copied_to_ = 0;   // blocks were compared or copied with the writes below this one
     uint64_t sent_bytes_ = 0;

@@ -57,6 +57,7 @@ wire::ReplicaReplyT Following::reply(const Status& status) const {
     reply.text = std::string(status.text());
     reply.applied = to_wire_ptr(copy_.applied());
     reply.free_bytes = host_.free_bytes();
+    reply.relays = true;
     if (status.code() == Errc::stale_epoch || status.code() == Errc::not_member) {
         reply.config = copy_.grant();
     }
@@ -182,7 +183,14 @@ void Following::on_gather(NodeId sender,
     if (!copy_.has()) return answer(std::move(reply));
     // The list must be of durable records, and the epoch must be durable before it is promised.
     copy_.when_synced([this, self = replica_.shared_from_this(), answer, asker = followed_.name](
-                          const Status& durable) { answer(list_in_doubt(durable, asker)); });
+                          const Status& durable) {
+        const wire::GatheredChunkT list = list_in_doubt(durable, asker);
+        if (list.errc != 0) return answer(list);
+        // A late write may have joined the disk's next group meanwhile.
+        copy_.when_durable(copy_.applied(), [=, this, kept = self](const Status& also) {
+            answer(also.is_ok() ? list : list_in_doubt(also, asker));
+        });
+    });
 }
 
 wire::GatheredChunkT Following::list_in_doubt(const Status& durable,
@@ -316,12 +324,14 @@ void Following::on_copy(NodeId sender,
         host_.store().track_writes(copy_.chunk(), true);
         as_of = std::max(as_of, copy_.applied());
     }
-    status = host_.store().rewrite_blocks(copy_.chunk(),
-                                          blocks,
-                                          as_of,
-                                          message.length,
-                                          [this, self = replica_.shared_from_this(), answer](
-                                              const Status& result) { answer(reply(result), {}); });
+    status = host_.store().rewrite_blocks(
+        copy_.chunk(),
+        blocks,
+        as_of,
+        message.length,
+        host_.while_alive([this, self = replica_.shared_from_this(), answer](const Status& result) {
+            answer(reply(result), {});
+        }));
     if (!status.is_ok()) answer(reply(status), {});
 }
 

@@ -20,6 +20,13 @@ Status LocalCopy::load() {
     LFS_ASSIGN(store::ChunkMeta meta, host_.store().meta(chunk_));
     applied_ = durable_ = meta.applied;
     commit_point_ = meta.commit_point;
+    // An earlier state machine of this chunk may have left records in the disk's queue.
+    const auto queued = [this, name = applied_](const Status& status) { synced(name, status); };
+    if (host_.store().await_durable(chunk_,
+                                    host_.while_alive(guarded_by(std::weak_ptr(alive_), queued)))) {
+        durable_ = {};
+        ++unsynced_;
+    }
     versions_ = VersionVector::decode(meta.version_vector);
     auto record = decode_record(meta.blob);
     if (record.is_ok()) {
@@ -43,7 +50,8 @@ OwnFacts LocalCopy::facts(SessionId session) const {
     own.self = host_.self();
     own.config = &config_;
     own.role = role_;
-    own.lease_valid = planted_bug("chunkd.serve_without_lease") || host_.outside().lease_valid();
+    own.lease_valid = planted_bug("chunkd.serve_without_lease") ||
+                      (host_.outside().lease_valid() && !host_.is_adopting(chunk_));
     own.session_fenced = host_.session_fenced(session);
     own.few_members = config_.members.size() < host_.min_write_replicas();
     return own;
@@ -179,7 +187,7 @@ Status LocalCopy::write(store::WriteRecord record,
         if (done) done(status);
     };
     LFS_TRY(host_.store().write(
-        std::move(record), std::move(payload), std::move(answered), bad_blocks));
+        std::move(record), std::move(payload), host_.while_alive(std::move(answered)), bad_blocks));
     ++unsynced_;
     if (name.sequence == 0) return Status();
     LFS_ASSERT(name > applied_);

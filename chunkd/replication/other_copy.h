@@ -11,6 +11,8 @@ namespace lumeofs::replication {
 // No link at all: reported after this long. A restart is often shorter, and nothing is lost by the
 // wait: metad answers a removal when the removed node's lease is over, 3 to 4 s after its death.
 inline constexpr Nanos kDownPatience = 2500 * kMillisecond;
+// After a timeout, a member that would report progress gets one more try of this length.
+inline constexpr Nanos kSilentPatience = 1500 * kMillisecond;
 
 struct OtherCopy {
     enum class Trouble : uint8_t { none, down, late, definite };

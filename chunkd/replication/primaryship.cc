@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "chunkd/replication/chunk_replica.h"
+#include "chunkd/replication/relay.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
@@ -220,11 +221,33 @@ Status Primaryship::submit(NamedWrite write, std::vector<uint32_t>* bad_blocks) 
 }
 
 void Primaryship::send_and_answer() {
+    while (may_relay()) send_relayed();
     for (OtherCopy& one : others_) {
         if (one.gathered) send_to(one, false);
     }
     if (filling_ && filling_->joiner) send_to(*filling_->joiner, true);
     advance();
+}
+
+// A single write is quicker when it goes to all members directly.
+bool Primaryship::may_relay() {
+    if (others_.size() < 2) return false;
+    const uint64_t number = others_.front().next;
+    if (number <= window_.committed() || number >= window_.end()) return false;
+    const NamedWrite& write = window_.at(number);
+    return write.data.size() >= Relay::kMinBytes && !write.of_origin &&
+           std::ranges::all_of(others_, [&](const OtherCopy& one) {
+               return one.gathered && one.next == number && one.failing_since == 0 &&
+                      one.in_flight < kSentPerMember && host_.relay().may_use(one.node);
+           });
+}
+
+void Primaryship::send_relayed() {
+    for (size_t i = 0; i < others_.size(); ++i) {
+        const uint64_t number = others_[i].next++;
+        const NamedWrite& write = window_.at(number);
+        send(others_[i], write, number, false, host_.relay().route(others_, i, write.data));
+    }
 }
 
 void Primaryship::send_to(OtherCopy& other, bool joiner) {
@@ -237,8 +260,11 @@ void Primaryship::send_to(OtherCopy& other, bool joiner) {
     }
 }
 
-void Primaryship::send(OtherCopy& other, const NamedWrite& write, uint64_t number, bool joiner) {
-    wire::ReplicateT message;
+void Primaryship::send(OtherCopy& other,
+                       const NamedWrite& write,
+                       uint64_t number,
+                       bool joiner,
+                       wire::ReplicateT message) {
     message.config = copy_.grant();
     message.incarnation = host_.incarnation().value;
     message.name = to_wire_ptr(write.name);
@@ -256,18 +282,20 @@ void Primaryship::send(OtherCopy& other, const NamedWrite& write, uint64_t numbe
     if (joiner) message.fill = filling_->number();
     message.may_create = !joiner && !other.facts.has && other.acked_count == 0;
     if (write.of_origin) message.origin = copy_.config().origin.value;
-    const bool has_bytes = write.of_origin && !joiner && !other.lacks_origin;
+    const bool relayed = message.relayed_by != 0;
+    const bool has_bytes = relayed || (write.of_origin && !joiner && !other.lacks_origin);
     other.last_sent = write.name;
     ++other.in_flight;
     copy_.last_write_at = host_.loop().now();
-    const Sent sent{other.node, other.attempt, number, write.name, copy_.commit_point()};
+    const Sent sent{other.node, other.attempt, number, write.name, copy_.commit_point(), relayed};
     RpcDone done = guarded([this, sent](const RpcReply& reply) { replicated(sent, reply); });
     if (joiner) done = guarded_by(std::weak_ptr<Filling>(filling_), std::move(done));
+    const bool is_second_try = other.failing_since != 0 && host_.relay().is_supported(other.node);
     host_.outside().call_node(other.node,
                               Method::replicate,
                               wire::encode<wire::Replicate>(message),
                               has_bytes ? Buffer() : write.data,
-                              kRpcTimeout,
+                              is_second_try ? kSilentPatience : kRpcTimeout,
                               std::move(done));
 }
 
@@ -278,6 +306,7 @@ void Primaryship::replicated(const Sent& sent, const RpcReply& rpc) {
     if (current) --other->in_flight;
     wire::ReplicaReplyT reply;
     const Errc errc = open_reply(rpc, &reply);
+    if (reply.relays) host_.relay().note_support(sent.node);
     if (errc == Errc::ok || errc == Errc::nospc) {
         other->free_bytes = errc == Errc::ok ? reply.free_bytes : 0;
         other->free_at = host_.loop().now();
@@ -291,7 +320,9 @@ void Primaryship::replicated(const Sent& sent, const RpcReply& rpc) {
     if (filling_ && filling_->joiner && other == &*filling_->joiner) {
         return filling_broke_off(errc);
     }
-    if (errc == Errc::nodata && !std::exchange(other->lacks_origin, true)) {
+    const bool relay_failed = sent.relayed && (errc == Errc::again || errc == Errc::corrupt);  // R3
+    if (relay_failed) host_.relay().suspend(sent.node);
+    if (relay_failed || (errc == Errc::nodata && !std::exchange(other->lacks_origin, true))) {
         other->send_from(other->acked_count, other->acked);
         return send_and_answer();
     }

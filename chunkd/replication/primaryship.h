@@ -123,10 +123,17 @@ private:
         uint64_t number = 0;
         WriteName name;
         WriteName commit_point;
+        bool relayed = false;
     };
 
     void send_to(OtherCopy& other, bool joiner);
-    void send(OtherCopy& other, const NamedWrite& write, uint64_t number, bool joiner);
+    void send(OtherCopy& other,
+              const NamedWrite& write,
+              uint64_t number,
+              bool joiner,
+              wire::ReplicateT message = {});
+    bool may_relay();
+    void send_relayed();
     void replicated(const Sent& sent, const RpcReply& reply);
     void lacks_writes(OtherCopy& member, const WriteName& applied);
     void advance();

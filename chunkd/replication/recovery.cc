@@ -230,13 +230,21 @@ void Recovery::list_ranges() {
 
 // A joiner needs all of it, also when nothing leaves the window because a member is gone.
 bool Recovery::may_write() const {
-    return !ranges_.empty() && !repairing_ && (lead_.filling() || !lead_.window().full());
+    return !ranges_.empty() && !repairing_ && !fetching_ &&
+           (lead_.filling() || !lead_.window().full());
 }
 
 void Recovery::write_ranges() {
     while (may_write()) {
         Range& range = ranges_.front();
         const uint64_t length = std::min(range.length, kSettlePiece);
+        const auto retry = lead_.guarded([this] {
+            fetching_ = false;
+            if (!lead_.is_over()) go_on();
+        });
+        fetching_ = !host_.prepare({copy_.chunk(), 0, kSettlePiece, Use::write}, retry) ||
+                    !host_.prepare({copy_.chunk(), range.offset, length, Use::read}, retry);
+        if (fetching_) break;
         const Status status = write_piece(range, length);
         if (!status.is_ok()) {
             if (repairing_) break;

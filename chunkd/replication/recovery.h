@@ -75,6 +75,7 @@ private:
     bool settling_ = false;
     std::deque<Range> ranges_;
     bool repairing_ = false;  // a bad block of one
+    bool fetching_ = false;   // the first, from our disk
 };
 
 }  // namespace lumeofs::replication

@@ -94,11 +94,16 @@ void ReplicaTable::start_timer() {
     if (open_ && !timer_.running()) timer_.start(kTick, [this] { tick(); });
 }
 
+void ReplicaTable::settle(ChunkId chunk) {
+    if (!host_.prepare({chunk}, [this, chunk] { settle(chunk); })) return;
+    ignore(get(chunk), "its disk was taken out; nothing to settle");
+}
+
 void ReplicaTable::settle_some() {
     for (size_t i = 0; i < kBackgroundPerTick && !background_.empty(); ++i) {
         const ChunkId chunk = *background_.begin();
         background_.erase(background_.begin());
-        ignore(get(chunk), "its disk was taken out; nothing to settle");
+        settle(chunk);
     }
     if (!background_.empty()) start_timer();
 }

@@ -48,6 +48,7 @@ public:
 private:
     void sweep();
     void tick();
+    void settle(ChunkId chunk);
     void settle_some();
     void start_timer();
 

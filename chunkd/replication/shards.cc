@@ -81,12 +81,20 @@ void Shards::on_request(RpcRequest request) {
     const Responder to = request.responder;
     const auto message = wire::decode<wire::ShardBlocks>(request.body);
     if (!message) return to.reply(Status(Errc::protocol, "no request about a shard"));
+    const Result<Stripe> stripe = stripe_for(*message);
+    if (!stripe) return to.reply(stripe.status());
+    const store::DiskLoad load = host_.store().load(stripe->id);
+    if (load.stalled || load.crowded) return to.reply(Status(Errc::busy, "the disk is not ready"));
+    to.report_progress([&store = host_.store(), id = stripe->id, alive = host_.lifetime()] {
+        return !alive.expired() && !store.load(id).stalled;
+    });
     if (request.method == static_cast<uint16_t>(Method::put_shard)) {
         return put(
             *message, std::move(request.payload), [to](const Status& status) { to.reply(status); });
     }
-    const Result<Stripe> stripe = stripe_for(*message);
-    if (!stripe) return to.reply(stripe.status());
+    const store::Access access{
+        stripe->id, message->first * kBlockSize, message->count * kBlockSize, Use::read};
+    if (!host_.prepare(access, [this, request] { on_request(request); })) return;
     auto blocks = own_.read(*stripe, {message->index, message->first, message->count});
     if (!blocks) return to.reply(blocks.status());
     wire::CompareReplyT reply;
@@ -103,6 +111,8 @@ void Shards::put(const wire::ShardBlocksT& message, Buffer payload, const Status
     if (!stripe) return done(stripe.status());
     const ChunkId id = stripe->id;
     if (payload.size() != message.count * kBlockSize) return done(Status(Errc::inval));
+    const auto retry = [=, this] { put(message, payload, done); };
+    if (!host_.prepare(in_background(id, message.first, message.count, Use::write), retry)) return;
     if (message.previous == 0) {
         const Status begun = own_.begin(*stripe, message.index);
         if (!begun.is_ok()) return done(begun);
@@ -250,11 +260,18 @@ void Shards::mend_next(const MendingPtr& job) {
     job->next = range.end();
     reader_.sums(job->stripe, range, [this, job, range](const Result<ShardSums>& sums) {
         if (!sums) return end(job, sums.status());
-        if (has_already(*job, range, *sums)) return go_on(job);
-        renew(job, range, [this, job](const Status& status) {
-            if (!status.is_ok()) return end(job, status);
-            go_on(job);
-        });
+        mend_range(job, range, *sums);
+    });
+}
+
+void Shards::mend_range(const MendingPtr& job, const ShardRange& range, const ShardSums& sums) {
+    const auto retry = [=, this] { mend_range(job, range, sums); };
+    if (!host_.prepare(in_background(job->stripe.id, range.first, range.count, Use::read), retry))
+        return;
+    if (has_already(*job, range, sums)) return go_on(job);
+    renew(job, range, [this, job](const Status& status) {
+        if (!status.is_ok()) return end(job, status);
+        go_on(job);
     });
 }
 
@@ -274,10 +291,18 @@ void Shards::renew(const MendingPtr& job, const ShardRange& range, const StatusD
         if (!is_on(job)) return;
         if (!blocks) return done(blocks.status());
         job->written += range.count;
-        own_.write(job->stripe.id, *blocks, guarded([this, job, done](const Status& status) {
-                       if (is_on(job)) done(status);
-                   }));
+        write(job, *blocks, done);
     });
+}
+
+void Shards::write(const MendingPtr& job, const store::BlockData& blocks, const StatusDone& done) {
+    const ChunkId id = job->stripe.id;
+    const auto access = in_background(
+        id, static_cast<uint32_t>(blocks.first_block), blocks.plain.size(), Use::write);
+    if (!is_on(job) || !host_.prepare(access, [=, this] { write(job, blocks, done); })) return;
+    own_.write(id, blocks, guarded([this, job, done](const Status& status) {
+                   if (is_on(job)) done(status);
+               }));
 }
 
 void Shards::end(const MendingPtr& job, const Status& status) {

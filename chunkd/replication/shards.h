@@ -55,6 +55,8 @@ private:
     void go_on(const MendingPtr& job);
     void heal_next(const MendingPtr& job);
     void mend_next(const MendingPtr& job);
+    void mend_range(const MendingPtr& job, const ShardRange& range, const ShardSums& sums);
+    void write(const MendingPtr& job, const store::BlockData& blocks, const StatusDone& done);
     bool has_already(const Mending& job, const ShardRange& range, const ShardSums& sums);
     void renew(const MendingPtr& job, const ShardRange& range, const StatusDone& done);
     void end(const MendingPtr& job, const Status& status);

@@ -149,8 +149,8 @@ void StripeReader::ask_more(const SearchPtr& search) {
 void StripeReader::ask(const SearchPtr& search, uint32_t shard) {
     const ShardRange range{shard, search->range.first, search->range.count};
     const NodeId node = search->stripe.nodes[shard];
-    if (node == host_.self()) return answered(search, shard, own_.read(search->stripe, range));
     search->asked.insert(shard);
+    if (node == host_.self()) return read_own(search, range);
     host_.outside().call_node(
         node,
         Method::read_shard,
@@ -163,6 +163,20 @@ void StripeReader::ask(const SearchPtr& search, uint32_t shard) {
             answered(search, range.shard, blocks_in(std::move(rpc), range, checked));
             ask_more(search);
         }));
+}
+
+void StripeReader::read_own(const SearchPtr& search, const ShardRange& range) {
+    const ChunkId id = search->stripe.id;
+    const auto retry = guarded([this, search, range] {
+        if (search->done) read_own(search, range);
+        ask_more(search);
+    });
+    const bool hangs = host_.store().load(id).stalled;
+    if (!hangs &&
+        !host_.prepare({id, range.first * kBlockSize, range.count * kBlockSize, Use::read}, retry))
+        return;
+    search->asked.erase(range.shard);
+    answered(search, range.shard, hangs ? Status(Errc::busy) : own_.read(search->stripe, range));
 }
 
 void StripeReader::answered(const SearchPtr& search,

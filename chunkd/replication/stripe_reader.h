@@ -40,6 +40,7 @@ private:
 
     void ask_more(const SearchPtr& search);
     void ask(const SearchPtr& search, uint32_t shard);
+    void read_own(const SearchPtr& search, const ShardRange& range);
     void answered(const SearchPtr& search, uint32_t shard, Result<store::BlockData> blocks);
     void rebuild(Search& search);
     void give_up(Search& search);

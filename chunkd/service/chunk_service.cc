@@ -53,6 +53,7 @@ void serve_request(replication::Driver& driver,
         case Method::write_chunk: {
             auto message = wire::decode<wire::WriteChunk>(request.body);
             if (!is_admitted(admission, peer, message, to)) return;
+            if (message->grant) driver.report_progress(ChunkId{message->grant->chunk}, to);
             auto answer = answer_to(request, stats, "write", *message);
             return driver.write(std::move(message).value(),
                                 std::move(request.payload),
@@ -63,6 +64,7 @@ void serve_request(replication::Driver& driver,
         case Method::read_chunk: {
             auto message = wire::decode<wire::ReadChunk>(request.body);
             if (!is_admitted(admission, peer, message, to)) return;
+            if (message->grant) driver.report_progress(ChunkId{message->grant->chunk}, to);
             auto answer = answer_to(request, stats, "read", *message);
             if (message->sums_only)
                 answer = [answer](auto reply, const Buffer&) { answer(std::move(reply), {}); };

@@ -100,11 +100,14 @@ void GroupDuties::acknowledge_fence() {
 }
 
 void GroupDuties::adopt_removal(const wire::ChunkGrantT& grant) {
+    if (!adopting_.emplace(grant.chunk, grant.epoch).second) return;  // each heartbeat repeats it
     driver_.adopt(
         grant,
         [this, chunk = grant.chunk, epoch = grant.epoch, alive = std::weak_ptr<char>(alive_)](
             const Status& status) {
-            if (alive.expired() || !status.is_ok()) return;
+            if (alive.expired()) return;
+            adopting_.erase({chunk, epoch});
+            if (!status.is_ok()) return;
             note(removals_, chunk, epoch);
             beat_soon_();
         });
@@ -161,7 +164,7 @@ void GroupDuties::obey_once(const wire::OrderT& order, const replication::Status
     Result<Stripe> stripe = stripe_of(order.stripe.get());
     if (!stripe) return ended(stripe.status());
     if (order.kind == wire::OrderKind::mend_shard) {
-        return driver_.shards().mend(*stripe, order.shard, ended);
+        return driver_.mend_shard(*stripe, order.shard, ended);
     }
     replication::encode_chunk(driver_, *order.grant, std::move(*stripe), ended);
 }

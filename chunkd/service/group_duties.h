@@ -52,6 +52,7 @@ public:
     void on_beat_lost();
     void on_write_decided() { acknowledge_fence(); }
     // Orders that are carried out are not told any more.
+    std::set<std::pair<uint64_t, uint64_t>> adopting_;  // removals that wait for the disk
     void stop() { alive_.reset(); }
 
     uint64_t term() const { return term_; }

@@ -113,18 +113,21 @@ Status NodeIdentity::join_cluster(uint64_t high, uint64_t low) {
     return save();
 }
 
-void NodeIdentity::obey(const Standing& standing, Nanos now) {
+void NodeIdentity::obey(const Standing& standing, Nanos now, const SaveLater& save) {
     obeyed_ = std::max(obeyed_, standing);
     const bool same_leader =
         obeyed_[0] == saved_[0] && obeyed_[1] == saved_[1] && obeyed_[3] == saved_[3];
     if (same_leader && now - saved_at_ < kMinute) return;
     saved_at_ = now;
-    save_obeyed();
+    save_obeyed(save);
 }
 
-void NodeIdentity::save_obeyed() {
+void NodeIdentity::save_obeyed(const SaveLater& save) {
     if (std::exchange(saved_, obeyed_) == obeyed_) return;
-    ignore(save(), "a full disk must not stop this chunkd; the others are witnesses, too");
+    // A full disk must not stop this chunkd; the others are witnesses, too.
+    for (const std::string& path : paths_) {
+        for (const std::string& name : {path + kCopy, path}) save(name, as_view(encode()));
+    }
 }
 
 Result<NodeId> NodeIdentity::parse(const Result<Bytes>& file) {
@@ -162,7 +165,7 @@ Result<NodeId> NodeIdentity::parse(const Result<Bytes>& file) {
     return NodeId{owner};
 }
 
-Status NodeIdentity::save() {
+std::string NodeIdentity::encode() const {
     std::string text = fmt::format("format {}\nnode {}\nuuid {} {}\ncluster {} {}\n",
                                    kRevision,
                                    node_.value,
@@ -171,7 +174,11 @@ Status NodeIdentity::save() {
                                    cluster_high,
                                    cluster_low);
     if (obeyed_ != Standing{}) text += fmt::format("obeyed {}\n", fmt::join(obeyed_, " "));
-    text += fmt::format("sum {}\n", checksum(as_view(text)));
+    return text + fmt::format("sum {}\n", checksum(as_view(text)));
+}
+
+Status NodeIdentity::save() {
+    const std::string text = encode();
     Status result(Errc::io, "no data directory is writable");
     for (const std::string& path : paths_) {
         Status written = replace_file(fs_, path + kCopy, as_view(text));

@@ -17,12 +17,16 @@
 #include <vector>
 
 #include <array>
+#include <functional>
 #include "common/base/ids.h"
 #include "common/base/limits.h"
 #include "common/base/prng.h"
 #include "common/env/file_system.h"
 
 namespace lumeofs::chunkd {
+
+// Replaces a small file on a data disk without waiting for it. Errors are ignored.
+using SaveLater = std::function<void(const std::string& path, View bytes)>;
 
 class NodeIdentity {
 public:
@@ -42,8 +46,8 @@ public:
     // That of a new leader is written at once, a later one of the same leader now and then.
     using Standing = std::array<uint64_t, 4>;  // generation, term, index, reign
     const Standing& obeyed() const { return obeyed_; }
-    void obey(const Standing& standing, Nanos now);
-    void save_obeyed();
+    void obey(const Standing& standing, Nanos now, const SaveLater& save);
+    void save_obeyed(const SaveLater& save);
 
     uint64_t uuid_high = 0;
     uint64_t uuid_low = 0;
@@ -54,6 +58,7 @@ public:
 private:
     NodeIdentity(FileSystem& fs, NodeId node) : fs_(fs), node_(node) {}
     Status lock(const std::string& dir);
+    std::string encode() const;
     Status save();
     Result<NodeId> parse(const Result<Bytes>& file);
 

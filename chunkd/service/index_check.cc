@@ -24,6 +24,11 @@ void IndexCheck::go_on(Nanos time) {
             copies_gone_();
             return loop_.at(loop_.now() + kReported, [this] { gone_ = 0; });
         }
+        // The first turn is part of the start, and may block.
+        const auto tables = replication::in_background(
+            next.front().chunk, 0, kBlocksPerChunk, replication::Use::tables);
+        const auto retry = replication::guarded_by(std::weak_ptr(alive_), [this] { go_on(kTurn); });
+        if (time != kFirstTurn && !store_.prepare(tables, retry)) return;
         check(checked_to_ = next.front().chunk);
     }
     loop_.after(9 * (loop_.now() - began), [this] { go_on(kTurn); });

@@ -4,7 +4,7 @@
 // A start reads only the newest file of the index. An older one may be damaged, and one bit of it
 // costs up to 2 MiB of a copy. Unless somebody looks, a chunk that nobody uses loses its copies one
 // by one, while the cluster counts as healthy. The index is a 400th of the data. After its first
-// turn the check takes a tenth of the loop's time. single-thread: the chunkd loop.
+// turn the check runs in the disks' background. single-thread: the chunkd loop.
 #pragma once
 
 #include <set>

@@ -64,6 +64,7 @@ std::vector<std::unique_ptr<wire::DiskInfoT>> MetadDuties::disks() const {
         info->chunks = disk.chunks;
         info->failed = disk.state != store::DiskState::ok;
         info->log = disk.log;
+        info->slow = disk.slow;
         disks.push_back(std::move(info));
     }
     return disks;
@@ -78,6 +79,7 @@ void MetadDuties::fill_heartbeat(wire::HeartbeatT* beat) {
     beat->free_bytes = space.free_bytes;
     beat->chunks = store_.chunk_count();
     beat->disks = disks();
+    beat->slow_chunks = driver_.slow_chunks();
     beat->nodes_version = nodes_version_;
     beat->used_bytes = space.used_bytes;
     beat->lost_chunks = driver_.lost_chunks().size();

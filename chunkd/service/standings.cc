@@ -18,8 +18,8 @@ std::string sum_line(std::string_view text) {
 
 }  // namespace
 
-Standings::Standings(Loop& loop, FileSystem& fs, std::vector<std::string> dirs)
-    : loop_(loop), fs_(fs), dirs_(std::move(dirs)) {
+Standings::Standings(Loop& loop, FileSystem& fs, std::vector<std::string> dirs, SaveLater save)
+    : loop_(loop), fs_(fs), dirs_(std::move(dirs)), save_(std::move(save)) {
     for (const std::string& dir : dirs_) read(dir + kStandingsFile);
 }
 
@@ -52,10 +52,7 @@ void Standings::save() {
     for (const auto& [group, one] : all_)
         text += fmt::format("{} {}\n", group, fmt::join(one, " "));
     text += sum_line(text);
-    for (const std::string& dir : dirs_) {
-        ignore(replace_file(fs_, dir + kStandingsFile, as_view(text)),
-               "a full disk must not stop this chunkd");
-    }
+    for (const std::string& dir : dirs_) save_(dir + kStandingsFile, as_view(text));
 }
 
 }  // namespace lumeofs::chunkd

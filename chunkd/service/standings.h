@@ -18,7 +18,7 @@ class Standings {
 public:
     using Standing = NodeIdentity::Standing;
 
-    Standings(Loop& loop, FileSystem& fs, std::vector<std::string> dirs);
+    Standings(Loop& loop, FileSystem& fs, std::vector<std::string> dirs, SaveLater save);
 
     Standing of(uint32_t group) const { return all_.contains(group) ? all_.at(group) : Standing{}; }
     uint32_t last_group() const { return all_.empty() ? 0 : all_.rbegin()->first; }
@@ -32,6 +32,7 @@ private:
     Loop& loop_;
     FileSystem& fs_;
     const std::vector<std::string> dirs_;
+    const SaveLater save_;
     std::map<uint32_t, Standing> all_;
     Nanos due_ = INT64_MAX;
     Timer timer_{loop_};

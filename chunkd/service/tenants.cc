@@ -52,8 +52,11 @@ void Tenants::purge() {
     const uint32_t group = *deleted_.begin();
     if (group_of(purged_to_) != group) purged_to_ = {};
     const auto page = copies_of(store_, group, purged_to_, kPurgedAtOnce);
-    for (const store::ChunkListing& one : page)
+    for (const store::ChunkListing& one : page) {
+        const auto retry = replication::guarded_by(std::weak_ptr(alive_), [this] { purge(); });
+        if (!store_.prepare({one.chunk}, retry)) return;
         ignore(store_.remove(purged_to_ = one.chunk, [](const Status&) {}), "see above");
+    }
     if (page.empty()) {
         LFS_LOG(info, "the chunks of the deleted group {} are in the trash", group);
         deleted_.erase(group);

@@ -40,6 +40,7 @@ private:
     std::map<uint32_t, Guest> guests_;
     std::set<uint32_t> deleted_;  // and not purged yet
     ChunkId purged_to_;
+    const std::shared_ptr<char> alive_ = std::make_shared<char>();
 };
 
 }  // namespace lumeofs::chunkd

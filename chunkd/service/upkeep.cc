@@ -6,7 +6,7 @@
 namespace lumeofs::chunkd {
 namespace {
 
-constexpr Nanos kScrubEvery = kSecond / 50;
+constexpr Nanos kPauseCheck = kSecond / 2;
 constexpr uint32_t kTrashPerRound = 64;
 constexpr size_t kRepairsPerRound = 32;
 
@@ -20,12 +20,23 @@ Upkeep::Upkeep(
       prng_(prng),
       options_(options),
       purging_(loop),
-      scrubbing_(loop),
       mending_(loop),
       index_(loop, store, options.repair, options.copies_gone) {
     purging_.start(kSecond, [this] { purge(); });
-    scrubbing_.start(options.scrub_pause / 24, [this] { scrub(); });
+    for (size_t disk = 0, count = store.disks().size(); disk < count; ++disk) {
+        scrubs_.emplace_back(loop);
+        scrub_after(disk, options.scrub_pause / 24);
+    }
+    watch_pauses();
     mending_.start(kSecond, [this] { mend_again(); });
+}
+
+// A host that swaps, or is suspended again and again, is as bad as a stalling disk.
+void Upkeep::watch_pauses() {
+    loop_.after(kPauseCheck, [this, due = loop_.now() + kPauseCheck] {
+        if (const Nanos late = loop_.now() - due; late > kPauseCheck) store_.note_pause(late);
+        watch_pauses();
+    });
 }
 
 void Upkeep::mend(const store::BadBlock& bad) {
@@ -61,7 +72,7 @@ void Upkeep::purge() {
             ignore(status, "purged again in the next round");
         });
     purged_ += count ? *count : 0;
-    const bool more = count && *count == kTrashPerRound;
+    const bool more = count && (*count == kTrashPerRound || store_.is_purging());
     if (count && !more) emptied_at_ = 0;
     purging_.start(more ? kSecond / 10 : kSecond, [this] { purge(); });
 }
@@ -72,30 +83,50 @@ void Upkeep::verify_all(uint64_t bytes_per_second) {
                   .started = loop_.wall_now(),
                   .repaired_before = driver_.statistics().repaired_blocks};
         store_.scrub_anew();
-        scrubbing_.start(0, [this] { scrub(); });
+        for (size_t disk = 0; disk < scrubs_.size(); ++disk) {
+            scrubs_[disk].is_in_round = true;
+            if (!scrubs_[disk].is_reading) scrub_after(disk, 0);
+        }
     }
     round_.bytes_per_second = bytes_per_second;
 }
 
+uint64_t Upkeep::scrub_rate(size_t disk) const {
+    return scrubs_[disk].is_in_round ? round_.bytes_per_second : options_.scrub_bytes_per_second;
+}
+
+void Upkeep::scrub_after(size_t disk, Nanos delay) {
+    scrubs_[disk].timer.start(delay, [this, disk] { scrub(disk); });
+}
+
 // The store tells of bad blocks by itself, and they come to mend().
-void Upkeep::scrub() {
-    const uint64_t rate =
-        round_.running ? round_.bytes_per_second : options_.scrub_bytes_per_second;
-    if (rate == 0) return;
-    const auto blocks = static_cast<uint32_t>(rate * kScrubEvery / kSecond / kBlockSize + 1);
-    const uint64_t rounds = store_.scrub_rounds(), chunks = store_.scrubbed_chunks();
+void Upkeep::scrub(size_t disk) {
+    if (scrub_rate(disk) == 0) return;
+    DiskScrub& state = scrubs_[disk];
     const Nanos began = loop_.now();
-    const size_t bad = store_.scrub(blocks).size();
-    if (round_.running) {
-        round_.running = store_.scrub_rounds() == rounds;
-        round_.bad_blocks += bad;
-        round_.chunks += store_.scrubbed_chunks() - chunks;
-        round_.chunk_rate.add(store_.scrubbed_chunks() - chunks, began);
-        round_.byte_rate.add(blocks * kBlockSize, began);
+    const bool remember = began - state.saved_at >= kMinute;
+    if (remember) state.saved_at = began;
+    state.is_reading = true;
+    const auto done = [=, this](const auto& progress) { scrubbed(disk, progress, began); };
+    store_.scrub_step(disk, remember, replication::guarded_by(std::weak_ptr(alive_), done));
+}
+
+void Upkeep::scrubbed(size_t disk, const store::ScrubProgress& progress, Nanos began) {
+    DiskScrub& state = scrubs_[disk];
+    state.is_reading = false;
+    const uint64_t bytes = progress.blocks * kBlockSize;
+    const auto period =
+        static_cast<Nanos>(bytes * kSecond / std::max<uint64_t>(scrub_rate(disk), 1));
+    if (state.is_in_round) {
+        state.is_in_round = !progress.round_done;
+        round_.running = std::ranges::any_of(scrubs_, &DiskScrub::is_in_round);
+        round_.bad_blocks += progress.bad_blocks;
+        round_.chunks += progress.chunks;
+        round_.chunk_rate.add(progress.chunks, loop_.now());
+        round_.byte_rate.add(bytes, loop_.now());
     }
-    const Nanos took = loop_.now() - began;
-    const Nanos pause = store_.scrub_rounds() == rounds ? 0 : options_.scrub_pause;
-    scrubbing_.start(std::max({kScrubEvery - took, took, pause}), [this] { scrub(); });
+    const Nanos pause = progress.round_done ? std::max(options_.scrub_pause, kSecond / 50) : 0;
+    scrub_after(disk, std::max(began + period - loop_.now(), pause));
 }
 
 }  // namespace lumeofs::chunkd

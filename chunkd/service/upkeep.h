@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Upkeep: what a chunkd does for its disks besides serving. It empties the trash, reads all copies
 // to find bad blocks (the scrub), and has those mended from other members. People can hurry the
-// first two. Reading holds up the loop, so the scrub takes half of its time at most.
+// first two. Each disk is scrubbed on its own, at the configured rate.
 // single-thread: the chunkd loop.
 #pragma once
 
@@ -49,8 +49,20 @@ public:
     uint64_t purged() const { return purged_; }
 
 private:
+    struct DiskScrub {
+        explicit DiskScrub(Loop& loop) : timer(loop), saved_at(loop.now()) {}
+        Timer timer;
+        Nanos saved_at;
+        bool is_reading = false;
+        bool is_in_round = false;  // that somebody has asked for
+    };
+
     void purge();
-    void scrub();
+    void scrub_after(size_t disk, Nanos delay);
+    void scrub(size_t disk);
+    void scrubbed(size_t disk, const store::ScrubProgress& progress, Nanos began);
+    uint64_t scrub_rate(size_t disk) const;
+    void watch_pauses();
     void mend_again();
 
     OwnLoop loop_;
@@ -61,7 +73,9 @@ private:
     Round round_;
     Nanos emptied_at_ = 0;
     uint64_t purged_ = 0;
-    Timer purging_, scrubbing_, mending_;
+    Timer purging_, mending_;
+    std::deque<DiskScrub> scrubs_;
+    const std::shared_ptr<char> alive_ = std::make_shared<char>();
     IndexCheck index_;
 };
 

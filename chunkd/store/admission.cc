@@ -445,6 +445,7 @@ std::vector<Version> Admission::versions(uint64_t batch) const {
 Status Admission::write_direct(StoreStats& stats) {
     for (const DirectWrite& write : direct_) {
         LFS_TRY(health_.check(blocks_.write_home(write.home_block, write.data)));
+        home_.note_direct(write.home_block);
         stats.direct_bytes += write.data.size();
     }
     taken_.clear();

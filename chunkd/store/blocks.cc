@@ -27,6 +27,32 @@ Status bad_blocks_error(ChunkId chunk, const std::vector<uint32_t>& bad) {
 
 }  // namespace
 
+void Blocks::add_range(const Version& version, std::vector<FileRange>& ranges) const {
+    const bool is_home = version.kind == Version::Kind::home;
+    if (!is_home && (version.kind != Version::Kind::image || !version.image.empty())) return;
+    const FileRange range =
+        is_home ? home_.range(version.home_block) : wal_.image_range(version.place);
+    if (range.file == nullptr) return;
+    FileRange* last = ranges.empty() ? nullptr : &ranges.back();
+    if (!last || last->file != range.file || last->offset + last->length != range.offset)
+        return ranges.push_back(range);
+    last->length += range.length;
+}
+
+void Blocks::add_ranges(const Chunk& chunk,
+                        uint32_t first,
+                        uint32_t end,
+                        ReadView view,
+                        std::vector<FileRange>& ranges) const {
+    for (uint32_t block = first; block < end; ++block) {
+        const Version version =
+            view == ReadView::newest ? chunk.newest(block) : chunk.committed(block);
+        const bool is_cached = version.kind == Version::Kind::home && !bypass_cache_ &&
+                               cache_.find(version.home_block);
+        if (!is_cached) add_range(version, ranges);
+    }
+}
+
 Status Blocks::read_unverified(const Version& version, MutableView out) {
     switch (version.kind) {
         case Version::Kind::home: return home_.read(version.home_block, out);
@@ -64,7 +90,7 @@ Status Blocks::read_as_is(const Chunk& chunk, uint32_t block, MutableView out) {
 
 Status Blocks::write_home(uint64_t home_block, const Buffer& data) {
     cache_.erase(home_block, data.size() / kBlock);
-    return home_.write(home_block, {data.view()});
+    return home_.write(home_block, data);
 }
 
 // False: not in the cache, or not what was stored (then the disk is asked).

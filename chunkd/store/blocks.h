@@ -37,6 +37,14 @@ public:
     // While on, read() asks the disk for what is in the cache too.
     void bypass_cache(bool on) { bypass_cache_ = on; }
 
+    // The ranges that read() needs from the disk, and the same for read_unverified().
+    void add_ranges(const Chunk& chunk,
+                    uint32_t first,
+                    uint32_t end,
+                    ReadView view,
+                    std::vector<FileRange>& ranges) const;
+    void add_range(const Version& version, std::vector<FileRange>& ranges) const;
+
     // With no check at all. A version at home may be the first of several that follow each other.
     Status read_unverified(const Version& version, MutableView out);
     // False: it does not verify.

@@ -17,11 +17,11 @@ constexpr uint64_t kMaxRun = 256;
 Status Checkpoint::begin() {
     from_ = wal_.head();
     keys_.assign(chunks_.dirty().begin(), chunks_.dirty().end());
+    for (const ChunkKey& key : keys_) images_left_ += chunks_.in_memory(key)->overlay.size();
     return log_.vouch_for_log();
 }
 
-Status Checkpoint::carry_some(size_t most, bool* done, const Enough& enough) {
-    const std::pair start(next_key_, next_block_);
+std::vector<Checkpoint::Item> Checkpoint::next_items(size_t most) {
     std::vector<Item> items;
     while (next_key_ < keys_.size() && items.size() < most) {
         const Chunk* chunk = chunks_.in_memory(keys_[next_key_]);
@@ -31,6 +31,58 @@ Status Checkpoint::carry_some(size_t most, bool* done, const Enough& enough) {
             next_block_ = 0;
         }
     }
+    return items;
+}
+
+bool Checkpoint::prepare_carry(size_t most, const Task& retry) {
+    const std::pair start(next_key_, next_block_);
+    const std::vector<Item> items = next_items(most);
+    std::tie(next_key_, next_block_) = start;
+    std::vector<FileRange> ranges;
+    std::vector<Version*> in_log;
+    for (const Item& item : items) {
+        Chunk& chunk = *chunks_.in_memory(item.chunk);
+        if (const auto undo = chunk.undo.find(item.block); undo != chunk.undo.end()) {
+            for (const Undo& one : undo->second) blocks_.add_range(one.before, ranges);
+        }
+        if (item.carried) in_log.push_back(&chunk.overlay.at(item.block));
+    }
+    return load_images(in_log, std::move(ranges), retry);
+}
+
+// The images stay in memory: a slice may write only a few, and should not fetch the others again.
+bool Checkpoint::load_images(const std::vector<Version*>& images,
+                             std::vector<FileRange> more,
+                             const Task& retry) {
+    for (const Version* image : images) blocks_.add_range(*image, more);
+    if (!files_.fetch(more, IoPriority::user, retry)) return false;
+    for (Version* image : images) {
+        if (!image->image.empty()) continue;
+        Buffer bytes = Buffer::allocate(kBlock);
+        if (blocks_.read_unverified(*image, bytes.mutable_view()).is_ok()) image->image = bytes;
+    }
+    return true;
+}
+
+Result<bool> Checkpoint::prepare_finish(const Task& retry) {
+    std::vector<Version*> images;
+    for (Chunk* chunk : chunks_.in_memory()) {
+        for (auto& [block, list] : chunk->undo) {
+            for (Undo& undo : list) {
+                if (undo.before.kind == Version::Kind::image) images.push_back(&undo.before);
+            }
+        }
+        if (chunk->trash == 0) continue;
+        for (auto& [block, image] : chunk->overlay) images.push_back(&image);
+    }
+    // Once is enough, and an unreadable image must not be fetched for ever.
+    has_images_ = has_images_ || load_images(images, {}, retry);
+    return has_images_ ? index_.prepare(retry) : false;
+}
+
+Status Checkpoint::carry_some(size_t most, bool* done, const Enough& enough) {
+    const std::pair start(next_key_, next_block_);
+    std::vector<Item> items = next_items(most);
     LFS_ASSIGN(const bool all, carry(items, enough));
     // Written images have left the overlay, so gathering again finds only the others.
     if (!all) std::tie(next_key_, next_block_) = start;
@@ -106,6 +158,7 @@ Status Checkpoint::carry_run(const Item* items, size_t count) {
         chunk.set_home_sum(items[i].block, it->second.sum);
         chunk.overlay.erase(it);
         chunk.carried = true;
+        if (images_left_ > 0) --images_left_;
     }
     return ok_status();
 }
@@ -177,7 +230,8 @@ Status Checkpoint::finish() {
         return chunk && chunk->meta.commit_point < freed.by;
     });
     chunks_.trim(upto);
-    return index_.fill_ballast();
+    index_.fill_ballast_later();
+    return ok_status();
 }
 
 }  // namespace lumeofs::store

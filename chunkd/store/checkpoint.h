@@ -20,15 +20,22 @@ namespace lumeofs::store {
 
 class Checkpoint {
 public:
-    Checkpoint(Wal& wal,
+    Checkpoint(QueuedFiles& files,
+               Wal& wal,
                GroupCommit& log,
                ChunkTable& chunks,
                Blocks& blocks,
                Home& home,
                IndexWriter& index)
-        : wal_(wal), log_(log), chunks_(chunks), blocks_(blocks), home_(home), index_(index) {}
+        : files_(files),
+          wal_(wal),
+          log_(log),
+          chunks_(chunks),
+          blocks_(blocks),
+          home_(home),
+          index_(index) {}
 
-    // Each of these begins with everything submitted being durable (GroupCommit::flush).
+    // Each of these begins with everything submitted being queued (GroupCommit::flush).
     Status begin();
     // About `most` blocks, in the order of their places at home, so that what was written to many
     // small chunks in a row is one write again. *done: there are no more.
@@ -37,6 +44,10 @@ public:
     using Enough = std::function<bool(size_t)>;
     Status carry_some(size_t most, bool* done, const Enough& enough = {});
     Status finish();
+    // True if carry_some(most), or finish(), will not wait for the disk. Otherwise `retry` follows.
+    bool prepare_carry(size_t most, const Task& retry);
+    Result<bool> prepare_finish(const Task& retry);
+    uint64_t images_left() const { return images_left_; }  // at most
 
 private:
     struct Item {  // a block on its way home
@@ -46,6 +57,10 @@ private:
         bool carried = false;  // else a gap: nothing is there, zeros are written
     };
 
+    std::vector<Item> next_items(size_t most);
+    bool load_images(const std::vector<Version*>& images,
+                     std::vector<FileRange> more,
+                     const Task& retry);
     void gather(const Chunk& chunk, uint64_t upto, size_t most, std::vector<Item>& items);
     Result<bool> carry(std::vector<Item>& items, const Enough& enough = {});  // false: items remain
     Status carry_run(const Item* items, size_t count);
@@ -53,6 +68,7 @@ private:
     Status keep_undo(Chunk& chunk, uint32_t block, uint64_t home_block);
     Status keep_undo_images(uint64_t upto);
 
+    QueuedFiles& files_;
     Wal& wal_;
     GroupCommit& log_;
     ChunkTable& chunks_;
@@ -63,6 +79,8 @@ private:
     std::vector<ChunkKey> keys_;
     size_t next_key_ = 0;
     uint32_t next_block_ = 0;
+    uint64_t images_left_ = 0;
+    bool has_images_ = false;  // those that finish() reads
 };
 
 }  // namespace lumeofs::store

@@ -8,9 +8,10 @@
 namespace lumeofs::store {
 namespace {
 
-// A slice ends after so much time, or, where time stands still (simulation), after so many pieces.
-constexpr Nanos kSliceTime = 3 * kMillisecond;
-constexpr uint32_t kSlicePieces = 8;
+// Writes of users wait for at most one slice.
+constexpr Nanos kSliceTime = 20 * kMillisecond;
+constexpr size_t kSliceWritesMax = 512;
+constexpr uint32_t kSlicePieces = 32;
 constexpr size_t kPieceBlocks = 256;
 
 }  // namespace
@@ -20,7 +21,7 @@ uint64_t CheckpointSchedule::threshold() const {
 }
 
 void CheckpointSchedule::consider() {
-    if (slice_timer_.running() || !health_.ok() || loop_.now() < not_before_) return;
+    if (running() || !health_.ok() || lacks_space()) return;
     if (wal_.live_bytes() >= threshold()) return start();
     if (!age_timer_.running() && options_.checkpoint_age > 0) {
         age_timer_.start(options_.checkpoint_age, [this] { start(); });
@@ -28,39 +29,77 @@ void CheckpointSchedule::consider() {
 }
 
 void CheckpointSchedule::start() {
-    if (!slice_timer_.running()) slice_timer_.start(0, [this] { slice(); });
+    if (running()) return;
+    run_ = std::make_shared<char>();
+    slice_timer_.start(0, [this] { slice(); });
+}
+
+Task CheckpointSchedule::while_running(Task task) {
+    return [run = std::weak_ptr(run_), task = std::move(task)] {
+        if (!run.expired()) task();
+    };
+}
+
+void CheckpointSchedule::slice_after_writes(size_t writes) {
+    files_.queue().when_written(while_running([this, writes, began = loop_.now()] {
+        const Nanos took = std::max(loop_.now() - began, kMicrosecond);
+        const auto fitting = writes * static_cast<size_t>(kSliceTime) / static_cast<size_t>(took);
+        slice_writes_ =
+            std::clamp<size_t>(fitting, 1, std::min(2 * slice_writes_, kSliceWritesMax));
+        slice_timer_.start(0, [this] { slice(); });
+    }));
+}
+
+// Queues one slice. True: all is carried. False: the next slice is scheduled.
+Result<bool> CheckpointSchedule::carry(Checkpoint& checkpoint) {
+    // The log is cut only at the end, so the checkpoint must finish before the rest of it is used.
+    // Half of that rest is left for the next checkpoint.
+    const uint64_t live = wal_.live_bytes();
+    const uint64_t logged = live - std::min(live, std::exchange(live_at_slice_, live));
+    const uint64_t spare =
+        wal_.free_segments() - std::min(wal_.free_segments(), GroupCommit::kReserve);
+    owed_ += 2 * checkpoint.images_left() * logged / ((spare + 1) * wal_.segment_size());
+    size_t writes = 0;
+    const auto enough = [&](size_t images) {
+        owed_ -= std::min<uint64_t>(owed_, images);
+        writes += (images + 15) / 16;  // a long write costs as much as several short ones
+        return owed_ == 0 && writes >= slice_writes_;
+    };
+    bool done = false;
+    for (uint32_t pieces = 0; pieces < kSlicePieces && !done && !enough(0); ++pieces) {
+        if (!checkpoint.prepare_carry(kPieceBlocks, while_running([this] { slice(); })))
+            return false;
+        LFS_TRY(checkpoint.carry_some(kPieceBlocks, &done, enough));
+    }
+    if (!done) slice_after_writes(writes);
+    return done;
 }
 
 void CheckpointSchedule::slice() {
     if (!log_.flush().is_ok()) return;
     const Nanos before = loop_.now();
     auto checkpoint = std::exchange(under_way_, nullptr);
-    Status status;
-    if (!checkpoint) {
-        checkpoint = make_();
-        status = checkpoint->begin();
-        live_at_slice_ = wal_.live_bytes();
-    }
-    // Each write may cost a seek, so the time is checked after each. But above its threshold the
-    // log must not outgrow the checkpoint: a slice then writes at least as much as was logged.
-    const uint64_t live = wal_.live_bytes();
-    const uint64_t from = std::max(std::exchange(live_at_slice_, live), threshold());
-    uint64_t owed = std::min<uint64_t>((live - std::min(from, live)) / kBlock, kPieceBlocks);
-    const auto enough = [&](size_t written) {
-        owed -= std::min<uint64_t>(owed, written);
-        return owed == 0 && loop_.now() - before >= kSliceTime;
+    const auto advance = [&]() -> Result<bool> {
+        if (!checkpoint) {
+            checkpoint = make_();
+            LFS_TRY(checkpoint->begin());
+            live_at_slice_ = wal_.live_bytes();
+            owed_ = 0;
+        }
+        LFS_ASSIGN(const bool carried, carry(*checkpoint));
+        return carried ? checkpoint->prepare_finish(while_running([this] { slice(); })) : false;
     };
-    bool done = false;
-    for (uint32_t pieces = 0; status.is_ok() && pieces < kSlicePieces && !done && !enough(0);
-         ++pieces) {
-        status = checkpoint->carry_some(kPieceBlocks, &done, enough);
-    }
-    if (status.is_ok() && !done) {
+    const Result<bool> may_finish = advance();
+    if (may_finish.is_ok() && !*may_finish) {
         under_way_ = std::move(checkpoint);
-        start();
     } else {
-        if (status.is_ok()) status = checkpoint->finish();
-        if (!ended(status).is_ok()) return;
+        ignore(ended(may_finish.is_ok() ? checkpoint->finish() : may_finish.status()), "logged");
+        files_.queue().when_written(while_running([this] {
+            run_.reset();
+            if (wal_.last_synced() != finished_at_) consider();
+            ended_();
+        }));
+        finished_at_ = wal_.last_synced();
     }
     stats_.checkpoint_nanos_max =
         std::max(stats_.checkpoint_nanos_max, static_cast<uint64_t>(loop_.now() - before));
@@ -70,12 +109,15 @@ Status CheckpointSchedule::now() {
     LFS_TRY(log_.flush());
     slice_timer_.stop();
     under_way_.reset();
+    run_.reset();
+    loop_.post(ended_);
     auto checkpoint = make_();
     Status status = checkpoint->begin();
     for (bool done = false; status.is_ok() && !done;) {
         status = checkpoint->carry_some(4 * kPieceBlocks, &done);
     }
-    return ended(status.is_ok() ? checkpoint->finish() : status);
+    LFS_TRY(ended(status.is_ok() ? checkpoint->finish() : status));
+    return files_.block();
 }
 
 // No space for the index is no reason to stop: what is carried home stays there, the log is not
@@ -98,6 +140,7 @@ void CheckpointSchedule::stop() {
     slice_timer_.stop();
     age_timer_.stop();
     under_way_.reset();
+    run_.reset();
 }
 
 }  // namespace lumeofs::store

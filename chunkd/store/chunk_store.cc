@@ -45,24 +45,39 @@ Result<std::unique_ptr<ChunkStore>> ChunkStore::open(FileSystem& fs,
     LFS_TRY(check_options(options));
     std::unique_ptr<ChunkStore> store(new ChunkStore(fs, loop, std::move(options)));
     LFS_ASSIGN(auto claimed, claim_disks(fs, store->options_));
-    Status first_error;
     for (ClaimedDisk& item : claimed) {
         const auto number = static_cast<uint32_t>(store->disks_.size());
-        auto disk = std::make_unique<Disk>(
-            fs, loop, store->options_, number, std::move(item), store->stats_);
-        const Status status = disk->open();
-        if (status.code() == Errc::config) return status;  // of another release: no failed disk
-        if (!status.is_ok()) {
-            if (first_error.is_ok()) first_error = status;
-            disk->health().take_out(
-                status.code() == Errc::corrupt ? DiskState::damaged : DiskState::failed, status);
-        }
-        store->disks_.push_back(std::move(disk));
+        store->disks_.push_back(std::make_unique<Disk>(
+            fs, loop, store->options_, number, std::move(item), store->stats_));
     }
-    if (!store->usable()) return first_error;
+    store->due_.resize(claimed.size());
+    LFS_TRY(store->open_disks());
     store->drop_doubles();
     if (!store->usable()) return Status(Errc::io, "no usable disk is left");
     return store;
+}
+
+// All disks recover in parallel.
+Status ChunkStore::open_disks() {
+    std::vector<Result<bool>> lost(disks_.size(), false);
+    for (size_t i = 0; i < disks_.size(); ++i) {
+        const auto recover = [&result = lost[i], &disk = *disks_[i]] {
+            result = disk.recover();
+            return false;
+        };
+        disks_[i]->queue().workers().run(recover, [] {});
+    }
+    for (const auto& disk : disks_) disk->queue().workers().wait();
+    Status first_error;
+    for (size_t i = 0; i < disks_.size(); ++i) {
+        const Status status = lost[i].is_ok() ? disks_[i]->start(*lost[i]) : lost[i].status();
+        if (status.code() == Errc::config) return status;  // of another release: no failed disk
+        if (status.is_ok()) continue;
+        if (first_error.is_ok()) first_error = status;
+        disks_[i]->health().take_out(
+            status.code() == Errc::corrupt ? DiskState::damaged : DiskState::failed, status);
+    }
+    return usable() ? ok_status() : first_error;
 }
 
 Disk* ChunkStore::find(ChunkId chunk) const {
@@ -134,28 +149,74 @@ Status ChunkStore::write(WriteRecord record,
     return create(record, done);
 }
 
-// On the disk with the most room; one that refuses is no reason to do without the others.
-Status ChunkStore::create(const WriteRecord& record, const Done& done) {
-    std::vector<std::pair<uint64_t, Disk*>> candidates;
-    for (const auto& disk : disks_) {
-        if (!disk->health().ok()) continue;
-        candidates.emplace_back(disk->space().info().free_bytes, disk.get());
+// Disks with space, best first. They take turns in proportion to their free space, and one with
+// active streams lets others go ahead. A clone stays with its origin, whose blocks it can share.
+std::vector<Disk*> ChunkStore::disks_for_new(ChunkId origin) const {
+    std::vector<std::pair<std::tuple<bool, bool, bool, bool, double>, Disk*>> ranked;
+    for (size_t i = 0; i < disks_.size(); ++i) {
+        Disk* disk = disks_[i].get();
+        const uint64_t free = disk->space().info().free_bytes;
+        if (free == 0) continue;
+        const DiskLoad load = disk->load();
+        const auto busy = double(disk->streams());
+        const bool has_origin = origin && disk->chunks().has({0, origin});
+        ranked.push_back({{load.stalled,
+                           free < kChunkSize,
+                           !has_origin,
+                           load.slow,
+                           free < kChunkSize ? -double(free) : busy - due_[i]},
+                          disk});
     }
-    if (candidates.empty()) return Status(Errc::io, "no usable disk");
-    std::stable_sort(candidates.begin(), candidates.end(), [](const auto& a, const auto& b) {
-        return a.first > b.first;
-    });
-    std::stable_partition(candidates.begin(), candidates.end(), [&](const auto& one) {
-        return record.origin && one.first >= kChunkSize && one.second == find(record.origin);
-    });
+    std::ranges::stable_sort(ranked, {}, [](const auto& one) { return one.first; });
+    std::vector<Disk*> disks;
+    for (const auto& one : ranked) disks.push_back(one.second);
+    return disks;
+}
+
+// One disk that refuses is no reason to do without the others.
+Status ChunkStore::create(const WriteRecord& record, const Done& done) {
+    constexpr double kDueMax = 8;  // a disk that was passed over does not get all new chunks
+    if (!usable()) return Status(Errc::io, "no usable disk");
     Status result(Errc::nospc, "no disk has space for a new chunk");
-    for (const auto& [free, disk] : candidates) {
-        if (free == 0) break;
+    for (Disk* disk : disks_for_new(record.origin)) {
         result = disk->write(record, {}, done, nullptr);
-        if (result.code() != Errc::io && result.code() != Errc::nospc) break;
+        if (result.code() == Errc::io || result.code() == Errc::nospc) continue;
+        const double free = double(space().free_bytes) + 1;
+        for (size_t i = 0; i < disks_.size(); ++i) {
+            const double share = double(disks_[i]->space().info().free_bytes) / free;
+            due_[i] =
+                std::clamp(due_[i] + share - (disks_[i].get() == disk ? 1 : 0), -kDueMax, kDueMax);
+        }
+        break;
     }
     return result;
 }
+
+bool ChunkStore::prepare(const Access& access, const Task& retry) {
+    if (Disk* disk = find(access.chunk)) return disk->prepare(access, retry);
+    if (access.use != Access::Use::write) return true;
+    const std::vector<Disk*> disks = disks_for_new(access.origin);
+    return disks.empty() || disks.front()->prepare(access, retry);
+}
+
+DiskLoad ChunkStore::load(ChunkId chunk) const {
+    if (const Disk* disk = find(chunk)) return disk->load();
+    const std::vector<Disk*> disks = disks_for_new({});
+    return disks.empty() ? DiskLoad{} : disks.front()->load();
+}
+
+void ChunkStore::note_pause(Nanos pause) {
+    for (const auto& disk : disks_) disk->queue().note_pause(pause);
+}
+
+bool ChunkStore::await_durable(ChunkId chunk, Done done) {
+    Disk* disk = find(chunk);
+    if (disk == nullptr || disk->log().is_durable(chunk)) return false;
+    disk->log().wait(std::move(done));
+    return true;
+}
+
+bool ChunkStore::is_purging() const { return std::ranges::any_of(disks_, &Disk::is_purging); }
 
 void ChunkStore::note_commit(ChunkId chunk, const WriteName& commit_point) {
     if (Disk* disk = find(chunk)) disk->note_commit(chunk, commit_point);
@@ -375,6 +436,13 @@ bool ChunkStore::usable() const {
         disks_.begin(), disks_.end(), [](const auto& disk) { return disk->health().ok(); });
 }
 
+void ChunkStore::save_beside(const std::string& path, View bytes) {
+    for (size_t i = 0; i < disks_.size() && i < options_.dirs.size(); ++i) {
+        if (parent_dir(options_.dirs[i]) == parent_dir(path))
+            disks_[i]->files().save_hint(path, Bytes(bytes.begin(), bytes.end()));
+    }
+}
+
 StoreStats ChunkStore::stats() const {
     StoreStats now = stats_;
     for (const auto& disk : disks_) disk->add_up(now);
@@ -417,16 +485,9 @@ std::vector<BadBlock> ChunkStore::scrub(uint32_t max_blocks) {
     uint32_t looked_at = 0;
     for (size_t tried = 0; tried <= disks_.size() && looked_at < max_blocks; ++tried) {
         if (scrub_disk_ >= disks_.size()) break;
-        bool round_done = !disks_[scrub_disk_]->health().ok();
-        if (!round_done) {
-            round_done = disks_[scrub_disk_]->scrub().go_on(max_blocks, &looked_at, out);
-        }
-        if (round_done) ++scrub_disk_;
+        if (disks_[scrub_disk_]->scrub().go_on(max_blocks, &looked_at, out)) ++scrub_disk_;
     }
-    if (scrub_disk_ >= disks_.size()) {
-        scrub_disk_ = 0;
-        ++scrub_rounds_;
-    }
+    if (scrub_disk_ >= disks_.size()) scrub_disk_ = 0;
     return out;
 }
 
@@ -440,13 +501,18 @@ void ChunkStore::scrub_anew() {
     for (const auto& disk : disks_) disk->scrub().begin_anew();
 }
 
-uint64_t ChunkStore::scrubbed_chunks() const {
-    uint64_t count = 0;
-    for (const auto& disk : disks_) count += disk->scrub().chunks_begun();
-    return count;
+void ChunkStore::scrub_step(size_t disk,
+                            bool remember,
+                            const std::function<void(const ScrubProgress&)>& done) {
+    if (remember) disks_[disk]->scrub().save_position();
+    disks_[disk]->scrub().step(done);
 }
 
-uint64_t ChunkStore::scrub_rounds() const { return scrub_rounds_; }
+uint64_t ChunkStore::scrub_rounds() const {
+    uint64_t rounds = UINT64_MAX;
+    for (const auto& disk : disks_) rounds = std::min(rounds, disk->scrub().rounds());
+    return rounds;
+}
 
 std::vector<BadBlock> ChunkStore::quarantine() const {
     std::vector<BadBlock> out;

@@ -15,8 +15,9 @@
 // Errc::corrupt, never zeros. A failed sync or write takes the disk out (I3): its chunks answer
 // Errc::io, other disks go on.
 //
-// single-thread: the chunkd loop. FileSystem calls block. No callback runs inside the call that was
-// given it.
+// Each disk has a queue (common/env/queued_files.h). A call that follows prepare() in the same task
+// does not wait for the disk; other calls may. single-thread: the chunkd loop. No callback runs
+// inside the call that was given it, except that of scrub_step().
 #pragma once
 
 #include <functional>
@@ -51,8 +52,8 @@ struct StoreOptions {
     uint64_t reserve_min_bytes = uint64_t{64} << 20;
     uint64_t home_file_size = uint64_t{1} << 30;
     uint64_t home_step = uint64_t{64} << 20;  // a home file grows by this
-    // Fresh home space kept written ahead, in idle time, so that direct writes into it need no sync
-    // of their own; 0 = never.
+    // Fresh home space kept written ahead, in idle time, so that direct writes into it are cheap
+    // to sync; 0 = never.
     uint64_t fill_ahead = uint64_t{128} << 20;
     uint64_t direct_min = 64 * 1024;             // shorter runs of fresh blocks go through the log
     uint64_t cache_bytes = uint64_t{128} << 20;  // clean block tables and log images kept in memory
@@ -70,6 +71,7 @@ using Done = std::function<void(const Status&)>;
 // mounted nothing may be written.
 std::vector<std::string> mounted_dirs(FileSystem& fs, const std::vector<std::string>& dirs);
 
+// ChunkStore is large on purpose: it is the store's only interface, and mostly forwards to a disk.
 class ChunkStore {
 public:
     // Locks the directories (busy: another process has one), checks who they belong to, replays the
@@ -87,6 +89,12 @@ public:
     ~ChunkStore();
     ChunkStore(const ChunkStore&) = delete;
     ChunkStore& operator=(const ChunkStore&) = delete;
+
+    // True: the access can be made now. False: `retry` runs later, and must ask again before it
+    // returns. The chunk may have changed by then.
+    bool prepare(const Access& access, const Task& retry);
+    DiskLoad load(ChunkId chunk) const;  // of its disk, or of the one that would get it
+    void note_pause(Nanos pause);        // the process did not run: all disks were that slow
 
     // --- changes --------------------------------------------------------------------------------
     // Admits a record or refuses it at once. Not ok: nothing has happened and `done` is never
@@ -112,6 +120,9 @@ public:
     Result<uint32_t> purge_trash(Nanos before, uint32_t max, Done done);
     // Writes and syncs at once what waits for the end of the batch; the callbacks run posted.
     Status flush();
+    // False, and `done` is not called, if all records of the chunk are durable already.
+    bool await_durable(ChunkId chunk, Done done);
+    bool is_purging() const;
 
     // --- repair and catch-up --------------------------------------------------------------------
     // Whole blocks read elsewhere when `as_of` was the newest record applied there. A block that a
@@ -176,6 +187,8 @@ public:
     std::vector<DiskInfo> disks() const;
     DiskSpaceInfo space() const;  // of all usable disks
     bool usable() const;          // at least one disk is ok
+    // Queues the replacement of a small file beside a disk's directory. Errors are ignored.
+    void save_beside(const std::string& path, View bytes);
     StoreStats stats() const;
     const DiskIo& reads(size_t disk) const;
     const DiskIo& writes(size_t disk) const;
@@ -186,8 +199,11 @@ public:
     // when all were seen: then scrub_rounds() rises.
     std::vector<BadBlock> scrub(uint32_t max_blocks);
     uint64_t scrub_rounds() const;
-    uint64_t scrubbed_chunks() const;  // ever
-    void scrub_anew();                 // the round begins again
+    void scrub_anew();  // the round begins again
+    // The same in the background, for one disk. `remember`: a restart resumes from here.
+    void scrub_step(size_t disk,
+                    bool remember,
+                    const std::function<void(const ScrubProgress&)>& done);
     // Reads what the index has of the chunk, and no data. Returns the blocks whose table is lost.
     // not_found: its own record is damaged, and the copy is gone.
     Result<std::vector<uint32_t>> check_tables(ChunkId chunk);
@@ -207,6 +223,8 @@ private:
     Disk* find(ChunkId chunk) const;
     Status absent(ChunkId chunk) const;
     Status create(const WriteRecord& record, const Done& done);
+    std::vector<Disk*> disks_for_new(ChunkId origin) const;
+    Status open_disks();
     void drop_doubles();
     Result<Disk*> usable_disk_of(ChunkId chunk) const;
 
@@ -215,7 +233,7 @@ private:
     StoreOptions options_;
     StoreStats stats_;  // of all disks
     std::vector<std::unique_ptr<Disk>> disks_;
-    uint64_t scrub_rounds_ = 0;
+    std::vector<double> due_;  // by disk: its share of the new chunks, less those that it got
     uint32_t scrub_disk_ = 0;
 };
 

@@ -83,6 +83,19 @@ Status ChunkTable::load_pages(Chunk& chunk, uint32_t first_block, uint32_t end_b
     return ok_status();
 }
 
+std::vector<FileRange> ChunkTable::unloaded(const ChunkKey& key,
+                                            uint32_t first_block,
+                                            uint32_t end_block) const {
+    std::vector<FileRange> ranges;
+    const Entry* entry = find(key);
+    if (entry && !entry->chunk) index_.add_range(entry->meta_at, ranges);
+    if (!entry || !entry->chunk || first_block >= end_block) return ranges;
+    for (uint32_t page = first_block / kBlocksPerPage; page * kBlocksPerPage < end_block; ++page) {
+        if (!entry->chunk->pages[page]) index_.add_range(entry->chunk->page_at[page], ranges);
+    }
+    return ranges;
+}
+
 Result<uint32_t> ChunkTable::used_blocks(ChunkId id) {
     LFS_ASSIGN(Chunk* const chunk, load({0, id}));
     uint32_t blocks = 0;
@@ -137,7 +150,7 @@ void ChunkTable::trim(uint64_t carried) {
         entry->last = entry->summary();
         entry->chunk.reset();
     }
-    while (images_.size() * kBlock > cache_bytes_ / 2) {
+    while (images_.size() * kBlock > cache_bytes_ / 2 && images_.front().batch <= logged_) {
         const Image image = images_.front();
         images_.pop_front();
         Chunk* chunk = in_memory(image.key);
@@ -389,6 +402,24 @@ void ChunkTable::append_directory() {
         }
     }
     close();
+}
+
+Result<std::vector<FileRange>> ChunkTable::unloaded_owners(uint32_t file) {
+    std::set<ChunkId> ids;
+    LFS_TRY(index_.visit_file(file, [&ids](const IndexLog::Record& record) {
+        if (record.kind == IndexKind::page) ids.emplace(record.key);
+        return ok_status();
+    }));
+    std::vector<FileRange> ranges;
+    const auto add = [&](const Entry* entry) {
+        if (entry && !entry->chunk && entry->meta_at.file != file && ranges.size() < kMovesMin)
+            index_.add_range(entry->meta_at, ranges);
+    };
+    for (const ChunkId id : ids) add(find({0, id}));
+    for (const auto& [key, entry] : trash_) {
+        if (ids.contains(key.id)) add(&entry);
+    }
+    return ranges;
 }
 
 Status ChunkTable::move_out_of(uint32_t file) {

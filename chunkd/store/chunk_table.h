@@ -29,11 +29,16 @@ public:
     Result<Chunk*> load(const ChunkKey& key);
     Status load_pages(Chunk& chunk, uint32_t first_block, uint32_t end_block);
     Result<uint32_t> used_blocks(ChunkId id);
+    // The ranges that load() would read, or else load_pages().
+    std::vector<FileRange> unloaded(const ChunkKey& key,
+                                    uint32_t first_block,
+                                    uint32_t end_block) const;
     Chunk* in_memory(const ChunkKey& key);  // or null
     Chunk* create(ChunkId id, Epoch epoch);
     void mark_dirty(const Chunk& chunk) { dirty_.insert(chunk.key()); }
     // The log will hold these images; their bytes stay in memory while there is room.
     void keep_images(const Chunk& chunk, const Run& run, uint64_t batch);
+    void note_logged(uint64_t batch) { logged_ = batch; }  // later images are only in memory
 
     // --- trash ----------------------------------------------------------------------------------
     uint64_t next_trash() const { return next_trash_; }
@@ -77,6 +82,8 @@ public:
     // Marks what is in force in an index file as changed, so that this checkpoint and the next ones
     // write it elsewhere and the file can go.
     Status move_out_of(uint32_t file);
+    Result<std::vector<FileRange>> unloaded_owners(
+        uint32_t file);  // that it reads from other files
 
 private:
     using Entries = std::map<ChunkKey, Entry>;
@@ -109,6 +116,7 @@ private:
     std::deque<Image> images_;     // with their bytes, oldest first
     uint64_t loads_ = 0;           // since the last trim
     uint64_t cached_bytes_ = 0;
+    uint64_t logged_ = 0;
     uint32_t losses_ = 0;
     bool lost_pages_ = false;
 };

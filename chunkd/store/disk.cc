@@ -17,6 +17,7 @@ namespace {
 constexpr Nanos kBackgroundPeriod = 20 * kMillisecond;
 constexpr Nanos kIdleAfter = 200 * kMillisecond;
 constexpr Nanos kWitnessDelay = kSecond / 2;
+constexpr size_t kPurgesAtOnce = 256;
 
 Status check_range(uint64_t offset, uint64_t length, uint64_t length_max) {
     if (length > length_max || offset > kChunkSize || length > kChunkSize - offset) {
@@ -46,51 +47,60 @@ Disk::Disk(FileSystem& fs,
            uint32_t number,
            ClaimedDisk claimed,
            StoreStats& stats)
-    : fs_(fs),
+    : fs_(fs,
+          loop,
+          claimed.identity.dir,
+          {[this](const Status& why) { health_.take_out(DiskState::failed, why); },
+           [this] { headroom_.wake(); }}),
       loop_(loop),
       options_(options),
       claimed_(std::move(claimed)),
       stats_(stats),
       health_(number, claimed_.identity.dir, [this](const Status& why) { stop(why); }),
-      wal_(fs,
+      wal_(fs_,
            claimed_.identity.dir + "/wal",
            claimed_.identity.uuid_low,
            options.wal_segment_size,
            options.wal_max_size),
-      home_(fs,
+      home_(fs_,
             {claimed_.identity.dir,
              options.home_file_size,
              options.home_step,
              options.fill_ahead,
              [this] { return space_.growing_room(); }}),
-      index_(fs,
+      index_(fs_,
              claimed_.identity.dir + "/index",
              claimed_.identity.uuid_high,
              claimed_.identity.uuid_low),
-      witness_(fs, claimed_.identity.dir, claimed_.identity.uuid_low),
+      witness_(fs_, claimed_.identity.dir, claimed_.identity.uuid_low),
       space_(fs, loop_, options, health_, home_, wal_),
       chunks_(health_, index_, options.cache_bytes),
       bad_blocks_(loop_, options, health_, stats),
       blocks_(health_, wal_, home_, bad_blocks_, options.read_cache_bytes),
-      scrub_(health_, chunks_, blocks_),
-      log_(loop_, health_, wal_, home_, chunks_, stats, [this] { written(); }),
-      index_writer_(fs, health_, index_, chunks_, home_),
-      checkpoints_(loop_,
-                   options,
-                   health_,
-                   wal_,
-                   log_,
-                   stats,
-                   [this] {
-                       return std::make_unique<Checkpoint>(
-                           wal_, log_, chunks_, blocks_, home_, index_writer_);
-                   }),
+      prefetch_(loop_, fs_, health_, chunks_, blocks_, home_),
+      scrub_(fs_, health_, chunks_, blocks_, prefetch_),
+      log_(loop_, fs_.queue(), health_, wal_, home_, chunks_, stats, [this] { written(); }),
+      index_writer_(fs_, health_, index_, chunks_, home_),
+      checkpoints_(
+          loop_,
+          fs_,
+          options,
+          health_,
+          wal_,
+          log_,
+          stats,
+          [this] {
+              return std::make_unique<Checkpoint>(
+                  fs_, wal_, log_, chunks_, blocks_, home_, index_writer_);
+          },
+          [this] { headroom_.wake(); }),
+      headroom_(loop_, fs_, health_, wal_, home_, log_, checkpoints_),
       background_timer_(loop),
       witness_timer_(loop) {}
 
 // --- start and end -------------------------------------------------------------------------------
 
-Status Disk::open() {
+Result<bool> Disk::recover() {
     LFS_TRY(claimed_.failure);
     LFS_TRY(witness_.open());
     LFS_TRY(wal_.open());
@@ -112,18 +122,24 @@ Status Disk::open() {
     }
     if (found.code() != Errc::not_found) LFS_TRY(found);
     if (std::exchange(identity.older, false)) LFS_TRY(write_identity(fs_, identity));
-    if (found.code() == Errc::not_found) {
-        LFS_TRY(wal_.start(WalHead{}, {}, 0));
-        LFS_TRY(index_writer_.write(wal_.head(), wal_.last_synced()));
-    } else {
-        LFS_ASSIGN(const bool lost, recovery.replay());
-        if (lost) LFS_TRY(note_loss());
-    }
+    scrub_.load_position();
+    if (found.is_ok()) return recovery.replay();
+    LFS_TRY(wal_.start(WalHead{}, {}, 0));
+    LFS_TRY(index_writer_.write(wal_.head(), wal_.last_synced()));
+    return false;
+}
+
+Status Disk::start(bool lost_data) {
+    Identity& identity = claimed_.identity;
+    if (lost_data) LFS_TRY(note_loss());
+    LFS_TRY(queue().drain());
     if (!std::exchange(identity.ready, true)) LFS_TRY(write_identity(fs_, identity));
     LFS_TRY(index_writer_.fill_ballast());
     const Status ready = wal_.make_ready(0, GroupCommit::kReserve + 2);
     if (ready.code() != Errc::nospc) LFS_TRY(ready);  // a full disk can still be read
     space_.warn_if_small();
+    log_.durable_batch();
+    fs_.start();
     last_write_ = loop_.now();
     checkpoints_.consider();
     arm_background();
@@ -135,6 +151,7 @@ void Disk::stop(const Status& why) {
     background_timer_.stop();
     witness_timer_.stop();
     log_.stop(health_.error());
+    queue().stop(why);
     loop_.post([this, why] {
         if (options_.on_disk_failed) options_.on_disk_failed(health_.disk(), why);
     });
@@ -158,7 +175,24 @@ Status Disk::note_loss() {
             health_.disk(),
             claimed_.identity.dir,
             chunks_.living());
-    return checkpoint_now();
+    LFS_TRY(checkpoint_now());
+    log_.durable_batch();
+    return ok_status();
+}
+
+bool Disk::prepare(const Access& access, const Task& retry) {
+    if (access.use != Access::Use::write) return prefetch_.prepare(access, retry);
+    // Space comes last: nobody can take it before the write. A background turn is for the write.
+    Access old_blocks = access;
+    old_blocks.priority = IoPriority::user;
+    if (access.priority == IoPriority::background) old_blocks.use = Access::Use::tables;
+    return prefetch_.prepare(old_blocks, retry) &&
+           (!health_.ok() || headroom_.prepare(access, retry));
+}
+
+DiskLoad Disk::load() const {
+    const DiskQueue& queue = fs_.queue();
+    return {queue.is_stalled(), queue.is_slow(), !queue.has_room_for_reads()};
 }
 
 // --- changes -------------------------------------------------------------------------------------
@@ -192,6 +226,7 @@ Status Disk::write(WriteRecord record, Payload payload, Done done, std::vector<u
     const Status planned = change.plan(record, payload, bad);
     space_.open_reserve(false);
     LFS_TRY(planned);
+    headroom_.note_write(record.chunk, record.offset, payload.data.size());
     stats_.write_bytes += payload.data.size();
     health_.writes.count(payload.data.size(), loop_.now());
     const bool whole = create || (record.kind == RecordKind::set_epoch && record.whole);
@@ -294,7 +329,13 @@ Status Disk::remove(ChunkId id, Done done) {
 
 Result<uint32_t> Disk::purge_trash(Nanos before, uint32_t max, Done done) {
     if (!health_.ok()) return health_.error();
-    const std::vector<ChunkKey> due = chunks_.removed_before(before, loop_.wall_now(), max);
+    std::vector<ChunkKey> due;
+    if (max > 0 && purging_.size() < kPurgesAtOnce && !queue().is_stalled()) {
+        const auto most = std::min<uint64_t>(max + purging_.size(), UINT32_MAX);
+        due = chunks_.removed_before(before, loop_.wall_now(), static_cast<uint32_t>(most));
+        std::erase_if(due, [this](const ChunkKey& key) { return purging_.contains(key); });
+        due.resize(std::min<size_t>(due.size(), max));
+    }
     // Space that was freed can be used after a checkpoint only.
     if ((home_.has_limbo() || !due.empty()) && is_pressed(space_.info())) checkpoints_.start();
     if (due.empty()) {
@@ -303,20 +344,37 @@ Result<uint32_t> Disk::purge_trash(Nanos before, uint32_t max, Done done) {
         });
         return uint32_t{0};
     }
-    // Batches that wait may hold images of these chunks.
-    LFS_TRY(log_.flush());
-    LFS_TRY(make_log_room(1024 * due.size(), true));
-    for (const ChunkKey& key : due) {
+    const Task purged =
+        [this, left = std::make_shared<size_t>(due.size()), done = std::move(done)] {
+            if (--*left > 0) return;
+            if (health_.ok()) return log_.wait(done);
+            if (done) loop_.post([done, why = health_.error()] { done(why); });
+        };
+    purging_.insert(due.begin(), due.end());
+    for (const ChunkKey& key : due) purge(key, purged);
+    return static_cast<uint32_t>(due.size());
+}
+
+// An entry that cannot be purged now stays for the next round.
+void Disk::purge(const ChunkKey& key, const Task& done) {
+    const Access tables{key.id, 0, kChunkSize, Access::Use::tables, IoPriority::background};
+    if (!prefetch_.prepare(
+            tables, [=, this] { purge(key, done); }, key.trash))
+        return;
+    purging_.erase(key);
+    // A batch that is still gathering may point to the chunk's images.
+    if (!log_.is_durable(key.id)) ignore(log_.flush(), "checked below");
+    if (health_.ok() && make_log_room(1024, true).is_ok()) {
         LogRecord record;
         record.change.kind = RecordKind::purge;
         record.change.chunk = key.id;
         record.aux = key.trash;
         log_.append(record);
-        LFS_ASSIGN(const auto units, chunks_.purge(key));
-        for (uint32_t unit : units) home_.free_to_limbo(unit);
+        log_.wait({});
+        const auto units = chunks_.purge(key);
+        for (size_t i = 0; units && i < units->size(); ++i) home_.free_to_limbo((*units)[i]);
     }
-    log_.wait(std::move(done));
-    return static_cast<uint32_t>(due.size());
+    done();
 }
 
 // --- reads ---------------------------------------------------------------------------------------
@@ -344,7 +402,6 @@ Result<BlockData> Disk::read(ChunkId id,
     out.data = Buffer::allocate(uint64_t{end - first} * kBlock);
     const Nanos began = loop_.now();
     LFS_TRY(blocks_.read(*chunk, first, view, out.data.mutable_view(), bad, &out));
-    health_.reads.times.add(loop_.now() - began, began);
     health_.reads.count(out.data.size(), began);
     ++stats_.reads;
     stats_.read_bytes += out.data.size();
@@ -420,14 +477,15 @@ void Disk::written() {
 
 Status Disk::flush() {
     LFS_TRY(log_.flush());
-    return bear_witness();
+    LFS_TRY(bear_witness());
+    scrub_.save_position();
+    return queue().is_stalled() ? Status(Errc::timeout, "the disk does not respond") : fs_.block();
 }
 
 // Says outside of the log how far it was synced.
 Status Disk::bear_witness() {
     if (!health_.ok()) return health_.error();
-    const Status noted = witness_.note(wal_.last_synced());
-    return noted.code() == Errc::nospc ? noted : health_.require(noted);  // it says less then
+    return health_.require(witness_.note(wal_.last_synced()));
 }
 
 void Disk::arm_background() {
@@ -438,11 +496,10 @@ void Disk::arm_background() {
 // Ballast, log segments and written home space are made ready while nobody waits.
 void Disk::background() {
     if (!health_.ok()) return;
-    if (loop_.now() - last_write_ < kIdleAfter) return arm_background();
-    if (!health_.check(index_writer_.fill_ballast()).is_ok()) return;
-    auto more = wal_.prepare(GroupCommit::kReserve + 1);
-    if (more.is_ok() && !*more) more = home_.fill_step();
-    if (health_.check(more.status()).is_ok() && *more) arm_background();
+    if (loop_.now() - last_write_ < kIdleAfter || queue().has_users() || queue().is_writing())
+        return arm_background();
+    index_writer_.fill_ballast_later();
+    if (headroom_.use_idle_time()) arm_background();
 }
 
 DiskInfo Disk::info() {
@@ -454,13 +511,15 @@ DiskInfo Disk::info() {
     info.space = space_.info();
     info.chunks = chunks_.living();
     info.trash = chunks_.in_trash();
-    if (health_.ok()) info.log = wal_.last_synced();
+    if (health_.ok()) info.log = log_.durable_batch();
+    info.slow = health_.ok() && queue().is_slow();
     return info;
 }
 
 void Disk::add_up(StoreStats& stats) const {
     stats.log_live_bytes += wal_.live_bytes();
     stats.home_syncs += home_.syncs();
+    stats.blocking_calls += fs_.blocking_calls();
     stats.cached_bytes += chunks_.cached_bytes();
 }
 

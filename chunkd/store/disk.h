@@ -4,7 +4,7 @@
 //
 // A change is planned (admission), its large fresh parts are written home, its record and images
 // join the next log batch (group_commit), and the state in memory changes at once (chunk_apply):
-// all inside write(). The end of the loop's batch makes it durable. A checkpoint carries images
+// all inside write(). The disk's queue makes it durable, in that order. A checkpoint carries images
 // home and writes the index later, and a start reads that and does again what the log has behind it
 // (recovery). The argument why a crash at any moment does no harm stands in the headers of these
 // four.
@@ -14,7 +14,7 @@
 #include <memory>
 #include <vector>
 
-#include "chunkd/store/checkpoint_schedule.h"
+#include "chunkd/store/headroom.h"
 #include "chunkd/store/identity.h"
 #include "chunkd/store/scrub.h"
 #include "chunkd/store/space.h"
@@ -36,9 +36,14 @@ public:
     Disk(const Disk&) = delete;
     Disk& operator=(const Disk&) = delete;
 
-    Status open();
+    // recover() may run on a worker while the loop waits. True: synced data is missing.
+    Result<bool> recover();
+    Status start(bool lost_data);
 
     // All of these as in ChunkStore.
+    bool prepare(const Access& access, const Task& retry);
+    DiskLoad load() const;
+    bool is_purging() const { return !purging_.empty(); }
     Status write(WriteRecord record, Payload payload, Done done, std::vector<uint32_t>* bad);
     Status rewrite(
         ChunkId chunk, const BlockData& blocks, const WriteName& as_of, uint64_t length, Done done);
@@ -63,6 +68,10 @@ public:
                                         bool reserved_too);
 
     ChunkTable& chunks() { return chunks_; }
+    QueuedFiles& files() { return fs_; }
+    size_t streams() { return headroom_.streams(); }
+    DiskQueue& queue() { return fs_.queue(); }
+    GroupCommit& log() { return log_; }
     Blocks& blocks() { return blocks_; }
     CheckpointSchedule& checkpoints() { return checkpoints_; }
     Health& health() { return health_; }
@@ -78,12 +87,13 @@ private:
     Status make_log_room(uint64_t bytes, bool may_use_reserve);
     Status move_out(ChunkId id, std::vector<uint32_t> chunk_units, bool may_use_reserve);
     Status submit(Admission& change, Done done);
+    void purge(const ChunkKey& key, const Task& done);
     void written();
     Status bear_witness();
     void arm_background();
     void background();
 
-    FileSystem& fs_;
+    QueuedFiles fs_;
     OwnLoop loop_;
     const StoreOptions& options_;
     ClaimedDisk claimed_;
@@ -98,10 +108,13 @@ private:
     ChunkTable chunks_;
     BadBlocks bad_blocks_;
     Blocks blocks_;
+    Prefetch prefetch_;
     Scrub scrub_;
     GroupCommit log_;
     IndexWriter index_writer_;
     CheckpointSchedule checkpoints_;
+    Headroom headroom_;
+    std::set<ChunkKey> purging_;  // their tables are being loaded
 
     Nanos last_write_ = 0;
     Timer background_timer_;

@@ -24,15 +24,31 @@ void answer(const std::vector<Done>& waiting, const Status& status) {
 // anything happened, and the log goes on in what it has, with one segment that is written and one
 // that comes next [20].
 Status GroupCommit::make_room(uint64_t bytes, bool may_use_reserve) {
+    const uint64_t wanted = segments_wanted(bytes, may_use_reserve);
+    if (wanted > wal_.free_segments()) return Status(Errc::busy, "the log is full");
+    return health_.check(wal_.make_ready(wanted, may_use_reserve ? 0 : kReserve + 2));
+}
+
+uint64_t GroupCommit::segments_wanted(uint64_t bytes, bool may_use_reserve) const {
     std::vector<uint64_t> sizes;
     for (const Batch& batch : batches_) {
         sizes.push_back(Wal::batch_bytes(batch.records.size(), batch.refs.size()));
     }
     sizes.push_back(Wal::batch_bytes(noted_.size() * kRecordBytes, 0));
     sizes.push_back(Wal::batch_bytes(kRecordBytes + bytes / 256 * 2, bytes / kBlock + 1));
-    const uint64_t wanted = wal_.segments_needed(sizes) + (may_use_reserve ? 1 : kReserve);
-    if (wanted > wal_.free_segments()) return Status(Errc::busy, "the log is full");
-    return health_.check(wal_.make_ready(wanted, may_use_reserve ? 0 : kReserve + 2));
+    return wal_.segments_needed(sizes) + (may_use_reserve ? 1 : kReserve);
+}
+
+uint64_t GroupCommit::gathered_bytes() const {
+    uint64_t bytes = 0;
+    for (const Batch& batch : batches_) bytes += batch.records.size() + batch.refs.size() * kBlock;
+    return bytes;
+}
+
+uint64_t GroupCommit::durable_batch() {
+    const bool is_idle = !queue_.is_writing() || planted_bug("store.queued_counts_as_synced");
+    if (is_idle && health_.ok()) durable_ = wal_.last_synced();
+    return durable_;
 }
 
 GroupCommit::Batch& GroupCommit::batch_for(uint64_t record_bytes, uint64_t images) {
@@ -56,6 +72,8 @@ uint64_t GroupCommit::append(const LogRecord& record,
     Batch& batch = batch_for(encoded.size(), record.images());
     batch.records.bytes(encoded.out());
     ++batch.record_count;
+    if (record.change.kind != RecordKind::commit_point)
+        unsynced_[record.change.chunk] = batch.number;
     batch.images.insert(batch.images.end(), images.begin(), images.end());
     for (const Run& run : record.runs) {
         if (!has_images(run.kind)) continue;
@@ -72,26 +90,38 @@ void GroupCommit::wait(Done done) {
 
 void GroupCommit::end_of_batch() {
     scheduled_ = false;
-    if (!health_.ok() || batches_.empty() || !health_.require(write()).is_ok()) return;
-    written_();
-    answer(std::exchange(waiting_, {}), ok_status());
+    if (queued_.empty()) ignore(flush(), "the waiters are told");
 }
 
 Status GroupCommit::flush() {
     if (!health_.ok()) return health_.error();
-    if (batches_.empty()) return ok_status();
-    LFS_TRY(health_.require(write()));
-    answer_later(ok_status());
+    if (batches_.empty() && waiting_.empty()) return ok_status();
+    if (!batches_.empty()) LFS_TRY(health_.require(write()));
+    queued_.push_back(std::exchange(waiting_, {}));
+    queue_.when_written([this, batch = wal_.head().number - 1, began = loop_.now()] {
+        if (health_.ok()) synced(batch, began);
+    });
     return ok_status();
 }
 
-void GroupCommit::answer_later(const Status& status) {
-    if (waiting_.empty()) return;
-    loop_.post([waiting = std::exchange(waiting_, {}), status] { answer(waiting, status); });
+void GroupCommit::synced(uint64_t batch, Nanos began) {
+    const Nanos took = loop_.now() - began;
+    health_.writes.times.add(took, loop_.now());
+    stats_.sync_nanos += static_cast<uint64_t>(took);
+    stats_.sync_nanos_max = std::max(stats_.sync_nanos_max, static_cast<uint64_t>(took));
+    durable_ = std::max(durable_, batch);
+    std::erase_if(unsynced_, [batch](const auto& chunk) { return chunk.second <= batch; });
+    const std::vector<Done> group = std::move(queued_.front());
+    queued_.pop_front();
+    written_();
+    if (queued_.empty()) ignore(flush(), "the waiters are told");
+    answer(group, ok_status());
 }
 
 void GroupCommit::stop(const Status& why) {
-    answer_later(why);
+    queued_.push_back(std::exchange(waiting_, {}));
+    for (std::vector<Done>& group : std::exchange(queued_, {}))
+        loop_.post([group = std::move(group), why] { answer(group, why); });
     batches_.clear();
 }
 
@@ -105,8 +135,7 @@ Status GroupCommit::write() {
         record.change.commit_point = chunk->meta.commit_point;
         append(record);
     }
-    const Nanos began = loop_.now();
-    if (!planted_bug("store.unwritten_space_unsynced")) LFS_TRY(home_.sync_uncovered());  // [16]
+    if (!planted_bug("store.unwritten_space_unsynced")) LFS_TRY(home_.sync_direct());  // [16]
     for (const Batch& batch : batches_) {
         LFS_ASSERT(batch.number == wal_.head().number);
         LFS_ASSIGN(WalPlace first_image,
@@ -116,13 +145,9 @@ Status GroupCommit::write() {
         stats_.log_bytes += Wal::batch_bytes(batch.records.size(), batch.refs.size());
     }
     batches_.clear();
-    const Nanos before = loop_.now();
+    chunks_.note_logged(wal_.head().number - 1);
     if (!planted_bug("store.ack_before_sync")) LFS_TRY(wal_.sync());
-    const auto took = static_cast<uint64_t>(loop_.now() - before);
-    health_.writes.times.add(before - began + static_cast<Nanos>(took), began);
     ++stats_.log_syncs;
-    stats_.sync_nanos += took;
-    stats_.sync_nanos_max = std::max(stats_.sync_nanos_max, took);
     return ok_status();
 }
 

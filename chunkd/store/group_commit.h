@@ -2,10 +2,10 @@
 // GroupCommit: the batches that are on their way into the log of one disk, and whoever waits for
 // them.
 //
-// What one batch of the loop submitted becomes one log write (several if it is very large) and one
-// sync; then everybody is answered in the order of submission. Crash argument: a log batch is
-// written after the direct data that it names; one sync of the log covers both, or the home files
-// are synced first (home.h) [16].
+// One group is in the disk's queue while the next gathers. A group is one log write (several if it
+// is very large) and one sync; then everybody is answered in the order of submission. Crash
+// argument: the direct data that a batch names is synced before the batch is written
+// [16 space that is not fresh].
 // single-thread: the chunkd loop.
 #pragma once
 
@@ -28,6 +28,7 @@ public:
 
     // `written`: called after each group, before its waiters.
     GroupCommit(Loop& loop,
+                DiskQueue& queue,
                 Health& health,
                 Wal& wal,
                 Home& home,
@@ -35,6 +36,7 @@ public:
                 StoreStats& stats,
                 std::function<void()> written)
         : loop_(loop),
+          queue_(queue),
           health_(health),
           wal_(wal),
           home_(home),
@@ -44,6 +46,11 @@ public:
 
     // Log space for a change with `bytes` of data. busy, nospc: a checkpoint may help.
     Status make_room(uint64_t bytes, bool may_use_reserve);
+    uint64_t segments_wanted(uint64_t bytes, bool may_use_reserve) const;  // free ones, by that
+    uint64_t gathered_bytes() const;
+    bool is_durable(ChunkId chunk) const { return !unsynced_.contains(chunk); }  // its records
+    // The newest batch that is known to be on the disk. Wal::last_synced() counts queued syncs too.
+    uint64_t durable_batch();
     // Returns the number of the log batch that the record will be in. `images` are of `chunk`.
     uint64_t append(const LogRecord& record,
                     const std::vector<Buffer>& images = {},
@@ -54,7 +61,7 @@ public:
     void note_commit(ChunkId chunk) { noted_.insert(chunk); }
     void forget_commit(ChunkId chunk) { noted_.erase(chunk); }
 
-    Status flush();            // now; the callbacks run posted
+    Status flush();            // queues the gathered group now
     Status vouch_for_log();    // everything written so far is known to be synced
     void stop(const Status&);  // the disk was taken out
 
@@ -75,9 +82,10 @@ private:
     void end_of_batch();
     Status write();
     void note_places(const Batch& batch, WalPlace first_image);
-    void answer_later(const Status& status);
+    void synced(uint64_t batch, Nanos began);
 
     Loop& loop_;
+    DiskQueue& queue_;
     Health& health_;
     Wal& wal_;
     Home& home_;
@@ -86,6 +94,9 @@ private:
     const std::function<void()> written_;
     std::vector<Batch> batches_;
     std::vector<Done> waiting_;
+    std::deque<std::vector<Done>> queued_;  // by group
+    std::map<ChunkId, uint64_t> unsynced_;  // the batch of its last record
+    uint64_t durable_ = 0;
     std::set<ChunkId> noted_;
     bool scheduled_ = false;
     uint64_t vouched_before_ = 0;  // the log batch that follows the newest one without records

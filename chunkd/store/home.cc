@@ -7,6 +7,7 @@
 #include <bit>
 #include <charconv>
 #include <numeric>
+#include <utility>
 
 #include "chunkd/store/index_format.h"
 #include "common/base/assert.h"
@@ -17,6 +18,7 @@ namespace {
 
 constexpr uint64_t kFillPiece = 1 << 20;
 constexpr uint64_t kFillAtOnce = 8 << 20;  // when a small direct write finds no written space
+constexpr uint32_t kLargeUnits = 33;       // larger than the writes that want written space
 
 bool bit(const std::vector<uint64_t>& map, uint32_t at) {
     return (map[at / 64] >> (at % 64) & 1) != 0;
@@ -32,9 +34,12 @@ Home::Home(FileSystem& fs, HomeOptions options)
     LFS_ASSERT(units_per_file_ > 0 && units_per_file_ % 64 == 0);
 }
 
+std::string Home::path_of(size_t index) const {
+    return fmt::format("{}/home/{:06}", options_.dir, index);
+}
+
 Result<std::unique_ptr<File>> Home::open_file(size_t index) {
-    const std::string path = fmt::format("{}/home/{:06}", options_.dir, index);
-    return fs_.open(path, {.create = true, .direct = true});
+    return fs_.open(path_of(index), {.create = true, .direct = true});
 }
 
 Status Home::open() {
@@ -53,7 +58,8 @@ Status Home::open() {
         LFS_ASSIGN(uint64_t size, state.file->size());
         state.units = static_cast<uint32_t>(std::min<uint64_t>(size / kUnitBytes, units_per_file_));
         total_units_ += state.units;
-        LFS_TRY(fill_holes(state, size));
+        if (state.file->may_have_holes()) LFS_TRY(fill_holes(state, size));
+        if (index + 2 >= count) dirty_files_.insert(index);  // its growth may not be durable
         files_.push_back(std::move(state));
     }
     resize_maps();
@@ -87,7 +93,9 @@ bool Home::written(uint32_t unit) const { return bit(written_, unit); }
 
 void Home::set_used(uint32_t unit, bool used) {
     LFS_ASSERT(exists(unit) && bit(used_, unit) != used);
+    if (used_[unit / 64] == 0) ++occupied_words_;
     used_[unit / 64] ^= uint64_t{1} << (unit % 64);
+    if (used_[unit / 64] == 0) --occupied_words_;
     dirty_pages_.insert(unit / kUnitsPerAllocPage);
     used_units_ += used ? 1 : uint64_t(-1);
     if (written(unit)) free_written_ += used ? uint64_t(-1) : 1;
@@ -134,18 +142,47 @@ void Home::forget_used() {
     }
 }
 
+Status Home::add_file() {
+    FileState state;
+    LFS_ASSIGN(state.file, open_file(files_.size()));
+    LFS_TRY(state.file->sync());
+    LFS_TRY(fs_.sync_dir(options_.dir + "/home"));
+    files_.push_back(std::move(state));
+    resize_maps();
+    return ok_status();
+}
+
+std::optional<Home::Growth> Home::plan_growth(uint64_t bytes) const {
+    const uint64_t words = total_units_ / 64;
+    const uint64_t in_runs = (words - std::min(words, occupied_words_)) * 64;
+    const uint64_t usable = bytes >= uint64_t{kLargeUnits} * kUnitBytes ? in_runs : free_units();
+    if (usable * kUnitBytes >= bytes + options_.step / 2) return std::nullopt;
+    // The last steps are taken on demand, when it is known which write may use the reserve.
+    if (options_.room() < 2 * options_.step + bytes) return std::nullopt;
+    const bool is_new = files_.empty() || files_.back().units >= units_per_file_;
+    const size_t file = files_.size() - (is_new ? 0 : 1);
+    if (file >= files_max_) return std::nullopt;
+    const uint64_t from = is_new ? 0 : files_.back().units;
+    const uint64_t units = std::min(options_.step / kUnitBytes, units_per_file_ - from);
+    return Growth{
+        file,
+        static_cast<uint32_t>(from + units),
+        {path_of(file), {.create = true, .direct = true}, from * kUnitBytes, units * kUnitBytes}};
+}
+
+Status Home::finish_growth(const Growth& growth) {
+    if (growth.file == files_.size()) LFS_TRY(add_file());
+    const uint32_t has = files_[growth.file].units;
+    return has >= growth.units ? ok_status() : grow_file(growth.file, growth.units - has);
+}
+
 // False: the disk has no room for it.
 Result<bool> Home::grow(uint32_t units_wanted) {
     const uint64_t room = options_.room() / kUnitBytes;
     if (room == 0) return false;
     if (files_.empty() || files_.back().units >= units_per_file_) {
         if (files_.size() >= files_max_) return false;
-        FileState state;
-        LFS_ASSIGN(state.file, open_file(files_.size()));
-        LFS_TRY(state.file->sync());
-        LFS_TRY(fs_.sync_dir(options_.dir + "/home"));
-        files_.push_back(std::move(state));
-        resize_maps();
+        LFS_TRY(add_file());
     }
     const uint64_t step = std::max<uint64_t>(options_.step / kUnitBytes, units_wanted);
     const uint64_t units = std::min({step, room, uint64_t{units_per_file_} - files_.back().units});
@@ -177,6 +214,19 @@ void Home::collect(std::vector<uint32_t>& out, uint32_t count, uint32_t from, bo
     }
 }
 
+// `from` if the units there are free, or else the next run of 64. A large write must not be
+// scattered over the gaps that small chunks have left.
+uint32_t Home::find_free_run(uint32_t from, uint32_t count) const {
+    uint32_t end = from;
+    while (end < from + count && exists(end) && !bit(used_, end)) ++end;
+    if (end == from + count || occupied_words_ >= total_units_ / 64) return from;
+    for (size_t seen = 0; seen < used_.size(); ++seen) {
+        const auto word = static_cast<uint32_t>((run_cursor_ / 64 + seen) % used_.size());
+        if (used_[word] == 0 && exists(word * 64 + 63)) return word * 64;
+    }
+    return from;
+}
+
 Result<std::vector<uint32_t>> Home::allocate(uint32_t count, uint32_t hint, bool direct) {
     while (free_units() < count) {
         LFS_ASSIGN(bool grown, grow(count));
@@ -184,7 +234,8 @@ Result<std::vector<uint32_t>> Home::allocate(uint32_t count, uint32_t hint, bool
     }
     std::vector<uint32_t> units;
     units.reserve(count);
-    uint32_t& cursor = direct ? cursor_ : image_cursor_;
+    const bool large = count >= kLargeUnits;
+    uint32_t& cursor = large ? run_cursor_ : direct ? cursor_ : image_cursor_;
     const uint32_t from = hint != kNoUnit ? hint + 1 : cursor;
     const uint64_t bytes = uint64_t{count} * kUnitBytes;
     const bool small = direct && bytes <= kFillPiece / 2;
@@ -195,7 +246,11 @@ Result<std::vector<uint32_t>> Home::allocate(uint32_t count, uint32_t hint, bool
             if (more == 0) break;
             filled += uint64_t{more} * kUnitBytes;
         }
-        LFS_TRY(sync_uncovered());
+        LFS_TRY(sync_all());
+    }
+    for (uint32_t next = from; large && units.size() < count; next = cursor = units.back() + 1) {
+        const auto taken = static_cast<uint32_t>(units.size()), more = std::min(count - taken, 64u);
+        collect(units, taken + more, find_free_run(next, more), false);
     }
     if (direct && free_written_ >= count) collect(units, count, from, true);
     collect(units, count, from, false);
@@ -276,6 +331,7 @@ bool Home::drop_other_owner(uint32_t unit) {
 
 Status Home::add_owner(uint32_t unit) {
     if (!exists(unit)) LFS_TRY(bring_back(unit));
+    dirty_files_.insert(unit / units_per_file_);
     bit(used_, unit) ? share(unit) : set_used(unit, true);
     return ok_status();
 }
@@ -289,26 +345,22 @@ uint64_t Home::contiguous(uint64_t home_block) const {
     return per_file - home_block % per_file;
 }
 
-Status Home::write(uint64_t home_block, const std::vector<View>& parts) {
-    uint64_t bytes = 0;
-    for (View part : parts) bytes += part.size();
+Status Home::write(uint64_t home_block, const Buffer& data) {
+    const uint64_t bytes = data.size();
     const auto first_unit = static_cast<uint32_t>(home_block / kUnitBlocks);
     const auto last_unit = static_cast<uint32_t>((home_block + bytes / kBlock - 1) / kUnitBlocks);
     LFS_ASSERT(exists(first_unit) && exists(last_unit) && bytes / kBlock <= contiguous(home_block));
     FileState& state = files_[first_unit / units_per_file_];
     const uint64_t offset = home_block % (uint64_t{units_per_file_} * kUnitBlocks) * kBlock;
-    LFS_TRY(state.file->write_vector_at(offset, parts));
-    state.dirty = true;
-    bool covered = state.file->durable_with_any_sync();
+    LFS_TRY(state.file->write_buffers(offset, {data}));
+    dirty_files_.insert(first_unit / units_per_file_);
     for (uint32_t unit = first_unit; unit <= last_unit; ++unit) {
         if (written(unit)) continue;
-        covered = false;
         const uint64_t start = uint64_t{unit} * kUnitBlocks;
         if (start >= home_block && start + kUnitBlocks <= home_block + bytes / kBlock) {
             state.became_written.push_back(unit);
         }
     }
-    state.uncovered = state.uncovered || !covered;
     return ok_status();
 }
 
@@ -323,45 +375,50 @@ Status Home::read(uint64_t home_block, MutableView into) {
     return ok_status();
 }
 
-Status Home::sync_file(FileState& state) {
+FileRange Home::range(uint64_t home_block) const {
+    if (!exists(static_cast<uint32_t>(home_block / kUnitBlocks))) return {};
+    const uint64_t per_file = uint64_t{units_per_file_} * kUnitBlocks;
+    return {files_[home_block / per_file].file.get(), home_block % per_file * kBlock, kBlock};
+}
+
+Status Home::sync_file(size_t index) {
+    FileState& state = files_[index];
     LFS_TRY(state.file->sync());
     ++syncs_;
-    state.dirty = false;
-    state.uncovered = false;
-    for (uint32_t unit : state.became_written) set_written(unit);
-    state.became_written.clear();
+    dirty_files_.erase(index);
+    state.has_direct = false;
+    for (uint32_t unit : std::exchange(state.became_written, {})) set_written(unit);
     return ok_status();
 }
 
-Status Home::sync_uncovered() {
-    for (FileState& state : files_) {
-        if (state.uncovered) LFS_TRY(sync_file(state));
+void Home::note_direct(uint64_t home_block) {
+    files_[home_block / kUnitBlocks / units_per_file_].has_direct = true;
+}
+
+Status Home::sync_direct() {
+    for (auto next = dirty_files_.begin(); next != dirty_files_.end();) {
+        const size_t index = *next++;
+        if (files_[index].has_direct) LFS_TRY(sync_file(index));
     }
     return ok_status();
 }
 
 Status Home::sync_all() {
-    for (FileState& state : files_) {
-        if (state.dirty) LFS_TRY(sync_file(state));
-    }
+    while (!dirty_files_.empty()) LFS_TRY(sync_file(*dirty_files_.begin()));
     return ok_status();
 }
 
-Status Home::sync_files() {
-    for (FileState& state : files_) LFS_TRY(sync_file(state));
-    return ok_status();
+uint64_t Home::bytes_to_fill() const {
+    const bool done = fill_credit_ == 0 || free_written_ * kUnitBytes >= options_.fill_ahead;
+    return done ? 0 : options_.fill_ahead;
 }
 
 Result<bool> Home::fill_step() {
-    if (fill_credit_ == 0 || free_written_ * kUnitBytes >= options_.fill_ahead) return false;
-    if (free_units() * kUnitBytes < options_.fill_ahead) {
-        LFS_ASSIGN(bool grown, grow(1));
-        if (!grown && free_units() <= free_written_) return false;
-    }
+    if (bytes_to_fill() == 0 || free_units() <= free_written_) return false;
     LFS_ASSIGN(uint32_t filled, fill_piece());
     if (filled == 0) return false;
     fill_credit_ -= std::min(fill_credit_, uint64_t{filled} * kUnitBytes);
-    LFS_TRY(sync_uncovered());
+    LFS_TRY(sync_all());
     return true;
 }
 
@@ -392,8 +449,7 @@ Result<uint32_t> Home::fill_piece() {
         zeros_ = Buffer::allocate(kFillPiece);
         std::memset(zeros_.mutable_data(), 0, kFillPiece);
     }
-    LFS_TRY(
-        write(uint64_t{unit} * kUnitBlocks, {zeros_.view().first(uint64_t{count} * kUnitBytes)}));
+    LFS_TRY(write(uint64_t{unit} * kUnitBlocks, zeros_.slice(0, uint64_t{count} * kUnitBytes)));
     fill_cursor_ = unit + count;
     return count;
 }
@@ -428,6 +484,21 @@ Bytes Home::encode_page(uint32_t page) const {
     return bytes;
 }
 
+// False: some of these 64 units are missing, so each needs its own decision.
+bool Home::restore_word(size_t word, uint64_t used, uint64_t written) {
+    const auto last = static_cast<uint32_t>(word * 64 + 63);
+    if (!exists(last) || last % units_per_file_ >= files_[last / units_per_file_].lost_from)
+        return false;
+    const auto ones = [](uint64_t bits) { return static_cast<uint64_t>(std::popcount(bits)); };
+    written |= written_[word];
+    used_units_ += ones(used) - ones(used_[word]);
+    free_written_ += ones(written & ~used) - ones(written_[word] & ~used_[word]);
+    occupied_words_ += uint64_t{used != 0} - uint64_t{used_[word] != 0};
+    used_[word] = used;
+    written_[word] = written;
+    return true;
+}
+
 Status Home::decode_page(uint32_t page, View bytes) {
     constexpr size_t kWords = kUnitsPerAllocPage / 64;
     const View others = bytes.subspan(std::min(bytes.size(), 2 * kWords * 8));
@@ -442,6 +513,10 @@ Status Home::decode_page(uint32_t page, View bytes) {
         const uint32_t unit = page * kUnitsPerAllocPage + at;
         const auto used_word = get_le<uint64_t>(bytes.data() + at / 64 * 8);
         const auto written_word = get_le<uint64_t>(bytes.data() + (kWords + at / 64) * 8);
+        if (at % 64 == 0 && restore_word(unit / 64, used_word, written_word)) {
+            at += 63;
+            continue;
+        }
         const bool is_used = (used_word >> (at % 64) & 1) != 0;
         const bool is_written = (written_word >> (at % 64) & 1) != 0;
         if (!exists(unit) && is_used) LFS_TRY(bring_back(unit));

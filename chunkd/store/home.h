@@ -5,9 +5,8 @@
 //
 // A unit is free, used, or in limbo: freed, but an index on disk or an undecided write may still
 // name it, so nobody may overwrite it before release_limbo(). *Written* units have been written
-// and synced once: a direct write into them is covered by any later sync of the disk (File::
-// durable_with_any_sync); into others (allocated, never written) only by a sync of the file
-// itself, because the conversion of the extent is metadata [16 space that is not fresh]. The
+// and synced once: a sync after a direct write into them needs no commit of the host's
+// journal, which makes it much cheaper. Durability does not depend on that. The
 // index stores which units are used and written, in pages of kUnitsPerAllocPage units.
 //
 // A unit may have several owners: a clone shares it with its origin. It is not written to then, nor
@@ -27,7 +26,7 @@
 #include "common/base/bytes.h"
 #include "common/base/ids.h"
 #include "common/base/result.h"
-#include "common/env/file_system.h"
+#include "common/env/queued_files.h"
 
 namespace lumeofs::store {
 
@@ -39,6 +38,7 @@ struct HomeOptions {
     std::function<uint64_t()> room;  // bytes of the file system that growing may take now
 };
 
+// Home is large on purpose: growth, allocation and sharing all update the same bitmaps.
 class Home {
 public:
     Home(FileSystem& fs, HomeOptions options);
@@ -79,14 +79,26 @@ public:
     void drop_owner(uint32_t unit);
     bool used(uint32_t unit) const;
 
-    Status write(uint64_t home_block, const std::vector<View>& parts);  // aligned, inside one file
+    Status write(uint64_t home_block, const Buffer& data);  // aligned, inside one file
     Status read(uint64_t home_block, MutableView into);
+    FileRange range(uint64_t home_block) const;  // of one block; no file if it does not exist
     // The number of blocks from home_block on that lie in one file.
     uint64_t contiguous(uint64_t home_block) const;
-    // Before a log batch that names direct writes: syncs the files that no other sync covers.
-    Status sync_uncovered();
-    Status sync_all();    // every file written to since its last sync
-    Status sync_files();  // every file: what another process may have left unsynced
+    // Before a log batch that names direct writes: syncs the files that have any.
+    void note_direct(uint64_t home_block);
+    Status sync_direct();
+    Status sync_all();  // every file written to since its last sync, maybe by an earlier process
+
+    // Growth outside the loop: the caller preallocates, and then calls finish_growth().
+    struct Growth {
+        size_t file = 0;
+        uint32_t units = 0;  // of the file afterwards
+        Allocation allocation;
+    };
+    // Nothing if a write of `bytes` leaves enough, or the disk is nearly full.
+    std::optional<Growth> plan_growth(uint64_t bytes) const;
+    Status finish_growth(const Growth& growth);
+    uint64_t bytes_to_fill() const;  // of free space that fill_step() wants
 
     // One piece of writing free unwritten space ahead; false if there is nothing to do.
     Result<bool> fill_step();
@@ -110,11 +122,14 @@ private:
         std::unique_ptr<File> file;
         uint32_t units = 0;               // grown so far
         uint32_t lost_from = UINT32_MAX;  // units from here on count as never written
-        bool dirty = false;
-        bool uncovered = false;
+        bool has_direct = false;
         std::vector<uint32_t> became_written;  // whole units written since the last sync
     };
 
+    std::string path_of(size_t index) const;
+    Status add_file();
+    uint32_t find_free_run(uint32_t from, uint32_t count) const;
+    bool restore_word(size_t word, uint64_t used, uint64_t written);
     Result<std::unique_ptr<File>> open_file(size_t index);
     Status fill_holes(FileState& state, uint64_t size);
     Status bring_back(uint32_t unit);
@@ -128,7 +143,7 @@ private:
     uint8_t other_owners(uint32_t unit) const;
     bool drop_other_owner(uint32_t unit);  // false: there is none
     void resize_maps();
-    Status sync_file(FileState& state);
+    Status sync_file(size_t index);
     void collect(std::vector<uint32_t>& out, uint32_t count, uint32_t from, bool written_only);
 
     FileSystem& fs_;
@@ -153,8 +168,11 @@ private:
     uint64_t total_units_ = 0;
     uint64_t used_units_ = 0;  // limbo included
     uint64_t free_written_ = 0;
+    uint64_t occupied_words_ = 0;  // of used_: the others are free runs of 64 units
+    std::set<size_t> dirty_files_;
     uint32_t cursor_ = 0;        // where the next direct write without a hint looks first
     uint32_t image_cursor_ = 0;  // and the next image
+    uint32_t run_cursor_ = 0;    // and the next large write
     Buffer zeros_;
     uint32_t fill_cursor_ = 0;
     // Bytes that fill_step() may still write. Only small direct writes earn more: a stream of large

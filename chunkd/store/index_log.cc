@@ -16,6 +16,8 @@ constexpr uint64_t kFileBytes = 16u << 20;
 constexpr uint64_t kSlackBytes = 8u << 20;  // below this nothing is cleaned
 constexpr uint64_t kSmallFileBytes = 1u << 20;
 constexpr uint64_t kGrowBytes = 256u << 10;
+// A large group is synced in pieces, or one long sync would look like a hung disk.
+constexpr uint64_t kSyncedPiece = 4u << 20;
 
 uint64_t record_sum(View header32, View body, uint64_t uuid) {
     const uint64_t body_sum = checksum_seeded(body, uuid);
@@ -218,6 +220,12 @@ uint64_t IndexLog::missing(bool new_file, uint64_t bytes) const {
     return (end - current.allocated + kGrowBytes - 1) / kGrowBytes * kGrowBytes;
 }
 
+Allocation IndexLog::plan(bool new_file, uint64_t bytes) const {
+    const uint64_t more = missing(new_file, bytes);
+    if (!new_file) return {path(current_), {}, files_.at(current_).allocated, more};
+    return {path(files_.rbegin()->first + 1), {.create = true, .truncate = true}, 0, more};
+}
+
 Status IndexLog::begin(bool new_file, uint64_t bytes) {
     const uint64_t more = missing(new_file, bytes);
     if (new_file) {
@@ -290,10 +298,13 @@ Status IndexLog::commit(const IndexCommit& commit) {
     }
     append(IndexKind::commit, 0, body.out());
     FileState& state = files_[current_];
-    LFS_TRY(state.file->write_at(group_start_, group_));
-    LFS_TRY(state.file->sync());
+    for (uint64_t at = 0; at < group_.size(); at += kSyncedPiece) {
+        const View piece = View(group_).subspan(at, std::min(kSyncedPiece, group_.size() - at));
+        LFS_TRY(state.file->write_at(group_start_ + at, piece));
+        LFS_TRY(state.file->sync());
+    }
     state.size = group_start_ + group_.size();
-    group_.clear();
+    group_ = Bytes();
     ++checkpoint_;
     return remove_empty_files();
 }
@@ -310,6 +321,17 @@ Status IndexLog::remove_empty_files() {
         it = files_.erase(it);
     }
     return removed ? fs_.sync_dir(dir_) : ok_status();
+}
+
+void IndexLog::add_range(const IndexPlace& place, std::vector<FileRange>& ranges) const {
+    const auto state = files_.find(place.file);
+    if (state != files_.end() && place.bytes != 0)
+        ranges.push_back({state->second.file.get(), place.offset, place.bytes});
+}
+
+FileRange IndexLog::whole_file(uint32_t file) const {
+    const FileState& state = files_.at(file);
+    return {state.file.get(), 0, state.size};
 }
 
 Result<Bytes> IndexLog::read(const IndexPlace& place, IndexKind kind, uint64_t key) {

@@ -14,7 +14,7 @@
 #include "chunkd/store/wal_format.h"
 #include "common/base/bytes.h"
 #include "common/base/result.h"
-#include "common/env/file_system.h"
+#include "common/env/queued_files.h"
 
 namespace lumeofs::store {
 
@@ -52,6 +52,7 @@ public:
     void keep_small(bool small) { small_ = small; }
     // Disk space that begin() would take.
     uint64_t missing(bool new_file, uint64_t bytes) const;
+    Allocation plan(bool new_file, uint64_t bytes) const;  // the same, with its place
     // Takes disk space for a group of `bytes` first: nospc, and nothing has changed.
     Status begin(bool new_file, uint64_t bytes);
     IndexPlace append(IndexKind kind, uint64_t key, View body);
@@ -60,6 +61,8 @@ public:
 
     // Reads one record and checks it against kind and key. corrupt.
     Result<Bytes> read(const IndexPlace& place, IndexKind kind, uint64_t key);
+    void add_range(const IndexPlace& place, std::vector<FileRange>& ranges) const;
+    FileRange whole_file(uint32_t file) const;
 
     // The file worth being emptied, or false: most of the index is out of force and it is not the
     // current one. visit_file shows its meta and page records.

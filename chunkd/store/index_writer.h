@@ -18,8 +18,9 @@ namespace lumeofs::store {
 
 class IndexWriter {
 public:
-    IndexWriter(FileSystem& fs, Health& health, IndexLog& index, ChunkTable& chunks, Home& home)
-        : health_(health),
+    IndexWriter(QueuedFiles& fs, Health& health, IndexLog& index, ChunkTable& chunks, Home& home)
+        : files_(fs),
+          health_(health),
           index_(index),
           chunks_(chunks),
           home_(home),
@@ -27,19 +28,27 @@ public:
 
     Status open() { return ballast_.open(); }
     Status fill_ballast();
+    void fill_ballast_later();
+    // True if write() will not wait for the disk. Otherwise `retry` runs when it has got further.
+    Result<bool> prepare(const Task& retry);
     // All that the chunks and home space have changed is in force when this returns. nospc: nothing
     // has happened.
     Status write(const WalHead& replay_from, uint64_t synced_upto);
 
 private:
     uint64_t bytes_of_whole() const;
+    uint64_t bytes_of_group(bool new_file) const;
+    uint64_t ballast_bytes() const;
     Status begin(bool new_file, uint64_t bytes);
 
+    QueuedFiles& files_;
     Health& health_;
     IndexLog& index_;
     ChunkTable& chunks_;
     Home& home_;
     Ballast ballast_;
+    bool filling_ballast_ = false;
+    bool has_moved_ = false, has_reserved_ = false;  // by prepare(), for the next write()
 };
 
 }  // namespace lumeofs::store

@@ -102,9 +102,9 @@ Result<bool> Recovery::replay() {
     }
     chain.resize(good);
     LFS_TRY(wal_.start(from, chain, synced_upto));
-    LFS_TRY(home_.sync_files());
     lost_ = lost_ || synced_upto >= from.number + good;
     LFS_TRY(settle_units());
+    LFS_TRY(home_.sync_all());
     return lost_;
 }
 

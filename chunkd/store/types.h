@@ -17,6 +17,7 @@
 #include "common/base/ids.h"
 #include "common/base/limits.h"
 #include "common/base/rate.h"
+#include "common/env/disk_queue.h"
 
 namespace lumeofs::store {
 
@@ -134,6 +135,35 @@ enum class ReadView : uint8_t {
     committed,  // as if no record after the commit point had been applied [41]
 };
 
+// An intended use of a chunk: see ChunkStore::prepare().
+struct Access {
+    enum class Use : uint8_t {
+        tables,  // its metadata, and the checksums and extents of the range
+        read,
+        verify,  // read_from_disk()
+        change,  // of the range, without new space
+        write,   // data or a reservation; may create the chunk
+    };
+    ChunkId chunk;
+    uint64_t offset = 0;
+    uint64_t length = 0;
+    Use use = Use::tables;
+    IoPriority priority = IoPriority::user;
+    ReadView view = ReadView::newest;
+    ChunkId origin = {};  // WriteRecord::origin
+};
+
+struct DiskLoad {
+    bool stalled = false;  // a call has not returned for seconds
+    bool slow = false;     // it keeps stalling
+    bool crowded = false;  // too many reads wait
+};
+
+struct ScrubProgress {
+    uint32_t blocks = 0, chunks = 0, bad_blocks = 0;
+    bool round_done = false;
+};
+
 // Blocks as read: whole blocks that cover the range asked for. Every block's salted checksum
 // matched on this very read.
 struct BlockData {
@@ -175,6 +205,7 @@ struct DiskInfo {
     uint64_t chunks = 0;
     uint64_t trash = 0;  // removed chunks that keep their space
     uint64_t log = 0;    // number of the newest batch that was synced; 0 if it is not ok
+    bool slow = false;
 };
 
 // The work of a disk in one direction. The time of writes is that of a batch with its sync.
@@ -228,6 +259,7 @@ struct StoreStats {
     uint64_t checkpoints = 0;
     uint64_t checkpoint_nanos_max = 0;  // longest slice
     uint64_t bad_blocks_seen = 0;
+    uint64_t blocking_calls = 0;  // disk calls on the loop, since opening
     uint64_t log_live_bytes = 0;  // now
     uint64_t cached_bytes = 0;    // now: block tables and log images in memory
 };

@@ -83,7 +83,7 @@ Status Wal::fill_slot(File& file, bool fill) {
         std::memset(zeros.mutable_data(), 0, zeros.size());
         for (uint64_t at = 0; at < segment_size_; at += zeros.size()) {
             const uint64_t count = std::min<uint64_t>(zeros.size(), segment_size_ - at);
-            LFS_TRY(file.write_at(at, zeros.view().first(count)));
+            LFS_TRY(file.write_buffers(at, {zeros.slice(0, count)}));
         }
     }
     return file.sync();
@@ -106,12 +106,13 @@ uint64_t Wal::ready() const {
         std::count_if(slots_.begin(), slots_.end(), [](const Slot& slot) { return !slot.live; }));
 }
 
-Result<bool> Wal::prepare(uint64_t count) {
-    if (ready() >= count || (slots_.size() + 1) * segment_size_ > max_size_) return false;
-    auto made = make_slot(true);
-    if (made.code() == Errc::nospc) return false;
-    LFS_TRY(made.status());
-    return true;
+std::optional<Allocation> Wal::plan_segment(uint64_t count) const {
+    if (ready() >= count || (slots_.size() + 1) * segment_size_ > max_size_) return std::nullopt;
+    return Allocation{slot_path(slots_.size()), {.create = true, .direct = true}, 0, segment_size_};
+}
+
+Status Wal::add_segment(const Allocation& planned, bool fill) {
+    return planned.path == slot_path(slots_.size()) ? to_status(make_slot(fill)) : ok_status();
 }
 
 Status Wal::make_ready(uint64_t free, uint64_t all) {
@@ -285,10 +286,10 @@ Result<WalPlace> Wal::append(View records,
         batch_sum(header.mutable_view().first(kBatchHeaderBytes + records.size()), uuid_);
     put_le<uint64_t>(at + kBatchSumAt, sum);
 
-    std::vector<View> parts{header.view()};
-    for (const Buffer& image : images) parts.push_back(image.view());
+    std::vector<Buffer> parts{header};
+    parts.insert(parts.end(), images.begin(), images.end());
     Slot& slot = slots_[head_.place.slot];
-    LFS_TRY(slot.file->write_vector_at(head_.place.offset, parts));
+    LFS_TRY(slot.file->write_buffers(head_.place.offset, parts));
     unsynced_slots_.insert(head_.place.slot);
     slot.last_number = head_.number;
 
@@ -326,6 +327,11 @@ Status Wal::read_image(WalPlace place, MutableView into) const {
     LFS_ASSIGN(size_t got, read_twice(*slots_[place.slot].file, place.offset, into));
     if (got != into.size()) return Status(Errc::corrupt, "image behind the end of its segment");
     return ok_status();
+}
+
+FileRange Wal::image_range(WalPlace place) const {
+    if (place.slot >= slots_.size()) return {};
+    return {slots_[place.slot].file.get(), place.offset, kBlock};
 }
 
 uint64_t Wal::free_segments() const {

@@ -14,7 +14,7 @@
 #include "chunkd/store/wal_format.h"
 #include "common/base/bytes.h"
 #include "common/base/result.h"
-#include "common/env/file_system.h"
+#include "common/env/queued_files.h"
 
 namespace lumeofs::store {
 
@@ -56,12 +56,13 @@ public:
     void skip_to(uint64_t number);
     // Batches up to `number` are no longer needed.
     void cut(uint64_t number);
-    // Makes one segment ready ahead of need, written, if fewer than `count` are free. False:
-    // nothing to do, or no room.
-    Result<bool> prepare(uint64_t count);
     // Makes segments until `free` are free and there are `all` (or max_size is reached). nospc.
     Status make_ready(uint64_t free, uint64_t all);
     Status read_image(WalPlace place, MutableView into) const;
+    FileRange image_range(WalPlace place) const;  // no file if its segment is missing
+    // The space for the next segment, if fewer than `count` are free and the log may grow.
+    std::optional<Allocation> plan_segment(uint64_t count) const;
+    Status add_segment(const Allocation& planned, bool fill);
 
     const WalHead& head() const { return head_; }
     uint64_t last_synced() const { return synced_; }

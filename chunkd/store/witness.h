@@ -25,7 +25,7 @@ public:
 
     Status open();
     uint64_t synced_upto() const { return synced_upto_; }
-    // Durable when it returns; nothing is written if it is known already.
+    // Queued behind that batch's sync; nothing is written if it is known already.
     Status note(uint64_t synced_upto);
 
 private:

@@ -39,6 +39,7 @@ Result<Found> read_disks(FileSystem& fs, const chunkd::ChunkdConfig& config) {
         store::ChunkStore* store = server.store();
         if (store == nullptr) return Status(Errc::noent, "it belongs to no cluster");
         Found found{store->chunk_count()};
+        store->scrub_anew();
         while (store->scrub_rounds() == 0) found.bad += store->scrub(kBlocksPerChunk).size();
         for (const store::DiskInfo& disk : store->disks()) {
             if (disk.state != store::DiskState::ok)

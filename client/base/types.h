@@ -239,6 +239,8 @@ struct ClientOptions {
     std::string volume;               // "" = that of the key, or else `default`
     std::string subdir;               // mount this directory as the root; "" or "/" = all
     std::string snapdir = ".snap";    // the name under which each directory has its snapshots
+    std::string zone;                 // reads prefer it; "" = that of a chunkd on this host, if any
+    std::function<bool(const std::string& address)> is_local;  // unset: no server is
     uint64_t read_ahead_max = uint64_t{16} << 20;
     uint64_t clone_min = uint64_t{4} << 20;  // copy_file_range is quicker to copy fewer bytes
     uint64_t dirty_limit = kClientDirtyBytesMax;

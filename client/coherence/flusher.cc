@@ -16,7 +16,8 @@
 namespace lumeofs::client {
 namespace {
 
-constexpr size_t kPiecesInFlight = 8;
+constexpr size_t kPiecesInFlight = 8;  // of those that are not full
+constexpr size_t kFullPiecesInFlight = 64;
 constexpr Nanos kAllocateAgain = 100 * kMillisecond;
 constexpr Nanos kFlushMargin = 1 * kSecond;  // a flush takes time: begin before kDirtyAgeMax
 
@@ -123,9 +124,11 @@ void Flusher::pump(const InodePtr& at) {
 
 void Flusher::send_pieces(const InodePtr& inode, uint64_t target) {
     if (!inode->unwritten.parked.empty() && !inode->unwritten.allocating) allocate(inode);
-    while (inode->unwritten.buffer.pieces_in_flight() < kPiecesInFlight) {
-        auto piece = inode->unwritten.buffer.take_full();
-        if (!piece && target > 0) piece = inode->unwritten.buffer.take_any(target);
+    WriteBuffer& buffer = inode->unwritten.buffer;
+    while (buffer.pieces_in_flight() < kFullPiecesInFlight) {
+        auto piece = buffer.take_full();
+        if (!piece && target > 0 && buffer.short_in_flight() < kPiecesInFlight)
+            piece = buffer.take_any(target);
         if (!piece) return;
         send_piece(inode, *piece);
     }

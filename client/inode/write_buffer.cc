@@ -124,6 +124,18 @@ bool WriteBuffer::in_flight_overlaps(uint64_t offset, uint64_t length) const {
     return it->first + it->second.used > offset;
 }
 
+size_t WriteBuffer::short_in_flight() const {
+    return static_cast<size_t>(std::ranges::count_if(
+        in_flight_, [](const auto& piece) { return piece.second.used < kPieceBytes / 2; }));
+}
+
+bool WriteBuffer::is_saturated(uint64_t offset) const {
+    if (std::ssize(in_flight_) < kPiecesPerChunk) return false;
+    const uint64_t start = offset / kChunkSize * kChunkSize;
+    return std::distance(in_flight_.lower_bound(start),
+                         in_flight_.lower_bound(start + kChunkSize)) >= kPiecesPerChunk;
+}
+
 std::optional<WriteBuffer::Piece> WriteBuffer::take_full() {
     for (auto it = full_.begin(); it != full_.end();) {
         auto extent = waiting_.find(*it);
@@ -131,7 +143,7 @@ std::optional<WriteBuffer::Piece> WriteBuffer::take_full() {
             it = full_.erase(it);
             continue;
         }
-        if (in_flight_overlaps(extent->first, extent->second.used)) {
+        if (is_saturated(*it) || in_flight_overlaps(extent->first, extent->second.used)) {
             ++it;
             continue;
         }
@@ -145,7 +157,7 @@ std::optional<WriteBuffer::Piece> WriteBuffer::take_any(uint64_t target) {
     auto it = waiting_.lower_bound(taken_to_);
     for (size_t left = waiting_.size(); left > 0; --left, ++it) {
         if (it == waiting_.end()) it = waiting_.begin();
-        if (it->second.number > target) continue;
+        if (it->second.number > target || is_saturated(it->first)) continue;
         if (in_flight_overlaps(it->first, it->second.used) &&
             !planted_bug("client.overlapping_writes")) {
             continue;

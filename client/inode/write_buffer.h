@@ -27,6 +27,8 @@ namespace lumeofs::client {
 class WriteBuffer {
 public:
     static constexpr uint64_t kPieceBytes = uint64_t{1} << 20;
+    // In flight at once. The rest of a stream goes to the next chunk, and so to other disks.
+    static constexpr ptrdiff_t kPiecesPerChunk = 16;
 
     struct Piece {
         uint64_t offset = 0;  // in the file
@@ -53,6 +55,7 @@ public:
 
     bool empty() const { return waiting_.empty() && in_flight_.empty(); }
     size_t pieces_in_flight() const { return in_flight_.size(); }
+    size_t short_in_flight() const;
     // Nothing written up to the number `target` is left.
     bool clean_up_to(uint64_t target) const;
     uint64_t last_write() const { return last_write_; }  // number of the newest write, from 1
@@ -69,6 +72,7 @@ private:
 
     uint64_t discard(uint64_t offset, uint64_t length);  // of what waits; the oldest number there
     bool in_flight_overlaps(uint64_t offset, uint64_t length) const;
+    bool is_saturated(uint64_t offset) const;  // its chunk
     bool append(uint64_t offset, const Buffer& data, uint64_t number);
     Piece take_from(Extents::iterator first);
     bool is_full(Extents::const_iterator at) const;

@@ -107,6 +107,10 @@ void ChunkClient::learn_node(const wire::NodeAddressT& address) {
     if (address.role != static_cast<uint8_t>(Role::chunkd) || address.address.empty()) return;
     transport_.learn(address.address, Role::chunkd);
     Node& node = nodes_.try_emplace(address.node, loop_).first->second;
+    if (events_.is_local && (!node.connector || node.connector->address() != address.address))
+        node.is_local = events_.is_local(address.address);
+    if (!address.zone.empty()) node.zone = address.zone;
+    if (node.is_local && events_.zone.empty()) events_.zone = node.zone;
     if (node.connector) {
         if (node.connector->address() == address.address) return;
         node.connector->set_address(address.address);
@@ -273,7 +277,9 @@ void ChunkClient::send_write(uint64_t number) {
               wire::encode<wire::WriteChunk>(request),
               write.data,
               0,
-              [this, number] { return writes_.contains(number); },
+              [this, number, try_number = write.try_number] {
+                  return writes_.contains(number) && writes_.at(number).try_number == try_number;
+              },
               answered});
 }
 
@@ -404,7 +410,14 @@ void ChunkClient::report(
         message,
         [this, chunk, alive = std::weak_ptr<char>(alive_)](Result<wire::ChunkGrantT> answer) {
             if (alive.expired()) return;
-            if (answer.is_ok()) adopt_configuration(chunk->grant, *answer);
+            if (answer.is_ok() && adopt_configuration(chunk->grant, *answer)) {
+                // A write that is with a removed member need not wait for its own timeout.
+                for (const auto& [number, write] : writes_) {
+                    if (write.chunk == chunk && write.node != 0 && chunk->grant.write_limit != 0 &&
+                        std::ranges::count(chunk->grant.members, write.node) == 0)
+                        send_write(number);
+                }
+            }
             auto told = std::move(reports_[chunk->grant.chunk]);
             reports_.erase(chunk->grant.chunk);
             for (StatusDone& call : told) call(answer.status());

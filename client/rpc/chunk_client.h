@@ -62,6 +62,8 @@ struct ChunkEvents {
     std::function<void()> doubt_session;
     std::function<bool(InodeId)> is_in_snapshot = [](InodeId) { return false; };
     Nanos link_silence = 0;  // 0: links are kept
+    std::string zone = {};   // this and the next: see ClientOptions
+    std::function<bool(const std::string&)> is_local = {};
 };
 
 class ChunkClient {
@@ -113,6 +115,8 @@ private:
         Nanos avoid_until = 0;                 // reads prefer others
         Nanos full_since = 0;  // it has said to all writes since that it has no room
         Nanos full_last = 0;
+        bool is_local = false;
+        std::string zone;
     };
     struct Write {
         InodeId ino;
@@ -208,7 +212,7 @@ private:
     std::shared_ptr<char> alive_;                           // timers and links look at it
     Nanos usual_read_ = 10 * kMillisecond;                  // moving average of answered reads
     uint64_t read_count_ = 0;                               // also the serial numbers
-    uint64_t hedge_bytes_ = 256 << 10;                      // that hedges may still read
+    uint64_t hedge_bytes_ = 128 << 10;                      // that hedges may still read
     uint64_t requests_sent_ = 0;
     uint64_t retries_ = 0;
     uint64_t corrupt_replies_ = 0;

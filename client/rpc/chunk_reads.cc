@@ -102,7 +102,6 @@ void ChunkClient::start_read(const ReadPtr& read) {
 
 uint64_t ChunkClient::pick_member(const Read& read) {
     const auto& members = read.chunk->grant.members;
-    uint64_t second_best = 0;
     // The node of the shard has the bytes; any other has to make them of K shards.
     if (const auto& sent = read.chunk->grant.stripe) {
         const Result<Stripe> stripe = stripe_of(sent.get());
@@ -114,14 +113,21 @@ uint64_t ChunkClient::pick_member(const Read& read) {
         }
     }
     if (read.redirect != 0 && !read.was_asked(read.redirect)) return read.redirect;
+    enum Rank : uint8_t { local, same_zone, remote, avoided, none };
+    const auto rank_of = [&](uint64_t id) {
+        const auto it = nodes_.find(id);
+        if (read.was_asked(id)) return none;
+        if (it == nodes_.end() || it->second.avoid_until > loop_.now()) return avoided;
+        if (read.settled) return remote;  // the primary comes first
+        if (it->second.is_local) return local;
+        return !events_.zone.empty() && it->second.zone == events_.zone ? same_zone : remote;
+    };
+    std::pair<Rank, uint64_t> best(none, 0);
     for (size_t i = 0; i < members.size(); ++i) {
         const uint64_t node = members[(read.start + i) % members.size()];
-        if (read.was_asked(node)) continue;
-        auto it = nodes_.find(node);
-        if (it != nodes_.end() && it->second.avoid_until <= loop_.now()) return node;
-        if (second_best == 0) second_best = node;
+        if (const Rank rank = rank_of(node); rank < best.first) best = {rank, node};
     }
-    return second_best;
+    return best.second;
 }
 
 void ChunkClient::ask_next(const ReadPtr& read) {

@@ -23,6 +23,7 @@ public:
     Status fill(uint64_t bytes);
     // Gives the file system `bytes` back, or nothing. False: there is less.
     Result<bool> give(uint64_t bytes);
+    const std::string& path() const { return path_; }
     uint64_t held() const { return held_; }
     bool short_of_room() const { return short_; }
 

@@ -43,7 +43,6 @@ public:
         return with_room(files_, length, [&] { return below_->allocate(offset, length); });
     }
     Status sync() override { return below_->sync(); }
-    bool durable_with_any_sync() const override { return below_->durable_with_any_sync(); }
     Result<uint64_t> size() override { return below_->size(); }
 
 private:

@@ -1,7 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/env/file_system.h"
 
+#include "common/env/io_workers.h"
+
 namespace lumeofs {
+
+Status File::write_buffers(uint64_t offset, const std::vector<Buffer>& parts) {
+    std::vector<View> views;
+    views.reserve(parts.size());
+    for (const Buffer& part : parts) views.push_back(part.view());
+    return write_vector_at(offset, views);
+}
+
+std::unique_ptr<IoWorkers> FileSystem::make_workers(Loop& loop, const std::string& /*dir*/) {
+    return make_io_threads(loop);
+}
 
 std::string parent_dir(const std::string& path) {
     size_t slash = path.rfind('/');

@@ -20,6 +20,9 @@
 
 namespace lumeofs {
 
+class IoWorkers;
+class Loop;
+
 struct OpenOptions {
     bool create = false;     // make it if it is not there
     bool exclusive = false;  // with create: fail with Errc::exist if it is there
@@ -36,14 +39,14 @@ public:
     virtual Status write_at(uint64_t offset, View bytes) = 0;
     // Several views written one after the other at `offset`, one system call where possible.
     virtual Status write_vector_at(uint64_t offset, const std::vector<View>& parts) = 0;
+    // The same, for a file that may keep the buffers instead of copying them.
+    virtual Status write_buffers(uint64_t offset, const std::vector<Buffer>& parts);
     virtual Status truncate(uint64_t size) = 0;
     // Reserves space for [offset, offset+length) and extends the file to it.
     virtual Status allocate(uint64_t offset, uint64_t length) = 0;
     virtual Status sync() = 0;  // fdatasync
-    // True if writes to this file go past every cache of the host, so that, where they hit bytes
-    // that were written and synced before (not holes, not space from allocate()), they become
-    // durable with the next sync() of ANY file on the same device [16].
-    virtual bool durable_with_any_sync() const { return false; }
+    // False if all of the file is known to have disk space.
+    virtual bool may_have_holes() { return true; }
     virtual Result<uint64_t> size() = 0;
 };
 
@@ -73,6 +76,8 @@ public:
     virtual Result<DiskSpace> space(const std::string& dir) = 0;
     // Exclusive lock on a file that is made if needed; Errc::busy if another process holds it.
     virtual Result<std::unique_ptr<FileLock>> lock(const std::string& path) = 0;
+    // Runs calls to the disk that holds `dir` outside the loop. The default uses threads.
+    virtual std::unique_ptr<IoWorkers> make_workers(Loop& loop, const std::string& dir);
 };
 
 // Whole small files, on top of the calls above.

@@ -8,7 +8,6 @@
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/uio.h>
-#include <sys/vfs.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -61,8 +60,8 @@ private:
 
 class PosixFile final : public File {
 public:
-    PosixFile(int fd, std::string path, bool direct, bool past_caches)
-        : fd_(fd), path_(std::move(path)), direct_(direct), past_caches_(past_caches) {}
+    PosixFile(int fd, std::string path, bool direct)
+        : fd_(fd), path_(std::move(path)), direct_(direct) {}
 
     Result<size_t> read_at(uint64_t offset, MutableView into) override {
         check_alignment(offset, into.data(), into.size());
@@ -138,7 +137,11 @@ public:
         return ok_status();
     }
 
-    bool durable_with_any_sync() const override { return past_caches_; }
+    bool may_have_holes() override {
+        struct stat attributes {};
+        return fstat(fd_.get(), &attributes) < 0 ||
+               attributes.st_blocks * S_BLKSIZE < attributes.st_size;
+    }
 
     Result<uint64_t> size() override {
         struct stat attributes {};
@@ -183,18 +186,7 @@ private:
     const Descriptor fd_;
     const std::string path_;
     const bool direct_;
-    const bool past_caches_;
 };
-
-// True on file systems where a direct write into written space changes no metadata (btrfs, for one,
-// writes elsewhere, and overlayfs may have anything below it). XFS remaps an extent that is
-// shared, which any `cp` of the file can cause at any time.
-bool overwrites_in_place(int fd) {
-    constexpr auto kExt4 = 0xEF53;
-    struct statfs attributes {};
-    if (fstatfs(fd, &attributes) < 0) return false;
-    return attributes.f_type == kExt4;
-}
 
 class PosixFileLock final : public FileLock {
 public:
@@ -219,11 +211,9 @@ Result<std::unique_ptr<File>> PosixFileSystem::open(const std::string& path,
         // A refused O_DIRECT may have made the file: it must not count as somebody else's now.
         if (fd < 0) flags &= ~O_EXCL;
     }
-    const bool past_caches = fd >= 0 && overwrites_in_place(fd);
     if (fd < 0) fd = retried([&] { return ::open(path.c_str(), flags, kFileMode); });
     if (fd < 0) return failed("open", path, errno);
-    return std::unique_ptr<File>(
-        std::make_unique<PosixFile>(fd, path, options.direct, past_caches));
+    return std::unique_ptr<File>(std::make_unique<PosixFile>(fd, path, options.direct));
 }
 
 Status PosixFileSystem::make_dirs(const std::string& path) {

@@ -9,6 +9,7 @@
 #include "common/rpc/allowance.h"
 #include "common/rpc/link_progress.h"
 #include "common/wire/frame.h"
+#include "common/wire/method.h"
 
 namespace lumeofs {
 namespace {
@@ -20,6 +21,7 @@ constexpr size_t kMaxRequestsPending = size_t{2} * kMaxInFlightPerLink;
 constexpr size_t kMaxStatusTextBytes = 1024;
 constexpr Nanos kRetryDelay = 1 * kMillisecond;  // while the link has no room
 constexpr int kMaxTimeouts = 30;                 // that a call may take, whatever progress it makes
+constexpr Nanos kProgressPeriod = 200 * kMillisecond;
 
 bool too_big(const Bytes& body, const Buffer& payload) {
     return body.size() > kMaxBodyBytes || payload.size() > kMaxPayloadBytes;
@@ -87,6 +89,33 @@ bool Responder::wanted() const {
     if (!state_ || state_->answered) return false;
     auto peer = state_->peer.lock();
     return peer && peer->is_open();
+}
+
+void Responder::report_progress(std::function<bool()> is_moving) const {
+    if (!wanted()) return;
+    RpcPeer& peer = *state_->peer.lock();
+    peer.served_[state_->id] = {peer.loop_.now(), std::move(is_moving)};
+    if (!peer.progress_timer_.running())
+        peer.progress_timer_.repeat(kProgressPeriod, [&peer] { peer.send_progress(); });
+}
+
+void RpcPeer::send_progress() {
+    if (closed_ || served_.empty()) return progress_timer_.stop();
+    Bytes ids;
+    for (const auto& [id, request] : served_) {
+        if (loop_.now() - request.since < kProgressPeriod || !request.is_moving()) continue;
+        ids.resize(ids.size() + sizeof id);
+        put_le(&ids[ids.size() - sizeof id], id);
+    }
+    if (!ids.empty() && link_->writable()) push(kProgressMethod, std::move(ids));
+}
+
+void RpcPeer::on_progress(View ids) {
+    if (!progress_) return;
+    for (; ids.size() >= sizeof(uint64_t); ids = ids.subspan(sizeof(uint64_t))) {
+        const auto call = calls_.find(get_le<uint64_t>(ids.data()));
+        if (call != calls_.end()) call->second.moved = moved_ = loop_.now();
+    }
 }
 
 // --- life
@@ -265,13 +294,15 @@ void RpcPeer::expire() {
 
 void RpcPeer::time_out_on_stall() { progress_ = std::make_unique<LinkProgress>(); }
 
-Nanos RpcPeer::last_progress() const { return progress_ ? progress_->last_for(UINT64_MAX) : 0; }
+Nanos RpcPeer::last_progress() const {
+    return progress_ ? std::max(progress_->last_for(UINT64_MAX), moved_) : 0;
+}
 
 bool RpcPeer::extend(uint64_t id, Nanos now) {
     if (!progress_) return false;
     Call& call = calls_.at(id);
-    const Nanos deadline =
-        std::min(progress_->last_for(id) + call.timeout, call.began + kMaxTimeouts * call.timeout);
+    const Nanos deadline = std::min(std::max(progress_->last_for(id), call.moved) + call.timeout,
+                                    call.began + kMaxTimeouts * call.timeout);
     if (deadline <= now) return false;
     deadlines_.erase({call.deadline, id});
     deadlines_.emplace(deadline, id);
@@ -306,6 +337,7 @@ void RpcPeer::on_frame(Frame frame) {
             break;
         }
         case FrameKind::push: {
+            if (frame.method == kProgressMethod) return on_progress(frame.body);
             auto handlers = handlers_;
             if (!handlers->on_push) break;
             handlers->on_push({frame.method, std::move(frame.body), std::move(frame.payload)});
@@ -351,6 +383,7 @@ void RpcPeer::on_request(Frame frame) {
 void RpcPeer::send_reply(
     uint64_t id, uint16_t method, const Status& status, Bytes body, Buffer payload) {
     --requests_pending_;
+    served_.erase(id);
     if (closed_) return;
     if (too_big(body, payload)) {
         return send_reply_frame(

@@ -55,6 +55,9 @@ public:
     }
     // False once it was answered, or when the peer has gone (nobody waits for the work any more).
     bool wanted() const;
+    // Until the reply, keeps the caller from timing out (time_out_on_stall) while `is_moving` says
+    // that the request waits in a queue that moves.
+    void report_progress(std::function<bool()> is_moving) const;
 
 private:
     friend class RpcPeer;
@@ -133,6 +136,7 @@ private:
         bool sent = false;
         Nanos timeout = 0;
         Nanos began = 0;
+        Nanos moved = 0;  // by the last report of the peer
     };
 
     RpcPeer(Loop& loop, std::shared_ptr<Link> link, RpcHandlers handlers);
@@ -143,6 +147,8 @@ private:
     void send_waiting();
     void watch(Nanos deadline);
     void expire();
+    void send_progress();
+    void on_progress(View ids);
     bool extend(uint64_t id, Nanos now);
     void finish(uint64_t id, RpcReply reply);
     void fail_later(Status status, RpcDone done);
@@ -168,6 +174,13 @@ private:
     std::unique_ptr<LinkProgress> progress_;  // null: deadlines are fixed
     Timer deadline_timer_;
     Timer retry_timer_;
+    struct Served {
+        Nanos since = 0;
+        std::function<bool()> is_moving;
+    };
+    std::map<uint64_t, Served> served_;  // by request
+    Nanos moved_ = 0;                    // any call
+    Timer progress_timer_{loop_};
 };
 
 }  // namespace lumeofs

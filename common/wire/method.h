@@ -39,4 +39,8 @@ enum class Method : uint16_t {
     lanes = 71,
 };
 
+// Not a service: a push that RpcPeer handles itself. The body lists, as u64, requests that wait in
+// a moving queue. Callers that do not know it ignore it.
+inline constexpr uint16_t kProgressMethod = 80;
+
 }  // namespace lumeofs

@@ -387,7 +387,9 @@ void look_at_daemon(const std::string& name,
                                 time_text(std::abs(seen.clock_ahead)),
                                 seen.clock_ahead > 0 ? "ahead of" : "behind")});
     }
-    if (own["io_latency_ms"].real() > 1'000) {
+    if (const std::string stalling(own["stalling"].text()); !stalling.empty()) {
+        found.push_back({"DISK_SLOW", name, format("{} keeps stalling: {}", name, stalling)});
+    } else if (own["io_latency_ms"].real() > 1'000) {
         found.push_back(
             {"DISK_SLOW",
              name,

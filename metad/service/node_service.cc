@@ -107,6 +107,10 @@ void note_figures(const wire::HeartbeatT& op, LiveNode* node) {
     std::sort(node->lost.begin(), node->lost.end());
     node->disks.clear();
     for (const auto& disk : op.disks) node->disks.push_back(*disk);
+    node->slow_chunks = op.slow_chunks;
+    node->slow = !op.disks.empty() && std::ranges::all_of(op.disks, [](const auto& disk) {
+        return disk->failed || disk->slow;
+    });
     const auto is_full = [](const auto& disk) {
         return !disk->failed && disk->free_bytes < kChunkSize;
     };

@@ -295,7 +295,9 @@ void ConfigService::answer_report(const Report& report) {
     const bool about_primary = report.report.node == primary.value;
     if (!about_primary || leader_.nodes.usable(primary)) {
         // It is well as far as we know: told so after a while, the client tries again.
-        if (about_primary && leader_.loop.now() - report.since < kReportPatience) {
+        // If we do not hear it either, another try would only outlast its lease.
+        if (about_primary && (leader_.loop.now() - report.since < kReportPatience ||
+                              !leader_.nodes.heard(primary))) {
             reports_.push_back(report);
             return;
         }

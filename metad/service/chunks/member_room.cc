@@ -13,7 +13,13 @@ std::optional<NodeId> next_home(Leader& leader, const ChunkRow& row) {
         const bool absent = std::find(row.absent.begin(), row.absent.end(), id) != row.absent.end();
         if (node.removals.contains(row.id) || (absent && node.full)) taken.push_back(id);
     }
-    const auto chosen = choose_nodes(leader.candidates(), 1, taken, leader.prng);
+    std::vector<Candidate> reachable = leader.candidates();
+    for (Candidate& one : reachable) {
+        if (leader.complaints.between(row.members[0], one.node, leader.loop.now()))
+            one.usable = false;
+    }
+    auto chosen = choose_nodes(reachable, 1, taken, leader.prng);
+    if (chosen.empty()) chosen = choose_nodes(leader.candidates(), 1, taken, leader.prng);
     if (chosen.empty()) return std::nullopt;
     return chosen[0];
 }

@@ -4,6 +4,7 @@
 // memory: a new leader hears all complaints again. single-thread: the metad loop.
 #pragma once
 
+#include <algorithm>
 #include <map>
 #include <utility>
 #include <vector>
@@ -24,6 +25,10 @@ public:
     bool is_cut_off(NodeId node, size_t others, Nanos now) const {
         const size_t failing = about(node, now);
         return failing >= 2 && 2 * failing > others;
+    }
+    bool between(NodeId one, NodeId other, Nanos now) const {
+        const auto complaint = last_.find(std::minmax(one, other));
+        return complaint != last_.end() && now - complaint->second <= kRemembered;
     }
     std::vector<std::pair<NodeId, NodeId>> pairs(Nanos now) const;
 

@@ -310,7 +310,7 @@ std::vector<Candidate> Leader::candidates() const {
                           node.free_bytes,
                           node.is_usable(now) && !leaving && !cut_off && !diskless,
                           restarts && !leaving && may_have_room,
-                          !node.peer || !nodes.heard(row.id)});
+                          !node.peer || !nodes.heard(row.id) || node.slow});
     }
     return result;
 }

@@ -42,6 +42,8 @@ struct LiveNode {
     uint64_t damaged_copies = 0;
     std::vector<uint64_t> lost;  // the first of them, ascending
     std::vector<wire::DiskInfoT> disks;
+    std::vector<uint64_t> slow_chunks;  // recently written on a disk that keeps stalling
+    bool slow = false;                  // all its disks do, or the host
     DiskLogs disk_logs;
     Nanos disk_logs_saved = 0;            // in the replicated state
     std::map<ChunkId, Removal> removals;  // that it must acknowledge

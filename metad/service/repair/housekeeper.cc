@@ -239,6 +239,11 @@ std::optional<wire::ConfigChangeT> Housekeeper::next_step(const ChunkRow& row) {
     bool expected = false;
     for (NodeId node : row.absent) {
         if (leader_.directive(Directive::decommission, node)) continue;
+        // next_home() still picks it if there is no other.
+        if (leader_.nodes.knows_removed(node, row.id) &&
+            (leader_.nodes.at(node).slow ||
+             leader_.complaints.between(row.members[0], node, leader_.loop.now())))
+            continue;
         if (leader_.nodes.knows_removed(node, row.id) && !leader_.nodes.find(node)->full)
             target = node;
         // One that is just back learns first which chunks it is out of.

@@ -107,7 +107,33 @@ void Mover::begin_moves(Changes* changes) {
         drain(next->first, next->second, changes);
         break;
     }
+    for (const auto& [id, node] : leader_.nodes) {
+        if (leader_.nodes.usable(id) && !node.slow_chunks.empty()) relieve_slow(node, changes);
+    }
     rebalance(changes);
+}
+
+// Chunks that are being written move off slow hardware. The slow replica goes last, as in any move,
+// so a cluster without a healthy target keeps its redundancy.
+void Mover::relieve_slow(const LiveNode& slow, Changes* changes) {
+    std::vector<Candidate> targets = move_targets(leader_);
+    for (Candidate& one : targets) one.usable = one.usable && !one.silent;
+    for (const uint64_t chunk : slow.slow_chunks) {
+        const auto row = leader_.state.chunk(ChunkId{chunk});
+        if (!row || row->stripe || row->members.size() != row->wanted ||
+            row->wanted >= kMaxReplicas || !is_at_rest(*row))
+            continue;
+        std::vector<NodeId> others = row->members;
+        if (std::erase(others, slow.node) == 0 || !leader_.nodes.usable(row->members[0])) continue;
+        std::vector<Candidate> places = targets;
+        std::erase_if(places, [&](const Candidate& one) { return one.node == slow.node; });
+        const auto chosen = choose_nodes(places, 1, others, leader_.prng);
+        if (chosen.empty() || costs_zone(targets, row->members, slow.node, chosen[0]) ||
+            !leader_.nodes.knows_removed(chosen[0], row->id))
+            continue;
+        if (add_joiner(*row, chosen[0], {Purpose::rebalance}, changes))
+            relieved_[row->id] = slow.node;
+    }
 }
 
 bool Mover::is_at_rest(const ChunkRow& row) const {

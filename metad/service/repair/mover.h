@@ -49,6 +49,7 @@ private:
     bool is_at_rest(const ChunkRow& row) const;
     size_t count_heard(const ChunkRow& row) const;
     void drain(NodeId node, Drain& drain, Changes* changes);
+    void relieve_slow(const LiveNode& slow, Changes* changes);
     void rebalance(Changes* changes);
     bool rebalance_shards(const ChunkRow& row, const std::vector<NodeId>& places);
     // False: the pace does not allow it now, and the page is to go on here.

@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # The disk that forgets what was not synced, alone: tests of one room need no more.
-add_library(lumeo_simdisk STATIC sim_disk.cc sim_pages.cc)
+add_library(lumeo_simdisk STATIC disk_model.cc sim_disk.cc sim_pages.cc)
 target_link_libraries(lumeo_simdisk PUBLIC lumeo_env)
 add_library(lumeo_simsqlite STATIC sim_sqlite_vfs.cc)
 target_link_libraries(lumeo_simsqlite PUBLIC lumeo_simdisk PRIVATE PkgConfig::SQLITE3)

@@ -116,7 +116,12 @@ void Cluster::add(Kind kind, ProcessId id, const std::string& name) {
         process->step_cost = 0;
     }
     if (kind != Kind::client) process->disk = std::make_unique<SimDisk>();
-    if (kind == Kind::chunkd) process->disk->let_syncs_cover();
+    if (kind == Kind::chunkd && !shape_.alike) {
+        DiskModel& model = process->disk->model("/data");
+        model.random = Prng(seed_ + id);
+        model.jitter = seed_ % 3 == 0 ? 2 * kMillisecond : 100 * kMicrosecond;
+        model.seek = seed_ % 5 == 0 ? kMillisecond : 0;
+    }
     if (kind == Kind::metad) {
         const std::string vfs = fmt::format("sim-{}-{}", seed_, name);  // there may be two sites
         process->sqlite = std::make_unique<SimSqliteVfs>(vfs, *process->disk, random_.next());
@@ -131,7 +136,10 @@ void Cluster::add(Kind kind, ProcessId id, const std::string& name) {
             });
         });
         raw->disk->set_delay_hook([this, raw](DiskOp op) {
-            if (op == DiskOp::sync) world.spend(raw->sync_cost);
+            if (op != DiskOp::sync) return;
+            DiskModel* queued = raw->disk->working_model();
+            if (queued == nullptr) return world.spend(raw->sync_cost);
+            queued->cost += raw->sync_cost;
         });
     }
     processes_.push_back(std::move(process));

@@ -30,6 +30,7 @@ public:
         if (bad != inode_->unreadable.end() && *bad * SimDisk::kPage < offset + count) {
             return Status(Errc::io, path_ + ": bad sector");
         }
+        if (disk_.working_) disk_.working_->transfer(inode_.get(), offset, count);
         inode_->pages.read(offset, into.first(count));
         return count;
     }
@@ -54,11 +55,12 @@ public:
             !overwrites(offset, total)) {
             return Status(Errc::nospc, path_ + ": the disk is full");
         }
+        if (disk_.working_) disk_.working_->transfer(inode_.get(), offset, total);
         std::erase_if(inode_->unreadable, [&](uint64_t page) {
             return page >= offset / SimDisk::kPage && page * SimDisk::kPage < offset + total;
         });
         for (View part : parts) {
-            inode_->pages.write(offset, part, durable_with_any_sync());
+            inode_->pages.write(offset, part);
             offset += part.size();
         }
         inode_->size = std::max(inode_->size, offset);
@@ -86,15 +88,12 @@ public:
     Status sync() override {
         LFS_TRY(check(DiskOp::sync, true));
         ++disk_.syncs_;
+        if (disk_.working_) disk_.working_->sync();
         if (disk_.lying_) return ok_status();
         inode_->pages.sync();
         inode_->durable_size = inode_->size;
-        // It empties the device's cache: direct writes into space that was there before are in it.
-        for (auto& [path, inode] : disk_.names_) inode->pages.sync_covered();
         return ok_status();
     }
-
-    bool durable_with_any_sync() const override { return options_.direct && disk_.covers_; }
 
     Result<uint64_t> size() override {
         LFS_TRY(check(DiskOp::read, false));
@@ -273,7 +272,7 @@ Bytes SimDisk::content(const std::string& path) const {
 void SimDisk::put(const std::string& path, View bytes) {
     Inode& inode = *names_.at(path);
     inode.pages.cut(0);
-    inode.pages.write(0, bytes, false);
+    inode.pages.write(0, bytes);
     inode.pages.sync();
     inode.durable_size = inode.size = bytes.size();
 }
@@ -419,6 +418,10 @@ Result<std::unique_ptr<FileLock>> SimDisk::lock(const std::string& path) {
     LFS_TRY(check(DiskOp::read, path, false));
     if (!locks_.insert(path).second) return Status(Errc::busy, path + " is locked");
     return std::unique_ptr<FileLock>(new SimLock(*this, path));
+}
+
+std::unique_ptr<IoWorkers> SimDisk::make_workers(Loop& loop, const std::string& dir) {
+    return make_sim_workers(loop, model(dir), &working_);
 }
 
 }  // namespace lumeofs::sim

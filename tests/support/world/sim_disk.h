@@ -5,10 +5,7 @@
 //  - each 4 KiB page written since its file's last sync is, by the seed, lost, kept, or torn at 512
 //    byte sectors; a file's new size is kept or not;
 //  - names made, renamed or removed since sync_dir() of their directory are kept or not, each
-//    change on its own or as a prefix (a rename is one change);
-//  - after let_syncs_cover(), pages of files opened `direct` that had been written and synced
-//    before count as kept once any file was synced after the write (File::durable_with_any_sync);
-//    pages in space that was only allocated do not: their own file must be synced [hazard 16d].
+//    change on its own or as a prefix (a rename is one change).
 // While the power is off every call fails with Errc::io and no handle from before works again.
 // single-thread: the test or the simulator.
 #pragma once
@@ -22,6 +19,7 @@
 
 #include "common/base/prng.h"
 #include "common/env/file_system.h"
+#include "tests/support/world/disk_model.h"
 #include "tests/support/world/sim_pages.h"
 
 namespace lumeofs::sim {
@@ -71,8 +69,9 @@ public:
     void set_capacity(uint64_t bytes) { capacity_ = bytes; }
     // Syncs say that they are done and do nothing, as disks do that keep what they have in a cache.
     void set_lying(bool lying) { lying_ = lying; }
-    // Any sync also covers overwrites in `direct` files. Off at first: not every real disk does so.
-    void let_syncs_cover() { covers_ = true; }
+    // The speed of the disk that holds `dir`, for calls through make_workers().
+    DiskModel& model(const std::string& dir) { return models_[dir.substr(0, dir.find('/', 1))]; }
+    DiskModel* working_model() const { return working_; }  // null: the call blocks the loop
     // Called before every call: a slow disk takes its time there.
     void set_delay_hook(std::function<void(DiskOp)> hook) { delay_ = std::move(hook); }
     // Rot: flips one bit of what is stored; false if the file has no such byte.
@@ -111,6 +110,7 @@ public:
     Status sync_dir(const std::string& dir) override;
     Result<DiskSpace> space(const std::string& dir) override;
     Result<std::unique_ptr<FileLock>> lock(const std::string& path) override;
+    std::unique_ptr<IoWorkers> make_workers(Loop& loop, const std::string& dir) override;
 
 private:
     friend class SimFile;
@@ -142,7 +142,8 @@ private:
     uint64_t changes_ = 0;
     uint64_t power_fails_at_ = 0;
     bool lying_ = false;
-    bool covers_ = false;
+    std::map<std::string, DiskModel> models_;  // by top-level directory
+    DiskModel* working_ = nullptr;
     bool failing_now_ = false;  // the call under way is the one during which the power fails
     uint64_t syncs_ = 0;
     std::function<void()> power_lost_;

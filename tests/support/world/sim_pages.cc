@@ -67,11 +67,11 @@ void SimPages::read(uint64_t offset, MutableView into) const {
     }
 }
 
-void SimPages::write(uint64_t offset, View bytes, bool direct) {
+void SimPages::write(uint64_t offset, View bytes) {
     for (size_t done = 0; done < bytes.size();) {
         const uint64_t from = (offset + done) % kPage;
         const size_t step = std::min<uint64_t>(kPage - from, bytes.size() - done);
-        write_page((offset + done) / kPage, from, bytes.subspan(done, step), direct);
+        write_page((offset + done) / kPage, from, bytes.subspan(done, step));
         done += step;
     }
 }
@@ -84,12 +84,9 @@ void SimPages::touch(uint64_t page, Page& entry) {
     dirty_.push_back(page);
 }
 
-void SimPages::write_page(uint64_t page, uint64_t from, View bytes, bool direct) {
+void SimPages::write_page(uint64_t page, uint64_t from, View bytes) {
     Page& entry = at(page);
     touch(page, entry);
-    const bool covered = direct && entry.was_real;
-    if (covered && !entry.covered) covered_.push_back(page);
-    entry.covered = covered;
     entry.real = true;
     const bool whole = bytes.size() == kPage;
     if ((whole || !entry.now) && all_zero(bytes)) {
@@ -115,7 +112,7 @@ void SimPages::cut(uint64_t size) {
     }
     if (size % kPage == 0 || !written(size / kPage)) return;
     const Bytes zeros(kPage - size % kPage, 0);
-    write_page(size / kPage, size % kPage, zeros, false);
+    write_page(size / kPage, size % kPage, zeros);
 }
 
 void SimPages::forget(uint64_t page) {
@@ -130,22 +127,9 @@ void SimPages::sync() {
     for (uint64_t page : dirty_) {
         Page& entry = at(page);
         entry.durable.reset();
-        entry.dirty = entry.covered = false;
+        entry.dirty = false;
     }
     dirty_.clear();
-    covered_.clear();
-}
-
-void SimPages::sync_covered() {
-    if (covered_.empty()) return;
-    for (uint64_t page : covered_) {
-        Page& entry = at(page);
-        if (!entry.covered) continue;
-        entry.durable.reset();
-        entry.dirty = entry.covered = false;
-    }
-    covered_.clear();
-    std::erase_if(dirty_, [this](uint64_t page) { return !at(page).dirty; });
 }
 
 void SimPages::settle(Prng& random) {

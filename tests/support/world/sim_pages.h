@@ -26,14 +26,11 @@ public:
     SimPages copy() const;  // of what there is now, as if it were synced
 
     void read(uint64_t offset, MutableView into) const;
-    // Direct writes into pages that had been written before are safe after the next sync of any
-    // file.
-    void write(uint64_t offset, View bytes, bool direct);
+    void write(uint64_t offset, View bytes);
     void cut(uint64_t size);
     bool written(uint64_t page) const;
 
     void sync();
-    void sync_covered();         // another file was synced
     void settle(Prng& random);   // the power is cut: each page that was not synced is decided
     void forget(uint64_t page);  // this one and all behind it are as if they had never been written
     void flip(uint64_t offset, int bit);
@@ -43,7 +40,7 @@ private:
     struct Page {
         Content now, durable;                 // durable: only of dirty pages
         bool real = false, was_real = false;  // written, not only allocated or skipped
-        bool dirty = false, covered = false;
+        bool dirty = false;
     };
     static constexpr uint64_t kExtent = 64;
     using Extent = std::array<Page, kExtent>;
@@ -51,10 +48,10 @@ private:
     const Page* find(uint64_t page) const;
     Page& at(uint64_t page);
     void touch(uint64_t page, Page& entry);  // it will change
-    void write_page(uint64_t page, uint64_t from, View bytes, bool direct);
+    void write_page(uint64_t page, uint64_t from, View bytes);
 
     std::vector<std::unique_ptr<Extent>> extents_;
-    std::vector<uint64_t> dirty_, covered_;  // pages that are, and maybe some that are not any more
+    std::vector<uint64_t> dirty_;  // pages that are, and maybe some that are not any more
 };
 
 }  // namespace lumeofs::sim

@@ -80,6 +80,9 @@ TEST_CASE("power cuts of the primary at every step of a write: copies end equal"
         c.start(11);
         c.wait_serving(11);
         auto read = c.read(11, kX, 0, 8192);
+        // It forwards a write before it has synced it. If only the others have it, one of them leads.
+        const uint64_t primary = c.metad.rows[kX].members.front();
+        if (primary != 11) read = c.read(primary, kX, 0, 8192);
         INFO("steps " << steps);
         CHECK(read.errc == Errc::ok);
         CHECK(read.bytes.substr(0, 4096) == fill('a', 4096));
@@ -88,7 +91,7 @@ TEST_CASE("power cuts of the primary at every step of a write: copies end equal"
         for (uint64_t node : {11, 12, 13}) CHECK(c.raw(node, kX, 0, 8192) == read.bytes);
         // The client repeats what was not answered: it must take effect.
         if (!answered) {
-            auto again = c.send(11, c.grant(kX, 100), 4096, fill('b', 4096), c.last_write);
+            auto again = c.send(primary, c.grant(kX, 100), 4096, fill('b', 4096), c.last_write);
             c.loop.run_until([&] { return again->answered; }, 5 * kSecond);
             CHECK(again->errc() == Errc::ok);
             for (uint64_t node : {11, 12, 13}) {

@@ -381,7 +381,6 @@ struct Cluster {
         config.link_silence = link_silence;
         config.scrub_rate_mbps = scrub_rate_mbps;
         config.scrub_pause = 0;
-        disks[id]->let_syncs_cover();
         chunkd::ChunkdEnv env{loop, *disks[id], transport, ++starts * 1000 + id, {}};
         servers[id] = std::make_unique<chunkd::ChunkdServer>(env, config);
         const Status status = servers[id]->start();

@@ -64,9 +64,7 @@ inline StoreOptions two_disks() {
 }
 
 struct StoreFixture {
-    explicit StoreFixture(StoreOptions opts = small_options()) : options(std::move(opts)) {
-        disk.let_syncs_cover();
-    }
+    explicit StoreFixture(StoreOptions opts = small_options()) : options(std::move(opts)) {}
 
     Status open() {
         store.reset();

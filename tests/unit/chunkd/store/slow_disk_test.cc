@@ -9,48 +9,173 @@ namespace {
 
 constexpr Nanos kSeek = 8 * kMillisecond;
 
-struct SeekingStore : StoreFixture {
-    SeekingStore() {
+// Uses the store as a server does: each call follows prepare().
+struct QueuedStore : StoreFixture {
+    explicit QueuedStore(StoreOptions chosen = small_options()) : StoreFixture(std::move(chosen)) {
         REQUIRE(open().is_ok());
-        REQUIRE(create(kA).is_ok());
-        for (uint64_t at = 0; at < content.size(); at += kMaxIoBytes)
-            REQUIRE(put(kA, at, View(content).subspan(at, kMaxIoBytes)).is_ok());
-        disk.set_delay_hook([this](sim::DiskOp op) {
-            if (op == sim::DiskOp::write) loop.stand_still(kSeek);
+    }
+
+    void when_ready(const Access& access, const Task& use) {
+        if (store->prepare(access, [=, this] { when_ready(access, use); })) use();
+    }
+    void write(ChunkId chunk, uint64_t offset, const Bytes& bytes, const Task& acknowledged = {}) {
+        ++open_writes;
+        when_ready({chunk, offset, bytes.size(), Access::Use::write}, [=, this] {
+            if (!store->has(chunk)) REQUIRE(submit(named(chunk, RecordKind::create), {}).is_ok());
+            WriteRecord record = named(chunk, RecordKind::data);
+            record.offset = offset;
+            record.length = bytes.size();
+            const auto done = [=, this](const Status& status) {
+                --open_writes;
+                store->note_commit(chunk, record.name);
+                if (status.is_ok() && acknowledged) acknowledged();
+            };
+            REQUIRE(store->write(record, {Buffer::copy_of(bytes), {}}, done).is_ok());
         });
     }
-
-    // One turn of the loop with a batch of random overwrites; returns how long it took.
-    Nanos turn(int writes) {
-        const Nanos began = loop.now();
-        for (int i = 0; i < writes; ++i) {
-            WriteRecord record = named(kA, RecordKind::data);
-            record.commit_point = std::exchange(previous, record.name);
-            record.offset = random.below(content.size() / kBlockSize / 2) * 2 * kBlockSize;
-            record.length = kBlockSize;
-            const Bytes block = pattern(kBlockSize, sequence);
-            std::ranges::copy(block, &content[record.offset]);
-            REQUIRE(submit(record, block).is_ok());
-        }
-        loop.run_ready();
-        loop.run_for(0);
-        return loop.now() - began;
+    void settle() {
+        REQUIRE(loop.run_until([this] { return open_writes == 0; }));
+    }
+    void fill(ChunkId chunk, uint64_t mebibytes) {
+        for (uint64_t i = 0; i < mebibytes; ++i) write(chunk, i << 20, pattern(1 << 20, i));
+        settle();
+    }
+    Result<Bytes> read(ChunkId chunk, uint64_t offset, uint64_t length) {
+        std::optional<Result<Bytes>> got;
+        when_ready({chunk, offset, length, Access::Use::read},
+                   [&] { got = get(chunk, offset, length); });
+        REQUIRE(loop.run_until([&] { return got.has_value(); }));
+        return got.value_or(Errc::timeout);
     }
 
-    Bytes content = pattern(32 << 20, 1);
-    Prng random{1};
-    WriteName previous;
+    size_t open_writes = 0;
 };
 
 TEST_CASE("a checkpoint of scattered blocks keeps up with the log in short slices") {
-    SeekingStore f;
+    QueuedStore f;
+    f.fill(kA, 32);
+    Bytes content;
+    for (uint64_t i = 0; i < 32; ++i)
+        std::ranges::copy(pattern(1 << 20, i), std::back_inserter(content));
+    f.disk.model("/disk").seek = kSeek;
+    Prng random(1);
     Nanos longest = 0;
-    for (int i = 0; i < 1500; ++i)
-        longest = std::max(longest, f.turn(8));  // more than the log holds
+    for (int turn = 0; turn < 1500; ++turn) {  // more than the log holds
+        const Nanos began = f.loop.now();
+        for (int i = 0; i < 8; ++i) {
+            const uint64_t offset = random.below(content.size() / kBlockSize / 2) * 2 * kBlockSize;
+            const Bytes block = pattern(kBlockSize, random.next());
+            std::ranges::copy(block, &content[offset]);
+            f.write(kA, offset, block);
+        }
+        f.settle();
+        longest = std::max(longest, f.loop.now() - began);
+    }
     CHECK(longest < 32 * kSeek);
     CHECK(f.store->stats().checkpoints >= 2);
+    CHECK(f.store->stats().blocking_calls == 0);
     REQUIRE(f.power_cycle(1).is_ok());
-    CHECK(*f.get(kA, 0, f.content.size()) == f.content);
+    CHECK(*f.get(kA, 0, content.size()) == content);
+}
+
+// Each slot of a chunk has one write at a time, so its contents after a power cut are known.
+TEST_CASE("overlapping writes, reads and checkpoints survive power cuts and never block") {
+    constexpr uint64_t kSlot = 100'000, kSlots = 24;
+    Quiet quiet;
+    for (uint64_t seed = 1; seed <= 30; ++seed) {
+        CAPTURE(seed);
+        StoreOptions options = small_options();
+        options.cache_bytes = 1 << 20;
+        options.checkpoint_bytes = 1 << 20;
+        QueuedStore f(options);
+        Prng random(seed);
+        f.disk.model("/disk").seek = f.disk.model("/disk").jitter = kMillisecond;
+        std::map<uint64_t, Bytes> acknowledged, pending;
+        const auto chunk_of = [](uint64_t slot) { return ChunkId{1 + slot % 3}; };
+        for (int life = 0; life < 4; ++life) {
+            for (uint64_t steps = random.between(5, 60); steps > 0; --steps) {
+                const uint64_t slot = random.below(kSlots);
+                if (pending.contains(slot)) continue;
+                if (acknowledged.contains(slot) && random.chance(1, 3))
+                    REQUIRE(*f.read(chunk_of(slot), slot * kSlot, kSlot) == acknowledged[slot]);
+                pending[slot] = pattern(kSlot, random.next());
+                f.write(chunk_of(slot), slot * kSlot, pending[slot], [&, slot] {
+                    acknowledged[slot] = pending.extract(slot).mapped();
+                });
+                f.loop.run_for(Nanos(random.below(5 * kMillisecond)));
+            }
+            REQUIRE(f.store->stats().blocking_calls == 0);
+            const DiskInfo reported = f.store->disks()[0];
+            REQUIRE(f.power_cycle(random.next()).is_ok());
+            REQUIRE(f.store->disks()[0].log >= reported.log);
+            for (auto& [slot, bytes] : acknowledged) {
+                const Result<Bytes> got = f.read(chunk_of(slot), slot * kSlot, kSlot);
+                REQUIRE(got.is_ok());
+                REQUIRE((*got == bytes || *got == pending[slot]));
+                REQUIRE(f.store->doubt(chunk_of(slot)) == Doubt::none);
+                bytes = *got;
+            }
+            pending.clear();
+        }
+    }
+}
+
+TEST_CASE("a hung disk affects only its own chunks, and goes offline after two minutes") {
+    Quiet quiet;
+    QueuedStore f(store::two_disks());
+    f.fill(kA, 1);
+    f.fill(kB, 1);
+    REQUIRE(f.store->disks()[0].chunks == 1);
+    f.disk.model("/one").hung = true;
+    f.write(kA, 0, pattern(kBlockSize, 5), [] { FAIL("acknowledged"); });
+    f.loop.run_for(20 * kSecond);
+    CHECK(f.store->load(kA).stalled);
+    CHECK(f.store->disks()[0].slow);
+    CHECK(!f.store->disks()[1].slow);
+    for (uint64_t id = 3; id < 7; ++id) f.write(ChunkId{id}, 0, pattern(100, id));
+    CHECK(*f.read(kB, 0, 1 << 20) == pattern(1 << 20, 0));
+    f.loop.run_for(kMillisecond);
+    CHECK(f.open_writes == 1);
+    CHECK(f.store->disks()[1].chunks == 5);
+    f.settle();
+    CHECK(f.store->disks()[0].state == DiskState::failed);
+    CHECK(f.store->stats().blocking_calls == 0);
+}
+
+TEST_CASE("a scrub resumes after a restart, and finds a bad sector without blocking") {
+    Quiet quiet;
+    QueuedStore f;
+    for (uint64_t id = 1; id <= 5; ++id) f.fill(ChunkId{id}, 2);
+    REQUIRE(f.store->checkpoint_now().is_ok());
+    ScrubProgress total;
+    const auto step = [&] {
+        f.store->scrub_step(0, true, [&](const ScrubProgress& progress) {
+            total = {0,
+                     total.chunks + progress.chunks,
+                     total.bad_blocks + progress.bad_blocks,
+                     progress.round_done};
+        });
+        f.loop.run_for(kSecond);
+    };
+    while (total.chunks < 4) step();
+    REQUIRE(f.power_cycle(1).is_ok());
+    REQUIRE(f.disk.spoil("/disk/home/000000", 9 << 20));
+    for (total = {}; !total.round_done;) step();
+    CHECK(total.chunks == 2);
+    CHECK(total.bad_blocks == 1);
+    CHECK(f.store->stats().blocking_calls == 0);
+}
+
+TEST_CASE("large writes avoid the gaps that small chunks have left") {
+    QueuedStore f;
+    for (uint64_t id = 10; id < 522; ++id) f.write(ChunkId{id}, 0, pattern(16 << 10, id));
+    f.settle();
+    for (uint64_t id = 10; id < 522; id += 2) REQUIRE(f.store->remove(ChunkId{id}, {}).is_ok());
+    REQUIRE(*f.store->purge_trash(INT64_MAX, 1000, {}) == 256);
+    REQUIRE(f.store->checkpoint_now().is_ok());
+    const uint64_t before = f.disk.model("/disk").seeks;
+    for (uint64_t i = 0; i < 4; ++i) f.fill(ChunkId{1 + i}, 1);
+    CHECK(f.disk.model("/disk").seeks - before <= 12);
 }
 
 TEST_CASE("only small direct writes make an idle disk write zeros ahead") {

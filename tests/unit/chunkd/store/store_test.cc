@@ -358,7 +358,7 @@ TEST_CASE("idle time fills home space ahead") {
     f.loop.run_for(10 * kSecond);
     const uint64_t before = f.store->stats().home_syncs;
     REQUIRE(f.put(kA, 0, pattern(1 << 20, 1)).is_ok());
-    CHECK(f.store->stats().home_syncs == before);  // the log's sync covered it
+    CHECK(f.store->stats().home_syncs == before + 1);  // another file's sync promises nothing
     CHECK(f.power_cycle(1).is_ok());
     CHECK(*f.get(kA, 0, 1 << 20) == pattern(1 << 20, 1));
 }

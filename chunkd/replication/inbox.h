@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+// Requests that wait for a disk, a relayed payload or a write slot before they reach their chunk's
+// state machine. Their memory is bounded, and messages of other chunkds keep their order per chunk.
+// single-thread: the chunkd loop.
+#pragma once
+
+#include <deque>
+#include <map>
+
+#include "chunkd/replication/context.h"
+
+namespace lumeofs::replication {
+
+class Inbox {
+public:
+    // Returns true when it is done. Otherwise it must arrange for `retry` to run later.
+    using Attempt = std::function<bool(const Task& retry)>;
+
+    bool is_full() const { return bytes_ >= kBytesMax; }
+    bool empty() const { return bytes_ == 0; }
+    // Both make the first attempt at once if they can.
+    void run(uint64_t payload_bytes, Attempt attempt);
+    void run_in_order(ChunkId chunk, uint64_t payload_bytes, Attempt attempt);
+
+private:
+    static constexpr uint64_t kBytesMax = uint64_t{256} << 20;
+    static constexpr uint64_t kBytesPerRequest = 8192;
+    struct Request {
+        uint64_t bytes = 0;
+        Attempt attempt;
+    };
+
+    void try_once(const std::shared_ptr<Request>& request);
+    void try_next(ChunkId chunk);
+
+    uint64_t bytes_ = 0;
+    std::map<ChunkId, std::deque<Request>> ordered_;
+    const std::shared_ptr<char> alive_ = std::make_shared<char>();
+};
+
+}  // namespace lumeofs::replication

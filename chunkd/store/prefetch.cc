@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "chunkd/store/prefetch.h"
+
+namespace lumeofs::store {
+namespace {
+
+// An access this large is probably part of a stream, so one seek loads the following pages too.
+constexpr uint32_t kStreamBlocks = 64;
+
+bool is_unloaded(const Chunk& chunk, uint32_t page) {
+    return !chunk.pages[page] && chunk.page_at[page].bytes != 0;
+}
+
+bool lacks_counts(const Chunk* chunk) {
+    for (uint32_t page = 0; chunk != nullptr && page < kPagesPerChunk; ++page) {
+        if (!chunk->counted[page] && is_unloaded(*chunk, page)) return true;
+    }
+    return false;
+}
+
+bool has_tables(const Chunk* chunk, uint32_t first, uint32_t end) {
+    for (uint32_t page = first / kBlocksPerPage; chunk != nullptr && page * kBlocksPerPage < end;
+         ++page) {
+        if (is_unloaded(*chunk, page)) return false;
+    }
+    return chunk != nullptr;
+}
+
+}  // namespace
+
+bool Prefetch::load_tables(
+    const ChunkKey& key, uint32_t first, uint32_t end, IoPriority priority, const Task& retry) {
+    if (chunks_.unloaded(key, first, end).empty()) return true;
+    if (!files_.fetch(chunks_.unloaded(key, 0, 0), priority, retry)) return false;
+    const Result<Chunk*> chunk = chunks_.load(key);
+    if (!chunk) return true;
+    if (end - first >= kStreamBlocks) end = kChunkBlocks;
+    if (!files_.fetch(chunks_.unloaded(key, first, end), priority, retry)) return false;
+    ignore(chunks_.load_pages(**chunk, first, end), "the access fails in the same way");
+    return true;
+}
+
+// A change reads the blocks that it covers in part, and copies shared units that it covers in part.
+void Prefetch::add_edge(const Chunk& chunk, uint64_t edge, std::vector<FileRange>& ranges) const {
+    if (edge % kUnitBytes == 0) return;
+    const auto block = static_cast<uint32_t>(edge / kBlock), unit = block / kUnitBlocks;
+    if (home_.is_shared(chunk.unit_of(unit))) {
+        for (uint32_t i = 0; i < kUnitBlocks; ++i)
+            blocks_.add_range(chunk.newest(unit * kUnitBlocks + i), ranges);
+    } else if (edge % kBlock != 0) {
+        blocks_.add_ranges(chunk, block, block + 1, ReadView::newest, ranges);
+    }
+}
+
+// A clone copies the units of its origin that it cannot share.
+void Prefetch::add_unshared(const Chunk& origin,
+                            uint32_t first,
+                            uint32_t end,
+                            std::vector<FileRange>& ranges) const {
+    for (uint32_t unit = first / kUnitBlocks; unit * kUnitBlocks < end; ++unit) {
+        const uint32_t from = std::max(first, unit * kUnitBlocks),
+                       to = std::min(end, (unit + 1) * kUnitBlocks);
+        if (to - from < kUnitBlocks || origin.carried || origin.has_image_in(unit) ||
+            !home_.can_share(origin.unit_of(unit)))
+            blocks_.add_ranges(origin, from, to, ReadView::newest, ranges);
+    }
+}
+
+bool Prefetch::prepare(const Access& access, const Task& retry, uint64_t trash) {
+    using enum Access::Use;
+    const uint64_t from = std::min(access.offset, kChunkSize);
+    const uint64_t to = from + std::min(access.length, kChunkSize - from);
+    const auto first = static_cast<uint32_t>(from / kBlock);
+    const auto end = static_cast<uint32_t>((to + kBlock - 1) / kBlock);
+    const ChunkKey key{trash, access.chunk};
+    if (!health_.ok()) return true;
+    if (!load_tables(key, first, end, access.priority, retry)) return false;
+    // The reply to a write counts the blocks of the whole chunk.
+    if ((access.use == write || access.use == change) && health_.ok() &&
+        lacks_counts(chunks_.in_memory(key)) &&
+        !load_tables(key, 0, kChunkBlocks, access.priority, retry))
+        return false;
+    if (access.origin && health_.ok() &&
+        !load_tables({0, access.origin}, first, end, access.priority, retry))
+        return false;
+    const Chunk* chunk = chunks_.in_memory(key);
+    if (!health_.ok() || from == to || access.use == tables) return true;
+    std::vector<FileRange> ranges;
+    const Chunk* origin = access.origin ? chunks_.in_memory({0, access.origin}) : nullptr;
+    if (to - from <= kMaxIoBytes && has_tables(origin, first, end))
+        add_unshared(*origin, first, end, ranges);
+    if (!has_tables(chunk, first, end)) return files_.fetch(ranges, access.priority, retry);
+    if (access.use == change || access.use == write) {
+        add_edge(*chunk, from, ranges);
+        if (ranges.empty() || to / kBlock != first) add_edge(*chunk, to, ranges);
+    } else if (to - from <= 2 * kMaxIoBytes) {
+        blocks_.bypass_cache(access.use == verify);
+        blocks_.add_ranges(*chunk, first, end, access.view, ranges);
+        blocks_.bypass_cache(false);
+    }
+    if (ranges.empty()) return true;
+    const bool is_timed = access.priority == IoPriority::user;
+    return files_.fetch(ranges, access.priority, [this, retry, is_timed, began = loop_.now()] {
+        if (is_timed) health_.reads.times.add(loop_.now() - began, loop_.now());
+        retry();
+    });
+}
+
+}  // namespace lumeofs::store

@@ -1,0 +1,219 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "common/env/disk_queue.h"
+
+#include <algorithm>
+
+#include "common/base/planted_bug.h"
+
+namespace lumeofs {
+namespace {
+
+// Each step of a commit waits in the device behind this many reads.
+constexpr size_t kReadsAtOnce = 4;
+constexpr size_t kTurnsWhenIdle = 4;
+constexpr Nanos kUsersRemembered = 200 * kMillisecond;
+constexpr Nanos kPauseMax = 100 * kMillisecond;  // guarantees background work a share
+// Stalls are counted in ticks, so that a suspended process does not blame its disks.
+constexpr Nanos kStallTick = 100 * kMillisecond;
+
+}  // namespace
+
+DiskQueue::DiskQueue(Loop& loop, std::unique_ptr<IoWorkers> workers, Events events)
+    : loop_(loop), events_(std::move(events)), workers_(std::move(workers)) {}
+
+// --- writes
+
+void DiskQueue::write(Write write) {
+    if (!failure_.is_ok()) return;
+    write_bytes_ += write.bytes;
+    const bool overtakes = planted_bug("queue.sync_overtakes") && write.bytes == 0;
+    writes_.insert(overtakes ? writes_.begin() : writes_.end(), {std::move(write), {}});
+    schedule();
+}
+
+void DiskQueue::when_written(Task done) {
+    if (!is_writing() || planted_bug("queue.done_early")) return loop_.post(std::move(done));
+    if (writes_.empty()) return writing_->done.push_back(std::move(done));
+    writes_.push_back({{}, std::move(done)});
+    start_writes();
+}
+
+void DiskQueue::schedule() {
+    if (writing_ || std::exchange(scheduled_, true)) return;
+    loop_.at_end_of_batch([this] {
+        scheduled_ = false;
+        start_writes();
+    });
+}
+
+bool DiskQueue::Job::write_next() {
+    const Status result = writes[next++].call();
+    if (status.is_ok()) status = result;
+    return next < writes.size() && (status.is_ok() || planted_bug("queue.continues_after_error"));
+}
+
+// A job ends where somebody waits.
+DiskQueue::JobPtr DiskQueue::take_writes() {
+    auto job = std::make_shared<Job>();
+    for (; !writes_.empty() && !writes_.front().done; writes_.pop_front())
+        job->writes.push_back(std::move(writes_.front().write));
+    for (; !writes_.empty() && writes_.front().done; writes_.pop_front())
+        job->done.push_back(std::move(writes_.front().done));
+    return job;
+}
+
+void DiskQueue::start_writes() {
+    if (writing_ || writes_.empty()) return;
+    const JobPtr job = writing_ = take_writes();
+    const auto finished = [this, job] {
+        if (writing_ != job) return;  // drained or stopped
+        finish_writes();
+        start_writes();
+    };
+    launch(
+        job, [job] { return job->write_next(); }, finished);
+}
+
+void DiskQueue::finish_writes() {
+    const JobPtr job = std::exchange(writing_, nullptr);
+    release(job);
+    if (!job->status.is_ok()) return fail(job->status);
+    for (const Write& write : job->writes) {
+        write_bytes_ -= write.bytes;
+        if (write.retire) write.retire();
+    }
+    job->writes.clear();
+    loop_.post([this] { events_.changed(); });
+}
+
+Status DiskQueue::drain() {
+    if (writing_) {
+        workers_->wait();
+        finish_writes();
+    }
+    while (!writes_.empty()) {
+        writing_ = take_writes();
+        while (writing_->write_next()) {
+        }
+        finish_writes();
+    }
+    return failure_;
+}
+
+// --- reads and background work
+
+void DiskQueue::read(IoPriority priority, std::function<IoWorkers::Step()> start, Task done) {
+    if (!failure_.is_ok()) return loop_.post(std::move(done));
+    if (priority == IoPriority::user) {
+        note_user();
+        reads_.push_back({std::move(start), std::move(done)});
+        return start_reads();
+    }
+    when_turn([this, start = std::move(start), done = std::move(done)](const Turn& turn) {
+        if (!failure_.is_ok()) return done();
+        reads_.push_front({start, [turn, done] { done(); }});
+        start_reads();
+    });
+}
+
+void DiskQueue::start_reads() {
+    for (; reading_ < kReadsAtOnce && !reads_.empty(); reads_.pop_front()) {
+        ++reading_;
+        const auto job = std::make_shared<Job>();
+        job->done.push_back(std::move(reads_.front().done));
+        launch(job, reads_.front().start(), [this, job] {
+            --reading_;
+            release(job);
+            start_reads();
+        });
+    }
+}
+
+bool DiskQueue::has_users() const { return loop_.now() - user_seen_ < kUsersRemembered; }
+
+void DiskQueue::when_turn(std::function<void(const Turn&)> work) {
+    turns_.push_back(std::move(work));
+    start_turns();
+}
+
+void DiskQueue::start_turns() {
+    const size_t most = pause_.running() ? 0 : has_users() ? 1 : kTurnsWhenIdle;
+    for (; !turns_.empty() && (turns_running_ < most || !failure_.is_ok()); turns_.pop_front()) {
+        ++turns_running_;
+        loop_.post([this, work = std::move(turns_.front())] {
+            work(Turn(this, [this, alive = std::weak_ptr(alive_), began = loop_.now()](void*) {
+                if (!alive.expired()) end_turn(began);
+            }));
+        });
+    }
+}
+
+// Background work gets a third of the time.
+void DiskQueue::end_turn(Nanos began) {
+    --turns_running_;
+    const Nanos pause = has_users() ? std::min(2 * (loop_.now() - began), kPauseMax) : 0;
+    pause > 0 ? pause_.start(pause, [this] { start_turns(); }) : start_turns();
+}
+
+// --- running jobs
+
+void DiskQueue::launch(const JobPtr& job, IoWorkers::Step step, Task done) {
+    running_.push_back(job);
+    if (!ticker_.running()) ticker_.repeat(kStallTick, [this] { tick(); });
+    auto watched = [job, step = std::move(step)] {
+        const bool more = !job->canceled && step();
+        job->advanced = true;
+        return more;
+    };
+    workers_->run(std::move(watched), std::move(done));
+}
+
+void DiskQueue::release(const JobPtr& job) {
+    running_.remove(job);
+    silent_ = 0;
+    for (Task& done : std::exchange(job->done, {})) loop_.post(std::move(done));
+}
+
+Nanos DiskQueue::longest_call() const {
+    Nanos longest = 0;
+    for (const JobPtr& job : running_) longest = std::max(longest, job->silent);
+    return longest;
+}
+
+// A busy disk completes some call in every tick or two, however long its queue is.
+void DiskQueue::tick() {
+    if (running_.empty()) return ticker_.stop();
+    silent_ += kStallTick;
+    for (const JobPtr& job : running_) {
+        job->silent = job->advanced.exchange(false) ? 0 : job->silent + kStallTick;
+        silent_ = std::min(silent_, job->silent);
+    }
+    if (silent_ > kStallTick || is_stalled()) stalls_.add(kStallTick, loop_.now());
+    if (longest_call() >= kFailedAfter)
+        return fail(Status(Errc::io, "the disk has not responded for two minutes"));
+    if (longest_call() == kStalledAfter) events_.changed();
+}
+
+void DiskQueue::fail(const Status& why) {
+    stop(why);
+    events_.failed(why);
+}
+
+void DiskQueue::stop(const Status& why) {
+    if (!failure_.is_ok()) return;
+    failure_ = Status(Errc::io, why.to_string());
+    writing_.reset();
+    write_bytes_ = 0;
+    for (const JobPtr& job : std::exchange(running_, {})) {
+        job->canceled = true;
+        release(job);
+    }
+    for (Entry& entry : std::exchange(writes_, {})) {
+        if (entry.done) loop_.post(std::move(entry.done));
+    }
+    for (Read& read : std::exchange(reads_, {})) loop_.post(std::move(read.done));
+    start_turns();
+    loop_.post([this] { events_.changed(); });
+}
+
+}  // namespace lumeofs

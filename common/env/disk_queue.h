@@ -1,0 +1,125 @@
+// SPDX-License-Identifier: Apache-2.0
+// Schedules the I/O of one disk. All decisions are made on the loop; workers only make the calls.
+//
+//   Q1  Writes, syncs and changes of names run one at a time, in the order of submission. After a
+//       crash the disk has therefore seen a prefix of what a blocking program would have done.
+//   Q2  Nothing runs after a failed one (I3).
+//   Q3  when_written() waits for everything submitted before it.
+//
+// Reads run beside the writes, a few at a time. Background work takes turns: while users are active
+// there is one at a time, followed by a pause. single-thread: the loop.
+#pragma once
+
+#include <atomic>
+#include <deque>
+#include <list>
+#include <memory>
+#include <vector>
+
+#include "common/base/status.h"
+#include "common/env/io_workers.h"
+#include "common/env/own_loop.h"
+#include "common/env/stall_meter.h"
+
+namespace lumeofs {
+
+enum class IoPriority : uint8_t { user, background };
+
+class DiskQueue {
+public:
+    static constexpr uint64_t kWriteBytesMax = uint64_t{32} << 20;
+    static constexpr size_t kWaitingReadsMax = 4096;
+    static constexpr Nanos kStalledAfter = 2 * kSecond;
+    static constexpr Nanos kFailedAfter = 2 * kMinute;
+
+    struct Events {
+        std::function<void(const Status&)> failed;
+        Task changed;  // writes have completed, or the disk has stalled
+    };
+    struct Write {
+        std::function<Status()> call;
+        uint64_t bytes = 0;
+        Task retire = {};  // bookkeeping on the loop afterwards; may run inside drain()
+    };
+    using Turn = std::shared_ptr<void>;  // ends with its last copy
+
+    DiskQueue(Loop& loop, std::unique_ptr<IoWorkers> workers, Events events);
+
+    void write(Write write);
+    void when_written(Task done);
+    // Blocks until all writes are done. Callbacks follow as tasks.
+    Status drain();
+    // `start` runs on the loop when the read's time has come, and returns its calls.
+    void read(IoPriority priority, std::function<IoWorkers::Step()> start, Task done);
+    void when_turn(std::function<void(const Turn&)> work);
+    void note_user() { user_seen_ = loop_.now(); }
+    // Drops all I/O. Every callback still runs, so callbacks must check the disk's state.
+    void stop(const Status& why);
+
+    // The callers enforce the bounds.
+    uint64_t write_bytes() const { return write_bytes_; }
+    bool has_room_for_reads() const { return reads_.size() + turns_.size() < kWaitingReadsMax; }
+    bool is_writing() const { return writing_ || !writes_.empty(); }
+    bool has_users() const;
+    bool is_stalled() const { return longest_call() >= kStalledAfter; }
+    bool is_slow() const { return stalls_.is_slow(loop_.now()); }
+    void note_pause(Nanos pause) { stalls_.add(pause, loop_.now()); }  // of the whole process
+    IoWorkers& workers() { return *workers_; }
+
+private:
+    struct Entry {
+        Write write;  // or
+        Task done;
+    };
+    struct Read {
+        std::function<IoWorkers::Step()> start;
+        Task done;
+    };
+    struct Job {
+        std::vector<Write> writes;
+        size_t next = 0;
+        Status status;
+        std::atomic<bool> advanced = true;  // since the last tick
+        std::atomic<bool> canceled = false;
+        Nanos silent = 0;  // this and `done` belong to the loop
+        std::vector<Task> done;
+
+        bool write_next();
+    };
+    using JobPtr = std::shared_ptr<Job>;
+
+    void schedule();
+    JobPtr take_writes();
+    void start_writes();
+    void finish_writes();
+    void start_reads();
+    void start_turns();
+    void end_turn(Nanos began);
+    void launch(const JobPtr& job, IoWorkers::Step step, Task done);
+    void release(const JobPtr& job);
+    Nanos longest_call() const;
+    void tick();
+    void fail(const Status& why);
+
+    OwnLoop loop_;
+    const Events events_;
+    Status failure_;
+    std::deque<Entry> writes_;
+    uint64_t write_bytes_ = 0;
+    bool scheduled_ = false;
+    JobPtr writing_;
+    std::deque<Read> reads_;
+    size_t reading_ = 0;
+    std::list<JobPtr> running_;
+    std::deque<std::function<void(const Turn&)>> turns_;
+    size_t turns_running_ = 0;
+    Nanos user_seen_ = 0;
+    Nanos silent_ = 0;  // since any call completed, in ticks
+    StallMeter stalls_;
+    Timer pause_{loop_};
+    Timer ticker_{loop_};
+    const std::unique_ptr<IoWorkers> workers_;
+    const std::shared_ptr<char> alive_ = std::make_shared<char>();
+};
+
+}  // namespace lumeofs

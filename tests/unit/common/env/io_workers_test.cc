@@ -1,0 +1,53 @@
+// SPDX-License-Identifier: Apache-2.0
+// The disk queue on real threads and files.
+#include <doctest/doctest.h>
+
+#include <cstdlib>
+#include <filesystem>
+
+#include "common/env/local_address.h"
+#include "common/env/posix_file_system.h"
+#include "common/env/queued_files.h"
+#include "common/env/real_loop.h"
+
+namespace lumeofs {
+namespace {
+
+TEST_CASE("a completion may drain its queue and destroy it") {
+    std::string dir = std::filesystem::temp_directory_path() / "lumeofs-queue-XXXXXX";
+    REQUIRE(mkdtemp(dir.data()) != nullptr);
+    PosixFileSystem fs;
+    RealLoop loop;
+    auto files = std::make_unique<QueuedFiles>(
+        fs, loop, dir, DiskQueue::Events{[](const Status&) {}, [] {}});
+    auto file = std::move(*files->open(dir + "/file", {.create = true}));
+    files->start();
+    Bytes content(200), got(200);
+    size_t rounds = 0, wrong = 0;
+    const Task round = [&] {
+        if (!files || !files->fetch({{file.get(), 0, 200}}, IoPriority::user, round)) return;
+        if (!file->read_at(0, got) || got != content) ++wrong;
+        const size_t at = ++rounds % 200;
+        content[at] = uint8_t(rounds);
+        if (!file->write_at(at, View(content).subspan(at, 1)).is_ok()) ++wrong;
+        if (rounds % 50 == 0 && !files->block().is_ok()) ++wrong;
+        if (rounds < 2000) return loop.post(round);
+        files.reset();
+        loop.stop();
+    };
+    for (int i = 0; i < 6; ++i) loop.post(round);
+    loop.run_until_stopped();
+    CHECK(wrong == 0);
+    CHECK(*read_file(fs, dir + "/file", 200) == content);
+    std::filesystem::remove_all(dir);
+}
+
+TEST_CASE("only this host's addresses are local") {
+    CHECK(is_local_address("127.0.0.1:9100"));
+    CHECK(!is_local_address("203.0.113.77:9100"));
+    CHECK(!is_local_address("[2001:db8::77]:9100"));
+    CHECK(!is_local_address("no-such-host.invalid:9100"));
+}
+
+}  // namespace
+}  // namespace lumeofs

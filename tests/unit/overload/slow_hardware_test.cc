@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+// Hung disks, hosts that keep stalling, and the choice of a replica.
+#include "tests/unit/overload/streams.h"
+
+namespace lumeofs::client_test {
+namespace {
+
+TEST_CASE("reads and writes continue beside a hung disk, whose server keeps its lease") {
+    Streams streams({1, 8, 2 * kMiB, 100'000'000});
+    streams.disk(0).hung = true;
+    const Nanos began = streams.cluster.now();
+    streams.start_writing();
+    streams.finish();
+    streams.start_reading();
+    streams.finish();
+    CHECK(streams.cluster.now() - began < 20 * kSecond);
+    CHECK(streams.cluster.servers().chunkd(0).chunkd->serving());
+    streams.disk(0).hung = false;
+}
+
+TEST_CASE("active chunks move off a server that keeps stalling, without losing redundancy") {
+    Cluster cluster(1, 1, 4);
+    TestClient mount(cluster);
+    mount.start();
+    const Opened file = *mount.open(mount.written("file", Bytes(8192)));
+    const auto members = [&] { return cluster.chunks(file.attr.ino).at(0).members; };
+    size_t position = 0;
+    SUBCASE("the primary") {}
+    SUBCASE("another member") { position = 2; }
+    sim::Process& slow = *cluster.servers().of(members()[position]);
+    slow.disk->model("/data").seek = 600 * kMillisecond;
+    const Nanos began = cluster.now();
+    while (std::ranges::count(members(), slow.id) != 0) {
+        REQUIRE(cluster.now() - began < kMinute);
+        REQUIRE(mount.write(file.handle, 0, Bytes(4096, 1)).is_ok());
+        REQUIRE(mount.fsync(file.handle).is_ok());
+        REQUIRE(members().size() >= 3);
+    }
+    CHECK(cluster.now() - began > StallMeter::kSlowAt);
+    for (int i = 0; i < 8; ++i) {
+        const InodeId ino = mount.written(std::to_string(i), Bytes(8192));
+        CHECK(std::ranges::count(cluster.chunks(ino).at(0).members, slow.id) == 0);
+    }
+}
+
+TEST_CASE("a mount reads from the replica on its own host") {
+    Cluster cluster(1, 3);
+    sim::Process& local = cluster.servers().chunkd(1);
+    ClientOptions options;
+    options.is_local = [&](const std::string& address) {
+        return address == local.chunkd->address();
+    };
+    TestClient writer(cluster, 1), reader(cluster, 2, options);
+    writer.start();
+    reader.start();
+    std::set<sim::ProcessId> asked;
+    cluster.network.inspect = [&](sim::ProcessId, sim::ProcessId to, const Frame& frame) {
+        if (frame.kind == FrameKind::request && Method{frame.method} == Method::read_chunk)
+            asked.insert(to);
+        return sim::Fate();
+    };
+    for (int i = 0; i < 8; ++i) {
+        const InodeId ino = writer.written(std::to_string(i), Bytes(8192, 1));
+        cluster.run_for(kSecond);
+        CHECK(*reader.read(reader.open(ino)->handle, 0, 8192) == Bytes(8192, 1));
+    }
+    CHECK(asked == std::set{local.id});
+}
+
+}  // namespace
+}  // namespace lumeofs::client_test
