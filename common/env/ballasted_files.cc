@@ -5,6 +5,8 @@
 
 #include "common/base/log.h"
 
+#include "common/env/io_workers.h"
+
 namespace lumeofs {
 namespace {
 
@@ -101,6 +103,10 @@ Status BallastedFiles::sync_dir(const std::string& dir) { return below_.sync_dir
 Result<DiskSpace> BallastedFiles::space(const std::string& dir) { return below_.space(dir); }
 Result<std::unique_ptr<FileLock>> BallastedFiles::lock(const std::string& path) {
     return below_.lock(path);
+}
+
+std::unique_ptr<IoWorkers> BallastedFiles::make_workers(Loop& loop, const std::string& dir) {
+    return below_.make_workers(loop, dir);
 }
 
 }  // namespace lumeofs

@@ -42,6 +42,7 @@ public:
     Status sync_dir(const std::string& dir) override;
     Result<DiskSpace> space(const std::string& dir) override;
     Result<std::unique_ptr<FileLock>> lock(const std::string& path) override;
+    std::unique_ptr<IoWorkers> make_workers(Loop& loop, const std::string& dir) override;
 
 private:
     FileSystem& below_;

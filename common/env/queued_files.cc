@@ -186,6 +186,10 @@ Result<std::unique_ptr<File>> QueuedFiles::open(const std::string& path,
     return std::unique_ptr<File>(std::make_unique<QueuedFile>(*this, path, std::move(file)));
 }
 
+std::unique_ptr<File> QueuedFiles::adopt(std::unique_ptr<File> file) {
+    return std::make_unique<QueuedFile>(*this, "", std::move(file));
+}
+
 Status QueuedFiles::make_dirs(const std::string& path) {
     LFS_TRY(block());
     return below_.make_dirs(path);

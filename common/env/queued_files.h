@@ -43,6 +43,8 @@ public:
     uint64_t blocking_calls() const { return blocking_calls_; }
     Status block();  // drains the queue, as a blocking call
 
+    // Puts a file that was opened without the queue behind it.
+    std::unique_ptr<File> adopt(std::unique_ptr<File> file);
     // True if the ranges can be read from memory now. Otherwise they can while `retry` runs.
     bool fetch(const std::vector<FileRange>& ranges, IoPriority priority, const Task& retry);
     // For a `retry` that must wait once more: its ranges stay in memory until `task` has run.

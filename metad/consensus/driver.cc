@@ -70,6 +70,7 @@ Result<std::unique_ptr<RaftDriver>> RaftDriver::open(const Env& env,
     Prng prng = Prng(options.seed).fork("consensus");
     LFS_ASSIGN(std::unique_ptr<Storage> storage,
                Storage::open(env.loop, env.fs, storage_options(options, prng.fork("ids")), state));
+    storage->log->start_queue(env.loop);
     std::unique_ptr<RaftDriver> driver(
         new RaftDriver(env, options, state, std::move(storage), prng));
     LFS_TRY(driver->raft_.restore());
@@ -105,7 +106,8 @@ RaftDriver::RaftDriver(const Env& env,
              [this](const std::vector<raft::Entry>& entries, std::vector<Bytes> replies) {
                  applied(entries, std::move(replies));
              },
-             [this](const Status& why) { fail(why); }}),
+             [this](const Status& why) { fail(why); },
+             [this] { schedule_work(); }}),
       proposals_(options.proposals_max, options.proposal_bytes_max),
       changes_(env.loop, raft_, group_, proposals_, options.may_found, options.is_gone),
       snapshots_(storage_->snapshots,
@@ -152,6 +154,7 @@ void RaftDriver::stop() {
     if (std::exchange(running_, false) && options_.neighbours)
         options_.neighbours->leave(options_.group);
     ticker_.stop();
+    raft_.forget_sync();
     leadership_.reset();
     links_.close_all();
     snapshots_.give_up(Status(Errc::shutting_down));
@@ -202,15 +205,18 @@ void RaftDriver::take_turn(Neighbours::Part part) {
     switch (part) {
         case Neighbours::Part::ask: ask_core(); return flush_links();
         case Neighbours::Part::write: return raft_.write_ahead();
-        case Neighbours::Part::sync:
-            if (const Status synced = storage_->log->sync(); !synced.is_ok()) fail(synced);
-            return;
+        case Neighbours::Part::sync: return raft_.persist();
         case Neighbours::Part::obey: return work();
     }
 }
 
+// Proposals gather while the leader syncs, and then share one message and one sync.
+bool RaftDriver::may_propose() const {
+    return proposals_.due() && !(raft_.leads() && raft_.is_syncing());
+}
+
 void RaftDriver::ask_core() {
-    if (proposals_.due()) {
+    if (may_propose()) {
         proposals_.append([this](const raft::Proposed& batch) { return raft_.step(batch); });
     }
     if (reads_.due()) raft_.step(reads_.ask());
@@ -244,16 +250,18 @@ void RaftDriver::work() {
     // Updates that the steps above or callbacks have caused are the next batch.
     work_scheduled_ = false;
     const bool sends = leadership_ && leadership_->snapshots.waiting();
-    if (proposals_.due() || reads_.due() || raft_.has_orders() || sends) schedule_work();
+    raft_.await_disk();
+    if (may_propose() || reads_.due() || raft_.has_orders() || sends) schedule_work();
 }
 
 void RaftDriver::persist() {
     const uint64_t before = log().live_bytes();
     const Nanos began = env_.loop.now();
-    raft_.persist();
+    raft_.persist(options_.neighbours == nullptr);
     if (log().live_bytes() <= before) return;
-    const Nanos now = env_.loop.now();
-    figures_.syncs.add(log().live_bytes() - before, now - began, now);
+    storage_->log->when_written([this, began, bytes = log().live_bytes() - before](const Status&) {
+        figures_.syncs.add(bytes, env_.loop.now() - began, env_.loop.now());
+    });
 }
 
 void RaftDriver::flush_links() {
@@ -284,11 +292,16 @@ void RaftDriver::on_tick(bool beat) {
         LFS_LOG(warn, "nothing ran here for {} ms: giving up the leadership", gap / kMillisecond);
         raft_.step(raft::StepDown{});
     }
+    if (raft_.leads() && log().is_stalled() && !votes_alone()) {
+        LFS_LOG(warn, "the disk of the Raft log does not respond: giving up the leadership");
+        raft_.step(raft::StepDown{});
+    }
     raft_.step(raft::Tick{beat});
     if (raft_.leads() && raft_.lacks_state()) {
         ignore(transfer_leadership({}), "tried again with the next tick");
     }
-    storage_->log->prepare_spare(4u << 20);  // 80 MiB/s: ahead of what one node commits
+    if (!log().is_stalled())
+        storage_->log->prepare_spare(4u << 20);  // 80 MiB/s: ahead of what one node commits
     changes_.introduce(links_);
     changes_.answer_readmissions();
     if (group_.has_log() && now >= calls_until_) links_.close_strangers(group_);
@@ -408,7 +421,7 @@ Sender RaftDriver::own_sender(NodeId to) const {
     if (const Witness* known = others_.find(to)) sender.seen = *known;
     if (is_replaced(to)) sender.seen = no_life_after(group_.heard(to)->disk);
     sender.member = group_.is_member();
-    sender.stable = storage_->log->last();  // each write is synced before anything is sent
+    sender.stable = raft_.stable();
     if (!sender.member) sender.stable_term = raft_.status().last_term;
     if (raft_.lacks_state()) sender.wants_state = storage_->log->floor().index;
     sender.found = comparison_.found();

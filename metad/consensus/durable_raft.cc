@@ -88,32 +88,57 @@ void DurableRaft::end() {
     if (last.soft_state) soft_ = *last.soft_state;
     writes_.clear();
     after_persist_.clear();
+    syncing_.reset();
     commits_.clear();
     install_.reset();
 }
 
 Status DurableRaft::become_another() {
+    LFS_TRY(storage_.log->sync());
+    stable_.reset();
     LFS_TRY(storage_.become_another({prng_.next(), prng_.next()}));
     return restore();
 }
 
-// Makes all writes that were asked for durable, then sends what waited for them. This is the one
-// place to move to a helper thread when a sync is slow [47 threads by role]: take `writes` and
-// `messages` along, keep gathering, and go on below the write when it is done.
-void DurableRaft::persist() {
+// One sync runs on the disk's queue while the next writes gather [47 threads by role]. A snapshot
+// is installed only on an idle log, so it waits for the disk here.
+void DurableRaft::persist(bool may_write) {
+    LogStore& log = *storage_.log;
+    if (!log.failure().is_ok()) return fail(log.failure());  // of a read from inside a step
+    if (syncing_ && install_) finish_sync(log.sync());
+    if (syncing_ || (!writes_.empty() && !may_write && !install_)) return;
     const std::vector<Write> writes = std::exchange(writes_, {});
     std::vector<raft::Message> messages = std::exchange(after_persist_, {});
-    Status status = storage_.log->failure();  // of a read from inside a step
-    if (status.is_ok() && !writes.empty()) status = write_all(writes);
-    if (status.is_ok() && !writes.empty() && !planted_bug("consensus.ack_before_sync"))
-        status = storage_.log->sync();
+    if (writes.empty()) return events_.send(messages);
+    Status status = write_all(writes);
+    if (status.is_ok() && !planted_bug("consensus.ack_before_sync")) status = log.begin_sync();
     if (!status.is_ok()) return fail(status);
-    events_.send(messages);
-    if (!writes.empty()) step(raft::Persisted{writes.back().persist_id});
+    syncing_ = std::make_shared<Sync>(Sync{writes.back().persist_id, std::move(messages)});
+    log.when_written([this, sync = std::weak_ptr(syncing_)](const Status& written) {
+        if (!sync.expired()) finish_sync(written);
+    });
+}
+
+void DurableRaft::finish_sync(const Status& status) {
+    const std::shared_ptr<Sync> sync = std::exchange(syncing_, nullptr);
+    if (!status.is_ok()) return fail(status);
+    stable_.reset();
+    events_.send(sync->messages);
+    step(raft::Persisted{sync->persist_id});
+}
+
+void DurableRaft::await_disk() {
+    if (syncing_ || (writes_.empty() && after_persist_.empty()) ||
+        std::exchange(awaits_disk_, true))
+        return;
+    storage_.log->when_written([this](const Status&) {
+        awaits_disk_ = false;
+        events_.may_write();
+    });
 }
 
 void DurableRaft::write_ahead() {
-    if (writes_.empty()) return;
+    if (writes_.empty() || syncing_) return;
     const std::vector<Write> writes = std::exchange(writes_, {});
     writes_.push_back({writes.back().persist_id, {}, {}, {}});
     if (const Status status = write_all(writes); !status.is_ok()) fail(status);
@@ -123,6 +148,7 @@ void DurableRaft::write_ahead() {
 // conflict lies between them.
 Status DurableRaft::write_all(const std::vector<Write>& writes) {
     LogStore& log = *storage_.log;
+    stable_ = stable();
     std::optional<LogIndex> truncate_from;
     std::vector<raft::Entry> entries;
     const auto write_gathered = [&]() -> Status {
@@ -141,6 +167,7 @@ Status DurableRaft::write_all(const std::vector<Write>& writes) {
         if (write.truncate_from) {
             LFS_TRY(write_gathered());
             truncate_from = write.truncate_from;
+            stable_ = std::min(stable(), *truncate_from - 1);
         }
         entries.insert(entries.end(), write.append.begin(), write.append.end());
     }
@@ -183,7 +210,8 @@ bool DurableRaft::received(NodeId leader, Term term, const raft::SnapshotDescrip
 }
 
 bool DurableRaft::install() {
-    if (!install_ || !writes_.empty() || !after_persist_.empty() || !commits_.empty()) return false;
+    if (!install_ || syncing_ || !writes_.empty() || !after_persist_.empty() || !commits_.empty())
+        return false;
     const raft::SnapshotDescriptor snapshot = *std::exchange(install_, std::nullopt);
     const bool lacked_state = lacks_state();
     LFS_LOG(info, "installing a snapshot of entry {}", snapshot.index.value);

@@ -6,7 +6,7 @@
 // wait here until the owner's batch of tasks ends. The owner then calls persist(), apply() and
 // install() in this order, until nothing is left: many steps cost one write and one sync.
 //
-// I1 holds because messages that rely on a write leave in persist(), after the sync of all writes
+// I1 holds because messages that rely on a write leave after the queued sync of all writes
 // that were ordered before them. I3: nothing is done any more after the first failed write, sync or
 // apply: Events::failed tells the owner, who calls end().
 //
@@ -35,6 +35,7 @@ public:
         std::function<void(raft::Update&)> stepped;
         std::function<void(const std::vector<raft::Entry>&, std::vector<Bytes> replies)> applied;
         std::function<void(const Status&)> failed;
+        std::function<void()> may_write;  // the disk is free for the writes that have gathered
     };
 
     // Without the members of `core` that the disk knows.
@@ -49,6 +50,7 @@ public:
     std::optional<raft::ProposalOutcome> step(const raft::Event& event);
     // The core ends, and what it has ordered and is not done yet never is.
     void end();
+    void forget_sync() { syncing_.reset(); }  // the owner has stopped
     // After end(): the disk gets a new name, under which it has promised nothing, and what it has
     // is read again, as if it had just been started.
     Status become_another();
@@ -56,12 +58,15 @@ public:
     // The state is not that of the others: the next start takes theirs.
     void give_up_state(const Status& why);
 
-    bool has_orders() const {
-        return !writes_.empty() || !after_persist_.empty() || !commits_.empty() || install_;
-    }
+    bool has_orders() const { return !commits_.empty() || install_; }  // besides writes
+    bool is_syncing() const { return syncing_ != nullptr; }
+    LogIndex stable() const { return stable_.value_or(storage_.log->last()); }
     // The first half of persist(), without a sync.
     void write_ahead();
-    void persist();
+    // Queues the writes and a sync, unless one is running or `may_write` is false.
+    void persist(bool may_write = true);
+    // Arranges for Events::may_write if writes are left that no running sync will follow up.
+    void await_disk();
     void apply();
     // True: a snapshot was put in place, and the membership may be another.
     bool install();
@@ -84,6 +89,11 @@ private:
         std::vector<raft::Entry> append;
     };
     Status write_all(const std::vector<Write>& writes);
+    struct Sync {
+        uint64_t persist_id = 0;
+        std::vector<raft::Message> messages;
+    };
+    void finish_sync(const Status& status);
 
     Storage& storage_;
     ReplicatedState& state_;
@@ -95,6 +105,9 @@ private:
 
     std::vector<Write> writes_;
     std::vector<raft::Message> after_persist_;
+    std::shared_ptr<Sync> syncing_;
+    std::optional<LogIndex> stable_;  // while the log has entries that are not durable
+    bool awaits_disk_ = false;
     std::deque<raft::Entry> commits_;
     std::optional<raft::SnapshotDescriptor> install_;
     LogIndex contradicted_;  // a committed entry in whose place the leader seems to have another

@@ -8,6 +8,7 @@
 #include "common/base/checksum.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
+#include "metad/consensus/log_queue.h"
 #include "metad/consensus/log_recovery.h"
 
 namespace lumeofs::consensus {
@@ -23,6 +24,8 @@ LogStore::LogStore(FileSystem& fs, LogStoreOptions options)
     : fs_(fs), options_(std::move(options)) {
     LFS_ASSERT(options_.segment_bytes % kLogAlignment == 0);
     LFS_ASSERT(options_.segment_bytes >= 4 * kLogAlignment);
+    // An earlier instance of this group may have left writes there.
+    if (options_.shared && options_.shared->queue()) failure_ = options_.shared->queue()->drain();
 }
 
 LogStore::~LogStore() = default;
@@ -162,12 +165,35 @@ Status LogStore::end_batch(BatchHeader header) {
     return Status();
 }
 
+void LogStore::start_queue(Loop& loop) {
+    if (options_.shared) queue_ = options_.shared->queue();
+    if (!queue_) queue_ = std::make_shared<LogQueue>(fs_, loop, options_.dir);
+    std::unique_ptr<File>& file = segments_.rbegin()->second.file;
+    file = queue_->files.adopt(std::move(file));
+}
+
+void LogStore::when_written(std::function<void(const Status&)> done) {
+    queue_->files.queue().when_written(
+        [this, alive = std::weak_ptr(alive_), done = std::move(done)] {
+            if (!alive.expired()) done(poison(queue_->failure));
+        });
+}
+
+bool LogStore::is_stalled() const { return queue_->files.queue().is_stalled(); }
+
 Status LogStore::sync() {
+    LFS_TRY(begin_sync());
+    return queue_ ? poison(queue_->drain()) : Status();
+}
+
+Status LogStore::begin_sync() {
     if (!failure_.is_ok()) return Status(Errc::poisoned, failure_.text());
     if (synced_batch_ == last_batch_) return Status();
     ++sync_count_;
     File& file = *segments_.rbegin()->second.file;
     LFS_TRY(poison(options_.shared ? options_.shared->sync(last_segment(), file) : file.sync()));
+    if (!queue_ && options_.shared && options_.shared->queue())
+        LFS_TRY(poison(options_.shared->queue()->drain()));
     synced_batch_ = last_batch_;
     tell_synced();
     return Status();
@@ -198,10 +224,14 @@ Status LogStore::keep_synced_file() {
 // Not synced: the number is there after whatever ends the program but not the machine. Trouble with
 // it is harmless.
 void LogStore::tell_synced() {
-    uint8_t bytes[16];
-    put_le<uint64_t>(bytes, synced_batch_);
+    Bytes bytes(16);
+    put_le<uint64_t>(bytes.data(), synced_batch_);
     put_le<uint64_t>(&bytes[8], checksum_seeded(View(bytes).first(8), options_.log_id));
-    ignore(synced_file_->write_at(0, View(bytes)), "the log is believed then");
+    const auto tell = [file = synced_file_, bytes] {
+        ignore(file->write_at(0, bytes), "the log is believed then");
+        return Status();
+    };
+    queue_ ? queue_->files.queue().write({tell}) : ignore(tell(), "always ok");
 }
 
 void LogStore::drop_from(LogIndex index) {
@@ -239,6 +269,7 @@ Status LogStore::start_segment() {
     segment.path = path(segment_name(segment.header.number));
     LFS_TRY(poison(fs_.rename(path(name), segment.path)));
     LFS_TRY(poison(fs_.sync_dir(options_.dir)));
+    if (queue_) segment.file = queue_->files.adopt(std::move(segment.file));
     segments_.emplace(segment.header.number, std::move(segment));
     write_offset_ = kLogAlignment;
     spare_ready_ = false;

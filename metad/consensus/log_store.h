@@ -11,6 +11,7 @@
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -53,7 +54,14 @@ public:
     // durable. toobig: an entry that does not fit into a segment.
     Status write(const std::optional<LogIndex>& truncate_from,
                  const std::vector<raft::Entry>& entries);
-    Status sync();
+    Status sync();  // blocks
+
+    // From now on batches go through the disk's queue. Changes of segments still block.
+    void start_queue(Loop& loop);
+    Status begin_sync();
+    // `done` gets the outcome of all that is queued, unless the log is gone by then.
+    void when_written(std::function<void(const Status&)> done);
+    bool is_stalled() const;
 
     // Makes `floor` the beginning of the log, durably, and recycles the segments below it.
     // Requires: old floor <= floor.index <= last; everything is synced.
@@ -132,6 +140,8 @@ private:
 
     FileSystem& fs_;
     LogStoreOptions options_;
+    std::shared_ptr<LogQueue> queue_;  // null while opening, and in offline tools
+    const std::shared_ptr<char> alive_ = std::make_shared<char>();
     std::map<uint64_t, Segment> segments_;  // the last one is written to
     std::deque<BatchRef> refs_;             // of the entries after the floor, in order
     raft::SnapshotDescriptor floor_;
@@ -141,7 +151,7 @@ private:
     uint64_t last_batch_ = 0;
     uint64_t last_link_ = 0;
     uint64_t synced_batch_ = 0;
-    std::unique_ptr<File> synced_file_;  // DIR.synced
+    std::shared_ptr<File> synced_file_;  // DIR.synced
     uint64_t sync_count_ = 0;
     Buffer scratch_;               // one batch; reused
     std::unique_ptr<File> spare_;  // being zeroed, under kSpareInWork

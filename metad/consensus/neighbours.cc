@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/consensus/neighbours.h"
 
+#include "metad/consensus/log_queue.h"
+
 namespace lumeofs::consensus {
 
 Neighbours::Neighbours(Loop& loop,
@@ -11,6 +13,7 @@ Neighbours::Neighbours(Loop& loop,
       log_(std::move(log)),
       heartbeat_ticks_(heartbeat_ticks),
       send_now_(std::move(send_now)) {
+    log_->start_queue(loop);
     ticker_.repeat(kRaftTick, [this] { tick(); });
 }
 
@@ -32,7 +35,10 @@ void Neighbours::ask_for_turn(uint32_t group) {
 
 void Neighbours::turn() {
     const std::set<uint32_t> due = std::exchange(due_, {});
+    // While one sync runs, the writes of all groups gather for the next.
+    const bool is_syncing = log_->queue()->files.queue().is_writing();
     for (const Part part : {Part::ask, Part::write, Part::sync, Part::obey}) {
+        if (is_syncing && (part == Part::write || part == Part::sync)) continue;
         for (const uint32_t group : due) {
             const auto found = members_.find(group);
             const LogScope scope(group);

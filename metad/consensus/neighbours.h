@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Neighbours: the volumes of one metad keep step. They tick and beat in one task, so that their
 // messages share frames (common/rpc/lanes.h), and write in one task, so that they share a sync.
-//
-// Invariant: nothing is sent between the first write of a turn and the last sync (I1).
 // single-thread: the loop.
 #pragma once
 

@@ -6,6 +6,7 @@
 #include "common/base/checksum.h"
 #include "common/base/planted_bug.h"
 #include "metad/consensus/log_format.h"
+#include "metad/consensus/log_queue.h"
 
 namespace lumeofs::consensus {
 namespace {
@@ -43,6 +44,11 @@ Result<std::unique_ptr<SharedLog>> SharedLog::open(FileSystem& fs,
     LFS_TRY(fs.sync_dir(dir));
     LFS_TRY(fs.sync_dir(data_dir));
     return log;
+}
+
+void SharedLog::start_queue(Loop& loop) {
+    queue_ = std::make_shared<LogQueue>(fs_, loop, data_dir_);
+    file_ = queue_->files.adopt(std::move(file_));
 }
 
 std::string SharedLog::path_of(const Segment& segment) const {
@@ -127,8 +133,15 @@ Status SharedLog::write_block() {
 
 Status SharedLog::settle() {
     for (const Segment& segment : std::exchange(behind_, {})) {
-        const auto file = fs_.open(path_of(segment), {});
-        if (file.code() != Errc::noent) LFS_TRY(file ? (*file)->sync() : file.status());
+        const auto sync_segment = [&fs = fs_, path = path_of(segment)] {
+            const auto file = fs.open(path, {});
+            return file ? (*file)->sync() : file.code() == Errc::noent ? Status() : file.status();
+        };
+        if (queue_) {
+            queue_->files.queue().write({sync_segment});
+        } else {
+            LFS_TRY(sync_segment());
+        }
     }
     round_ = prng_.next() | 1;
     end_ = 0;

@@ -30,6 +30,8 @@
 
 namespace lumeofs::consensus {
 
+struct LogQueue;
+
 std::string volumes_dir(const std::string& data_dir);
 std::string dir_of_group(const std::string& data_dir, uint32_t group);
 
@@ -47,6 +49,10 @@ public:
                                                    const std::string& data_dir,
                                                    Prng prng,
                                                    uint64_t bytes = kBytes);
+
+    // From now on sync() only queues its work, behind the writes of the groups.
+    void start_queue(Loop& loop);
+    const std::shared_ptr<LogQueue>& queue() const { return queue_; }
 
     // Requires: it was written to its place.
     void add(const Segment& segment, uint64_t offset, View batch);
@@ -66,6 +72,7 @@ private:
     const std::string data_dir_;
     Prng prng_;
     const uint64_t bytes_;
+    std::shared_ptr<LogQueue> queue_;
     std::unique_ptr<File> file_;
     uint64_t round_ = 0, end_ = 0;
     Bytes copies_;              // since the last sync

@@ -116,7 +116,7 @@ void Cluster::add(Kind kind, ProcessId id, const std::string& name) {
         process->step_cost = 0;
     }
     if (kind != Kind::client) process->disk = std::make_unique<SimDisk>();
-    if (kind == Kind::chunkd && !shape_.alike) {
+    if (process->disk && !shape_.alike) {
         DiskModel& model = process->disk->model("/data");
         model.random = Prng(seed_ + id);
         model.jitter = seed_ % 3 == 0 ? 2 * kMillisecond : 100 * kMicrosecond;

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Hung disks, hosts that keep stalling, and the choice of a replica.
+#include "common/base/words.h"
 #include "tests/unit/overload/streams.h"
 
 namespace lumeofs::client_test {
@@ -41,6 +42,24 @@ TEST_CASE("active chunks move off a server that keeps stalling, without losing r
         const InodeId ino = mount.written(std::to_string(i), Bytes(8192));
         CHECK(std::ranges::count(cluster.chunks(ino).at(0).members, slow.id) == 0);
     }
+}
+
+TEST_CASE("a leader keeps its role on a slow disk, and resigns on a hung one") {
+    Streams streams({1, 1, kMiB, 100'000'000});
+    const uint64_t term = streams.term();
+    const uint64_t leader =
+        parse_node_name(streams.cluster.admin({"GET", "/raft/status"}).json["leader_id"].text())
+            .value;
+    sim::DiskModel& disk = streams.cluster.servers().of(leader)->disk->model("/data");
+    SUBCASE("slow") { disk.seek = 500 * kMillisecond; }
+    SUBCASE("hung") { disk.hung = true; }
+    const Nanos began = streams.cluster.now();
+    streams.start_writing();
+    streams.finish();
+    CHECK(streams.cluster.now() - began < 10 * kSecond);
+    const bool was_hung = std::exchange(disk.hung, false);
+    streams.cluster.run_for(3 * kSecond);
+    CHECK((streams.term() > term) == was_hung);
 }
 
 TEST_CASE("a mount reads from the replica on its own host") {

@@ -80,7 +80,7 @@ TEST_CASE("power cuts of the primary at every step of a write: copies end equal"
         c.start(11);
         c.wait_serving(11);
         auto read = c.read(11, kX, 0, 8192);
-        // It forwards a write before it has synced it. If only the others have it, one of them leads.
+        // It forwards a write before its own sync. If only the others have it, one of them leads.
         const uint64_t primary = c.metad.rows[kX].members.front();
         if (primary != 11) read = c.read(primary, kX, 0, 8192);
         INFO("steps " << steps);
