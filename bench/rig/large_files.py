@@ -131,6 +131,33 @@ class LargeFiles(Workload):
         yield from latency_figures("overwrite", latencies)
         yield Figure("random write", len(latencies) / seconds, "ops/s")
 
+    def repair(self) -> Iterator[Figure]:
+        """The p99 latency of small reads and synced writes while a server's data is copied."""
+        self.prepare_streams()
+
+        def access(descriptor: int) -> None:
+            offset = random.randrange(0, self.stream_bytes, BLOCK)
+            if random.random() < 0.5:
+                os.pread(descriptor, BLOCK, offset)
+            else:
+                os.pwrite(descriptor, DATA[:BLOCK], offset)
+                os.fdatasync(descriptor)
+
+        def p99_ms(*beside: Task) -> float:
+            latencies: list[float] = []
+
+            def work(descriptor: int, _: int) -> None:
+                self.for_seconds(partial(access, descriptor), latencies)
+
+            with self.streams(os.O_RDWR, work) as tasks:
+                self.measure(*beside, *tasks)
+            return sorted(latencies)[len(latencies) * 99 // 100] * 1e3
+
+        at_rest, copying = p99_ms(), p99_ms(self.system.start_copying)
+        yield Figure("p99 at rest", at_rest, "ms")
+        yield Figure("p99 while copying", copying, "ms")
+        yield Figure("slowdown", copying / at_rest, "times")
+
     def elections(self) -> Iterator[Figure]:
         """Elections, and the latency of a durable create, while streams write on the same disks."""
         before = self.system.incidents().get("elections", 0)

@@ -39,6 +39,12 @@ class LumeoFS(System):
         for host, path in zip(self.rig.clients, self.mounts):
             run_cli(host, "sync", path)
 
+    def start_copying(self) -> None:
+        host = self.rig.servers[0]
+        key = ["--key", self._etc(host) / "admin.key"] if self.software.tls else []
+        last = 100 + len(self.rig.servers)
+        run_cli(host, "node", "decommission", last, "--metads", self.metads, *key)
+
     def incidents(self) -> dict[str, int]:
         return {
             "elections": self.count_in_logs("metad", "election won"),

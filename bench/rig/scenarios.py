@@ -37,6 +37,9 @@ SCENARIOS = {
         LargeFiles, LargeFiles.sick_disk,
         disk_ms=8, disks=4, streams=4, files=48, mib=768, seconds=20,
     ),
+    "repair": scenario(
+        LargeFiles, LargeFiles.repair, disk_ms=8, servers=4, streams=4, mib=1024, seconds=10
+    ),
     "elections": scenario(
         LargeFiles, LargeFiles.elections,
         disk_ms=8, meta_on_disk=True, streams=8, mib=768, sick_ms=0,
@@ -47,7 +50,7 @@ SCENARIOS = {
 
 
 def check_settings(name: str, hardware: Hardware, load: Load) -> None:
-    if name in ("write", "read", "random-read", "random-write") and load.mib < load.streams:
+    if name in ("write", "read", "random-read", "random-write", "repair") and load.mib < load.streams:
         raise ValueError(f"{name} needs at least 1 MiB per stream; increase --mib")
     if name == "sick-disk" and (load.mib < 2 * load.files or not hardware.disk_ms):
         raise ValueError("sick-disk needs a positive --disk-ms and at least 2 MiB per file")

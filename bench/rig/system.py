@@ -40,6 +40,10 @@ class System(ABC):
     def drain(self) -> None:
         """Waits until the servers have all changes that the mounts have buffered."""
 
+    def start_copying(self) -> None:
+        """Starts to copy the replicas of the last server to the others."""
+        raise RuntimeError("this scenario needs --system lumeofs")
+
     def incidents(self) -> dict[str, int]:
         """Counts of log messages that a healthy cluster does not write."""
         return {}
