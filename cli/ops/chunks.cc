@@ -15,7 +15,9 @@ std::vector<Json> with_nodes(std::vector<Json> chunks, std::string_view key) {
         for (const Json& copy : chunk["replicas"].items()) {
             const std::string note =
                 copy[copy["role"].text() == "joining" ? "role" : "state"].text();
-            nodes.push_back(copy[key].text() + (note == "online" ? "" : "(" + note + ")"));
+            const bool is_parity = key == "node" && copy["role"].text() == "parity";
+            nodes.push_back(copy[key].text() + (is_parity ? "(parity)" : "") +
+                            (note == "online" ? "" : "(" + note + ")"));
         }
         chunk.set("nodes", format("{}", fmt::join(nodes, " ")));
     }

@@ -123,7 +123,7 @@ void OpTracker::expire() {
         const Errc code = timed_out(it->second) ? Errc::timedout : Errc::intr;
         auto give_up = std::move(it->second.give_up);
         LFS_LOG(info,
-                "{} of inode {} is no longer waited for ({})",
+                "stopped waiting for {} of inode {} ({})",
                 it->second.name,
                 it->second.ino.to_string(),
                 errc_name(code));

@@ -131,7 +131,9 @@ void Router::run(const Route& route, const ApiRequest& request, const ApiDone& d
         return done(
             api_error(403,
                       "forbidden",
-                      fmt::format("{} is not permitted for the role {}", request.path, role)));
+                      fmt::format("{} is not permitted for the role {}: use an administrator's key",
+                                  request.path,
+                                  role)));
     }
     if (!request.is_order() || request.is_about_login()) return route.handler(request, done);
     const bool bare = request.arguments.keys().empty();
