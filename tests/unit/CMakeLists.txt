@@ -40,6 +40,16 @@ lumeo_unit(placement metad/placement LINKS lumeo_placement)
 lumeo_unit(metad_service metad/service MESSAGES LINKS lumeo_metad_admin)
 lumeo_unit(metad_admin metad/admin MESSAGES LINKS lumeo_metad_admin)
 lumeo_unit(store chunkd/store LINKS lumeo_store lumeo_simdisk)
+if(LUMEO_PLANTED_BUGS)
+    # One for each ordering rule of the disk queue. An assertion of these cases must fail.
+    foreach(bug queue.sync_overtakes queue.continues_after_error queue.done_early queue.read_misses_write
+            queue.fetch_misses_write store.queued_counts_as_synced store.unwritten_space_unsynced
+            store.ack_before_sync store.index_before_home)
+        lumeo_test(store_planted_bugs.${bug} unit LONG COMMAND env LUMEO_BUG=${bug}
+            $<TARGET_FILE:unit_store> --abort-after=1 --source-file=*disk_*test.cc)
+        set_tests_properties(store_planted_bugs.${bug} PROPERTIES PASS_REGULAR_EXPRESSION "is NOT correct")
+    endforeach()
+endif()
 lumeo_unit(replication chunkd/replication MESSAGES LINKS lumeo_chunkd lumeo_simdisk)
 lumeo_unit(http http LINKS lumeo_http)
 add_library(lumeo_client_fixture STATIC client/fixture.cc)

@@ -75,7 +75,8 @@ TEST_CASE("a checkpoint of scattered blocks keeps up with the log in short slice
     CHECK(f.store->stats().checkpoints >= 2);
     CHECK(f.store->stats().blocking_calls == 0);
     REQUIRE(f.power_cycle(1).is_ok());
-    CHECK(*f.get(kA, 0, content.size()) == content);
+    const Result<Bytes> got = f.get(kA, 0, content.size());
+    CHECK((got.is_ok() && *got == content));
 }
 
 // Each slot of a chunk has one write at a time, so its contents after a power cut are known.
