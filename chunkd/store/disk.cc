@@ -399,7 +399,11 @@ Result<BlockData> Disk::read(ChunkId id,
         }
         return pages;
     }
-    out.data = Buffer::allocate(uint64_t{end - first} * kBlock);
+    const uint64_t bytes = uint64_t{end - first} * kBlock;
+    std::vector<FileRange> ranges;
+    blocks_.add_ranges(*chunk, first, end, view, ranges);
+    const bool is_one_range = ranges.size() == 1 && ranges[0].length == bytes;
+    out.data = is_one_range ? QueuedFiles::buffer_for(ranges[0]) : Buffer::allocate(bytes);
     const Nanos began = loop_.now();
     LFS_TRY(blocks_.read(*chunk, first, view, out.data.mutable_view(), bad, &out));
     health_.reads.count(out.data.size(), began);

@@ -93,7 +93,8 @@ std::optional<Result<size_t>> FileOverlay::read(uint64_t offset, MutableView int
     }
     const uint64_t skip = offset - range->offset;
     const size_t count = std::min<uint64_t>(into.size(), range->read - std::min(skip, range->read));
-    std::copy_n(range->data.data() + skip, count, into.data());
+    if (range->data.data() + skip != into.data())
+        std::copy_n(range->data.data() + skip, count, into.data());
     std::ranges::fill(into.subspan(count), 0);
     return apply_writes(range->newer, offset, into, count);
 }

@@ -27,6 +27,7 @@ public:
         uint64_t end = 0;
         std::vector<WritePtr> newer = {};  // than what the disk may have returned
         bool ready = false;
+        bool is_lent = false;  // a reader uses `data` as its own buffer
         // The rest belongs to the worker until `ready`.
         Buffer data = {};
         uint64_t read = 0;                       // less than requested at the end of the file

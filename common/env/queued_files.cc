@@ -136,6 +136,15 @@ bool QueuedFiles::fetch(const std::vector<FileRange>& ranges,
     return false;
 }
 
+Buffer QueuedFiles::buffer_for(const FileRange& range) {
+    const auto fetched =
+        static_cast<QueuedFile*>(range.file)->overlay->find_fetched(range.offset, range.length);
+    const bool is_intact =
+        fetched && fetched->newer.empty() && fetched->read == fetched->data.size();
+    if (!is_intact || std::exchange(fetched->is_lent, true)) return Buffer::allocate(range.length);
+    return fetched->data.slice(range.offset - fetched->offset, range.length);
+}
+
 void QueuedFiles::run_with(std::shared_ptr<void> fetched, const Task& task) {
     const std::weak_ptr alive = alive_;
     fetched_ = std::move(fetched);

@@ -47,6 +47,8 @@ public:
     std::unique_ptr<File> adopt(std::unique_ptr<File> file);
     // True if the ranges can be read from memory now. Otherwise they can while `retry` runs.
     bool fetch(const std::vector<FileRange>& ranges, IoPriority priority, const Task& retry);
+    // Memory to read the range into. If the range was fetched, that read copies nothing.
+    static Buffer buffer_for(const FileRange& range);
     // For a `retry` that must wait once more: its ranges stay in memory until `task` has run.
     Task keep_fetched(Task task);
     // While `done(true)` runs, opening the file and allocating the range do not block.
