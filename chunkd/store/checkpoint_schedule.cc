@@ -67,8 +67,9 @@ Result<bool> CheckpointSchedule::carry(Checkpoint& checkpoint) {
     };
     bool done = false;
     for (uint32_t pieces = 0; pieces < kSlicePieces && !done && !enough(0); ++pieces) {
-        if (!checkpoint.prepare_carry(kPieceBlocks, while_running([this] { slice(); })))
-            return false;
+        const Task retry =
+            while_running([this, writes] { writes == 0 ? slice() : slice_after_writes(writes); });
+        if (!checkpoint.prepare_carry(kPieceBlocks, retry)) return false;
         LFS_TRY(checkpoint.carry_some(kPieceBlocks, &done, enough));
     }
     if (!done) slice_after_writes(writes);

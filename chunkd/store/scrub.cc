@@ -48,6 +48,7 @@ void Scrub::step(const std::function<void(const ScrubProgress&)>& done) {
     std::vector<BadBlock> bad;
     progress.round_done = go_on(std::clamp(end - block_, 1u, kScrubBlocks), &progress.blocks, bad);
     progress.bad_blocks = static_cast<uint32_t>(bad.size()) + (id && !chunk ? 1 : 0);
+    if (progress.round_done) save_position();
     done(progress);
 }
 

@@ -254,6 +254,13 @@ void ChunkClient::on_read(const ReadPtr& read,
     }
     if (status.is_ok()) {
         usual_read_ = usual_read_ - usual_read_ / 16 + (loop_.now() - sent) / 16;
+        // A preferred replica that lost against a hedge must not keep getting all reads.
+        const auto first = read->under_way > 0 && !read->asked.empty() ? nodes_.find(read->asked[0])
+                                                                       : nodes_.end();
+        if (first != nodes_.end() && first->first != node &&
+            (first->second.is_local || !events_.zone.empty()))
+            first->second.avoid_until =
+                std::max(first->second.avoid_until, loop_.now() + kGiveUpOn);
         return finish_read(read, padded(std::move(payload), read->length));
     }
     const Errc code = status.code();

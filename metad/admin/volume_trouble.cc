@@ -243,7 +243,13 @@ std::string why_volumes_need(const Facts& facts, NodeId metad) {
         const auto seat = std::ranges::find(seats, metad, &Seat::node);
         const bool counts = one.leader() ? seat != seats.end() && seat->votes && seat->is_well
                                          : one.replicas.contains(metad);
-        if (counts && spare_seats(one) == 0)
+        // A voter that lags for a moment is still needed if the others are no majority.
+        const auto voters = std::ranges::count_if(seats, &Seat::votes);
+        const auto well = std::ranges::count_if(
+            seats, [](const Seat& other) { return other.votes && other.is_well; });
+        const bool is_needed = seat != seats.end() && seat->votes && well <= voters / 2 &&
+                               one.replicas.contains(metad);
+        if ((counts || is_needed) && spare_seats(one) == 0)
             return "the volume " + one.volume.name +
                    " would have no majority of its metadata servers";
     }

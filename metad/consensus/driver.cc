@@ -205,7 +205,10 @@ void RaftDriver::take_turn(Neighbours::Part part) {
     switch (part) {
         case Neighbours::Part::ask: ask_core(); return flush_links();
         case Neighbours::Part::write: return raft_.write_ahead();
-        case Neighbours::Part::sync: return raft_.persist();
+        case Neighbours::Part::sync:
+            if (const Status queued = storage_->log->begin_sync(); !queued.is_ok()) fail(queued);
+            return;
+        case Neighbours::Part::await: return raft_.persist();
         case Neighbours::Part::obey: return work();
     }
 }
@@ -292,10 +295,7 @@ void RaftDriver::on_tick(bool beat) {
         LFS_LOG(warn, "nothing ran here for {} ms: giving up the leadership", gap / kMillisecond);
         raft_.step(raft::StepDown{});
     }
-    if (raft_.leads() && log().is_stalled() && !votes_alone()) {
-        LFS_LOG(warn, "the disk of the Raft log does not respond: giving up the leadership");
-        raft_.step(raft::StepDown{});
-    }
+    if (!disk_keeps_up()) return;
     raft_.step(raft::Tick{beat});
     if (raft_.leads() && raft_.lacks_state()) {
         ignore(transfer_leadership({}), "tried again with the next tick");
@@ -442,6 +442,7 @@ bool RaftDriver::is_replaced(NodeId node) const {
 
 void RaftDriver::on_push(const Hello& from, const RpcPush& push) {
     if (!running_ || push.method != static_cast<uint16_t>(Method::raft)) return;
+    if (log().is_stalled()) return;  // the others must not count on this member
     Result<DecodedBatch> batch = decode_batch(push.body, push.payload.view());
     Status status = batch.status();
     if (batch) status = links_.check(from, batch->sender, batch->to);

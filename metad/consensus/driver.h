@@ -160,6 +160,7 @@ private:
     void stepped(raft::Update& update);
     void applied(const std::vector<raft::Entry>& entries, std::vector<Bytes> replies);
     void schedule_work();
+    bool disk_keeps_up();
     bool may_propose() const;
     void take_turn(Neighbours::Part part);
     void ask_core();

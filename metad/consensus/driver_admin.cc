@@ -78,6 +78,18 @@ Status RaftDriver::transfer_leadership(NodeId target) {
     return code == Errc::ok ? Status() : Status(code, "cannot transfer leadership now");
 }
 
+// False: the disk hangs, and this member stays silent. Every commit waits for the leader's disk, so
+// a slow leader hands over too, but rarely: the others may be as slow.
+bool RaftDriver::disk_keeps_up() {
+    if (raft_.leads() && !votes_alone() && log().is_stalled()) {
+        LFS_LOG(warn, "the disk of the Raft log does not respond: giving up the leadership");
+        raft_.step(raft::StepDown{});
+    }
+    if (ready_ && storage_->log->report_slow(env_.loop.now()) && transfer_leadership({}).is_ok())
+        LFS_LOG(warn, "the disk of the Raft log keeps stalling: handing the leadership over");
+    return !log().is_stalled();
+}
+
 // Told again and again while it lasts: what does not come about now is tried again then.
 void RaftDriver::set_disk_full(bool full) {
     group_.set_disk_full(full);

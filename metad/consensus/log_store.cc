@@ -181,6 +181,12 @@ void LogStore::when_written(std::function<void(const Status&)> done) {
 
 bool LogStore::is_stalled() const { return queue_->files.queue().is_stalled(); }
 
+bool LogStore::report_slow(Nanos now) {
+    if (now < next_slow_report_ || !queue_->files.queue().is_slow()) return false;
+    next_slow_report_ = now + 10 * kMinute;
+    return true;
+}
+
 Status LogStore::sync() {
     LFS_TRY(begin_sync());
     return queue_ ? poison(queue_->drain()) : Status();

@@ -62,6 +62,7 @@ public:
     // `done` gets the outcome of all that is queued, unless the log is gone by then.
     void when_written(std::function<void(const Status&)> done);
     bool is_stalled() const;
+    bool report_slow(Nanos now);  // true at most every ten minutes
 
     // Makes `floor` the beginning of the log, durably, and recycles the segments below it.
     // Requires: old floor <= floor.index <= last; everything is synced.
@@ -153,6 +154,7 @@ private:
     uint64_t synced_batch_ = 0;
     std::shared_ptr<File> synced_file_;  // DIR.synced
     uint64_t sync_count_ = 0;
+    Nanos next_slow_report_ = 0;
     Buffer scratch_;               // one batch; reused
     std::unique_ptr<File> spare_;  // being zeroed, under kSpareInWork
     uint64_t spare_done_ = 0;

@@ -34,11 +34,12 @@ void Neighbours::ask_for_turn(uint32_t group) {
 }
 
 void Neighbours::turn() {
-    const std::set<uint32_t> due = std::exchange(due_, {});
+    std::set<uint32_t> due = std::exchange(due_, {});
     // While one sync runs, the writes of all groups gather for the next.
     const bool is_syncing = log_->queue()->files.queue().is_writing();
-    for (const Part part : {Part::ask, Part::write, Part::sync, Part::obey}) {
-        if (is_syncing && (part == Part::write || part == Part::sync)) continue;
+    is_syncing ? deferred_.insert(due.begin(), due.end()) : due.merge(std::exchange(deferred_, {}));
+    for (const Part part : {Part::ask, Part::write, Part::sync, Part::await, Part::obey}) {
+        if (is_syncing && part != Part::ask && part != Part::obey) continue;
         for (const uint32_t group : due) {
             const auto found = members_.find(group);
             const LogScope scope(group);

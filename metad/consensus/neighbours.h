@@ -14,7 +14,7 @@ namespace lumeofs::consensus {
 class Neighbours {
 public:
     // The parts of a turn, in their order. Each is done by all groups before the next begins.
-    enum class Part { ask, write, sync, obey };
+    enum class Part { ask, write, sync, await, obey };
     struct Member {
         std::function<void(bool beat)> tick;
         std::function<void(Part)> work;
@@ -38,6 +38,7 @@ private:
     const Task send_now_;
     std::map<uint32_t, Member> members_;
     std::set<uint32_t> due_;
+    std::set<uint32_t> deferred_;  // had their turn during a sync
     uint64_t ticks_ = 0;
     Timer ticker_{loop_};
 };

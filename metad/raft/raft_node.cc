@@ -231,6 +231,7 @@ void Core::on(const Persisted& event) {
         record_vote(options_.id, true);
     }
     if (is_leader()) maybe_commit();  // the leader's own copy counts from now on
+    if (is_leader()) maybe_send_timeout_now();
 }
 
 void Core::on(const Applied& event) {

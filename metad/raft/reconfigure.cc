@@ -127,7 +127,8 @@ void Core::maybe_send_timeout_now() {
     if (!transfer_ || transfer_->timeout_sent) return;
     auto found = progress_.find(transfer_->target);
     LFS_ASSERT(found != progress_.end());
-    if (found->second.match() < log_.last()) return;
+    // Our own sync comes first, or proposals that do commit would be answered with an error.
+    if (found->second.match() < log_.last() || log_.stable() < log_.last()) return;
     // The lease ends here, before the message leaves [26]: voters will not wait for us to fall
     // silent. Update::quorum_round is 0 from this update on.
     transfer_->timeout_sent = true;

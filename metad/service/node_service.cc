@@ -250,6 +250,7 @@ void NodeService::register_node(const std::shared_ptr<RpcPeer>& peer,
             node.lease_until = leader_.loop.now();
             node.last_beat = 0;
             node.orders.clear();
+            leader_.complaints.forget(id);
         }
         node.peer = peer;
         // One that is new, or was stopped for long, must not look dead until its first heartbeat.

@@ -19,6 +19,11 @@ public:
     static constexpr Nanos kRemembered = 15 * kSecond;  // they are repeated every 2 s
 
     void note(NodeId one, NodeId other, Nanos now);
+    void forget(NodeId node) {  // it has restarted
+        std::erase_if(last_, [node](const auto& one) {
+            return one.first.first == node || one.first.second == node;
+        });
+    }
     // With how many others a connection of `node` has failed lately.
     size_t about(NodeId node, Nanos now) const;
     // With most of the others: nothing is to be put there now.
