@@ -50,7 +50,8 @@ SCENARIOS = {
 
 
 def check_settings(name: str, hardware: Hardware, load: Load) -> None:
-    if name in ("write", "read", "random-read", "random-write", "repair") and load.mib < load.streams:
+    has_streams = name in ("write", "read", "random-read", "random-write", "repair")
+    if has_streams and load.mib < load.streams:
         raise ValueError(f"{name} needs at least 1 MiB per stream; increase --mib")
     if name == "sick-disk" and (load.mib < 2 * load.files or not hardware.disk_ms):
         raise ValueError("sick-disk needs a positive --disk-ms and at least 2 MiB per file")

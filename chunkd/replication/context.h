@@ -113,6 +113,7 @@ public:
     virtual void write_decided() = 0;
     // To other nodes and to metad, put together with what other chunks say.
     virtual Outbox& outbox() = 0;
+    virtual void hand_over(const wire::ChunkGrantT& grant) = 0;  // our disk hangs
     virtual Relay& relay() = 0;
     // A configuration from metad waits for the disk. It may remove us, so nothing is served (I10).
     virtual bool is_adopting(ChunkId chunk) const = 0;

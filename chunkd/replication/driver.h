@@ -122,6 +122,7 @@ public:
         return chunk <= reported_to_ && !behind_.contains(chunk);
     }
     Outbox& outbox() override { return *outbox_; }
+    void hand_over(const wire::ChunkGrantT& grant) override;
     Relay& relay() override { return relay_; }
     bool is_adopting(ChunkId chunk) const override { return adopting_.contains(chunk); }
     void repair(ChunkId chunk, const std::vector<uint32_t>& blocks, StatusDone done) override;
@@ -137,7 +138,6 @@ private:
     void after_earlier_orders(ChunkId chunk, Task order);
     void remove_now(ChunkId chunk, Epoch epoch, const StatusDone& done);
     void slot_freed();
-    void hand_over(const wire::ChunkGrantT& grant);
     void note_write(ChunkId chunk, const store::DiskLoad& load);
     // driver_peers.cc
     template <typename Table, typename Act>

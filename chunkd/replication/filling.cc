@@ -25,13 +25,14 @@ uint32_t blocks_of(uint64_t length) {
 
 }  // namespace
 
-// Without room it will not do any better: another node is chosen.
+// Without room, or on a hung disk, it will not do any better: another node is chosen.
 Filling::Filling(const Filling& before, Errc broke_off)
     : Filling(before.host_, before.lead_, before.copy_, before.node_) {
     failures_ = before.failures_ + 1;
     broke_off_ = broke_off;
     retry_at_ = host_.loop().now() + kRetry;
-    if (failures_ >= kFailuresMax || broke_off == Errc::nospc) stage_ = Stage::giving_up;
+    if (failures_ >= kFailuresMax || broke_off == Errc::nospc || broke_off == Errc::timedout)
+        stage_ = Stage::giving_up;
 }
 
 void Filling::give_up(Errc why) {
@@ -102,7 +103,7 @@ void Filling::compared(bool start, const RpcReply& rpc) {
         stage_ = Stage::comparing;
         const VersionVector theirs = VersionVector::decode(reply->version_vector);
         LFS_LOG(info,
-                "chunk {}: filling node {}, whose copy is {} to ours",
+                "chunk {}: filling node {}, whose version compares as {} with ours",
                 copy_.chunk().value,
                 node_.value,
                 vector_order_name(theirs.compare(copy_.versions())));

@@ -149,6 +149,11 @@ void Outbox::say(NodeId node, Errc why, ChunkId chunk) {
     const auto [said, first] = said_.try_emplace({node, why}, now);
     if (!first && now - said->second < kSayAgain) return;
     said->second = now;
+    if (node == host_.self() && why == Errc::gap) {
+        LFS_LOG(
+            warn, "asking metad for another primary for chunk {} and maybe others", chunk.value);
+        return;
+    }
     LFS_LOG(warn,
             "node {} fails us ({}), in chunk {} and maybe others; telling metad",
             node.value,

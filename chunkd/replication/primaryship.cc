@@ -514,6 +514,8 @@ bool Primaryship::tick(Nanos now) {
     }
     if (over_) return true;
     complaints_.about_us(now);
+    if (!window_.all_committed() && host_.store().load(copy_.chunk()).stalled)
+        host_.hand_over(*copy_.grant());
     if (recovery_.may_judge()) complaints_.about(others_, now);
     room_.tick(now);
     if (over_) return true;

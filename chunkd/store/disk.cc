@@ -51,7 +51,7 @@ Disk::Disk(FileSystem& fs,
           loop,
           claimed.identity.dir,
           {[this](const Status& why) { health_.take_out(DiskState::failed, why); },
-           [this] { headroom_.wake(); }}),
+           [this] { queue_changed(); }}),
       loop_(loop),
       options_(options),
       claimed_(std::move(claimed)),
@@ -188,6 +188,11 @@ bool Disk::prepare(const Access& access, const Task& retry) {
     if (access.priority == IoPriority::background) old_blocks.use = Access::Use::tables;
     return prefetch_.prepare(old_blocks, retry) &&
            (!health_.ok() || headroom_.prepare(access, retry));
+}
+
+void Disk::queue_changed() {
+    health_.note_stalled(queue().is_stalled());
+    headroom_.wake();
 }
 
 DiskLoad Disk::load() const {
@@ -516,7 +521,7 @@ DiskInfo Disk::info() {
     info.chunks = chunks_.living();
     info.trash = chunks_.in_trash();
     if (health_.ok()) info.log = log_.durable_batch();
-    info.slow = health_.ok() && queue().is_slow();
+    info.slow = health_.ok() && (queue().is_slow() || queue().is_stalled());
     return info;
 }
 

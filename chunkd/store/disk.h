@@ -88,6 +88,7 @@ private:
     Status move_out(ChunkId id, std::vector<uint32_t> chunk_units, bool may_use_reserve);
     Status submit(Admission& change, Done done);
     void purge(const ChunkKey& key, const Task& done);
+    void queue_changed();
     void written();
     Status bear_witness();
     void arm_background();

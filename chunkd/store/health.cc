@@ -16,6 +16,11 @@ Status Health::require(const Status& status) {
     return error();
 }
 
+void Health::note_stalled(bool stalled) {
+    if (stalled && !stalled_) LFS_LOG(warn, "disk {} ({}) does not respond", disk_, dir_);
+    stalled_ = stalled;
+}
+
 void Health::take_out(DiskState state, const Status& why) {
     if (!ok()) return;
     state_ = state;

@@ -30,6 +30,7 @@ public:
     Status check(const Status& status);
     Status require(const Status& status);
     void take_out(DiskState state, const Status& why);
+    void note_stalled(bool stalled);  // logs the start of a stall
 
     DiskIo reads, writes;
 
@@ -39,6 +40,7 @@ private:
     const std::function<void(const Status&)> taken_out_;
     DiskState state_ = DiskState::ok;
     std::string reason_;
+    bool stalled_ = false;
 };
 
 }  // namespace lumeofs::store

@@ -388,7 +388,8 @@ void look_at_daemon(const std::string& name,
                                 seen.clock_ahead > 0 ? "ahead of" : "behind")});
     }
     if (const std::string stalling(own["stalling"].text()); !stalling.empty()) {
-        found.push_back({"DISK_SLOW", name, format("{} keeps stalling: {}", name, stalling)});
+        found.push_back(
+            {"DISK_SLOW", name, format("{} has recently stalled on {}", name, stalling)});
     } else if (own["io_latency_ms"].real() > 1'000) {
         found.push_back(
             {"DISK_SLOW",

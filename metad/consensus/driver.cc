@@ -300,8 +300,7 @@ void RaftDriver::on_tick(bool beat) {
     if (raft_.leads() && raft_.lacks_state()) {
         ignore(transfer_leadership({}), "tried again with the next tick");
     }
-    if (!log().is_stalled())
-        storage_->log->prepare_spare(4u << 20);  // 80 MiB/s: ahead of what one node commits
+    storage_->log->prepare_spare(4u << 20);  // 80 MiB/s: ahead of what one node commits
     changes_.introduce(links_);
     changes_.answer_readmissions();
     if (group_.has_log() && now >= calls_until_) links_.close_strangers(group_);

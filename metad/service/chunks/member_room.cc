@@ -15,7 +15,11 @@ std::optional<NodeId> next_home(Leader& leader, const ChunkRow& row) {
     }
     std::vector<Candidate> reachable = leader.candidates();
     for (Candidate& one : reachable) {
-        if (leader.complaints.between(row.members[0], one.node, leader.loop.now()))
+        // Its old replica may be on the slow disk, and would be refilled there.
+        const bool is_slow =
+            std::ranges::count(row.absent, one.node) != 0 &&
+            std::ranges::any_of(leader.nodes.at(one.node).disks, &wire::DiskInfoT::slow);
+        if (is_slow || leader.complaints.between(row.members[0], one.node, leader.loop.now()))
             one.usable = false;
     }
     auto chosen = choose_nodes(reachable, 1, taken, leader.prng);

@@ -241,7 +241,7 @@ std::optional<wire::ConfigChangeT> Housekeeper::next_step(const ChunkRow& row) {
         if (leader_.directive(Directive::decommission, node)) continue;
         // next_home() still picks it if there is no other.
         if (leader_.nodes.knows_removed(node, row.id) &&
-            (leader_.nodes.at(node).slow ||
+            (std::ranges::any_of(leader_.nodes.at(node).disks, &wire::DiskInfoT::slow) ||
              leader_.complaints.between(row.members[0], node, leader_.loop.now())))
             continue;
         if (leader_.nodes.knows_removed(node, row.id) && !leader_.nodes.find(node)->full)
