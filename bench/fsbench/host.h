@@ -2,6 +2,7 @@
 // File, process and cache operations that the workloads share. A failed setup step is fatal.
 #pragma once
 
+#include <cstdint>
 #include <string>
 #include <vector>
 
@@ -29,7 +30,7 @@ int run_script(const std::string& script,
                const std::vector<std::string>& arguments,
                double seconds_max = 0);
 
-enum class Cache { warm, cold, remount };
+enum class Cache : uint8_t { warm, cold, remount };
 
 std::string suffix(Cache state);
 bool can_drop_caches();

@@ -208,7 +208,8 @@ class LargeFiles(Workload):
             loads += [(healthy[::2], os.O_RDONLY, reads), (healthy[1::2], os.O_WRONLY, writes)]
             self.measure(
                 partial(sick.set_speed, access_ms, self.hardware.disk_mbs),
-                *(partial(self.for_seconds, partial(access, *how), seen) for *how, seen in loads),
+                *(partial(self.for_seconds, partial(access, choice, flags), seen)
+                  for choice, flags, seen in loads),
             )
             yield from latency_figures(f"{state}: healthy write+fsync", writes)
             yield from latency_figures(f"{state}: healthy read", reads)

@@ -69,7 +69,10 @@ struct Disk {
     // Completes all requests that are due. Returns the seconds until the next one is.
     double advance() {
         while (active || !queue.empty()) {
-            if (!active) start_next();
+            if (!active) {
+                start_next();
+                continue;
+            }
             if (const double left = free_at - monotonic_seconds(); left > 0)
                 return std::min(left, 0.5);
             if (active->writes)

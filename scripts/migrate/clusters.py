@@ -59,7 +59,7 @@ class Cluster:
             path = Path(tempfile.mkdtemp(prefix=MOUNT_PREFIX))
             stack.callback(path.rmdir)  # never recursive: it might still be mounted
             # Only has an effect if the client crashed; otherwise it unmounts by itself.
-            stack.callback(subprocess.run, ["umount", "-il", path], capture_output=True, text=True)
+            stack.callback(lambda: subprocess.run(["umount", "-il", path], capture_output=True))
             client = stack.enter_context(
                 running(self.client, self.address, path, "-f", "-o", options))
             deadline = time.monotonic() + START_SECONDS

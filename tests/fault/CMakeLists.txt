@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # fault_tools proves that the harness works and can fail.
 lumeo_test(fault_tools system COMMAND tests/fault/self_test)
-lumeo_test(bad_input system COMMAND tests/fault/bad_input)
+lumeo_cluster_test(bad_input 15 tests/fault/bad_input)
 # The leader and each chunkd, then all six daemons at once.
 lumeo_cluster_test(kills 40 ROOT_OPTIONAL tests/support/with-cluster tests/fault/local_kills --kills 4)
 lumeo_cluster_test(hosts 100 tests/fault/campaign short)

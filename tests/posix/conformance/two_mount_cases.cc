@@ -70,7 +70,7 @@ void rename_is_seen() {
 
 void attributes_are_seen() {
     write_file("f", "x");
-    for (mode_t mode : {0600U, 0644U, 0755U, 0400U}) {
+    for (mode_t mode : {0600U, 0644U, 0400U, 0755U}) {
         expect_ok(chmod("f", mode), "chmod");
         expect_eq(mode, stat_of(there("f")).st_mode & 07777, "mode there");
     }

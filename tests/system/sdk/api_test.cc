@@ -58,10 +58,11 @@ TEST_CASE("a child of a process without a connection connects; sync and close ou
 
 TEST_CASE("the process stays as it was, and gets all its signals") {
     rlimit cores = {4096, 4096}, after = {};
-    REQUIRE(setrlimit(RLIMIT_CORE, &cores) == 0);
+    // sudo may lower the hard limit, which root in a container cannot raise again.
+    if (setrlimit(RLIMIT_CORE, &cores) != 0) REQUIRE(getrlimit(RLIMIT_CORE, &cores) == 0);
     const Connected c(new_directory("process"));
     CHECK(c.put("f", pattern(100'000)) == 0);
-    CHECK((getrlimit(RLIMIT_CORE, &after) == 0 && after.rlim_cur == 4096));
+    CHECK((getrlimit(RLIMIT_CORE, &after) == 0 && after.rlim_cur == cores.rlim_cur));
     CHECK(prctl(PR_GET_DUMPABLE) == 1);
     CHECK((signal(SIGPIPE, SIG_DFL) == SIG_DFL));
 
