@@ -5,4 +5,5 @@ lumeo_test(format style COMMAND scripts/format --check)
 foreach(tool clang-tidy flake8 mypy shellcheck)
     lumeo_test(lint_${tool} style COMMAND scripts/lint ${tool})
 endforeach()
+set_tests_properties(lint_clang-tidy PROPERTIES TIMEOUT 3600)  # it yields to the other suites
 lumeo_test(tidy_rules style COMMAND ${PYTEST} tests/tidy)
