@@ -23,6 +23,8 @@ struct FormatRow {
 inline constexpr FormatRow kFormats[] = {
     {wire::CommandOp::ApplyAudit, wire::MutationOp::Purge, wire::DirectiveKind::keys},
     {wire::CommandOp::ApplyAudit, wire::MutationOp::MirrorStep, wire::DirectiveKind::followed},
+    // Not released yet: it includes every command.
+    {wire::CommandOp::MAX, wire::MutationOp::MAX, wire::DirectiveKind::MAX},
 };
 static_assert(std::size(kFormats) == kNewestFormat + 1 &&
                   kFormats[kNewestFormat].last_command == wire::CommandOp::MAX &&

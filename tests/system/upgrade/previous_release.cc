@@ -7,7 +7,7 @@
 namespace lumeofs {
 
 const Release& own_release() {
-    static const Release release{"previous", kOldestFormat, kOldestFormat};
+    static const Release release{"previous", kOldestFormat, kNewestFormat - 1};
     return release;
 }
 
