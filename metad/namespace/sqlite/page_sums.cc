@@ -188,7 +188,7 @@ int tell_witness(sqlite3_file* file, bool whole) {
     const WalFrames frames = of(file).shared->index.being_copied();
     if (frames.count == 0) return SQLITE_OK;
     std::optional<CopyWitness::Mark> mark;
-    const int code = whole ? read_mark(file, &mark.emplace()) : SQLITE_OK;
+    const int code = whole ? read_mark(file, &mark.emplace(CopyWitness::Mark{})) : SQLITE_OK;
     return code == SQLITE_OK ? of(file).shared->witness.note(of(file).path, frames, mark) : code;
 }
 
