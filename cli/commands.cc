@@ -464,7 +464,7 @@ constexpr Word kWords[] = {
      "Metadata servers, leader first: master-1,master-2,master-3 (default: the least loaded)"},
     {"--purge", "Also delete the cluster's data"},
     {"--rate=RATE", "Rate limit in bytes per second, such as 10M or 1G (default: 50M)"},
-    {"--rate-mbps=N", "Read rate in MB/s (default: 200)"},
+    {"--rate-mbps=N", "Read rate of each disk in MB/s (default: 200)"},
     {"--recursive", "Clone a directory tree as of one point in time"},
     {"--replace=NODE", "Run only a metadata server, replacing this one whose disk is lost"},
     {"--ro", "Allow read-only access"},

@@ -222,7 +222,7 @@ void Driver::read_as(const Request& request, Nanos deadline, ChunkAnswer answer)
     if (!grant.is_ok()) return refuse(answer, Errc::corrupt);
     const ChunkId chunk{request.grant->chunk};
     const store::DiskLoad load = store_.load(chunk);
-    if (load.stalled || load.crowded) return refuse(answer, Errc::busy);
+    if (!load.can_read()) return refuse(answer, Errc::busy);
     auto read = std::make_shared<ClientRead>();
     read->grant = std::move(grant).value();
     read->session = SessionId{request.session};

@@ -84,7 +84,7 @@ void Shards::on_request(RpcRequest request) {
     const Result<Stripe> stripe = stripe_for(*message);
     if (!stripe) return to.reply(stripe.status());
     const store::DiskLoad load = host_.store().load(stripe->id);
-    if (load.stalled || load.crowded) return to.reply(Status(Errc::busy, "the disk is not ready"));
+    if (!load.can_read()) return to.reply(Status(Errc::busy, "the disk is not ready"));
     to.report_progress([&store = host_.store(), id = stripe->id, alive = host_.lifetime()] {
         return !alive.expired() && !store.load(id).stalled;
     });

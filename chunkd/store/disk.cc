@@ -51,7 +51,8 @@ Disk::Disk(FileSystem& fs,
           loop,
           claimed.identity.dir,
           {[this](const Status& why) { health_.take_out(DiskState::failed, why); },
-           [this] { queue_changed(); }}),
+           [this] { queue_changed(); },
+           [this] { health_.note_full(); }}),
       loop_(loop),
       options_(options),
       claimed_(std::move(claimed)),
@@ -140,6 +141,7 @@ Status Disk::start(bool lost_data) {
     space_.warn_if_small();
     log_.durable_batch();
     fs_.start();
+    queue().workers().limit_waits(DiskQueue::kBlockingMax, std::move(claimed_.lock));
     last_write_ = loop_.now();
     checkpoints_.consider();
     arm_background();
@@ -197,7 +199,7 @@ void Disk::queue_changed() {
 
 DiskLoad Disk::load() const {
     const DiskQueue& queue = fs_.queue();
-    return {queue.is_stalled(), queue.is_slow(), !queue.has_room_for_reads()};
+    return {queue.is_stalled(), queue.is_slow(), !queue.has_room_for_reads(), queue.is_full()};
 }
 
 // --- changes -------------------------------------------------------------------------------------

@@ -21,6 +21,11 @@ void Health::note_stalled(bool stalled) {
     stalled_ = stalled;
 }
 
+void Health::note_full() {
+    LFS_LOG(error, "disk {} ({}): writes wait until its file system has free space", disk_, dir_);
+    stalled_ = true;
+}
+
 void Health::take_out(DiskState state, const Status& why) {
     if (!ok()) return;
     state_ = state;

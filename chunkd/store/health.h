@@ -31,6 +31,7 @@ public:
     Status require(const Status& status);
     void take_out(DiskState state, const Status& why);
     void note_stalled(bool stalled);  // logs the start of a stall
+    void note_full();
 
     DiskIo reads, writes;
 

@@ -157,6 +157,9 @@ struct DiskLoad {
     bool stalled = false;  // a call has not returned for seconds
     bool slow = false;     // it keeps stalling
     bool crowded = false;  // too many reads wait
+    bool full = false;     // the stall is a write that waits for space
+
+    bool can_read() const { return !crowded && (!stalled || full); }
 };
 
 struct ScrubProgress {

@@ -21,6 +21,12 @@ constexpr Nanos kStallTick = 100 * kMillisecond;
 DiskQueue::DiskQueue(Loop& loop, std::unique_ptr<IoWorkers> workers, Events events)
     : loop_(loop), events_(std::move(events)), workers_(std::move(workers)) {}
 
+// A hung call may outlive the queue, and must not take callbacks along.
+DiskQueue::~DiskQueue() {
+    alive_.reset();
+    for (const JobPtr& job : running_) job->done.clear();
+}
+
 // --- writes
 
 void DiskQueue::write(Write write) {
@@ -52,6 +58,13 @@ bool DiskQueue::Job::write_next() {
     return next < writes.size() && (status.is_ok() || planted_bug("queue.continues_after_error"));
 }
 
+bool DiskQueue::Job::undo_lack_of_space() {
+    if (status.code() != Errc::nospc || writes[next - 1].bytes == 0) return false;
+    status = {};
+    --next;
+    return true;
+}
+
 // A job ends where somebody waits.
 DiskQueue::JobPtr DiskQueue::take_writes() {
     auto job = std::make_shared<Job>();
@@ -64,7 +77,12 @@ DiskQueue::JobPtr DiskQueue::take_writes() {
 
 void DiskQueue::start_writes() {
     if (writing_ || writes_.empty()) return;
-    const JobPtr job = writing_ = take_writes();
+    writing_ = take_writes();
+    continue_writes();
+}
+
+void DiskQueue::continue_writes() {
+    const JobPtr job = writing_;
     const auto finished = [this, job] {
         if (writing_ != job) return;  // drained or stopped
         finish_writes();
@@ -75,7 +93,19 @@ void DiskQueue::start_writes() {
 }
 
 void DiskQueue::finish_writes() {
+    if (events_.full && writing_->undo_lack_of_space()) {
+        // A new job, because the completion of this one may still be on its way to the loop.
+        const JobPtr tried = std::exchange(writing_, std::make_shared<Job>());
+        writing_->writes.swap(tried->writes);
+        writing_->done.swap(tried->done);
+        writing_->next = tried->next;
+        release(tried);
+        retry_.start(kSecond, [this] { continue_writes(); });
+        if (!std::exchange(is_full_, true)) loop_.post(events_.full);
+        return;
+    }
     const JobPtr job = std::exchange(writing_, nullptr);
+    is_full_ = false;
     release(job);
     if (!job->status.is_ok()) return fail(job->status);
     for (const Write& write : job->writes) {
@@ -87,16 +117,25 @@ void DiskQueue::finish_writes() {
 }
 
 Status DiskQueue::drain() {
-    if (writing_) {
-        workers_->wait();
+    if (writing_ && !retry_.running()) {
+        if (!workers_->wait()) return give_up();
         finish_writes();
     }
-    while (!writes_.empty()) {
+    while (!writing_ && !writes_.empty()) {
         writing_ = take_writes();
-        while (writing_->write_next()) {
-        }
+        LFS_TRY(run_now([job = writing_] { return !job->canceled && job->write_next(); }));
         finish_writes();
     }
+    return is_full_ ? Status(Errc::nospc, "the file system is full") : failure_;
+}
+
+Status DiskQueue::run_now(IoWorkers::Step step) {
+    LFS_TRY(failure_);
+    return workers_->run_now(std::move(step)) ? ok_status() : give_up();
+}
+
+Status DiskQueue::give_up() {
+    fail(Status(Errc::io, "the disk does not respond, and the server cannot wait for it"));
     return failure_;
 }
 
@@ -202,7 +241,9 @@ void DiskQueue::fail(const Status& why) {
 void DiskQueue::stop(const Status& why) {
     if (!failure_.is_ok()) return;
     failure_ = Status(Errc::io, why.to_string());
-    writing_.reset();
+    if (writing_) running_.push_back(std::exchange(writing_, nullptr));
+    retry_.stop();
+    is_full_ = false;
     write_bytes_ = 0;
     for (const JobPtr& job : std::exchange(running_, {})) {
         job->canceled = true;

@@ -3,7 +3,8 @@
 //
 //   Q1  Writes, syncs and changes of names run one at a time, in the order of submission. After a
 //       crash the disk has therefore seen a prefix of what a blocking program would have done.
-//   Q2  Nothing runs after a failed one (I3).
+//   Q2  Nothing runs after a failed one (I3). A write that lacks space may be repeated instead;
+//       a sync never is, because it may have dropped the data.
 //   Q3  when_written() waits for everything submitted before it.
 //
 // Reads run beside the writes, a few at a time. Background work takes turns: while users are active
@@ -31,10 +32,14 @@ public:
     static constexpr size_t kWaitingReadsMax = 4096;
     static constexpr Nanos kStalledAfter = 2 * kSecond;
     static constexpr Nanos kFailedAfter = 2 * kMinute;
+    static constexpr Nanos kBlockingMax = 20 * kSecond;
 
     struct Events {
         std::function<void(const Status&)> failed;
         Task changed;  // writes have completed, or the disk has stalled
+        // If set, a write that lacks space waits for it. Copy-on-write file systems need space even
+        // to overwrite.
+        Task full = {};
     };
     struct Write {
         std::function<Status()> call;
@@ -44,11 +49,14 @@ public:
     using Turn = std::shared_ptr<void>;  // ends with its last copy
 
     DiskQueue(Loop& loop, std::unique_ptr<IoWorkers> workers, Events events);
+    ~DiskQueue();
 
     void write(Write write);
     void when_written(Task done);
     // Blocks until all writes are done. Callbacks follow as tasks.
     Status drain();
+    // Blocks until a job has run. If the workers give up waiting, the disk has failed.
+    Status run_now(IoWorkers::Step step);
     // `start` runs on the loop when the read's time has come, and returns its calls.
     void read(IoPriority priority, std::function<IoWorkers::Step()> start, Task done);
     void when_turn(std::function<void(const Turn&)> work);
@@ -61,7 +69,8 @@ public:
     bool has_room_for_reads() const { return reads_.size() + turns_.size() < kWaitingReadsMax; }
     bool is_writing() const { return writing_ || !writes_.empty(); }
     bool has_users() const;
-    bool is_stalled() const { return longest_call() >= kStalledAfter; }
+    bool is_full() const { return is_full_; }
+    bool is_stalled() const { return is_full_ || longest_call() >= kStalledAfter; }
     bool is_slow() const { return stalls_.is_slow(loop_.now()); }
     void note_pause(Nanos pause) { stalls_.add(pause, loop_.now()); }  // of the whole process
     IoWorkers& workers() { return *workers_; }
@@ -85,12 +94,15 @@ private:
         std::vector<Task> done;
 
         bool write_next();
+        bool undo_lack_of_space();  // true: the last write is to be repeated
     };
     using JobPtr = std::shared_ptr<Job>;
 
     void schedule();
     JobPtr take_writes();
     void start_writes();
+    void continue_writes();
+    Status give_up();
     void finish_writes();
     void start_reads();
     void start_turns();
@@ -107,6 +119,7 @@ private:
     std::deque<Entry> writes_;
     uint64_t write_bytes_ = 0;
     bool scheduled_ = false;
+    bool is_full_ = false;
     JobPtr writing_;
     std::deque<Read> reads_;
     size_t reading_ = 0;
@@ -117,9 +130,10 @@ private:
     Nanos silent_ = 0;  // since any call completed, in ticks
     StallMeter stalls_;
     Timer pause_{loop_};
+    Timer retry_{loop_};
     Timer ticker_{loop_};
     const std::unique_ptr<IoWorkers> workers_;
-    const std::shared_ptr<char> alive_ = std::make_shared<char>();
+    std::shared_ptr<char> alive_ = std::make_shared<char>();
 };
 
 }  // namespace lumeofs

@@ -1,15 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/env/io_workers.h"
 
+#include <algorithm>
 #include <atomic>
+#include <chrono>
 #include <condition_variable>
 #include <deque>
 #include <mutex>
+#include <optional>
+#include <set>
 #include <thread>
 #include <vector>
 
 namespace lumeofs {
 namespace {
+
+constexpr Nanos kExitPatience = 2 * kSecond;
+// Waits are counted in slices, so that a suspended process does not blame its disks.
+constexpr Nanos kWaitSlice = 100 * kMillisecond;
 
 // Threads start on demand. One that posts a completion to an idle loop runs it too (real_loop.h),
 // which saves a wake-up. It does not count as idle meanwhile, so that task may call wait().
@@ -18,13 +26,17 @@ public:
     explicit IoThreads(Loop& loop) : loop_(loop) {}
 
     ~IoThreads() override {
-        {
-            const std::lock_guard lock(shared_->mutex);
-            shared_->stopped = true;
-        }
+        std::unique_lock lock(shared_->mutex);
+        shared_->stopped = true;
         shared_->has_job.notify_all();
+        if (limit_) limit_ = std::min(*limit_, kExitPatience);
+        shared_->abandoned = !await(lock, [this] { return shared_->calling.empty(); });
+        if (shared_->abandoned) shared_->disk_lock = disk_lock_;
+        std::set<std::thread::id> left = shared_->calling;
+        left.insert(std::this_thread::get_id());
+        lock.unlock();
         for (std::thread& thread : threads_)
-            thread.get_id() == std::this_thread::get_id() ? thread.detach() : thread.join();
+            left.contains(thread.get_id()) ? thread.detach() : thread.join();
         shared_->jobs.clear();
     }
 
@@ -41,9 +53,21 @@ public:
         shared_->has_job.notify_one();
     }
 
-    void wait() override {
+    bool wait() override {
         std::unique_lock lock(shared_->mutex);
-        shared_->finished.wait(lock, [this] { return shared_->unfinished == 0; });
+        return await(lock, [this] { return shared_->unfinished == 0; });
+    }
+
+    bool run_now(Step step) override {
+        const auto ended = std::make_shared<std::atomic<bool>>(false);
+        run([ended, step = std::move(step)] { return !(*ended = !step()); }, [] {});
+        std::unique_lock lock(shared_->mutex);
+        return await(lock, [&ended] { return ended->load(); });
+    }
+
+    void limit_waits(Nanos limit, const std::shared_ptr<void>& lock) override {
+        limit_ = limit;
+        disk_lock_ = lock;
     }
 
 private:
@@ -58,7 +82,21 @@ private:
         size_t idle = 0;
         size_t unfinished = 0;
         std::atomic<bool> stopped = false;
+        std::atomic<uint64_t> calls = 0;
+        std::set<std::thread::id> calling;
+        bool abandoned = false;  // the loop may be gone
+        std::shared_ptr<void> disk_lock;
     };
+
+    bool await(std::unique_lock<std::mutex>& lock, const std::function<bool()>& ready) {
+        for (Nanos silent = 0; !limit_ || silent < *limit_;) {
+            const uint64_t before = shared_->calls;
+            if (shared_->finished.wait_for(lock, std::chrono::nanoseconds(kWaitSlice), ready))
+                return true;
+            silent = shared_->calls == before ? silent + kWaitSlice : 0;
+        }
+        return false;
+    }
 
     static void work(const std::shared_ptr<Shared>& shared, Loop& loop) {
         std::unique_lock lock(shared->mutex);
@@ -68,11 +106,14 @@ private:
             Work job = std::move(shared->jobs.front());
             shared->jobs.pop_front();
             --shared->idle;
+            shared->calling.insert(std::this_thread::get_id());
             lock.unlock();
-            while (!shared->stopped && job.step()) {
-            }
+            for (bool more = true; more && !shared->stopped; ++shared->calls) more = job.step();
             lock.lock();
-            if (--shared->unfinished == 0) shared->finished.notify_all();
+            if (shared->abandoned) return;
+            shared->calling.erase(std::this_thread::get_id());
+            --shared->unfinished;
+            shared->finished.notify_all();
             lock.unlock();
             // The job's captures are destroyed on the loop.
             loop.post([shared, ended = std::move(job)] {
@@ -86,6 +127,8 @@ private:
     Loop& loop_;
     const std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
     std::vector<std::thread> threads_;
+    std::optional<Nanos> limit_;
+    std::shared_ptr<void> disk_lock_;
 };
 
 }  // namespace

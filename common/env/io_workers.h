@@ -20,8 +20,13 @@ public:
     virtual ~IoWorkers() = default;
     // Repeats `step` until it returns false, then runs `done` as a task of the loop.
     virtual void run(Step step, Task done) = 0;
-    // Blocks until every job has made its last step.
-    virtual void wait() = 0;
+    // Blocks until every job has made its last step. False: the limit has passed.
+    virtual bool wait() = 0;
+    // Runs one job, and blocks until it has made its last step. False: as above.
+    virtual bool run_now(Step step) = 0;
+    // From now on, a wait ends when no call has returned for `limit`, and destruction leaves hung
+    // calls behind. These keep `lock`, so that nobody opens the disk while a write can still land.
+    virtual void limit_waits(Nanos /*limit*/, const std::shared_ptr<void>& /*lock*/) {}
 };
 
 std::unique_ptr<IoWorkers> make_io_threads(Loop& loop);

@@ -24,6 +24,17 @@ struct Fetch {
 
 }  // namespace
 
+template <typename Call>
+auto QueuedFiles::call_now(Call call) -> decltype(call()) {
+    if (!started_) return call();
+    const auto result = std::make_shared<decltype(call())>(Status(Errc::io));
+    LFS_TRY(queue_.run_now([result, call = std::move(call)] {
+        *result = call();
+        return false;
+    }));
+    return std::move(*result);
+}
+
 class QueuedFiles::QueuedFile final : public File {
 public:
     QueuedFile(QueuedFiles& files, std::string path, std::shared_ptr<File> file)
@@ -31,8 +42,12 @@ public:
 
     Result<size_t> read_at(uint64_t offset, MutableView into) override {
         if (auto known = overlay->read(offset, into)) return *known;
-        if (files_.started_) ++files_.blocking_calls_;
-        LFS_ASSIGN(const size_t count, below->read_at(offset, into));
+        if (!files_.started_) return below->read_at(offset, into);
+        ++files_.blocking_calls_;
+        const auto data = std::make_shared<Buffer>(Buffer::allocate(into.size()));
+        const auto read = [=, file = below] { return file->read_at(offset, data->mutable_view()); };
+        LFS_ASSIGN(const size_t count, files_.call_now(read));
+        std::copy_n(data->data(), count, into.data());
         return overlay->patch(offset, into, count);
     }
     Status write_at(uint64_t offset, View bytes) override {
@@ -59,7 +74,7 @@ public:
     Status truncate(uint64_t size) override {
         LFS_TRY(files_.block());
         files_.preallocated_.erase(path_);
-        return below->truncate(size);
+        return files_.call_now([=, file = below] { return file->truncate(size); });
     }
     Status allocate(uint64_t offset, uint64_t length) override {
         if (const auto it = files_.preallocated_.find(path_); it != files_.preallocated_.end()) {
@@ -68,11 +83,11 @@ public:
                 return ok_status();
         }
         LFS_TRY(files_.block());
-        return below->allocate(offset, length);
+        return files_.call_now([=, file = below] { return file->allocate(offset, length); });
     }
     Result<uint64_t> size() override {
         LFS_TRY(files_.block());
-        return below->size();
+        return files_.call_now([=, file = below] { return file->size(); });
     }
     bool may_have_holes() override { return below->may_have_holes(); }
 
@@ -190,7 +205,7 @@ Result<std::unique_ptr<File>> QueuedFiles::open(const std::string& path,
     if (const auto it = preallocated_.find(path); it != preallocated_.end()) {
         file = it->second->file;
     } else {
-        LFS_ASSIGN(file, below_.open(path, options));
+        LFS_ASSIGN(file, call_now([=, &fs = below_] { return fs.open(path, options); }));
     }
     return std::unique_ptr<File>(std::make_unique<QueuedFile>(*this, path, std::move(file)));
 }
@@ -201,17 +216,17 @@ std::unique_ptr<File> QueuedFiles::adopt(std::unique_ptr<File> file) {
 
 Status QueuedFiles::make_dirs(const std::string& path) {
     LFS_TRY(block());
-    return below_.make_dirs(path);
+    return call_now([=, &fs = below_] { return fs.make_dirs(path); });
 }
 
 Result<std::vector<std::string>> QueuedFiles::list(const std::string& dir) {
     LFS_TRY(block());
-    return below_.list(dir);
+    return call_now([=, &fs = below_] { return fs.list(dir); });
 }
 
 Result<bool> QueuedFiles::exists(const std::string& path) {
     LFS_TRY(block());
-    return below_.exists(path);
+    return call_now([=, &fs = below_] { return fs.exists(path); });
 }
 
 Status QueuedFiles::rename(const std::string& from, const std::string& to) {

@@ -78,6 +78,8 @@ private:
 
     void run_with(std::shared_ptr<void> fetched, const Task& task);
     Status submit(DiskQueue::Write write);
+    template <typename Call>
+    auto call_now(Call call) -> decltype(call());  // `call` must own its arguments
 
     FileSystem& below_;
     DiskQueue queue_;

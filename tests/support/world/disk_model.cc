@@ -21,12 +21,19 @@ public:
         later(Nanos(model_.random.below(uint64_t(model_.jitter) + 1)), [this] { advance(); });
     }
 
-    void wait() override {
+    bool wait() override {
         for (Job& job : std::exchange(jobs_, {})) {
             while (job.step()) {
             }
             loop_.post(std::move(job.done));
         }
+        return true;
+    }
+
+    bool run_now(Step step) override {
+        for (const Step job = std::move(step); job();) {
+        }
+        return true;
     }
 
 private:

@@ -143,6 +143,37 @@ TEST_CASE("a hung disk affects only its own chunks, and goes offline after two m
     CHECK(f.store->stats().blocking_calls == 0);
 }
 
+TEST_CASE("an overwrite that lacks space waits for it, and the disk stays readable") {
+    Quiet quiet;
+    QueuedStore f;
+    f.fill(kA, 1);
+    f.disk.inject({sim::DiskOp::write, "", Errc::nospc});
+    bool acknowledged = false;
+    f.write(kB, 0, pattern(kBlockSize, 5), [&] { acknowledged = true; });
+    f.loop.run_for(5 * kMinute);
+    REQUIRE(f.store->usable());
+    CHECK(!acknowledged);
+    CHECK(f.store->load(kA).stalled);
+    CHECK(f.store->load(kA).can_read());
+    CHECK(*f.read(kA, 0, 1 << 20) == pattern(1 << 20, 0));
+    f.disk.clear_faults();
+    f.settle();
+    CHECK(acknowledged);
+    CHECK(!f.store->load(kA).stalled);
+    REQUIRE(f.power_cycle(1).is_ok());
+    CHECK(*f.read(kB, 0, kBlockSize) == pattern(kBlockSize, 5));
+}
+
+TEST_CASE("a sync that lacks space is not repeated") {
+    Quiet quiet;
+    QueuedStore f;
+    f.fill(kA, 1);
+    f.disk.inject({sim::DiskOp::sync, "/wal", Errc::nospc, 0, 1});
+    f.write(kA, 0, pattern(kBlockSize, 5), [] { FAIL("acknowledged"); });
+    f.settle();
+    CHECK(!f.store->usable());
+}
+
 TEST_CASE("a scrub resumes after a restart, and finds a bad sector without blocking") {
     Quiet quiet;
     QueuedStore f;

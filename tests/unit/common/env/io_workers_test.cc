@@ -4,6 +4,7 @@
 
 #include <cstdlib>
 #include <filesystem>
+#include <latch>
 
 #include "common/env/local_address.h"
 #include "common/env/posix_file_system.h"
@@ -40,6 +41,29 @@ TEST_CASE("a completion may drain its queue and destroy it") {
     CHECK(wrong == 0);
     CHECK(*read_file(fs, dir + "/file", 200) == content);
     std::filesystem::remove_all(dir);
+}
+
+TEST_CASE("a hung call holds up neither the loop nor the exit, and keeps the disk locked") {
+    RealLoop loop;
+    const auto recovers = std::make_shared<std::latch>(1);
+    const auto unlocks = std::make_shared<std::latch>(1);
+    Status failure, drained;
+    std::atomic<bool> wrote_more = false;
+    loop.run_and_wait([&] {
+        DiskQueue queue(
+            loop, make_io_threads(loop), {[&](const Status& why) { failure = why; }, [] {}});
+        queue.workers().limit_waits(kSecond, {&loop, [unlocks](void*) { unlocks->count_down(); }});
+        queue.write({[recovers] { return recovers->wait(), Status(); }});
+        queue.write({[&] { return wrote_more = true, Status(); }});
+        drained = queue.drain();
+    });
+    loop.stop();
+    CHECK(drained.code() == Errc::io);
+    CHECK(failure.code() == Errc::io);
+    CHECK(!unlocks->try_wait());
+    recovers->count_down();
+    unlocks->wait();
+    CHECK(!wrote_more);
 }
 
 TEST_CASE("only this host's addresses are local") {
