@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "chunkd/store/byte_codec.h"
+#include "chunkd/store/file_window.h"
 #include "common/base/assert.h"
 #include "common/base/checksum.h"
 
@@ -25,6 +26,15 @@ uint64_t record_sum(View header32, View body, uint64_t uuid) {
     std::memcpy(material, header32.data(), 32);
     put_le<uint64_t>(material + 32, body_sum);
     return checksum_seeded({material, sizeof material}, uuid);
+}
+
+// Covers the record at `at`, if there is one.
+Result<View> record_bytes(FileWindow& bytes, uint64_t at) {
+    LFS_ASSIGN(const View head, bytes.from(at, kIndexHeaderBytes));
+    if (head.size() < kIndexHeaderBytes || get_le<uint32_t>(head.data()) != kIndexMagic)
+        return head;
+    const uint64_t body = get_le<uint32_t>(head.data() + 4);
+    return bytes.from(at, kIndexHeaderBytes + std::min<uint64_t>(body, kMaxIndexBody));
 }
 
 }  // namespace
@@ -89,33 +99,54 @@ Status IndexLog::decode_commit(View body, IndexCommit* commit) {
 }
 
 // The next whole record from *at on, wherever it begins; *at is then behind it.
-bool IndexLog::find_record(View bytes, uint64_t* at, uint32_t number, Record* record) {
-    for (; *at + kIndexHeaderBytes <= bytes.size(); ++*at) {
-        if (get_le<uint32_t>(bytes.data() + *at) != kIndexMagic) continue;
-        auto whole = parse(bytes.subspan(*at), *at, number, record);
-        if (!whole.is_ok() || !*whole) continue;
-        *at += record->place.bytes;
-        return true;
+Result<bool> IndexLog::find_record(FileWindow& bytes,
+                                   uint64_t* at,
+                                   uint32_t number,
+                                   Record* record) {
+    while (true) {
+        LFS_ASSIGN(const View rest, record_bytes(bytes, *at));
+        if (rest.size() < kIndexHeaderBytes) return false;
+        if (auto whole = parse(rest, *at, number, record); whole.is_ok() && *whole) break;
+        const auto next = std::find(rest.begin() + 1, rest.end(), uint8_t{kIndexMagic & 0xff});
+        *at += static_cast<uint64_t>(next - rest.begin());
     }
-    return false;
+    *at += record->place.bytes;
+    return true;
+}
+
+// Reads the group a second time: the first one of a large disk has hundreds of megabytes.
+Status IndexLog::visit_group(FileWindow& bytes,
+                             const std::vector<IndexPlace>& group,
+                             const Visit& visit) {
+    for (const IndexPlace& place : group) {
+        Record record;
+        LFS_ASSIGN(const View rest, bytes.from(place.offset, place.bytes));
+        LFS_ASSIGN(const bool whole, parse(rest, place.offset, place.file, &record));
+        if (!whole) return Status(Errc::io, path(place.file) + " changed between two reads");
+        LFS_TRY(visit(record));
+    }
+    return ok_status();
 }
 
 // Goes on behind what cannot be read.
-Status IndexLog::salvage(View bytes,
+Status IndexLog::salvage(FileWindow& bytes,
                          uint64_t at,
                          uint32_t number,
                          const Visit& visit,
                          IndexCommit* commit,
                          bool* complete) {
-    std::vector<Record> group;
+    std::vector<IndexPlace> group;
     Record record;
-    while (find_record(bytes, &at, number, &record)) {
+    while (true) {
+        LFS_ASSIGN(const bool found, find_record(bytes, &at, number, &record));
+        if (!found) break;
         if (record.kind != IndexKind::commit) {
-            group.push_back(record);
+            group.push_back(record.place);
             continue;
         }
-        for (const Record& item : group) LFS_TRY(visit(item));
-        LFS_TRY(decode_commit(record.body, commit));
+        const Bytes commit_body(record.body.begin(), record.body.end());
+        LFS_TRY(visit_group(bytes, group, visit));
+        LFS_TRY(decode_commit(commit_body, commit));
         group.clear();
         *complete = true;
         checkpoint_ = record.checkpoint;
@@ -128,29 +159,28 @@ Status IndexLog::scan(
     uint32_t number, const Visit& visit, IndexCommit* commit, bool* complete, bool* damaged) {
     LFS_ASSIGN(FileState * state, state_of(number));
     *complete = false;
-    Bytes bytes(state->size);
-    LFS_ASSIGN(size_t got, state->file->read_at(0, bytes));
-    bytes.resize(got);
+    FileWindow bytes(*state->file, state->size);
     uint64_t at = 0;
     uint64_t valid_end = 0;
     uint64_t last_checkpoint = 0;
-    std::vector<Record> group;
-    while (at < bytes.size()) {
+    std::vector<IndexPlace> group;
+    while (at < state->size) {
         Record record;
-        LFS_ASSIGN(bool whole, parse(View(bytes).subspan(at), at, number, &record));
-        if (!whole) break;
+        LFS_ASSIGN(const View rest, record_bytes(bytes, at));
+        LFS_ASSIGN(bool whole, parse(rest, at, number, &record));
+        if (!whole || (at == 0 && record.kind != IndexKind::head)) break;
         if (*complete && record.checkpoint != last_checkpoint + 1)
             break;  // left over from a torn group
         if (!group.empty() && !*complete && record.checkpoint != last_checkpoint) break;
         if (!*complete) last_checkpoint = record.checkpoint;
         at += record.place.bytes;
         if (record.kind != IndexKind::commit) {
-            group.push_back(record);
+            group.push_back(record.place);
             continue;
         }
-        if (!*complete && (group.empty() || group.front().kind != IndexKind::head)) break;
-        for (const Record& item : group) LFS_TRY(visit(item));
-        LFS_TRY(decode_commit(record.body, commit));
+        const Bytes commit_body(record.body.begin(), record.body.end());
+        LFS_TRY(visit_group(bytes, group, visit));
+        LFS_TRY(decode_commit(commit_body, commit));
         group.clear();
         *complete = true;
         last_checkpoint = record.checkpoint;
@@ -161,7 +191,9 @@ Status IndexLog::scan(
     // since a group is synced before the next one is written.
     uint64_t next = *complete ? last_checkpoint + 1 : 0;
     Record record;
-    for (uint64_t from = valid_end; find_record(bytes, &from, number, &record);) {
+    for (uint64_t from = valid_end;;) {
+        LFS_ASSIGN(const bool found, find_record(bytes, &from, number, &record));
+        if (!found) break;
         if (next == 0) next = record.checkpoint;
         if (record.checkpoint <= next) continue;
         *damaged = damaged_ = true;
@@ -374,13 +406,12 @@ bool IndexLog::victim(uint32_t* file) const {
 
 Status IndexLog::visit_file(uint32_t file, const Visit& visit) {
     LFS_ASSIGN(FileState * state, state_of(file));
-    Bytes bytes(state->size);
-    LFS_ASSIGN(size_t got, state->file->read_at(0, bytes));
-    bytes.resize(got);
+    FileWindow bytes(*state->file, state->size);
     uint64_t at = 0;
-    while (at < bytes.size()) {
+    while (at < state->size) {
         Record record;
-        LFS_ASSIGN(bool whole, parse(View(bytes).subspan(at), at, file, &record));
+        LFS_ASSIGN(const View rest, record_bytes(bytes, at));
+        LFS_ASSIGN(bool whole, parse(rest, at, file, &record));
         if (!whole) break;
         at += record.place.bytes;
         if (record.kind == IndexKind::meta || record.kind == IndexKind::page) {

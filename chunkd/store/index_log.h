@@ -18,6 +18,8 @@
 
 namespace lumeofs::store {
 
+class FileWindow;
+
 struct IndexCommit {
     WalHead replay_from;
     uint64_t synced_upto = 0;  // log batches that had been synced when this was written
@@ -81,8 +83,9 @@ private:
     Result<FileState*> state_of(uint32_t number);
     Status scan(
         uint32_t number, const Visit& visit, IndexCommit* commit, bool* complete, bool* damaged);
-    bool find_record(View bytes, uint64_t* at, uint32_t number, Record* record);
-    Status salvage(View bytes,
+    Result<bool> find_record(FileWindow& bytes, uint64_t* at, uint32_t number, Record* record);
+    Status visit_group(FileWindow& bytes, const std::vector<IndexPlace>& group, const Visit& visit);
+    Status salvage(FileWindow& bytes,
                    uint64_t at,
                    uint32_t number,
                    const Visit& visit,
