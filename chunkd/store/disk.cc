@@ -141,7 +141,7 @@ Status Disk::start(bool lost_data) {
     space_.warn_if_small();
     log_.durable_batch();
     fs_.start();
-    queue().workers().limit_waits(DiskQueue::kBlockingMax, std::move(claimed_.lock));
+    queue().workers().limit_waits(DiskQueue::kBlockingMax, claimed_.lock);
     last_write_ = loop_.now();
     checkpoints_.consider();
     arm_background();

@@ -39,7 +39,7 @@ struct Identity {
 
 struct ClaimedDisk {
     Identity identity;
-    std::unique_ptr<FileLock> lock;
+    std::shared_ptr<FileLock> lock;
     Status failure;  // it does not work, but the node has had it
 };
 

@@ -15,6 +15,8 @@ constexpr Nanos kUsersRemembered = 200 * kMillisecond;
 constexpr Nanos kPauseMax = 100 * kMillisecond;  // guarantees background work a share
 // Stalls are counted in ticks, so that a suspended process does not blame its disks.
 constexpr Nanos kStallTick = 100 * kMillisecond;
+// One a second. After that the disk fails, so that its replicas are repaired elsewhere.
+constexpr int kRetriesWhenFull = 600;
 
 }  // namespace
 
@@ -93,7 +95,7 @@ void DiskQueue::continue_writes() {
 }
 
 void DiskQueue::finish_writes() {
-    if (events_.full && writing_->undo_lack_of_space()) {
+    if (events_.full && retries_ < kRetriesWhenFull && writing_->undo_lack_of_space()) {
         // A new job, because the completion of this one may still be on its way to the loop.
         const JobPtr tried = std::exchange(writing_, std::make_shared<Job>());
         writing_->writes.swap(tried->writes);
@@ -101,11 +103,11 @@ void DiskQueue::finish_writes() {
         writing_->next = tried->next;
         release(tried);
         retry_.start(kSecond, [this] { continue_writes(); });
-        if (!std::exchange(is_full_, true)) loop_.post(events_.full);
+        if (retries_++ == 0) loop_.post(events_.full);
         return;
     }
     const JobPtr job = std::exchange(writing_, nullptr);
-    is_full_ = false;
+    retries_ = 0;
     release(job);
     if (!job->status.is_ok()) return fail(job->status);
     for (const Write& write : job->writes) {
@@ -126,7 +128,7 @@ Status DiskQueue::drain() {
         LFS_TRY(run_now([job = writing_] { return !job->canceled && job->write_next(); }));
         finish_writes();
     }
-    return is_full_ ? Status(Errc::nospc, "the file system is full") : failure_;
+    return is_full() ? Status(Errc::nospc, "the file system is full") : failure_;
 }
 
 Status DiskQueue::run_now(IoWorkers::Step step) {
@@ -243,7 +245,7 @@ void DiskQueue::stop(const Status& why) {
     failure_ = Status(Errc::io, why.to_string());
     if (writing_) running_.push_back(std::exchange(writing_, nullptr));
     retry_.stop();
-    is_full_ = false;
+    retries_ = 0;
     write_bytes_ = 0;
     for (const JobPtr& job : std::exchange(running_, {})) {
         job->canceled = true;

@@ -69,8 +69,8 @@ public:
     bool has_room_for_reads() const { return reads_.size() + turns_.size() < kWaitingReadsMax; }
     bool is_writing() const { return writing_ || !writes_.empty(); }
     bool has_users() const;
-    bool is_full() const { return is_full_; }
-    bool is_stalled() const { return is_full_ || longest_call() >= kStalledAfter; }
+    bool is_full() const { return retries_ > 0; }
+    bool is_stalled() const { return is_full() || longest_call() >= kStalledAfter; }
     bool is_slow() const { return stalls_.is_slow(loop_.now()); }
     void note_pause(Nanos pause) { stalls_.add(pause, loop_.now()); }  // of the whole process
     IoWorkers& workers() { return *workers_; }
@@ -119,7 +119,7 @@ private:
     std::deque<Entry> writes_;
     uint64_t write_bytes_ = 0;
     bool scheduled_ = false;
-    bool is_full_ = false;
+    int retries_ = 0;  // of a write that lacks space
     JobPtr writing_;
     std::deque<Read> reads_;
     size_t reading_ = 0;

@@ -112,8 +112,10 @@ struct StoreFixture {
     // Submits, runs the loop, returns the answer.
     Status apply(WriteRecord record, View bytes = {}, std::vector<uint32_t>* bad = nullptr) {
         Status answer(Errc::unavailable);
+        const ChunkId chunk = record.chunk;
         LFS_TRY(submit(std::move(record), bytes, &answer, bad));
         loop.run_ready();
+        while (answer.code() == Errc::unavailable && store->load(chunk).full) loop.run_for(kSecond);
         return answer;
     }
     Status create(ChunkId chunk) {

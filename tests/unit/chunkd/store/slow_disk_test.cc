@@ -162,6 +162,10 @@ TEST_CASE("an overwrite that lacks space waits for it, and the disk stays readab
     CHECK(!f.store->load(kA).stalled);
     REQUIRE(f.power_cycle(1).is_ok());
     CHECK(*f.read(kB, 0, kBlockSize) == pattern(kBlockSize, 5));
+    f.disk.inject({sim::DiskOp::write, "", Errc::nospc});
+    f.write(kB, 0, pattern(kBlockSize, 6), [] { FAIL("acknowledged"); });
+    f.loop.run_for(11 * kMinute);
+    CHECK(!f.store->usable());
 }
 
 TEST_CASE("a sync that lacks space is not repeated") {
