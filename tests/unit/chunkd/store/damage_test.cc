@@ -208,7 +208,8 @@ TEST_CASE("every kind of flip in log and index is met or harmless") {
         const std::string path = f.file(round % 3 == 0 ? "/index/" : "/wal/");
         Prng random(round);
         const uint64_t size = round % 3 == 0 ? 6'000 : 500'000;
-        if (!f.disk.flip_bit(path, random.below(size), static_cast<int>(random.below(8)))) continue;
+        const auto bit = static_cast<int>(random.below(8));
+        if (!f.disk.flip_bit(path, random.below(size), bit)) continue;
         const Status opened = f.open();
         if (!opened.is_ok()) {
             CHECK(opened.code() == Errc::corrupt);
