@@ -182,6 +182,9 @@ std::unique_ptr<Tenant> ChunkdServer::make_tenant(uint32_t group,
     };
     const auto fill_heartbeat = [this, group](wire::HeartbeatT* beat) {
         beat->obeyed = obeyed(group);
+        for (const auto& [metad, until] : copying_until_) {
+            if (until > env_.loop.now()) beat->copying_metads.push_back(metad);
+        }
         if (requests_.lately().count > 0) beat->disk_p99_ns = store_->disk_p99();
         if (group != 0) return;
         beat->last_volume = standings_->last_group();
@@ -243,6 +246,8 @@ bool ChunkdServer::registered(uint32_t group, const wire::RegisterReplyT& reply)
 bool ChunkdServer::beaten(uint32_t group, const wire::HeartbeatReplyT& reply) {
     if (const Status fits = own_release().check_format(reply.format); !fits.is_ok())
         return fail(fits), false;
+    if (reply.copies)
+        copying_until_[reply.leader] = env_.loop.now() + 2 * config_.heartbeat_interval;
     if (const auto& told = reply.standing) {
         const Standings::Standing newest{
             told->generation(), told->term(), told->index(), told->reign()};

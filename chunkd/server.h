@@ -13,6 +13,7 @@
 #pragma once
 
 #include <functional>
+#include <map>
 #include <memory>
 #include <string>
 #include <vector>
@@ -108,6 +109,7 @@ private:
     Prng prng_;
     RequestStats requests_;
     bool stopped_ = false;
+    std::map<uint64_t, Nanos> copying_until_;  // metads that share this server's repair budget
     std::unique_ptr<NodeIdentity> identity_;
     std::unique_ptr<Standings> standings_;
     std::unique_ptr<store::ChunkStore> store_;

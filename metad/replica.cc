@@ -147,6 +147,7 @@ Status Replica::open_raft() {
         options.group = place_.group;
         options.may_found = place_.founds;
         options.neighbours = place_.neighbours;
+        options.is_detached = [this] { return !place_.cluster->consensus.leader(); };
         options.is_gone = [this](NodeId node) { return place_.cluster->address_of(node).empty(); };
     }
     options.log_bytes_kept = options.log_bytes_max / 8;

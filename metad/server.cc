@@ -148,13 +148,11 @@ Status MetadServer::check_first_start() {
     return ok_status();
 }
 
-// Its key is of the oldest generation, so that it is started anew only when that is retired.
+// Its key is of the current generation, so it has been restarted before the old one is retired.
 // While keys are optional it has none: other metads may take none yet.
 Status MetadServer::start_http() {
     if (const auto keys = env_.keys; keys && !keys->optional) {
-        env_.http->key = [keys] {
-            return auth::token_line(keys->token_for(Role::admin, {}, 0, keys->oldest().generation));
-        };
+        env_.http->key = [keys] { return auth::token_line(keys->token_for(Role::admin, {}, 0)); };
     }
     env_.http->tls_files = config_.auth.tls_files;
     env_.http->vip = config_.vip_address;

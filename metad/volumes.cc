@@ -25,6 +25,21 @@ Status remove_files(FileSystem& fs, const std::string& dir) {
     return fs.sync_dir(dir);
 }
 
+// Its leader's messages would be dropped forever.
+Status check_belongs(StateMachine& state, const ClusterRow& cluster, uint32_t group) {
+    if (!state.is_bootstrapped()) return {};
+    const ClusterRow own = state.cluster();
+    const bool is_foreign = own.cluster_id_high != cluster.cluster_id_high ||
+                            own.cluster_id_low != cluster.cluster_id_low;
+    if (!is_foreign && state.group() == group) return {};
+    return Status(Errc::config,
+                  fmt::format("it holds the files of group {}{}. Stop the metad, run "
+                              "lumeofs-metad-tool set-aside DATA_DIR --group {}, and start it",
+                              state.group(),
+                              is_foreign ? " of another cluster" : "",
+                              group));
+}
+
 std::vector<raft::Member> as_peers(const ConsensusStatus& cluster, const MetadConfig& own) {
     std::vector<raft::Member> peers = {
         {own.node_id, raft::MemberRole::voter, own.listen_address()}};
@@ -201,6 +216,9 @@ Status Volumes::open(Room& room, bool founds) {
     place.on_put_back = [this, group] { return give_up_votes(group); };
     auto replica = std::make_unique<Replica>(shelter_, std::move(place));
     LFS_TRY(replica->open_state());
+    if (const Status own = check_belongs(replica->state(), cluster_->state.cluster(), group);
+        !own.is_ok())
+        return own.with_context(dir_of(room));
     LFS_TRY(replica->open());
     room.replica = std::move(replica);
     room.replica->start(*room.door);

@@ -30,6 +30,7 @@ Status Admission::admit(const Hello& caller) const {
 void Admission::hear(const wire::KeysGivenT* given, RpcServer& server) {
     if (!keys_ || !given) return;
     keys_->take(*given);
+    renewal_.tick(server, keys_->current().generation, loop_.now());
     barred_ = {given->barred.begin(), given->barred.end()};
     server.close_if([this](const RpcPeer& peer) {
         const Login& login = peer.hello().login;

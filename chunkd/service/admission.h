@@ -9,7 +9,7 @@
 #include <set>
 
 #include "common/auth/keyrings.h"
-#include "common/rpc/server.h"
+#include "common/rpc/key_renewal.h"
 #include "common/wire/messages.h"
 
 namespace lumeofs::chunkd {
@@ -42,6 +42,7 @@ private:
     Loop& loop_;
     const std::shared_ptr<auth::TokenKeys> keys_;
     const NodeId self_;
+    KeyRenewal renewal_;
     std::map<uint16_t, auth::Signer> sealers_;  // by generation
     std::set<uint64_t> barred_;
     std::map<uint32_t, Nanos> offsets_;  // of the cluster's time, by group

@@ -45,9 +45,8 @@ Result<std::unique_ptr<NodeIdentity>> NodeIdentity::open(FileSystem& fs,
         LFS_LOG(error, "{} cannot be used: {}", dir, status.to_string());
         unusable = status;
     }
-    bool all_alike = true;
     bool any = false;
-    Bytes known;
+    bool known = false;
     for (const std::string& path : identity->paths_) {
         for (const std::string& name : {path, path + kCopy}) {
             const auto file = read_file(fs, name, kFileMax);
@@ -55,7 +54,6 @@ Result<std::unique_ptr<NodeIdentity>> NodeIdentity::open(FileSystem& fs,
             NodeIdentity found(fs, node);
             const Result<NodeId> owner = found.parse(file);
             if (owner.code() == Errc::config) return owner.status().with_context(name);
-            all_alike = all_alike && owner.is_ok() && (known.empty() || *file == known);
             if (!owner.is_ok()) continue;
             // Each of them, before any is written: the disk of another chunkd must keep its own.
             if (*owner != node) {
@@ -68,8 +66,7 @@ Result<std::unique_ptr<NodeIdentity>> NodeIdentity::open(FileSystem& fs,
                                 owner->value));
             }
             identity->saved_ = identity->obeyed_ = std::max(identity->obeyed_, found.obeyed_);
-            if (!known.empty()) continue;
-            known = *file;
+            if (std::exchange(known, true)) continue;
             identity->uuid_high = found.uuid_high;
             identity->uuid_low = found.uuid_low;
             identity->cluster_high = found.cluster_high;
@@ -83,14 +80,14 @@ Result<std::unique_ptr<NodeIdentity>> NodeIdentity::open(FileSystem& fs,
         LFS_TRY(identity->save());
         return identity;
     }
-    if (known.empty()) {
+    if (!known) {
         return Status(
             Errc::corrupt,
             fmt::format("{} and its copies are damaged. Restore one of them, or start this chunkd "
                         "with an empty directory and run `lumeofs node readmit`",
                         identity->paths_.front()));
     }
-    if (!all_alike) LFS_TRY(identity->save());
+    LFS_TRY(identity->save());
     return identity;
 }
 
@@ -125,9 +122,7 @@ void NodeIdentity::obey(const Standing& standing, Nanos now, const SaveLater& sa
 void NodeIdentity::save_obeyed(const SaveLater& save) {
     if (std::exchange(saved_, obeyed_) == obeyed_) return;
     // A full disk must not stop this chunkd; the others are witnesses, too.
-    for (const std::string& path : paths_) {
-        for (const std::string& name : {path + kCopy, path}) save(name, as_view(encode()));
-    }
+    for (const std::string& path : paths_) save(path, as_view(encode()));
 }
 
 Result<NodeId> NodeIdentity::parse(const Result<Bytes>& file) {
@@ -177,12 +172,20 @@ std::string NodeIdentity::encode() const {
     return text + fmt::format("sum {}\n", checksum(as_view(text)));
 }
 
+// Leaves an intact file alone, whatever its standing.
+Status NodeIdentity::save_file(const std::string& name) {
+    NodeIdentity found(fs_, node_);
+    const bool is_intact = found.parse(read_file(fs_, name, kFileMax)).is_ok();
+    found.obeyed_ = obeyed_;
+    return is_intact && found.encode() == encode() ? Status()
+                                                   : replace_file(fs_, name, as_view(encode()));
+}
+
 Status NodeIdentity::save() {
-    const std::string text = encode();
     Status result(Errc::io, "no data directory is writable");
     for (const std::string& path : paths_) {
-        Status written = replace_file(fs_, path + kCopy, as_view(text));
-        if (written.is_ok()) written = replace_file(fs_, path, as_view(text));
+        Status written = save_file(path + kCopy);
+        if (written.is_ok()) written = save_file(path);
         if (written.is_ok()) {
             result = written;  // one of them is enough
         } else {

@@ -8,6 +8,7 @@
 // heartbeat), "sum" with the XXH3-64 of the lines before, one per
 // line, decimal.
 // There is a second one, `chunkd.identity.copy`: if one is lost or damaged the other one counts.
+// A new standing goes only to the first, so that one power cut cannot tear both.
 // The lock is what entitles a start to a new incarnation: nobody else can be running on these
 // directories [33]. single-thread: the chunkd loop.
 #pragma once
@@ -60,6 +61,7 @@ private:
     Status lock(const std::string& dir);
     std::string encode() const;
     Status save();
+    Status save_file(const std::string& name);
     Result<NodeId> parse(const Result<Bytes>& file);
 
     FileSystem& fs_;

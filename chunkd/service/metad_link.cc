@@ -155,6 +155,8 @@ void MetadLink::registered(Result<wire::RegisterReplyT> reply) {
         } else if (std::exchange(refusal_, text) != text) {
             LFS_LOG(error, "not registered: {}", text);
         }
+        // After a mistaken recovery, another metad may lead a newer copy of the group.
+        if (errc == Errc::conflict) metads_.guess(++conflicts_ % metads_.size());
         timer_.start(refused ? kRefusedAgain : 2 * kAskAgain, [this] { try_register(); });
         return;
     }

@@ -92,7 +92,8 @@ private:
     Metads metads_;
     std::optional<size_t> known_;  // who led when we heard of it last
     uint64_t attempt_ = 0;
-    std::string refusal_;  // as it was said last
+    size_t conflicts_ = 0;  // refused registrations
+    std::string refusal_;   // as it was said last
     bool registered_ = false;
     bool stopping_ = false;
     bool beating_ = false;

@@ -31,8 +31,12 @@ int show_node(Call& call) {
         std::string text = record_text(Json(node).set("node", Json()).set("silent_ms", Json()));
         if (!node["migration"].is_null()) text += task_text(node["migration"]) + "\n";
         if (node["disks"].is_null()) return text;
+        std::vector<Json> disks = node["disks"].items();
+        for (Json& disk : disks) {
+            if (disk["slow"].flag() && !disk["failed"].flag()) disk.set("state", "slow");
+        }
         return text + "\n" +
-               table_text(node["disks"],
+               table_text(disks,
                           "DISK=path STATE=state CHUNKS=chunks FREE=free_bytes TOTAL=total_bytes");
     });
 }

@@ -45,6 +45,18 @@ ApiAnswer await_volume(Call& call, ApiAnswer now) {
     return now;
 }
 
+// The cluster retries a creation that a failure has interrupted, which takes some seconds.
+ApiAnswer await_creation(Call& call, ApiAnswer now) {
+    constexpr int kLooks = 300;
+    const ApiRequest look{"GET", "/volumes/" + now.json["name"].text()};
+    for (int i = 0; now.is_ok() && now.json["state"].text() == "creating"; ++i) {
+        if (i == kLooks) return await_volume(call, now);
+        look_again_later(kSecond / 10);
+        now = call.ask(look);
+    }
+    return now;
+}
+
 std::vector<std::string> wanted_metads(const Json& volume) {
     std::vector<std::string> names;
     for (const Json& one : volume["replicas"].items()) {
@@ -73,7 +85,7 @@ int list_map_changes(Call& call) {
 int create_volume(Call& call) {
     ApiRequest request = call.request("POST /volumes on");
     request.arguments.set("name", call["volume"]);
-    return call.tell(await_volume(call, call.ask(request)), [&call](const Json& made) {
+    return call.tell(await_creation(call, call.ask(request)), [&call](const Json& made) {
         const std::string& metad = call.admin().metads()[0];
         return volume_text(made) +
                format("mount it: mount -t fuse.lumeofs {}:@{} DIR\n",

@@ -137,7 +137,7 @@ Status TokenKeys::take_token(const std::string& line) {
 }
 
 Token TokenKeys::own_admin() const {
-    Token token = oldest();
+    Token token = current();
     Hello caller;
     caller.role = token.role = Role::admin;
     token.id = 0;

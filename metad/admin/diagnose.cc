@@ -68,6 +68,22 @@ void look_at_absent(const Facts& facts, const ChunkdFacts& node, Problems& found
 
 void look_at_online(const Facts& facts, const ChunkdFacts& node, Problems& found) {
     const std::string name = chunkd_name(node.id);
+    if (!node.duplicate.empty()) {
+        found.push_back({"NODE_REFUSED",
+                         name,
+                         node.duplicate,
+                         {{"check which one is in use", "lumeofs node show " + name}},
+                         "the second server has exited; this notice stays for an hour"});
+    }
+    if (node.only_sends) {
+        found.push_back(
+            {"NODE_DOWN",
+             name,
+             format(
+                 "{} sends heartbeats but does not accept connections at {}", name, node.address),
+             {{"check its firewall and address", "lumeofs doctor"}},
+             "its replicas may be unreachable; do not stop another chunk server now"});
+    }
     if (node.full) {
         found.push_back(
             {"NODE_FULL", name, format("{} is full: {} free", name, size_text(node.free_bytes))});
@@ -129,6 +145,38 @@ void look_at_chunkds(const Facts& facts, Problems& found) {
     }
 }
 
+// A cluster that runs entirely on one host is not expected to survive that host.
+void look_at_spread(const Facts& facts, Problems& found) {
+    std::set<std::string> hosts;
+    for (const ChunkdFacts& node : facts.chunkds) {
+        if (!node.decommissioning) hosts.insert(host_of(node.address));
+    }
+    const bool is_one_host =
+        hosts.size() == 1 && std::ranges::all_of(facts.group.members, [&](const auto& metad) {
+            return hosts.contains(host_of(metad.address));
+        });
+    if (const size_t zones = count_zones(facts, {}); zones < facts.wanted) {
+        found.push_back({"ZONE_SHORT",
+                         "",
+                         format("{} replicas share {}", facts.wanted, count_text(zones, "zone"))});
+    } else if (hosts.size() < facts.wanted && !is_one_host) {
+        found.push_back(
+            {"ZONE_SHORT",
+             "",
+             format("{} replicas share {}", facts.wanted, count_text(hosts.size(), "host"))});
+    } else if (facts.crowded_chunks > 0) {
+        found.push_back({"ZONE_SHORT",
+                         "",
+                         count_text(facts.crowded_chunks, "chunk") +
+                             " with too many replicas or shards in one zone or host",
+                         {{"they move automatically; to include old snapshot versions and servers "
+                           "over 70% full",
+                           "lumeofs rebalance start"}},
+                         "",
+                         facts.crowded_chunks});
+    }
+}
+
 // Are there enough chunkds, and can enough of them take a new chunk?
 void look_at_places(const Facts& facts, Problems& found) {
     const size_t online = facts.chunkds_online();
@@ -169,12 +217,7 @@ void look_at_places(const Facts& facts, Problems& found) {
                  facts.least),
              {{"add disks or chunk servers; or delete files, then run", "lumeofs gc run --now"}}});
     }
-    const size_t zones = count_zones(facts, {});
-    if (zones < facts.wanted && online >= facts.wanted) {
-        found.push_back({"ZONE_SHORT",
-                         "",
-                         format("{} replicas share {}", facts.wanted, count_text(zones, "zone"))});
-    }
+    if (online >= facts.wanted) look_at_spread(facts, found);
     if (facts.wanted == 1) found.push_back({"ONE_COPY", "", "each chunk has only one replica"});
 }
 
@@ -294,6 +337,24 @@ bool has_other_history(const Facts& facts, const std::string& metad) {
     return !own.is_null() && own.number() != facts.generation;
 }
 
+Problem metad_down(const ConsensusStatus::Member& member,
+                   const std::string& place,
+                   const std::string& impact) {
+    const std::string name = metad_name(member.node);
+    Problem problem{"METAD_DOWN",
+                    name,
+                    place + "does not respond",
+                    {look_at_host(member.address, "metad"),
+                     {"if it is permanently lost", "lumeofs raft remove " + name}},
+                    impact};
+    problem.age = member.silent_for;
+    if (member.only_sends) {
+        problem.title += ", although its own messages arrive";
+        problem.next = {{"open its port in the firewall, and check its address and log", ""}};
+    }
+    return problem;
+}
+
 void look_at_metads(const Facts& facts, Problems& found) {
     if (!facts.group_has_room) {
         found.push_back(
@@ -330,16 +391,9 @@ void look_at_metads(const Facts& facts, Problems& found) {
                  place + "restarted with a different disk and cannot vote",
                  {{"if the old disk is permanently lost", "lumeofs raft readmit " + name}},
                  impact});
-        } else if (!answers(member)) {
-            found.push_back({"METAD_DOWN",
-                             name,
-                             place + "does not respond",
-                             {look_at_host(member.address, "metad"),
-                              {"if it is permanently lost", "lumeofs raft remove " + name}},
-                             impact});
-            found.back().age = member.silent_for;
         } else if (const auto seen = facts.seen.find(name);
-                   seen != facts.seen.end() && seen->second.refuses_key) {
+                   (answers(member) || member.only_sends) && seen != facts.seen.end() &&
+                   seen->second.refuses_key) {
             found.push_back(
                 {"METAD_TROUBLE",
                  name,
@@ -357,6 +411,10 @@ void look_at_metads(const Facts& facts, Problems& found) {
                    "lumeofs-metad-tool set-aside DATA_DIR"},
                   {"if the restore was a mistake, see docs/BACKUP.md", ""}},
                  impact});
+        } else if (!answers(member)) {
+            found.push_back(metad_down(member, place, impact));
+        } else if (!member.learner && member.behind) {
+            found.push_back({"METAD_FILLING", name, place + "is behind the leader", {}, impact});
         } else if (member.learner && !member.standby) {
             found.push_back(
                 {"METAD_FILLING", name, place + "is catching up and cannot vote yet", {}, impact});

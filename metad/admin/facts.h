@@ -47,7 +47,8 @@ struct ChunkdFacts {
     NodeId id;
     std::string address, zone;
     wire::NodeState state = wire::NodeState::online;
-    bool late = false;  // online by its lease, but it may have died
+    bool late = false;        // online by its lease, but it may have died
+    bool only_sends = false;  // its heartbeats arrive, but the leader cannot connect to it
     bool full = false;
     bool decommissioning = false;
     Nanos maintenance_until = 0;  // wall clock; 0 = nobody has asked for one
@@ -57,6 +58,7 @@ struct ChunkdFacts {
     uint64_t total_bytes = 0, free_bytes = 0, used_bytes = 0, chunks = 0;
     std::vector<wire::DiskInfoT> disks;
     std::string refused;
+    std::string duplicate;  // why a second server with this identity was just refused
     uint64_t incarnation = 0, pending_orders = 0;
     bool sent_heartbeat = false;  // to this leader
     std::optional<Progress> migration;
@@ -72,6 +74,7 @@ struct Seen {
     Nanos clock_ahead = 0;     // of the leader's, at least
     bool fresh = true;         // it has answered the last round
     bool refuses_key = false;  // of a later generation than it has
+    uint32_t unanswered = 0;   // consecutive rounds
 };
 
 struct StuckClient {
@@ -126,6 +129,7 @@ struct Facts {
 
     uint64_t chunks = 0, lost_chunks = 0;
     uint64_t doubted_chunks = 0;  // a member may lack its copy; the primary is asking
+    uint64_t crowded_chunks = 0;  // could be spread over more zones or hosts
     ChunkCount count;
     size_t fewest_by_policy = SIZE_MAX;               // copies, or shards that count as so many
     std::map<std::string_view, uint64_t> to_convert;  // chunks, by what they wait for

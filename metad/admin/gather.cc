@@ -19,6 +19,7 @@ constexpr size_t kChunksLookedUp = 30;  // for their names
 constexpr size_t kBlocksLookedUp = 50;
 constexpr uint32_t kRowsForNames = 300;
 constexpr Nanos kStuckAfter = kMinute;
+constexpr uint32_t kUnreachableAfter = 3;  // surveys
 constexpr Nanos kClientStuckAfter = 2 * kSecond;
 
 Progress progress_of(const Leader& leader, std::string_view kind, Purpose purpose) {
@@ -93,7 +94,10 @@ Progress rebalance_of(const LeaderParts& at) {
     return task;
 }
 
-ChunkdFacts chunkd_of(const LeaderParts& at, const NodeRow& row, const ChunkCount& count) {
+ChunkdFacts chunkd_of(const LeaderParts& at,
+                      const NodeRow& row,
+                      const ChunkCount& count,
+                      const std::map<std::string, Seen>& seen) {
     const Leader& leader = at.leader;
     const LiveNode& live = leader.nodes.at(row.id);
     const Nanos now = leader.loop.now();
@@ -103,6 +107,8 @@ ChunkdFacts chunkd_of(const LeaderParts& at, const NodeRow& row, const ChunkCoun
     node.zone = row.zone;
     node.state = leader.state_of(row.id);
     node.late = node.online() && (!live.peer || !leader.nodes.heard(row.id));
+    if (const auto survey = seen.find(chunkd_name(row.id)); survey != seen.end())
+        node.only_sends = node.online() && survey->second.unanswered >= kUnreachableAfter;
     node.full = live.full;
     node.silent = now - std::max({live.last_beat, live.here_since, leader.since});
     node.in_state = node.online() ? now - live.here_since : node.silent;
@@ -116,6 +122,7 @@ ChunkdFacts chunkd_of(const LeaderParts& at, const NodeRow& row, const ChunkCoun
     node.chunks = live.chunks;
     node.disks = live.disks;
     node.refused = live.refused;
+    if (now < live.duplicates.reported_until) node.duplicate = live.duplicates.report;
     node.incarnation = row.incarnation.value;
     node.pending_orders = live.orders.size();
     node.sent_heartbeat = live.last_beat != 0;
@@ -221,7 +228,7 @@ Facts gather(const LeaderParts& at,
     for (const NodeRow& row : leader.node_rows()) {
         if (!leader.nodes.contains(row.id) || leader.directive(Directive::removed, row.id))
             continue;
-        facts.chunkds.push_back(chunkd_of(at, row, count));
+        facts.chunkds.push_back(chunkd_of(at, row, count, seen));
         if (leader.nodes.usable(row.id)) facts.lost_chunks += leader.nodes.at(row.id).lost_chunks;
     }
     // A node that has died, or was started again, fails everybody.
@@ -249,6 +256,7 @@ Facts gather(const LeaderParts& at,
     facts.lost_chunks += at.shards.lost().size();
     facts.fewest_by_policy = at.planner.fewest_copies();
     facts.to_convert = at.planner.waiting();
+    facts.crowded_chunks = at.mover.crowded_chunks();
     for (const auto& [id, node] : leader.nodes)
         facts.doubted_chunks += leader.nodes.usable(id) ? node.damaged_copies : 0;
     facts.count = count;

@@ -14,6 +14,21 @@ namespace lumeofs::metad {
 using fmt::format;
 using wire::NodeState;
 
+namespace {
+
+// Voters that are reachable and up to date, minus the size of a majority.
+int beyond_majority(const Facts& facts, NodeId without) {
+    int voters = 0, ready = 0;
+    for (const auto& member : facts.group.members) {
+        if (member.learner) continue;
+        ++voters;
+        if (member.node != without && answers(member) && member.serves) ++ready;
+    }
+    return ready - (voters / 2 + 1);
+}
+
+}  // namespace
+
 std::string chunks_text(const Facts& facts, uint64_t chunks) {
     return (facts.count.whole ? "" : "at least ") + count_text(chunks, "chunk");
 }
@@ -32,12 +47,7 @@ bool answers(const ConsensusStatus::Member& metad) {
 }
 
 size_t spare_metads(const Facts& facts) {
-    size_t voters = 0, here = 0;
-    for (const auto& member : facts.group.members) {
-        voters += member.learner ? 0 : 1;
-        here += !member.learner && answers(member) && member.serves ? 1 : 0;
-    }
-    return here - std::min(here, voters / 2 + 1);
+    return static_cast<size_t>(std::max(0, beyond_majority(facts, {})));
 }
 
 size_t spare_chunkds(const Facts& facts) {
@@ -49,7 +59,8 @@ size_t spare_chunkds(const Facts& facts) {
         if (one.share["is_counted"].flag())
             spare = std::min<size_t>(spare, one.share["spare_chunkds"].number());
     }
-    return spare;
+    const auto unreachable = std::ranges::count_if(facts.chunkds, &ChunkdFacts::only_sends);
+    return spare - std::min(spare, static_cast<size_t>(unreachable));
 }
 
 uint64_t after_copies(const Facts& facts, std::vector<uint64_t> bytes) {
@@ -94,6 +105,8 @@ std::string why_not_stop(const Facts& facts, const ChunkdFacts& node) {
     for (const ChunkdFacts& other : facts.chunkds) {
         if (other.late && other.id != node.id)
             return chunkd_name(other.id) + " has just stopped responding";
+        if (other.only_sends && !node.only_sends)
+            return chunkd_name(other.id) + " does not accept connections";
     }
     if (facts.doubted_chunks == 0) return "";
     return format("the replicas on {} are being checked: try again",
@@ -101,7 +114,7 @@ std::string why_not_stop(const Facts& facts, const ChunkdFacts& node) {
 }
 
 std::string why_not_stop(const Facts& facts, const ConsensusStatus::Member& metad) {
-    if (metad.learner || !answers(metad) || spare_metads(facts) > 0)
+    if (metad.learner || !answers(metad) || beyond_majority(facts, metad.node) >= 0)
         return why_volumes_need(facts, metad.node);
     return "the remaining metadata servers would have no majority";
 }

@@ -56,6 +56,7 @@ Json record_of(const Facts& facts, const ChunkdFacts& node, Nanos wall) {
                          {"total_bytes", disk.total_bytes},
                          {"free_bytes", disk.free_bytes},
                          {"chunks", disk.chunks},
+                         {"slow", disk.slow},
                          {"failed", disk.failed}});
     }
     const std::string name = chunkd_name(node.id);

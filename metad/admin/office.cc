@@ -170,7 +170,8 @@ void Office::follow(std::vector<Problem>& problems) {
 std::vector<Daemon> Office::daemons() const {
     std::vector<Daemon> all;
     for (const auto& member : leader.consensus.status().members) {
-        if (answers(member)) all.push_back({metad_name(member.node), member.address, true});
+        if (answers(member) || member.only_sends)
+            all.push_back({metad_name(member.node), member.address, true});
     }
     for (const NodeRow& row : leader.node_rows()) {
         if (leader.nodes.usable(row.id)) all.push_back({chunkd_name(row.id), row.address});
@@ -189,6 +190,7 @@ void Office::survey() {
             [this, name = daemon.name, sent = leader.loop.wall_now()](const ApiAnswer& answer) {
                 Seen& seen = seen_[name];
                 seen.fresh = answer.json["id"].text() == name;
+                seen.unanswered = answer.error_code() == "unreachable" ? seen.unanswered + 1 : 0;
                 seen.refuses_key = answer.status == 403 && leader.settings.keys &&
                                    leader.settings.keys->current().generation > 1;
                 if (!seen.fresh) return;
@@ -201,7 +203,11 @@ void Office::survey() {
             };
         here.asker.ask(daemon.address, {"GET", "/status"}, kRpcTimeout, leader.guarded(answered));
     }
-    for (auto& [name, seen] : seen_) seen.fresh &= now - asked_at_[name] < kSurveyEvery;
+    for (auto& [name, seen] : seen_) {
+        if (now - asked_at_[name] < kSurveyEvery) continue;
+        seen.fresh = false;
+        seen.unanswered = 0;
+    }
 }
 
 void Office::direct(const DirectiveRow& row,

@@ -9,6 +9,8 @@ namespace lumeofs::metad {
 namespace {
 
 constexpr Nanos kMovePatience = 20 * kSecond;
+constexpr Nanos kCreatePatience = 8 * kSecond;
+constexpr int kCreateRetries = 3;  // each uses up a group number
 constexpr size_t kWordsMax = 100;  // a directive is short
 
 }  // namespace
@@ -90,6 +92,7 @@ void VolumeDesk::ask_metads() {
             if (answers[i].is_ok()) answered_.insert(metads[i]);
         }
         surveyed_at_ = leader_.loop.now();
+        note_leaderless();
         keep_up();
         for (const Task& then : all) then();
         is_asking_ = false;
@@ -168,6 +171,51 @@ Result<uint32_t> VolumeDesk::next_group(const VolumeMap& map) const {
         fmt::format("this cluster has reached its lifetime limit of {} volumes", kLastGroup));
 }
 
+void VolumeDesk::note_leaderless() {
+    auto before = std::exchange(leaderless_since_, {});
+    for (const VolumeFacts& one : facts()) {
+        if (one.volume.state == wire::VolumeState::creating && !one.leader() && !one.followed())
+            leaderless_since_.insert(*before.try_emplace(one.volume.group, surveyed_at_).first);
+    }
+}
+
+// No client can open a volume that is being created, so abandoning it loses nothing. That does not
+// hold for a restored or rolled-back map, in which a volume with files may still look new. The
+// replacement is listed before the old group is deleted, so the name always exists.
+std::optional<wire::MapChangeT> VolumeDesk::resume_creation(const VolumeMap& map,
+                                                            const VolumeFacts& one) const {
+    Volume volume = one.volume;
+    if (volume.state != wire::VolumeState::creating) return std::nullopt;
+    int retries = 0;
+    for (const auto& [group, other] : map.volumes) {
+        if (other.name != volume.name) continue;
+        if (other.is_deleted() && !other.settled) ++retries;
+        if (other.is_deleted() || group <= volume.group) continue;
+        volume.state = wire::VolumeState::deleted;
+        return change_of(volume, fmt::format("the unfinished group {} is deleted", volume.group));
+    }
+    size_t ready = 0, silent = 0;
+    for (const Seat& seat : one.seats())
+        ready += seat.votes && seat.is_well && volume.wants(seat.node);
+    for (const auto& member : leader_.consensus.status().members)
+        silent += volume.wants(member.node) && !answers(member);
+    if (silent > 0 && ready > silent && ready + silent >= volume.wanted.size()) {
+        volume.state = wire::VolumeState::serving;
+        return change_of(volume, volume.name + " serves on a majority of its metads");
+    }
+    const auto since = leaderless_since_.find(volume.group);
+    const bool is_map_current = leader_.state.cluster().generation == 0 &&
+                                !leader_.directive(Directive::outdated) &&
+                                !leader_.directive(Directive::adoption);
+    if (since == leaderless_since_.end() || surveyed_at_ - since->second < kCreatePatience ||
+        !is_map_current || retries >= kCreateRetries)
+        return std::nullopt;
+    const Result<uint32_t> group = next_group(map);
+    if (!group) return std::nullopt;
+    volume.group = *group;
+    return change_of(volume, volume.name + " is created again: the first attempt has no leader");
+}
+
 std::optional<wire::MapChangeT> VolumeDesk::upkeep(const VolumeMap& map) const {
     for (const auto& [group, one] : heard_) {
         if (map.find(group) || !one.leader()) continue;
@@ -178,6 +226,7 @@ std::optional<wire::MapChangeT> VolumeDesk::upkeep(const VolumeMap& map) const {
     }
     const std::vector<Host> all = hosts(map);
     for (VolumeFacts& one : facts()) {
+        if (auto change = resume_creation(map, one)) return change;
         Volume& volume = one.volume;
         const std::vector<NodeId> better = choose_hosts(all, volume.wanted);
         if (better != volume.wanted && !better.empty()) {
@@ -206,11 +255,16 @@ std::optional<wire::MapChangeT> VolumeDesk::upkeep(const VolumeMap& map) const {
 
 void VolumeDesk::keep_up() {
     if (!changes_.empty()) return;
-    const Change make = [this](const VolumeMap& map) -> Result<wire::MapChangeT> {
+    const auto is_new = std::make_shared<bool>(false);
+    const Change make = [this, is_new](const VolumeMap& map) -> Result<wire::MapChangeT> {
         const auto change = upkeep(map);
+        *is_new =
+            change && change->state == wire::VolumeState::creating && !map.find(change->group);
         return change ? Result(*change) : Status(Errc::noent);
     };
-    change(metad_name(here_.self()), make, [this](const auto& made) {
+    change(metad_name(here_.self()), make, [this, is_new](const auto& made) {
+        if (made && *is_new)
+            ignore(here_.volumes->found(made->group), "it stays leaderless and is reported");
         if (made) leader_.loop.post(leader_.guarded([this] { keep_up(); }));
     });
 }

@@ -5,6 +5,8 @@
 //   a volume's members are those that are wanted    it has settled; a new one serves from then on
 //   a wanted metad is no host any more              the least loaded one is wanted in its place
 //   a group has a leader, but no name               it is listed as found-N: the map was restored
+//   a new volume stays without a leader             it is created again under a new group number
+//   a new volume lacks only a silent minority       it serves, and settles when that is back
 // single-thread: the metad loop.
 #pragma once
 
@@ -37,6 +39,9 @@ private:
     void ask_metads();
     void take(NodeId metad, const Json& said);
     std::optional<wire::MapChangeT> upkeep(const VolumeMap& map) const;
+    std::optional<wire::MapChangeT> resume_creation(const VolumeMap& map,
+                                                    const VolumeFacts& one) const;
+    void note_leaderless();
     void keep_up();
     void change_next();
 
@@ -44,6 +49,7 @@ private:
     Leader& leader_;
     std::map<uint32_t, VolumeFacts> heard_;
     std::set<NodeId> answered_;
+    std::map<uint32_t, Nanos> leaderless_since_;  // volumes that are being created
     std::vector<Task> waiting_;
     bool is_asking_ = false;
     Nanos surveyed_at_ = 0;

@@ -11,6 +11,7 @@ namespace {
 using wire::VolumeState;
 
 constexpr size_t kVolumeNameMax = 63, kHostsMax = 7;
+constexpr Nanos kUnmountPatience = 3 * kSecond;
 
 Status check_volume_name(const VolumeMap& map, const std::string& name) {
     const auto is_plain = [](unsigned char c) {
@@ -221,6 +222,34 @@ std::optional<ApiAnswer> refusal_to_delete(const Office& at,
                     files));
 }
 
+// umount returns before the client has closed its session.
+void delete_when_unmounted(Office& at,
+                           const ApiRequest& request,
+                           const ApiDone& done,
+                           Nanos deadline) {
+    LFS_OR_ANSWER(const Volume named, volume_to_change(at.leader.cluster->map(), request.subject));
+    with_volume(at, named.name, done, [=, &at](const VolumeFacts& one) {
+        if (one.share["clients"].number() > 0 && at.leader.loop.now() < deadline) {
+            at.leader.loop.after(kLookAgain, at.leader.guarded([=, &at] {
+                delete_when_unmounted(at, request, done, deadline);
+            }));
+            return;
+        }
+        if (const auto refusal = refusal_to_delete(at, one, request.arguments))
+            return done(*refusal);
+        const auto make = [group = one.volume.group](const VolumeMap& map) {
+            Volume volume = *map.find(group);
+            volume.state = VolumeState::deleted;
+            return Result(change_of(volume, volume.name + " is deleted"));
+        };
+        at.volumes.change(request.caller, make, [done](const Result<wire::MapChangeT>& made) {
+            if (!made) return done(api_error(made.status()));
+            done({200,
+                  {{"message", made->what + "; `lumeofs gc` shows when its space is reclaimed"}}});
+        });
+    });
+}
+
 }  // namespace
 
 void list_volumes(Office& at, const ApiRequest& request, const ApiDone& done) {
@@ -315,21 +344,7 @@ void move_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
 }
 
 void delete_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
-    LFS_OR_ANSWER(const Volume named, volume_to_change(at.leader.cluster->map(), request.subject));
-    with_volume(at, named.name, done, [=, &at](const VolumeFacts& one) {
-        if (const auto refusal = refusal_to_delete(at, one, request.arguments))
-            return done(*refusal);
-        const auto make = [group = one.volume.group](const VolumeMap& map) {
-            Volume volume = *map.find(group);
-            volume.state = VolumeState::deleted;
-            return Result(change_of(volume, volume.name + " is deleted"));
-        };
-        at.volumes.change(request.caller, make, [done](const Result<wire::MapChangeT>& made) {
-            if (!made) return done(api_error(made.status()));
-            done({200,
-                  {{"message", made->what + "; `lumeofs gc` shows when its space is reclaimed"}}});
-        });
-    });
+    delete_when_unmounted(at, request, done, at.leader.loop.now() + kUnmountPatience);
 }
 
 // The desk moves the volumes by itself.

@@ -61,10 +61,12 @@ LogIndex Compaction::end_of_cut(const Checkpoint& done, const SnapshotSenders* s
     LogIndex end = planted_bug("consensus.cut_above_checkpoint") ? applied : done.index;
     end = std::min({end, applied, core.applied, log.index_before_tail(done.bytes_kept)});
     // The followers count, though not at any price.
-    if (senders == nullptr || log.live_bytes() >= 4 * bytes_max_) return end;
+    if (senders == nullptr || log.live_bytes() >= 4 * bytes_max_ + senders->extra_log_bytes())
+        return end;
     end = std::min(end, senders->lowest_index());
     for (const raft::FollowerStatus& follower : core.followers) {
-        const bool follows = follower.recently_active && !senders->sends_to(follower.id);
+        const bool follows = (follower.recently_active || senders->catches_up(follower.id)) &&
+                             !senders->sends_to(follower.id);
         if (follows) end = std::min(end, follower.match);
     }
     return end;

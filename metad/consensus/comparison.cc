@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "common/base/log.h"
@@ -11,6 +12,8 @@ namespace lumeofs::consensus {
 namespace {
 
 constexpr Nanos kHandOver = kSecond;
+constexpr uint64_t kShortRound = 8;  // steps
+constexpr Nanos kPausePerWork = 50;
 
 }  // namespace
 
@@ -43,12 +46,16 @@ Comparison::Comparison(const Loop& loop,
 void Comparison::compare(const raft::Entry& entry) {
     constexpr size_t kHead = sizeof(uint64_t);
     const View asked = entry.payload ? View(*entry.payload) : View();
+    is_pending_ = false;
     found_ = right_ = {};
     place_ = next_ = {};
     if (asked.size() < kHead) return;
     if (get_le<uint64_t>(asked.data()) != raft_.state().comparison_revision()) return;
     const Bytes place(asked.begin() + kHead, asked.end());
+    const Nanos began = loop_.now();
     Result<Compared> compared = raft_.state().compare(place);
+    took_ = loop_.now() - began;
+    steps_ = place.empty() ? 1 : steps_ + 1;
     if (!compared) return raft_.fail(compared.status().with_context("comparing the states"));
     found_ = {entry.index, compared->digest};
     place_ = place;
@@ -59,7 +66,7 @@ void Comparison::check(const Finding& right) {
     if (right.index.value != 0 && right.index == found_.index && right != found_) found_wrong();
 }
 
-void Comparison::tick(bool ready) {
+void Comparison::tick(bool ready, size_t groups) {
     const Nanos now = loop_.now();
     if (state_is_wrong()) {
         if (raft_.leads() && now - wrong_since_ < kHandOver) return;
@@ -71,8 +78,9 @@ void Comparison::tick(bool ready) {
         return;
     }
     count();
-    if (state_is_wrong() || now - asked_at_ < pause()) return;
+    if (state_is_wrong() || now - asked_at_ < pause(groups)) return;
     asked_at_ = now;
+    is_pending_ = true;
     // The same place once more if there was no majority yet.
     const Bytes& place = right_.index.value != 0 ? next_ : place_;
     Bytes asked(sizeof(uint64_t));
@@ -110,11 +118,15 @@ void Comparison::count() {
     check(right_);
 }
 
-Nanos Comparison::pause() const {
+Nanos Comparison::pause(size_t groups) const {
     constexpr Nanos kInDoubt = 10;  // times as long
     const bool round_over = right_.index.value != 0 && next_.empty();
     if (round_over && others_wrong_.empty()) return round_every_;
-    return doubt_ || round_over ? kInDoubt * every_ : every_;
+    if (doubt_ || round_over) return kInDoubt * every_;
+    const auto agrees = [this](const auto& one) { return one.second == right_; };
+    if (steps_ < kShortRound || is_pending_ || !std::ranges::all_of(findings(), agrees))
+        return every_;
+    return std::clamp(took_ * kPausePerWork * static_cast<Nanos>(groups), every_ / 20, every_);
 }
 
 void Comparison::found_wrong() {

@@ -18,9 +18,9 @@
 //   one is of another release   the entry says how the leader reads its state: who reads his in
 //                               another way finds nothing, and counts as one that is away
 //
-// A new leader begins where the last comparison that it has applied began. A round takes two
-// seconds for each kRowsPerComparison rows (namespace/digest.h): a million files of one chunk are
-// some eight million rows, four and a half hours. The next one begins an hour after its end.
+// A new leader begins where the last comparison that it has applied began. In a long round,
+// the next step follows as soon as all voters have reported, using at most a fiftieth of the
+// leader's time. The next round begins an hour after its end.
 // single-thread: the loop.
 #pragma once
 
@@ -69,8 +69,8 @@ public:
     const Finding& right() const { return right_; }
     // The leader says what is right, maybe of another entry.
     void check(const Finding& right);
-    // `ready`: this metad leads and serves.
-    void tick(bool ready);
+    // `ready`: this metad leads and serves. `groups` share the time for comparisons.
+    void tick(bool ready, size_t groups);
 
     bool state_is_wrong() const { return wrong_since_ >= 0; }
     std::string trouble() const;  // for people; of a leader
@@ -78,7 +78,7 @@ public:
 private:
     Findings findings() const;  // of the voters that answer
     void count();
-    Nanos pause() const;
+    Nanos pause(size_t groups) const;
     void found_wrong();
 
     const Loop& loop_;
@@ -89,7 +89,10 @@ private:
     Finding found_, right_;
     Bytes place_, next_;  // where the last one began, and where it ended
     Nanos asked_at_ = 0;
-    Nanos wrong_since_ = -1;  // this metad's state is not that of a majority
+    Nanos took_ = 0;           // the last step
+    uint64_t steps_ = 0;       // of this round
+    Nanos wrong_since_ = -1;   // this metad's state is not that of a majority
+    bool is_pending_ = false;  // a step is proposed but not applied
     bool doubt_ = false;
     std::set<NodeId> others_wrong_;  // whose state does not agree, until it was mended
 };

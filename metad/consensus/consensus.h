@@ -31,9 +31,12 @@ struct ConsensusStatus {
         std::string disk;              // that the group knows
         bool came_back_empty = false;  // the node has another disk now
         bool disk_full = false;
-        bool serves = true;  // leader only: it has answered the last heartbeats, and has its state
+        bool serves = true;  // leader only: it has answered the last heartbeats, and is not behind
         LogIndex match;      // leader only
-        Nanos silent_for = 0;  // leader only: since it was heard
+        Nanos silent_for = 0;     // leader only: since it responded
+        bool only_sends = false;  // leader only: it is heard, but does not respond
+        bool behind = false;  // leader only: it lacks its database, or entries that are seconds old
+        bool detached = false;  // leader of a volume only: it knows no leader of group 0
     };
     std::vector<Member> members;
     uint64_t log_bytes = 0;

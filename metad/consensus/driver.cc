@@ -70,6 +70,7 @@ Result<std::unique_ptr<RaftDriver>> RaftDriver::open(const Env& env,
     Prng prng = Prng(options.seed).fork("consensus");
     LFS_ASSIGN(std::unique_ptr<Storage> storage,
                Storage::open(env.loop, env.fs, storage_options(options, prng.fork("ids")), state));
+    LFS_TRY(storage->check_not_ahead());
     storage->log->start_queue(env.loop);
     std::unique_ptr<RaftDriver> driver(
         new RaftDriver(env, options, state, std::move(storage), prng));
@@ -297,6 +298,7 @@ void RaftDriver::on_tick(bool beat) {
     }
     if (!disk_keeps_up()) return;
     raft_.step(raft::Tick{beat});
+    if (leadership_) leadership_->tick();
     if (raft_.leads() && raft_.lacks_state()) {
         ignore(transfer_leadership({}), "tried again with the next tick");
     }
@@ -311,7 +313,7 @@ void RaftDriver::on_tick(bool beat) {
         passed_on_at_ = now;
         links_.introduce();
     }
-    comparison_.tick(ready_);
+    comparison_.tick(ready_, options_.neighbours ? options_.neighbours->size() : 1);
     links_.watch();
 }
 
@@ -328,6 +330,7 @@ void RaftDriver::follow_role() {
                     silent);
         }
         leadership_.reset();
+        group_.expect_responses(false);
         publish_leadership();
         // Their entries may or may not be applied later: their clients repeat them in their slots.
         proposals_.fail_appended(Status(Errc::not_leader, "the leadership was lost"));
@@ -336,6 +339,7 @@ void RaftDriver::follow_role() {
     if (!raft_.leads() || leadership_) return;
     LFS_LOG(info, "election won: leader of term {}", now.term.value);
     leadership_ = std::make_unique<Leadership>(env_.loop, raft_, group_, links_);
+    group_.expect_responses(true);
 }
 
 void RaftDriver::follow(raft::Membership now) {
@@ -345,6 +349,7 @@ void RaftDriver::follow(raft::Membership now) {
         if (other_disk && leadership_) leadership_->snapshots.stop(member.id);
     }
     group_.set_membership(std::move(now));
+    group_.expect_responses(leadership_ != nullptr);
     if (!running_) return;
     for (const raft::Member& member : group_.members()) {
         if (member.id != options_.node) links_.open(member.id, member.address);
@@ -420,6 +425,7 @@ Sender RaftDriver::own_sender(NodeId to) const {
     if (const Witness* known = others_.find(to)) sender.seen = *known;
     if (is_replaced(to)) sender.seen = no_life_after(group_.heard(to)->disk);
     sender.member = group_.is_member();
+    sender.detached = options_.is_detached && options_.is_detached();
     sender.stable = raft_.stable();
     if (!sender.member) sender.stable_term = raft_.status().last_term;
     if (raft_.lacks_state()) sender.wants_state = storage_->log->floor().index;
@@ -470,6 +476,9 @@ void RaftDriver::on_push(const Hello& from, const RpcPush& push) {
     for (raft::Message& message : batch->messages) {
         const bool accepted = message.type == raft::MessageType::append_response && !message.reject;
         if (accepted && leadership_) leadership_->answered(node, message.index);
+        if (message.type == raft::MessageType::append_response ||
+            message.type == raft::MessageType::heartbeat_response)
+            group_.responded(batch->sender);
         raft_.step(raft::Received{std::move(message)});
     }
 }

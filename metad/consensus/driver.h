@@ -66,6 +66,7 @@ struct DriverOptions {
     uint32_t group = 0;
     Neighbours* neighbours = nullptr;
     std::function<bool(NodeId)> is_gone;  // it is no metad of the cluster any more
+    std::function<bool()> is_detached;    // this metad knows no leader of group 0
 };
 
 // The largest command that propose() takes.

@@ -140,9 +140,13 @@ ConsensusStatus RaftDriver::status() const {
             if (follower.id != member.id) continue;
             out.match = follower.match;
             out.silent_for = group_.silent_for(member);
-            const Introduction* said =
-                group_.heard(member.id, 3 * options_.tick * options_.heartbeat_ticks);
-            out.serves = said != nullptr && !said->lacks_state;
+            out.only_sends = group_.only_sends(member);
+            const Introduction* said = group_.heard(member.id);
+            out.detached = said != nullptr && said->detached;
+            out.behind = (said != nullptr && said->lacks_state) ||
+                         (leadership_ && leadership_->is_behind(follower.match));
+            out.serves = follower.match && !out.behind &&
+                         out.silent_for < 3 * options_.tick * options_.heartbeat_ticks;
         }
         status.members.push_back(std::move(out));
     }

@@ -63,17 +63,23 @@ std::optional<raft::ProposalOutcome> DurableRaft::step(const raft::Event& event)
     events_.stepped(update);
     // A leader says it again and again; one message may be damaged. Without a state there is none
     // to contradict: the leader's takes the place of the log too.
-    if (update.contradicted && !lacks_state() &&
-        std::exchange(contradicted_, *update.contradicted) == *update.contradicted) {
-        give_up_state(Status(
-            Errc::conflict,
-            fmt::format(
-                "entry {} was committed here, but the leader has a different one: other metads "
-                "have lost acknowledged writes. This metad has all entries up to {}. If these "
-                "matter more than the changes made since, stop all metads and copy this data_dir "
-                "first. After a restart, this metad adopts the state of the others",
-                update.contradicted->value,
-                state_.applied().value)));
+    constexpr uint32_t kContradictionsBelieved = 10;
+    if (!update.commit.empty() ||
+        (update.contradicted &&
+         std::exchange(contradicted_, *update.contradicted) != *update.contradicted))
+        contradictions_ = 0;
+    if (update.contradicted && !lacks_state() && ++contradictions_ == kContradictionsBelieved) {
+        // A disk without a vote gets entries only after an operator chose the leader's history.
+        const raft::Membership members = status().membership;
+        if (members.is_voter(core_.id) && members.find(core_.id)->disk == core_.disk) {
+            fail(storage_.mark_ahead(contradicted_));
+        } else {
+            give_up_state(Status(
+                Errc::conflict,
+                fmt::format("entry {} was committed here, but the leader has a different one. "
+                            "After a restart, this metad adopts the state of the others",
+                            contradicted_.value)));
+        }
     }
     return update.proposal;
 }

@@ -111,6 +111,7 @@ private:
     std::deque<raft::Entry> commits_;
     std::optional<raft::SnapshotDescriptor> install_;
     LogIndex contradicted_;  // a committed entry in whose place the leader seems to have another
+    uint32_t contradictions_ = 0;  // of that entry, without a commit in between
 };
 
 }  // namespace lumeofs::consensus

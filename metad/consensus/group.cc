@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "common/base/checksum.h"
 #include "metad/consensus/founding.h"
@@ -39,7 +40,8 @@ bool Group::introduced(const Sender& sender) {
              sender.stable_term,
              sender.found,
              sender.address,
-             loop_.now()};
+             loop_.now(),
+             sender.detached};
     return other_disk;
 }
 
@@ -56,12 +58,32 @@ bool Group::is_member() const {
 
 bool Group::answers(const raft::Member& member) const {
     const Introduction* said = heard(member.id, kIntroductionHolds);
-    return said != nullptr && said->disk == member.disk;
+    return said != nullptr && said->disk == member.disk && silent_for(member) < kIntroductionHolds;
 }
 
 Nanos Group::silent_for(const raft::Member& member) const {
     const Introduction* said = heard(member.id);
-    return loop_.now() - (said != nullptr && said->disk == member.disk ? said->at : since_);
+    const Nanos heard_at = said != nullptr && said->disk == member.disk ? said->at : since_;
+    const auto response = responded_at_.find({member.id, member.disk});
+    return loop_.now() -
+           (response == responded_at_.end() ? heard_at : std::min(heard_at, response->second));
+}
+
+bool Group::only_sends(const raft::Member& member) const {
+    const Introduction* said = heard(member.id, 2 * kElectionTimeoutMax);
+    return said != nullptr && silent_for(member) - (loop_.now() - said->at) > kElectionTimeoutMin;
+}
+
+void Group::expect_responses(bool leads) {
+    auto before = std::exchange(responded_at_, {});
+    if (!leads) return;
+    for (const raft::Member& member : membership_.members)
+        responded_at_.insert(*before.try_emplace({member.id, member.disk}, loop_.now()).first);
+}
+
+void Group::responded(const Sender& sender) {
+    const auto response = responded_at_.find({sender.node, sender.disk});
+    if (response != responded_at_.end()) response->second = loop_.now();
 }
 
 bool Group::came_back_empty(const raft::Member& member) const {

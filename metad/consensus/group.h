@@ -27,7 +27,8 @@ struct Introduction {
     Term last_term;            // of that entry, if it is no member
     Finding found;             // when it compared its state last
     std::string address;
-    Nanos at = 0;  // when
+    Nanos at = 0;           // when
+    bool detached = false;  // from group 0
 };
 using Introductions = std::map<NodeId, Introduction>;
 
@@ -67,9 +68,15 @@ public:
     // This disk is a member.
     bool is_member() const;
     bool is_standby(NodeId node) const;
-    // The member itself, with the disk that the group knows, was heard a moment ago.
+    // The member itself, with the disk that the group knows, was heard a moment ago. A leader
+    // counts only responses to its own messages: a member may be able to send but not receive.
     bool answers(const raft::Member& member) const;
     Nanos silent_for(const raft::Member& member) const;
+    // It keeps sending, but has stopped responding to this leader.
+    bool only_sends(const raft::Member& member) const;
+    // Call when the role or the membership changes.
+    void expect_responses(bool leads);
+    void responded(const Sender& sender);
     bool came_back_empty(const raft::Member& member) const;
     // Those that have a vote by their own log, which may know a newer group than this one.
     std::vector<NodeId> other_members() const;
@@ -96,6 +103,8 @@ private:
     Nanos since_;  // the start of this metad
     raft::Membership membership_;
     Introductions heard_;
+    // Of a leader: each member's last response, or when one was first expected.
+    std::map<std::pair<NodeId, raft::Uuid>, Nanos> responded_at_;
     bool disk_full_ = false;
 };
 

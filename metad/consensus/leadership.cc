@@ -34,6 +34,13 @@ void Leadership::follow(const raft::Update& update) {
     rounds_.erase(rounds_.begin(), std::next(found));
 }
 
+void Leadership::tick() {
+    constexpr Nanos kLagAllowed = 3 * kSecond;
+    if (loop_.now() - sampled_at_ < kLagAllowed) return;
+    sampled_at_ = loop_.now();
+    due_ = std::exchange(due_next_, raft_.state().applied());
+}
+
 void Leadership::flush() {
     if (!links_.flush(&ask_first_) || later_.running()) return;
     held_back_ = raft_.status().last;

@@ -30,6 +30,10 @@ public:
     // such round, or the lease was given up. Leases of others count from there [26].
     Nanos quorum_contact() const { return quorum_contact_; }
 
+    void tick();
+    // A follower whose log ends here lacks entries that were committed several seconds ago.
+    bool is_behind(LogIndex match) const { return match < due_; }
+
     // Sends what waits for the others, first to those that were the fastest (ask_first.h).
     void flush();
     // Until as many as a quorum needs beside this node have shown that they are fast.
@@ -45,6 +49,8 @@ private:
     std::map<uint64_t, Nanos> rounds_;  // contact round -> boot time at which it was sent
     Nanos quorum_contact_ = -1;
     AskFirst ask_first_;
+    LogIndex due_, due_next_;  // the last two samples of the applied index
+    Nanos sampled_at_ = 0;
     LogIndex held_back_;  // the newest entry when entries began to wait for later_
     // Runs while entries wait for followers that are not asked first. If the leadership ends
     // before, they leave with the driver's next work.

@@ -23,6 +23,7 @@ public:
     Neighbours(Loop& loop, std::unique_ptr<SharedLog> log, uint32_t heartbeat_ticks, Task send_now);
 
     SharedLog& log() { return *log_; }
+    size_t size() const { return members_.size(); }
     void enter(uint32_t group, Member member) { members_[group] = std::move(member); }
     void leave(uint32_t group) { members_.erase(group); }
     // It has its turn at the end of this batch.

@@ -194,6 +194,7 @@ EncodedFrame encode_batch(const Sender& sender,
     out.add_stable(sender.stable.value);
     out.add_stable_term(sender.stable_term.value);
     out.add_member(sender.member);
+    out.add_detached(sender.detached);
     out.add_others(others);
     out.add_to(to.value);
     out.add_checksum(checksum(frame.payload.view()));
@@ -218,6 +219,7 @@ Result<DecodedBatch> decode_batch(View body, View payload) {
     batch.sender.stable = LogIndex{in->stable()};
     batch.sender.stable_term = Term{in->stable_term()};
     batch.sender.member = in->member();
+    batch.sender.detached = in->detached();
     batch.sender.found = unpack(in->found());
     batch.sender.right = unpack(in->right());
     const Uuid to_disk = unpack(in->to_disk());

@@ -38,6 +38,7 @@ struct Sender {
     Finding found = {};         // what it found when the states were compared last (comparison.h)
     Finding right = {};         // what a majority found then, if it knows
     Witnesses others = {};      // in introductions: what it remembers of the members' disks
+    bool detached = false;      // in a volume: it knows no leader of group 0
 };
 
 struct EncodedFrame {

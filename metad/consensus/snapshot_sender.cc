@@ -132,6 +132,7 @@ void SnapshotSenders::pinned(const raft::SnapshotNeed& need) {
     head.stream = ++last_stream_;
     head.snapshot = raft_.describe((*pin)->applied());
     head.size = (*pin)->size_bytes();
+    snapshot_bytes_[follower] = head.size;
     const LogIndex index = head.snapshot.index;
     LFS_LOG(info,
             "sending metad {} a snapshot of entry {} ({} bytes)",
@@ -153,6 +154,21 @@ void SnapshotSenders::ended(NodeId follower, LogIndex index, bool delivered) {
             delivered ? "delivered" : "not delivered");
     streams_.erase(follower);
     raft_.step(raft::SnapshotSent{follower, index, delivered});
+}
+
+bool SnapshotSenders::catches_up(NodeId follower) const {
+    const raft::Member* member = group_.find(follower);
+    return snapshot_bytes_.contains(follower) && member != nullptr &&
+           group_.silent_for(*member) < kPieceTimeout;
+}
+
+uint64_t SnapshotSenders::extra_log_bytes() const {
+    if (group_.disk_full(group_.own().node)) return 0;
+    uint64_t largest = 0;
+    for (const auto& [follower, bytes] : snapshot_bytes_) {
+        if (sends_to(follower) || catches_up(follower)) largest = std::max(largest, bytes);
+    }
+    return 2 * largest;
 }
 
 LogIndex SnapshotSenders::lowest_index() const {

@@ -70,6 +70,11 @@ public:
 
     bool sends_to(NodeId follower) const { return streams_.contains(follower); }
     LogIndex lowest_index() const;
+    // It was sent a snapshot in this term and still responds.
+    bool catches_up(NodeId follower) const;
+    // Additional log to keep for such followers. If the link is faster than the changes, less than
+    // a snapshot's size accumulates during the transfer.
+    uint64_t extra_log_bytes() const;
 
 private:
     void pinned(const raft::SnapshotNeed& need);
@@ -82,6 +87,7 @@ private:
     std::vector<raft::SnapshotNeed> needs_;
     std::set<NodeId> pinning_for_;  // a checkpoint goes before their snapshot
     std::map<NodeId, std::unique_ptr<SnapshotSender>> streams_;
+    std::map<NodeId, uint64_t> snapshot_bytes_;  // the last one for each follower
     uint64_t last_stream_ = 0;
     std::shared_ptr<char> alive_ = std::make_shared<char>();  // goes with us
 };

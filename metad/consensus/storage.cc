@@ -171,6 +171,25 @@ Status Storage::install(const PendingInstall& pending, ReplicatedState& state) {
     return snapshots.end_install();
 }
 
+Status Storage::mark_ahead(LogIndex entry) {
+    const std::string text =
+        fmt::format("entry {} was committed here, but the leader has a different one", entry.value);
+    LFS_TRY(replace_file(fs, dir + "/ahead", as_view(text)));
+    return Status(Errc::conflict, fmt::format("{}: {}", text, check_not_ahead().text()));
+}
+
+Status Storage::check_not_ahead() const {
+    LFS_ASSIGN(const bool is_ahead, fs.exists(dir + "/ahead"));
+    if (!is_ahead) return Status();
+    return Status(
+        Errc::config,
+        fmt::format(
+            "this metad has acknowledged changes that the leader has lost ({}/ahead). To keep "
+            "them, see \"A metad is ahead of the leader\" in BACKUP.md. To discard them, {}",
+            dir,
+            how_to_replace));
+}
+
 Status Storage::become_another(Uuid node_uuid) {
     identity.node_uuid = start.disk = node_uuid;
     return save_identity(fs, dir + "/identity", identity);

@@ -7,6 +7,7 @@
 //   log/           segments (log_format.h)
 //   snapshot/      a snapshot that is being received
 //   others         what is remembered of the other metads' disks (witness.h)
+//   ahead          exists while an operator must choose between this history and the leader's
 //   install        an install that was decided and is not finished (snapshot_store.h)
 //
 // First start: an empty log with an empty membership, on every node. One of them founds the group
@@ -56,6 +57,10 @@ struct Storage {
     Status check_disk(Uuid of_cluster, Uuid to_disk);
     // Steps 2 to 4 of an install (snapshot_store.h), now or at the start after it was interrupted.
     Status install(const PendingInstall& pending, ReplicatedState& state);
+    // The leader lacks an entry that was committed here. Returns the error to stop with.
+    Status mark_ahead(LogIndex entry);
+    // Errc::config while that mark exists.
+    Status check_not_ahead() const;
     // The disk went back: what is on it belongs to another server from now on.
     Status become_another(Uuid node_uuid);
     // Durable before anything of this cluster is written or answered.

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <string_view>
+#include <tuple>
 #include <unordered_map>
 
 #include "common/base/limits.h"
@@ -12,16 +13,17 @@ namespace {
 
 bool takes_a_chunk(const Candidate& one) { return one.usable && one.free_bytes >= kChunkSize; }
 
-// Of each candidate: the first one of its zone, which stands for the zone.
-std::vector<size_t> zones_of(const std::vector<Candidate>& candidates) {
+// Of each candidate: the first one with the same name, which stands for that zone or host.
+template <typename Name>
+std::vector<size_t> groups_of(const std::vector<Candidate>& candidates, Name name_of) {
     std::unordered_map<std::string_view, size_t> first;
-    std::vector<size_t> zones;
-    zones.reserve(candidates.size());
+    std::vector<size_t> groups;
+    groups.reserve(candidates.size());
     for (size_t i = 0; i < candidates.size(); ++i) {
-        const std::string& name = candidates[i].zone;
-        zones.push_back(name.empty() ? i : first.try_emplace(name, i).first->second);
+        const std::string_view name = name_of(candidates[i]);
+        groups.push_back(name.empty() ? i : first.try_emplace(name, i).first->second);
     }
-    return zones;
+    return groups;
 }
 
 // Index of a draw weighted by free space among `pool` (indices into candidates).
@@ -43,13 +45,19 @@ std::vector<NodeId> choose_nodes(const std::vector<Candidate>& candidates,
                                  size_t count,
                                  const std::vector<NodeId>& taken,
                                  Prng& prng) {
-    const std::vector<size_t> zones = zones_of(candidates);
+    const auto zones = groups_of(candidates, [](const Candidate& one) -> std::string_view {
+        return one.zone.empty() ? one.host : one.zone;
+    });
+    const auto hosts =
+        groups_of(candidates, [](const Candidate& one) -> std::string_view { return one.host; });
+    std::vector<size_t> on_host(candidates.size());
     std::vector<size_t> used(candidates.size());  // by zone
     std::vector<size_t> open;
     for (size_t i = 0; i < candidates.size(); ++i) {
         const bool held = std::find(taken.begin(), taken.end(), candidates[i].node) != taken.end();
         if (held) {
             ++used[zones[i]];
+            ++on_host[hosts[i]];
         } else if (takes_a_chunk(candidates[i])) {
             open.push_back(i);
         }
@@ -57,7 +65,9 @@ std::vector<NodeId> choose_nodes(const std::vector<Candidate>& candidates,
     std::vector<NodeId> chosen;
     while (chosen.size() < count && !open.empty()) {
         // Where every zone has one, doubling up beats having fewer replicas.
-        const auto rank = [&](size_t i) { return std::pair(used[zones[i]], candidates[i].silent); };
+        const auto rank = [&](size_t i) {
+            return std::tuple(used[zones[i]], on_host[hosts[i]], candidates[i].silent);
+        };
         const auto best = rank(std::ranges::min(open, {}, rank));
         std::vector<size_t> pool;
         for (size_t index : open) {
@@ -66,6 +76,7 @@ std::vector<NodeId> choose_nodes(const std::vector<Candidate>& candidates,
         const size_t pick = draw(candidates, pool, prng);
         chosen.push_back(candidates[pick].node);
         ++used[zones[pick]];
+        ++on_host[hosts[pick]];
         open.erase(std::find(open.begin(), open.end(), pick));
     }
     return chosen;

@@ -3,7 +3,8 @@
 // in, plain values out.
 //
 // Rules, in order: only usable nodes (lease live, not leaving, room for a chunk above the reserve);
-// the failure zones with the fewest; those that are not silent; then the emptier the likelier, by
+// the failure zones with the fewest replicas, and within them the hosts with the fewest;
+// those that are not silent; then the emptier the likelier, by
 // weighted draw, so that nodes fill evenly and a node that was just added is not hit by every new
 // chunk. The first member is the primary: so primaries spread as the replicas do.
 // single-thread; deterministic for a given Prng.
@@ -20,12 +21,13 @@ namespace lumeofs::metad {
 
 struct Candidate {
     NodeId node;
-    std::string zone;  // "" = a zone of its own
+    std::string zone;  // "" = its host is its zone
     uint64_t total_bytes = 0;
     uint64_t free_bytes = 0;  // above the node's own reserve
     bool usable = false;
-    bool awaited = false;  // not usable, but it may soon be, and have room
-    bool silent = false;   // it may be dead: a write would wait for the end of its lease
+    bool awaited = false;   // not usable, but it may soon be, and have room
+    bool silent = false;    // it may be dead: a write would wait for the end of its lease
+    std::string host = {};  // "" = a host of its own
 };
 
 // Up to `count` distinct nodes, best spread first; fewer if there are not so many. `taken` are

@@ -14,11 +14,16 @@ std::optional<NodeId> surplus_member(const std::vector<Holder>& members,
     const auto count = [&](auto is) {
         return static_cast<size_t>(std::count_if(members.begin(), members.end(), is));
     };
+    FailureDomains domains;
+    std::vector<NodeId> nodes;
+    for (const Holder& one : members) {
+        domains.add(one.node, one.zone, one.host);
+        nodes.push_back(one.node);
+    }
     const auto worth = [&](const Holder& one) {
-        const bool own_zone = one.zone.empty() || count([&](const Holder& other) {
-                                                      return other.zone == one.zone;
-                                                  }) == 1;
-        return std::tuple(one.standing, own_zone, one.free_bytes);
+        const auto [in_zone, on_host] = domains.crowding(nodes, one.node);
+        return std::tuple(
+            one.standing, nodes.size() - in_zone, nodes.size() - on_host, one.free_bytes);
     };
     const Holder& first =
         *std::min_element(members.begin(), members.end(), [&](const Holder& a, const Holder& b) {
@@ -31,7 +36,8 @@ std::optional<NodeId> surplus_member(const std::vector<Holder>& members,
     return may_go ? std::optional(first.node) : std::nullopt;
 }
 
-void Loads::add_node(NodeId node, std::string zone, uint64_t total_bytes) {
+void Loads::add_node(NodeId node, std::string zone, uint64_t total_bytes, const std::string& host) {
+    domains_.add(node, zone, host);
     const auto total = static_cast<double>(std::max<uint64_t>(total_bytes, 1));
     loads_[node] = {std::move(zone), total, 0};
     total_ += total;
@@ -104,7 +110,7 @@ std::optional<Loads::Move> Loads::best_move(const std::vector<NodeId>& members,
             if (target == loads_.end() || excess(target->second) >= 0) continue;
             const double gap = excess(source->second) - excess(target->second);
             if (gap <= widest || std::count(members.begin(), members.end(), to) != 0) continue;
-            if (costs_zone(members, {from, to})) continue;
+            if (domains_.worsens(members, from, to)) continue;
             widest = gap;
             best = {from, to};
         }

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "common/base/ids.h"
+#include "metad/placement/spread.h"
 
 namespace lumeofs::metad {
 
@@ -19,6 +20,7 @@ struct Holder {
     Standing standing = well;
     std::string zone = {};
     uint64_t free_bytes = 0;
+    std::string host = {};
 };
 
 // The member that leaves a chunk that has more members than `wanted`. A member that is online goes
@@ -34,7 +36,10 @@ public:
         NodeId from, to;
     };
 
-    void add_node(NodeId node, std::string zone, uint64_t total_bytes);
+    void add_node(NodeId node,
+                  std::string zone,
+                  uint64_t total_bytes,
+                  const std::string& host = "");
     void add_copy(NodeId node, uint64_t bytes);  // nothing for a node that takes no part
     void apply(const Move& move, uint64_t bytes);
 
@@ -44,7 +49,7 @@ public:
     uint64_t excess_bytes() const;
     std::pair<double, double> least_and_most_used() const;  // 0 to 1
     bool costs_zone(const std::vector<NodeId>& members, const Move& move) const;
-    // The move of this chunk that evens the loads most, to one of `targets`, and costs no zone.
+    // The move of this chunk that evens the loads most, to one of `targets`, and keeps its spread.
     std::optional<Move> best_move(const std::vector<NodeId>& members,
                                   uint64_t bytes,
                                   const std::vector<NodeId>& targets) const;
@@ -57,6 +62,7 @@ private:
     double excess(const Load& load) const { return load.held - held_ * load.total / total_; }
 
     std::map<NodeId, Load> loads_;
+    FailureDomains domains_;
     double total_ = 0, held_ = 0;
 };
 

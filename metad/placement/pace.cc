@@ -6,6 +6,19 @@
 
 namespace lumeofs::metad {
 
+namespace {
+
+constexpr Nanos kStarvedAfter = 5 * kSecond;
+constexpr size_t kOverdraftCopies = 2;
+constexpr uint32_t kFailuresWithPriority = 3;
+constexpr size_t kFailuresRemembered = 65'536;
+
+}  // namespace
+
+Pace::~Pace() {
+    while (!copies_.empty()) end(copies_.begin(), 1);
+}
+
 void Pace::set_speed(Speed speed) {
     if (std::exchange(speed_, speed) == speed) return;
     for (auto& [id, node] : nodes_) node.free_at = 0;
@@ -17,23 +30,50 @@ void Pace::note_disks(NodeId id, Nanos p99, Nanos now) {
     node.strained = node.p99_at_rest > 0 && p99 / 2 > node.p99_at_rest;
 }
 
-bool Pace::has_place(NodeId to) const {
-    const auto node = nodes_.find(to);
-    return node == nodes_.end() || node->second.filled < at_once_;
+bool Pace::uses(NodeId id, Nanos now) const {
+    const auto node = nodes_.find(id);
+    return node != nodes_.end() &&
+           (node->second.filled > 0 || node->second.free_at > now - 2 * kBeat);
 }
 
-bool Pace::allows(const Copy& copy, Nanos now) const {
+void Pace::note_repair(Nanos now, ChunkId chunk) {
+    const auto failed = failed_repairs_.find(chunk);
+    if (failed == failed_repairs_.end() || failed->second < kFailuresWithPriority)
+        budget_->repairs_until = now + 2 * kBeat;
+}
+
+// For urgent repairs, which must not wait for the copies of other volumes.
+bool Pace::has_place(NodeId to) const {
+    const auto goes_there = [to](const auto& one) { return one.second.to == to; };
+    return has_place(to, 0) ||
+           (has_place(to, kOverdraftCopies) && std::ranges::none_of(copies_, goes_there));
+}
+
+bool Pace::has_place(NodeId to, size_t extra) const {
+    const auto node = nodes_.find(to);
+    return node == nodes_.end() ||
+           node->second.filled < std::max<size_t>(at_once_ / node->second.metads, 1) + extra;
+}
+
+// The overdraft grows with the wait, so the volume that has waited longest goes first.
+bool Pace::allows(const Copy& copy, Nanos now) {
+    if (now - std::exchange(asked_at_, now) > 3 * kBeat) waits_since_ = now;
+    const Nanos waited = now - waits_since_;
+    const bool is_starved = waited > kStarvedAfter && budget_->begun != last_begun_;
+    const Nanos overdraft = is_starved ? waited / 10 : 0;
     const auto is_free = [&](NodeId id) {
         const auto node = nodes_.find(id);
-        return node == nodes_.end() || node->second.free_at <= now;
+        return node == nodes_.end() || node->second.free_at <= now + overdraft;
     };
-    return has_place(copy.to) && is_free(copy.from) && is_free(copy.to);
+    return has_place(copy.to, is_starved ? kOverdraftCopies : 0) && is_free(copy.from) &&
+           is_free(copy.to);
 }
 
 // The planners may look only once a beat: so much time that was not used counts.
 Nanos Pace::charge(NodeId id, uint64_t bytes, Nanos now) {
     Node& node = nodes_[id];
-    const uint64_t rate = rate_ / (speed_ == Speed::slow ? 4 : 1) / (node.strained ? 2 : 1);
+    const uint64_t rate =
+        rate_ / (speed_ == Speed::slow ? 4 : 1) / (node.strained ? 2 : 1) / node.metads;
     const bool free = rate == 0 || speed_ == Speed::fast;
     const auto debt = static_cast<Nanos>(free ? 0 : bytes * kSecond / rate);
     node.free_at = std::max(node.free_at, now - kBeat) + debt;
@@ -42,6 +82,8 @@ Nanos Pace::charge(NodeId id, uint64_t bytes, Nanos now) {
 
 void Pace::begin(ChunkId chunk, Copy copy, Nanos now) {
     give_up(chunk);
+    waits_since_ = now;
+    last_begun_ = ++budget_->begun;
     copy.from_debt = charge(copy.from, copy.bytes, now);
     copy.to_debt = charge(copy.to, copy.bytes, now);
     ++nodes_[copy.to].filled;
@@ -51,6 +93,7 @@ void Pace::begin(ChunkId chunk, Copy copy, Nanos now) {
 }
 
 void Pace::finish(ChunkId chunk, uint64_t copied, Nanos now) {
+    failed_repairs_.erase(chunk);
     const auto copy = copies_.find(chunk);
     if (copy == copies_.end()) return;
     if (const auto found = tallies_.find(copy->second.purpose); found != tallies_.end()) {
@@ -65,7 +108,11 @@ void Pace::finish(ChunkId chunk, uint64_t copied, Nanos now) {
 }
 
 void Pace::give_up(ChunkId chunk) {
-    if (const auto copy = copies_.find(chunk); copy != copies_.end()) end(copy, 1);
+    const auto copy = copies_.find(chunk);
+    if (copy == copies_.end()) return;
+    if (failed_repairs_.size() >= kFailuresRemembered) failed_repairs_.clear();
+    if (copy->second.purpose.kind == Purpose::repair) ++failed_repairs_[chunk];
+    end(copy, 1);
 }
 
 void Pace::end(std::map<ChunkId, Copy>::iterator at, double unsent_share) {

@@ -4,10 +4,15 @@
 // Each node has a clock of debt. A copy puts the clocks of its two nodes forward by its size at the
 // allowed rate; the next one begins when both have run out. Bytes that a copy did not have to send
 // (holes, blocks that were there) are given back at its end. A node whose disks have become twice
-// as slow for its clients as they were at rest goes at half the rate. PURE.
+// as slow for its clients as they were at rest goes at half the rate.
+//
+// All volumes led by one metad share a CopyBudget. Each chunkd reports which metads are using it,
+// and these divide its rate and concurrency equally. A volume that others keep waiting may overdraw
+// the budget slightly, at their expense. PURE.
 #pragma once
 
 #include <map>
+#include <memory>
 
 #include "common/base/ids.h"
 #include "common/base/rate.h"
@@ -18,9 +23,23 @@ namespace lumeofs::metad {
 enum class Speed : uint8_t { normal = 0, slow = 1, fast = 2 };
 
 struct Purpose {
-    enum Kind : uint8_t { repair, drain, rebalance, conversion } kind = repair;
+    enum Kind : uint8_t { repair, drain, rebalance, conversion, spread } kind = repair;
     NodeId node = {};  // that is drained
     auto operator<=>(const Purpose&) const = default;
+};
+
+struct CopyBudget {
+    struct Node {
+        Nanos free_at = 0;
+        Nanos p99_at_rest = 0;
+        bool strained = false;
+        size_t filled = 0;  // copies on their way to it
+        size_t metads = 1;  // that share it, including this one
+    };
+
+    std::map<NodeId, Node> nodes;
+    Nanos repairs_until = 0;
+    uint64_t begun = 0;  // copies
 };
 
 class Pace {
@@ -40,41 +59,49 @@ public:
     };
 
     // For each node. A rate of 0 is no limit.
-    Pace(uint64_t bytes_per_second, size_t at_once) : rate_(bytes_per_second), at_once_(at_once) {}
+    Pace(uint64_t bytes_per_second,
+         size_t at_once,
+         std::shared_ptr<CopyBudget> budget = std::make_shared<CopyBudget>())
+        : rate_(bytes_per_second), at_once_(at_once), budget_(std::move(budget)) {}
+    ~Pace();
+    Pace(const Pace&) = delete;
+    Pace& operator=(const Pace&) = delete;
 
     void set_speed(Speed speed);
     void note_disks(NodeId node, Nanos p99, Nanos now);
+    void share_with(NodeId node, size_t other_metads) { nodes_[node].metads = other_metads + 1; }
+    bool uses(NodeId node, Nanos now) const;  // any volume led by this metad
 
     bool has_place(NodeId to) const;
-    bool allows(const Copy& copy, Nanos now) const;
+    bool allows(const Copy& copy, Nanos now);
     void begin(ChunkId chunk, Copy copy, Nanos now);
     void finish(ChunkId chunk, uint64_t copied, Nanos now);
     void give_up(ChunkId chunk);
     const std::map<ChunkId, Copy>& under_way() const { return copies_; }
     bool is_under_way(Purpose purpose) const;
 
-    // Repair has a copy to make: moves give way to it for a moment.
-    void note_repair(Nanos now) { repairs_until_ = now + 2 * kBeat; }
-    bool repairs(Nanos now) const { return now < repairs_until_; }
+    // Repair has a copy to make: moves give way to it for a moment, unless it keeps failing.
+    void note_repair(Nanos now, ChunkId chunk = {});
+    bool repairs(Nanos now) const { return now < budget_->repairs_until; }
 
     Tally tally(Purpose purpose) const;
     void forget(Purpose purpose) { tallies_.erase(purpose); }
 
 private:
-    struct Node {
-        Nanos free_at = 0;
-        Nanos p99_at_rest = 0;
-        bool strained = false;
-        size_t filled = 0;  // copies on their way to it
-    };
+    using Node = CopyBudget::Node;
+
+    bool has_place(NodeId to, size_t extra) const;
     Nanos charge(NodeId node, uint64_t bytes, Nanos now);
     void end(std::map<ChunkId, Copy>::iterator copy, double unsent_share);
 
     const uint64_t rate_;
     const size_t at_once_;
     Speed speed_ = Speed::normal;
-    Nanos repairs_until_ = 0;
-    std::map<NodeId, Node> nodes_;
+    const std::shared_ptr<CopyBudget> budget_;
+    std::map<NodeId, Node>& nodes_ = budget_->nodes;
+    Nanos asked_at_ = 0, waits_since_ = 0;
+    uint64_t last_begun_ = 0;                     // CopyBudget::begun after this volume's last copy
+    std::map<ChunkId, uint32_t> failed_repairs_;  // consecutive
     std::map<ChunkId, Copy> copies_;
     std::map<Purpose, Tally> tallies_;
 };

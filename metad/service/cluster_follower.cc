@@ -9,6 +9,7 @@ namespace {
 
 constexpr uint64_t kUpToDate = 1'000;         // entries behind
 constexpr Nanos kSteadyAfter = 30 * kSecond;  // one that comes and goes does not lead
+constexpr Nanos kDetachedFor = 10 * kSecond;
 
 bool is_followed(const DirectiveRow& row) {
     return row.kind == Directive::maintenance || row.kind == Directive::decommission ||
@@ -37,6 +38,7 @@ std::vector<Seat> seats_of(const ConsensusStatus& group) {
 
 void ClusterFollower::tick() {
     if (is_proposing_ || !leader_.state.is_bootstrapped()) return;
+    hand_over_if_detached();
     const uint64_t standing = leader_.cluster->standing();
     const DirectiveRow* mark = leader_.directive(Directive::followed);
     const uint64_t followed = mark ? mark->amount : 0;
@@ -47,6 +49,20 @@ void ClusterFollower::tick() {
     if (standing > followed) return direct({{.kind = Directive::followed, .amount = standing}});
     if (difference) direct(*difference);
     for (const SeatStep& step : steps) take(step);
+}
+
+// Admin commands and revocations reach a volume only through its leader's replica of group 0.
+void ClusterFollower::hand_over_if_detached() {
+    NodeId next;
+    if (!leader_.cluster->consensus.leader()) {
+        for (const auto& one : leader_.consensus.status().members) {
+            if (one.node != leader_.settings.self && !one.learner && one.serves && !one.detached &&
+                !one.disk_full)
+                next = one.node;
+        }
+    }
+    if (!next) detached_since_ = leader_.loop.now();
+    if (leader_.loop.now() - detached_since_ > kDetachedFor) take({SeatStep::hand_over, next});
 }
 
 std::optional<ClusterFollower::Difference> ClusterFollower::find_difference() {
@@ -74,8 +90,9 @@ std::vector<SeatStep> ClusterFollower::find_steps() {
     const ConsensusStatus group = leader_.consensus.status();
     const std::vector<Seat> seats = seats_of(group);
     const auto first = std::ranges::find(seats, volume->wanted[0], &Seat::node);
-    const bool may_lead = first != seats.end() && first->is_well &&
-                          !group.members[static_cast<size_t>(first - seats.begin())].disk_full;
+    const auto member = group.members.begin() + (first - seats.begin());
+    const bool may_lead =
+        first != seats.end() && first->is_well && !member->disk_full && !member->detached;
     if (!may_lead) unsteady_at_ = leader_.loop.now();
     const bool is_steady =
         may_lead && (!volume->settled || leader_.loop.now() - unsteady_at_ > kSteadyAfter);

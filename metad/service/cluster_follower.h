@@ -29,6 +29,7 @@ private:
     };
     std::optional<Difference> find_difference();
     std::vector<SeatStep> find_steps();
+    void hand_over_if_detached();
     void direct(const Difference& difference);
     void take(const SeatStep& step);
 
@@ -36,7 +37,8 @@ private:
     bool is_proposing_ = false;
     std::pair<uint64_t, uint64_t> alike_at_;  // the two standings when no directive differed
     std::set<NodeId> under_way_;
-    Nanos unsteady_at_;  // the metad that is to lead was not well
+    Nanos unsteady_at_;                     // the metad that is to lead was not well
+    Nanos detached_since_ = leader_.since;  // from group 0, while another voter is not
 };
 
 }  // namespace lumeofs::metad

@@ -281,6 +281,9 @@ void refuse(const RpcRequest& request,
 
 void MetadService::on_request(RpcPeer& peer, RpcRequest request) {
     const auto method = static_cast<Method>(request.method);
+    if (!leadership_ && settings_.group == 0 && settings_.cluster &&
+        directions_.answer(*settings_.cluster, peer, request, loop_.now()))
+        return;
     if (!leadership_ || !state_.is_bootstrapped()) return name_leader(request);
     // Held for the call: an answer that is given inside may end this leadership.
     const std::shared_ptr<Leadership> leadership = leadership_;
@@ -314,6 +317,7 @@ void MetadService::serve_early() {
 }
 
 void MetadService::on_gone(RpcPeer& peer) {
+    directions_.forget(peer);
     if (!leadership_) return;
     std::erase_if(leadership_->early,
                   [&peer](const auto& one) { return one.first.get() == &peer; });

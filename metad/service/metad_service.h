@@ -10,6 +10,7 @@
 
 #include "common/rpc/server.h"
 #include "metad/service/leader/leader.h"
+#include "metad/service/volume_directions.h"
 
 namespace lumeofs::metad {
 
@@ -89,6 +90,7 @@ private:
     std::function<void(const std::function<void(RpcPeer&)>&)> for_each_peer_;
     std::shared_ptr<Leadership> leadership_;
     std::shared_ptr<std::vector<std::shared_ptr<Leadership>>> ended_;
+    VolumeDirections directions_;
     DiskRoom disk_;
     bool adopts_next_ = false;
     bool cold_ = false;

@@ -11,7 +11,7 @@
 #include "common/base/words.h"
 #include "common/wire/codec.h"
 #include "metad/service/leader/addresses.h"
-#include "metad/service/leader/porter.h"
+#include "metad/service/registration.h"
 #include "metad/service/repair/errands.h"
 #include "metad/service/sessions/session_service.h"
 
@@ -62,37 +62,6 @@ NodeId sender_of(const wire::NodeOpUnion& op) {
         case wire::NodeOp::NONE: break;
     }
     return {};
-}
-
-// Everybody calls an address with the ticket for the chunkd that has registered it. So a chunkd
-// would cut off whoever is really there [103 the address of another]. A metad also goes by names
-// and a virtual address that the leader does not know, all with its port.
-Status check_address(Leader& leader, const wire::RegisterT& op, const std::string& from) {
-    const auto own = leader.state.node(NodeId{op.node});
-    if (own && own->address == op.address) return {};
-    const bool comes_from_there = host_of(op.address) == host_of(from);
-    for (const auto& metad : leader.consensus.status().members) {
-        if (metad.address != op.address &&
-            (comes_from_there || port_of(metad.address) != port_of(op.address)))
-            continue;
-        return Status(
-            Errc::exist,
-            fmt::format("{} advertises {}, which may lead to {} ({}): give it another \"port\"",
-                        chunkd_name(NodeId{op.node}),
-                        op.address,
-                        metad_name(metad.node),
-                        metad.address));
-    }
-    const auto chunkds = chunkd_keys(leader.state);
-    const auto there = chunkds.find(op.address);
-    if (there == chunkds.end() || (comes_from_there && !leader.nodes.may_serve(there->second.node)))
-        return {};
-    return Status(Errc::exist,
-                  fmt::format("{0} advertises {1}, which {2} already uses: give it another "
-                              "\"address\" or \"port\". If {2} is gone: lumeofs node remove {2}",
-                              chunkd_name(NodeId{op.node}),
-                              op.address,
-                              chunkd_name(there->second.node)));
 }
 
 void note_figures(const wire::HeartbeatT& op, LiveNode* node) {
@@ -178,7 +147,9 @@ void NodeService::dispatch(const std::shared_ptr<RpcPeer>& peer,
         return responder.reply_ok(error_for(request, refused, OldMetadata::kRefusal, {}, ""));
     }
     if (const auto* op = request.op.AsRegister()) {
-        register_node(peer, *op, responder);
+        const Status unique = check_unique(leader_, *op, peer);
+        if (unique.is_ok()) return register_node(peer, *op, responder);
+        responder.reply_ok(error_for(request, unique.code(), std::string(unique.text()), {}, ""));
     } else if (const auto* beat = request.op.AsHeartbeat()) {
         heartbeat(peer, *beat, responder);
     } else if (const auto* members = request.op.AsReportMembers()) {
@@ -340,6 +311,8 @@ void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
     node->given_up = false;
     note_figures(op, node);
     leader_.pace.note_disks(node->node, op.disk_p99_ns, now);
+    const auto own = std::ranges::count(op.copying_metads, leader_.settings.self.value);
+    leader_.pace.share_with(node->node, op.copying_metads.size() - static_cast<size_t>(own));
     learn_disk_logs(&node->disk_logs, op.disks);
     const bool leaves = op.goodbye && !std::exchange(node->goodbye, true);
     if (leaves || now - node->disk_logs_saved >= kSaveDiskLogs) save_for_next_leader(*node);
@@ -356,6 +329,7 @@ void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
     }
     reply.keys = leader_.passes.give(peer->hello(), op.keys.get());
     reply.format = static_cast<uint32_t>(leader_.format());
+    reply.copies = leader_.pace.uses(node->node, now);
     reply.straight_clients = !leader_.settings.exports->empty();
     configs_.acknowledged(node->node, op.acked_removals);
     reply.min_write_replicas = leader_.state.cluster().min_write_replicas;

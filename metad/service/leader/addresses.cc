@@ -3,6 +3,21 @@
 
 namespace lumeofs::metad {
 
+namespace {
+
+void add_metads(const Consensus& consensus,
+                std::vector<std::unique_ptr<wire::NodeAddressT>>& result) {
+    for (const auto& metad : consensus.status().members) {
+        auto address = std::make_unique<wire::NodeAddressT>();
+        address->node = metad.node.value;
+        address->address = metad.address;
+        address->role = static_cast<uint8_t>(Role::metad);
+        result.push_back(std::move(address));
+    }
+}
+
+}  // namespace
+
 std::vector<std::unique_ptr<wire::NodeAddressT>> node_addresses(const Leader& leader,
                                                                 uint64_t known) {
     std::vector<std::unique_ptr<wire::NodeAddressT>> result;
@@ -18,13 +33,7 @@ std::vector<std::unique_ptr<wire::NodeAddressT>> node_addresses(const Leader& le
         result.push_back(std::move(address));
     }
     if (known != 0 && known == leader.state.nodes_version()) return result;
-    for (const auto& metad : leader.consensus.status().members) {
-        auto address = std::make_unique<wire::NodeAddressT>();
-        address->node = metad.node.value;
-        address->address = metad.address;
-        address->role = static_cast<uint8_t>(Role::metad);
-        result.push_back(std::move(address));
-    }
+    add_metads(leader.consensus, result);
     return result;
 }
 
@@ -36,11 +45,11 @@ void fill_nodes(const Leader& leader, wire::MetaReplyT* reply) {
     reply->cluster_id_low = cluster.cluster_id_low;
 }
 
-wire::MetaReplyT way_to_group(const Leader& leader, uint32_t group) {
-    wire::MetaReplyT reply;
-    fill_nodes(leader, &reply);
-    std::erase_if(reply.nodes, [](const auto& one) { return Role{one->role} != Role::metad; });
-    reply.nodes_version = 0;  // each group counts its own
+wire::MetaReplyT way_to_group(const ClusterView& cluster, uint32_t group) {
+    wire::MetaReplyT reply;  // without a nodes_version: each group counts its own
+    add_metads(cluster.consensus, reply.nodes);
+    reply.cluster_id_high = cluster.state.cluster().cluster_id_high;
+    reply.cluster_id_low = cluster.state.cluster().cluster_id_low;
     reply.group = group;
     return reply;
 }

@@ -13,6 +13,6 @@ std::vector<std::unique_ptr<wire::NodeAddressT>> node_addresses(const Leader& le
                                                                 uint64_t known);
 void fill_nodes(const Leader& leader, wire::MetaReplyT* reply);
 // Group 0's answer to a client that wants another volume.
-wire::MetaReplyT way_to_group(const Leader& leader, uint32_t group);
+wire::MetaReplyT way_to_group(const ClusterView& cluster, uint32_t group);
 
 }  // namespace lumeofs::metad

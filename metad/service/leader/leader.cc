@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/cluster_time.h"
+#include "common/base/words.h"
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
 #include "metad/namespace/format.h"
@@ -35,7 +36,7 @@ Leader::Leader(Loop& loop_in,
               [this](InodeId ino) { return state.taken(ino); },
               [this](InodeId ino, std::function<void()> done) { take(ino, std::move(done)); }}),
       readers(term, [this](const PendingRecall& recall) { send_recall(recall); }),
-      pace(settings.recovery_rate, settings.joins_per_node),
+      pace(settings.recovery_rate, settings.joins_per_node, cluster->copy_budget),
       requests(std::make_shared<RequestStats>(loop)) {
     for (const SessionRow& row : state.sessions()) {
         LiveSession& live = sessions.enroll(row.id);
@@ -310,7 +311,8 @@ std::vector<Candidate> Leader::candidates() const {
                           node.free_bytes,
                           node.is_usable(now) && !leaving && !cut_off && !diskless,
                           restarts && !leaving && may_have_room,
-                          !node.peer || !nodes.heard(row.id) || node.slow});
+                          !node.peer || !nodes.heard(row.id) || node.slow,
+                          host_of(row.address)});
     }
     return result;
 }

@@ -16,6 +16,15 @@
 
 namespace lumeofs::metad {
 
+// Evidence of several running servers with one identity (metad/service/registration.h).
+struct Duplicates {
+    std::map<uint64_t, Nanos> waiting_since;  // by Register.attempt
+    std::weak_ptr<RpcPeer> displaced;  // the connection that the last registration superseded
+    Nanos contested_until = 0;
+    std::string report;  // of the last one refused
+    Nanos reported_until = 0;
+};
+
 // A chunkd as the leader sees it. LiveNode is large on purpose: it is the one record of all that
 // ends with the leadership, and half of it repeats the last heartbeat.
 struct LiveNode {
@@ -44,6 +53,7 @@ struct LiveNode {
     std::vector<wire::DiskInfoT> disks;
     std::vector<uint64_t> slow_chunks;  // recently written on a disk that keeps stalling
     bool slow = false;                  // all its disks do, or the host
+    Duplicates duplicates;
     DiskLogs disk_logs;
     Nanos disk_logs_saved = 0;            // in the replicated state
     std::map<ChunkId, Removal> removals;  // that it must acknowledge

@@ -108,6 +108,7 @@ void Porter::tick() {
     if (std::exchange(trouble_, std::string(followed.text())) != followed.text() &&
         !followed.is_ok())
         LFS_LOG(error, "the cluster key is not renewed: {}", followed.text());
+    renewal_.tick(server_, keys_.current().generation, loop_.now());
     const auto before = std::exchange(refused_since_, {});
     server_.close_if([&](const RpcPeer& peer) {
         const Login& login = peer.hello().login;

@@ -10,7 +10,7 @@
 #pragma once
 
 #include "common/auth/keyrings.h"
-#include "common/rpc/server.h"
+#include "common/rpc/key_renewal.h"
 #include "metad/namespace/state_reads.h"
 
 namespace lumeofs::metad {
@@ -41,6 +41,7 @@ private:
     ClusterReads& state_;
     auth::ClusterKeys& keys_;
     RpcServer& server_;
+    KeyRenewal renewal_;
     std::map<uint64_t, Nanos> refused_since_;  // credentials that are still connected
     std::string trouble_;                      // with the key file, as it was logged
     Timer timer_;

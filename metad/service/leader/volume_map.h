@@ -9,6 +9,7 @@
 
 #include "metad/consensus/consensus.h"
 #include "metad/namespace/state_reads.h"
+#include "metad/placement/pace.h"
 
 namespace lumeofs::metad {
 
@@ -50,6 +51,8 @@ public:
 
     ClusterReads& state;
     const Consensus& consensus;
+    // Shared by the leaders of all groups on this metad.
+    const std::shared_ptr<CopyBudget> copy_budget = std::make_shared<CopyBudget>();
 
     // It rises with each change of the nodes or the directives, also across a restore.
     uint64_t standing() const;

@@ -32,7 +32,8 @@ Loads Balancer::empty_loads() const {
     Loads loads;
     for (const NodeRow& row : leader_.node_rows()) {
         if (!leader_.nodes.usable(row.id) || leader_.is_drained(row.id)) continue;
-        loads.add_node(row.id, row.zone, leader_.nodes.at(row.id).total_bytes);
+        loads.add_node(
+            row.id, row.zone, leader_.nodes.at(row.id).total_bytes, host_of(row.address));
     }
     return loads;
 }

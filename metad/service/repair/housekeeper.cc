@@ -270,7 +270,7 @@ std::optional<wire::ConfigChangeT> Housekeeper::next_step(const ChunkRow& row) {
     const bool urgent = static_cast<size_t>(online) < std::max<size_t>(least, 2);
     const Pace::Copy copy{row.members[0], target, urgent ? 0 : row.length};
     const Nanos now = leader_.loop.now();
-    leader_.pace.note_repair(now);
+    leader_.pace.note_repair(now, row.id);
     if (urgent ? !leader_.pace.has_place(target) : !leader_.pace.allows(copy, now))
         return std::nullopt;
     leader_.pace.begin(row.id, copy, now);

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/planted_bug.h"
+#include "common/base/words.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -24,7 +25,7 @@ bool costs_zone(const std::vector<Candidate>& all,
 
 bool Mover::has_work() const {
     const Nanos now = leader_.loop.now();
-    return balancer_.is_wanted() ||
+    return balancer_.is_wanted() || spreader_.is_running() ||
            std::any_of(drains_.begin(), drains_.end(), [now](const auto& one) {
                return one.second.rests_until <= now;
            });
@@ -82,7 +83,9 @@ Holder Mover::holder(NodeId id, ChunkId chunk) const {
     const LiveNode& node = leader_.nodes.at(id);
     Holder result{id, Holder::well, "", node.free_bytes};
     for (const NodeRow& row : leader_.node_rows()) {
-        if (row.id == id) result.zone = row.zone;
+        if (row.id != id) continue;
+        result.zone = row.zone;
+        result.host = host_of(row.address);
     }
     if (leader_.directive(Directive::maintenance, id)) result.standing = Holder::in_maintenance;
     if (node.full) result.standing = Holder::full;
@@ -111,6 +114,26 @@ void Mover::begin_moves(Changes* changes) {
         if (leader_.nodes.usable(id) && !node.slow_chunks.empty()) relieve_slow(node, changes);
     }
     rebalance(changes);
+    spread(changes);
+}
+
+void Mover::spread(Changes* changes) {
+    if (balancer_.is_wanted()) spreader_.move_everything();
+    const auto move = [&](const ChunkRow& row, NodeId from, NodeId to) {
+        const auto is_drained = [this](NodeId node) { return leader_.is_drained(node); };
+        if (std::ranges::any_of(row.holders(), is_drained)) return true;
+        if (const auto& stripe = row.stripe) {
+            return !shards_.is_at_rest(*stripe) || shards_.online(*stripe) < stripe->width() ||
+                   shards_.move(row, from, to, {Purpose::spread});
+        }
+        if (count_heard(row) != row.wanted || row.wanted >= kMaxReplicas || !is_at_rest(row) ||
+            !leader_.nodes.knows_removed(to, row.id))
+            return true;
+        if (!add_joiner(row, to, {Purpose::spread}, changes)) return false;
+        relieved_[row.id] = from;
+        return true;
+    };
+    spreader_.step(move, !balancer_.is_wanted() && balancer_.hindrance().empty());
 }
 
 // Chunks that are being written move off slow hardware. The slow replica goes last, as in any move,
@@ -118,6 +141,7 @@ void Mover::begin_moves(Changes* changes) {
 void Mover::relieve_slow(const LiveNode& slow, Changes* changes) {
     std::vector<Candidate> targets = move_targets(leader_);
     for (Candidate& one : targets) one.usable = one.usable && !one.silent;
+    const FailureDomains domains(targets);
     for (const uint64_t chunk : slow.slow_chunks) {
         const auto row = leader_.state.chunk(ChunkId{chunk});
         if (!row || row->stripe || row->members.size() != row->wanted ||
@@ -128,7 +152,7 @@ void Mover::relieve_slow(const LiveNode& slow, Changes* changes) {
         std::vector<Candidate> places = targets;
         std::erase_if(places, [&](const Candidate& one) { return one.node == slow.node; });
         const auto chosen = choose_nodes(places, 1, others, leader_.prng);
-        if (chosen.empty() || costs_zone(targets, row->members, slow.node, chosen[0]) ||
+        if (chosen.empty() || domains.worsens(row->members, slow.node, chosen[0]) ||
             !leader_.nodes.knows_removed(chosen[0], row->id))
             continue;
         if (add_joiner(*row, chosen[0], {Purpose::rebalance}, changes))

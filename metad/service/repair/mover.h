@@ -5,6 +5,7 @@
 //   maintenance   the node hands its primaries over, and a chunk that could not be written without
 //                 it gets a further copy
 //   rebalance     copies move from fuller nodes to emptier ones (balancer.h)
+//   spread        unasked: replicas that share a zone or host move apart (spreader.h)
 //
 // A move begins with a joiner, and ends when the chunk has a member too many and one goes. So no
 // chunk has a copy less on its way. Chunks between the two steps are found by an index of the
@@ -15,6 +16,7 @@
 #include "metad/service/chunks/config_service.h"
 #include "metad/service/repair/balancer.h"
 #include "metad/service/repair/shard_keeper.h"
+#include "metad/service/repair/spreader.h"
 
 namespace lumeofs::metad {
 
@@ -35,6 +37,7 @@ public:
     // Why chunks stayed on the node in the last pass over them; "" if none had to.
     std::string hindrance(NodeId node) const;
     const Balancer& balancer() const { return balancer_; }
+    uint64_t crowded_chunks() const { return spreader_.crowded(); }
     ShardKeeper& shards() { return shards_; }
 
 private:
@@ -50,6 +53,7 @@ private:
     size_t count_heard(const ChunkRow& row) const;
     void drain(NodeId node, Drain& drain, Changes* changes);
     void relieve_slow(const LiveNode& slow, Changes* changes);
+    void spread(Changes* changes);
     void rebalance(Changes* changes);
     bool rebalance_shards(const ChunkRow& row, const std::vector<NodeId>& places);
     // False: the pace does not allow it now, and the page is to go on here.
@@ -63,6 +67,7 @@ private:
     Leader& leader_;
     ConfigService& configs_;
     Balancer balancer_;
+    Spreader spreader_{leader_};
     ShardKeeper shards_;
     std::map<NodeId, Drain> drains_;
     NodeId last_drained_;

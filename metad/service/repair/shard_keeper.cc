@@ -215,7 +215,7 @@ bool ShardKeeper::begin(const ChunkRow& row, const Task& task, Purpose purpose) 
     Pace::Copy copy{stripe.nodes[task.shard], task.node, urgent ? 0 : stripe.part_bytes(), purpose};
     if (is_repair) copy.from = stripe.nodes[leader_.prng.below(stripe.width())];
     copy.is_coded = true;
-    if (is_repair) leader_.pace.note_repair(now);
+    if (is_repair) leader_.pace.note_repair(now, stripe.id);
     if (urgent ? !leader_.pace.has_place(task.node) : !leader_.pace.allows(copy, now)) return false;
     leader_.pace.begin(stripe.id, copy, now);
     tasks_[stripe.id] = task;

@@ -161,7 +161,7 @@ void SessionService::open_session(const std::shared_ptr<RpcPeer>& peer,
     if (leader_.settings.group == 0) {
         const Result<uint32_t> group = group_for(*leader_.cluster, peer->hello(), op.volume);
         if (!group) return answer(failed(group.status()));
-        if (*group != 0) return answer(way_to_group(leader_, *group));
+        if (*group != 0) return answer(way_to_group(*leader_.cluster, *group));
     }
     if (const auto exported = export_of(*peer); !exported)
         return answer(failed(Errc::acces, exported.status().text()));

@@ -246,6 +246,7 @@ void Cluster::start_chunkd(Process& process) {
     config.reserve_min_bytes = 1 << 20;
     config.read_cache_size = uint64_t{4} << 20;
     if (seed_ % 3 != 0) config.link_silence = static_cast<Nanos>(seed_ % 5 + 1) * kSecond / 2;
+    if (process.configure) process.configure(config);
     chunkd::ChunkdEnv env{*process.loop,
                           *process.disk,
                           *process.transport,

@@ -58,7 +58,8 @@ struct Process {
     std::string name;
     std::unique_ptr<SimDisk> disk;  // servers
     std::unique_ptr<SimSqliteVfs> sqlite;
-    auth::Tokens key_file;  // it survives everything
+    auth::Tokens key_file;                                 // it survives everything
+    std::function<void(chunkd::ChunkdConfig&)> configure;  // at each start; may be empty
     ClockSkew skew;
     Nanos step_cost = 0;      // of SimSqliteVfs::kSteps instructions
     Nanos sync_cost = 0;      // of one sync of its disk

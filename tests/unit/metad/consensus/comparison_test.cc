@@ -116,6 +116,14 @@ TEST_CASE("two states that differ while the third is away: both go on, and the t
     CHECK(box.equal());
 }
 
+TEST_CASE("a long round does not pause between its steps, and misses no voter") {
+    Compared3 box;
+    for (int i = 0; i < 240; ++i) REQUIRE(box.propose(box.leader, "more").is_ok());
+    box.node(box.third()).state->log.at(230) = "never said";
+    box.loop.run_for(kMinute);
+    CHECK(box.node(box.third()).failures.size() == 1);
+}
+
 // In a rolling upgrade: the digests differ, the states do not.
 TEST_CASE("metads that read their states in different ways do not compare them") {
     Compared3 box;

@@ -330,6 +330,30 @@ TEST_CASE("the log is compacted and a laggard gets a snapshot in several pieces"
     CHECK(cluster.node(laggard).state->log.back() == "after");
 }
 
+TEST_CASE("a follower catches up although its snapshot takes longer than the log usually lasts") {
+    FakeCluster cluster(3);
+    for (uint64_t id = 1; id <= 3; ++id) {
+        cluster.node(id).options.log_bytes_max = 256 << 10;
+        cluster.node(id).options.log_bytes_kept = 32 << 10;
+    }
+    cluster.start_all();
+    const uint64_t leader = cluster.wait_for_leader(), laggard = other_than(leader);
+    const auto change = [&] {
+        REQUIRE(cluster.propose(leader, std::string(100'000, 'x')).is_ok());
+    };
+    cluster.stop(laggard);
+    for (int i = 0; i < 30; ++i) change();
+    cluster.node(laggard).piece_delay = 4 * kSecond;
+    REQUIRE(cluster.start(laggard).is_ok());
+    cluster.loop.run_for(2 * kSecond);
+    for (int i = 0; i < 20; ++i) change();
+    cluster.loop.run_for(kMinute);
+    CHECK(cluster.node(laggard).state->installs == 1);
+    CHECK(cluster.node(laggard).state->log == cluster.node(leader).state->log);
+    for (int i = 0; i < 5; ++i) change();
+    CHECK(cluster.driver(leader).log().live_bytes() < 1 << 20);
+}
+
 TEST_CASE("a snapshot without a byte replaces nothing, and the whole one comes after it") {
     FakeCluster cluster(3);
     for (uint64_t id = 1; id <= 3; ++id) {
@@ -479,7 +503,7 @@ TEST_CASE("a failed sync fences the node and the others go on") {
     CHECK(cluster.driver(leader).frames_sent() == frames);  // no vote, no answer
 }
 
-TEST_CASE("a metad whose committed entry is another one at the leader takes the others' state") {
+TEST_CASE("a metad whose committed entry is another one at the leader waits for a decision") {
     FakeCluster cluster(3);
     cluster.start_all();
     const uint64_t leader = cluster.wait_for_leader(), id = other_than(leader);
@@ -503,9 +527,12 @@ TEST_CASE("a metad whose committed entry is another one at the leader takes the 
     cluster.loop.run_for(2 * kSecond);
     REQUIRE(node.failures.size() == 1);
     CHECK(node.failures[0].code() == Errc::conflict);
-    CHECK(!*node.disk.exists("/data/state.db"));
+    CHECK(*node.disk.exists("/data/state.db"));
     node.tamper = nullptr;
+    cluster.power_cut(id, 1);
+    REQUIRE(cluster.start(id).code() == Errc::config);
     cluster.stop(id);
+    REQUIRE(node.disk.remove("/data/raft/ahead").is_ok());
     REQUIRE(cluster.start(id).is_ok());
     cluster.loop.run_for(5 * kSecond);
     CHECK(node.state->log == std::vector<std::string>{"x"});

@@ -150,6 +150,7 @@ public:
         std::vector<Status> failures;
         std::vector<bool> leadership;
         int starts = 0;
+        Nanos piece_delay = 0;                 // of snapshots that it receives
         bool deaf = false;                     // hears nothing of the others, without a closed link
         std::function<void(RpcPush*)> tamper;  // with what comes from them
         std::set<std::shared_ptr<RpcPeer>> dead;  // connections that carry nothing, and do not end
@@ -197,8 +198,10 @@ public:
         n.driver = std::move(*opened);
         n.driver->on_leadership([&n](bool ready) { n.leadership.push_back(ready); });
         RpcServerEvents events;
-        events.on_request = [&n](RpcPeer& peer, RpcRequest request) {
-            n.driver->on_request(peer.hello(), std::move(request));
+        events.on_request = [this, &n](RpcPeer& peer, RpcRequest request) {
+            if (n.piece_delay == 0) return n.driver->on_request(peer.hello(), std::move(request));
+            loop.after(n.piece_delay,
+                       [&n, from = peer.hello(), request] { n.driver->on_request(from, request); });
         };
         events.on_push = [&n](RpcPeer& peer, RpcPush push) {
             const bool lost = n.deaf || n.dead.contains(peer.shared_from_this());

@@ -42,6 +42,18 @@ TEST_CASE("a rebalance evens nodes by their size, moves what it must, and keeps 
     CHECK(moves == 600);
 }
 
+TEST_CASE("neither a rebalance nor the end of a move leaves two replicas on one host") {
+    const std::vector<Holder> all = {{NodeId{1}, Holder::well, "", 1, "a"},
+                                     {NodeId{2}, Holder::well, "", 2, "b"},
+                                     {NodeId{3}, Holder::well, "", 3, "b"}};
+    CHECK(surplus_member(all, 2, 2) == NodeId{2});
+    Loads loads;
+    for (const Holder& one : all) loads.add_node(one.node, "", 100, one.host);
+    loads.add_copy(NodeId{1}, 90);
+    CHECK(!loads.best_move({NodeId{1}, NodeId{2}}, 1, {NodeId{3}}));
+    CHECK(loads.best_move({NodeId{1}}, 1, {NodeId{3}}).has_value());
+}
+
 TEST_CASE("copies keep to the rate") {
     Pace pace(100, 4);
     Nanos now = kHour;

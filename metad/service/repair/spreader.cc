@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/service/repair/spreader.h"
+
+#include <algorithm>
+
+#include "metad/service/repair/errands.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr uint32_t kSpreadPerPage = 100;
+constexpr Nanos kBetweenPasses = 5 * kSecond;
+
+}  // namespace
+
+bool Spreader::is_due(const std::vector<Candidate>& targets) {
+    std::vector<NodeId> usable;
+    for (const Candidate& one : targets) {
+        if (one.usable) usable.push_back(one.node);
+    }
+    FailureDomains domains(targets);
+    has_changed_ = has_changed_ || usable != targets_ || domains != domains_;
+    targets_ = std::move(usable);
+    domains_ = std::move(domains);
+    if (!domains_.matter()) {
+        crowded_ = found_ = 0;
+        is_unlimited_ = false;
+        return false;
+    }
+    if (is_running_ || cursor_) return true;
+    const Nanos rest = has_changed_ ? kBetweenPasses : crowded_ > 0 ? 2 * kMinute : kHour;
+    if (leader_.loop.now() - ended_at_ < rest) return false;
+    has_changed_ = false;
+    return true;
+}
+
+void Spreader::step(const Move& move, bool may_move) {
+    std::vector<Candidate> targets = move_targets(leader_);
+    for (Candidate& one : targets) {
+        const bool has_space = is_unlimited_ || one.free_bytes >= one.total_bytes / 10 * 3;
+        one.usable = one.usable && !one.silent && has_space && may_move;
+    }
+    is_running_ = is_due(targets);
+    if (!is_running_) return;
+    // A chunk counts as crowded even if the better servers have no space for it.
+    const std::vector<Candidate> online = leader_.candidates();
+    const auto rows = leader_.state.chunks(cursor_, kSpreadPerPage);
+    for (const ChunkRow& row : rows) {
+        const bool has_surplus = !row.stripe && row.members.size() > row.wanted;
+        if (has_surplus) has_changed_ = true;
+        if (!has_surplus && domains_.improvement(row.holders(), online, row.index)) {
+            const auto better = domains_.improvement(row.holders(), targets, row.index);
+            if (better && (row.owner || is_unlimited_) && !move(row, better->first, better->second))
+                return;
+            if (leader_.pace.under_way().contains(row.stripe ? row.stripe->id : row.id))
+                has_changed_ = true;
+            ++found_;
+        }
+        cursor_ = row.id;
+    }
+    if (rows.size() == kSpreadPerPage) return;
+    crowded_ = std::exchange(found_, 0);
+    if (may_move && !has_changed_) is_unlimited_ = false;
+    cursor_ = {};
+    is_running_ = false;
+    ended_at_ = leader_.loop.now();
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,48 @@
+// SPDX-License-Identifier: Apache-2.0
+// Spreader: finds chunks whose replicas or shards share a zone or host needlessly, and moves them.
+//
+// A pass reads all chunks, one page per call. Passes repeat until one moves nothing, and resume
+// after a repair, a change of the available servers, or an hour.
+//
+// A moved chunk may stop sharing blocks with its other versions. Unless an operator asks for it,
+// versions that only snapshots hold therefore stay, and targets keep 30% of their space free.
+// single-thread: the metad loop.
+#pragma once
+
+#include <functional>
+
+#include "metad/placement/spread.h"
+#include "metad/service/leader/leader.h"
+
+namespace lumeofs::metad {
+
+class Spreader {
+public:
+    // Returns false if the repair budget is used up: the pass then waits at this chunk.
+    using Move = std::function<bool(const ChunkRow& row, NodeId from, NodeId to)>;
+
+    explicit Spreader(Leader& leader) : leader_(leader) {}
+
+    // While more urgent work runs, `may_move` is false and chunks are only counted.
+    void step(const Move& move, bool may_move);
+    // Lifts the limits on space, until a pass finds nothing to move.
+    void move_everything() { is_unlimited_ = true; }
+    bool is_running() const { return is_running_; }
+    // At least so many, as of the last pass or the current one.
+    uint64_t crowded() const { return std::max(crowded_, found_); }
+
+private:
+    bool is_due(const std::vector<Candidate>& targets);
+
+    Leader& leader_;
+    FailureDomains domains_;
+    std::vector<NodeId> targets_;
+    ChunkId cursor_;
+    bool is_running_ = false;
+    bool is_unlimited_ = false;
+    bool has_changed_ = true;  // since the last pass began
+    Nanos ended_at_ = leader_.since;
+    uint64_t crowded_ = 0, found_ = 0;
+};
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,64 @@
+// SPDX-License-Identifier: Apache-2.0
+// Servers that are heard, but must not count towards fault tolerance.
+#include "tests/unit/health/site.h"
+
+namespace lumeofs::client_test {
+namespace {
+
+TEST_CASE("a metad that is deaf or behind does not count") {
+    Site site(3, 3);
+    const NodeId faulty{(site.leader() + 1) % 3 + 1}, other{faulty.value % 3 + 1};
+    bool gets_heartbeats = false;
+    SUBCASE("it receives nothing") {}
+    SUBCASE("it receives no entries") { gets_heartbeats = true; }
+    REQUIRE(site.may_stop(metad_name(other)));
+    site.network.inspect = [&](sim::ProcessId, sim::ProcessId to, const Frame& frame) {
+        return sim::Fate{to == faulty.value &&
+                         frame.method == static_cast<uint16_t>(Method::raft) &&
+                         (!gets_heartbeats || frame.payload.size() > 0)};
+    };
+    site.mount()->written("file", Bytes(10));
+    REQUIRE(site.eventually([&] {
+        return site.reports(gets_heartbeats ? "is behind the leader" : "its own messages arrive");
+    }));
+    for (int i = 0; i < 20; ++i) {
+        site.run_for(kSecond / 7);
+        CHECK(site.status()["tolerates"]["metads"].number() == 0);
+        CHECK(!site.may_stop(metad_name(other)));
+    }
+    CHECK(site.may_stop(metad_name(faulty)));
+    site.network.inspect = nullptr;
+    CHECK(site.eventually(
+        [&] { return site.may_stop(metad_name(other)) && !site.reports("METAD_"); }));
+}
+
+TEST_CASE("a chunkd that only sends heartbeats does not count") {
+    Site site(1, 3);
+    site.network.inspect = [](sim::ProcessId, sim::ProcessId to, const Frame& frame) {
+        return sim::Fate{to == 11 && frame.method == static_cast<uint16_t>(Method::admin)};
+    };
+    REQUIRE(site.eventually([&] { return site.reports("does not accept connections"); }));
+    CHECK(site.status()["tolerates"]["chunkds"].number() == 1);
+    CHECK(!site.may_stop("chunkd-12"));
+    CHECK(site.may_stop("chunkd-11"));
+    site.network.inspect = nullptr;
+    CHECK(site.eventually([&] { return site.may_stop("chunkd-12"); }));
+}
+
+TEST_CASE("a node's record marks the disk that the status calls slow") {
+    Site site(1, 3);
+    const auto is_slow = [&] {
+        return site.get("/nodes/chunkd-11")["disks"].items().at(0)["slow"].flag();
+    };
+    CHECK(!is_slow());
+    site.servers().chunkd(0).disk->model("/data").seek = 600 * kMillisecond;
+    const auto mount = site.mount();
+    REQUIRE(site.eventually([&] {
+        mount->written(std::to_string(site.now()), Bytes(8192));
+        return site.reports("has recently stalled");
+    }));
+    CHECK(site.eventually(is_slow));
+}
+
+}  // namespace
+}  // namespace lumeofs::client_test

@@ -1,0 +1,84 @@
+// SPDX-License-Identifier: Apache-2.0
+// Replicas and shards go to different hosts and zones, also those that exist already.
+#include "tests/unit/health/site.h"
+
+namespace lumeofs::client_test {
+namespace {
+
+TEST_CASE("chunks are spread over three hosts or zones") {
+    Site site(1, 6);
+    const auto mount = site.mount();
+    bool by_zone = false, is_coded = false;
+    SUBCASE("replicas over hosts") {}
+    SUBCASE("replicas over zones") { by_zone = true; }
+    SUBCASE("shards over hosts") {
+        is_coded = true;
+        REQUIRE(mount
+                    ->status([&](const StatusDone& done) {
+                        mount->vfs->setxattr(
+                            {}, kRootInode, "lumeofs.policy", as_view("ec:2+1,cold=0"), 0, done);
+                    })
+                    .is_ok());
+    }
+    std::vector<InodeId> files(12);
+    for (size_t i = 0; i < files.size(); ++i)
+        files[i] = mount->written(std::to_string(i), pattern(i, 8192));
+    const auto row = [&](InodeId ino) { return site.leading().state().chunk_at(ino, 0).value(); };
+    const auto is_spread = [&](InodeId ino) {
+        const metad::ChunkRow chunk = row(ino);
+        REQUIRE(chunk.holders().size() >= 3);
+        std::set<uint64_t> domains;
+        for (const NodeId node : chunk.holders()) domains.insert(node.value % 3);
+        return chunk.holders().size() == 3 && domains.size() == 3;
+    };
+    for (const InodeId ino : files)
+        REQUIRE(site.eventually([&] { return row(ino).is_coded() == is_coded; }));
+    REQUIRE(!std::ranges::all_of(files, is_spread));
+    CHECK(!site.reports("ZONE_SHORT"));
+
+    for (size_t i = 0; i < 6; ++i) {
+        site.restart_chunkd(i, [=](chunkd::ChunkdConfig& config) {
+            (by_zone ? config.zone : config.address) = "127.0.1." + std::to_string(i % 3 + 1);
+        });
+    }
+    CHECK(site.eventually([&] { return site.reports("in one zone or host"); }));
+    CHECK(site.eventually([&] { return std::ranges::all_of(files, is_spread); }));
+    CHECK(site.eventually([&] { return !site.reports("ZONE_SHORT"); }));
+    const auto reader = site.mount();
+    for (size_t i = 0; i < files.size(); ++i) {
+        CHECK(*reader->read(reader->open(files[i], 0)->handle, 0, 8192) == pattern(i, 8192));
+        CHECK(is_spread(reader->written("new" + std::to_string(i), Bytes(8192))));
+    }
+}
+
+TEST_CASE("versions that only snapshots hold are counted, but move only on request") {
+    Site site(1, 4);
+    const auto mount = site.mount();
+    const InodeId ino = mount->written("file", Bytes(8192));
+    const metad::ChunkRow old = site.leading().state().chunk_at(ino, 0).value();
+    REQUIRE(site.order({"POST", "/snapshots", {{"path", "/"}, {"name", "s"}}}).error_text() == "");
+    const HandleId file = mount->open(ino)->handle;
+    REQUIRE(mount->write(file, 0, Bytes(10, 1)).is_ok());
+    REQUIRE(mount->fsync(file).is_ok());
+    for (size_t i = 0; i < 4; ++i) {
+        const uint64_t id = Site::chunkd_id(i),
+                       host = id == old.members[0].value ? old.members[1].value : id;
+        site.restart_chunkd(i, [=](chunkd::ChunkdConfig& config) {
+            config.address = "127.0.1." + std::to_string(host);
+        });
+    }
+    CHECK(site.eventually([&] { return site.reports("1 chunk with too many"); }));
+    CHECK(std::ranges::is_permutation(site.leading().state().chunk(old.id).value().members,
+                                      old.members));
+    REQUIRE(site.order({"POST", "/rebalance/start"}).is_ok());
+    CHECK(site.eventually([&] { return !site.reports("ZONE_SHORT"); }));
+}
+
+TEST_CASE("two hosts for three replicas are reported") {
+    Site site(1, 3);
+    site.restart_chunkd(0, [](chunkd::ChunkdConfig& config) { config.address = "127.0.1.1"; });
+    CHECK(site.eventually([&] { return site.reports("3 replicas share 2 hosts"); }));
+}
+
+}  // namespace
+}  // namespace lumeofs::client_test

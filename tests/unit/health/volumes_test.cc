@@ -1,0 +1,106 @@
+// SPDX-License-Identifier: Apache-2.0
+// Volumes when a metad or a link fails, and their shared repair budget.
+#include "tests/unit/health/site.h"
+
+namespace lumeofs::client_test {
+namespace {
+
+void create_on(Site& site, const std::string& metads) {
+    REQUIRE(site.order({"POST", "/volumes", {{"name", "v"}, {"on", metads}}}).error_text() == "");
+    REQUIRE(site.eventually([&] { return site.get("/volumes/v")["settled"].flag(); }));
+}
+
+TEST_CASE("a volume is created although a metad dies meanwhile") {
+    Site site(3, 3);
+    size_t victim = site.leader();
+    SUBCASE("the one that bootstraps it") {}
+    SUBCASE("another one") { victim = (victim + 1) % 3; }
+    REQUIRE(site.order({"POST", "/volumes", {{"name", "v"}}}).is_ok());
+    site.kill_metad(victim);
+    site.mount("v")->written("file", pattern(1, 8192));
+    site.start_metad(victim);
+    CHECK(site.eventually([&] { return site.get("/volumes/v")["settled"].flag(); }));
+    CHECK(site.get("/volumes")["items"].items().size() == 2);
+    CHECK(site.get("/volumes/v")["files"].number() == 1);
+}
+
+TEST_CASE("a volume's leader hands over while it is partitioned from the cluster's leader") {
+    Site site(3, 3);
+    const uint64_t first = site.leader() + 1, second = first % 3 + 1, third = second % 3 + 1;
+    create_on(site, fmt::format("master-{},master-{},master-{}", second, first, third));
+    const auto leads = [&](uint64_t node) {
+        return site.get("/volumes/v")["leader_id"].text() == metad_name(NodeId{node});
+    };
+    REQUIRE(leads(second));
+    site.network.block(first, second);
+    site.network.block(second, first);
+    REQUIRE(site.eventually([&] { return leads(third); }));
+    CHECK(!site.eventually([&] { return !leads(third); }));
+    site.network.heal();
+    CHECK(site.eventually([&] { return leads(second); }));
+}
+
+TEST_CASE("a volume can be mounted while group 0 has no majority") {
+    Site site(5, 3);
+    create_on(site, "master-5,master-4,master-3");
+    for (size_t i = 0; i < 3; ++i) site.kill_metad(i);
+    site.run_for(2 * kElectionTimeoutMax);
+    const auto writer = site.mount("v"), reader = site.mount("v");
+    const InodeId ino = writer->written("file", pattern(1, 8192));
+    CHECK(*reader->read(reader->open(ino, 0)->handle, 0, 8192) == pattern(1, 8192));
+}
+
+TEST_CASE("a replica with the database of another volume is reported") {
+    Site site(3, 3, 2);
+    const size_t victim = (site.leader() + 1) % 3;
+    site.servers().metad(victim).metad->replica(2)->raft().compact();
+    site.run_for(kSecond);
+    site.kill_metad(victim);
+    sim::SimDisk& disk = *site.servers().metad(victim).disk;
+    if (!disk.powered()) disk.power_on();
+    const std::vector<std::string> names = *disk.list("/data/volumes/2/state");
+    for (const std::string& name : names)
+        REQUIRE(
+            disk.rename("/data/volumes/2/state/" + name, "/data/volumes/1/state/" + name).is_ok());
+    site.start_metad(victim);
+    CHECK(site.eventually([&] { return site.reports("holds the files of group 2"); }));
+}
+
+TEST_CASE("deleting a volume waits for a session that is closing") {
+    Site site(1, 3, 1);
+    const auto mount = site.mount("v1");
+    CHECK(site.order({"DELETE", "/volumes/v1"}).error_code() == "busy");
+    mount->loop.after(kSecond, [&] { mount->vfs->stop(kSecond, [](const Status&) {}); });
+    CHECK(site.order({"DELETE", "/volumes/v1"}).error_text() == "");
+}
+
+TEST_CASE("volumes on different metads share a chunkd's repair budget") {
+    constexpr uint32_t kVolumes = 5;
+    Site site(3, 3, kVolumes);
+    // Each leader starts all the copies to one chunkd that it may. Returns their number.
+    const auto start_copies = [&](uint32_t groups) {
+        std::vector<metad::Leader*> leaders;
+        for (uint32_t i = 0; i < 3 * groups; ++i) {
+            if (auto* leader =
+                    site.servers().metad(i % 3).metad->replica(i / 3)->service().leader())
+                leaders.push_back(leader);
+        }
+        const metad::Pace::Copy copy{NodeId{11}, NodeId{12}};
+        uint64_t most = 0;
+        for (metad::Leader* leader : leaders) {
+            while (leader->pace.allows(copy, leader->loop.now()))
+                leader->pace.begin(ChunkId{++most}, copy, leader->loop.now());
+        }
+        for (metad::Leader* leader : leaders) {
+            while (!leader->pace.under_way().empty())
+                leader->pace.give_up(leader->pace.under_way().begin()->first);
+        }
+        return most;
+    };
+    CHECK(start_copies(1) == 8);
+    CHECK(site.eventually([&] { return start_copies(kVolumes + 1) <= 8; }));
+    CHECK(site.eventually([&] { return start_copies(1) == 8; }));
+}
+
+}  // namespace
+}  // namespace lumeofs::client_test
