@@ -65,7 +65,8 @@ Status ChunkdServer::start() {
                                                  requests_,
                                                  first_->metad(),
                                                  env_.http,
-                                                 config_.auth.is_open});
+                                                 config_.auth.is_open,
+                                                 [this](uint32_t group) { return driver(group); }});
     first_->metad().start();
     return Status();
 }

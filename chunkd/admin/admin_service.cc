@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "chunkd/admin/admin_service.h"
 
+#include "chunkd/admin/inventory.h"
 #include "chunkd/admin/verify_copy.h"
 #include "chunkd/replication/configuration.h"
+#include "chunkd/replication/restore_hints.h"
 #include "chunkd/replication/shard_store.h"
 #include "chunkd/store/remains.h"
 #include "common/admin/figures.h"
@@ -249,10 +251,13 @@ void remains(Here& here, const ApiRequest& request, const ApiDone& done) {
         copy && (!copy->complete || copy->config.origin))
         return done(api_error(404, "not_found", "this replica was never populated"));
     const std::optional<uint32_t> shard = replication::shard_in(meta);
+    const auto hints = replication::RestoreHints::decode(meta.version_vector);
     done({200,
           {{"trash", found->trash},
            {"length_bytes", meta.length},
            {"shard", shard ? Json(*shard) : Json()},
+           {"empty_write", write_name_json(hints.empty_write)},
+           {"same_as", write_name_json(hints.same_as)},
            {"epoch", meta.epoch.to_string()},
            {"shrink_epoch", meta.shrink_epoch.to_string()},
            {"write_epoch", meta.applied.epoch.to_string()},
@@ -322,6 +327,8 @@ constexpr Route kRoutes[] = {
     {"GET /gc/status", Right::view, garbage},
     {"GET /backup/remains/* trash offset length", Right::admin, remains},
     {"GET /backup/copies after below", Right::admin, old_copies},
+    {"GET /backup/inventory group from at", Right::admin, list_inventory},
+    {"POST /backup/undelete at", Right::admin, undelete_copies},
     {"POST /wal/cleanup", Right::operate, clean_wal},
 };
 

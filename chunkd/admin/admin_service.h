@@ -22,6 +22,7 @@ struct Here {
     const MetadLink& metad;
     const HttpCompanion* http = nullptr;
     bool is_open = false;  // others can reach it without a key
+    std::function<replication::Driver*(uint32_t group)> driver_of = {};
     // Null until it has registered, and when it stops.
     replication::Driver* driver = nullptr;
     Upkeep* upkeep = nullptr;

@@ -46,6 +46,7 @@ Result<Configuration> from_wire(const wire::ChunkGrantT& grant) {
     config.epoch = Epoch{grant.epoch};
     config.state = grant.state;
     config.joiner = NodeId{grant.joiner};
+    config.position = {InodeId{grant.ino}, grant.index};
     for (uint64_t node : grant.members) {
         if (node == 0 || config.is_member(NodeId{node})) {
             return Status(Errc::corrupt, "grant names a member twice or none");
@@ -67,6 +68,8 @@ Result<Configuration> from_wire(const wire::ChunkGrantT& grant) {
 wire::ChunkGrantT to_wire(ChunkId chunk, const Configuration& config) {
     wire::ChunkGrantT grant;
     grant.chunk = chunk.value;
+    grant.ino = config.position.ino.value;
+    grant.index = config.position.index;
     grant.epoch = config.epoch.value;
     grant.state = config.state;
     for (NodeId node : config.members) grant.members.push_back(node.value);

@@ -23,6 +23,7 @@
 #include "common/base/bytes.h"
 #include "common/base/ids.h"
 #include "common/base/result.h"
+#include "common/wire/file_position.h"
 #include "common/wire/messages.h"
 #include "common/wire/write_name.h"
 
@@ -42,6 +43,7 @@ struct Configuration {
     std::vector<NodeId> members;  // [0] is the primary; empty: nothing is known
     NodeId joiner;
     std::vector<ShrinkMark> marks;  // ascending epochs
+    FilePosition position = {};     // stored in RestoreHints
     // Not 0: the chunk stands for bytes [0, origin_to) of that one (cloning.h).
     ChunkId origin;
     uint64_t origin_to = 0;

@@ -90,6 +90,8 @@ public:
 
     // A disk was taken out: what it held is not held any more.
     void disk_failed();
+    // The chunk was taken out of the trash: its state is read again at its next use.
+    void reload(ChunkId chunk) { table_.forget(chunk, Errc::unavailable); }
 
     // Is nothing under way? (For a clean stop and tests.)
     bool quiet() const;

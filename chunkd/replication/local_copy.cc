@@ -27,10 +27,12 @@ Status LocalCopy::load() {
         durable_ = {};
         ++unsynced_;
     }
-    versions_ = VersionVector::decode(meta.version_vector);
+    versions_ = RestoreHints::versions_in(meta.version_vector);
+    hints_ = RestoreHints::decode(meta.version_vector);
     auto record = decode_record(meta.blob);
     if (record.is_ok()) {
         config_ = record->config;
+        config_.position = hints_.position;
         doubtful_ = record->complete && host_.store().doubt(chunk_) == store::Doubt::all;
         complete_ = record->complete && !doubtful_;
         from_start_ = record->from_start;
@@ -102,7 +104,6 @@ Status LocalCopy::write_config(StatusDone done) {
     store::WriteRecord record;
     record.kind = store::RecordKind::set_epoch;
     record.name.epoch = config_.epoch;
-    record.version_vector = versions_.encode();
     record.blob = record_blob();
     record.whole = complete_;
     return write(std::move(record), {}, std::move(done));
@@ -124,7 +125,6 @@ Status LocalCopy::create(bool complete) {
     record.origin = config_.origin;
     record.name.epoch = config_.epoch;
     record.blob = record_blob();
-    record.version_vector = versions_.encode();
     LFS_TRY(write(std::move(record), {}));
     has_ = confirmed_ = true;
     applied_ = durable_ = commit_point_ = {};
@@ -179,6 +179,11 @@ Status LocalCopy::write(store::WriteRecord record,
                         std::vector<uint32_t>* bad_blocks) {
     const WriteName name = record.name;
     record.chunk = chunk_;
+    const bool is_empty = record.kind == store::RecordKind::zero && record.length == 0 && whole();
+    RestoreHints hints = hints_;
+    if (is_empty) hints.note_empty_write(name, applied_);
+    if (config_.position.ino) hints.position = config_.position;
+    if (is_empty || record.blob) record.version_vector = hints.encode_with(versions_);
     // Only who serves can still refuse it.
     record.admitted = role_ == Role::member || role_ == Role::recovering;
     auto answered = [this, name, done = std::move(done), alive = std::weak_ptr<char>(alive_)](
@@ -189,6 +194,7 @@ Status LocalCopy::write(store::WriteRecord record,
     LFS_TRY(host_.store().write(
         std::move(record), std::move(payload), host_.while_alive(std::move(answered)), bad_blocks));
     ++unsynced_;
+    hints_ = hints;
     if (name.sequence == 0) return Status();
     LFS_ASSERT(name > applied_);
     applied_ = name;

@@ -17,8 +17,8 @@
 
 #include "chunkd/replication/context.h"
 #include "chunkd/replication/outbox.h"
+#include "chunkd/replication/restore_hints.h"
 #include "chunkd/replication/taken_writes.h"
-#include "chunkd/replication/version_vector.h"
 #include "chunkd/replication/write_plan.h"
 
 namespace lumeofs::replication {
@@ -132,6 +132,7 @@ private:
     WriteName durable_;
     WriteName commit_point_;
     VersionVector versions_;
+    RestoreHints hints_;
     Voids voids_;
     uint64_t unsynced_ = 0;  // records whose answer from the disk is awaited
     std::multimap<WriteName, StatusDone> waiting_;

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "chunkd/replication/restore_hints.h"
 #include "common/base/checksum.h"
 #include "common/wire/pieces.h"
 
@@ -83,10 +84,14 @@ std::optional<uint32_t> ShardStore::shard(ChunkId id) {
 }
 
 void ShardStore::describe(wire::HeldChunkT* held) {
-    const ChunkId id{held->chunk};
-    const std::optional<uint32_t> number = shard(id);
+    if (const auto meta = store_.meta(ChunkId{held->chunk})) describe_shard(*meta, held);
+}
+
+void describe_shard(const store::ChunkMeta& meta, wire::HeldChunkT* held) {
+    const ChunkId id = meta.chunk;
+    const std::optional<uint32_t> number = shard_in(meta);
     if (!number) return;
-    const Bytes blob = store_.meta(id)->blob;
+    const Bytes& blob = meta.blob;
     held->shard = *number;
     held->stripe = to_wire_ptr(Stripe{id,
                                       blob[2],
@@ -121,6 +126,7 @@ Status ShardStore::begin(const Stripe& stripe, uint32_t shard) {
     store::WriteRecord record;
     record.chunk = stripe.id;
     record.kind = store::RecordKind::create;
+    record.version_vector = RestoreHints{stripe.position}.encode_with({});
     record.name.epoch = kShardBegun;
     record.blob = shard_record(stripe, shard);
     return store_.write(std::move(record), {}, [](const Status& status) {

@@ -42,6 +42,7 @@ ShardRange table_for(const Stripe& stripe, const ShardRange& range);
 ShardSums sums_in(const store::BlockData& table, const Stripe& stripe, const ShardRange& range);
 
 std::optional<uint32_t> shard_in(const store::ChunkMeta& meta);  // nothing for a chunk's copy
+void describe_shard(const store::ChunkMeta& meta, wire::HeldChunkT* held);  // if it is one
 
 class ShardStore {
 public:

@@ -163,6 +163,7 @@ void GroupDuties::obey_once(const wire::OrderT& order, const replication::Status
     };
     Result<Stripe> stripe = stripe_of(order.stripe.get());
     if (!stripe) return ended(stripe.status());
+    stripe->position = {InodeId{order.grant->ino}, order.grant->index};
     if (order.kind == wire::OrderKind::mend_shard) {
         return driver_.mend_shard(*stripe, order.shard, ended);
     }

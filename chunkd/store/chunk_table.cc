@@ -192,6 +192,21 @@ void ChunkTable::move_to_trash(ChunkId id, uint64_t number, Nanos wall) {
     put(chunk.key(), std::move(entry));
 }
 
+void ChunkTable::take_from_trash(const ChunkKey& key) {
+    LFS_ASSERT(key.trash != 0 && in_memory(key) && !has({0, key.id}));
+    Entry entry = std::move(*find(key));
+    forget(key);
+    gone_.push_back({key, {}});
+    Chunk& chunk = *entry.chunk;
+    chunk.trash = 0;
+    chunk.removed_at = 0;
+    chunk.meta.commit_point = chunk.meta.applied;  // its undecided writes were forgotten
+    chunk.meta_dirty = true;
+    loaded_.push_back(chunk.key());
+    mark_dirty(chunk);
+    put(chunk.key(), std::move(entry));
+}
+
 // They stand in the order of their removal: behind one that is too young there are no others,
 // unless the clock was ahead when it was removed.
 std::vector<ChunkKey> ChunkTable::removed_before(Nanos before, Nanos now, uint32_t max) const {
@@ -263,6 +278,15 @@ std::vector<ChunkKey> ChunkTable::keys() const {
     std::vector<ChunkKey> out;
     for (const auto& [key, entry] : living_) out.push_back(key);
     for (const auto& [key, entry] : trash_) out.push_back(key);
+    return out;
+}
+
+std::map<ChunkKey, Summary> ChunkTable::summaries(const ChunkKey& after, size_t max) const {
+    std::map<ChunkKey, Summary> out;
+    for (const Entries* entries : {&living_, &trash_}) {
+        for (auto it = entries->upper_bound(after); it != entries->end() && out.size() < max; ++it)
+            out.emplace(it->first, it->second.summary());
+    }
     return out;
 }
 

@@ -44,6 +44,7 @@ public:
     uint64_t next_trash() const { return next_trash_; }
     std::vector<uint64_t> numbers_in_trash(ChunkId id) const;     // looks at all that are there
     void move_to_trash(ChunkId id, uint64_t number, Nanos wall);  // it must be in memory
+    void take_from_trash(const ChunkKey& key);                    // likewise; see remains.h
     std::vector<ChunkKey> removed_before(Nanos before, Nanos now, uint32_t max) const;
     // Returns the home units that it had.
     Result<std::vector<uint32_t>> purge(const ChunkKey& key);
@@ -56,6 +57,7 @@ public:
     void list_in_doubt(std::vector<ChunkId>& out) const;
     void list_trash(uint32_t max, std::vector<TrashEntry>& out) const;
     std::vector<ChunkKey> keys() const;
+    std::map<ChunkKey, Summary> summaries(const ChunkKey& after, size_t max) const;
     const std::set<ChunkKey>& dirty() const { return dirty_; }
     std::vector<Chunk*> in_memory();
     void forget_session(ChunkId id, SessionId session);

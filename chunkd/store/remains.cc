@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "chunkd/store/remains.h"
 
+#include <algorithm>
 #include <optional>
 
 #include "chunkd/store/disk.h"
@@ -31,6 +32,53 @@ Result<BlockData> Remains::read(
             return disk->read(chunk, offset, length, ReadView::newest, nullptr, trash);
     }
     return Status(Errc::not_found, "chunk " + chunk.to_string() + " has just gone");
+}
+
+std::vector<StoredCopy> Remains::list(ChunkStore& store, const StoredAt& after, size_t max) {
+    std::vector<StoredCopy> copies;
+    for (uint32_t number = after.disk; number < store.disks_.size(); ++number) {
+        Disk& disk = *store.disks_[number];
+        if (!disk.health().ok()) continue;
+        const ChunkKey from =
+            number == after.disk ? ChunkKey{after.trash, after.chunk} : ChunkKey{};
+        for (const auto& [key, summary] : disk.chunks().summaries(from, max - copies.size())) {
+            StoredCopy& copy = copies.emplace_back();
+            copy.at = {number, key.trash, key.id};
+            copy.meta.epoch = summary.epoch;
+            copy.meta.applied = summary.applied;
+        }
+    }
+    return copies;
+}
+
+Result<StoredCopy> Remains::load(ChunkStore& store, const StoredAt& at) {
+    if (at.disk >= store.disks_.size()) return Status(Errc::not_found, "no such disk");
+    ChunkTable& table = store.disks_[at.disk]->chunks();
+    LFS_ASSIGN(const Chunk* const chunk, table.load({at.trash, at.chunk}));
+    return StoredCopy{
+        at, chunk->meta, chunk->whole_after < table.losses(), !chunk->sessions.empty()};
+}
+
+std::vector<ChunkId> Remains::undelete(ChunkStore& store, const std::vector<StoredAt>& copies) {
+    std::vector<ChunkId> restored;
+    for (uint32_t number = 0; number < store.disks_.size(); ++number) {
+        Disk& disk = *store.disks_[number];
+        ChunkTable& table = disk.chunks();
+        if (std::ranges::count(copies, number, &StoredAt::disk) == 0 || !disk.health().ok() ||
+            !disk.checkpoint_now().is_ok() || disk.is_purging())
+            continue;
+        const size_t first = restored.size();
+        for (const StoredAt& at : copies) {
+            const ChunkKey key{at.trash, at.chunk};
+            if (at.disk != number || store.has(at.chunk) || !table.load(key)) continue;
+            table.take_from_trash(key);
+            restored.push_back(at.chunk);
+        }
+        if (disk.checkpoint_now().is_ok()) continue;
+        for (; restored.size() > first; restored.pop_back())
+            ignore(disk.remove(restored.back(), {}), "on disk it is still in the trash");
+    }
+    return restored;
 }
 
 }  // namespace lumeofs::store

@@ -17,6 +17,8 @@ std::unique_ptr<wire::StripeT> to_wire_ptr(const Stripe& stripe) {
     sent->blocks = stripe.blocks;
     sent->chunk = stripe.chunk.value;
     sent->sealed = stripe.sealed.value;
+    sent->ino = stripe.position.ino.value;
+    sent->index = stripe.position.index;
     for (NodeId node : stripe.nodes) sent->nodes.push_back(node.value);
     return sent;
 }
@@ -27,6 +29,7 @@ Result<Stripe> stripe_of(const wire::StripeT* sent) {
     Stripe stripe{
         ChunkId{sent->id}, sent->k, sent->blocks, {}, ChunkId{sent->chunk}, Epoch{sent->sealed}};
     for (uint64_t node : sent->nodes) stripe.nodes.push_back(NodeId{node});
+    stripe.position = {InodeId{sent->ino}, sent->index};
     if (!stripe.is_possible()) return Status(Errc::corrupt, "a stripe that cannot be");
     return stripe;
 }

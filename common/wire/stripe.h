@@ -14,6 +14,7 @@
 #include "common/base/ids.h"
 #include "common/base/limits.h"
 #include "common/base/result.h"
+#include "common/wire/file_position.h"
 #include "common/wire/messages.h"
 
 namespace lumeofs {
@@ -28,7 +29,8 @@ struct Stripe {
     uint32_t blocks = 0;        // of the chunk; 0 until it is encoded
     std::vector<NodeId> nodes;  // by shard
     ChunkId chunk = {};
-    Epoch sealed = {};  // in which the chunk was encoded
+    Epoch sealed = {};           // in which the chunk was encoded
+    FilePosition position = {};  // only between chunkds
 
     uint32_t width() const { return static_cast<uint32_t>(nodes.size()); }
     uint32_t m() const { return width() - k; }

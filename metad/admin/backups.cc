@@ -128,6 +128,13 @@ void show_or_free_unknown(Office& at, const ApiRequest& request, const ApiDone& 
     const Json found = review_json(at.review, true).merge({{"copies", copies}, {"bytes", bytes}});
     if (!request.is_order()) return done({200, found});
     if (!at.review.is_done()) return done(still_looking("lumeofs gc resume"));
+    if (at.review.may_relink_unknown()) {
+        return done(api_error(409,
+                              "conflict",
+                              "restored files may need some of these replicas: first start the "
+                              "offline chunk servers, or remove them with `lumeofs node remove`",
+                              "lumeofs nodes"));
+    }
     if (agreed != copies) {
         return done(api_error(
             409,

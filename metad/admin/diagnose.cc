@@ -229,8 +229,8 @@ Problem lost_chunks(const Facts& facts) {
         {"if no such disk is left, delete the files and restore them", "lumeofs rm FILE"}};
     if (facts.generation > 0) {
         next.insert(next.begin(),
-                    {"the data of files deleted after the restore point is kept for a day",
-                     "lumeofs backup extract BACKUP FILE --to DIR"});
+                    {"delete the files and snapshots that had been deleted after the restore point",
+                     "lumeofs snapshot list"});
     }
     return {"CHUNKS_LOST",
             "",

@@ -50,7 +50,7 @@ bool Review::has_told(NodeId node) const {
 bool Review::is_done() const {
     const bool may_hear_more = leader_.loop.now() - leader_.since < 2 * kBeat;
     return !may_hear_more && !parts_.old.stops_service() && !parts_.old.is_adopting() &&
-           walk_.stage == PieceWalk::ended && walked_for_ == newer_.size() &&
+           !locator_.is_busy() && walk_.stage == PieceWalk::ended && walked_for_ == newer_.size() &&
            std::ranges::all_of(leader_.nodes, [this](const auto& node) {
                return !leader_.nodes.usable(node.first) || has_told(node.first);
            });
@@ -65,8 +65,15 @@ std::vector<std::string> Review::not_asked() const {
     return names;
 }
 
+// Copies that were listed as unknown may have a row now.
+void Review::relinked(const std::set<ChunkId>& newer) {
+    newer_.insert(newer.begin(), newer.end());
+    for (auto& [node, listing] : listings_) listing = {};
+}
+
 void Review::tick() {
-    if (parts_.old.stops_service() || !(is_open() || wants_unknown_)) return;
+    locator_.tick();
+    if (parts_.old.stops_service() || locator_.is_busy() || !(is_open() || wants_unknown_)) return;
     for (uint64_t one = 1; one < leader_.state.cluster().generation; ++one) {
         if (leader_.directive(Directive::backup, {}, fmt::format("reviewed {}", one)))
             reviewed_ = one;
@@ -96,9 +103,9 @@ void Review::ask(const NodeRow& node) {
     const uint32_t group = leader_.settings.group;
     const uint64_t after = std::max(listing.after.value, make_id(group, 0, 0));
     const uint64_t below = make_id(group, generation_of(start), 0);
-    auto answered = [this, node, start](const ApiAnswer& page) {
+    auto answered = [this, node, start, from = listing.after](const ApiAnswer& page) {
         Listing& same = listings_[node.id];
-        if (same.start != start) return;
+        if (same.start != start || same.after != from || same.is_whole) return;
         same.is_asked = false;
         // Another chunkd may have got that address.
         if (page.json["id"].text() != chunkd_name(node.id)) return;  // again in the next beat

@@ -13,7 +13,7 @@
 // single-thread: the metad loop.
 #pragma once
 
-#include "metad/admin/here.h"
+#include "metad/admin/chunk_locator.h"
 #include "metad/admin/paths.h"
 
 namespace lumeofs::metad {
@@ -43,6 +43,7 @@ public:
 
     void look_for_unknown();  // also when it is not open
     Unknown unknown() const;
+    bool may_relink_unknown() const { return locator_.awaits_nodes(); }
     // They go into the trash of their chunkds. After a failure the rest is still listed.
     void free_unknown(const std::function<void(Status)>& done);
 
@@ -64,6 +65,7 @@ private:
     void judge(const Json& copy, Listing* listing);
     void find_files();
     void conclude();
+    void relinked(const std::set<ChunkId>& newer);
 
     Here& here_;
     const LeaderParts parts_;
@@ -77,6 +79,7 @@ private:
     PieceWalk walk_{PieceWalk::ended};
     std::vector<FileVersion> files_;
     std::set<FileVersion> found_;
+    ChunkLocator locator_{here_.asker, parts_, [this](const auto& newer) { relinked(newer); }};
 };
 
 }  // namespace lumeofs::metad

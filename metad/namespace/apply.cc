@@ -53,6 +53,7 @@ Reply dispatch(OpContext& ctx, const wire::CommandOpUnion& op) {
         case wire::CommandOp::ApplySwap: return swap_in(ctx, *op.AsApplySwap());
         case wire::CommandOp::ApplyShard: return move_shard(ctx, *op.AsApplyShard());
         case wire::CommandOp::ApplyWanted: return set_wanted(ctx, *op.AsApplyWanted());
+        case wire::CommandOp::ApplyRelink: return relink(ctx, *op.AsApplyRelink());
         case wire::CommandOp::ApplyCredentials:
             return save_credentials(ctx, *op.AsApplyCredentials());
         case wire::CommandOp::ApplyAudit: return audit(ctx, *op.AsApplyAudit());

@@ -50,6 +50,9 @@ void mark_chunk(OpContext& ctx, const MapRow& map, uint64_t offset) {
     if (!before) return ctx.t.complain("a map row names a chunk that is not there");
     MapRow cut = map;
     cut.valid_to = std::min(map.valid_to, offset);
+    // An adoption only hides appended data, so that newer metadata can still be restored.
+    if (ctx.t.directives.has(wire::DirectiveKind::adoption, {}) && ctx.t.directives.format() >= 2)
+        return replace_map_row(ctx, map, cut);
     // Only our view of the bytes ends here [42 layouts and sharing].
     if (is_frozen(ctx.t, map, *before) && !planted_bug("ns.frozen_is_marked"))
         return replace_map_row(ctx, map, cut);

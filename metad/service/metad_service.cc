@@ -84,7 +84,7 @@ struct MetadService::Leadership {
 
     // Metadata that may be old must not give up a job or a move that has ended since [18].
     bool may_plan() const {
-        return !sessions.recovering() && !old.stops_service() && !old.awaits_witness();
+        return !sessions.recovering() && !old.stops_clients() && !old.awaits_witness();
     }
 
     std::shared_ptr<Leader> leader;
@@ -289,7 +289,7 @@ void MetadService::on_request(RpcPeer& peer, RpcRequest request) {
     const std::shared_ptr<Leadership> leadership = leadership_;
     const bool of_client =
         method == Method::query || method == Method::mutation || method == Method::session;
-    if (of_client && leadership->old.stops_service()) {
+    if (of_client && leadership->old.stops_clients()) {
         request.responder.reply_ok(error_reply(Errc::unavailable, OldMetadata::kRefusal));
     } else if (of_client &&
                (!leadership->early.empty() || (cold_ && leadership->old.awaits_witness()))) {

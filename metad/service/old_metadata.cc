@@ -3,6 +3,8 @@
 
 #include "common/base/log.h"
 #include "common/base/words.h"
+#include "common/wire/mirror.h"
+#include "metad/namespace/restore_words.h"
 #include "metad/service/chunks/config_service.h"
 
 namespace lumeofs::metad {
@@ -10,6 +12,7 @@ namespace {
 constexpr uint32_t kRaisedAtOnce = 200;
 constexpr Nanos kWitnessPatience = 2 * kSecond;
 constexpr Nanos kComeBack = 3 * kBeat;
+constexpr Nanos kLocatingMax = 5 * kMinute;  // then it continues beside the clients
 constexpr uint64_t kLastGeneration = (1u << kGenerationBits) - 1;
 }  // namespace
 
@@ -18,13 +21,27 @@ bool OldMetadata::stops_service() const {
            leader_.directive(Directive::adoption);
 }
 
+bool OldMetadata::stops_clients() const { return stops_service() || is_locating(); }
+
+bool OldMetadata::has_chunkd() const {
+    return std::ranges::any_of(
+        leader_.nodes, [this](const auto& node) { return leader_.nodes.usable(node.first); });
+}
+
+// Names are served while all chunkds are offline.
+bool OldMetadata::is_locating() const {
+    return leader_.directive(Directive::backup, {}, kLocating) &&
+           leader_.loop.now() - leader_.listens_since < (has_chunkd() ? kLocatingMax : kComeBack);
+}
+
 bool OldMetadata::awaits_witness() const {
     return !has_witness_ && !leader_.nodes.empty() &&
            leader_.loop.now() - leader_.since < kWitnessPatience;
 }
 
 bool OldMetadata::is_adopting() const {
-    return leader_.directive(Directive::adoption) || leader_.loop.now() < adopting_until_;
+    return leader_.directive(Directive::adoption) || leader_.loop.now() < adopting_until_ ||
+           is_locating();
 }
 
 wire::Standing OldMetadata::standing() const {
@@ -102,7 +119,17 @@ void OldMetadata::tick() {
     }
 }
 
+void OldMetadata::note(const DirectiveRow& row) {
+    ++proposed_;
+    leader_.direct(row, [this](const Status&) { --proposed_; });
+}
+
 void OldMetadata::begin_generation(uint64_t generation) {
+    const DirectiveRow* unlocated = leader_.directive(Directive::backup, {}, kUnlocated);
+    const uint64_t last = leader_.state.last_chunk().value;
+    const bool is_noted = unlocated && (unlocated->amount == last || is_unused_generation());
+    if (!is_noted && leader_.format() >= 2)
+        return note({.kind = Directive::backup, .word = kUnlocated, .amount = last});
     const ClusterRow cluster = leader_.state.cluster();
     wire::ApplyBootstrapT command;
     command.cluster_id_high = cluster.cluster_id_high;
@@ -116,9 +143,10 @@ void OldMetadata::begin_generation(uint64_t generation) {
     step(std::move(op));
 }
 
-// A page is left when none of its chunks has an old epoch. The last step ends the directives.
+// A page is left when none of its chunks has an old epoch.
 void OldMetadata::raise_epochs() {
     const auto rows = leader_.state.chunks(raised_to_, kRaisedAtOnce);
+    if (rows.empty()) return end_adoption();
     wire::ApplyConfigChangesT command;
     for (const ChunkRow& row : rows) {
         // Shards have no epoch.
@@ -126,19 +154,31 @@ void OldMetadata::raise_epochs() {
         command.changes.push_back(std::make_unique<wire::ConfigChangeT>(change_of(row)));
         command.changes.back()->joiner = 0;
     }
-    wire::CommandOpUnion op;
-    if (rows.empty()) {
-        wire::ApplyDirectiveT end;
-        end.kind =
-            leader_.directive(Directive::outdated) ? Directive::outdated : Directive::adoption;
-        end.withdraw = true;
-        op.Set(std::move(end));
-    } else if (command.changes.empty()) {
+    if (command.changes.empty()) {
         raised_to_ = rows.back().id;
         return leader_.loop.post(leader_.guarded([this] { tick(); }));
-    } else {
-        op.Set(std::move(command));
     }
+    wire::CommandOpUnion op;
+    op.Set(std::move(command));
+    step(std::move(op));
+}
+
+void OldMetadata::end_adoption() {
+    // The other site may have been promoted since, or have newer data.
+    if (leader_.state.mirror().role == wire::MirrorRole::serving &&
+        !leader_.directive(Directive::write_fence)) {
+        LFS_LOG(warn, "this mirrored volume is read-only until `lumeofs synceronly off`");
+        return note({.kind = Directive::write_fence});
+    }
+    if (leader_.directive(Directive::backup, {}, kUnlocated) &&
+        !leader_.directive(Directive::backup, {}, kLocating)) {
+        return note({.kind = Directive::backup, .word = kLocating});
+    }
+    wire::ApplyDirectiveT end;
+    end.kind = leader_.directive(Directive::outdated) ? Directive::outdated : Directive::adoption;
+    end.withdraw = true;
+    wire::CommandOpUnion op;
+    op.Set(std::move(end));
     step(std::move(op));
 }
 

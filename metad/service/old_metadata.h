@@ -9,7 +9,8 @@
 // People bring the right disks back, or they order the *adoption* of what there is:
 //   1. a new generation begins, in front of all ids, epochs and incarnations;
 //   2. all sessions end, as their mounts remember what is no more;
-//   3. each chunk gets an epoch of that generation, a page in each command.
+//   3. each chunk gets an epoch of that generation, a page in each command;
+//   4. the chunkds return, and clients wait for the chunks to be located (admin/chunk_locator.h).
 // Each step may be repeated, and a new leader goes on. Chunks that this metadata does not know stay
 // on the disks until a person frees them (metad/admin/review.h).
 //
@@ -32,6 +33,8 @@ public:
 
     // Neither clients nor chunkds are served.
     bool stops_service() const;
+    bool stops_clients() const;
+    bool has_chunkd() const;      // one is online
     bool awaits_witness() const;  // for a moment: names are served whatever the chunkds do
     bool is_adopting() const;     // and until the chunkds have had the time to come back
     wire::Standing standing() const;
@@ -41,10 +44,13 @@ public:
     void tick();
 
 private:
+    bool is_locating() const;
     bool is_unused_generation() const;
     void decide(Directive kind, uint64_t generation, std::function<void(Status)> done);
     void begin_generation(uint64_t generation);
     void raise_epochs();
+    void end_adoption();
+    void note(const DirectiveRow& row);
     void step(wire::CommandOpUnion op);
 
     Leader& leader_;

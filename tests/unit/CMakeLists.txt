@@ -63,6 +63,7 @@ lumeo_unit(access access MESSAGES LINKS lumeo_client_fixture)
 target_sources(unit_access PRIVATE access/fixture.cc)
 lumeo_unit(fuse fuse MESSAGES LINKS lumeo_fuse)
 lumeo_unit(mirror mirror MESSAGES LINKS lumeo_mirror lumeo_client_fixture)
+lumeo_unit(restore restore MESSAGES LINKS lumeo_mirror lumeo_client_fixture)
 lumeo_unit(cli cli LINKS lumeo_cli)
 
 # These start threads, so ThreadSanitizer has something to check.

@@ -77,6 +77,7 @@ Reply garbage_done(OpContext& ctx, const wire::ApplyGarbageDoneT& op);
 Reply bootstrap(OpContext& ctx, const wire::ApplyBootstrapT& op);
 Reply trim_marks(OpContext& ctx, const wire::ApplyTrimMarksT& op);
 Reply condemn(OpContext& ctx, const wire::ApplyCondemnT& op);
+Reply relink(OpContext& ctx, const wire::ApplyRelinkT& op);
 Reply begin_job(OpContext& ctx, const wire::ApplyJobT& op);
 Reply swap_in(OpContext& ctx, const wire::ApplySwapT& op);
 Reply move_shard(OpContext& ctx, const wire::ApplyShardT& op);
