@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "mirror/file_copy.h"
+#include "common/wire/codec.h"
 
 #include <sys/stat.h>
 
@@ -144,9 +145,30 @@ Status FileCopy::write_over(HandleId near, const Opened& to, uint64_t size) {
     return line_.call(target_, &Vfs::fsync, to.handle, false);
 }
 
+Status FileCopy::replace(InodeId scratch, InodeId to, uint64_t pair) {
+    wire::MirrorOrderT order;
+    order.verb = wire::MirrorVerb::replace;
+    order.pair = pair;
+    order.scratch = scratch.value;
+    order.file = to.value;
+    for (;;) {
+        wire::MirrorStepT step;
+        step.body = wire::encode<wire::MirrorOrder>(order);
+        wire::MutationOpUnion op;
+        op.Set(std::move(step));
+        LFS_ASSIGN(const wire::MetaReplyT reply,
+                   line_.wait<wire::MetaReplyT>([&](auto done) { target_.change(op, done); }));
+        if (reply.changes == 0) return {};
+        order.number = static_cast<uint32_t>(reply.changes);
+    }
+}
+
 // The file is not touched before all new data has come over the line.
-Status FileCopy::overwrite(const Attr& from, InodeId to) {
+Status FileCopy::overwrite(const Attr& from,
+                           InodeId to,
+                           const std::function<Status()>& check_unchanged) {
     if (S_ISREG(from.mode)) {
+        LFS_ASSIGN(const wire::MirrorViewT site, line_.view(target_));
         LFS_ASSIGN(const Opened near,
                    line_.call<Opened>(target_,
                                       &Vfs::create,
@@ -155,7 +177,12 @@ Status FileCopy::overwrite(const Attr& from, InodeId to) {
                                       0600u,
                                       2 | client::OpenMode::kNameless));
         Status copied = copy_data(from, near);
-        if (copied.is_ok()) {
+        const bool is_atomic = site.format >= 2;
+        if (copied.is_ok())
+            copied = is_atomic ? copy_attributes(from, near.attr.ino) : check_unchanged();
+        if (copied.is_ok() && is_atomic) {
+            copied = replace(near.attr.ino, to, site.state->pair);
+        } else if (copied.is_ok()) {
             const auto file = line_.call<Opened>(target_, &Vfs::open, to, 1u);
             copied = file ? write_over(near.handle, *file, from.size) : file.status();
             if (file) line_.close(target_, file->handle);

@@ -41,7 +41,7 @@ struct Connected {
         options.volume = volume;
         options.keys = keys;
         options.host = host_name();
-        options.mount_path = "lumeofs-mirror";
+        options.mount_path = wire::kMirrorSessionName;
         loop.run_and_wait([&] { site.emplace(loop, transport, Prng(system_random()), options); });
     }
     DetourTransport transport;

@@ -14,8 +14,8 @@ Move stuck(std::string why) { return {.kind = Move::stuck, .why = std::move(why)
 
 Move without_common_cut() {
     return stuck(
-        "the sites have no snapshot in common: the metadata of one was rolled back. Delete the "
-        "mirror and create it again from the intended primary");
+        "the sites have no snapshot in common: the metadata of one was rolled back. Run `lumeofs "
+        "mirror rejoin --resync` at the site that is to be the secondary (MIRROR.md)");
 }
 
 // It names the common cut as the other site has it.
@@ -40,6 +40,12 @@ Move transfer(
     return move;
 }
 
+// The follower was restored, or the primary has released its cuts: it has nothing to lose.
+bool is_merely_behind(const wire::MirrorStateT& follower, const wire::MirrorStateT& primary) {
+    return follower.pending.snapshot() == 0 && follower.common.number() < primary.common.number() &&
+           follower.common.taken_ns() < primary.common.taken_ns();
+}
+
 Move while_one_follows(const Views& sites, size_t serves, bool is_warm) {
     const size_t follows = 1 - serves;
     const wire::MirrorStateT &first = *sites[serves].state, &second = *sites[follows].state;
@@ -47,13 +53,22 @@ Move while_one_follows(const Views& sites, size_t serves, bool is_warm) {
     if (second.pass != wire::MirrorPass::none) return {};
     if (is_pending && first.pending.taken_ns() == second.common.taken_ns())
         return step(sites, serves, MirrorVerb::settle);
-    if (first.common.taken_ns() != second.common.taken_ns()) return without_common_cut();
-    if (second.pending.snapshot() != 0)
+    const bool resyncs = second.resyncs || is_merely_behind(second, first);
+    if (!resyncs && first.common.taken_ns() != second.common.taken_ns())
+        return without_common_cut();
+    if (!resyncs && second.pending.snapshot() != 0)
         return transfer(sites, follows, follows, second.pending.snapshot(), second.common);
     if (is_pending && first.pending.taken_ns() == second.given_up_ns) {
         Move anew = step(sites, serves, MirrorVerb::cut);
         anew.order.cut = first.pending;
         return anew;
+    }
+    if (resyncs) {
+        if (!is_pending) return step(sites, serves, MirrorVerb::cut);
+        Move full = transfer(sites, follows, serves, 0, first.pending);
+        full.order.common_ns = second.common.taken_ns();
+        full.replaces = (second.resyncs ? second.pending : second.common).snapshot();
+        return full;
     }
     if (is_pending) return transfer(sites, follows, serves, first.common.snapshot(), first.pending);
 

@@ -16,6 +16,7 @@ struct Move {
     wire::MirrorOrderT order = {};
     size_t source = 0;
     uint64_t from = 0, to = 0;  // its snapshots
+    uint64_t replaces = 0;      // see Transfer
     std::string why = {};       // it is stuck
 };
 

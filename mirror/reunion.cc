@@ -5,6 +5,7 @@
 #include <sys/stat.h>
 
 #include "common/base/words.h"
+#include "common/wire/merge_marker.h"
 #include "mirror/conflicts.h"
 #include "mirror/file_copy.h"
 #include "mirror/ledger.h"
@@ -63,7 +64,8 @@ private:
     Ledger ledger_{line_, serving_};
     bool applies_ = false;
     std::map<InodeId, Name> last_names_;
-    uint64_t common_ = 0;  // the snapshot, at the serving site
+    std::set<InodeId> incomplete_;  // an interrupted run has replaced a part of them
+    uint64_t common_ = 0;           // the snapshot, at the serving site
 };
 
 Status Meeting::read(Site& site, uint64_t from, uint64_t to, Changes* changes) {
@@ -126,6 +128,12 @@ Status Meeting::take_if_alike(const Item& item, InodeId found) {
     LFS_ASSIGN(const Attr own, attr(replaced_, item.ino));
     const Result<Attr> other = attr(serving_, found);
     if (!other) return other.code() == Errc::timedout ? other.status() : Status();
+    if (item.kind == Item::edit && ledger_.was_begun(item) && other->size == own.size &&
+        other->mtime == incomplete_mtime(own.mtime)) {
+        since.edited.erase(found);
+        incomplete_.insert(found);
+        return {};
+    }
     const bool is_bare = (other->uid == 0 || other->uid == own.uid) &&
                          (other->mode & ~uint32_t{S_ISGID}) == (S_IFDIR | 0700);
     if (S_ISDIR(own.mode) && is_bare && ledger_.was_begun(item)) {
@@ -192,6 +200,7 @@ std::string Meeting::path_of(InodeId ino) {
 
 // Programs go on at the serving site, so this is asked again at the last moment.
 Status Meeting::check_unchanged(InodeId ino) {
+    if (incomplete_.contains(ino)) return {};  // the replacement checks it
     LFS_ASSIGN(const Attr now, attr(serving_, ino));
     LFS_ASSIGN(const Attr then, line_.wait<Attr>([&](auto done) {
         const InodeId number = serving_.meta().views.number({common_, ino, {}});
@@ -227,7 +236,8 @@ Status Meeting::change(const Item& item, InodeId* copy) {
     const bool may_stay_half_done =
         item.kind == Item::edit ? !item.is_directory : item.is_directory;
     if (may_stay_half_done) LFS_TRY(ledger_.note_begun(item));
-    if (item.kind == Item::edit) return copy_.overwrite(from, item.ino);
+    if (item.kind == Item::edit)
+        return copy_.overwrite(from, item.ino, [&] { return check_unchanged(item.ino); });
     LFS_ASSIGN(*copy, copy_.make(from, dir, item.at.name));
     return {};
 }
@@ -328,9 +338,13 @@ Status reunite(Line& line, Reunion what, const Say& say) {
                       "the sites are not split: see `lumeofs mirror status`. This works only after "
                       "lumeofs-mirror has reached both sites and before `rejoin`");
     }
-    if (replaced.common.taken_ns() != serving.common.taken_ns())
+    if (replaced.common.snapshot() == 0)
         return Status(Errc::inval,
-                      "the sites have no snapshot in common: compare their files manually");
+                      "the former primary has no mirror snapshot: compare the files manually");
+    if (what != Reunion::lost && replaced.common.taken_ns() != serving.common.taken_ns())
+        return Status(Errc::inval,
+                      "the sites have no snapshot in common: list the changes with `lumeofs mirror "
+                      "lost`, and copy them manually");
     Site& loser = is_home ? line.home : line.away;
     Meeting meeting(line, loser, is_home ? line.away : line.home);
     LFS_TRY(meeting.read(
@@ -340,7 +354,13 @@ Status reunite(Line& line, Reunion what, const Say& say) {
         LFS_TRY(meeting.open_ledger(replaced.pending, what == Reunion::apply));
         LFS_TRY(meeting.find_alike());
     }
-    return tell_items(meeting, what, replaced.common, say);
+    LFS_TRY(tell_items(meeting, what, replaced.common, say));
+    if (what != Reunion::apply || (is_home ? home : away).format < 2) return {};
+    wire::MirrorOrderT merged;
+    merged.verb = wire::MirrorVerb::merged;
+    merged.pair = replaced.pair;
+    merged.cut = replaced.pending;
+    return line.step(loser, merged).status();
 }
 
 }  // namespace lumeofs::mirror

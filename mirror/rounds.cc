@@ -69,10 +69,12 @@ void Rounds::tell(size_t at) {
     if (!sites_[1 - at]->is_up()) question.report->trouble = sites_[1 - at]->why_down();
     if (const wire::MirrorViewT& other = heard_[1 - at]; other.state) {
         question.report->other_is_fenced = other.fence_ns != 0;
+        question.report->other_answers = writable_answers_[1 - at];
         question.report->is_split = other.state->role == wire::MirrorRole::deposed;
     }
     sites_[at]->view(question, [this, at](Result<wire::MirrorViewT> view) {
         told_at_[at] = 0;
+        if (view && view->fence_ns == 0) ++writable_answers_[at];
         if (view) heard_[at] = std::move(*view);
     });
 }
@@ -107,9 +109,15 @@ Result<bool> Rounds::move() {
             });
         };
         const SiteCut common{*sites_[1 - next.at], views[1 - next.at].state->common.snapshot()};
-        LFS_TRY(carry(
-            line_,
-            {*sites_[next.source], site, next.from, next.to, common, next.order, on_progress}));
+        LFS_TRY(carry(line_,
+                      {*sites_[next.source],
+                       site,
+                       next.from,
+                       next.to,
+                       common,
+                       next.order,
+                       on_progress,
+                       next.replaces}));
     } else if (next.kind == Move::step) {
         const Nanos began = line_.loop.now();
         LFS_TRY(line_.step(site, next.order));

@@ -31,6 +31,7 @@ private:
     wire::MirrorReportT report_;
     std::array<wire::MirrorViewT, 2> heard_;
     std::array<Nanos, 2> told_at_ = {};  // 0: that was answered
+    std::array<uint64_t, 2> writable_answers_ = {};
     Timer beat_{line_.loop};
 };
 

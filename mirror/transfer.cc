@@ -4,6 +4,7 @@
 #include <cstring>
 
 #include "common/base/log.h"
+#include "mirror/resync.h"
 
 namespace lumeofs::mirror {
 namespace {
@@ -353,6 +354,30 @@ Status give_up(Line& line, const Transfer& transfer) {
     return line.step(transfer.target, order).status();
 }
 
+Result<Resync> compare_sites(Line& line, const Transfer& transfer) {
+    Resync resync;
+    wire::MirrorQuestionT all;
+    all.to = transfer.replaces;
+    LFS_TRY(line.walk(transfer.target, all, [&resync](const wire::MirrorPageT& page) {
+        resync.add_target(page);
+        return Status();
+    }));
+    all.to = transfer.to;
+    LFS_TRY(line.walk(transfer.source, all, [&resync](const wire::MirrorPageT& page) {
+        resync.add_source(page);
+        return Status();
+    }));
+    return resync;
+}
+
+Status stage_removals(Line& line, const Transfer& transfer, Resync& resync, uint32_t number) {
+    for (;; ++number) {
+        const wire::MirrorPageT page = resync.next_removals();
+        LFS_TRY(stage_page(line, transfer, {transfer.source, transfer.to}, number, page));
+        if (!page.rest) return {};
+    }
+}
+
 }  // namespace
 
 Status carry(Line& line, const Transfer& transfer) {
@@ -364,7 +389,10 @@ Status carry(Line& line, const Transfer& transfer) {
         (number > 0 && !begun.resume))
         return {};
     const bool goes_back = &transfer.source == &transfer.target;
-    if (number == 0 && !goes_back) {
+    std::optional<Resync> resync;
+    if (transfer.replaces != 0) {
+        LFS_ASSIGN(resync, compare_sites(line, transfer));
+    } else if (number == 0 && !goes_back) {
         LFS_ASSIGN(number, stage_lost(line, transfer, begun));
     }
     wire::MirrorQuestionT question;
@@ -379,7 +407,8 @@ Status carry(Line& line, const Transfer& transfer) {
     }));
     if (left > 0) transfer.on_progress(left, 0);
     question.bytes_only = false;
-    return line.walk(transfer.source, question, [&](const wire::MirrorPageT& page) -> Status {
+    const auto stage = [&](wire::MirrorPageT& page) -> Status {
+        if (resync) resync->adapt(page);
         Unreadable unreadable;
         auto fetched =
             stage_page(line, transfer, {transfer.source, transfer.to}, number, page, &unreadable);
@@ -395,7 +424,9 @@ Status carry(Line& line, const Transfer& transfer) {
         left -= std::min(left, page.bytes);
         transfer.on_progress(left, *fetched);
         return {};
-    });
+    };
+    LFS_TRY(line.walk(transfer.source, question, stage));
+    return resync ? stage_removals(line, transfer, *resync, number) : Status();
 }
 
 }  // namespace lumeofs::mirror

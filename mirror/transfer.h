@@ -28,6 +28,8 @@ struct Transfer {
     wire::MirrorOrderT begin;
     // After each page. `left` counts whole pieces.
     std::function<void(uint64_t left_bytes, uint64_t more_copied_bytes)> on_progress;
+    // Not 0: `from` is empty, but the target has the files of this snapshot of its own (resync.h).
+    uint64_t replaces = 0;
 };
 
 Status carry(Line& line, const Transfer& transfer);

@@ -19,8 +19,8 @@ std::string volume_of(const Call& call) {
 }
 
 ApiRequest about_mirror(const Call& call, const std::string& method, const char* verb = "") {
-    ApiRequest request =
-        call.request(method + " /mirrors/" + (method == "GET" ? "" : " force for_good"));
+    ApiRequest request = call.request(method + " /mirrors/" +
+                                      (method == "GET" ? "" : " force for_good anyway resync"));
     std::string volume = volume_of(call);
     std::ranges::replace(volume, '/', '?');
     request.path += volume + verb;

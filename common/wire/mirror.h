@@ -13,6 +13,9 @@ inline constexpr size_t kMirrorPiecesPerPage = 64;
 inline constexpr size_t kMirrorPageBytes = 192 * 1024;
 inline constexpr uint64_t kMirrorDataPerPage = 4 * kChunkSize;
 
+// The "mount path" of the daemon's sessions.
+inline constexpr const char* kMirrorSessionName = "lumeofs-mirror";
+
 inline size_t rows_of(const MirrorPageT& page) {
     return page.inodes.size() + page.xattrs.size() + page.pieces.size() + page.names.size();
 }

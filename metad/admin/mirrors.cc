@@ -23,7 +23,7 @@ Json mirror_json(Office& at) {
     const wire::MirrorStateT mirror = at.leader.state.mirror();
     const MirrorFacts facts = mirror_facts(at.parts).value_or(MirrorFacts());
     const MirrorService& service = at.parts.mirror;
-    const bool is_heard = service.hears_program(), has_cut = mirror.common.snapshot() != 0;
+    const bool is_heard = service.hears_program(), has_cut = mirror.common.number() != 0;
     const bool is_clean = mirror.pending.snapshot() == 0 || facts.serves;
     const bool is_fenced = facts.serves ? at.leader.directive(Directive::write_fence) != nullptr
                                         : is_heard && service.report().other_is_fenced;
@@ -113,6 +113,34 @@ void wish_to_serve(Office& at, wire::MirrorWish wish, const ApiDone& done, bool 
     done({202, mirror_json(at)});
 }
 
+// A report may be a beat old, so only a count that rises after that shows a living site.
+void promote_if_other_is_gone(Office& at, const ApiDone& done) {
+    const MirrorService& service = at.parts.mirror;
+    const auto decide = [done, &at, &service](uint64_t answers_before) {
+        if (service.report().other_answers <= answers_before)
+            return order_mirror(at, wire::MirrorVerb::force, done);
+        done(api_error(409,
+                       "conflict",
+                       "the other site is running and accepts writes, and a switch loses nothing. "
+                       "To leave its latest changes behind, add --anyway",
+                       command_for_volume("lumeofs mirror switch", volume_of(at.leader))));
+    };
+    at.leader.loop.after(kBeat, at.leader.guarded([decide, &at, &service] {
+        const uint64_t answers = service.report().other_answers;
+        at.leader.loop.after(kBeat, at.leader.guarded([decide, answers] { decide(answers); }));
+    }));
+}
+
+// Of a deposed site. Format 1 cannot record a merge.
+bool has_unmerged_changes(Leader& leader) {
+    const wire::MirrorStateT mirror = leader.state.mirror();
+    if (mirror.merged || leader.format() < 2) return false;
+    const auto page =
+        leader.state.difference(mirror.common.snapshot(), mirror.pending.snapshot(), {});
+    return !page || page->rest || wire::rows_of(*page) > page->inodes.size() ||
+           std::ranges::any_of(page->inodes, [](const auto& inode) { return inode->is_edited; });
+}
+
 }  // namespace
 
 std::optional<MirrorFacts> mirror_facts(const LeaderParts& at) {
@@ -120,7 +148,7 @@ std::optional<MirrorFacts> mirror_facts(const LeaderParts& at) {
     if (mirror.role == MirrorRole::none) return std::nullopt;
     const bool is_heard = at.mirror.hears_program();
     const wire::MirrorReportT report = is_heard ? at.mirror.report() : wire::MirrorReportT();
-    const Nanos since = mirror.common.snapshot() != 0 ? mirror.common.taken_ns() : mirror.since_ns;
+    const Nanos since = mirror.common.number() != 0 ? mirror.common.taken_ns() : mirror.since_ns;
     MirrorFacts facts;
     facts.serves = mirror.role == MirrorRole::serving;
     facts.is_deposed = mirror.role == MirrorRole::deposed;
@@ -129,6 +157,8 @@ std::optional<MirrorFacts> mirror_facts(const LeaderParts& at) {
     facts.lag = std::max<Nanos>(0, at.leader.loop.wall_now() - since);
     facts.trouble = is_heard ? sentence_for_volume(report.trouble, volume_of(at.leader))
                              : "lumeofs-mirror is not reporting";
+    if (!facts.trouble.empty() && mirror.common.snapshot() == 0 && mirror.common.number() != 0)
+        facts.trouble += "; its snapshots were deleted to free space, so it will resync";
     facts.trouble_for = is_heard ? 0 : std::min(at.mirror.silent_for(), facts.lag);
     facts.left_bytes = report.left_bytes;
     facts.cut_stall = report.cut_stall_ns;
@@ -206,15 +236,34 @@ void promote_mirror(Office& at, const ApiRequest& request, const ApiDone& done) 
     if (!request.arguments["force"].flag())
         return wish_to_serve(at, wire::MirrorWish::promote, done);
     if (mirror_facts(at.parts)->serves) return done({200, mirror_json(at)});
+    if (at.leader.state.mirror().role == MirrorRole::following && at.parts.mirror.hears_program() &&
+        !request.arguments["anyway"].flag())
+        return promote_if_other_is_gone(at, done);
     order_mirror(at, wire::MirrorVerb::force, done);
 }
 
 void rejoin_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
     if (!has_mirror(at, request, done)) return;
     const MirrorRole role = at.leader.state.mirror().role;
+    const bool resyncs = request.arguments["resync"].flag();
     if (const std::string trouble = mirror_facts(at.parts)->trouble;
-        role == MirrorRole::deposed && at.parts.mirror.hears_program() && !trouble.empty())
+        !resyncs && role == MirrorRole::deposed && at.parts.mirror.hears_program() &&
+        !trouble.empty())
         return done(api_error(409, "conflict", "this site cannot mirror the other: " + trouble));
+    if (role == MirrorRole::deposed && !request.arguments["anyway"].flag() &&
+        has_unmerged_changes(at.leader)) {
+        return done(api_error(
+            409,
+            "conflict",
+            "this site has changes that the other lacks, and they cannot be merged "
+            "after a rejoin. To keep them only in a snapshot here, add --anyway",
+            command_for_volume("lumeofs mirror conflicts --apply", volume_of(at.leader))));
+    }
+    if (resyncs && at.leader.format() < 2)
+        return done(
+            api_error(Status(Errc::nosys, "this needs the next format: lumeofs upgrade finish")));
+    if (resyncs && role != MirrorRole::serving)
+        return order_mirror(at, wire::MirrorVerb::resync, done);
     if (role == MirrorRole::deposed) return order_mirror(at, wire::MirrorVerb::rejoin, done);
     if (role == MirrorRole::following) return done({200, mirror_json(at)});
     done(api_error(409,
@@ -225,7 +274,7 @@ void rejoin_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
 
 void delete_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
     if (!has_mirror(at, request, done)) return;
-    if (at.leader.state.mirror().common.snapshot() == 0 || request.arguments["for_good"].flag())
+    if (at.leader.state.mirror().common.number() == 0 || request.arguments["for_good"].flag())
         return order_mirror(at, wire::MirrorVerb::forget, done);
     done(api_error(409,
                    "conflict",

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/service/mirror_service.h"
 
+#include "common/base/log.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 #include "metad/service/repair/housekeeper.h"
@@ -19,6 +20,23 @@ Status MirrorService::check_right(SessionId asker) {
                   "a mirror needs read-write root access to the whole volume: see \"exports\"");
 }
 
+// As rmdir, a mirror removes no directory that has snapshots.
+Status MirrorService::check_no_snapshot_goes(const wire::MirrorPageT& page) {
+    for (const auto& inode : page.inodes) {
+        if (!inode->attr || inode->attr->nlink != 0) continue;
+        const InodeId ino{inode->attr->ino};
+        const std::vector<SnapshotRow> kept = leader_.state.snapshots(0, 1, ino);
+        if (kept.empty()) continue;
+        return Status(Errc::notempty,
+                      fmt::format("the directory '{}' was removed at the primary site, but has the "
+                                  "snapshot '{}' at the secondary: copy what you need, then delete "
+                                  "its snapshots there (`lumeofs snapshot list`)",
+                                  leader_.state.place_of(ino).value_or(Place()).name,
+                                  kept[0].name));
+    }
+    return {};
+}
+
 Status MirrorService::prepare(SessionId asker, wire::MirrorStepT* step) {
     using Verb = wire::MirrorVerb;
     if (asker) LFS_TRY(check_right(asker));
@@ -27,7 +45,8 @@ Status MirrorService::prepare(SessionId asker, wire::MirrorStepT* step) {
     const Verb verb = order->verb;
     step->at_rest =
         verb == Verb::follow || verb == Verb::cut || verb == Verb::fence || verb == Verb::depose;
-    std::set<uint64_t> inodes = {order->scratch};
+    if (order->page) LFS_TRY(check_no_snapshot_goes(*order->page));
+    std::set<uint64_t> inodes = {order->scratch, order->file};
     if (const wire::MirrorStateT mirror = leader_.state.mirror();
         verb == Verb::apply && mirror.pass == wire::MirrorPass::detach) {
         // Names and xattrs come behind the row of their inode; pieces that were lost come alone.
@@ -63,6 +82,7 @@ wire::MirrorViewT MirrorService::view() {
     if (leader_.loop.now() < wish_until_ && view.state->since_ns == wish_in_role_)
         view.wish = wish_;
     view.program = report_.program;
+    view.format = static_cast<uint32_t>(leader_.format());
     return view;
 }
 
@@ -96,7 +116,52 @@ Result<Bytes> MirrorService::answer(SessionId asker, const wire::AskMirrorT& ask
     return wire::encode<wire::MirrorView>(answer);
 }
 
+// A new leader takes no snapshot while a session that may hold write leases has not attached.
+// That of a killed daemon has nothing to lose, and a living daemon opens another.
+void MirrorService::evict_dead_daemons() {
+    if (std::exchange(has_evicted_, true) || planted_bug("mirror.awaits_dead_daemon")) return;
+    for (const SessionRow& row : leader_.state.sessions()) {
+        const LiveSession* session = leader_.sessions.active(row.id);
+        if (session && !session->known && row.mount == wire::kMirrorSessionName)
+            sessions_.evict(row.id, [] {});
+    }
+}
+
+// A stalled mirror must not fill the primary site.
+void MirrorService::release_if_full() {
+    constexpr Nanos kCheckEvery = 5 * kSecond, kStalledAfter = 10 * kMinute;
+    constexpr uint64_t kFullShare = 33;
+    if (leader_.loop.now() - space_checked_at_ < kCheckEvery || leader_.format() < 2) return;
+    space_checked_at_ = leader_.loop.now();
+    if (hears_program() && report_.trouble.empty()) worked_at_ = space_checked_at_;
+    if (space_checked_at_ - worked_at_ < kStalledAfter || leader_.directive(Directive::write_fence))
+        return;
+    uint64_t used = 0, free = 0, held = 0;
+    for (const auto& [id, node] : leader_.nodes) {
+        if (!leader_.nodes.usable(id)) continue;
+        used += node.used_bytes;
+        free += node.free_bytes;
+    }
+    if (free >= (used + free) / kFullShare) return;
+    const wire::MirrorStateT mirror = leader_.state.mirror();
+    if (mirror.role != wire::MirrorRole::serving || report_.is_split) return;
+    for (const uint64_t id : {mirror.common.snapshot(), mirror.pending.snapshot()}) {
+        if (id == 0) continue;
+        for (const SnapshotRow& snapshot : leader_.state.snapshots(id - 1, 1))
+            held += snapshot.holds;
+    }
+    if (held * leader_.state.cluster().default_replicas <= free) return;  // it would not help
+    LFS_LOG(warn,
+            "the cluster is nearly full: the snapshots of the stalled mirror are deleted, and its "
+            "next round compares all files");
+    order(wire::MirrorVerb::release, [this](const wire::MetaReplyT& reply) {
+        if (reply.errc == 0) worked_at_ = leader_.loop.now();
+    });
+}
+
 void MirrorService::go_on() {
+    evict_dead_daemons();
+    release_if_full();
     if (applying_) return;
     if (!leader_.directive(Directive::mirror)) return sessions_.let_through();
     applying_ = true;

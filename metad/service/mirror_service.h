@@ -45,12 +45,17 @@ public:
 private:
     Status check_right(SessionId asker);
     wire::MirrorViewT view();
+    Status check_no_snapshot_goes(const wire::MirrorPageT& page);
+    void evict_dead_daemons();
+    void release_if_full();
 
     Leader& leader_;
     SessionService& sessions_;
     NamespaceService& names_;
     Housekeeper& housekeeper_;
     bool applying_ = false;  // a step is on its way
+    bool has_evicted_ = false;
+    Nanos space_checked_at_ = 0, worked_at_ = leader_.since;
     wire::MirrorReportT report_;
     Nanos heard_ = 0;
     wire::MirrorWish wish_ = {};

@@ -13,6 +13,7 @@
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 #include "metad/namespace/file_data.h"
+#include "metad/namespace/mirror_replace.h"
 #include "metad/namespace/mirror_rows.h"
 #include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/replies.h"
@@ -29,6 +30,7 @@ public:
 
     Status take();
     wire::MirrorStateT mirror;
+    uint64_t next_piece = 0;  // of `replace`; 0: it is complete
 
 private:
     static Status changed() { return Status(Errc::conflict, "the mirror has changed meanwhile"); }
@@ -57,6 +59,9 @@ private:
     Status base();
     Status stage();
     void apply();
+    Status resync();
+    Status release();
+    Status replace();
 
     OpContext& ctx_;
     Tables& t_ = ctx_.t;
@@ -68,7 +73,7 @@ void MirrorSteps::become(MirrorRole role) {
     mirror.role = role;
     mirror.since_ns = ctx_.now_ns;
     mirror.holder = 0;
-    mirror.yielded = false;
+    mirror.yielded = mirror.resyncs = mirror.merged = false;
     if (role != MirrorRole::none) switch_write_fence(ctx_, role != MirrorRole::serving);
 }
 
@@ -167,7 +172,7 @@ Status MirrorSteps::cut() {
 Status MirrorSteps::promote(bool by_force) {
     if (by_force) {
         if (!is(MirrorRole::following) && !is(MirrorRole::deposed)) return changed();
-        if (mirror.common.snapshot() == 0)
+        if (mirror.common.snapshot() == 0 && mirror.common.number() == 0)
             return Status(Errc::conflict, "no cut has arrived yet: this site has nothing to serve");
         mirror.history = std::max(mirror.history + 2, ctx_.now_ns);
     } else if (!is(MirrorRole::following) || !knows_common() || mirror.pending.snapshot() != 0) {
@@ -197,7 +202,7 @@ Status MirrorSteps::depose() {
 Status MirrorSteps::begin() {
     const bool goes_back = order_.cut.taken_ns() == mirror.common.taken_ns();
     if (!is(MirrorRole::following) || !knows_common() ||
-        goes_back != (mirror.pending.snapshot() != 0) ||
+        goes_back != (mirror.pending.snapshot() != 0 && !mirror.resyncs) ||
         order_.cut.taken_ns() == mirror.given_up_ns)
         return changed();
     if (mirror.staged.taken_ns() != order_.cut.taken_ns()) drop_stage();
@@ -289,8 +294,38 @@ void MirrorSteps::apply() {
                             free_name(fmt::format("before-rejoin-{}", mirror.common.number())));
     drop(mirror.common);
     mirror.common = keep(mirror.staged);
+    mirror.resyncs = false;
     mirror.pass = wire::MirrorPass::none;
     drop_stage();
+}
+
+// The pending cut preserves this site's files. The write fence is set, so they are at rest.
+Status MirrorSteps::resync() {
+    if (!is(MirrorRole::following) && !is(MirrorRole::deposed)) return changed();
+    if (mirror.yielded) return Status(Errc::conflict, "a site switch is in progress");
+    become(MirrorRole::following);
+    if (mirror.pending.snapshot() == 0) take_pending();
+    mirror.resyncs = true;
+    return {};
+}
+
+// Frees the space of both cuts. The common one then matches none of the other site, and has a
+// higher number, so the next round compares everything. Its time still shows the lag.
+Status MirrorSteps::release() {
+    if (!is(MirrorRole::serving)) return changed();
+    const wire::MirrorCut last = mirror.common;
+    drop(mirror.common);
+    drop(mirror.pending);
+    mirror.common = {
+        last.number() + 2, (last.number() == 0 ? mirror.since_ns : last.taken_ns()) + 1, 0, 0};
+    return {};
+}
+
+Status MirrorSteps::replace() {
+    if (!is(MirrorRole::serving) || mirror.common.snapshot() == 0) return changed();
+    if (write_fence_since(t_) != 0) return Status(Errc::rofs);
+    LFS_ASSIGN(next_piece, replace_contents(ctx_, order_, mirror.common.snapshot()));
+    return {};
 }
 
 Status MirrorSteps::take() {
@@ -298,7 +333,9 @@ Status MirrorSteps::take() {
     const bool applies = mirror.pass != wire::MirrorPass::none;
     const bool overtakes = verb == MirrorVerb::force && planted_bug("ns.mirror_promoted_half_way");
     if (applies != (verb == MirrorVerb::apply) && !overtakes) return changed();
-    const bool is_of_leader = verb >= MirrorVerb::apply && verb <= MirrorVerb::forget;
+    if (verb >= MirrorVerb::resync && t_.directives.format() < 2) return changed();
+    const bool is_of_leader = (verb >= MirrorVerb::apply && verb <= MirrorVerb::forget) ||
+                              verb == MirrorVerb::resync || verb == MirrorVerb::release;
     if (is_of_leader ? bool(ctx_.session) : verb > MirrorVerb::follow && order_.pair != mirror.pair)
         return changed();
     switch (verb) {
@@ -312,8 +349,16 @@ Status MirrorSteps::take() {
         case MirrorVerb::stage: return stage();
         case MirrorVerb::apply: apply(); return {};
         case MirrorVerb::cut: return cut();
+        case MirrorVerb::resync: return resync();
+        case MirrorVerb::release: return release();
+        case MirrorVerb::replace: return replace();
+        case MirrorVerb::merged:
+            if (!is(MirrorRole::deposed) || order_.cut.taken_ns() != mirror.pending.taken_ns())
+                break;
+            mirror.merged = true;
+            return {};
         case MirrorVerb::give_up:
-            if (!may_stage() || mirror.pending.snapshot() != 0) break;
+            if (!may_stage() || (mirror.pending.snapshot() != 0 && !mirror.resyncs)) break;
             mirror.given_up_ns = mirror.staged.taken_ns();
             drop_stage();
             return {};
@@ -353,6 +398,7 @@ Reply mirror_step(OpContext& ctx, const wire::MirrorStepT& op) {
     if (const Status taken = steps.take(); !taken.is_ok()) return reply_error(taken);
     save_mirror(ctx.t, steps.mirror);
     Reply reply;
+    reply.changes = steps.next_piece;
     reply.data = wire::encode<wire::MirrorState>(steps.mirror);
     return reply;
 }

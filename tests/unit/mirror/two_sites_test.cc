@@ -135,10 +135,12 @@ private:
         if (!applies && !sometimes(150 * kMillisecond)) return;
         const wire::MirrorStateT state = here.state();
         if (state.role == MirrorRole::serving) return write(here, there);
-        if (state.role == MirrorRole::deposed && here.order("rejoin")) ++seen["rejoin"];
+        if (state.role == MirrorRole::deposed && here.order("rejoin", {{"anyway", true}}))
+            ++seen["rejoin"];
         if (applies && prng_.below(state.pass == wire::MirrorPass::attach ? 2 : 16) == 0)
             here.cluster.change_leader(), ++seen["leader dies in a cut"];
-        if (prng_.below(applies ? 25 : 300) == 0 && here.order("promote", {{"force", true}})) {
+        if (prng_.below(applies ? 25 : 300) == 0 &&
+            here.order("promote", {{"force", true}, {"anyway", true}})) {
             answered_ = 0;
             ++seen[applies ? "promoted in a cut" : "promoted"];
         } else if (prng_.below(50) == 0) {
@@ -162,7 +164,8 @@ private:
 
     bool are_alike() {
         for (Place* place : {&a_, &b_}) {
-            if (place->state().role == MirrorRole::deposed) place->order("rejoin");
+            if (place->state().role == MirrorRole::deposed)
+                place->order("rejoin", {{"anyway", true}});
         }
         const wire::MirrorStateT one = a_.state(), other = b_.state();
         return (one.role == MirrorRole::following) != (other.role == MirrorRole::following) &&

@@ -1,0 +1,268 @@
+// SPDX-License-Identifier: Apache-2.0
+// Two simulated sites recover from restores, splits and full disks, and refuse harmful commands.
+#include "common/base/planted_bug.h"
+#include "mirror/reunion.h"
+#include "mirror/rounds.h"
+#include "tests/unit/restore/restored_cluster.h"
+
+namespace lumeofs::client_test {
+namespace {
+
+using wire::MirrorRole;
+
+struct MirroredSite : RestoredCluster {
+    using RestoredCluster::RestoredCluster;
+
+    wire::MirrorStateT mirror() { return state().mirror(); }
+    ApiAnswer command(const std::string& verb, const Json& arguments = {}) {
+        return cluster.admin({"POST", "/mirrors/default/" + verb, arguments});
+    }
+    std::string trouble() { return order({"GET", "/mirrors/default"})["why"].text(); }
+    ClientOptions options() const {
+        ClientOptions of_daemon;
+        of_daemon.metads = cluster.metads();
+        of_daemon.mount_path = wire::kMirrorSessionName;
+        return of_daemon;
+    }
+
+    TestClient host{cluster, 8};
+    mirror::Site site{host.loop, *host.transport, Prng(5), options()};
+};
+
+struct SitePair {
+    SitePair() {
+        a.put("file", pattern(1, 50'000));
+        REQUIRE(line.wait_until_up(a.site, kMinute).is_ok());
+        REQUIRE(line.wait_until_up(b.site, kMinute).is_ok());
+        REQUIRE(mirror::pair_sites(line, 77, kSecond).is_ok());
+        catch_up(b);
+    }
+
+    void await(const std::function<void(Task)>& start) {
+        bool is_done = false;
+        b.host.loop.post([&] { start([&is_done] { is_done = true; }); });
+        while (!is_done) {
+            (a.cluster.now() < b.cluster.now() ? a : b).cluster.run_for(2 * kMillisecond);
+        }
+        if (between_requests) between_requests();
+    }
+    void mirror_until(const std::function<bool()>& is_true) {
+        const Nanos end = std::max(a.cluster.now(), b.cluster.now()) + 3 * kMinute;
+        for (; !is_true(); rounds.make_one()) REQUIRE_MESSAGE(b.cluster.now() < end, b.trouble());
+    }
+    void catch_up(MirroredSite& follower) {
+        MirroredSite& primary = &follower == &a ? b : a;
+        const Nanos last_change = primary.state().last_now_ns();
+        mirror_until([&] { return primary.mirror().common.taken_ns() > last_change; });
+        follower.check_tables();
+    }
+    void await_trouble(const char* text) {
+        mirror_until([&] { return b.trouble().find(text) != std::string::npos; });
+    }
+    void split() {
+        REQUIRE(b.command("promote", {{"force", true}, {"anyway", true}}).is_ok());
+        mirror_until([&] { return a.mirror().role == MirrorRole::deposed; });
+    }
+    std::string reunite(mirror::Reunion what) {
+        std::string said;
+        const Status status = mirror::reunite(line, what, [&](const std::string& text) {
+            said += text + "\n";
+            return true;
+        });
+        REQUIRE_MESSAGE(status.is_ok(), status.to_string());
+        return said;
+    }
+
+    MirroredSite a{2}, b{3};
+    Task between_requests;
+    mirror::Line line{b.host.loop, [this](const auto& start) { await(start); }, b.site, a.site};
+    mirror::Rounds rounds{line, 1, "host"};
+};
+
+void snapshot_after_daemon_died() {
+    SitePair sites;
+    sites.a.site.restart();
+    sites.a.restart_metad();
+    const Nanos began = sites.a.cluster.now();
+    sites.catch_up(sites.b);
+    CHECK(sites.a.cluster.now() - began < kSessionTimeout / 2);
+}
+
+}  // namespace
+
+TEST_CASE("mirror: a restored primary is read-only, and a resync resumes the mirror") {
+    SitePair sites;
+    MirroredSite &a = sites.a, &b = sites.b;
+    const InodeId small = a.put("small", {1, 2, 3});
+    const InodeId shrunk = a.put("shrunk", pattern(4, 9'000));
+    const auto backup = a.backup();
+    a.put("file", pattern(2, 50'000));
+    a.put("file", {9}, kChunkSize);
+    REQUIRE(a.user.truncate(shrunk, 0).is_ok());
+    a.put("shrunk", {7});
+    REQUIRE(a.user.set_xattr(small, "user.later", {1}).is_ok());
+    const InodeId dir = a.user.mkdir(kRootInode, "later")->ino;
+    for (int i = 0; i < 140; ++i) REQUIRE(a.user.file(dir, std::to_string(i)).is_ok());
+    REQUIRE(a.user.rename(kRootInode, "small", dir, "moved").is_ok());
+    sites.catch_up(b);
+    a.await_deletions();
+    a.restore(backup);
+    CHECK(a.user.create("new").code() == Errc::rofs);
+    sites.await_trouble("rejoin --resync");
+    CHECK(b.user.lookup("later").is_ok());
+
+    REQUIRE(b.command("rejoin", {{"resync", true}}).is_ok());
+    uint32_t interrupted_at = 0;
+    sites.between_requests = [&] {
+        if (interrupted_at != 0 || b.mirror().pages != 2) return;
+        interrupted_at = b.mirror().pages;
+        b.site.restart();
+    };
+    sites.catch_up(b);
+    CHECK(interrupted_at == 2);
+    CHECK(b.user.list(kRootInode) == a.user.list(kRootInode));
+    CHECK(b.has("file", pattern(1, 50'000)));
+    CHECK(b.has("small", {1, 2, 3}));
+    CHECK(b.has("shrunk", pattern(4, 9'000)));
+    CHECK(b.cluster.chunks(b.user.lookup("file")->ino).size() == 1);
+    CHECK(b.user.wait<Bytes>([&](auto done) { b.user.vfs->listxattr({}, small, done); })->empty());
+    CHECK(b.state().snapshots(0, 1).at(0).name.starts_with("before-rejoin"));
+}
+
+TEST_CASE("mirror: a restored secondary catches up by itself") {
+    SitePair sites;
+    const auto backup = sites.b.backup();
+    sites.a.put("file", pattern(2, 50'000));
+    sites.catch_up(sites.b);
+    sites.b.empty_trash();
+    sites.b.restore(backup);
+    sites.catch_up(sites.b);
+    CHECK(sites.b.has("file", pattern(2, 50'000)));
+}
+
+TEST_CASE("mirror: a former primary without the common snapshot lists its changes and rejoins") {
+    SitePair sites;
+    sites.a.put("early", {1});
+    const auto backup = sites.a.backup();
+    sites.a.put("file", pattern(2, 50'000));
+    sites.catch_up(sites.b);
+    sites.a.empty_trash();
+    sites.a.restore(backup);
+    CHECK(sites.a.has("file", pattern(2, 50'000)));
+    sites.split();
+    sites.b.put("file", pattern(3, 50'000));
+    CHECK(sites.reunite(mirror::Reunion::lost).find("made /early") != std::string::npos);
+    REQUIRE(sites.a.command("rejoin", {{"resync", true}, {"anyway", true}}).is_ok());
+    sites.catch_up(sites.a);
+    CHECK(sites.a.has("file", pattern(3, 50'000)));
+}
+
+TEST_CASE("mirror: a full primary frees the snapshot of a stalled mirror") {
+    SitePair sites;
+    MirroredSite& a = sites.a;
+    for (uint64_t i = 0; i < 16; ++i) a.put("old", pattern(i, 1 << 20), i << 20);
+    sites.catch_up(sites.b);
+    REQUIRE(a.user.unlink(kRootInode, "old").is_ok());
+    a.cluster.run_for(10 * kMinute + 10 * kSecond);
+    REQUIRE(a.state().snapshot_count() == 1);
+    a.cluster.fill_chunkds();
+    const auto filler = a.user.create("filler");
+    for (uint64_t at = 0; a.user.write(filler->handle, at, Bytes(1 << 20, 1)).is_ok() &&
+                          a.user.fsync(filler->handle).is_ok();)
+        at += 1 << 20;
+    REQUIRE(a.soon([&] { return a.state().snapshot_count() == 0; }));
+    ignore(a.user.close(filler->handle), "its last write has failed");
+    a.cluster.empty_disks();
+    REQUIRE(a.user.unlink(kRootInode, "filler").is_ok());
+    sites.catch_up(sites.b);
+    CHECK(sites.b.user.names() == std::set<std::string>{"file"});
+    CHECK(sites.b.has("file", pattern(1, 50'000)));
+}
+
+TEST_CASE("mirror: a merge never shows a torn file, and a rejoin requires it") {
+    SitePair sites;
+    MirroredSite &a = sites.a, &b = sites.b;
+    a.put("file", pattern(2, 9'000));
+    a.put("file", pattern(3, 9'000), 100'000);
+    const Bytes old = *b.get("file"), merged = *a.get("file");
+    sites.split();
+    CHECK(a.command("rejoin").error_text().find("--anyway") != std::string::npos);
+    sites.between_requests = [&] { REQUIRE((b.has("file", old) || b.has("file", merged))); };
+    CHECK(sites.reunite(mirror::Reunion::apply).starts_with("taken    changed /file"));
+    CHECK(b.has("file", merged));
+    CHECK(a.command("rejoin").is_ok());
+    b.check_tables();
+}
+
+TEST_CASE("mirror: a merge replaces a huge file in steps of 4 GiB or more, and resumes") {
+    constexpr uint64_t kPieces = 170;
+    SitePair sites;
+    const auto write_pieces = [&](uint8_t value) {
+        const HandleId file = sites.a.user.create("file")->handle;
+        for (uint64_t i = 0; i < kPieces; ++i)
+            REQUIRE(sites.a.user.write(file, i * kChunkSize, {value}).is_ok());
+        REQUIRE(sites.a.user.close(file).is_ok());
+    };
+    write_pieces(1);
+    sites.catch_up(sites.b);
+    write_pieces(2);
+    sites.split();
+    const InodeId ino = sites.b.user.lookup("file")->ino;
+    bool took_steps = false;
+    sites.between_requests = [&] {
+        REQUIRE(sites.b.state().chunk_at(ino, 63));
+        if (!sites.b.state().chunk_at(ino, kPieces - 1) && !std::exchange(took_steps, true))
+            sites.b.order({"POST", "/synceronly", {{"enable", true}}});
+    };
+    const auto stop = [](const std::string&) { return false; };
+    REQUIRE(!mirror::reunite(sites.line, mirror::Reunion::apply, stop).is_ok());
+    REQUIRE(!sites.b.state().chunk_at(ino, kPieces - 1));
+    sites.b.order({"POST", "/synceronly", {{"enable", false}}});
+    sites.between_requests = {};
+    CHECK(sites.reunite(mirror::Reunion::apply).starts_with("taken    changed /file"));
+    for (uint64_t i = 0; i < kPieces; ++i)
+        CHECK(*sites.b.get("file", i * kChunkSize, 1) == Bytes{2});
+    sites.b.check_tables();
+}
+
+TEST_CASE("mirror: a merge keeps a write that arrives while the file is copied") {
+    SitePair sites;
+    MirroredSite& b = sites.b;
+    sites.a.put("file", pattern(2, 50'000));
+    sites.split();
+    const ChunkId last = b.state().last_chunk();
+    const HandleId file = b.user.open(b.user.lookup("file")->ino)->handle;
+    bool has_written = false;
+    sites.between_requests = [&] {
+        if (b.state().last_chunk() != last && !std::exchange(has_written, true))
+            REQUIRE(b.user.write(file, 0, pattern(3, 50'000)).is_ok());
+    };
+    CHECK(sites.reunite(mirror::Reunion::apply).starts_with("CONFLICT changed /file"));
+    CHECK(b.has("file", pattern(3, 50'000)));
+}
+
+TEST_CASE("mirror: a removed directory does not take the secondary's snapshots along") {
+    SitePair sites;
+    REQUIRE(sites.a.user.mkdir(kRootInode, "project").is_ok());
+    sites.catch_up(sites.b);
+    sites.b.snapshot("POST", "monday", "/project");
+    REQUIRE(sites.a.user.rmdir(kRootInode, "project").is_ok());
+    sites.await_trouble("snapshot 'monday'");
+    sites.b.snapshot("DELETE", "monday", "/project");
+    sites.catch_up(sites.b);
+    CHECK(sites.b.user.lookup("project").code() == Errc::noent);
+}
+
+TEST_CASE("mirror: a new leader does not wait for the session of a killed daemon") {
+    snapshot_after_daemon_died();
+}
+
+#if LUMEO_PLANTED_BUGS
+TEST_CASE("mirror: waiting for a killed daemon is caught" * doctest::should_fail()) {
+    const std::shared_ptr<void> until_the_end(nullptr, [](void*) { set_planted_bug(nullptr); });
+    set_planted_bug("mirror.awaits_dead_daemon");
+    snapshot_after_daemon_died();
+}
+#endif
+
+}  // namespace lumeofs::client_test
