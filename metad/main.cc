@@ -14,6 +14,7 @@
 #include "common/rpc/nng_transport.h"
 #include "metad/config.h"
 #include "metad/namespace/sqlite/db.h"
+#include "metad/replica.h"
 #include "metad/server.h"
 
 using namespace lumeofs;
@@ -21,6 +22,7 @@ using namespace lumeofs;
 namespace {
 
 constexpr Nanos kLookForRoomEvery = 2 * kSecond;
+constexpr Nanos kBackupPatience = 2 * kSecond;
 
 // With the server or without, as `start` says. Waits as long as the disk has no room for one.
 Status start_with_room(const std::function<Status()>& start) {
@@ -32,6 +34,32 @@ Status start_with_room(const std::function<Status()>& start) {
         status = start();
     }
     return status;
+}
+
+// A backup directory may hang, and a clean stop would wait for it. `then` hears whether it does.
+void await_backups(Loop& loop,
+                   metad::MetadServer& server,
+                   Nanos until,
+                   const std::function<void(bool hangs)>& then) {
+    bool writes = false;
+    for (uint32_t group = 0; group <= kLastGroup; ++group)
+        writes |= server.replica(group) && server.replica(group)->writes_backup();
+    if (!writes || loop.now() >= until) return then(writes);
+    loop.after(kRaftTick, [=, &loop, &server] { await_backups(loop, server, until, then); });
+}
+
+// Without a clean stop the metad recovers as after a crash, which loses nothing.
+void stop_server(RealLoop& loop, metad::MetadServer& server, const std::function<int()>& end) {
+    server.step_aside([=, &loop, &server] {
+        await_backups(loop, server, loop.now() + kBackupPatience, [=, &loop, &server](bool hangs) {
+            if (hangs) {
+                LFS_LOG(warn, "the backup directory does not respond: exiting without waiting");
+                std::_Exit(end());
+            }
+            server.stop();
+            loop.stop();
+        });
+    });
 }
 
 }  // namespace
@@ -93,12 +121,7 @@ int main(int argc, char** argv) {
             program.config().node_id.value,
             program.config().listen_address());
     StateTeller teller(loop, [&] { return server->state_line(); });
-    const auto stop = [&] {
-        server->step_aside([&] {
-            server->stop();
-            loop.stop();
-        });
-    };
+    const auto stop = [&] { stop_server(loop, *server, [&] { return program.end(argv); }); };
     program.run(loop, stop, [&](const auto& config) { server->set_exports(config.exports); });
     server.reset();
     return failure.is_ok() ? program.end(argv) : end(failure);

@@ -119,10 +119,9 @@ Status MetadServer::check_key() const {
 Status MetadServer::check_restore() const {
     LFS_ASSIGN(const bool is_mixed, env_.fs.exists(config_.data_dir + "/restoring"));
     if (!is_mixed) return ok_status();
-    return Status(Errc::config,
-                  "a restore into " + config_.data_dir +
-                      " did not finish: run it again. After force-single, first move the contents "
-                      "of its before-restore back");
+    return Status(
+        Errc::config,
+        "a restore into " + config_.data_dir + " did not finish: run the same command again");
 }
 
 // With keys the id of a cluster is that of its key. An emptied metad that knows no others would

@@ -8,6 +8,7 @@
 #include "cli/ops/ops.h"
 #include "cli/process.h"
 #include "common/backup/folder.h"
+#include "common/backup/target.h"
 #include "common/env/daemon.h"
 #include "common/env/posix_file_system.h"
 
@@ -95,12 +96,19 @@ Result<std::pair<std::string, std::string>> open_stream(Call& call) {
     }
 }
 
+Status check_outside(Call& call, const std::string& dir) {
+    return backup::check_target(dir, [&call] {
+        return call.admin().ask_leader({"GET", "/cluster/status"}).json["cluster"]["id"].text();
+    });
+}
+
 Result<backup::Stored> fetch_into(Call& call, const std::string& dir) {
     LFS_ASSIGN(const uint64_t rate, rate_of(call["rate"].text()));
     const Nanos keep = parse_time(call["keep"].text()).value_or(0);
     if (!call["keep"].is_null() && keep <= 0)
         return Status(Errc::inval, "--keep must be a time such as 30d");
     PosixFileSystem fs;
+    LFS_TRY(check_outside(call, dir));
     LFS_TRY(fs.make_dirs(dir));
     LFS_ASSIGN(const auto stream, open_stream(call));
     backup::NewFile file(fs, dir);
@@ -207,6 +215,14 @@ int fetch_backup(Call& call) {
     }
     const auto stored = fetch_into(call, dir);
     if (!stored) return backup_failed(call, stored.status());
+    const Json all =
+        call["volume"].is_null() ? call.admin().ask_leader({"GET", "/volumes"}, 0).json : Json();
+    for (const Json& volume : all["items"].items()) {
+        if (volume["group"].number() != 0)
+            fmt::print(stderr,
+                       "lumeofs: not included: the volume {0}; repeat with --volume {0}\n",
+                       volume["name"].text());
+    }
     return call.tell({200, stored_json(*stored)},
                      [](const Json& one) { return one["file"].text() + "\n"; });
 }
@@ -217,11 +233,22 @@ int schedule_backups(Call& call) {
         call.request("PUT /backup/schedule to daily keep keep_full log log_every");
     const ApiAnswer now = call.ask("GET /backup");
     if (order.arguments.keys().empty() || !now.is_ok()) return call.tell(now, schedule_text);
+    if (const std::string dir = call["to"].text(); dir.starts_with('/')) {
+        if (const Status outside = check_outside(call, dir); !outside.is_ok())
+            return backup_failed(call, outside);
+    }
     // The folder stays unless another is given.
     Json arguments = {{"to", now.json["schedule"]["to"]}};
     return call.tell(
         call.ask({order.method, order.path, arguments.merge(order.arguments), order.caller}),
         schedule_text);
+}
+
+int check_backup_target(Call& call) {
+    const std::string dir = absolute_path(call["to"].is_null() ? "." : call["to"].text());
+    if (const Status outside = check_outside(call, dir); !outside.is_ok())
+        return backup_failed(call, outside);
+    return call.tell({200, {{"message", dir + " is outside this cluster"}}}, message_text);
 }
 
 // For people the logs between two full backups are one line.

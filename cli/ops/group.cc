@@ -69,7 +69,7 @@ int compact_log(Call& call) {
 }
 
 int recover_group(Call& call) {
-    return call.tell(call.ask_node(named_metad(call), call.request("POST /raft/recover")),
+    return call.tell(call.ask_node(named_metad(call), call.request("POST /raft/recover lost")),
                      message_text);
 }
 

@@ -34,7 +34,7 @@ Run show_sums, show_policy, set_policy, remove_policy, list_quotas, set_quota, r
     restore_trash, purge_trash;
 // backups.cc: copies of the metadata
 Run show_backups, fetch_backup, schedule_backups, list_backups, show_backup, restore_backup,
-    extract_backup, list_newer, free_unknown;
+    extract_backup, list_newer, free_unknown, check_backup_target;
 // write_fence.cc: no client writes
 Run show_write_fence, set_write_fence, lift_write_fence;
 // volumes.cc: the volumes, and their metads

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Handlers: attributes and extended attributes, the flags of chattr(1), and statfs.
 #include <linux/fs.h>
+#include "client/mount.h"
 #include "common/admin/figures.h"
+#include "common/base/cluster_id.h"
 #include "fuse/callers.h"
 #include "fuse/ops/ops.h"
 
@@ -194,6 +196,10 @@ void get_xattr(fuse_req_t req, fuse_ino_t ino, const char* name, size_t size) {
             return s.vfs().sync_all(r->caller(), [=](const Status& status) {
                 status.is_ok() ? sized_answer(size)(*r, {}) : r->error(status);
             });
+        }
+        if (name == kClusterAttribute) {
+            const std::string id = cluster_id_text(s.vfs().parts().meta().hello());
+            return sized_answer(size)(*r, Bytes(id.begin(), id.end()));
         }
         if (name == kOptionsAttribute) {
             const std::string lines = options_in_force(s.options());

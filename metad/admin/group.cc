@@ -73,6 +73,29 @@ void order_group(Here& here, const GroupOrder& order, const ApiDone& done, int t
 }
 
 // Whether this replica is the best that is left of its volume; `answers` are those of all metads.
+// A restore forgets the learners of group 0, which may still serve the volume.
+Status check_hosts_are_members(Here& here) {
+    ClusterView& cluster = *here.service.settings().cluster;
+    std::set<NodeId> hosts;
+    for (const auto& member : here.consensus.status().members) hosts.insert(member.node);
+    if (const Volume* volume = cluster.map().find(here.group()))
+        hosts.insert(volume->wanted.begin(), volume->wanted.end());
+    for (const auto& [metad, may_host] : cluster.map().hosts) {
+        if (may_host) hosts.insert(metad);
+    }
+    for (const NodeId metad : hosts) {
+        if (!cluster.address_of(metad).empty() ||
+            cluster.state.has_directive(Directive::retired, metad))
+            continue;
+        return Status(Errc::conflict,
+                      fmt::format("{0} may have a newer replica of this volume, but is no longer a "
+                                  "member: run `lumeofs raft add {0} --learner` first. If it is "
+                                  "permanently lost, add --lost",
+                                  metad_name(metad)));
+    }
+    return {};
+}
+
 // Its own log may be older than a move, and name other members than the volume has.
 // Gives the metads without a replica: an emptied one opens none unless the map wants it there, so
 // the volume would never hear of it.
@@ -244,7 +267,7 @@ void compact_log(Here& here, const ApiRequest&, const ApiDone& done) {
     });
 }
 
-void recover_group(Here& here, const ApiRequest&, const ApiDone& done) {
+void recover_group(Here& here, const ApiRequest& request, const ApiDone& done) {
     const auto recover = [=, &here](const std::vector<NodeId>& without_replica) {
         order_group(here,
                     {GroupOrder::recover, here.self(), without_replica},
@@ -254,6 +277,9 @@ void recover_group(Here& here, const ApiRequest&, const ApiDone& done) {
                     });
     };
     if (here.group() == 0) return recover({});
+    if (const Status known = check_hosts_are_members(here);
+        !known.is_ok() && !request.arguments["lost"].flag())
+        return done(api_error(known));
     const ConsensusStatus cluster = here.service.settings().cluster->consensus.status();
     std::vector<std::string> addresses;
     for (const auto& member : cluster.members) addresses.push_back(member.address);

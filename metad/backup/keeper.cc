@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/backup/keeper.h"
 
+#include "common/backup/target.h"
+#include "common/base/cluster_id.h"
 #include "common/base/log.h"
 #include "common/base/words.h"
+#include "metad/namespace/restore_words.h"
 
 namespace lumeofs::backup {
 namespace {
@@ -54,8 +57,10 @@ void Keeper::tick() {
 
 void Keeper::read_schedule() {
     metad::StateMachine& state = metad_.state;
-    is_outdated_ = state.has_directive(wire::DirectiveKind::outdated, {}) ||
-                   state.has_directive(wire::DirectiveKind::adoption, {});
+    is_outdated_ =
+        state.has_directive(wire::DirectiveKind::outdated, {}) ||
+        state.has_directive(wire::DirectiveKind::adoption, {}) ||
+        std::ranges::count(state.directives(), metad::kLocating, &metad::DirectiveRow::word) != 0;
     const auto before = std::exchange(schedule_, schedule_in(metad_.cluster.directives()));
     if (schedule_ && metad_.group != 0) schedule_->to += fmt::format("/group-{}", metad_.group);
     const bool is_same = (before ? before->since : 0) == (schedule_ ? schedule_->since : 0);
@@ -94,7 +99,9 @@ void Keeper::note_scheduled(const Stored& file) {
 
 void Keeper::look_into_folder() {
     const auto files = std::make_shared<std::vector<Stored>>();
-    const auto list = [&fs = fs_, dir = schedule_->to, files]() -> Status {
+    const auto cluster = [row = metad_.state.cluster()] { return cluster_id_text(row); };
+    const auto list = [&fs = fs_, dir = schedule_->to, cluster, files]() -> Status {
+        LFS_TRY(check_target(dir, cluster));
         LFS_TRY(fs.make_dirs(dir));
         LFS_ASSIGN(*files, list_folder(fs, dir));
         return {};
@@ -122,8 +129,15 @@ Status Keeper::write_to(const std::string& dir) {
     return {};
 }
 
+// The target is checked each time: the cluster may have been mounted there since.
 void Keeper::begin(Job job) {
     job_ = std::move(job);
+    const auto cluster = [row = metad_.state.cluster()] { return cluster_id_text(row); };
+    aside([dir = job_->dir, cluster] { return check_target(dir, cluster); },
+          [this](const Status& status) { status.is_ok() ? open_source() : end(status); });
+}
+
+void Keeper::open_source() {
     job_->file = std::make_shared<NewFile>(fs_, job_->dir);
     auto made = [this, alive = std::weak_ptr(alive_)](Result<std::shared_ptr<Source>> source) {
         if (alive.expired()) return;

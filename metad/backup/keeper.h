@@ -56,6 +56,7 @@ private:
     void note_scheduled(const Stored& file);
     void look_into_folder();
     void begin(Job job);
+    void open_source();
     void write_piece();
     void finish();
     void end(const Status& status);

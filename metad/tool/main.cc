@@ -6,10 +6,12 @@
 #include <fstream>
 
 #include "common/auth/key_file.h"
+#include "common/base/cluster_id.h"
 #include "common/base/words.h"
 #include "common/config/addresses.h"
 #include "common/env/daemon.h"
 #include "common/env/posix_file_system.h"
+#include "common/wire/mirror.h"
 #include "metad/config.h"
 #include "metad/tool/refound.h"
 #include "metad/tool/trees.h"
@@ -26,7 +28,7 @@ constexpr const char* kUsage = R"(usage: lumeofs-metad-tool COMMAND …
   dump SOURCE [--path PATH]         list inode, mode, owner, group, size, mtime and path
   extract SOURCE --path PATH --to DIR --metads HOST,… [--key FILE]
                                     copy a file or directory tree to DIR
-  restore BACKUP --config FILE…     restore to the first server and set the others aside
+  restore SOURCE --config FILE…     restore to the first server and set the others aside
           [--lost]                  confirm that unreachable metadata servers are lost
   set-aside DATA_DIR                move the metadata to DATA_DIR/before-restore
           [--group N]               act on this volume instead of the cluster and `default`
@@ -71,9 +73,10 @@ Result<std::unique_ptr<HeldDataDir>> hold_used(const std::string& dir) {
     return HeldDataDir::take(fs, dir);
 }
 
-Result<Image> open_source(const Given& given) {
+Result<Image> open_source(const Given& given, std::string scratch = "") {
     const char* temporary = std::getenv("TMPDIR");
-    const auto scratch = fmt::format("{}/lumeofs-metadata-", temporary ? temporary : "/var/tmp");
+    if (scratch.empty())
+        scratch = fmt::format("{}/lumeofs-metadata-", temporary ? temporary : "/var/tmp");
     if (!fs.list(given.source + "/raft"))
         return image_of_backup(fs, given.source, given.until, scratch);
     if (given.until) return Status(Errc::inval, "--until is for backups, not for a data_dir");
@@ -92,6 +95,13 @@ void describe(const Image& image) {
                count_text(totals.inodes, "inode"),
                size_text(totals.bytes),
                count_text(totals.chunks, "chunk"));
+}
+
+void tell_of_mirror(const Image& image) {
+    if (image.state->mirror().role != wire::MirrorRole::serving) return;
+    fmt::print(
+        "this volume is mirrored, and the other site may have newer data: it starts read-only. See "
+        "`lumeofs mirror status` and MIRROR.md before `lumeofs synceronly off`\n");
 }
 
 void tell_aside(const std::string& aside) {
@@ -136,8 +146,7 @@ Status extract(const Given& given) {
     LFS_ASSIGN(Image image, open_source(given));
     AdminClient admin(metads, key);
     // The ids of chunks repeat from cluster to cluster.
-    const ClusterRow own = image.state->cluster();
-    const std::string id = fmt::format("{:016x}{:016x}", own.cluster_id_high, own.cluster_id_low);
+    const std::string id = cluster_id_text(image.state->cluster());
     const ApiAnswer asked = admin.ask_leader({"GET", "/cluster/status"});
     if (!asked.is_ok()) return Status(Errc::unavailable, asked.error_text());
     if (asked.json["cluster"]["id"].text() != id)
@@ -160,7 +169,7 @@ Status check_key_fits(const MetadConfig& config, const Image& image) {
 
 void tell_next(const std::string& name, const char* others) {
     fmt::print(
-        "next: start {}. That cannot be undone: changes newer than this state are discarded.\n"
+        "next: start {}. Changes newer than this state are discarded.\n"
         "{}\n"
         "`lumeofs status` shows when the cluster is ready, and lists files whose data is lost or "
         "newer.\n",
@@ -205,7 +214,7 @@ Status restore_volume(Image image, const std::vector<std::unique_ptr<HeldDataDir
     fmt::print(
         "restored the volume of group {0}\n"
         "next: on each other metad that has it, run lumeofs-metad-tool set-aside DATA_DIR --group "
-        "{0}. Then start them all. That cannot be undone.\n",
+        "{0}. Then start them all.\n",
         group);
     return {};
 }
@@ -229,7 +238,9 @@ Status restore(const Given& given) {
         if (peer.node != config.node_id) others.push_back({peer.node, {}, peer.address});
     }
     LFS_TRY(check_stopped(others, given.lost));
-    LFS_ASSIGN(Image image, image_of_backup(fs, given.source, given.until, held[0]->scratch()));
+    LFS_ASSIGN(Image image, open_source(given, held[0]->scratch()));
+    image.others.clear();
+    tell_of_mirror(image);
     image.member = {config.node_id, {}, config.listen_address()};
     if (image.state->group() != 0) {
         if (!config.auth.key_file.empty()) LFS_TRY(check_key_fits(config, image));
@@ -296,6 +307,7 @@ Status force_single(const Given& given) {
     char typed[64] = "";
     if (!std::fgets(typed, sizeof typed, stdin) || !std::string_view(typed).starts_with(kConsent))
         return Status(Errc::canceled, "nothing has changed");
+    tell_of_mirror(image);
     image.lost = std::exchange(image.others, {});
     LFS_ASSIGN(const std::string aside, held->refound(std::move(image), {}));
     tell_aside(aside);

@@ -18,6 +18,9 @@
 namespace lumeofs::metad::tool {
 namespace {
 
+// Follows the folder's name in the mark once all the old metadata is there.
+constexpr std::string_view kMovedOut = " complete";
+
 raft::Uuid new_uuid() { return {system_random(), system_random() | 1}; }
 
 Status order_adoption(Image& image, const Credentials& keys) {
@@ -135,6 +138,7 @@ Result<std::unique_ptr<HeldDataDir>> HeldDataDir::take(FileSystem& fs, const std
         std::error_code ignored;
         if (name.starts_with("scratch-")) std::filesystem::remove_all(dir + "/" + name, ignored);
     }
+    LFS_TRY(held->undo_exchange());
     return held;
 }
 
@@ -170,10 +174,48 @@ Result<std::string> HeldDataDir::refound(Image image, const Credentials& keys) {
     return exchange(image.scratch->dir());
 }
 
+// The folder `raft` stays, with the lock in it.
+Status HeldDataDir::move(const std::string& from, const std::string& to) {
+    LFS_ASSIGN(std::vector<std::string> names, fs_.list(from + "/raft"));
+    std::erase(names, "lock");
+    for (std::string& name : names) name.insert(0, "raft/");
+    names.insert(names.end(), {"state", "audit.log"});
+    for (const std::string& name : names) {
+        const Status moved = fs_.rename(from + "/" + name, to + "/" + name);
+        if (moved.code() != Errc::noent) LFS_TRY(moved);
+    }
+    for (const std::string& dir : {to + "/raft", to, from + "/raft", from})
+        LFS_TRY(fs_.sync_dir(dir));
+    return {};
+}
+
+// It may be interrupted and repeated. An empty mark stays: there is nothing to put back.
+Status HeldDataDir::undo_exchange() {
+    const std::string mark = dir_ + "/restoring";
+    const Result<Bytes> bytes = read_file(fs_, mark, kMaxPathBytes);
+    if (bytes.code() == Errc::noent) return {};
+    LFS_TRY(bytes);
+    const std::string text(as_text(*bytes)), name = text.substr(0, text.find(' '));
+    if (!name.starts_with("before-restore") || name.find('/') != std::string::npos) return {};
+    const std::string aside = dir_ + "/" + name;
+    if (!fs_.list(aside + "/raft")) return {};
+    if (text.ends_with(kMovedOut)) {
+        LFS_ASSIGN(const auto unfinished, Scratch::make(scratch()));
+        LFS_TRY(fs_.make_dirs(unfinished->dir() + "/raft"));
+        LFS_TRY(move(dir_, unfinished->dir()));
+        LFS_TRY(replace_file(fs_, mark, as_view(name)));
+    }
+    LFS_TRY(move(aside, dir_));
+    LFS_TRY(fs_.remove(mark));
+    LFS_TRY(fs_.sync_dir(dir_));
+    for (const std::string& empty : {aside + "/raft", aside}) rmdir(empty.c_str());
+    fmt::print(stderr, "an interrupted command was undone: {} has its previous metadata\n", dir_);
+    return {};
+}
+
 Result<std::string> HeldDataDir::exchange(const std::string& fresh) {
     const std::string mark = dir_ + "/restoring";
-    LFS_TRY(fs_.open(mark, {.create = true}));
-    LFS_TRY(fs_.sync_dir(dir_));
+    LFS_ASSIGN(const bool is_mixed, fs_.exists(mark));
     LFS_ASSIGN(const std::vector<std::string> of_raft, fs_.list(dir_ + "/raft"));
     LFS_ASSIGN(const bool has_state, fs_.exists(dir_ + "/state"));
     std::string aside;
@@ -183,21 +225,10 @@ Result<std::string> HeldDataDir::exchange(const std::string& fresh) {
             aside = fmt::format("{}/before-restore-{}", dir_, number);
         LFS_TRY(fs_.make_dirs(aside + "/raft"));
     }
-    // The folder `raft` stays, with the lock in it.
-    const auto move = [this](const std::string& from, const std::string& to) -> Status {
-        LFS_ASSIGN(std::vector<std::string> names, fs_.list(from + "/raft"));
-        std::erase(names, "lock");
-        for (std::string& name : names) name.insert(0, "raft/");
-        names.insert(names.end(), {"state", "audit.log"});
-        for (const std::string& name : names) {
-            const Status moved = fs_.rename(from + "/" + name, to + "/" + name);
-            if (moved.code() != Errc::noent) LFS_TRY(moved);
-        }
-        for (const std::string& dir : {to + "/raft", to, from + "/raft", from})
-            LFS_TRY(fs_.sync_dir(dir));
-        return {};
-    };
+    const std::string name = aside.empty() || is_mixed ? "" : aside.substr(dir_.size() + 1);
+    LFS_TRY(replace_file(fs_, mark, as_view(name)));
     if (!aside.empty()) LFS_TRY(move(dir_, aside));
+    LFS_TRY(replace_file(fs_, mark, as_view(name + std::string(kMovedOut))));
     if (!fresh.empty()) LFS_TRY(move(fresh, dir_));
     LFS_TRY(fs_.remove(mark));
     LFS_TRY(fs_.sync_dir(dir_));

@@ -8,6 +8,7 @@
 //
 // Crash argument. All is made, and synced, beside the old log and state. While the two are
 // exchanged data_dir/restoring is there, and no metad starts. The old ones are only renamed.
+// The mark names their folder, so that the next run of the tool can put them back.
 // Blocking; single-thread: main.
 #pragma once
 
@@ -32,6 +33,8 @@ public:
 private:
     HeldDataDir(FileSystem& fs, std::string dir) : fs_(fs), dir_(std::move(dir)) {}
     Result<std::string> exchange(const std::string& fresh);
+    Status move(const std::string& from, const std::string& to);
+    Status undo_exchange();
 
     FileSystem& fs_;
     const std::string dir_;

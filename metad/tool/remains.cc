@@ -2,6 +2,7 @@
 #include "metad/tool/remains.h"
 
 #include "common/base/words.h"
+#include "common/wire/empty_writes.h"
 
 namespace lumeofs::metad::tool {
 namespace {
@@ -9,6 +10,12 @@ namespace {
 constexpr uint64_t kReadAtOnce = 1u << 20;
 
 ApiRequest about(ChunkId id) { return {"GET", "/backup/remains/" + id.to_string()}; }
+
+WriteName write_name_of(const Json& name) {
+    return {Epoch{name["epoch"].number()},
+            Incarnation{name["incarnation"].number()},
+            name["sequence"].number()};
+}
 
 }  // namespace
 
@@ -102,14 +109,18 @@ Result<bool> Remains::read(ChunkId chunk, uint64_t length, const Sink& sink) {
     }
     if (row->reached.sequence == 0) return false;
     Status status;
-    for (const Copy& copy : copies_of(chunk)) {
+    const std::vector<Copy> copies = copies_of(chunk);
+    EmptyWrites repairs;
+    for (const Copy& copy : copies)
+        repairs.add(write_name_of(copy.said["empty_write"]), write_name_of(copy.said["same_as"]));
+    for (const Copy& copy : copies) {
         if (copy.last < row->reached) break;
         const Epoch cut{copy.said["shrink_epoch"].number()};
         status = fetch(copy, chunk, length_after(cut), 0, sink);
         // A restore cuts each chunk to the length that it should have.
         const bool is_cut =
             cut > row->epoch && copy.said["length_bytes"].number() < length_after(cut);
-        if (status.is_ok()) return copy.last > row->reached || is_cut;
+        if (status.is_ok()) return repairs.last_change(copy.last) > row->reached || is_cut;
         if (status.code() != Errc::nodata) break;
     }
     return status.is_ok() ? is_gone(chunk) : status;

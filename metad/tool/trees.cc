@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <cstring>
+#include <deque>
 #include <sstream>
 
 #include "common/base/words.h"
@@ -48,32 +49,75 @@ Result<std::pair<Attr, std::string>> find_top(StateMachine& state, const std::st
     return std::pair(*attr, plain);
 }
 
-Status each_entry(StateMachine& state,
-                  const Attr& dir,
-                  const std::string& path,
-                  const std::function<Status(const Attr&, const std::string& name)>& visit) {
-    if (path.size() > kMaxPathBytes) return Status(Errc::nametoolong, "too deep: " + shown(path));
+std::string last_name(const std::string& path) {
+    return path.empty() ? "root" : path.substr(path.rfind('/') + 1);
+}
+
+struct OpenDirectory {
+    Attr attr;
+    size_t path_length = 0;
+    std::deque<std::pair<std::string, Attr>> entries = {};
+    uint64_t cookie = 0;
+    bool at_end = false;
+};
+
+Status read_more(StateMachine& state, OpenDirectory& dir, const std::string& path) {
     wire::ReadDirT next;
-    next.ino = dir.ino;
+    next.ino = dir.attr.ino;
+    next.cookie = dir.cookie;
     next.max_bytes = 64 * 1024;
     next.plus = true;
-    for (bool at_end = false; !at_end;) {
-        LFS_ASSIGN(const wire::MetaReplyT page, ask(state, next));
-        for (const auto& entry : page.entries) {
-            const std::string& name = entry->name;
-            if (!entry->attr || name.empty() || name == "." || name == ".." ||
-                name.find_first_of(std::string("/\0", 2)) != std::string::npos) {
-                return Status(Errc::corrupt, shown(path) + " has an invalid entry");
-            }
-            LFS_TRY(visit(*entry->attr, name));
-            next.cookie = entry->cookie;
+    LFS_ASSIGN(const wire::MetaReplyT page, ask(state, next));
+    for (const auto& entry : page.entries) {
+        const std::string& name = entry->name;
+        if (!entry->attr || name.empty() || name == "." || name == ".." ||
+            name.find_first_of(std::string("/\0", 2)) != std::string::npos) {
+            return Status(Errc::corrupt, shown(path) + " has an invalid entry");
         }
-        at_end = page.at_end;
+        dir.entries.emplace_back(name, *entry->attr);
+        dir.cookie = entry->cookie;
+    }
+    dir.at_end = page.at_end;
+    return {};
+}
+
+using Visit = std::function<Status(const Attr&, const std::string& path)>;
+
+// Depth first and without recursion, as a tree may be of any depth. `leave` ends each directory.
+Status walk_tree(StateMachine& state,
+                 const Attr& top,
+                 std::string path,
+                 const Visit& visit,
+                 const Visit& leave) {
+    std::vector<OpenDirectory> open;
+    std::set<uint64_t> ancestors;
+    const auto enter = [&](const Attr& attr) {
+        if (S_ISDIR(attr.mode) && !ancestors.insert(attr.ino).second)
+            return Status(Errc::corrupt, shown(path) + " contains itself");
+        if (S_ISDIR(attr.mode)) open.push_back({attr, path.size()});
+        return visit(attr, path);
+    };
+    LFS_TRY(enter(top));
+    while (!open.empty()) {
+        OpenDirectory& dir = open.back();
+        path.resize(dir.path_length);
+        if (!dir.entries.empty()) {
+            const auto [name, attr] = std::move(dir.entries.front());
+            dir.entries.pop_front();
+            path += "/" + name;
+            LFS_TRY(enter(attr));
+        } else if (!dir.at_end) {
+            LFS_TRY(read_more(state, dir, path));
+        } else {
+            if (leave) LFS_TRY(leave(dir.attr, path));
+            ancestors.erase(dir.attr.ino);
+            open.pop_back();
+        }
     }
     return {};
 }
 
-Status dump(StateMachine& state, const Attr& attr, const std::string& path) {
+Status dump(const Attr& attr, const std::string& path) {
     fmt::print("{} {:06o} {} {} {} {} {}\n",
                attr.ino,
                attr.mode,
@@ -82,24 +126,22 @@ Status dump(StateMachine& state, const Attr& attr, const std::string& path) {
                attr.size,
                date_text(FileTime(attr.mtime).ns()),
                shown(path));
-    if (!S_ISDIR(attr.mode)) return {};
-    return each_entry(state, attr, path, [&](const Attr& entry, const std::string& name) {
-        return dump(state, entry, path + "/" + name);
-    });
+    return {};
 }
 
 Status checked(int result, const std::string& path) {
     if (result == 0) return {};
-    return Status(Errc::io, fmt::format("cannot create {}: {}", shown(path), std::strerror(errno)));
+    return Status(Errc::io,
+                  fmt::format("cannot extract {}: {}", shown(path), std::strerror(errno)));
 }
 
 // A directory is its maker's alone until all that is in it is done.
+// The working directory follows the walk, so that no path is too long for the kernel.
 struct Extraction {
-    static constexpr int kDeepest = 500;  // the stack bears three times as many
-    static constexpr size_t kLongestDirectory = kMaxPathBytes - 258;  // any name fits below
-
     StateMachine& state;
     Remains& remains;
+    const int target;       // the target directory
+    const std::string top;  // path in the image
     PosixFileSystem fs = {};
     std::map<uint64_t, std::string> linked = {};
     uint64_t files = 0, newer = 0, gone = 0;
@@ -131,7 +173,7 @@ struct Extraction {
     }
 
     Status make_file(const Attr& attr, const std::string& path, const std::string& to) {
-        LFS_TRY(checked(mknod(to.c_str(), S_IFREG | 0600, 0), to));
+        LFS_TRY(checked(mknod(to.c_str(), S_IFREG | 0600, 0), path));
         LFS_ASSIGN(const auto out, fs.open(to, {}));
         const Result<bool> is_newer = fill(attr, *out);
         if (!is_newer) LFS_TRY(fs.remove(to));
@@ -140,7 +182,8 @@ struct Extraction {
     }
 
     // Owners and attributes as far as this user may set them.
-    Status set_attributes(const Attr& attr, const std::string& to) {
+    Status set_attributes(const Attr& attr, const std::string& path) {
+        const std::string to = last_name(path);
         const bool is_owned = lchown(to.c_str(), attr.uid, attr.gid) == 0;
         wire::ListXattrT list;
         list.ino = attr.ino;
@@ -152,30 +195,42 @@ struct Extraction {
             const auto value = ask(state, get);
             if (!value ||
                 lsetxattr(to.c_str(), get.name.c_str(), value->data.data(), value->data.size(), 0))
-                fmt::print("without its attribute {}: {}\n", shown(get.name), shown(to));
+                fmt::print("without its attribute {}: {}\n", shown(get.name), shown(path));
         }
         if (!S_ISLNK(attr.mode))
-            LFS_TRY(checked(chmod(to.c_str(), attr.mode & (is_owned ? 07777 : 01777)), to));
+            LFS_TRY(checked(chmod(to.c_str(), attr.mode & (is_owned ? 07777 : 01777)), path));
         const FileTime read(attr.atime), written(attr.mtime);
         const timespec times[] = {{read.seconds(), read.nanoseconds()},
                                   {written.seconds(), written.nanoseconds()}};
-        return checked(utimensat(AT_FDCWD, to.c_str(), times, AT_SYMLINK_NOFOLLOW), to);
+        return checked(utimensat(AT_FDCWD, to.c_str(), times, AT_SYMLINK_NOFOLLOW), path);
     }
 
-    Status make(const Attr& attr, const std::string& path, const std::string& to) {
+    int link_to(const std::string& first, const std::string& to) const {
+        std::istringstream names(last_name(top) + first.substr(top.size()));
+        std::string name;
+        int dir = dup(target);
+        while (std::getline(names, name, '/') && !names.eof() && dir >= 0)
+            close(std::exchange(dir, openat(dir, name.c_str(), O_PATH | O_NOFOLLOW | O_CLOEXEC)));
+        if (dir < 0) return -1;
+        const int result = linkat(dir, name.c_str(), AT_FDCWD, to.c_str(), 0);
+        close(dir);
+        return result;
+    }
+
+    Status leave(const Attr& attr, const std::string& path) {
+        LFS_TRY(checked(path == top ? fchdir(target) : chdir(".."), path));
+        return set_attributes(attr, path);
+    }
+
+    Status make(const Attr& attr, const std::string& path) {
+        const std::string to = last_name(path);
         if (const auto first = linked.find(attr.ino); first != linked.end())
-            return checked(link(first->second.c_str(), to.c_str()), to);
+            return checked(link_to(first->second, to), path);
         if (S_ISDIR(attr.mode)) {
-            if (std::ranges::count(to, '/') > kDeepest || to.size() > kLongestDirectory) {
-                ++gone;
-                fmt::print("skipped, nested too deeply: {}\n", shown(path));
-                return {};
-            }
-            LFS_TRY(checked(mkdir(to.c_str(), 0700), to));
-            LFS_TRY(each_entry(state, attr, path, [&](const Attr& entry, const std::string& name) {
-                return make(entry, path + "/" + name, to + "/" + name);
-            }));
-        } else if (S_ISREG(attr.mode)) {
+            LFS_TRY(checked(mkdir(to.c_str(), 0700), path));
+            return checked(chdir(to.c_str()), path);
+        }
+        if (S_ISREG(attr.mode)) {
             const Status made = make_file(attr, path, to);
             if (made.code() == Errc::nodata) {
                 ++gone;
@@ -187,13 +242,13 @@ struct Extraction {
             wire::ReadLinkT read;
             read.ino = attr.ino;
             LFS_ASSIGN(const wire::MetaReplyT target, ask(state, read));
-            LFS_TRY(checked(symlink(std::string(as_text(target.data)).c_str(), to.c_str()), to));
+            LFS_TRY(checked(symlink(std::string(as_text(target.data)).c_str(), to.c_str()), path));
         } else {
-            LFS_TRY(checked(mknod(to.c_str(), (attr.mode & S_IFMT) | 0600, attr.rdev), to));
+            LFS_TRY(checked(mknod(to.c_str(), (attr.mode & S_IFMT) | 0600, attr.rdev), path));
         }
-        if (!S_ISDIR(attr.mode)) ++files;
-        if (!S_ISDIR(attr.mode) && attr.nlink > 1) linked[attr.ino] = to;
-        return set_attributes(attr, to);
+        ++files;
+        if (attr.nlink > 1) linked[attr.ino] = path;
+        return set_attributes(attr, path);
     }
 };
 
@@ -201,7 +256,7 @@ struct Extraction {
 
 Status dump_tree(Image& image, const std::string& path) {
     LFS_ASSIGN(const auto top, find_top(*image.state, path));
-    return dump(*image.state, top.first, top.second);
+    return walk_tree(*image.state, top.first, top.second, dump, {});
 }
 
 Status extract_tree(Image& image,
@@ -211,10 +266,22 @@ Status extract_tree(Image& image,
     StateMachine& state = *image.state;
     LFS_ASSIGN(const auto top, find_top(state, path));
     const std::string& plain = top.second;
-    Extraction work{state, remains};
-    LFS_TRY(work.fs.make_dirs(dir));
-    const std::string to = dir + (plain.empty() ? "/root" : plain.substr(plain.rfind('/')));
-    LFS_TRY(work.make(top.first, plain, to));
+    LFS_TRY(PosixFileSystem().make_dirs(dir));
+    const std::string to = dir + "/" + last_name(plain);
+    const int home = open(".", O_PATH | O_CLOEXEC), base = open(dir.c_str(), O_PATH | O_CLOEXEC);
+    Extraction work{state, remains, base, plain};
+    Status status = checked(base < 0 ? -1 : fchdir(base), plain);
+    if (status.is_ok()) {
+        status = walk_tree(state,
+                           top.first,
+                           plain,
+                           std::bind_front(&Extraction::make, &work),
+                           std::bind_front(&Extraction::leave, &work));
+    }
+    ignore(checked(fchdir(home), plain), "only a relative $TMPDIR needs it");
+    close(home);
+    close(base);
+    if (!status.is_ok()) return status.with_context(shown(dir));
     fmt::print("{}: {} as of {}; {} written since, {} gone\n",
                shown(to),
                count_text(work.files, "file"),

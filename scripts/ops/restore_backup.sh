@@ -1,5 +1,22 @@
 #!/bin/sh
 # SPDX-License-Identifier: Apache-2.0
-# usage: restore_backup.sh BACKUP [--until WHEN] [--config FILE]
+# usage: restore_backup.sh [--all-volumes] BACKUP [--until WHEN] [--config FILE]
 # Brings the metadata back into the metad of this host. All metads must be stopped.
-exec lumeofs backup restore "$@"
+# Further volumes may be intact, so they are rolled back only with --all-volumes.
+set -eu
+all=false
+[ "${1:-}" != --all-volumes ] || { all=true; shift; }
+lumeofs backup restore "$@"
+dir=$1
+shift
+[ -d "$dir" ] || dir=$(dirname -- "$dir")
+status=0
+for volume in "$dir"/group-*; do
+    [ -d "$volume" ] || continue
+    if $all; then
+        lumeofs backup restore "$volume" "$@" || status=$?
+    else
+        echo "not restored: $volume. If that volume is lost too, restore it before you start the metads"
+    fi
+done
+exit $status

@@ -1,0 +1,18 @@
+// SPDX-License-Identifier: Apache-2.0
+// A cluster's ID as `lumeofs status` shows it, and the attribute in which a mount reports it. Pure.
+#pragma once
+
+#include <fmt/format.h>
+
+#include <string>
+
+namespace lumeofs {
+
+inline constexpr const char* kClusterAttribute = "system.lumeofs.cluster";
+
+// Of a message or row with the two halves.
+inline std::string cluster_id_text(const auto& of) {
+    return fmt::format("{:016x}{:016x}", of.cluster_id_high, of.cluster_id_low);
+}
+
+}  // namespace lumeofs
