@@ -128,6 +128,14 @@ void ReadLeases::recall(SessionId session, InodeId ino, Nanos now) {
     send_(pending);
 }
 
+void ReadLeases::recall_all_but(SessionId session, InodeId ino, Nanos now) {
+    const auto found = inodes_.find(ino);
+    if (found == inodes_.end()) return;
+    for (const auto& [reader, pending] : found->second.readers) {
+        if (reader != session) recall(reader, ino, now);
+    }
+}
+
 void ReadLeases::acknowledge(SessionId session, InodeId ino, uint64_t number) {
     auto it = inodes_.find(ino);
     if (it == inodes_.end()) return;

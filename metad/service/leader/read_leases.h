@@ -59,6 +59,7 @@ public:
     void recall_others(SessionId session, InodeId ino, Nanos now, std::function<void()> done);
     // Of one session, if it has it. Requires: somebody waits for it, or it is a directory.
     void recall(SessionId session, InodeId ino, Nanos now);
+    void recall_all_but(SessionId session, InodeId ino, Nanos now);
     // The recall was obeyed. Other numbers than that of the pending recall are ignored.
     void acknowledge(SessionId session, InodeId ino, uint64_t number);
     // The session has dropped everything, or was fenced and ended.

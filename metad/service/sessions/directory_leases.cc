@@ -8,6 +8,7 @@
 #include "common/base/planted_bug.h"
 #include "common/wire/footprint.h"
 #include "metad/service/sessions/directory_news.h"
+#include "metad/service/sessions/export_guard.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -93,6 +94,26 @@ void DirectoryLeases::find_alone(const LiveSession& session, wire::MetaReplyT* p
         if (leases.only_opener(session.id, ino) && leases.grantable(session.id, ino) &&
             !leases.stranger_may_hold(ino) && !leader_.readers.others_have(session.id, ino))
             page->alone.push_back(ino.value);
+    }
+}
+
+void DirectoryLeases::declare_cached(LiveSession& session) {
+    const Nanos now = leader_.loop.now();
+    std::set<InodeId> cached;
+    ExportGuard guard(leader_, session.id);
+    std::erase_if(session.declared, [&](const wire::OpenRecordT& open) {
+        if (open.lent && guard.may_declare(InodeId{open.ino}, false))
+            cached.insert(InodeId{open.ino});
+        return open.lent;
+    });
+    leader_.readers.keep_only(session.id, cached, now);
+    if (planted_bug("metad.declared_beside_writer")) return;
+    // A rename declares its target directory before it has a lease there, and another session may
+    // be writing it (N1).
+    const LeaseTable& leases = leader_.leases;
+    for (const InodeId ino : cached) {
+        if (!leases.grantable(session.id, ino) && leases.written_by_other(session.id, ino))
+            leader_.readers.recall(session.id, ino, now);
     }
 }
 

@@ -38,6 +38,10 @@ public:
     // After them: adds `alone`.
     void find_alone(const LiveSession& session, wire::MetaReplyT* page) const;
 
+    // For an Attach: the session keeps only the read leases of inodes that its kernel caches.
+    // Removes their records from `session.declared`.
+    void declare_cached(LiveSession& session);
+
     // Marks the operations that lack a lease.
     void check(SessionId session, wire::BatchT* batch) const;
     // The leases of what it has made begin, and those of what it has removed end.

@@ -254,14 +254,7 @@ void SessionService::attach(const std::shared_ptr<RpcPeer>& peer,
     session.peer = peer;
     session.exported = std::move(*exported);
     session.news.wanted = op.directory_news;
-    std::set<InodeId> lent;  // it has dropped the other read leases before it asked
-    ExportGuard guard(leader_, id);
-    std::erase_if(session.declared, [&](const wire::OpenRecordT& open) {
-        if (open.lent && guard.may_declare(InodeId{open.ino}, false))
-            lent.insert(InodeId{open.ino});
-        return open.lent;
-    });
-    leader_.readers.keep_only(id, lent, leader_.loop.now());
+    directories_.declare_cached(session);
     // A lease that was granted in an answer which the client had not got when it sent this is not
     // declared and ends below: a repeat of the request must not be told of it again.
     session.answered.clear();
@@ -336,6 +329,7 @@ std::vector<InodeId> SessionService::declare(LiveSession& session) {
         const bool free = !session.known && !taken(ino);
         if (free && leases.grantable(id, ino)) {
             leases.grant(id, ino, mode);
+            if (mode == Lease::write) leader_.readers.recall_all_but(id, ino, now);  // N1
         } else {
             lost.push_back(ino);
         }
