@@ -47,7 +47,9 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
               chunks_,
               inodes_,
               flusher_,
-              [this](const InodePtr& inode) { files.close_if_unused(inode); }),
+              {[this](const InodePtr& inode) { files.close_if_unused(inode); },
+               [this](const Inode& inode) { salvage.add(inode); },
+               [this](InodeId ino) { return locks.has_any(ino); }}),
       atimes_(loop, meta_, known_names_, inodes_, options_),
       tick_timer_(loop),
       tracker(loop,
@@ -81,11 +83,14 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
              lost_locks,
              options_.clone_min),
       space(known_names_, chunks_, leases_, flusher_, attributes, reader, quotas_, lost_locks),
-      holes(loop_, meta_, chunks_, inodes_, flusher_, attributes) {}
+      holes(loop_, meta_, chunks_, inodes_, flusher_, attributes) {
+    known_names_.log().set_replay_events(replay_events());
+}
 
 MetaEvents Mount::meta_events() {
     MetaEvents on;
     on.before_attach = [this] {
+        remember_paths();
         known_names_.forget_all();  // the new leader counts on it [32]
         directories_.give_all_back();
         leases_.drop_expired();
@@ -94,6 +99,7 @@ MetaEvents Mount::meta_events() {
     on.declare = [this] {
         Declared all{leases_.declare()};
         all.locks_serial = locks.declare(all.opens);
+        all.holds_locks = locks.held_in_outage();
         directories_.declare(&all.opens);
         for (InodeId ino : kernel().lent()) {
             wire::OpenRecordT& record = all.opens.emplace_back();
@@ -104,13 +110,11 @@ MetaEvents Mount::meta_events() {
     };
     on.on_lease_gone = [this](InodeId ino) {
         directories_.on_lost(ino);
-        const InodePtr inode = inodes_.find(ino);
-        pages.on_lease_gone(inode);
+        pages.on_lease_gone(inodes_.find(ino));
         leases_.on_lost(ino);
         pages.tick();
-        if (const InodePtr next = inodes_.find(ino); next && next != inode)
-            next->opens.keeps_locks = locks.has_any(ino);
     };
+    on.on_lapsed = [this] { leases_.on_lapsed(); };
     on.may_change = [this](int32_t pid) { return lost_locks.check(pid); };
     on.on_attached = [this] {
         quotas_.on_attached();
@@ -126,6 +130,7 @@ MetaEvents Mount::meta_events() {
         locks.on_time();
     };
     on.on_session_lost = [this] {
+        remember_paths();
         locks.lose_all();
         for (const auto& [ino, inode] : inodes_.all()) pages.on_lease_gone(inode);
         known_names_.forget_all();
@@ -153,14 +158,49 @@ MetaEvents Mount::meta_events() {
 void Mount::on_log_lost(const std::deque<NameLog::Entry>& entries) {
     known_names_.forget_all();
     directories_.give_all_back();
+    salvage.add(entries);
     for (const NameLog::Entry& entry : entries) {
-        for (const auto& [ino, effect] : entry.touched) {
-            if (entry.must_succeed()) inodes_.untold().note_change(ino, entry.thread);
-            if (effect) inodes_.doubt_attr(ino, true);
-            kernel().take_back(ino, [] {});
-        }
-        if (entry.op.op.AsMake()) leases_.on_lost(InodeId{entry.op.ino});
+        on_change_failed(entry);
+        if (entry.op.op.AsMake()) leases_.abandon(InodeId{entry.op.ino});
     }
+}
+
+void Mount::on_change_failed(const NameLog::Entry& entry) {
+    for (const auto& [ino, effect] : entry.touched) {
+        if (entry.must_succeed()) inodes_.untold().note_change(ino, entry.thread);
+        if (effect) inodes_.doubt_attr(ino, true);
+        kernel().take_back(ino, [] {});
+    }
+}
+
+NameLog::ReplayEvents Mount::replay_events() {
+    NameLog::ReplayEvents on;
+    on.on_stale = [this] {
+        known_names_.forget_all();
+        directories_.give_all_back();
+    };
+    on.on_conflict = [this](const NameLog::Entry& entry) {
+        known_names_.forget_all();
+        on_change_failed(entry);
+    };
+    on.divert = [this](const Caller& owner, const Location& origin, Done<Location> done) {
+        recovery_paths_.prepare(owner, origin, std::move(done));
+    };
+    return on;
+}
+
+// Before the name cache is dropped.
+void Mount::remember_paths() {
+    if (known_names_.cache().entries() == 0) return;
+    std::vector<InodeId> pending;
+    for (const auto& [ino, inode] : inodes_.all()) {
+        if (inode->dirty() || inode->opens.writers > 0) pending.push_back(ino);
+    }
+    for (const NameLog::Entry& entry : known_names_.log().entries()) {
+        for (const auto& [ino, effect] : entry.touched) pending.push_back(ino);
+    }
+    if (!pending.empty()) return recovery_paths_.remember(pending);
+    if (salvage.pending() == 0) recovery_paths_.forget();
 }
 
 void Mount::sync_all(const Caller& caller, StatusDone done) {
@@ -235,6 +275,7 @@ void Mount::start(StatusDone done) {
         flusher_.flush_late();
         pages.tick();
         directories_.tick();
+        locks.time_out_waiters();
         kernel().tick();
         meta_.views.drop_unused();
         inodes_.untold().forget_threads(options_.is_dying);
@@ -264,7 +305,9 @@ void Mount::wait_clean(Nanos until, StatusDone done) {
     Status status;
     NameLog& log = known_names_.log();
     log.hurry(log.end());
-    bool busy = !log.empty();
+    bool busy = !log.empty() || salvage.progressing();
+    if (salvage.pending() > 0)
+        status = Status(Errc::io, "files could not be saved in a recovery directory");
     for (const auto& [ino, inode] : inodes_.all()) {
         busy = busy || inode->unsaved() || !inode->lease.gone();
         if (inode->unwritten.error_count > 0) status = inode->unwritten.error;
@@ -319,8 +362,9 @@ ClientStatus Mount::status() const {
     ClientStatus status;
     status.session = meta_.session();
     status.refusal = meta_.refusal();
-    status.sessions_lost =
-        meta_.counts().sessions_lost + leases_.files_lost() + known_names_.log().losses();
+    status.sessions_lost = meta_.counts().sessions_lost + leases_.files_lost() +
+                           known_names_.log().losses() + known_names_.log().replays();
+    status.recovery_pending = salvage.pending();
     status.late_errors = inodes_.untold().data_told();
     status.changes_logged = known_names_.log().size();
     status.changes_lost = known_names_.log().changes_lost();

@@ -19,6 +19,7 @@
 #include "client/ops/holes.h"
 #include "client/ops/names.h"
 #include "client/ops/open_files.h"
+#include "client/ops/salvage.h"
 #include "client/ops/space.h"
 #include "client/ops/view_files.h"
 #include "client/ops/writer.h"
@@ -51,6 +52,9 @@ private:
     MetaEvents meta_events();
     void on_recall(const wire::RecallT& recall);
     void on_log_lost(const std::deque<NameLog::Entry>& entries);
+    void on_change_failed(const NameLog::Entry& entry);
+    NameLog::ReplayEvents replay_events();
+    void remember_paths();
     ChunkEvents chunk_events();
     void wait_clean(Nanos until, StatusDone done);
     void say_unwritten() const;  // to the log
@@ -67,6 +71,7 @@ private:
     ChunkClient chunks_;
     KnownNames known_names_;
     WrittenDirectories directories_;
+    RecoveryPaths recovery_paths_{meta_, known_names_};
     Flusher flusher_;
     Quotas quotas_;
     Leases leases_;
@@ -89,6 +94,7 @@ public:
     Copier copier;
     Space space;
     Holes holes;
+    Salvage salvage{loop_, recovery_paths_, inodes_, changes, files, writer};
 };
 
 }  // namespace lumeofs::client

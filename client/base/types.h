@@ -139,6 +139,12 @@ struct ReadData {
     void join();        // makes one part of them
 };
 
+// A name in a directory.
+struct Location {
+    InodeId parent;
+    std::string name;
+};
+
 struct DirEntry {
     std::string name;
     InodeId ino;
@@ -286,6 +292,7 @@ struct ClientStatus {
     uint64_t late_errors = 0;     // those that were told to another program, after an early close
     uint64_t changes_logged = 0;  // answered, and not durable yet
     uint64_t changes_lost = 0;
+    uint64_t recovery_pending = 0;    // files that are still to be saved in a recovery directory
     uint64_t recalls_waited_out = 0;  // the kernel did not obey before its time was over
     std::string leader;               // address, "" = not known now
     std::string refusal;              // why the metads do not let it in; "" = they do

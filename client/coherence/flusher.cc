@@ -156,6 +156,7 @@ void Flusher::send_piece(const InodePtr& inode, const WriteBuffer::Piece& piece)
                   piece.offset % kChunkSize,
                   piece.data,
                   [this, inode, chunk, piece](const Result<WriteName>& reached) {
+                      if (inode->reclaim != Reclaim::none) return;  // suspended
                       if (reached.is_ok()) inode->unwritten.reached(*chunk, *reached);
                       if (reached.code() == Errc::conflict && inode->held && !inode->lost)
                           return send_piece(inode, piece);
@@ -174,6 +175,10 @@ void Flusher::piece_done(const InodePtr& inode,
         const bool moves = held->moving.under_way && held->is_inline;
         if (status.is_ok()) {
             held->written_end = std::max(held->written_end, piece.end());
+            if (piece.end() > held->tail_start() && !planted_bug("client.tail_not_kept")) {
+                inode->unwritten.tail.push_back(piece);
+                inode->unwritten.tail_bytes += piece.data.size();
+            }
         } else if (moves) {
             // The inline bytes from before must not be lost with it.
             held->moving.refused |= piece.offset < held->moving.size;
@@ -187,7 +192,16 @@ void Flusher::piece_done(const InodePtr& inode,
         record_error(*inode, gone ? Status(Errc::io, "the chunk is gone") : status);
     }
     account(inode);
-    pump(inode);
+    // Only a commit frees the memory of the tail.
+    const bool commits = tail_bytes_ >= dirty_limit_ / 4 && !inode->unwritten.tail.empty() &&
+                         inode->unwritten.jobs.empty() && !inode->lease.winding();
+    commits ? flush(inode, true, [](const Status&) {}) : pump(inode);
+}
+
+void Flusher::suspend(Inode& inode, Reclaim reclaim) {
+    inode.reclaim = std::max(inode.reclaim, reclaim);
+    inode.unwritten.parked.clear();
+    chunks_.fail_writes(inode.ino);
 }
 
 // --- chunks for what has none
@@ -220,6 +234,7 @@ void Flusher::on_allocated(const InodePtr& inode, const MetaAnswer& answer) {
     Held* held = inode->held.get();
     if (inode->lost || held == nullptr) return;
     const Errc code = answer.status.code();
+    if (!answer.status.is_ok() && inode->reclaim != Reclaim::none) return events_.need_lease(inode);
     if (code == Errc::recall) {  // the leader does not know our lease: take it again
         inode->lease.forget();
         return events_.need_lease(inode);
@@ -292,9 +307,10 @@ void Flusher::commit_if_due(const InodePtr& inode) {
     const bool data_only = std::all_of(changes.jobs.begin(),
                                        changes.jobs.end(),
                                        [](const FlushJob& job) { return job.data_only; });
-    // The mtime, and how far the chunks have got, go with a later commit.
-    const bool may_wait = data_only && !new_chunks && !winding && !moving.under_way &&
-                          held.size == held.attr.size && !is_late(*inode);
+    // The mtime, and how far the chunks have got, go with a later commit. The first one cannot
+    // wait: a previous holder recognises a conflict by the mtime.
+    const bool may_wait = data_only && held.mtime_committed && !new_chunks && !winding &&
+                          !moving.under_way && held.size == held.attr.size && !is_late(*inode);
     if (may_wait) return finish_jobs(inode, covered);
     send_commit(inode, covered);
 }
@@ -337,6 +353,10 @@ void Flusher::send_commit(const InodePtr& inode, uint64_t covered) {
     op.size = all ? std::min(held.size, reached) : reached;
     if (partial) op.size = std::min(op.size, held.attr.size);
     if (!held.mtime_changed) op.mtime = 0;
+    const bool grows =
+        held.size > held.attr.size || (held.attr.flags & InodeFlags::kIncomplete) != 0;
+    op.incomplete = grows && (!all || partial);
+    inode->held->looks_complete = !op.incomplete && op.size > 0;
     op.moved_out = held.moving.under_way && !partial;
     op.cut = changes.cutting = held.tail_failed && all && !partial;
     for (const auto& [chunk, one] : changes.chunks) {
@@ -354,6 +374,7 @@ void Flusher::send_inline(const InodePtr& inode, uint64_t covered) {
     const bool release = inode->lease.winding() && !inode->exclusive;
     Commit commit = begin_commit(*inode, covered, release);
     commit.inline_change = std::exchange(held.inline_change, {});
+    held.looks_complete |= !inode->unwritten.jobs.empty();
     const auto bytes = held.inline_data.begin();
     wire::WriteInlineT op;
     op.ino = inode->ino.value;
@@ -383,6 +404,9 @@ void Flusher::on_committed(const InodePtr& inode, const Commit& commit, const Me
     Unwritten& changes = inode->unwritten;
     const bool ok = answer.status.is_ok();
     const Errc code = answer.status.code();
+    // The reclaim decides what becomes of the data.
+    if (!ok && inode->reclaim != Reclaim::none)
+        return commit_again(inode, commit, {Status(Errc::recall), {}});
     // A truncate came between: the same again with its generation (which we may know already, by
     // another answer). Any other conflict means that the leader has cut what we had written (our
     // lease had ended there): that is lost.
@@ -398,6 +422,7 @@ void Flusher::on_committed(const InodePtr& inode, const Commit& commit, const Me
     const bool released = commit.said.release && !refused;
     if (ok) {
         changes.told(commit.said);
+        held.mtime_committed |= commit.said.mtime != 0;
         held.layout.told(commit.said.written);
         if (commit.said.moved_out) {
             held.moving.under_way = false;
@@ -418,10 +443,12 @@ void Flusher::on_committed(const InodePtr& inode, const Commit& commit, const Me
         // Our inline bytes are out of date: they are asked for anew.
         if (!refused && !released && held.is_inline) inode->lease.wind();
     }
+    changes.trim_tail(ok && inode->dirty() ? held.tail_start() : kFileSizeLimit);
     changes.dirty_since = inode->dirty() ? std::max(changes.dirty_since, commit.sent_at) : 0;
     changes.closed_early &= inode->dirty();
     if (refused) inode->lease.keep();
     if (released) events_.on_released(inode, ok);
+    account(inode);
     finish_jobs(inode, changes.committed);
     pump(inode);
 }
@@ -477,6 +504,7 @@ void Flusher::take_back(const InodePtr& inode) {
     Held& held = *inode->held;
     inode->unwritten.committing = true;
     inode->unwritten.chunks.clear();
+    inode->unwritten.trim_tail(kFileSizeLimit);
     held.layout.chunks.clear();
     held.written_end = held.attr.size;
     wire::PunchChunksT op;
@@ -508,6 +536,7 @@ void Flusher::account(const InodePtr& inode) {
     Unwritten& changes = inode->unwritten;
     dirty_bytes_ += changes.buffer.memory() - changes.accounted;
     changes.accounted = changes.buffer.memory();
+    tail_bytes_ += changes.tail_bytes - std::exchange(changes.tail_accounted, changes.tail_bytes);
     if (inode->dirty() && changes.dirty_since == 0) changes.dirty_since = loop_.now();
     while (!room_waiters_.empty() && !full()) {
         Task task = std::move(room_waiters_.front());
@@ -529,7 +558,7 @@ void Flusher::wait_for_room(Task task) {
     for (const auto& [ino, inode] : all) {
         const auto& jobs = inode->unwritten.jobs;
         const bool under_way = !jobs.empty() && jobs.back().target == inode->last_change();
-        if (!inode->unwritten.buffer.empty() && !under_way)
+        if ((!inode->unwritten.buffer.empty() || !inode->unwritten.tail.empty()) && !under_way)
             flush(inode, true, [](const Status&) {});
     }
 }

@@ -53,8 +53,10 @@ public:
     void account(const InodePtr& inode);
     // Nobody will take the changes any more. Programs hear of it when they ask next.
     void give_up(const InodePtr& inode, const Status& why);
+    // The lease is lost: cancels the file's writes to chunkds, and keeps their data.
+    void suspend(Inode& inode, Reclaim reclaim);
     // Too much is dirty: who wants to change more waits for room first.
-    bool full() const { return dirty_bytes_ >= dirty_limit_; }
+    bool full() const { return dirty_bytes_ >= dirty_limit_ || tail_bytes_ >= 2 * dirty_limit_; }
     void wait_for_room(Task task);
     // Changes that wait for no program must not wait for ever, either.
     void flush_late();
@@ -106,6 +108,7 @@ private:
     const uint64_t dirty_limit_;
     const FlusherEvents events_;
     uint64_t dirty_bytes_ = 0;
+    uint64_t tail_bytes_ = 0;  // of all files
     uint64_t writes_lost_ = 0;
     Nanos failed_until_ = 0;
     std::deque<Task> room_waiters_;

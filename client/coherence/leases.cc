@@ -15,14 +15,14 @@ Leases::Leases(OwnLoop& loop,
                ChunkClient& chunks,
                Inodes& inodes,
                Flusher& flusher,
-               std::function<void(const InodePtr&)> on_idle)
+               LeaseEvents events)
     : loop_(loop),
       meta_(meta),
       names_(names),
       chunks_(chunks),
       inodes_(inodes),
       flusher_(flusher),
-      on_idle_(std::move(on_idle)) {}
+      events_(std::move(events)) {}
 
 bool Leases::counts(const Inode& inode) const {
     return inode.lease.held() && !inode.lease.releasing() && meta_.lease_valid();
@@ -54,9 +54,14 @@ void Leases::need_alone(const InodePtr& inode, StatusDone refused, Alone run) {
         flusher_.flush(inode, [this, inode, refused, run](const Status& flushed) {
             const Task end = [this, inode] {
                 --inode->opens.pending;
-                inode->exclusive = false;
+                inode->exclusive = inode->exclusive_began = false;
                 advance(inode);
             };
+            if (inode->reclaim != Reclaim::none) {
+                need_alone(inode, refused, run);
+                return end();
+            }
+            inode->exclusive_began = true;
             if (inode->held) return run(flushed, end);
             end();
             refused(Status(Errc::io, "the lease has ended"));
@@ -66,6 +71,7 @@ void Leases::need_alone(const InodePtr& inode, StatusDone refused, Alone run) {
 
 void Leases::advance(const InodePtr& at) {
     const InodePtr inode = at;  // `at` may be a member of what goes away below
+    if (inode->reclaim != Reclaim::none && !inode->lost) return acquire(inode);
     for (;;) {
         switch (inode->next_step()) {
             case LeaseStep::wait: return;
@@ -82,7 +88,7 @@ void Leases::advance(const InodePtr& at) {
                 if (!meta_.lease_valid()) return;  // on_time() comes back
                 run_next(inode);
                 break;
-            case LeaseStep::idle: return on_idle_(inode);
+            case LeaseStep::idle: return events_.on_idle(inode);
         }
     }
 }
@@ -101,6 +107,9 @@ void Leases::fail_waiters(Inode& inode, const Status& status) {
 
 void Leases::acquire(const InodePtr& inode) {
     if (!inode->lease.may_ask()) return;
+    const bool in_doubt =
+        inode->unwritten.committing || inode->unwritten.allocating || inode->resizing;
+    if (inode->reclaim != Reclaim::none && in_doubt) return;
     inode->lease.ask();
     wire::AcquireLeaseT op;
     op.ino = inode->ino.value;
@@ -122,8 +131,10 @@ void Leases::on_acquired(const InodePtr& inode,
                          uint64_t times_given_back,
                          const MetaAnswer& answer) {
     if (!answer.status.is_ok()) {
+        if (inode->reclaim != Reclaim::none) return abandon(inode->ino);
         if (inode->lease.forgotten()) {  // nobody will take our changes any more
             const bool wanted = inode->lease.winding();
+            events_.salvage(*inode);
             inode->end_lease();
             if (wanted) give_back(inode);
             flusher_.give_up(inode, answer.status);
@@ -133,6 +144,7 @@ void Leases::on_acquired(const InodePtr& inode,
     const bool is_void = inode->lease.is_void(answer.reply.grant_number, times_given_back);
     if (is_void && !planted_bug("client.grant_after_recall")) return;
     if (answer.reply.lease == wire::LeaseMode::write) {
+        if (inode->reclaim != Reclaim::none) return end_reclaim(inode, answer.reply, transient);
         inode->adopt_grant(answer.reply, transient);
         flusher_.pump(inode);
     } else {  // somebody else has it open: take it for one operation at a time
@@ -228,6 +240,8 @@ void Leases::acknowledge(InodeId ino, uint64_t number, wire::RecallKind kind) {
 void Leases::say_obeying() {
     wire::ObeyingT op;
     for (const auto& [ino, inode] : inodes_.all()) {
+        // The replay may be waiting for the same request that waits for this file.
+        if (names_.log().replaying() && names_.log().position_of(ino) != 0) continue;
         const bool sweeps = inode->pages.phase != KernelPages::Phase::open;
         if (inode->revoked || !inode->flush_recalls.empty() || sweeps)
             op.inodes.push_back(ino.value);
@@ -293,28 +307,70 @@ void Leases::drop_expired() {
     }
 }
 
-// Our unwritten changes of the file are lost; programs that have it open are told so, and all else
-// goes on.
 void Leases::on_lost(InodeId ino) {
     const InodePtr inode = inodes_.find(ino);
-    if (!inode) return;
-    if (!inode->unsaved() && !inode->exclusive && !inode->lease.forgotten() &&
-        !inode->may_store()) {
+    if (!inode || inode->reclaim != Reclaim::none) return;
+    const bool beyond_buffer = inode->exclusive || inode->may_store();
+    if (!inode->dirty() && !inode->unwritten.committing && !beyond_buffer &&
+        !inode->lease.forgotten()) {
         inode->end_lease();
         return advance(inode);
     }
+    // An fallocate writes to the chunkds by itself, and cannot be suspended.
+    if (!inode->held || (inode->exclusive_began && !inode->resizing)) return abandon(ino);
+    ++files_lost_;
+    inode->lease.forget();
+    flusher_.suspend(*inode, beyond_buffer ? Reclaim::all : Reclaim::buffered);
+    advance(inode);
+}
+
+// A lease that was being taken again is not declared, so the leader cannot report it as lost.
+void Leases::on_lapsed() {
+    for (const auto& [ino, inode] : Inodes::Table(inodes_.all())) {
+        if (inode->lease.forgotten()) on_lost(ino);
+        if (!inode->lease.may_write() || inode->exclusive || inode->held->size > 0) continue;
+        inode->unwritten.touch();  // the commit clears InodeFlags::kIncomplete
+        flusher_.account(inode);
+    }
+}
+
+void Leases::end_reclaim(const InodePtr& inode, const wire::MetaReplyT& grant, bool transient) {
+    Held& held = *inode->held;
+    const wire::AttrT* now = grant.attr.get();
+    const bool unchanged =
+        now && now->size == held.attr.size && FileTime(now->mtime) == held.attr.mtime &&
+        now->is_inline == held.is_inline && (now->nlink > 0 || held.attr.nlink == 0);
+    const bool matters = inode->dirty() || inode->reclaim == Reclaim::all;
+    if (!unchanged && matters && !planted_bug("client.reclaim_unchecked"))
+        return abandon(inode->ino);
+    inode->reclaim = Reclaim::none;
+    inode->unwritten.requeue(held.tail_start());
+    held.written_end = held.attr.size;
+    inode->void_data();
+    inode->adopt_grant(grant, transient);
+    flusher_.account(inode);
+    flusher_.flush(inode, [](const Status&) {});
+}
+
+// Programs that have the file open get Errc::io, and all else goes on.
+void Leases::abandon(InodeId ino) {
+    const InodePtr inode = inodes_.find(ino);
+    if (!inode) return;
     ++files_lost_;
     inodes_.lose(inode);
-    chunks_.fail_writes(ino);
     fail(inode);
     // The leader has it as open here still.
     const InodePtr closed = inodes_.obtain(ino);
     closed->opens.registered = inode->opens.registered || inode->opens.asking;
     closed->opens.registered_writer = inode->opens.registered_writer;
-    on_idle_(closed);
+    closed->opens.keeps_locks = events_.has_locks(ino);
+    events_.on_idle(closed);
 }
 
 void Leases::fail(const InodePtr& inode) {
+    flusher_.suspend(*inode, Reclaim::all);
+    inode->unwritten.requeue(inode->held ? inode->held->tail_start() : 0);
+    events_.salvage(*inode);
     inode->end_lease();
     flusher_.give_up(inode, Status(Errc::io, "the lease has ended with data not written back"));
     inode->wake_readers();
@@ -325,8 +381,8 @@ void Leases::fail(const InodePtr& inode) {
 // now on has nothing to do with it [21].
 void Leases::on_session_lost() {
     const Inodes::Table inodes = inodes_.lose_all();
-    chunks_.fail_writes();
     for (const auto& [ino, inode] : inodes) fail(inode);
+    chunks_.fail_writes();
 }
 
 }  // namespace lumeofs::client

@@ -2,6 +2,13 @@
 // Leases: takes the leases of inodes, obeys recalls, gives back. The order of work follows from the
 // states of the lease (lease.h): advance() is called whenever something has changed, and does what
 // can be done now. When nobody needs an inode any more it says so (on_idle).
+//
+//   R4  Data that this client has acknowledged ends up in its file or in a recovery directory.
+//
+// If a write lease is lost with changes pending, the client *reclaims* the file: it waits for the
+// outcome of its requests, takes the lease again and compares size and mtime with the last commit.
+// If they match, it writes everything uncommitted again. Otherwise, or if the session has ended,
+// the data is salvaged and the file's handles return Errc::io.
 // single-thread: the loop.
 #pragma once
 
@@ -17,6 +24,12 @@
 
 namespace lumeofs::client {
 
+struct LeaseEvents {
+    std::function<void(const InodePtr&)> on_idle;
+    std::function<void(const Inode&)> salvage;  // its changes are about to be dropped
+    std::function<bool(InodeId)> has_locks;
+};
+
 class Leases {
 public:
     Leases(OwnLoop& loop,
@@ -25,7 +38,7 @@ public:
            ChunkClient& chunks,
            Inodes& inodes,
            Flusher& flusher,
-           std::function<void(const InodePtr&)> on_idle);
+           LeaseEvents events);
 
     // --- for operations
     bool counts(const Inode& inode) const;         // held, and its time is not over
@@ -50,6 +63,8 @@ public:
     // --- what the session tells
     void on_recall(const wire::RecallT& recall);
     void on_lost(InodeId ino);  // to others: the leader had not heard of us for too long
+    void on_lapsed();
+    void abandon(InodeId ino);  // its changes cannot be written in place
     void on_session_lost();
     void on_time();  // leases count again
     // Before an Attach: files that we only read were free for others when our time was over, and no
@@ -71,6 +86,7 @@ private:
     void run_next(const InodePtr& inode);
     void fail_waiters(Inode& inode, const Status& status);
     void fail(const InodePtr& inode);
+    void end_reclaim(const InodePtr& inode, const wire::MetaReplyT& grant, bool transient);
     void give_back(const InodePtr& inode);
     void on_flush_recall(const InodePtr& inode, uint64_t number);
     void show(const Inode& inode, uint64_t look);
@@ -82,7 +98,7 @@ private:
     ChunkClient& chunks_;
     Inodes& inodes_;
     Flusher& flusher_;
-    const std::function<void(const InodePtr&)> on_idle_;
+    const LeaseEvents events_;
     uint64_t files_lost_ = 0;  // with a lease that was given away
 };
 

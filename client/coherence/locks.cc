@@ -39,7 +39,7 @@ void Locks::ask(const Caller& caller, InodeId ino, Lock lock, LockWish wish, Don
                                       : done(Errc::again);
     }
     if (waits(wish) && caller.op != 0) waiting_[caller.op] = ino;
-    file.asked[++last_number_] = {caller, lock, wish, std::move(done)};
+    file.asked[++last_number_] = {caller, lock, wish, std::move(done), loop_.now()};
     changed(ino);
 }
 
@@ -48,6 +48,7 @@ void Locks::unlock(InodeId ino, const Lock& range, const StatusDone& done) {
     if (file == files_.end() || !weakens(file->second.held, range)) return done(Status());
     if (!fits(file->second.held, 0, range)) return done(Status(Errc::nolck));
     set_lock(file->second.held, range);
+    released_at_ = loop_.now();
     changed(ino, [done] { done(Status()); });
 }
 
@@ -62,6 +63,7 @@ void Locks::descriptor_closed(InodeId ino, HandleId handle, uint64_t owner, cons
     File& file = found->second;
     const size_t gone = std::erase_if(
         file.held, [owner](const Lock& one) { return !one.flock && one.owner == owner; });
+    if (gone > 0) released_at_ = loop_.now();
     const bool may_go = std::ranges::count(file.held, handle, &Lock::handle) > 0;
     if (may_go) file.closing_until = loop_.now() + kLastCloseLate;
     gone > 0 || may_go ? changed(ino, done) : done();
@@ -76,7 +78,9 @@ void Locks::handle_closed(InodeId ino, HandleId handle) {
                    ? !planted_bug("client.release_keeps_locks")
                    : one.handle == handle + 1 && planted_bug("client.release_drops_next_lock");
     };
-    if (std::erase_if(file->second.held, goes) > 0) changed(ino);
+    if (std::erase_if(file->second.held, goes) == 0) return;
+    released_at_ = loop_.now();
+    changed(ino);
 }
 
 void Locks::interrupt(OpId op) {
@@ -255,6 +259,7 @@ uint64_t Locks::declare(std::vector<wire::OpenRecordT>& opens) {
         const auto file = files_.find(InodeId{open.ino});
         if (file == files_.end() || planted_bug("client.locks_not_declared")) continue;
         named.insert(file->first);
+        if (file->second.lease != 0 && !meta_.lease_valid()) end_lease(file->second);
         open.lock_lease = file->second.lease != 0;
         if (!open.lock_lease)
             open.locks = std::make_unique<wire::LocksT>(declaration(file->first, file->second));
@@ -263,6 +268,24 @@ uint64_t Locks::declare(std::vector<wire::OpenRecordT>& opens) {
         if (!named.contains(ino)) file.lease = 0;
     }
     return attached_at_ = last_number_;
+}
+
+bool Locks::held_in_outage() const {
+    return released_at_ > meta_.lease_until() - kClientLease ||
+           std::ranges::any_of(files_, [](const auto& file) { return !file.second.held.empty(); });
+}
+
+void Locks::time_out_waiters() {
+    const Nanos limit = loop_.now() - options_.timeo;
+    if (!options_.soft || meta_.responsive() || meta_.last_heard() > limit) return;
+    for (InodeId ino : in_use()) {
+        std::vector<uint64_t> expired;
+        for (const auto& [number, one] : files_.at(ino).asked) {
+            if (one.since <= limit) expired.push_back(number);
+        }
+        for (uint64_t number : expired) settle(ino, number, Errc::timedout);
+        if (!expired.empty()) changed(ino);
+    }
 }
 
 void Locks::drop_held(InodeId ino) {

@@ -45,6 +45,9 @@ public:
     void on_time();  // leases count again
     // For an Attach. Answers to all earlier declarations are void; the result says which these are.
     uint64_t declare(std::vector<wire::OpenRecordT>& opens);
+    // A program holds a lock, or has released one that the leader may have given away before.
+    bool held_in_outage() const;
+    void time_out_waiters();  // with `soft`, while no leader answers
     void lose_all();
 
 private:
@@ -53,6 +56,7 @@ private:
         Lock lock;
         LockWish wish = LockWish::once;
         Done<Lock> done;
+        Nanos since = 0;
     };
     struct File {
         uint64_t lease = 0;  // the number of its grant
@@ -86,6 +90,7 @@ private:
     uint64_t last_number_ = 0;  // of requests and declarations
     uint64_t attached_at_ = 0;  // that number
     uint64_t void_grants_ = 0;
+    Nanos released_at_ = INT64_MIN;
 };
 
 }  // namespace lumeofs::client

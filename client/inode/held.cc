@@ -69,6 +69,7 @@ void Held::written_by(const Caller& caller) {
 
 void Held::resized(const wire::MetaReplyT& reply) {
     size = written_end = attr.size;
+    looks_complete = size > 0;
     mtime = attr.mtime;
     mtime_changed = false;
     cut_inline();

@@ -84,6 +84,12 @@ struct Held {
     bool tail_failed = false;
     uint64_t written_end = 0;  // how far bytes are on the chunkds, or the size was set
 
+    // A flush or resize under this lease has left it non-empty and without InodeFlags::kIncomplete.
+    bool looks_complete = false;
+    bool mtime_committed = false;  // under this lease
+
+    // If the lease is lost, the leader discards what the chunks hold from this offset on.
+    uint64_t tail_start() const { return is_inline ? 0 : attr.size; }
     // Reads and writes go to the inline data.
     bool small() const { return is_inline && !moving.under_way; }
     // The data has changed: a time that was set before counts no more.

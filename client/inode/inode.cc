@@ -45,6 +45,7 @@ void Inode::adopt_grant(const wire::MetaReplyT& reply, bool transient) {
 
 void Inode::end_lease() {
     lease.end();
+    reclaim = Reclaim::none;
     ++serial;
     if (!held) return;
     opens.attr = held->attr;

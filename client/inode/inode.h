@@ -89,6 +89,13 @@ struct KernelPages {
     std::optional<Attr> told;  // when its size was raised last
 };
 
+// The write lease was lost with changes pending, and is being taken again (leases.h).
+enum class Reclaim : uint8_t {
+    none,
+    buffered,  // only the buffered changes depend on the file's previous state
+    all,       // so do the kernel's pages, or an exclusive operation
+};
+
 struct Inode {
     Inode(InodeId number, std::shared_ptr<CacheBudget> budget)
         : ino(number), cache_budget(std::move(budget)) {
@@ -108,6 +115,9 @@ struct Inode {
     uint64_t serial = 0;  // rises when the data known here is void: what is fetched is not kept
     std::deque<LeaseWaiter> waiters;
     bool exclusive = false;
+    bool exclusive_began = false;  // that operation is past its flush
+    bool resizing = false;         // and waits for the leader to set the size
+    Reclaim reclaim = Reclaim::none;
     std::vector<Task> readers;         // wait for the last commit under a lease, or its return
     uint64_t release_request = 0;      // number of that commit
     bool revoked = false;              // the leader waits for the lease to be given back

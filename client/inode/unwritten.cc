@@ -10,8 +10,25 @@ namespace lumeofs::client {
 
 void Unwritten::discard() {
     buffer.discard_all();
+    trim_tail(kFileSizeLimit);
     for (const auto& piece : std::exchange(parked, {})) buffer.finish(piece.offset);
     committed = buffer.last_write();
+}
+
+void Unwritten::trim_tail(uint64_t start) {
+    std::erase_if(tail, [start](const WriteBuffer::Piece& piece) { return piece.end() <= start; });
+    tail_bytes = 0;
+    for (WriteBuffer::Piece& piece : tail) {
+        if (piece.offset < start)
+            piece = {start, piece.data.slice(start - piece.offset, piece.end() - start)};
+        tail_bytes += piece.data.size();
+    }
+}
+
+void Unwritten::requeue(uint64_t tail_start) {
+    trim_tail(tail_start);
+    buffer.requeue(std::exchange(tail, {}));
+    tail_bytes = 0;
 }
 
 void Unwritten::reached(ChunkRef& chunk, const WriteName& name) {

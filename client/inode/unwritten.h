@@ -55,6 +55,14 @@ struct Unwritten {
     bool goes_with_names = false;  // its write-backs may travel in the name log
     uint64_t in_log = 0;           // the changes up to here stand in it, or did
 
+    // Pieces that the chunkds have, but beyond the committed size. Oldest first.
+    std::vector<WriteBuffer::Piece> tail;
+    uint64_t tail_bytes = 0;
+    uint64_t tail_accounted = 0;
+
+    void trim_tail(uint64_t start);  // forgets the bytes before this offset
+    // Everything that is not committed must be written again. Requires: no piece is being sent.
+    void requeue(uint64_t tail_start);
     bool dirty() const { return committed != buffer.last_write(); }
     // A local change without bytes.
     void touch() { buffer.write(0, {}); }

@@ -66,6 +66,17 @@ void WriteBuffer::discard_all() {
     full_.clear();
 }
 
+void WriteBuffer::requeue(std::vector<Piece> older) {
+    for (Piece& piece : overlay(0, kFileSizeLimit)) older.push_back(std::move(piece));
+    const uint64_t last = last_write_;
+    *this = WriteBuffer();
+    for (const Piece& piece : older) {
+        last_write_ = 0;
+        write(piece.offset, piece.data);
+    }
+    last_write_ = last;
+}
+
 // Adds to the extent that ends where the write starts, if it is one that grows.
 bool WriteBuffer::append(uint64_t offset, const Buffer& data, uint64_t number) {
     auto it = waiting_.lower_bound(offset);

@@ -40,6 +40,8 @@ public:
     void write(uint64_t offset, const Buffer& data);
     // Forgets all that waits (pieces in flight must still be finished).
     void discard_all();
+    // Makes all pieces in flight wait again, on top of `older`. Every flush waits for them.
+    void requeue(std::vector<Piece> older);
 
     // The next piece to send; it is in flight from now on. take_full: only pieces that would not
     // grow any more; take_any: whatever has bytes written up to the number `target` (see

@@ -49,6 +49,9 @@ public:
     uint64_t change_leased(const Caller& caller, T op, MetaDone done) {
         return mutate(Change::leased, caller, any(std::move(op)), std::move(done));
     }
+    void make_for_recovery(const Caller& caller, wire::MakeT op, MetaDone done) {
+        mutate(Change::recovery, caller, any(std::move(op)), std::move(done));
+    }
     // Of data: nobody checks permissions, that was done for the write.
     template <typename T>
     uint64_t write_back(T op, MetaDone done) {

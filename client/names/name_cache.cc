@@ -96,6 +96,25 @@ bool NameCache::leads(InodeId top, InodeId ino) const {
     return false;
 }
 
+void NameCache::locate(const std::vector<InodeId>& inodes,
+                       std::map<InodeId, Location>* found) const {
+    std::unordered_map<InodeId, Place> all;
+    for (const auto& [dir, entry] : inodes_) {
+        for (const auto& [name, ino] : entry.names) {
+            if (!ino || name == "." || name == "..") continue;
+            const Place place{ino, dir, name};
+            Place& first = all.try_emplace(ino, place).first->second;
+            first = std::min(first, place);  // independent of hash order
+        }
+    }
+    for (InodeId ino : inodes) {
+        while (const auto node = all.extract(ino)) {
+            (*found)[ino] = {node.mapped().parent, std::string(node.mapped().name)};
+            ino = node.mapped().parent;
+        }
+    }
+}
+
 // --- answers
 
 bool NameCache::kept(const wire::MetaReplyT& reply, InodeId ino) const {

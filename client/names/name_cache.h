@@ -83,6 +83,8 @@ public:
     void follow(const wire::MutationOpUnion& op, InodeId subject, InodeId victim);
     void update(const wire::AttrT& attr);  // if it is known: the outcome of a write-back in the log
 
+    // Adds the known names of these inodes and their ancestors. Scans the whole cache.
+    void locate(const std::vector<InodeId>& inodes, std::map<InodeId, Location>* found) const;
     // From now on the names of an inode are found from the inode too. Those kept so far are not.
     void keep_places() { places_.emplace(); }
     // Known names lead from `top` to `ino`. Requires: keep_places().

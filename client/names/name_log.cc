@@ -21,7 +21,9 @@ size_t bytes_of(const wire::MutationOpUnion& op) {
     return kWithNames + (op.AsMake() ? op.AsMake()->target.size() : 0);
 }
 
-std::string describe(const wire::MutationOpUnion& op) {
+}  // namespace
+
+std::string NameLog::describe(const wire::MutationOpUnion& op) {
     std::string text = wire::EnumNameMutationOp(op.type);
     const wire::Footprint print = wire::footprint_of(op);
     for (InodeId ino : print.inodes) text += " inode " + ino.to_string();
@@ -29,8 +31,6 @@ std::string describe(const wire::MutationOpUnion& op) {
         text += " '" + std::string(name.name) + "' in directory " + name.parent.to_string();
     return text;
 }
-
-}  // namespace
 
 // --- appending
 
@@ -109,7 +109,7 @@ bool NameLog::needs_inodes() const {
 void NameLog::send_if_due() {
     if (sending_ != 0) return;
     const bool pressed = hurried_ > answered_ || entries_.size() >= kMaxOpsPerBatch ||
-                         bytes_ >= kBatchBytes || !wait_for_room_.empty();
+                         bytes_ >= kBatchBytes || !wait_for_room_.empty() || replay_.active;
     if (pressed) return send();
     if (entries_.empty() || timer_.running()) return;
     const Nanos age = meta_.cluster_now() - entries_.front().op.time_ns;
@@ -120,12 +120,15 @@ void NameLog::send() {
     timer_.stop();
     wire::BatchT batch;
     batch.wants_inodes = needs_inodes();
+    batch.replay = replay_.active && !entries_.empty() && entries_.front().must_succeed();
     size_t bytes = 0;
     for (const Entry& entry : entries_) {
         if (batch.ops.size() == kMaxOpsPerBatch || bytes >= kBatchBytes) break;
+        if (entry.answered || (replay_.active && !batch.ops.empty() && entry.must_succeed())) break;
         bytes += entry.bytes;
         batch.ops.push_back(std::make_unique<wire::LoggedOpT>(entry.op));
     }
+    replay_.sent = batch.replay;
     sending_ = ++last_batch_;
     meta_.send_batch(std::move(batch), [this, number = sending_](MetaAnswer answer) {
         if (number == sending_) on_answer(std::move(answer));
@@ -146,25 +149,58 @@ NameLog::Entry NameLog::pop() {
 // Callbacks may append. The next batch leaves after all of them.
 void NameLog::on_answer(MetaAnswer answer) {
     wire::MetaReplyT& reply = answer.reply;
-    Status failure = answer.status;
     if (reply.first_inode != 0)
         ranges_.push_back({reply.first_inode, reply.first_inode + kInodesPerRange});
+    if (!answer.status.is_ok()) {
+        if (!replay_.sent) return end_batch(answer.status);
+        entries_.front().answered = true;
+        entries_.front().outcome = std::make_shared<MetaAnswer>(std::move(answer));
+        return retire_answered();
+    }
     auto next = reply.outcomes.begin();
-    for (uint32_t i = 0; answer.status.is_ok() && i < reply.changes && !entries_.empty(); ++i) {
-        MetaAnswer outcome;
-        if (next != reply.outcomes.end() && (*next)->op == i) outcome.reply = std::move(**next++);
-        if (outcome.reply.errc != 0) outcome.status = Status(static_cast<Errc>(outcome.reply.errc));
-        if (entries_.front().must_succeed() && !outcome.status.is_ok()) {
-            failure = outcome.status;
-            // The leader goes on behind a write-back that became vital after it was sent.
-            if (i + 1 == reply.changes) break;
+    for (size_t i = 0; i < reply.changes && i < entries_.size(); ++i) {
+        entries_[i].answered = true;
+        if (next == reply.outcomes.end() || (*next)->op != i) continue;
+        const auto outcome = entries_[i].outcome = std::make_shared<MetaAnswer>();
+        outcome->reply = std::move(**next++);
+        if (outcome->reply.errc != 0)
+            outcome->status = Status(static_cast<Errc>(outcome->reply.errc));
+    }
+    retire_answered();
+}
+
+void NameLog::retire_answered() {
+    Status failure;
+    while (!entries_.empty() && entries_.front().answered) {
+        Entry& first = entries_.front();
+        MetaAnswer outcome = first.outcome ? std::move(*first.outcome) : MetaAnswer();
+        first.answered = false;
+        first.outcome.reset();
+        if (first.must_succeed() && !outcome.status.is_ok()) {
+            const Remedy remedy = failure.is_ok() ? remedy_for(outcome.status) : Remedy::none;
+            if (remedy == Remedy::divert) return divert();
+            if (remedy == Remedy::resend) break;
+            if (remedy == Remedy::skip) {
+                outcome = {Status(Errc::recall), {}};
+            } else {
+                failure = outcome.status;
+                // The leader goes on behind a write-back that became vital after it was sent.
+                if (entries_.size() == 1 || !entries_[1].answered) break;
+            }
         }
         const Entry entry = pop();
+        replay_.sent = false;
+        if (entry.diversions > 0) replay_.events.on_stale();
         wake(Status());
         lay_over(outcome.reply.attr.get());
         if (entry.done) entry.done(std::move(outcome));
     }
+    end_batch(failure);
+}
+
+void NameLog::end_batch(const Status& failure) {
     if (!failure.is_ok()) drop_all(failure);
+    if (entries_.empty() && std::exchange(replay_.active, false)) replay_.events.on_stale();
     sending_ = 0;
     for (const Task& then : std::exchange(wait_for_room_, {})) then();
     send_if_due();
@@ -213,10 +249,7 @@ void NameLog::drop_all(const Status& why) {
 void NameLog::lose_session() {
     sending_ = ++last_batch_;  // nothing leaves meanwhile, and no answer counts
     ranges_.clear();
-    drop_all(Status(Errc::no_session, "the session was ended"));
-    sending_ = 0;
-    for (const Task& then : std::exchange(wait_for_room_, {})) then();
-    send_if_due();
+    end_batch(Status(Errc::no_session, "the session was ended"));
 }
 
 }  // namespace lumeofs::client

@@ -4,6 +4,7 @@
 //   N2  A change is in the log before it is answered. The log has the order of the answers.
 //   N3  The cluster always has a prefix of it: one batch is under way at a time, and when a change
 //       fails all that is behind it is dropped.
+//       Only a replay after the loss of a lease continues past a conflict (log_replay.cc).
 //
 // Entries have *positions*, which count from 1. A request that depends on one waits until the
 // leader has answered its position [68 a request overtakes the log]. Write-backs may travel with
@@ -36,11 +37,23 @@ public:
         MetaDone done;                                    // of a write-back
         int32_t thread = 0;                               // that was answered
         size_t bytes = 0;
+        bool of_directory = false;
+        bool answered = false;                // by the leader
+        std::shared_ptr<MetaAnswer> outcome;  // null: plain success
+        int diversions = 0;                   // attempts to put it into the recovery directory
+        Location origin;                      // its destination before them
 
         bool must_succeed() const { return !done || op.vital; }
     };
     // Changes that were answered will never be carried out. Comes before any `done` of them.
     using Lost = std::function<void(const std::deque<Entry>&)>;
+
+    struct ReplayEvents {
+        Task on_stale;  // cached names and directory leases may be out of date
+        std::function<void(const Entry&)> on_conflict;
+        // Finds a free name in the caller's recovery directory.
+        std::function<void(const Caller&, const Location& origin, Done<Location>)> divert;
+    };
 
     NameLog(Loop& loop, MetaClient& meta, Lost on_lost)
         : loop_(loop), meta_(meta), on_lost_(std::move(on_lost)), timer_(loop) {}
@@ -67,6 +80,11 @@ public:
     // Attributes from the leader lack the changes that it does not have yet.
     void lay_over(wire::AttrT* attr) const;
 
+    void set_replay_events(ReplayEvents events) { replay_.events = std::move(events); }
+    bool replaying() const { return replay_.active; }
+    uint64_t replays() const { return replay_.count; }
+    const std::deque<Entry>& entries() const { return entries_; }
+
     void lose_session();
     void say_left() const;  // in the log file, when the mount gives up
     uint64_t losses() const { return losses_; }
@@ -78,13 +96,31 @@ private:
         uint64_t end = 0;
     };
 
+    struct Replay {
+        ReplayEvents events;
+        bool active = false;  // until the log is empty
+        bool sent = false;    // the first entry was last sent without a lease
+        uint64_t count = 0;
+    };
+    enum class Remedy : uint8_t { resend, divert, skip, none };
+
+    static std::string describe(const wire::MutationOpUnion& op);
     bool needs_inodes() const;
     void send_if_due();
     void send();
     void on_answer(MetaAnswer answer);
+    void retire_answered();
+    void end_batch(const Status& failure);
     Entry pop();
     void drop_all(const Status& why);
     void wake(const Status& status);
+
+    // log_replay.cc; each concerns the first entry
+    Remedy remedy_for(const Status& failure);
+    void skip_dependents();
+    void report_conflict(const Status& failure, std::string_view consequence);
+    void divert();
+    void redirect(const Location& to);
 
     Loop& loop_;
     MetaClient& meta_;
@@ -102,6 +138,7 @@ private:
     uint64_t last_batch_ = 0;
     uint64_t losses_ = 0;
     uint64_t changes_lost_ = 0;
+    Replay replay_;
     Timer timer_;
 };
 

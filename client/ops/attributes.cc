@@ -188,6 +188,7 @@ void Attributes::resize(const Caller& caller,
             done(std::move(attr));
         };
         auto on_answer = [=, this](const MetaAnswer& answer) {
+            inode->resizing = false;
             if (answer.status.code() == Errc::recall && !inode->lost) {  // it has forgotten it
                 inode->lease.forget();
                 resize(caller, inode, attrs, done);
@@ -204,6 +205,7 @@ void Attributes::resize(const Caller& caller,
         };
         wire::SetAttrT op = to_wire(inode->ino, attrs);
         op.leased = true;
+        inode->resizing = true;
         names_.change_leased(caller, std::move(op), on_answer);
     });
 }

@@ -70,7 +70,8 @@ void Changes::after_data(const ChangePtr& change, InodeId ino, const Task& then)
 }
 
 bool Changes::may_log(const Caller& caller) const {
-    return names_.counts(caller) && meta_.ready() && meta_.roomy() && options_.deferred().names;
+    return names_.counts(caller) && meta_.ready() && meta_.responsive() && meta_.roomy() &&
+           !names_.log().replaying() && options_.deferred().names;
 }
 
 std::vector<InodeId> Changes::directories_of(const wire::MutationOpUnion& op) const {
@@ -159,6 +160,8 @@ void Changes::answer(Change& change, LogPlan plan) {
         if (inodes_.find(ino)) answer.reply.changed.push_back(cache.wire_attr(ino));
     }
     answer.reply.attr = cache.wire_attr(plan.subject);
+    logged.subject = change.op.AsRename() || change.op.AsLink() ? plan.subject.value : 0;
+    entry.of_directory = S_ISDIR(answer.reply.attr->mode);
     answer.logged = true;
     cache.follow(change.op, plan.subject, plan.victim);
     const bool removes_directory = change.op.AsUnlink() && change.op.AsUnlink()->directory;

@@ -116,8 +116,10 @@ void Writer::apply(Inode& inode, uint64_t offset, const Buffer& data) {
 void Writer::close(const HandlePtr& file, bool may_defer, StatusDone done) {
     const InodePtr inode = file->inode;
     if (inode->lost || !inode->dirty()) return done(untold_error(*file));
-    if (may_defer && leases_.may_write_now(*inode) && !inode->lease.transient() && meta_.roomy() &&
-        !flusher_.has_failed_lately()) {
+    // After a crash, nothing would show that the committed part is not the whole file (R3).
+    const bool hides_rest = inode->held && inode->held->looks_complete;
+    if (may_defer && !hides_rest && meta_.responsive() && leases_.may_write_now(*inode) &&
+        !inode->lease.transient() && meta_.roomy() && !flusher_.has_failed_lately()) {
         inode->unwritten.closed_early = true;
         return done(untold_error(*file));
     }

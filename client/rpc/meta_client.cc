@@ -65,7 +65,8 @@ uint64_t MetaClient::mutate(Change change,
     request.mutation->op = std::move(op);
     request.done = std::move(done);
     const InodeId file = wire::footprint_of(request.mutation->op).write_lease;
-    const bool overtakes = planted_bug("client.change_overtakes_log") && !file;
+    const bool overtakes =
+        change == Change::recovery || (planted_bug("client.change_overtakes_log") && !file);
     return submit(std::move(request), overtakes ? std::nullopt : std::optional(file));
 }
 
@@ -149,7 +150,7 @@ std::optional<SlotTable::Slot> MetaClient::slot_of(uint64_t request) const {
 }
 
 bool MetaClient::take_slot(uint64_t id, Request& request) {
-    const bool urgent = request.change == Change::leased;
+    const bool urgent = request.change != Change::plain;
     auto slot = slots_.acquire(urgent);
     if (!slot) {
         auto& queue = wants_slot_[urgent ? 0 : 1];

@@ -56,6 +56,7 @@ using MetaDone = std::function<void(MetaAnswer)>;
 struct Declared {
     std::vector<wire::OpenRecordT> opens;
     uint64_t locks_serial = 0;
+    bool holds_locks = false;
 };
 
 struct MetaEvents {
@@ -63,6 +64,7 @@ struct MetaEvents {
     // The inodes that the session holds, for Attach; and one that it has lost by then to others.
     std::function<Declared()> declare;
     std::function<void(InodeId)> on_lease_gone;
+    std::function<void()> on_lapsed;         // the chunkds reject all writes sent so far
     std::function<void(uint32_t)> on_group;  // from now on all links are to lead to this one
     std::function<void()> on_attached;
     std::function<void()> on_beat;  // the session was renewed, or is being
@@ -83,6 +85,8 @@ enum class Change {
     // Of a file whose write lease we hold. It ends with the session, and may use the reserved
     // slots, as a recall may wait for it [29].
     leased,
+    // Of the recovery directory. As `leased`, and ahead of the name log, which may wait for it.
+    recovery,
 };
 
 // MetaClient is large on purpose: requests and the search for a leader end with one session.
@@ -125,6 +129,9 @@ public:
 
     // Leases count now (by our clock).
     bool lease_valid() const;
+    Nanos last_heard() const { return clock_.heard_at; }
+    // No renewal is overdue. Otherwise closes and directory operations wait for the leader.
+    bool responsive() const { return loop_.now() - last_heard() < kBeat + kBeat / 2; }
     Nanos lease_until() const { return session_.lease_until; }
     bool ready() const { return phase_ == Phase::ready; }
     bool roomy() const { return session_.roomy; }  // as the leader has said last
@@ -176,6 +183,7 @@ private:
     };
     struct Clock {  // the cluster's, against ours
         int64_t offset = 0;
+        Nanos heard_at = 0;  // our time of the leader's last answer
         bool known = false;
     };
     struct Request {

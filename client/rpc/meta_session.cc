@@ -175,6 +175,8 @@ void MetaClient::attach(size_t at, uint64_t number, const std::shared_ptr<Declar
     wire::AttachT op;
     op.number = number;
     op.locks_serial = left->locks_serial;
+    op.holds_locks = left->holds_locks;
+    op.resumes = true;
     op.directory_news = options_.follow != nullptr;
     for (size_t rows = 0; !left->opens.empty() && rows < kOpensPerAttach; ++rows) {
         wire::OpenRecordT& open = left->opens.back();
@@ -264,8 +266,9 @@ void MetaClient::become_ready(size_t at, Nanos sent, const wire::MetaReplyT& rep
     leader_ = at;
     session_.extend(sent, reply);
     renew_timer_.repeat(kBeat, [this] { renew(); });
-    session_.writer = reply.writer;
+    const bool lapsed = std::exchange(session_.writer, reply.writer) != reply.writer;
     for (uint64_t ino : reply.lost) events_.on_lease_gone(InodeId{ino});
+    if (lapsed) events_.on_lapsed();
     renew();  // first: then a session that had lapsed is back for later leaders, too
     resend_all();
     events_.on_attached();
@@ -299,7 +302,7 @@ void MetaClient::session_lost() {
     for (auto it = requests_.begin(); it != requests_.end();) {
         Request& request = it->second;
         const bool in_doubt = request.kind == Kind::mutation && request.tries > 0;
-        const bool bound = request.kind == Kind::session || request.change == Change::leased;
+        const bool bound = request.kind == Kind::session || request.change != Change::plain;
         request.sent_on = 0;
         request.slot.reset();
         if (in_doubt || bound) {
@@ -370,6 +373,7 @@ void MetaClient::on_renewed(uint64_t link, Nanos sent, RpcReply reply) {
 }
 
 void MetaClient::learn(const wire::MetaReplyT& reply) {
+    clock_.heard_at = loop_.now();
     // For the life of the mount: the hello of every later connection says it, and a metad of
     // another cluster refuses it.
     if (hello_.cluster_id_low == 0 && hello_.cluster_id_high == 0) {

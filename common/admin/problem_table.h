@@ -198,7 +198,15 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "servers.",
      "Other clients block on that file.",
      "Check the client's host. `lumeofs client evict SESSION` ends the session; its buffered "
-     "writes are lost."},
+     "writes go to a recovery directory if it reconnects."},
+    {"FILES_RECOVERED",
+     Severity::warning,
+     Concern::advice,
+     "After an outage, a client could not apply its changes in place. It saved them in "
+     "lost+found-UID under their original paths.",
+     "The original files lack these changes. A saved file has holes where its data had already "
+     "been written.",
+     "Compare each saved file with the original, then move or delete it."},
     {"SPACE_LOW",
      Severity::warning,
      Concern::advice,

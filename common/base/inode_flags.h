@@ -39,6 +39,7 @@ struct InodeFlags {
     static constexpr uint32_t kRule = 0x200;       // it has a policy, a quota or a trash of its own
     static constexpr uint32_t kSnapshots = 0x400;  // a directory of which there are some
     static constexpr uint32_t kTrashed = 0x800;    // only the trash has it
+    static constexpr uint32_t kIncomplete = 0x1000;  // its writer may have uncommitted data
 
     // The flag that says whether an inode has this extended attribute; 0: none does.
     static constexpr uint32_t of_xattr(std::string_view name) {

@@ -180,6 +180,7 @@ Bytes figures_of(const client::Vfs& vfs) {
             .merge({{"dirty_bytes", status.dirty_bytes},
                     {"changes_logged", status.changes_logged},
                     {"changes_lost", status.changes_lost},
+                    {"recovery_pending", status.recovery_pending},
                     {"recalls_waited_out", status.recalls_waited_out},
                     {"waiting", status.waiting.size()},
                     {"waits_for",

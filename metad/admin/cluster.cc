@@ -354,7 +354,7 @@ void list_sessions(Office& at, const ApiRequest& request, const ApiDone& done) {
 
 void evict_session(Office& at, const ApiRequest& request, const ApiDone& done) {
     const SessionId id{parse_number(request.subject).value_or(0)};
-    if (!at.leader.sessions.contains(id)) {
+    if (!at.leader.state.session(id)) {
         return done(api_error(
             404, "not_found", "there is no session " + request.subject, "lumeofs client list"));
     }

@@ -495,6 +495,14 @@ void look_at_daemon(const std::string& name,
 }
 
 void look_at_clients(const Facts& facts, Problems& found) {
+    if (!facts.recovery_directories.empty()) {
+        found.push_back(
+            {"FILES_RECOVERED",
+             "",
+             format("files from a client outage need review in {}",
+                    fmt::join(facts.recovery_directories, ", ")),
+             {{"move or delete them; for details", "lumeofs explain FILES_RECOVERED"}}});
+    }
     if (facts.clients_attach)
         found.push_back(
             {"CLIENTS_ATTACH", "", "the new leader is waiting for clients to reconnect"});

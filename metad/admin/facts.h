@@ -144,6 +144,7 @@ struct Facts {
     std::optional<Nanos> fenced_for;  // no client writes
     std::optional<MirrorFacts> mirror;
     std::vector<StuckClient> stuck_clients;
+    std::vector<std::string> recovery_directories;  // that contain files
 
     const ChunkdFacts* chunkd(NodeId id) const {
         for (const ChunkdFacts& one : chunkds) {

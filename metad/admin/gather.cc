@@ -9,6 +9,7 @@
 #include "metad/service/old_metadata.h"
 #include "metad/service/repair/mover.h"
 #include "metad/service/repair/planner.h"
+#include "metad/service/sessions/recovery_directories.h"
 #include "metad/service/sessions/session_service.h"
 
 namespace lumeofs::metad {
@@ -273,6 +274,10 @@ Facts gather(const LeaderParts& at,
     facts.mirror = mirror_facts(at);
     facts.clients_attach = at.sessions.recovering();
     facts.stuck_clients = stuck_clients(leader, paths);
+    for (InodeId dir : recovery_directories_with_files(at.leader)) {
+        if (facts.recovery_directories.size() < kFilesNamed)
+            facts.recovery_directories.push_back(paths.called(dir));
+    }
     return facts;
 }
 

@@ -12,7 +12,9 @@
 #include "common/wire/codec.h"
 #include "common/wire/footprint.h"
 #include "metad/service/mirror_service.h"
+#include "metad/service/sessions/conflicts.h"
 #include "metad/service/sessions/export_guard.h"
+#include "metad/service/sessions/recovery_directories.h"
 
 namespace lumeofs::metad {
 
@@ -27,6 +29,7 @@ struct NamespaceService::Running {
     std::vector<InodeId> directories;  // that it moves or removes: others are told afterwards
     bool readers_blocked = false;
     bool is_repeat = false;
+    bool replays = false;  // `mutation.op` is a copy of the first operation of its batch
     size_t recalling = 0;  // of `touched`, not answered yet
     int attempts = 0;
     Gates::GatePtr gate;
@@ -72,8 +75,9 @@ LiveSession* NamespaceService::asker_of(const RpcPeer& peer,
     const bool is_elsewhere =
         session && !leader_.settings.exports->empty() && session->peer.get() != &peer;
     if (session && session->attached && !is_elsewhere) return session;
-    responder.reply_ok(session ? error_reply(Errc::unavailable, "attach first")
-                               : error_reply(Errc::no_session, "the session was ended"));
+    const Status why =
+        session ? Status(Errc::unavailable, "attach first") : sessions_.why_inactive(id);
+    responder.reply_ok(error_reply(why.code(), why.text()));
     return nullptr;
 }
 
@@ -111,6 +115,14 @@ void NamespaceService::handle_mutation(const RpcPeer& peer, const RpcRequest& re
         !wire::is_write_back(run->mutation.op))
         return request.responder.reply_ok(error_reply(Errc::busy, Passes::kOverLimit));
     ExportGuard(leader_, run->session).take_in(&run->mutation);
+    if (const auto& batch = run->mutation.batch; batch && batch->replay && !batch->ops.empty()) {
+        run->replays = wire::fits_batch(batch->ops.front()->op);
+        run->mutation.op = batch->ops.front()->op;
+        // A logged directory comes with a write lease, so gates must treat it like an opened file.
+        if (auto* make = run->mutation.op.AsMake())
+            make->open_flags |= static_cast<uint32_t>(wire::OpenFlags::write);
+    }
+    if (leader_.format() < 2) strip_for_format_1(&run->mutation);
     const char* name =
         run->mutation.batch ? "Batch" : wire::EnumNameMutationOp(run->mutation.op.type);
     run->trace = leader_.requests->begin(name, run->session);
@@ -154,7 +166,7 @@ bool NamespaceService::is_answered(const RunningPtr& run) {
 void NamespaceService::start(const RunningPtr& run) {
     if (!run->own && is_answered(run)) return;
     const wire::MutationT& mutation = run->mutation;
-    if (mutation.batch) return propose_batch(run);
+    if (mutation.batch && !run->replays) return propose_batch(run);
     if (wire::MirrorStepT* step = run->mutation.op.AsMirrorStep()) {
         if (const Status no = mirror_.prepare(run->session, step); !no.is_ok())
             return finish(run, error_reply(no.code(), no.text()));
@@ -164,10 +176,17 @@ void NamespaceService::start(const RunningPtr& run) {
     if (!leader_.consensus.has_room() && leader_.state.needs_room(mutation)) {
         return finish(run, error_reply(Errc::nospc, "the metadata disks are full"));
     }
+    if (const auto* make = mutation.op.AsMake(); make && make->recovery) {
+        return register_recovery_directory(
+            leader_, &run->mutation, [this, run](const Status& status) {
+                status.is_ok() ? start(run)
+                               : finish(run, error_reply(status.code(), status.text()));
+            });
+    }
     const wire::Footprint print = wire::footprint_of(mutation.op);
     run->takes_all_leases = print.takes_all_leases && !planted_bug("metad.clone_leaves_lease");
     const InodeId leased = print.write_lease;
-    if (leased && leader_.leases.held(run->session, leased) != Lease::write) {
+    if (leased && !run->replays && leader_.leases.held(run->session, leased) != Lease::write) {
         return finish(run, error_reply(Errc::recall, "take the write lease first"));
     }
     if (++run->attempts > 100) {
@@ -197,6 +216,12 @@ void NamespaceService::propose_batch(const RunningPtr& run) {
     command.mutation = std::make_unique<wire::MutationT>(run->mutation);
     command.trash_ns = leader_.settings.trash;
     sessions_.directories().check(run->session, command.mutation->batch.get());
+    command.mutation->op.Reset();
+    if (run->replays) {
+        command.mutation->batch->ops.front()->refused = 0;
+        run->directories = sessions_.news().concerned(run->mutation);
+        sessions_.gates().proposed(run->mutation.op);
+    }
     ExportGuard(leader_, run->session).check(command.mutation->batch.get());
     std::map<uint64_t, InodeId> heirs;  // inodes of this batch, and whose policy they get
     const auto like = [&heirs](uint64_t ino) {
@@ -219,7 +244,10 @@ void NamespaceService::propose_batch(const RunningPtr& run) {
     wire::CommandOpUnion op;
     op.Set(std::move(command));
     leader_.propose_raw(std::move(op), [this, run](const Result<Bytes>& bytes) {
-        if (!bytes) return finish(run, error_reply(bytes.code(), bytes.status().text()));
+        if (bytes.code() == Errc::not_leader) run->gate.reset();
+        if (run->replays && bytes.code() != Errc::not_leader)
+            sessions_.gates().applied(run->mutation.op);
+        if (!bytes) return applied(run, bytes);
         auto reply = wire::decode<wire::MetaReply>(*bytes);
         if (LiveSession* session = leader_.sessions.active(run->session); session && reply) {
             sessions_.directories().applied(*session, *run->mutation.batch, *reply);
@@ -230,6 +258,11 @@ void NamespaceService::propose_batch(const RunningPtr& run) {
             }
             announce_chunks(leader_, std::move(grants));
         }
+        unblock(run);
+        const bool failed =
+            !reply || (!reply->outcomes.empty() && reply->outcomes.front()->op == 0);
+        if (!failed && !run->directories.empty())
+            sessions_.news().tell(run->mutation, run->directories, [] {});
         finish(run, *bytes);
     });
 }
@@ -300,6 +333,17 @@ void NamespaceService::propose(const RunningPtr& run) {
         unblock(run);
         return sessions_.gates().wait(run->gate, [this, run] { start(run); });
     }
+    const Status conflict =
+        run->replays ? check_replay(leader_, run->session, *run->mutation.batch->ops.front())
+                     : check_replacement(leader_, run->session, run->mutation.op);
+    if (!conflict.is_ok()) {
+        unblock(run);
+        return finish(run, error_reply(conflict.code(), conflict.text()));
+    }
+    run->replays ? propose_batch(run) : propose_single(run);
+}
+
+void NamespaceService::propose_single(const RunningPtr& run) {
     wire::ApplyMutationT command;
     command.trash_ns = leader_.settings.trash;
     if (const auto* op = run->mutation.op.AsAllocate()) {
@@ -452,7 +496,8 @@ void NamespaceService::finish(const RunningPtr& run, Bytes reply) {
     LiveSession* session = leader_.sessions.find(run->session);
     if (!session) return;
     auto flight = session->in_flight.find(run->mutation.slot);
-    if (flight == session->in_flight.end()) return;
+    if (flight == session->in_flight.end() || flight->second.sequence != run->mutation.sequence)
+        return;
     const std::vector<Responder> waiting = std::move(flight->second.waiting);
     session->in_flight.erase(flight);
     // The grants of a repeat may be old, and get no capabilities [97 a repeat for ever].

@@ -55,6 +55,7 @@ private:
     void claim_next(const RunningPtr& run);
     void recall_readers(const RunningPtr& run);
     void propose(const RunningPtr& run);
+    void propose_single(const RunningPtr& run);
     void applied(const RunningPtr& run, Result<Bytes> reply);
     Bytes with_volatile_parts(const RunningPtr& run, Bytes reply);
     Bytes with_changes(const RunningPtr& run, Bytes reply, bool read_leases);

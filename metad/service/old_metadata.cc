@@ -112,10 +112,10 @@ void OldMetadata::tick() {
     if (adoption->amount > standing().generation()) return begin_generation(adoption->amount);
     // Also sessions that this metadata does not know have leases.
     if (leader_.loop.now() - leader_.since < leader_.settings.client_lease) return;
-    if (leader_.sessions.empty()) return raise_epochs();
+    if (leader_.state.sessions().empty()) return raise_epochs();
     for (const SessionRow& row : leader_.state.sessions()) {
         const LiveSession* session = leader_.sessions.active(row.id);
-        if (session && !session->evicted) sessions_.evict(row.id, [] {});
+        if (!session || !session->evicted) sessions_.evict(row.id, [] {});
     }
 }
 

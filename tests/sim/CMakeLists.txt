@@ -4,7 +4,7 @@ add_executable(lumeo_sim sim_main.cc planted.cc run.cc trouble.cc trouble_kinds.
     trouble_orders.cc checkers.cc promises.cc
     workload.cc workload_shared.cc workload_log.cc workload_clones.cc modes.cc private_file.cc history.cc
     kernel.cc lease_watch.cc lock_book.cc lockers.cc name_kernel.cc name_history.cc namers.cc nester.cc
-    program.cc keepers.cc keepers_snapshots.cc volumes.cc)
+    program.cc keepers.cc keepers_snapshots.cc depositor.cc volumes.cc)
 set_target_properties(lumeo_sim PROPERTIES UNITY_BUILD ${LUMEO_ROOMS_AT_ONCE})
 target_link_libraries(lumeo_sim PRIVATE lumeo_simcluster)
 set(sim $<TARGET_FILE:lumeo_sim>)
@@ -15,6 +15,7 @@ lumeo_test(sim_coding sim COMMAND ${sim} --seeds 10 --faults coding)
 lumeo_test(sim_locks sim COMMAND ${sim} --seeds 20 --faults only-lockers)
 lumeo_test(sim_names sim COMMAND ${sim} --seeds 20 --faults only-namers)
 lumeo_test(sim_keepers sim COMMAND ${sim} --seeds 16 --faults only-keepers)
+lumeo_test(sim_outages sim COMMAND ${sim} --seeds 8 --faults outages)
 lumeo_test(sim_clones sim COMMAND ${sim} --seeds 10 --faults clones)
 lumeo_test(sim_keys sim COMMAND ${sim} --seeds 16 --faults keys)
 lumeo_test(sim_volumes sim COMMAND ${sim} --seeds 8 --faults volumes)

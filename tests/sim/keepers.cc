@@ -277,6 +277,8 @@ void Keepers::tick() {
             };
             add(shared_.snapshots, make_diarist);
             add(shared_.snapshots, make_snapshotter);
+            add(bool(shared_.isolate_client),
+                [this](auto&&... all) { return make_depositor(all..., shared_); });
             add(shared_.quotas, [](auto&&... all) { return std::make_unique<Filler>(all...); });
             add(shared_.trash, [](auto&&... all) { return std::make_unique<Trasher>(all...); });
         }

@@ -7,6 +7,7 @@
 //                same to both clients until it is removed (I18). The actors' files are in it, too
 //   Filler       runs into a quota of bytes and one of inodes; the leader's sums are watched (I22)
 //   Trasher      removes files, and restores them or keeps them open while they are purged (I23)
+//   Depositor    writes without syncing through long outages, and finds all its data again (R4)
 //
 // single-thread: the simulation.
 #pragma once
@@ -39,7 +40,8 @@ struct Kept {
     };
     std::array<Diary, kClients> diaries;
     std::vector<std::shared_ptr<Snapshot>> snapshots;
-    InodeId quota;  // the directory, once both limits are set
+    std::array<uint64_t, kClients> last_deposit = {};  // the newest name in each inbox
+    InodeId quota;                                     // the directory, once both limits are set
 };
 
 // Common steps.
@@ -65,6 +67,8 @@ protected:
 
 std::unique_ptr<Program> make_diarist(Cluster& cluster, size_t client, Prng random, Kept& kept);
 std::unique_ptr<Program> make_snapshotter(Cluster& cluster, size_t client, Prng random, Kept& kept);
+std::unique_ptr<Program> make_depositor(
+    Cluster& cluster, size_t client, Prng random, Kept& kept, const Shared& shared);
 
 class Keepers {
 public:

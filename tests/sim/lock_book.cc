@@ -25,11 +25,13 @@ bool LockBook::has_ended(const Life& life) {
         if (leader == nullptr) continue;
         const uint64_t term = leader->term.value;
         last_term_ = std::max(last_term_, term);
-        if (leader->sessions.active(SessionId{life.session})) {
+        const metad::LiveSession* live = leader->sessions.active(SessionId{life.session});
+        if (live && (live->attached || !live->outage.locks_dropped)) {
             seen_in_term_.try_emplace(life.session, term);
-            // The leader that has ended it was cut off, and has not committed that.
+            // The leader that has ended it was cut off, and has not committed that. Or it was only
+            // parked, and has resumed.
             const auto ended = ended_in_term_.find(life.session);
-            if (ended != ended_in_term_.end() && ended->second < term) ended_in_term_.erase(ended);
+            if (ended != ended_in_term_.end() && ended->second <= term) ended_in_term_.erase(ended);
         } else if (seen_in_term_.contains(life.session) && seen_in_term_[life.session] <= term) {
             ended_in_term_.try_emplace(life.session, term);
         }

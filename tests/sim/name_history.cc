@@ -45,6 +45,7 @@ void NameHistory::end(InodeId made) {
 
 void NameHistory::seen(Look look) {
     look.last = states_.size() - 1;
+    look.first_if_lost = look.by_other && expired_ ? std::min(look.first, synced_) : look.first;
     looks_.push_back(std::move(look));
 }
 
@@ -87,7 +88,10 @@ std::string NameHistory::check(const State& found, bool lost) const {
                            text_of(states_.back()));
     }
     for (const Look& look : looks_) {
-        if (!any_shows(std::min(look.first, left.front()), look.last, look, !lost))
+        if (!any_shows(std::min(lost ? look.first_if_lost : look.first, left.front()),
+                       look.last,
+                       look,
+                       !lost))
             return "I7: " + text_of(look) + ", when there was" + text_of(states_[look.first]);
         if (look.by_other && !any_shows(0, std::min(look.last, left.back()), look, false))
             return "N3: " + text_of(look) + ", and that is lost:" + text_of(found);

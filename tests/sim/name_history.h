@@ -39,6 +39,7 @@ public:
         size_t first = 0;  // answered() when it began
         size_t last = 0;
         Nanos at = 0;
+        size_t first_if_lost = 0;
     };
 
     explicit NameHistory(State start) : states_{std::move(start)} {}
@@ -47,7 +48,12 @@ public:
     size_t answered() const { return answered_; }
     void begin(State next) { states_.push_back(std::move(next)); }
     void end(InodeId made = {});
-    void synced() { synced_ = answered_; }
+    // The writer's leases have expired: others may miss its unsynced changes until their replay.
+    void expired() { expired_ = true; }
+    void synced() {
+        synced_ = answered_;
+        expired_ = false;
+    }
     void seen(Look look);
 
     // The violation, or "". `lost`: the client may have lost changes.
@@ -62,6 +68,7 @@ private:
     size_t answered_ = 0;
     size_t synced_ = 0;
     std::vector<Look> looks_;
+    bool expired_ = false;
 };
 
 }  // namespace lumeofs::sim

@@ -129,8 +129,9 @@ private:
         const uint64_t what = random_.below(10);
         if (what < 2) return set_mode(ino, unlock);
         if (what < 3 && free && !directory) return link(ino, other, unlock);
-        const bool replaces = !free && now.names.at(other) != ino && !directory &&
-                              !S_ISDIR(now.files.at(now.names.at(other)).mode);
+        // Only a loss leaves a file empty, and it then replaces nothing (R3).
+        const bool replaces = !free && now.files.at(ino).size > 0 && now.names.at(other) != ino &&
+                              !directory && !S_ISDIR(now.files.at(now.names.at(other)).mode);
         what < 7 && (free || replaces) ? rename(name, other, unlock) : remove(name, unlock);
     }
 
@@ -442,6 +443,12 @@ void Namers::provoke(size_t writer, const Name& name) {
 }
 
 void Namers::tick() {
+    for (size_t i = 0; i < histories_.size(); ++i) {
+        if (!histories_[i]) continue;
+        const Process& process = cluster_.client(i);
+        if (process.loop && process.started && !process.vfs->status().lease_valid)
+            histories_[i]->expired();
+    }
     for (size_t i = 0; i < hosts_.size(); ++i) {
         Process& client = cluster_.client(i);
         if (hosts_[i] && !hosts_[i]->lives()) hosts_[i].reset();

@@ -112,6 +112,7 @@ private:
     void only_namers();
     void kill_namers();
     void cut_namers();
+    void outages();
     bool has_room() const;
     void sessions_must_live() { cluster_.sessions_must_live = true; }
     void removals_must_be_known() { cluster_.removals_must_be_known = true; }

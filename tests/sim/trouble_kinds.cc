@@ -25,6 +25,7 @@ std::vector<Trouble::Row> Trouble::with_programs(std::vector<Row> faults) {
         {"only-namers", kAlone, true, &Trouble::only_namers, 0},
         {"kill-namers", 3, true, &Trouble::kill_namers, 0},
         {"cut-namers", 3, true, &Trouble::cut_namers, 0},
+        {"outages", 5, true, &Trouble::outages, 0},
     };
     faults.insert(faults.end(), std::begin(programs), std::end(programs));
     return faults;
@@ -291,6 +292,25 @@ void Trouble::cut_namers() {
             for (size_t i = 0; i < kMetads; ++i) {
                 cluster_.network.reset_links(id, cluster_.metad(i).id);
                 part({id}, {cluster_.metad(i).id}, time, false);
+            }
+        });
+    };
+}
+
+// The depositors choose the moment: while they have unwritten changes.
+void Trouble::outages() {
+    if (!has_room()) return;
+    shared_.isolate_client = [this](size_t client) {
+        later(0, [this, id = cluster_.client(client).id] {
+            const Nanos now = cluster_.world.now();
+            const Nanos time = static_cast<Nanos>(random_.between(6, 70)) * kSecond;
+            const bool resets = random_.chance(1, 2);
+            if (lasts_until_ == 0) lasts_until_ = now + time;
+            if (resets) cluster_.hung_up_until[id] = now + time;
+            for (size_t i = 0; i < kMetads + cluster_.chunkds(); ++i) {
+                const ProcessId server = cluster_.processes()[i]->id;
+                if (resets) cluster_.network.reset_links(id, server);
+                part({id}, {server}, time, false);
             }
         });
     };

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "common/base/inode_flags.h"
 #include "common/base/log.h"
 
 namespace lumeofs::sim {
@@ -427,10 +428,21 @@ void Actor::rename_name(const std::string& name) {
     doubt_ = names_;
     (*doubt_)[to] = names_[name];
     doubt_->erase(name);
-    vfs().rename({}, home_, name, home_, to, 0, want_ok([this] {
-                     settle_names();
-                     done();
-                 }));
+    const Step renamed = [this] {
+        settle_names();
+        done();
+    };
+    // Only a file whose writer was interrupted may be refused (R3).
+    const Step refused = [this, name] {
+        doubt_.reset();
+        vfs().lookup(
+            {.check = true}, home_, name, want<client::Attr>([this](const client::Attr& attr) {
+                if ((attr.flags & InodeFlags::kIncomplete) == 0)
+                    cluster_.fail(state() + ": unexpected error: io");
+                done();
+            }));
+    };
+    vfs().rename({}, home_, name, home_, to, 0, want_ok(renamed, {Errc::io}, refused));
 }
 
 void Actor::unlink_name(const std::string& name) {

@@ -63,6 +63,7 @@ struct Shared {
     bool snapshots = false, quotas = false, trash = false;  // keepers.h
     std::function<void(size_t client)> kill_client;         // in a moment; may be unset
     std::function<void(size_t client)> cut_client;          // at once; likewise
+    std::function<void(size_t client)> isolate_client;      // from all servers; set: depositors run
     uint64_t sparse_chunks = 0;  // somebody writes a byte into each of so many, then syncs once
 };
 

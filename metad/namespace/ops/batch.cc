@@ -8,6 +8,7 @@
 
 #include "common/base/planted_bug.h"
 #include "common/wire/footprint.h"
+#include "metad/namespace/names.h"
 #include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/replies.h"
 
@@ -52,6 +53,29 @@ Reply apply_one(const OpContext& batch,
     return mutation_rules(op.op)->apply(ctx, op.op);
 }
 
+// A replayed operation keeps its original time, but must not move a directory's times backwards.
+Reply replay_one(const OpContext& batch,
+                 const wire::LoggedOpT& op,
+                 std::vector<InodeRange>& ranges) {
+    const wire::Footprint print = wire::footprint_of(op.op);
+    std::vector<InodeId> newer = print.inodes;
+    for (const wire::Footprint::Name& name : print.names) newer.push_back(name.parent);
+    std::erase_if(newer, [&](InodeId ino) {
+        const std::optional<InodeRow> row = batch.t.inodes.load(ino);
+        return !row || !row->is_dir() || row->ctime_ns <= op.time_ns;
+    });
+    const std::vector<InodeRange> before = ranges;
+    Reply outcome = apply_one(batch, op, ranges);
+    if (outcome.errc != 0) ranges = before;  // the client tries another name with the same number
+    for (const InodeId ino : newer) {
+        std::optional<InodeRow> row = batch.t.inodes.load(ino);
+        if (!row || outcome.errc != 0) continue;
+        touch_dir(*row, batch.now_ns);
+        batch.t.inodes.update(*row);
+    }
+    return outcome;
+}
+
 }  // namespace
 
 Reply apply_batch(OpContext& ctx, const wire::BatchT& batch) {
@@ -60,7 +84,8 @@ Reply apply_batch(OpContext& ctx, const wire::BatchT& batch) {
     Reply reply;
     for (const auto& op : batch.ops) {
         if (ctx.rows_used() + kRowsPerLoggedOpMax > kMaxRowsPerCommand) break;
-        Reply outcome = apply_one(ctx, *op, ranges);
+        Reply outcome = batch.replay && reply.changes == 0 ? replay_one(ctx, *op, ranges)
+                                                           : apply_one(ctx, *op, ranges);
         outcome.op = static_cast<uint32_t>(reply.changes++);
         const bool of_data = wire::is_write_back(op->op), failed = outcome.errc != 0;
         if (of_data || failed)

@@ -96,6 +96,8 @@ static Reply commit_write(OpContext& ctx, const wire::CommitWriteT& op) {
     if (op.mtime != 0) row.mtime = std::min(FileTime(op.mtime), FileTime::of(ctx.now_ns));
     if (op.mtime != 0) drop_capability(ctx, row);
     if (op.clear_suid) row.mode = without_set_id(row.mode, true);
+    row.flags &= ~InodeFlags::kIncomplete;
+    if (op.incomplete) row.flags |= InodeFlags::kIncomplete;
     set_gathered(ctx, op.attrs.get(), row);
     touch_since(row, op.ctime_ns, ctx.now_ns);
     ctx.t.inodes.update(row);

@@ -67,6 +67,13 @@ Reply lapse(OpContext& ctx, const wire::ApplyLapseT& op) {
 Reply take(OpContext& ctx, const wire::ApplyTakeT& op) {
     if (op.inodes.size() > kMaxRowsPerCommand) return reply_error(Errc::toobig);
     for (uint64_t ino : op.inodes) ctx.t.inodes.take(InodeId{ino}, ctx.index);
+    for (const uint64_t ino : op.incomplete) {
+        if (ctx.rows_used() + kRowsPerFreeMax > kMaxRowsPerCommand) break;
+        std::optional<InodeRow> row = ctx.t.inodes.load(InodeId{ino});
+        if (!row || !row->is_regular() || row->size != 0) continue;
+        row->flags |= InodeFlags::kIncomplete;
+        ctx.t.inodes.update(*row);
+    }
     return Reply();
 }
 

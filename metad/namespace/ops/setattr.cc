@@ -188,6 +188,8 @@ static Reply setattr(OpContext& ctx, const wire::SetAttrT& op) {
     set_plain(ctx, op, row);
     if (has(op, Bits::atime_now)) row.atime = FileTime::of(ctx.now_ns);
     if (has(op, Bits::mtime_now)) row.mtime = FileTime::of(ctx.now_ns);
+    if (has(op, Bits::size) || has(op, Bits::mtime) || has(op, Bits::mtime_now))
+        row.flags &= ~InodeFlags::kIncomplete;
     if (has(op, Bits::flags)) row.flags = (row.flags & ~InodeFlags::kOfChattr) | op.flags;
     touch(row, ctx.now_ns);
     ctx.t.inodes.update(row);

@@ -53,6 +53,7 @@ static Reply write_inline(OpContext& ctx, const wire::WriteInlineT& op) {
     if (op.mtime != 0) row.mtime = std::min(FileTime(op.mtime), FileTime::of(ctx.now_ns));
     drop_capability(ctx, row);
     if (op.clear_suid) row.mode = without_set_id(row.mode, true);
+    row.flags &= ~InodeFlags::kIncomplete;
     set_gathered(ctx, op.attrs.get(), row);
     touch_since(row, op.ctime_ns, ctx.now_ns);
     ctx.t.inodes.update(row);

@@ -39,8 +39,13 @@ bool LeaseTable::has_open(SessionId session, InodeId ino) const {
 bool LeaseTable::only_opener(SessionId session, InodeId ino) const {
     auto it = inodes_.find(ino);
     if (it == inodes_.end()) return true;
-    const auto& openers = it->second.openers;
-    return openers.empty() || (openers.size() == 1 && openers.contains(session));
+    return std::ranges::all_of(it->second.openers, [&](const auto& opener) {
+        return opener.first == session || is_dormant(opener.first);
+    });
+}
+
+void LeaseTable::set_dormant(SessionId session, bool dormant) {
+    dormant ? void(dormant_.insert(session)) : void(dormant_.erase(session));
 }
 
 Lease LeaseTable::held(SessionId session, InodeId ino) const {
@@ -257,6 +262,7 @@ void LeaseTable::drop_session(SessionId session, Nanos now) {
     }
     by_session_.erase(session);
     cut_off_.erase(session);
+    dormant_.erase(session);
 }
 
 std::vector<InodeId> LeaseTable::written(InodeId only) const {

@@ -114,6 +114,9 @@ public:
     void unblock(InodeId ino, Nanos now);
     bool blocked(InodeId ino) const;
 
+    // The opens of a dormant session keep unlinked files alive, but only_opener() ignores them.
+    void set_dormant(SessionId session, bool dormant);
+    bool is_dormant(SessionId session) const { return dormant_.contains(session); }
     // The session is fenced, by a committed entry, and its lease time is over.
     void cut_off(SessionId session, Nanos now);
     // Everything of a session that was fenced and ended.
@@ -170,6 +173,7 @@ private:
     std::map<InodeId, Inode> inodes_;
     std::set<InodeId> recalled_;                         // with a recall under way
     std::map<SessionId, std::set<InodeId>> by_session_;  // opened or held
+    std::set<SessionId> dormant_;
     std::set<SessionId> cut_off_;
     uint64_t strangers_ = 0;
 };

@@ -44,6 +44,13 @@ struct LiveSession {
     SessionId writer;                         // its name at the chunkds, since its last attach
     std::unique_ptr<wire::ExportT> exported;  // likewise; null: everything
 
+    struct Outage {                  // sessions/session_dormancy.cc
+        bool resumes = false;        // its client can resume a dormant session
+        bool hung_up = false;        // its connection closed while it was responsive
+        bool locks_dropped = false;  // others may have had its locks
+    };
+    Outage outage;
+
     struct InFlight {  // a mutation that is being carried out
         uint64_t sequence = 0;
         std::vector<Responder> waiting;

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "common/base/inode_flags.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/footprint.h"
 #include "metad/service/sessions/directory_news.h"
@@ -88,6 +89,7 @@ void DirectoryLeases::find_alone(const LiveSession& session, wire::MetaReplyT* p
     for (const auto& entry : page->entries) {
         const InodeId ino{entry->ino};
         if (!entry->attr || S_ISDIR(entry->attr->mode)) continue;
+        if ((entry->attr->flags & InodeFlags::kIncomplete) != 0) continue;  // see conflicts.h
         const bool one_name =
             entry->attr->nlink == 1 && leader_.state.directory_of(ino) == directory;
         if (!one_name && !planted_bug("metad.links_are_alone")) continue;

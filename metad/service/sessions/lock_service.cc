@@ -94,7 +94,9 @@ wire::MetaReplyT LockService::declare(LiveSession& session, const wire::LocksT& 
     }
     const bool calm = !file.queue.empty() && reply.verdicts.size() == file.queue.size() &&
                       leader_.loop.now() >= file.contended_until;
-    if (calm && leader_.leases.only_opener(session.id, ino) && knows_all(ino)) {
+    const auto is_own = [&](const Lock& one) { return one.session == session.id; };
+    if (calm && std::ranges::all_of(file.held, is_own) &&
+        leader_.leases.only_opener(session.id, ino) && knows_all(ino)) {
         take_over(file, session.id, {});
         files_.erase(ino);
         reply.verdicts.clear();
@@ -144,6 +146,14 @@ void LockService::closed(SessionId session, InodeId ino) {
 
 // --- verdicts
 
+// True if the holder is dormant. The request then waits until the holder is parked.
+bool LockService::contests(const Request& request, SessionId holder) {
+    if (!leader_.leases.is_dormant(holder) || leader_.leases.is_dormant(request.lock.session))
+        return false;
+    contested_.insert(holder);
+    return true;
+}
+
 void LockService::decide(InodeId ino, SessionId asker) {
     File& file = files_.at(ino);
     if (file.queue.empty()) return;
@@ -152,6 +162,7 @@ void LockService::decide(InodeId ino, SessionId asker) {
     const bool again = leader_.loop.now() - file.called_at >= kBeat;
     if (again) file.called_at = leader_.loop.now();
     if (file.lessee) {
+        for (const Request& one : file.queue) contests(one, file.lessee);
         if (again || asker) call(file.lessee, ino);
         return;
     }
@@ -182,6 +193,7 @@ std::optional<Errc> LockService::judge(const File& file, Round& round, Request& 
                             std::ranges::none_of(round.in_force, is_own);
         return yields ? std::nullopt : std::optional(Errc::ok);
     }
+    if (contests(request, obstacle->session)) return std::nullopt;
     if (!waits(request.wish)) {
         if (now < std::min(file.closing_until, request.since + kLastCloseLate)) return std::nullopt;
         request.obstacle = *obstacle;

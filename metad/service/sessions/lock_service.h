@@ -20,6 +20,7 @@
 // readers do not starve a writer, and courtesy closes no circle. single-thread: the metad loop.
 #pragma once
 
+#include <utility>
 #include "common/wire/lock_row.h"
 #include "metad/service/leader/leader.h"
 
@@ -58,6 +59,8 @@ public:
     wire::MetaReplyT declare(LiveSession& session, const wire::LocksT& said);
     void closed(SessionId session, InodeId ino);
     void tick();
+    // Dormant sessions whose locks others have asked for since the last call.
+    std::set<SessionId> take_contested() { return std::exchange(contested_, {}); }
     size_t locks_of(SessionId session) const;  // held and wanted
 
     // --- for people
@@ -68,6 +71,7 @@ private:
     struct Round;  // one pass over the queue of a file
 
     bool knows_all(InodeId ino);
+    bool contests(const Request& request, SessionId holder);
     void take_over(File& file, SessionId session, const wire::LocksT& said);
     void decide(InodeId ino, SessionId asker = {});
     std::optional<Errc> judge(const File& file, Round& round, Request& request);
@@ -79,6 +83,7 @@ private:
     std::map<InodeId, File> files_;  // that are open
     std::set<InodeId> asked_;        // those with a queue
     std::map<SessionId, size_t> counts_;
+    std::set<SessionId> contested_;
 };
 
 }  // namespace lumeofs::metad

@@ -32,6 +32,7 @@ wire::MetaReplyT failed(const Status& status) {
 SessionService::SessionService(Leader& leader, ConfigService& configs)
     : leader_(leader), configs_(configs), locks_(leader), last_tick_(leader.loop.now()) {
     leader_.on_recall_from_absent = [this] { press_soon(); };
+    park_inherited();
     check_recovered();
 }
 
@@ -88,8 +89,9 @@ void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
     if (const Status no = check_share(*peer, request); !no.is_ok()) return answer(failed(no));
     if (const auto* op = request.op.AsOpenSession()) return open_session(peer, *op, answer);
     const SessionId id{request.session};
+    if (request.op.AsAttach()) unpark(id);
     LiveSession* session = leader_.session_of(*peer, id);
-    if (!session) return answer(failed(Errc::no_session, "the session was ended or never opened"));
+    if (!session) return answer(failed(why_inactive(id)));
     if (session->evicted) return answer(failed(Errc::unavailable, "the session is being ended"));
     if (const auto* op = request.op.AsAttach()) return attach(peer, id, *op, answer);
     if (request.op.AsCloseSession()) return close_session(id, answer);
@@ -185,6 +187,7 @@ void SessionService::open_session(const std::shared_ptr<RpcPeer>& peer,
             const SessionId id{reply.session};
             // A session that is new holds nothing: nothing to declare. One that was there when this
             // leader came must attach all the same: this may be a late repeat of its first request.
+            unpark(id);
             const bool is_new = !leader_.sessions.contains(id);
             LiveSession& session = leader_.sessions.enroll(id);
             if (is_new) {
@@ -242,6 +245,7 @@ void SessionService::attach(const std::shared_ptr<RpcPeer>& peer,
     for (const auto& open : op.opens)
         session.declared_bytes += KeyMemory::bytes_of(session.declared.emplace_back(*open));
     if (op.more) return answer({});
+    if (const Status wait = resume(session, op); !wait.is_ok()) return answer(failed(wait));
     // Its writes from before a lapse must not land on those from now on [10], and a file that is
     // being taken from it is not its own any more.
     const auto row = leader_.state.session(id);
@@ -325,8 +329,10 @@ std::vector<InodeId> SessionService::declare(LiveSession& session) {
             continue;
         }
         // An inode that is not there yet gets its lease with the batch that makes it.
-        if (leases.held(id, ino) != Lease::none || !leader_.state.directory_of(ino)) continue;
-        const bool free = !session.known && !taken(ino);
+        if (leases.held(id, ino) != Lease::none) continue;
+        const bool exists = bool(leader_.state.directory_of(ino));
+        if (!exists && (!row || row->lapsed == 0 || leader_.state.may_make(id, ino))) continue;
+        const bool free = exists && !session.known && !taken(ino) && !dormancy(id);
         if (free && leases.grantable(id, ino)) {
             leases.grant(id, ino, mode);
             if (mode == Lease::write) leader_.readers.recall_all_but(id, ino, now);  // N1
@@ -377,6 +383,7 @@ void SessionService::renew(LiveSession& session, const wire::RenewT& op, const A
     // It has had the answer to its attach, and so knows what it has lost: what it holds now counts
     // for the next leader too.
     if (session.lapse == Lapse::told) come_back(session.id);
+    session.outage.locks_dropped = false;
     wire::MetaReplyT reply;
     if (!session.overdue) {
         session.last_renewed = leader_.loop.now();
@@ -570,7 +577,9 @@ void SessionService::fill_layout(SessionId id,
 
 void SessionService::peer_closed(const RpcPeer* peer) {
     for (auto& [id, session] : leader_.sessions) {
-        if (session.peer.get() == peer) session.peer.reset();
+        if (session.peer.get() != peer) continue;
+        session.peer.reset();
+        session.outage.hung_up = silence(session.last_renewed) < leader_.settings.client_lease;
     }
 }
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // Sessions, opens and leases of clients: Method::session requests (schema/meta.fbs).
 //
-// A session is opened and ended by log entries; between them it lives on renewals. Only a session
-// that is silent for kSessionTimeout is ended. One that renews, and for as long neither obeys a
-// recall nor says that it is at it, is not renewed any more, and loses that inode by a lapse.
+// A session is opened and ended by log entries; between them it lives on renewals. One that is
+// silent for kSessionTimeout becomes dormant (session_dormancy.cc). One that renews, and for as
+// long neither obeys a recall nor says that it is at it, loses that inode by a lapse.
 // Others want files of a session that does not answer (its lease time is over, so it uses nothing
 // that it had; silent: for client_lease):
 //
@@ -70,6 +70,8 @@ public:
     void tick();
     // Ends a session as if it had fallen silent: when its leases have run out [9].
     void evict(SessionId id, std::function<void()> fenced);
+    // The answer for a session that is not active.
+    Status why_inactive(SessionId id) const;
     LockService& locks() { return locks_; }
     DirectoryNews& news() { return news_; }
     DirectoryLeases& directories() { return directories_; }
@@ -135,6 +137,18 @@ private:
     bool all_known() const;  // the data of all inodes is settled, and no stranger may come
     void settle_data();
 
+    // session_dormancy.cc
+    const DirectiveRow* dormancy(SessionId id) const;
+    bool is_asleep(SessionId id) const;
+    void record_dormancy(SessionId id, uint64_t phase);
+    void on_silent(SessionId id);
+    std::vector<InodeId> written_by(SessionId id) const;
+    void park(SessionId id);
+    void park_inherited();
+    void unpark(SessionId id);
+    Status resume(LiveSession& session, const wire::AttachT& op);
+    void watch_dormant();
+
     Leader& leader_;
     ConfigService& configs_;
     LockService locks_;
@@ -152,6 +166,7 @@ private:
     std::vector<Task> held_back_;
     std::deque<std::pair<InodeId, std::function<void()>>> data_waiting_;  // for data_settled()
     std::set<SessionId> proposed_;  // an entry about them is under way
+    std::map<SessionId, LiveSession> parked_;
 };
 
 }  // namespace lumeofs::metad

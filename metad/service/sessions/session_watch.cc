@@ -6,6 +6,7 @@
 
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
+#include "metad/service/sessions/conflicts.h"
 #include "metad/service/sessions/session_service.h"
 
 namespace lumeofs::metad {
@@ -110,6 +111,7 @@ void SessionService::end(SessionId id, const std::string& reason) {
     if (!session) return;
     LFS_LOG(warn, "session {} is fenced: {}", id.value, reason);
     session->ending = true;
+    mark_incomplete(leader_, written_by(id));
     wire::ApplyEndSessionT command;
     command.session = id.value;
     command.reason = reason;
@@ -129,6 +131,7 @@ void SessionService::end(SessionId id, const std::string& reason) {
 void SessionService::evict(SessionId id, std::function<void()> fenced) {
     const auto row = leader_.state.session(id);
     if (!row || row->state != SessionState::live) return fenced();
+    unpark(id);
     if (LiveSession* session = leader_.sessions.active(id)) {
         session->evicted = true;
         if (leader_.loop.now() - session->last_renewed > leader_.settings.client_lease) {
@@ -234,6 +237,7 @@ void SessionService::press_soon() {
 void SessionService::take(SessionId id, std::vector<InodeId> inodes) {
     if (inodes.empty() || proposed_.contains(id)) return;
     if (inodes.size() > kMaxRowsPerCommand) inodes.resize(kMaxRowsPerCommand);
+    mark_incomplete(leader_, inodes);
     wire::ApplyTakeT command;
     for (InodeId ino : inodes) command.inodes.push_back(ino.value);
     wire::CommandOpUnion op;
@@ -243,8 +247,7 @@ void SessionService::take(SessionId id, std::vector<InodeId> inodes) {
         if (!ok || !row) return;
         for (InodeId ino : inodes) {
             LFS_LOG(warn,
-                    "inode {} is taken from session {}, which does not give it: what it had not "
-                    "written is lost",
+                    "inode {} is taken from session {}, which does not respond",
                     ino.to_string(),
                     id.value);
             taken_[ino] = row->fence_number;
@@ -278,7 +281,7 @@ void SessionService::tick() {
     }
     for (SessionId id : revoked) evict(id, [] {});
     for (SessionId id : memory_.count(leader_, locks_)) evict(id, [] {});
-    for (SessionId id : silent) end(id, "it has been silent for too long");
+    for (SessionId id : silent) on_silent(id);
     for (SessionId id : absent) {
         if (planted_bug("metad.absent_is_ended"))
             end(id, "it has not attached");
@@ -288,6 +291,7 @@ void SessionService::tick() {
     for (SessionId id : ending) go_on_ending(id);
     settle_data();
     locks_.tick();
+    watch_dormant();
 }
 
 void SessionService::go_on_ending(SessionId id) {

@@ -435,7 +435,7 @@ TEST_CASE("a block that is damaged on every member is an error, not waited for")
 }
 
 // The leader gives files to others when it has not heard of us for too long.
-TEST_CASE("a lease that was given away takes the changes of its file with it, and of no other") {
+TEST_CASE("a file that was changed during an outage fails its handles, and no other does") {
     Cluster cluster;
     TestClient client(cluster, 1), other(cluster, 2);
     client.start();
@@ -446,11 +446,11 @@ TEST_CASE("a lease that was given away takes the changes of its file with it, an
     REQUIRE(client.write(kept->handle, 0, pattern(2, 100'000)).is_ok());
     client.cut_off();
     for (const InodeId ino : {lost->attr.ino, clean->attr.ino}) {
-        REQUIRE(other.close(other.open(ino)->handle).is_ok());
+        REQUIRE(other.close(other.open(ino, 2 | OpenMode::kTruncate)->handle).is_ok());
     }
     client.join_again();
     cluster.run_for(2 * kSecond);
-    CHECK(client.vfs->status().sessions_lost == 1);  // so to say: of one file
+    CHECK(client.vfs->status().sessions_lost == 2);  // one file: its lease, then its changes
     CHECK(client.fsync(lost->handle).code() == Errc::io);
     CHECK(client.fsync(kept->handle).is_ok());
     CHECK(client.write(clean->handle, 0, pattern(3, 10)).is_ok());

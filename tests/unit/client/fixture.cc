@@ -455,6 +455,9 @@ void TestClient::join_again() {
 void TestClient::lose_session() {
     const uint64_t session = vfs->status().session;
     cut_off();
+    cluster.leader();
+    cluster.run_for(kSessionTimeout);
+    cluster.admin({"DELETE", "/sessions/" + std::to_string(session)});
     LFS_ASSERT(cluster.run_until([&] { return !cluster.lives(session); }));
     join_again();
 }

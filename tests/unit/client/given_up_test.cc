@@ -91,7 +91,7 @@ TEST_CASE("a handle cuts nothing when its session has ended") {
     }
 }
 
-TEST_CASE("a handle cuts nothing when the lease of its file was given to others") {
+TEST_CASE("a handle cuts nothing when others have written its file meanwhile") {
     Cluster cluster;
     TestClient client(cluster), other(cluster, 8);
     client.start();
@@ -102,7 +102,7 @@ TEST_CASE("a handle cuts nothing when the lease of its file was given to others"
     const auto cut = begin_cut(client, *file);
     client.cut_off();
     cluster.start_metad(0);
-    REQUIRE(other.open(ino).is_ok());
+    REQUIRE(other.write(other.open(ino)->handle, 0, {1}).is_ok());
     CHECK(!cut->has_value());
     client.join_again();
     REQUIRE(cluster.run_until([&] { return cut->has_value(); }));

@@ -301,6 +301,7 @@ TEST_CASE("a lock stays when its file is taken from a mount that was away") {
     t.a.cut_off();
     t.cluster.change_leader();
     Program q(t.b, t.ino, 2);
+    REQUIRE(t.b.write(q.handle, 0, {4}).is_ok());
     const Answer wait = q.ask(LockType::write, LockWish::wait);
     t.a.join_again();
     t.cluster.run_for(10 * kSecond);

@@ -362,17 +362,18 @@ TEST_CASE("the log outlives a leader") {
     CHECK(one.vfs->status().sessions_lost == 0);
 }
 
-TEST_CASE("a log without its lease leaves a prefix, and fsync says so once") {
+TEST_CASE("a log without its session leaves a prefix, and fsync says so once") {
     Cluster cluster;
     Namer one(cluster, 1), other(cluster, 2);
     const InodeId kept = one.mkdir(kRootInode, "kept")->ino,
                   lost = one.mkdir(kRootInode, "lost")->ino;
     REQUIRE(one.sync(kRootInode).is_ok());
     REQUIRE(one.mkdir(kept, "before").is_ok());
+    cluster.run_for(100 * kMillisecond);
     const Opened file = *one.create_in(lost, "f");
     REQUIRE(one.mkdir(kept, "after").is_ok());
-    cluster.forget_lease(one.vfs->status().session, lost);
-    cluster.run_for(kSecond);
+    one.lose_session();
+    cluster.run_for(10 * kSecond);
     for (Namer* mount : {&other, &one}) {
         CHECK(mount->find(kept, "before").is_ok());
         CHECK(mount->find(lost, "f").code() == Errc::noent);
@@ -392,8 +393,8 @@ TEST_CASE("a thread whose changes were lost hears so at its next fsync, whatever
     REQUIRE(namer.sync(kRootInode).is_ok());
     namer.caller.pid = 7;
     REQUIRE(namer.mkdir(lost, "d").is_ok());
-    cluster.forget_lease(namer.vfs->status().session, lost);
-    cluster.run_for(kSecond);
+    namer.lose_session();
+    cluster.run_for(10 * kSecond);
     const Opened marker = *namer.create_in(kRootInode, "marker");
     namer.caller.pid = 8;
     CHECK(namer.sync_all().code() == Errc::io);
@@ -466,8 +467,14 @@ TEST_CASE("a file whose data is lost does not replace another one") {
     if (!logged) REQUIRE(other.find(dir, "good").is_ok());
     REQUIRE(one.write(file.handle, 0, pattern(1, 100)).is_ok());
     REQUIRE(one.close(file.handle).is_ok());
-    cluster.forget_lease(one.vfs->status().session, file.attr.ino);
-    CHECK(one.rename(dir, "new", dir, "good").is_ok() == logged);
+    one.cut_off();
+    std::optional<Status> renamed;
+    one.vfs->rename(
+        {}, dir, "new", dir, "good", 0, [&](const Status& status) { renamed = status; });
+    REQUIRE(other.truncate(file.attr.ino, 1).is_ok());
+    one.join_again();
+    REQUIRE(one.turn([&] { return renamed.has_value(); }));
+    CHECK(renamed->is_ok() == logged);
     CHECK(one.sync(dir).code() == (logged ? Errc::io : Errc::ok));
     CHECK(other.find(dir, "good")->ino == good);
 }

@@ -132,11 +132,11 @@ TEST_CASE_FIXTURE(Rewritten, "a small file whose new chunks have no room is what
 TEST_CASE_FIXTURE(Rewritten,
                   "a small file whose new chunk is lost before its commit is what it was, with its "
                   "last changes") {
-    REQUIRE(client.write(file, 3'000, pattern(3, 9'000'000)).is_ok());
+    REQUIRE(client.write(file, 3'000, pattern(3, 8'000'000)).is_ok());
     cluster.run_for(kSecond);
     CHECK(!cluster.traffic.last_write.empty());  // full pieces go out at once
     const auto lose_the_rest = cluster.disks_of_now();
-    REQUIRE(client.write(file, 3'000, pattern(4, 9'000'000)).is_ok());
+    REQUIRE(client.write(file, 3'000, pattern(4, 8'000'000)).is_ok());
     cluster.run_for(2 * kBeat);  // metad has heard of them
     lose_the_rest();
     CHECK(client.fsync(file).code() == Errc::io);

@@ -115,6 +115,7 @@ const std::map<std::string_view, void (*)(Facts&)> kCauses = {
     {"MIRROR_LATE", [](Facts& f) { f.mirror.emplace().lag = 2 * kMinute; }},
     {"SYNCER_ONLY", [](Facts& f) { f.fenced_for = 0; }},
     {"CLIENTS_ATTACH", [](Facts& f) { f.clients_attach = true; }},
+    {"FILES_RECOVERED", [](Facts& f) { f.recovery_directories = {"/lost+found-0"}; }},
     {"CLIENT_STUCK", [](Facts& f) { f.stuck_clients.emplace_back(); }},
 };
 

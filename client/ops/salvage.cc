@@ -1,0 +1,160 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/ops/salvage.h"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "client/rpc/convert.h"
+#include "common/base/log.h"
+#include "common/base/planted_bug.h"
+
+namespace lumeofs::client {
+namespace {
+
+constexpr Nanos kSalvageRetry = 2 * kSecond;
+constexpr uint32_t kOpenWriteOnly = 1;
+
+}  // namespace
+
+void Salvage::add(const Inode& inode) {
+    const bool is_copy = handle_ && handle_->ino == inode.ino;
+    if (!inode.held || !inode.dirty() || inode.held->attr.nlink == 0 || is_copy) return;
+    File file{inode.shown(), inode.unwritten.tail, {}, {}};
+    for (const WriteBuffer::Piece& piece : inode.unwritten.buffer.overlay(0, kFileSizeLimit))
+        file.pieces.push_back(piece);
+    if (inode.held->small() && !inode.held->inline_data.empty())
+        file.pieces.push_back({0, Buffer::copy_of(inode.held->inline_data)});
+    if (!file.pieces.empty()) enqueue(std::move(file));
+}
+
+void Salvage::add(const std::deque<NameLog::Entry>& dropped) {
+    std::set<uint64_t> removed;
+    for (const NameLog::Entry& entry : dropped) {
+        if (!entry.op.op.AsMake()) removed.insert(entry.op.ino);
+    }
+    for (const NameLog::Entry& entry : dropped) {
+        const wire::LoggedOpT& logged = entry.op;
+        if (const auto* rename = logged.op.AsRename())
+            paths_.remember(InodeId{logged.subject},
+                            {InodeId{rename->new_parent}, rename->new_name});
+        const auto* make = logged.op.AsMake();
+        if (!make) continue;
+        paths_.remember(
+            InodeId{logged.ino},
+            entry.diversions > 0 ? entry.origin : Location{InodeId{make->parent}, make->name});
+        // A file with data is saved when its inode is dropped.
+        const InodeId ino{logged.ino};
+        const InodePtr inode = inodes_.find(ino);
+        const bool has_data = (inode && inode->shown().size > 0) ||
+                              std::ranges::any_of(queue_, [ino](const File& one) {
+                                  return one.attr.ino == ino || one.copy == ino;
+                              });
+        if (S_ISDIR(make->mode) || has_data || removed.contains(logged.ino)) continue;
+        File file;
+        file.attr.ino = ino;
+        file.attr.mode = make->mode & ~(logged.caller->umask & 0777);
+        file.attr.uid = logged.caller->uid;
+        file.attr.gid = logged.caller->gid;
+        file.link_target = make->target;
+        enqueue(std::move(file));
+    }
+}
+
+void Salvage::enqueue(File file) {
+    if (planted_bug("client.nothing_salvaged")) return;
+    queue_.push_back(std::move(file));
+    if (queue_.size() == 1) loop_.post([this] { start(); });
+}
+
+void Salvage::start() {
+    const File& file = queue_.front();
+    if (file.copy) {
+        return files_.open(
+            file.owner(), file.copy, kOpenWriteOnly, [this](const Result<Opened>& opened) {
+                if (!opened && opened.code() != Errc::io) queue_.front().copy = {};
+                on_opened(opened);
+            });
+    }
+    paths_.prepare(file.owner(), {file.attr.ino, ""}, [this](const Result<Location>& location) {
+        location ? create(*location) : finish(location.status());
+    });
+}
+
+void Salvage::create(const Location& location) {
+    const File& file = queue_.front();
+    if (!file.pieces.empty()) {
+        return files_.create(file.owner(),
+                             location.parent,
+                             location.name,
+                             0600,
+                             kOpenWriteOnly | OpenMode::kExclusive,
+                             [this](const Result<Opened>& opened) { on_opened(opened); });
+    }
+    wire::MakeT op;
+    op.parent = location.parent.value;
+    op.name = location.name;
+    op.mode = file.attr.mode & (S_IFMT | 0777);
+    op.target = file.link_target;
+    op.exclusive = true;
+    changes_.carry_out(
+        file.owner(), std::move(op), [this](const MetaAnswer& answer) { finish(answer.status); });
+}
+
+void Salvage::on_opened(const Result<Opened>& opened) {
+    if (!opened) return finish(opened.status());
+    queue_.front().copy = opened->attr.ino;
+    handle_ = inodes_.handle(opened->handle);
+    write_from(0);
+}
+
+void Salvage::write_from(size_t piece) {
+    const File& file = queue_.front();
+    if (piece == file.pieces.size()) {
+        return writer_.fsync(file.owner(), handle_, false, [this](const Status& status) {
+            loop_.post([this, status] { status.is_ok() ? set_attributes() : finish(status); });
+        });
+    }
+    const WriteJob job{file.pieces[piece].offset, file.pieces[piece].data};
+    writer_.write(file.owner(), handle_, job, [this, piece](const Result<uint64_t>& written) {
+        loop_.post([=, this] { written ? write_from(piece + 1) : finish(written.status()); });
+    });
+}
+
+// Without the set-ID bits: the writer of the data need not be its owner.
+void Salvage::set_attributes() {
+    const File& file = queue_.front();
+    SetAttrs attrs;
+    attrs.mode = file.attr.mode & 0777;
+    attrs.mtime = file.attr.mtime;
+    changes_.carry_out(file.owner(), to_wire(file.copy, attrs), [this](const MetaAnswer& answer) {
+        inodes_.learn(answer.reply);
+        finish(answer.status);
+    });
+}
+
+void Salvage::finish(const Status& status) {
+    if (handle_) files_.release(std::exchange(handle_, nullptr)->id);
+    File file = std::move(queue_.front());
+    queue_.pop_front();
+    const uint64_t ino = file.attr.ino.value;
+    if (status.is_ok()) {
+        LFS_LOG(warn,
+                "saved the unwritten data of inode {} in the recovery directory of user {}",
+                ino,
+                file.attr.uid);
+    } else {
+        if (!refused_)
+            LFS_LOG(error,
+                    "cannot save inode {} in a recovery directory; retrying: {}",
+                    ino,
+                    status.to_string());
+        queue_.push_back(std::move(file));
+    }
+    refused_ = !status.is_ok();
+    if (!queue_.empty()) loop_.after(refused_ ? kSalvageRetry : 0, [this] { start(); });
+}
+
+}  // namespace lumeofs::client

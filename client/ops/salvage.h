@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+// Salvage: saves acknowledged data that cannot be written in place, as new files in the recovery
+// directory (R4). A saved file has the uncommitted ranges at their offsets, and holes elsewhere.
+//
+// Files are saved one at a time with ordinary operations. Their data stays in memory until that
+// has succeeded. single-thread: the loop.
+#pragma once
+
+#include <deque>
+#include <string>
+#include <vector>
+
+#include "client/names/recovery_paths.h"
+#include "client/ops/open_files.h"
+#include "client/ops/writer.h"
+
+namespace lumeofs::client {
+
+class Salvage {
+public:
+    Salvage(OwnLoop& loop,
+            RecoveryPaths& paths,
+            Inodes& inodes,
+            Changes& changes,
+            OpenFiles& files,
+            Writer& writer)
+        : loop_(loop),
+          paths_(paths),
+          inodes_(inodes),
+          changes_(changes),
+          files_(files),
+          writer_(writer) {}
+
+    void add(const Inode& inode);
+    // Saves the empty files and links of a dropped log, and notes the paths of its other files.
+    void add(const std::deque<NameLog::Entry>& dropped);
+
+    size_t pending() const { return queue_.size(); }
+    // False if nothing is pending, or the cluster has refused the last attempt.
+    bool progressing() const { return !queue_.empty() && !refused_; }
+
+private:
+    struct File {
+        Attr attr;
+        std::vector<WriteBuffer::Piece> pieces;
+        std::string link_target;
+        InodeId copy;  // once it is created
+
+        Caller owner() const { return {.uid = attr.uid, .gid = attr.gid}; }
+    };
+
+    void enqueue(File file);
+    // Each of these concerns the first file of the queue.
+    void start();
+    void create(const Location& location);
+    void on_opened(const Result<Opened>& opened);
+    void write_from(size_t piece);
+    void set_attributes();
+    void finish(const Status& status);
+
+    OwnLoop& loop_;
+    RecoveryPaths& paths_;
+    Inodes& inodes_;
+    Changes& changes_;
+    OpenFiles& files_;
+    Writer& writer_;
+    std::deque<File> queue_;
+    HandlePtr handle_;  // of the copy
+    bool refused_ = false;
+};
+
+}  // namespace lumeofs::client

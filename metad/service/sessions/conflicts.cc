@@ -1,0 +1,120 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/service/sessions/conflicts.h"
+
+#include <sys/stat.h>
+
+#include <utility>
+
+#include "common/base/inode_flags.h"
+#include "common/base/log.h"
+#include "common/base/planted_bug.h"
+#include "common/wire/footprint.h"
+#include "metad/service/sessions/export_guard.h"
+
+namespace lumeofs::metad {
+namespace {
+
+// A client stops logging several seconds before others can take its leases. Its own changes are
+// at most a clock adjustment later than the operation.
+constexpr Nanos kOwnChangeMargin = kSecond;
+constexpr size_t kMarkedPerCommand = 100;
+
+bool changed_since(const wire::AttrT& attr, const wire::LoggedOpT& logged) {
+    if (attr.ctime_ns - kOwnChangeMargin <= logged.time_ns) return false;
+    if (!S_ISDIR(attr.mode)) return true;
+    // New entries set both times of a directory, and are no conflict.
+    const bool sets_attributes = logged.op.AsSetAttr() || logged.op.AsSetXattr();
+    return sets_attributes && FileTime(attr.mtime) != FileTime::of(attr.ctime_ns);
+}
+
+bool would_lose_data(const wire::AttrT& source, const wire::AttrT& target) {
+    return (source.flags & InodeFlags::kIncomplete) != 0 && S_ISREG(target.mode) &&
+           target.size > 0 && (target.flags & InodeFlags::kIncomplete) == 0;
+}
+
+}  // namespace
+
+Status check_replay(Leader& leader, SessionId session, const wire::LoggedOpT& logged) {
+    const wire::MutationOpUnion& op = logged.op;
+    const auto* commit = op.AsCommitWrite();
+    if (!wire::fits_batch(op) || op.AsAllocate() || (commit && !commit->written.empty()))
+        return Status(Errc::inval, "this operation cannot be replayed without a lease");
+    if (const InodeId file = wire::footprint_of(op).write_lease)
+        LFS_TRY(ExportGuard(leader, session).check_data(file, true));
+    if (planted_bug("metad.replay_unchecked")) return {};
+    const auto* rename = op.AsRename();
+    if (rename &&
+        leader.state.resolve(InodeId{rename->parent}, rename->name) != InodeId{logged.subject})
+        return Status(Errc::conflict, "another client has moved or removed the file");
+    for (const wire::Footprint::Name& name : wire::footprint_of(op).names) {
+        const auto dir = leader.state.inode(name.parent);
+        if (!dir || dir->nlink == 0) return Status(Errc::noent, "its directory was removed");
+        const auto found = leader.state.resolve(name.parent, name.name);
+        if (found && !name.moved && found->value != logged.ino)
+            return Status(Errc::exist, "another client has taken the name");
+    }
+    for (const InodeId ino : leader.state.lease_targets(op)) {
+        const auto attr = leader.state.inode(ino);
+        if (attr && changed_since(*attr, logged))
+            return Status(Errc::conflict, "another client has changed the file");
+    }
+    return {};
+}
+
+Status check_replacement(Leader& leader, SessionId session, const wire::MutationOpUnion& op) {
+    const auto* rename = op.AsRename();
+    if (!rename || (rename->flags & wire::kRenameNoReplace) != 0 ||
+        planted_bug("metad.incomplete_replaces"))
+        return {};
+    const auto find = [&](uint64_t parent, const std::string& name) {
+        const auto ino = leader.state.resolve(InodeId{parent}, name);
+        return ino ? leader.state.inode(*ino) : std::nullopt;
+    };
+    const auto target = find(rename->new_parent, rename->new_name);
+    const auto source = target ? find(rename->parent, rename->name) : std::nullopt;
+    if (!source || !target) return {};
+    // The writer itself has committed all that it wrote before the rename (N9).
+    const auto is_own = [&](uint64_t ino) {
+        return leader.leases.held(session, InodeId{ino}) == Lease::write;
+    };
+    if (is_own((source->flags & InodeFlags::kIncomplete) != 0 ? source->ino : target->ino))
+        return {};
+    const bool exchanges = (rename->flags & wire::kRenameExchange) != 0;
+    if (!would_lose_data(*source, *target) && !(exchanges && would_lose_data(*target, *source)))
+        return {};
+    Status refusal(Errc::io,
+                   "the file is incomplete because its writer stopped responding; "
+                   "`touch` it to use it as it is");
+    LFS_LOG(
+        warn, "inode {} does not replace inode {}: {}", source->ino, target->ino, refusal.text());
+    return refusal;
+}
+
+// The caller's next command, which releases the files, follows these in the log.
+void mark_incomplete(Leader& leader, const std::vector<InodeId>& inodes) {
+    if (leader.format() < 2) return;
+    for (auto next = inodes.begin(); next != inodes.end();) {
+        wire::ApplyTakeT command;
+        for (; next != inodes.end() && command.incomplete.size() < kMarkedPerCommand; ++next) {
+            const auto attr = leader.state.inode(*next);
+            if (attr && S_ISREG(attr->mode) && attr->size == 0)
+                command.incomplete.push_back(attr->ino);
+        }
+        if (command.incomplete.empty()) return;
+        wire::CommandOpUnion op;
+        op.Set(std::move(command));
+        leader.propose(std::move(op), [](const Result<wire::MetaReplyT>&) {});
+    }
+}
+
+void strip_for_format_1(wire::MutationT* mutation) {
+    const auto strip = [](wire::MutationOpUnion& op) {
+        if (auto* commit = op.AsCommitWrite()) commit->incomplete = false;
+    };
+    strip(mutation->op);
+    if (!mutation->batch) return;
+    mutation->batch->replay = false;
+    for (const auto& logged : mutation->batch->ops) strip(logged->op);
+}
+
+}  // namespace lumeofs::metad

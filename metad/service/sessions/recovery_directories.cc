@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/service/sessions/recovery_directories.h"
+
+#include <sys/stat.h>
+
+#include "common/wire/id_map.h"
+#include "common/wire/recovery.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr size_t kRegisteredMax = 1'000;
+
+bool is_own_name(const wire::CallerT& caller, const std::string& name) {
+    constexpr size_t kSuffixMax = 3;  // up to ~99
+    const uint32_t uid = caller.ids ? wire::at_client(*caller.ids, caller.uid, false) : caller.uid;
+    const std::string own = std::string(wire::kRecoveryPrefix) + std::to_string(uid);
+    return name == own ||
+           (name.starts_with(own + "~") && name.size() <= own.size() + kSuffixMax &&
+            name.find_first_not_of("0123456789", own.size() + 1) == std::string::npos);
+}
+
+// 0 if it is gone or has no files.
+InodeId if_occupied(Leader& leader, const DirectiveRow& row) {
+    const auto dir = leader.state.resolve(InodeId{row.node.value}, row.word);
+    return dir && leader.state.sums_below(*dir).files > 0 ? *dir : InodeId{};
+}
+
+// False if the register is full of directories that `status` reports.
+bool make_room_in_register(Leader& leader) {
+    std::vector<DirectiveRow> rows = leader.directives();
+    std::erase_if(rows, [](const DirectiveRow& row) { return row.kind != Directive::recovery; });
+    if (rows.size() < kRegisteredMax) return true;
+    for (const DirectiveRow& row : rows) {
+        if (if_occupied(leader, row)) continue;
+        leader.direct(row, {}, true);
+        return rows.size() == kRegisteredMax;
+    }
+    return false;
+}
+
+}  // namespace
+
+void register_recovery_directory(Leader& leader,
+                                 wire::MutationT* mutation,
+                                 const std::function<void(Status)>& done) {
+    wire::MakeT& make = *mutation->op.AsMake();
+    make.recovery = false;
+    const LiveSession* session = leader.sessions.active(SessionId{mutation->session});
+    const uint64_t root = session && session->exported ? session->exported->root : kRootInode.value;
+    if (!mutation->caller || make.parent != root || !is_own_name(*mutation->caller, make.name) ||
+        make.mode != (S_IFDIR | wire::kRecoveryMode) || make.open_flags != 0)
+        return done(Status(Errc::inval, "this is not a valid recovery directory"));
+    mutation->caller->ids.reset();
+    mutation->caller->check = false;
+    if (leader.format() < 2 || leader.directive(Directive::recovery, NodeId{root}, make.name) ||
+        !make_room_in_register(leader))
+        return done({});
+    leader.direct({.kind = Directive::recovery, .node = NodeId{root}, .word = make.name}, done);
+}
+
+std::vector<InodeId> recovery_directories_with_files(Leader& leader) {
+    std::vector<InodeId> found;
+    for (const DirectiveRow& row : leader.directives()) {
+        if (row.kind != Directive::recovery) continue;
+        if (const InodeId dir = if_occupied(leader, row)) found.push_back(dir);
+    }
+    return found;
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,329 @@
+// SPDX-License-Identifier: Apache-2.0
+// Long outages of a living client, and renames of files whose writer has disappeared.
+#include <sys/stat.h>
+#include <cstdlib>
+
+#include "common/base/planted_bug.h"
+#include "metad/server.h"
+#include "metad/service/metad_service.h"
+#include "metad/service/sessions/session_service.h"
+#include "tests/unit/client/namer.h"
+
+namespace lumeofs::client_test {
+namespace {
+
+Bytes data_of_size(uint64_t size) { return pattern(size, size); }
+
+Errc try_lock(TestClient& mount, HandleId handle, LockWish wish = LockWish::once) {
+    const Lock lock{1, LockType::write, 0, Lock::kEnd, false, 77};
+    return mount.wait<Lock>([&](auto done) { mount.vfs->lock({}, handle, lock, wish, done); })
+        .code();
+}
+
+struct Outage {
+    Outage() {
+#if LUMEO_PLANTED_BUGS
+        set_planted_bug(std::getenv("LUMEO_BUG"));  // see tests/sim/PLANTED.md
+#endif
+        away.caller.uid = away.caller.gid = 1000;
+        dir = away.mkdir(kRootInode, "d")->ino;
+        REQUIRE(away.mkdir(dir, "first").is_ok());  // takes the lease
+        REQUIRE(away.rmdir(dir, "first").is_ok());
+        REQUIRE(away.sync_all().is_ok());
+    }
+    // Unlike cut_off(), this leaves the connection open.
+    void partition() {
+        cluster.network.block(away.id, 1);
+        cluster.network.block(1, away.id);
+    }
+    void wait_out() { cluster.run_for(kSessionTimeout + 3 * kSecond); }
+    void restart_leader() {
+        cluster.kill_metad(0);
+        cluster.start_metad(0);
+        cluster.leader();
+    }
+    void reconnect() {
+        away.join_again();
+        REQUIRE(away.turn([&] {
+            const ClientStatus now = away.vfs->status();
+            return now.lease_valid &&
+                   now.changes_logged + now.dirty_bytes + now.recovery_pending == 0;
+        }));
+    }
+    Result<Attr> stat(const std::string& path) {
+        return other.wait<Attr>(
+            [&](auto done) { other.vfs->resolve_path({}, kRootInode, path, false, done); });
+    }
+    bool holds(const std::string& path, const Bytes& expected) {
+        const Result<Attr> attr = stat(path);
+        if (!attr) return false;
+        const HandleId handle = other.open(attr->ino, 0)->handle;
+        const Bytes found = *other.read(handle, 0, expected.size() + 1);
+        return other.close(handle).is_ok() && found == expected;
+    }
+    void overwrite(const std::string& path, uint64_t size) {
+        const HandleId handle = other.open(stat(path)->ino, 2 | OpenMode::kTruncate)->handle;
+        REQUIRE(other.write(handle, 0, data_of_size(size)).is_ok());
+        REQUIRE(other.fsync(handle).is_ok());
+        REQUIRE(other.close(handle).is_ok());
+    }
+    // Full pieces reach the chunkds, and nothing is committed.
+    Opened unsynced(const std::string& name, uint64_t size) {
+        const Opened file = *away.create_in(dir, name);
+        REQUIRE(away.fsync(file.handle).is_ok());
+        REQUIRE(away.write(file.handle, 0, data_of_size(size)).is_ok());
+        cluster.run_for(kSecond / 2);
+        REQUIRE(cluster.committed(file.attr.ino).size == 0);
+        return file;
+    }
+    bool reported() {
+        cluster.run_for(3 * kSecond);
+        const ApiAnswer status = cluster.admin({"GET", "/cluster/status"});
+        REQUIRE(status.is_ok());
+        return std::ranges::any_of(status.json["problems"].items(), [](const Json& one) {
+            return one["code"].text() == "FILES_RECOVERED";
+        });
+    }
+    bool resumed() const { return away.vfs->status().session == session; }
+
+    Cluster cluster;
+    Namer away{cluster, 1}, other{cluster, 2};
+    const uint64_t session = away.vfs->status().session;
+    InodeId dir;
+};
+
+constexpr uint64_t kLarge = (1 << 20) + 5'000;
+
+TEST_CASE_FIXTURE(Outage, "everything acknowledged before a long outage ends up in place") {
+    const Opened open = unsynced("open", kLarge);
+    REQUIRE(away.file(dir, "saved", 10).is_ok());
+    const Opened temporary = unsynced("tmp", 200);
+    bool restarts = false, looks = false;
+    SUBCASE("partition") { partition(); }
+    SUBCASE("connection reset") { away.cut_off(); }
+    SUBCASE("new leader") {
+        partition();
+        restarts = true;
+    }
+    SUBCASE("another client reads") {
+        partition();
+        looks = true;
+    }
+    REQUIRE(away.close(temporary.handle).is_ok());
+    REQUIRE(away.rename(dir, "tmp", dir, "saved").is_ok());
+    const InodeId sub = away.mkdir(dir, "sub")->ino, file = *away.file(sub, "f", 20'000);
+    wait_out();
+    if (restarts) restart_leader();
+    if (looks) {
+        CHECK(holds("d/open", {}));
+        CHECK(holds("d/tmp", {}));
+        REQUIRE(other.file(dir, "theirs").is_ok());
+        REQUIRE(other.sync_all().is_ok());
+    }
+    const Nanos changed = cluster.committed(dir).ctime_ns;
+    reconnect();
+    CHECK(resumed());
+    CHECK(away.fsync(open.handle).is_ok());
+    CHECK(away.sync_all().is_ok());
+    CHECK(holds("d/open", data_of_size(kLarge)));
+    CHECK(holds("d/saved", data_of_size(200)));
+    REQUIRE(holds("d/sub/f", data_of_size(20'000)));
+    CHECK(stat("d/sub/f")->ino == file);
+    CHECK(stat("d")->ctime_ns > changed);
+    CHECK_FALSE(reported());
+}
+
+TEST_CASE_FIXTURE(Outage,
+                  "a conflicting name goes to the recovery directory, which status reports") {
+    partition();
+    REQUIRE(away.set_mode(*away.file(dir, "same", 20'000), 0640).is_ok());
+    REQUIRE(away.file(dir, "tmp", 50).is_ok());
+    REQUIRE(away.rename(dir, "tmp", dir, "later").is_ok());
+    REQUIRE(other.file(dir, "same", 7).is_ok());
+    REQUIRE(other.file(dir, "tmp", 8).is_ok());
+    reconnect();
+    CHECK(away.sync_all().code() == Errc::io);
+    CHECK(holds("d/same", data_of_size(7)));
+    CHECK(holds("d/tmp", data_of_size(8)));
+    CHECK(holds("d/later", data_of_size(50)));
+    REQUIRE(holds("lost+found-1000/d/same", data_of_size(20'000)));
+    CHECK(stat("lost+found-1000/d/same")->mode == (S_IFREG | 0640));
+    CHECK(stat("lost+found-1000/d/same")->uid == 1000);
+    CHECK(stat("lost+found-1000")->mode == (S_IFDIR | 0700));
+    restart_leader();
+    CHECK(reported());
+    REQUIRE(other.unlink(stat("lost+found-1000/d")->ino, "same").is_ok());
+    CHECK_FALSE(reported());
+}
+
+TEST_CASE_FIXTURE(Outage, "a replay does not remove or replace what another client has written") {
+    for (const char* name : {"removed", "replaced"}) REQUIRE(away.file(dir, name, 10).is_ok());
+    REQUIRE(away.sync_all().is_ok());
+    away.cut_off();
+    REQUIRE(away.unlink(dir, "removed").is_ok());
+    REQUIRE(away.file(dir, "tmp", 30).is_ok());
+    REQUIRE(away.rename(dir, "tmp", dir, "replaced").is_ok());
+    overwrite("d/removed", 11);
+    overwrite("d/replaced", 12);
+    REQUIRE(other.mkdir(kRootInode, "lost+found-1000", 0777).is_ok());  // not private
+    reconnect();
+    CHECK(holds("d/removed", data_of_size(11)));
+    CHECK(holds("d/replaced", data_of_size(12)));
+    CHECK(holds("lost+found-1000~1/d/replaced", data_of_size(30)));
+}
+
+TEST_CASE_FIXTURE(Outage, "data that cannot be written in place is saved under its original path") {
+    const Opened file = unsynced("f", kLarge);
+    REQUIRE(away.set_mode(file.attr.ino, 0604).is_ok());
+    away.cut_off();
+    SUBCASE("overwritten") {
+        overwrite("d/f", 9'000);
+        reconnect();
+        CHECK(holds("d/f", data_of_size(9'000)));
+    }
+    SUBCASE("removed with its directory") {
+        wait_out();
+        REQUIRE(other.unlink(dir, "f").is_ok());
+        REQUIRE(other.rmdir(kRootInode, "d").is_ok());
+    }
+    SUBCASE("evicted") { away.lose_session(); }
+    away.join_again();
+    CHECK(away.fsync(file.handle).code() == Errc::io);
+    reconnect();
+    REQUIRE(holds("lost+found-1000/d/f", data_of_size(kLarge)));
+    CHECK(stat("lost+found-1000/d/f")->mode == (S_IFREG | 0604));
+    CHECK(stat("lost+found-1000/d/f")->uid == 1000);
+}
+
+TEST_CASE_FIXTURE(Outage, "a lock survives an outage unless another client asks for it") {
+    const Opened lock = *away.create("lock"), file = unsynced("guarded", 100);
+    REQUIRE(try_lock(away, lock.handle) == Errc::ok);
+    partition();
+    wait_out();
+    const HandleId theirs = other.open(lock.attr.ino)->handle;
+    SUBCASE("nobody asks") {
+        reconnect();
+        CHECK(try_lock(other, theirs) == Errc::again);
+        CHECK(away.fsync(file.handle).is_ok());
+    }
+    SUBCASE("the data that it guarded is fenced") {
+        CHECK(try_lock(other, theirs) == Errc::ok);
+        SUBCASE("still held") {}
+        SUBCASE("released meanwhile") { CHECK(away.close(lock.handle).is_ok()); }
+        reconnect();
+        CHECK(holds("d/guarded", {}));
+        CHECK(holds("lost+found-1000/d/guarded", data_of_size(100)));
+    }
+}
+
+TEST_CASE_FIXTURE(Outage,
+                  "a dormant session keeps its unlinked files and does not delay a new leader") {
+    const Opened scratch = unsynced("scratch", 100);
+    REQUIRE(away.unlink(dir, "scratch").is_ok());
+    REQUIRE(away.sync_all().is_ok());
+    partition();
+    wait_out();
+    cluster.run_for(10 * kSecond);
+    CHECK(cluster.committed(scratch.attr.ino).size == 100);
+    restart_leader();
+    CHECK_FALSE(cluster.leading().service().leader()->sessions.contains(SessionId{session}));
+    CHECK(cluster.lives(session));
+}
+
+TEST_CASE_FIXTURE(Outage, "closes and new names wait once a renewal is overdue") {
+    const Opened file = unsynced("f", 100);
+    partition();
+    cluster.run_for(kBeat + kBeat / 2);
+    REQUIRE(away.vfs->status().lease_valid);
+    int answers = 0;
+    away.vfs->flush({}, file.handle, [&](const Status& status) { answers += status.is_ok(); });
+    away.vfs->mkdir(
+        {}, dir, "new", 0755, [&](const Result<Attr>& made) { answers += made.is_ok(); });
+    cluster.run_for(kSecond);
+    CHECK(answers == 0);
+    away.join_again();
+    CHECK(away.turn([&] { return answers == 2; }));
+}
+
+TEST_CASE_FIXTURE(Outage, "an incomplete file does not replace a good one") {
+    REQUIRE(away.file(dir, "good", 100).is_ok());
+    const Opened file = unsynced("new", 9'000);
+    bool restarts = false, waits = false;
+    SUBCASE("at once") {}
+    SUBCASE("later") { waits = true; }
+    SUBCASE("under a new leader") { restarts = true; }
+    SUBCASE("partly committed") {
+        away.vfs->fsync({}, file.handle, false, [](const Status&) {});
+        REQUIRE(away.write(file.handle, 9'000, data_of_size(100)).is_ok());
+        REQUIRE(away.turn([&] { return cluster.committed(file.attr.ino).size > 0; }));
+    }
+    away.cut_off();
+    REQUIRE(away.close(file.handle).is_ok());
+    if (restarts) restart_leader();
+    if (waits) wait_out();
+    REQUIRE(other.rename(dir, "new", dir, "good").code() == Errc::io);
+    CHECK(holds("d/good", data_of_size(100)));
+    SetAttrs touch;
+    touch.mtime_now = true;
+    REQUIRE(other.set(file.attr.ino, touch).is_ok());
+    CHECK(other.rename(dir, "new", dir, "good").is_ok());
+}
+
+TEST_CASE_FIXTURE(Outage,
+                  "a directory that a kernel caches is recalled if another session writes it") {
+    metad::MetadService& service = cluster.leading().service();
+    metad::Leader& leader = *service.leader();
+    REQUIRE(cluster.has_lease(session, dir));
+    metad::LiveSession& reader = leader.sessions.at(SessionId{other.vfs->status().session});
+    wire::OpenRecordT& record = reader.declared.emplace_back();
+    record.ino = dir.value;
+    record.lent = true;
+    service.leadership()->sessions.directories().declare_cached(reader);
+    CHECK(cluster.run_until([&] { return !leader.readers.has(reader.id, dir); }, 3 * kSecond));
+}
+
+TEST_CASE_FIXTURE(Outage, "a file can be rotated while its own mount is writing it") {
+    REQUIRE(away.file(dir, "log.1", 100).is_ok());
+    const Opened file = unsynced("log", 9'000);
+    REQUIRE(other.find(dir, "log.1").is_ok());
+    std::optional<Errc> outcome;
+    away.vfs->rename(
+        {}, dir, "log", dir, "log.1", 0, [&](const Status& status) { outcome = status.code(); });
+    for (uint64_t size = 9'000; !outcome; ++size) {
+        REQUIRE(away.write(file.handle, size, {1}).is_ok());
+        cluster.run_for(100 * kMicrosecond);
+    }
+    CHECK(outcome == Errc::ok);
+}
+
+TEST_CASE_FIXTURE(Outage, "the logged files of an ended session are saved") {
+    away.cut_off();
+    const InodeId sub = away.mkdir(dir, "sub")->ino;
+    REQUIRE(away.file(sub, "empty").is_ok());
+    REQUIRE(away.file(sub, "tmp", 9'000).is_ok());
+    REQUIRE(away.rename(sub, "tmp", sub, "full").is_ok());
+    away.lose_session();
+    reconnect();
+    CHECK(holds("lost+found-1000/d/sub/empty", {}));
+    CHECK(holds("lost+found-1000/d/sub/full", data_of_size(9'000)));
+}
+
+TEST_CASE("with soft, a wait for a lock times out only while the cluster is silent") {
+    Cluster cluster;
+    ClientOptions options;
+    options.soft = true;
+    options.timeo = 5 * kSecond;
+    Namer holder(cluster, 1);
+    TestClient waiter(cluster, 2, options);
+    waiter.start();
+    const Opened file = *holder.create("f");
+    REQUIRE(try_lock(holder, file.handle) == Errc::ok);
+    const HandleId handle = waiter.open(file.attr.ino)->handle;
+    const Nanos outage = cluster.now() + 2 * options.timeo;
+    cluster.world.at(outage, [&] { waiter.cut_off(); });
+    CHECK(try_lock(waiter, handle, LockWish::wait) == Errc::timedout);
+    CHECK(cluster.now() > outage);
+}
+
+}  // namespace
+}  // namespace lumeofs::client_test
