@@ -16,6 +16,7 @@ namespace {
 constexpr size_t kWaitingMax = 1024;
 // A recovery that takes longer lacks a member. The last copy of a snapshot is read all the same.
 constexpr Nanos kRecoveryPatience = kSecond;
+constexpr Nanos kPrimaryGone = 10 * kSecond;  // longer than a node lease
 
 }  // namespace
 
@@ -216,6 +217,19 @@ void ClientRequests::forward(const std::shared_ptr<ClientWrite>& write) {
 
 // ------------------------------------------------------------------------------------------- reads
 
+// A clone may share the chunk of a snapshot. Its reads spread over all members, but a primary
+// that has failed may have left a crashed client's write on some of them.
+bool ClientRequests::must_settle(const ClientRead& read) const {
+    if (planted_bug("chunkd.frozen_unsettled")) return read.settled && read.session;
+    if (read.settled || read.grant.state != wire::ChunkState::sealed) return read.settled;
+    const bool unsettled = copy_.role() == Role::member
+                               ? host_.outside().node_away(copy_.config().primary(), kPrimaryGone)
+                               : copy_.role() == Role::recovering;
+    if (!unsettled) return false;
+    const auto writers = host_.store().session_writes(copy_.chunk());
+    return writers && !writers->empty() && host_.session_fenced(writers->back().session);
+}
+
 ReadFacts ClientRequests::facts(const ClientRead& read) const {
     ReadFacts facts;
     facts.grant = &read.grant;
@@ -223,9 +237,11 @@ ReadFacts ClientRequests::facts(const ClientRead& read) const {
     facts.has_chunk = copy_.whole() || (copy_.has() && copy_.role() == Role::serving);
     facts.confirmed = (copy_.confirmed() && copy_.applied() >= read.reached) || trusts_its_disk();
     facts.shrunk_since_grant = shrunk_since(copy_.config(), read.grant.epoch);
-    facts.settled = read.settled;
+    facts.settled = must_settle(read);
     if (const auto lead = replica_.primaryship())
-        facts.is_overdue = lead->age() >= kRecoveryPatience;
+        facts.is_overdue =
+            lead->age() >= kRecoveryPatience &&
+            (lead->recovery().has_decided() || planted_bug("chunkd.frozen_unsettled"));
     if (!copy_.has()) return facts;
     auto undecided = host_.store().undecided(copy_.chunk(), read.offset, read.length);
     facts.undecided = !undecided.is_ok() || *undecided;
@@ -243,12 +259,17 @@ void ClientRequests::handle(const std::shared_ptr<ClientRead>& read) {
         case ReadStep::wait:
             if (waiting_.size() >= kWaitingMax) return answer(read->answer, Errc::busy);
             return wait(read->deadline, again(read));
-        case ReadStep::settle:
+        case ReadStep::settle: {
+            const auto lead = replica_.primaryship();
             if (settling_.size() >= kWaitingMax) return answer(read->answer, Errc::busy);
+            // A copy-on-write asks: its writer gets ENOSPC instead of waiting.
+            if (!read->session && lead->room().is_stuck()) return answer(read->answer, Errc::nospc);
+            if (lead->age() >= kRecoveryPatience) lead->recovery().stop_waiting();
             settling_.add(read->deadline, again(read));
             return host_.wake(copy_.chunk());
+        }
         case ReadStep::serve: {
-            const Use use = read->extents ? Use::tables : Use::read;
+            const Use use = read->extents || read->salted ? Use::tables : Use::read;
             if (prepare({copy_.chunk(), read->offset, read->length, use, IoPriority::user, view()},
                         read))
                 serve(*read);
@@ -256,7 +277,8 @@ void ClientRequests::handle(const std::shared_ptr<ClientRead>& read) {
         }
         case ReadStep::from_origin:
             return replica_.primaryship()->cloning()->origin().ask(
-                {read->offset, read->length, read->extents, read->reserved_too}, read->answer);
+                {read->offset, read->length, read->extents, read->reserved_too, read->settled},
+                read->answer);
         case ReadStep::refuse: return answer(read->answer, plan.errc, plan.send_config);
     }
 }
@@ -285,6 +307,15 @@ void ClientRequests::serve(const ClientRead& read) const {
         return read.answer(std::move(reply), {});
     }
     if (read.length > kMaxIoBytes) return answer(read.answer, Errc::inval);
+    if (read.salted) {
+        if ((read.offset | read.length) % kBlockSize != 0) return answer(read.answer, Errc::inval);
+        auto sums = host_.store().block_checksums(copy_.chunk(),
+                                                  static_cast<uint32_t>(read.offset / kBlockSize),
+                                                  static_cast<uint32_t>(read.length / kBlockSize));
+        if (!sums) return answer(read.answer, sums.code());
+        reply.checksums = std::move(*sums);
+        return read.answer(std::move(reply), {});
+    }
     Buffer payload;
     if (!copy_.has()) {
         // Nobody has it: it was never written. (Only a serving primary comes here.)

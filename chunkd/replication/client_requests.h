@@ -43,7 +43,8 @@ struct ClientRead {
     bool extents = false;  // ranges instead of bytes
     bool reserved_too = false;
     bool settled = false;
-    WriteName reached;  // the asker knows that the chunk has got so far
+    bool salted = false;  // stored checksums instead of bytes
+    WriteName reached;    // the asker knows that the chunk has got so far
     Nanos deadline = 0;
     ChunkAnswer answer;
     std::optional<Epoch> asked;
@@ -100,6 +101,7 @@ private:
     store::ReadView view() const;
     void wait(Nanos deadline, WaitingList::Task task);
     WriteFacts facts(const ClientWrite& write) const;
+    bool must_settle(const ClientRead& read) const;
     ReadFacts facts(const ClientRead& read) const;
     OwnFacts own_facts(SessionId session) const;
     void forward(const std::shared_ptr<ClientWrite>& write);

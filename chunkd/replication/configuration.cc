@@ -43,6 +43,7 @@ Result<Configuration> from_wire(const wire::ChunkGrantT& grant) {
     Configuration config;
     config.origin = ChunkId{grant.origin};
     config.origin_to = grant.origin_to;
+    config.lineage = {ChunkId{grant.family}, grant.branch};
     config.epoch = Epoch{grant.epoch};
     config.state = grant.state;
     config.joiner = NodeId{grant.joiner};
@@ -70,6 +71,8 @@ wire::ChunkGrantT to_wire(ChunkId chunk, const Configuration& config) {
     grant.chunk = chunk.value;
     grant.ino = config.position.ino.value;
     grant.index = config.position.index;
+    grant.family = config.lineage.family.value;
+    grant.branch = config.lineage.branch;
     grant.epoch = config.epoch.value;
     grant.state = config.state;
     for (NodeId node : config.members) grant.members.push_back(node.value);

@@ -47,6 +47,7 @@ struct Configuration {
     // Not 0: the chunk stands for bytes [0, origin_to) of that one (cloning.h).
     ChunkId origin;
     uint64_t origin_to = 0;
+    store::Lineage lineage = {};  // the store keeps it, like the epoch
 
     NodeId primary() const { return members.empty() ? NodeId{} : members.front(); }
     bool is_member(NodeId node) const;

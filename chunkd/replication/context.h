@@ -33,6 +33,8 @@ public:
     virtual bool node_up(NodeId node) const = 0;
     // No link for so long, or it is known to be stopped.
     virtual bool node_away(NodeId node, Nanos patience) const = 0;
+    // An administrator has removed it from the cluster.
+    virtual bool node_removed(NodeId node) const = 0;
     // Asks the metad leader; finds it, and repeats, within `timeout`.
     virtual void call_metad(wire::NodeOpUnion op,
                             Nanos timeout,
@@ -93,6 +95,8 @@ public:
     virtual Incarnation incarnation() const = 0;
     // Of the cluster: writes wait while the configuration has fewer members.
     virtual uint32_t min_write_replicas() const = 0;
+    // From cluster format 2 on, all chunkds understand families and lost blocks.
+    virtual bool has_format_2() const = 0;
     //   I29  With keys a chunkd takes epochs and members from metad alone. Another chunkd's word
     //        only makes it ask.
     virtual bool believes_peers() const = 0;

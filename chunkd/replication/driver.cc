@@ -222,6 +222,7 @@ void Driver::read_as(const Request& request, Nanos deadline, ChunkAnswer answer)
     if (!grant.is_ok()) return refuse(answer, Errc::corrupt);
     const ChunkId chunk{request.grant->chunk};
     const store::DiskLoad load = store_.load(chunk);
+    if (!load.can_read() && load.stalled && request.settled) hand_over(*request.grant);
     if (!load.can_read()) return refuse(answer, Errc::busy);
     auto read = std::make_shared<ClientRead>();
     read->grant = std::move(grant).value();
@@ -233,6 +234,8 @@ void Driver::read_as(const Request& request, Nanos deadline, ChunkAnswer answer)
     if constexpr (std::is_same_v<Request, wire::ChunkExtentsT>) {
         read->extents = true;
         read->reserved_too = request.reserved_too;
+    } else {
+        read->salted = request.salted;
     }
     read->deadline = deadline;
     read->answer = std::move(answer);
@@ -453,8 +456,8 @@ void Driver::after_earlier_orders(ChunkId chunk, Task order) {
     });
 }
 
-void Driver::mend_shard(const Stripe& stripe, uint32_t shard, CountDone done) {
-    after_earlier_orders(stripe.id, [=, this] { shards_.mend(stripe, shard, done); });
+void Driver::mend_shard(const ShardOrder& order, CountDone done) {
+    after_earlier_orders(order.stripe.id, [=, this] { shards_.mend(order, done); });
 }
 
 void Driver::remove_now(ChunkId chunk, Epoch epoch, const StatusDone& done) {

@@ -50,6 +50,7 @@ public:
     void stop();
     bool started() const { return started_; }
     void set_min_write_replicas(uint32_t least);
+    void set_format(uint32_t format) { format_ = format; }
     const std::set<ChunkId>& lost_chunks() const { return lost_; }
 
     // --- clients (ChunkReply); `forwarded`: it came through another chunkd
@@ -86,7 +87,7 @@ public:
     void check_copies(const wire::ChunkGrantT& grant, StatusDone done);
     // To the store's trash, if our copy is not newer than `epoch` (conflict if it is).
     void remove_chunk(ChunkId chunk, Epoch epoch, StatusDone done);
-    void mend_shard(const Stripe& stripe, uint32_t shard, CountDone done);  // see Shards::mend
+    void mend_shard(const ShardOrder& order, CountDone done);  // see Shards::mend
 
     // A disk was taken out: what it held is not held any more.
     void disk_failed();
@@ -107,6 +108,7 @@ public:
     uint32_t group() const override { return options_.group; }
     Incarnation incarnation() const override { return incarnation_; }
     uint32_t min_write_replicas() const override { return min_write_replicas_; }
+    bool has_format_2() const override { return format_ >= 2; }
     bool believes_peers() const override { return options_.believes_peers; }
     bool session_fenced(SessionId session) const override { return fenced_.contains(session); }
     bool was_removed(ChunkId chunk, Epoch epoch) const override {
@@ -162,6 +164,7 @@ private:
     const DriverOptions options_;
     Incarnation incarnation_;
     uint32_t min_write_replicas_ = 1;
+    uint32_t format_ = 0;
     bool started_ = false;
     ReplicationStats& stats_ = *options_.stats;
     uint64_t last_number_ = 0;

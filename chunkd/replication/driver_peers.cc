@@ -13,12 +13,20 @@ store::Access access_for(const wire::ReplicateT& message) {
             .offset = message.offset,
             .length = message.length,
             .use = message.kind == wire::WriteKind::zero ? Use::change : Use::write,
-            .origin = ChunkId{message.origin}};
+            .origin = ChunkId{message.origin},
+            .plain = message.origin != 0 && !message.salted ? std::span(message.checksums)
+                                                            : std::span<const uint64_t>()};
 }
 
 store::Access access_for(const wire::CopyBlocksT& message) {
-    return in_background(
+    store::Access access = in_background(
         ChunkId{message.config->chunk}, message.first, message.checksums.size(), Use::write);
+    if (message.relative) {
+        access.origin = ChunkId{message.relative->chunk()};
+    } else {
+        access.plain = message.checksums;
+    }
+    return access;
 }
 
 store::Access access_for(const wire::CompareBlocksT& message) {

@@ -24,6 +24,7 @@ public:
         : driver_(driver),
           chunk_(sealed.chunk),
           epoch_(sealed.epoch),
+          lineage_(shard_lineage(driver, sealed)),
           stripe_(std::move(stripe)),
           done_(std::move(done)) {}
 
@@ -47,6 +48,7 @@ private:
     Driver& driver_;
     const ChunkId chunk_;
     const Epoch epoch_;
+    const store::Lineage lineage_;
     Stripe stripe_;
     CountDone done_;
     std::vector<store::Extent> extents_;
@@ -84,7 +86,9 @@ Status Encoder::measure() {
     if (taken != extents_) return Status(Errc::opnotsupp, "shards cannot keep a reservation");
     if (extents_.empty()) return Status(Errc::opnotsupp, "the chunk holds no data");
     const store::Extent& last = extents_.back();
-    stripe_.blocks = static_cast<uint32_t>((last.offset + last.length - 1) / kBlockSize + 1);
+    // Metad may ask for more blocks, so that the shards line up with those of related chunks.
+    stripe_.blocks = std::max(
+        stripe_.blocks, static_cast<uint32_t>((last.offset + last.length - 1) / kBlockSize + 1));
     table_.assign(size_t{table_of(stripe_, 0).count} * kSumsPerBlock, kHoleSum);
     return Status();
 }
@@ -180,6 +184,8 @@ void Encoder::send(const Row& row) {
         message.checksums = row[shard].plain;
         message.holes = row[shard].hole;
         message.previous = previous;
+        message.family = lineage_.family.value;
+        message.branch = lineage_.branch;
         if (stripe_.nodes[shard] == driver_.self()) {
             driver_.shards().put(message, row[shard].data, answered);
             continue;

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "chunkd/replication/primaryship.h"
+#include "chunkd/replication/shared_runs.h"
 #include "common/base/log.h"
 #include "common/wire/codec.h"
 
@@ -121,14 +122,16 @@ void Filling::compared(bool start, const RpcReply& rpc) {
     for (uint32_t i = 0; i < count; ++i) {
         const uint32_t block = next_block_ + i;
         if ((*own)[i] == reply->checksums[i]) continue;
+        if ((*own)[i] == UINT64_MAX && reply->checksums[i] != 0) only_there_.insert(block);
         if (!runs_.empty() && runs_.back().first + runs_.back().second == block &&
-            runs_.back().second < kCopyRun) {
+            block % kCopyRun != 0) {
             ++runs_.back().second;
         } else {
             runs_.emplace_back(block, 1);
         }
     }
     next_block_ += count;
+    relatives_ = reply->relatives;
     copy();
 }
 
@@ -136,11 +139,18 @@ void Filling::compared(bool start, const RpcReply& rpc) {
 
 void Filling::copy() {
     while (!runs_.empty() && copies_ < kCopiesInFlight && !repairing_ && !fetching_) {
-        const Run run = take_run();
+        Run run = take_run();
         const auto retry = guarded([this] {
             fetching_ = false;
             copy();
         });
+        fetching_ = !prepare_tables(run, retry);
+        if (fetching_) return runs_.push_front(run);
+        const auto [count, relative] =
+            next_shared_run(host_.store(), copy_.chunk(), relatives_, run.first, run.second);
+        if (count < run.second) runs_.emplace_front(run.first + count, run.second - count);
+        run.second = count;
+        if (relative && share(run, *relative)) continue;
         fetching_ =
             !host_.prepare(in_background(copy_.chunk(), run.first, run.second, Use::read), retry);
         if (fetching_) return runs_.push_front(run);
@@ -166,6 +176,25 @@ void Filling::copy() {
     finish();
 }
 
+bool Filling::prepare_tables(const Run& run, const Task& retry) {
+    const auto prepare = [&](uint64_t chunk) {
+        return host_.prepare(in_background(ChunkId{chunk}, run.first, run.second, Use::tables),
+                             retry);
+    };
+    return prepare(copy_.chunk().value) &&
+           std::ranges::all_of(relatives_, prepare, &wire::Relative::chunk);
+}
+
+bool Filling::share(const Run& run, const wire::Relative& relative) {
+    auto sums = host_.store().block_checksums(copy_.chunk(), run.first, run.second);
+    if (!sums) return false;
+    store::BlockData blocks;
+    blocks.plain = std::move(*sums);
+    blocks.hole.resize(run.second);
+    send(run, std::move(blocks), &relative);
+    return true;
+}
+
 // Lost blocks go one by one: what was written since is none.
 Filling::Run Filling::take_run() {
     Run run = runs_.front();
@@ -181,7 +210,8 @@ Result<store::BlockData> Filling::lost_block(uint32_t block) {
     store::BlockData blocks;
     LFS_ASSIGN(blocks.plain, host_.store().block_checksums(copy_.chunk(), block, 1));
     // The table of checksums was lost, and the joiner's block may be the right one.
-    if (blocks.plain[0] == UINT64_MAX) return Status(Errc::corrupt, "an unknown block");
+    if (blocks.plain[0] == UINT64_MAX && only_there_.contains(block))
+        return Status(Errc::corrupt, "an unknown block");
     blocks.data = Buffer::copy_of(Bytes(kBlockSize));
     blocks.hole = {false};
     blocks.lost = true;
@@ -201,7 +231,7 @@ void Filling::repair(const std::vector<uint32_t>& bad) {
                  }));
 }
 
-void Filling::send(const Run& run, store::BlockData blocks) {
+void Filling::send(const Run& run, store::BlockData blocks, const wire::Relative* relative) {
     copied_to_ = lead_.window().end();
     wire::CopyBlocksT message;
     message.config = copy_.grant();
@@ -212,12 +242,13 @@ void Filling::send(const Run& run, store::BlockData blocks) {
     message.checksums = std::move(blocks.plain);
     for (bool hole : blocks.hole) message.holes.push_back(hole);
     message.lost = blocks.lost;
+    if (relative) message.relative = std::make_unique<wire::Relative>(*relative);
     message.reserved = std::move(blocks.reserved);
     const auto meta = host_.store().meta(copy_.chunk());
     if (meta.is_ok()) message.length = meta->length;
     ++copies_;
     sent_bytes_ += blocks.data.size();
-    host_.stats().filled_blocks += run.second;
+    host_.stats().filled_blocks += blocks.data.size() / kBlockSize;
     host_.outside().call_node(node_,
                               Method::copy_blocks,
                               wire::encode<wire::CopyBlocks>(message),
@@ -232,6 +263,11 @@ void Filling::copied(const Run& run, const RpcReply& rpc) {
     const Errc errc = open_reply(rpc, &reply);
     if (lead_.learn_from_peer(reply.config.get())) return;
     if (errc == Errc::busy) return runs_.push_back(run);  // tick() goes on
+    if (errc == Errc::nodata) {  // it cannot share them: data is sent until the next comparison
+        relatives_.clear();
+        runs_.push_front(run);
+        return copy();
+    }
     if (errc != Errc::ok) return lead_.filling_broke_off(errc);
     copy();
 }

@@ -11,6 +11,7 @@
 //   moment. The joiner skips those that a newer write has touched. A block that does not verify
 //   here comes from another member first. If none has it, it is lost: the joiner is told so, and
 //   the rest of the chunk is whole again.
+//   Blocks that the joiner has in a related chunk are shared instead (shared_runs.h).
 // 3 finish: from BEFORE metad is asked to make it a member, a write counts as committed only when
 //   the joiner has it too: the commit that makes it a member may happen at any time from then on,
 //   and an acknowledged write must be on it then (I9). If the joiner fails now, metad is told to
@@ -63,9 +64,11 @@ private:
     void compared(bool start, const RpcReply& reply);
     void copy();
     Run take_run();
+    bool prepare_tables(const Run& run, const Task& retry);
+    bool share(const Run& run, const wire::Relative& relative);
     Result<store::BlockData> lost_block(uint32_t block);
     void repair(const std::vector<uint32_t>& bad);
-    void send(const Run& run, store::BlockData blocks);
+    void send(const Run& run, store::BlockData blocks, const wire::Relative* relative = nullptr);
     void copied(const Run& run, const RpcReply& reply);
     void finish();
     void join_done(bool ok);
@@ -80,12 +83,14 @@ private:
     bool asking_ = false;      // a call is on its way (compare, or JoinDone)
     uint32_t next_block_ = 0;  // compare from here
     uint32_t end_block_ = 0;
-    std::deque<Run> runs_;     // to copy
-    std::set<uint32_t> lost_;  // blocks that no member has
-    bool repairing_ = false;   // those that do not verify here
-    bool fetching_ = false;    // the first run, from our disk
-    uint32_t copies_ = 0;      // on their way
-    uint64_t copied_to_ = 0;   // blocks were compared or copied with the writes below this one
+    std::deque<Run> runs_;                   // to copy
+    std::set<uint32_t> lost_;                // blocks that no member has
+    std::set<uint32_t> only_there_;          // our checksums are lost, and the joiner has data
+    std::vector<wire::Relative> relatives_;  // on the joiner's disk
+    bool repairing_ = false;                 // those that do not verify here
+    bool fetching_ = false;                  // the first run, from our disk
+    uint32_t copies_ = 0;                    // on their way
+    uint64_t copied_to_ = 0;  // blocks were compared or copied with the writes below this one
     uint64_t sent_bytes_ = 0;
     uint32_t failures_ = 0;      // of earlier tries
     Errc broke_off_ = Errc::ok;  // why, the last time

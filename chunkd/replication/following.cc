@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "chunkd/replication/chunk_replica.h"
+#include "chunkd/store/sharing.h"
 #include "common/base/assert.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
@@ -135,7 +136,10 @@ Status Following::apply(const wire::ReplicateT& message, Buffer payload) {
     }
     std::vector<uint32_t> bad;
     Status status =
-        copy_.write(std::move(record), {std::move(payload), message.checksums, false}, {}, &bad);
+        copy_.write(std::move(record),
+                    {std::move(payload), message.checksums, false, message.salted, message.lost},
+                    {},
+                    &bad);
     if (!status.is_ok()) {
         copy_.voids() = voids_before;
         if (status.code() != Errc::corrupt || bad.empty()) return status;
@@ -291,6 +295,8 @@ wire::CompareReplyT Following::checksums(const Status& durable,
         reply.length = meta->length;
         reply.checksums = std::move(sums).value();
         reply.version_vector = copy_.versions().encode();
+        for (const auto& one : store::Sharing::relatives(host_.store(), copy_.chunk()))
+            reply.relatives.emplace_back(one.chunk.value, to_wire(one.applied));
     }
     return reply;
 }
@@ -307,7 +313,8 @@ void Following::on_copy(NodeId sender,
     const size_t count = message.checksums.size();
     if (status.is_ok() &&
         (count == 0 || message.holes.size() != count || message.first > kBlocksPerChunk ||
-         count > kBlocksPerChunk - message.first || payload.size() != count * kBlockSize)) {
+         count > kBlocksPerChunk - message.first ||
+         payload.size() != (message.relative ? 0 : count * kBlockSize))) {
         status = Status(Errc::corrupt, "copied blocks have a wrong form");
     }
     if (!status.is_ok()) return answer(reply(status), {});
@@ -316,6 +323,13 @@ void Following::on_copy(NodeId sender,
     blocks.data = std::move(payload);
     blocks.plain = message.checksums;
     blocks.lost = message.lost;
+    blocks.deduplicate = true;
+    if (message.relative) {
+        blocks.relative = ChunkId{message.relative->chunk()};
+        const auto meta = host_.store().meta(blocks.relative);
+        if (!meta || meta->applied != from_wire(&message.relative->applied()))
+            return answer(reply(Status(Errc::nodata, "the related chunk has changed")), {});
+    }
     blocks.reserved = message.reserved;
     for (size_t i = 0; i < count; ++i) blocks.hole.push_back(message.holes[i] != 0);
     WriteName as_of = from_wire(message.as_of.get());

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "chunkd/store/sharing.h"
 #include "common/base/assert.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
@@ -41,6 +42,7 @@ Status LocalCopy::load() {
         LFS_LOG(warn, "chunk {}: {}", chunk_.value, record.status().to_string());
     }
     config_.epoch = meta.epoch;
+    config_.lineage = meta.lineage;
     if (applied_.sequence != 0 && applied_.epoch == config_.epoch) {
         versions_.record(config_.primary(), applied_.incarnation, applied_.sequence);
     }
@@ -122,7 +124,10 @@ Status LocalCopy::create(bool complete) {
     voids_.clear();
     store::WriteRecord record;
     record.kind = store::RecordKind::create;
-    record.origin = config_.origin;
+    record.lineage = config_.lineage;
+    record.origin = host_.store().has(config_.origin)
+                        ? config_.origin
+                        : store::Sharing::any_relative(host_.store(), chunk_, config_.lineage);
     record.name.epoch = config_.epoch;
     record.blob = record_blob();
     LFS_TRY(write(std::move(record), {}));

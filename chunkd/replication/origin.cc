@@ -23,6 +23,7 @@ Request request_for(const wire::ChunkGrantT& grant, const Origin::Question& ques
     request.grant = std::make_unique<wire::ChunkGrantT>(grant);
     request.offset = question.offset;
     request.length = question.length;
+    request.settled = question.settled;
     return request;
 }
 
@@ -33,7 +34,7 @@ struct Origin::Round {
     ChunkAnswer answer;
     wire::ChunkGrantT grant = {};
     std::deque<NodeId> left = {};
-    bool corrupt = false;       // a member has said so
+    size_t corrupt = 0;         // members that have said so
     bool other_errors = false;  // one that has neither said so, nor named the primary
 };
 
@@ -77,6 +78,8 @@ void Origin::told(const Result<wire::ConfigReplyT>& reply) {
 }
 
 void Origin::begin(const RoundPtr& round) {
+    if (grant_->stripe && round->question.salted)
+        return round->answer(refusal(Errc::opnotsupp), {});
     round->grant = *grant_;
     for (uint64_t member : grant_->members) round->left.emplace_back(member);
     NodeId holder;  // of the shard: any other node makes the bytes of K shards
@@ -84,6 +87,8 @@ void Origin::begin(const RoundPtr& round) {
         holder = stripe->nodes[stripe->shard_at(round->question.offset)];
         if (holder == failed_) holder = {};
     }
+    if (!grant_->stripe && round->question.settled && !round->left.empty())
+        holder = round->left.front();
     for (NodeId first : {host_.self(), last_good_, holder}) {
         std::ranges::stable_partition(round->left, [first](NodeId one) { return one == first; });
     }
@@ -94,15 +99,21 @@ void Origin::ask_next(const RoundPtr& round) {
     if (round->left.empty()) {
         grant_.reset();
         has_failed_ = true;
-        const bool damaged = round->corrupt && !round->other_errors;
-        return round->answer(refusal(damaged ? Errc::corrupt : Errc::unavailable), {});
+        const bool damaged = round->corrupt > 0 && (!round->other_errors || round->grant.stripe);
+        wire::ChunkReplyT reply = refusal(damaged ? Errc::corrupt : Errc::unavailable);
+        // With fewer members, a replica that was removed a moment ago may still bring the block.
+        const size_t all =
+            std::max<size_t>(round->grant.members.size(), host_.min_write_replicas());
+        reply.block_lost = !round->grant.stripe && round->corrupt == all;
+        return round->answer(std::move(reply), {});
     }
     const NodeId node = round->left.front();
     round->left.pop_front();
     const ChunkAnswer done = [self = shared_from_this(), round, node](auto reply, Buffer payload) {
         self->answered(round, node, std::move(reply), std::move(payload));
     };
-    const auto bytes = request_for<wire::ReadChunkT>(round->grant, round->question);
+    auto bytes = request_for<wire::ReadChunkT>(round->grant, round->question);
+    bytes.salted = round->question.salted;
     auto ranges = request_for<wire::ChunkExtentsT>(round->grant, round->question);
     ranges.reserved_too = round->question.reserved_too;
     const bool extents = round->question.extents;
@@ -123,17 +134,41 @@ void Origin::ask_next(const RoundPtr& round) {
         });
 }
 
+// Metad replaces only a primary that it cannot hear itself. One that is partitioned from us, or
+// whose disk hangs, passes its role to the next member.
+void Origin::note_primary(const wire::ChunkGrantT& grant, Errc errc) {
+    const Nanos now = host_.loop().now();
+    if (errc != Errc::unavailable && errc != Errc::busy) {
+        primary_failing_since_ = 0;
+    } else if (primary_failing_since_ == 0) {
+        primary_failing_since_ = now;
+    } else if (now - primary_failing_since_ >= kRpcTimeout) {
+        primary_failing_since_ = 0;
+        host_.outbox().report(origin_, Epoch{grant.epoch}, {NodeId{grant.members[0]}}, Errc::gap);
+    }
+}
+
 void Origin::answered(const RoundPtr& round, NodeId node, wire::ChunkReplyT reply, Buffer payload) {
     const Question& question = round->question;
     const auto errc = static_cast<Errc>(reply.errc);
-    if (errc == Errc::nodata) return round->answer(refusal(errc), {});
+    if (question.settled && !round->grant.stripe && node.value == round->grant.members[0] &&
+        node != host_.self())
+        note_primary(round->grant, errc);
+    if (errc == Errc::nodata || errc == Errc::nospc) return round->answer(refusal(errc), {});
+    if (reply.block_lost) {  // the holder of a shard has asked all others
+        grant_.reset();
+        return round->answer(std::move(reply), {});
+    }
     // Our own store has just verified its bytes.
-    const bool whole = question.extents || node == host_.self() ||
+    const bool whole = question.extents || question.salted || node == host_.self() ||
                        (payload.size() <= question.length &&
                         pieces_match(question.offset, payload.view(), reply.checksums));
     if (errc != Errc::ok || !whole) {
         failed_ = node;
-        round->corrupt |= errc == Errc::corrupt;
+        if (errc == Errc::corrupt) {
+            ++round->corrupt;
+            round->question.settled = false;  // the primary got as far as reading it
+        }
         round->other_errors |= errc != Errc::corrupt && reply.redirect == 0;
         return ask_next(round);
     }

@@ -27,9 +27,11 @@ public:
         uint64_t length = 0;
         bool extents = false;  // ranges instead of bytes
         bool reserved_too = false;
+        bool settled = true;  // no undecided write may change the answer later
+        bool salted = false;  // stored checksums instead of bytes; opnotsupp for a coded origin
     };
     // Each member is tried once. The answer ends where the view of the origin does. Errors: nodata
-    // (lost), corrupt (on every member), else unavailable.
+    // (lost), corrupt (on every member), nospc (it cannot be settled), else unavailable.
     void ask(Question question, ChunkAnswer answer);
 
 private:
@@ -40,6 +42,7 @@ private:
     void told(const Result<wire::ConfigReplyT>& reply);
     void begin(const RoundPtr& round);
     void ask_next(const RoundPtr& round);
+    void note_primary(const wire::ChunkGrantT& grant, Errc errc);
     void answered(const RoundPtr& round, NodeId node, wire::ChunkReplyT reply, Buffer payload);
 
     ReplicaHost& host_;
@@ -47,6 +50,7 @@ private:
     const ChunkId origin_;
     const uint64_t length_;
     std::optional<wire::ChunkGrantT> grant_;
+    Nanos primary_failing_since_ = 0;
     bool has_failed_ = false;        // a whole round, since the last answer
     NodeId last_good_, failed_;      // is asked first
     std::vector<RoundPtr> waiting_;  // for metad

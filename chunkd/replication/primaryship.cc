@@ -213,8 +213,10 @@ Status Primaryship::submit(NamedWrite write, std::vector<uint32_t>* bad_blocks) 
     auto done = replica_.guarded([replica = &replica_](const Status& status) {
         if (const auto lead = replica->primaryship(); lead && status.is_ok()) lead->own_durable();
     });
-    LFS_TRY(copy_.write(
-        std::move(record), {write.data, write.checksums, false}, std::move(done), bad_blocks));
+    LFS_TRY(copy_.write(std::move(record),
+                        {write.data, write.checksums, false, write.salted, write.lost},
+                        std::move(done),
+                        bad_blocks));
     window_.add(std::move(write));
     host_.wake(copy_.chunk());
     return Status();
@@ -255,6 +257,8 @@ void Primaryship::send_to(OtherCopy& other, bool joiner) {
     // One try at a time to a member that has just failed.
     const uint32_t limit = other.failing_since != 0 ? 1 : kSentPerMember;
     while (other.next < window_.end() && other.in_flight < limit) {
+        if (window_.at(other.next).salted && (joiner || other.lacks_origin))
+            return other.in_flight < 2 ? cloning_->load(other.next) : void();
         const uint64_t number = other.next++;
         send(other, window_.at(number), number, joiner);
     }
@@ -277,6 +281,8 @@ void Primaryship::send(OtherCopy& other,
     message.offset = write.offset;
     message.length = write.length;
     message.checksums = write.checksums;
+    message.salted = write.salted;
+    message.lost = write.lost;
     message.void_session = write.void_session.value;
     message.void_write_no = write.void_write_no;
     if (joiner) message.fill = filling_->number();
@@ -550,7 +556,9 @@ bool Primaryship::idle() const { return is_serving() && window_.empty() && !fill
 // Metad has been told of them, and leaves them in. Their return, another configuration or a request
 // goes on from here.
 bool Primaryship::waits_for_the_gone() const {
-    if (is_serving() || !copy_.whole() || copy_.config().joiner || recovery_.is_settling() ||
+    const bool is_writing =
+        recovery_.is_settling() && (recovery_.has_more_to_write() || !recovery_.has_decided());
+    if (is_serving() || !copy_.whole() || copy_.config().joiner || is_writing ||
         recovery_.all_gathered() || !unanswered_.empty()) {
         return false;
     }
@@ -559,7 +567,7 @@ bool Primaryship::waits_for_the_gone() const {
         const bool told = one.reported_at != 0 && one.reported_at <= heard_at;
         const bool gone =
             one.trouble == OtherCopy::Trouble::down && !host_.outside().node_up(one.node);
-        return one.gathered || (gone && told);
+        return one.gathered ? one.acked_count == window_.end() : gone && told;
     });
 }
 

@@ -92,6 +92,11 @@ bool Recovery::all_gathered() const {
         others.begin(), others.end(), [](const OtherCopy& one) { return one.gathered; });
 }
 
+bool Recovery::has_decided() const {
+    const WriteName last = copy_.durable();
+    return last.epoch == copy_.config().epoch && last.incarnation == host_.incarnation();
+}
+
 // A member has not answered, and may do so yet.
 bool Recovery::still_awaited() const {
     const Nanos now = host_.loop().now();
@@ -114,6 +119,7 @@ bool Recovery::still_awaited() const {
 // write was answered without us.
 bool Recovery::may_settle() {
     if (all_gathered()) return true;
+    if (hurried_ && copy_.whole() && copy_.confirmed()) return true;
     if (!copy_.config().joiner || planted_bug("chunkd.fills_only_serving") || still_awaited()) {
         return false;
     }

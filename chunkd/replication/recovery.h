@@ -36,6 +36,12 @@ public:
     // There is room in the window, or all in it is committed.
     void go_on();
 
+    // A snapshot read waits: the next tick settles without the members that do not answer.
+    void stop_waiting() { hurried_ = true; }
+    // Our copy durably ends with a write of this primary. It therefore wins over any undecided
+    // write that a silent member brings later.
+    bool has_decided() const;
+
     bool is_settling() const { return settling_; }
     bool has_more_to_write() const { return !ranges_.empty(); }
     bool all_gathered() const;
@@ -73,6 +79,7 @@ private:
     Confirmation& confirmation_;
     Loss& loss_;
     bool settling_ = false;
+    bool hurried_ = false;
     std::deque<Range> ranges_;
     bool repairing_ = false;  // a bad block of one
     bool fetching_ = false;   // the first, from our disk

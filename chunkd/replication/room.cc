@@ -80,6 +80,8 @@ bool Room::cannot_settle() const {
 
 bool Room::none_to_settle() const { return cannot_settle() && host_.loop().now() < full_until_; }
 
+bool Room::is_stuck() const { return member_refuses() && host_.loop().now() < full_until_; }
+
 void Room::ask_anew() {
     asked_at_ = 0;
     own_full_ = false;

@@ -41,6 +41,8 @@ public:
     // Writes in doubt, and the origin's bytes, come before all others, and nobody has room even for
     // them.
     bool none_to_settle() const;
+    // A write stays undecided because no node has space for it.
+    bool is_stuck() const;
 
 private:
     bool member_refuses() const;  // a write under way, for want of room

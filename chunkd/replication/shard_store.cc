@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "chunkd/replication/restore_hints.h"
+#include "chunkd/store/sharing.h"
 #include "common/base/checksum.h"
 #include "common/wire/pieces.h"
 
@@ -122,9 +123,11 @@ Result<store::BlockData> ShardStore::read(const Stripe& stripe, const ShardRange
     return Status(Errc::corrupt, "the disk has lost a part of the shard");
 }
 
-Status ShardStore::begin(const Stripe& stripe, uint32_t shard) {
+Status ShardStore::begin(const Stripe& stripe, uint32_t shard, const store::Lineage& lineage) {
     store::WriteRecord record;
     record.chunk = stripe.id;
+    record.lineage = lineage;
+    record.origin = store::Sharing::any_relative(store_, stripe.id, lineage);
     record.kind = store::RecordKind::create;
     record.version_vector = RestoreHints{stripe.position}.encode_with({});
     record.name.epoch = kShardBegun;

@@ -11,7 +11,8 @@ namespace lumeofs::replication {
 
 namespace {
 
-constexpr uint32_t kMendedAtOnce = 256;  // blocks
+// With more lost blocks, the shard on an offline node is worth more than a new one.
+constexpr uint32_t kLostBlocksMax = 1024;
 
 Result<Stripe> stripe_for(const wire::ChunkGrantT& grant, uint64_t offset, uint64_t length) {
     LFS_ASSIGN(Stripe stripe, stripe_of(grant.stripe.get()));
@@ -32,12 +33,18 @@ Result<Stripe> stripe_for(const wire::ShardBlocksT& message) {
 
 void answer_error(const ChunkAnswer& answer, const Status& status) {
     wire::ChunkReplyT reply;
-    reply.errc = static_cast<uint16_t>(status.code());
+    reply.block_lost = status.code() == Errc::nodata;
+    reply.errc = static_cast<uint16_t>(reply.block_lost ? Errc::corrupt : status.code());
     reply.text = status.text();
     answer(std::move(reply), {});
 }
 
 }  // namespace
+
+store::Lineage shard_lineage(const ReplicaHost& host, const wire::ChunkGrantT& chunk) {
+    if (!host.has_format_2()) return {};
+    return {ChunkId{~(chunk.family != 0 ? chunk.family : chunk.chunk)}, chunk.branch};
+}
 
 // ------------------------------------------------------------------------------------------- reads
 
@@ -81,6 +88,8 @@ void Shards::on_request(RpcRequest request) {
     const Responder to = request.responder;
     const auto message = wire::decode<wire::ShardBlocks>(request.body);
     if (!message) return to.reply(Status(Errc::protocol, "no request about a shard"));
+    if (request.method == static_cast<uint16_t>(Method::put_shard) && message->count == 0)
+        return take_offer(*message, [to](const Status& status) { to.reply(status); });
     const Result<Stripe> stripe = stripe_for(*message);
     if (!stripe) return to.reply(stripe.status());
     const store::DiskLoad load = host_.store().load(stripe->id);
@@ -111,19 +120,31 @@ void Shards::put(const wire::ShardBlocksT& message, Buffer payload, const Status
     if (!stripe) return done(stripe.status());
     const ChunkId id = stripe->id;
     if (payload.size() != message.count * kBlockSize) return done(Status(Errc::inval));
-    const auto retry = [=, this] { put(message, payload, done); };
-    if (!host_.prepare(in_background(id, message.first, message.count, Use::write), retry)) return;
     if (message.previous == 0) {
-        const Status begun = own_.begin(*stripe, message.index);
+        const auto retry = [=, this] { put(message, payload, done); };
+        if (!host_.prepare(in_background(id, 0, 0, Use::write), retry)) return;
+        const Status begun =
+            own_.begin(*stripe, message.index, {ChunkId{message.family}, message.branch});
         if (!begun.is_ok()) return done(begun);
     }
-    if (mendings_.contains(id) || !own_.ends_at(*stripe, message.index, message.previous)) {
+    append(message, *stripe, payload, done);
+}
+
+void Shards::append(const wire::ShardBlocksT& message,
+                    const Stripe& stripe,
+                    const Buffer& payload,
+                    const StatusDone& done) {
+    const ChunkId id = stripe.id;
+    store::Access access = in_background(id, message.first, message.count, Use::write);
+    access.plain = message.checksums;
+    if (!host_.prepare(access, [=, this] { append(message, stripe, payload, done); })) return;
+    if (mendings_.contains(id) || !own_.ends_at(stripe, message.index, message.previous)) {
         return done(Status(Errc::gap, "the shard lacks the blocks before these"));
     }
-    const bool is_last = message.first + message.count == table_of(*stripe, 0).end();
-    own_.write(id,
-               {message.first, std::move(payload), message.checksums, message.holes, {}},
-               guarded([this, id, is_last, done](const Status& status) {
+    const bool is_last = message.first + message.count == table_of(stripe, 0).end();
+    store::BlockData blocks{message.first, payload, message.checksums, message.holes, {}};
+    blocks.deduplicate = true;
+    own_.write(id, blocks, guarded([this, id, is_last, done](const Status& status) {
                    if (status.is_ok() && is_last) return own_.finish(id, done);
                    done(status);
                }));
@@ -139,15 +160,16 @@ void Shards::remove(ChunkId id, const StatusDone& done) {
 
 // ----------------------------------------------------------------------------------------- mending
 
-void Shards::mend(const Stripe& stripe, uint32_t shard, CountDone done) {
+void Shards::mend(const ShardOrder& order, CountDone done) {
+    const Stripe& stripe = order.stripe;
+    const uint32_t shard = order.shard;
     if (stripe.blocks == 0 || shard >= stripe.width()) return done(Status(Errc::inval));
     if (mendings_.contains(stripe.id)) return done(Status(Errc::busy, "it is being mended"));
     if (own_.is_whole(stripe, shard) && host_.store().doubt(stripe.id) == store::Doubt::none) {
         return done(0u);
     }
     const MendingPtr job = mendings_[stripe.id] = std::make_shared<Mending>();
-    job->stripe = stripe;
-    job->shard = shard;
+    static_cast<ShardOrder&>(*job) = order;
     job->next = 0;
     job->waiting.push_back(std::move(done));
     own_.shard(stripe.id).value_or(shard) == shard ? begin(job) : make_way(job);
@@ -169,7 +191,8 @@ void Shards::make_way(const MendingPtr& job) {
 }
 
 void Shards::begin(const MendingPtr& job) {
-    const Status begun = has(job->stripe.id) ? Status() : own_.begin(job->stripe, job->shard);
+    const Status begun =
+        has(job->stripe.id) ? Status() : own_.begin(job->stripe, job->shard, job->lineage);
     begun.is_ok() ? go_on(job) : end(job, begun);
 }
 
@@ -222,13 +245,17 @@ void Shards::go_on(const MendingPtr& job) {
 void Shards::heal_next(const MendingPtr& job) {
     const uint32_t part = job->stripe.part(), last = table_of(job->stripe, 0).end();
     ShardRange range{job->shard, *job->bad.begin(), 0};
-    const uint32_t end = std::min(range.first + kMendedAtOnce, range.first < part ? part : last);
+    const uint32_t end = std::min(range.first + job->step, range.first < part ? part : last);
     while (range.end() < end && job->bad.contains(range.end())) ++range.count;
     if (range.count == 0) {  // a lost page of the index names blocks behind the end, too
         job->bad.clear();
         return go_on(job);
     }
     renew(job, range, [this, job, range](const Status& status) {
+        if (status.code() == Errc::nodata && range.count > 1) {
+            job->step = range.count / 2;
+            return go_on(job);
+        }
         job->bad.erase(job->bad.lower_bound(range.first), job->bad.lower_bound(range.end()));
         if (status.is_ok()) {
             host_.stats().repaired_blocks += range.count;
@@ -238,7 +265,8 @@ void Shards::heal_next(const MendingPtr& job) {
                     range.count,
                     range.first);
         } else {
-            job->failure = status;
+            job->failure =
+                status.code() == Errc::nodata ? Status(Errc::corrupt, status.text()) : status;
         }
         go_on(job);
     });
@@ -256,7 +284,10 @@ void Shards::mend_next(const MendingPtr& job) {
                         }));
         });
     }
-    const ShardRange range{job->shard, first, std::min(kMendedAtOnce, part - first)};
+    const ShardRange range{
+        job->shard,
+        first,
+        std::min({job->step, kMendedAtOnce - first % kMendedAtOnce, part - first})};
     job->next = range.end();
     reader_.sums(job->stripe, range, [this, job, range](const Result<ShardSums>& sums) {
         if (!sums) return end(job, sums.status());
@@ -269,9 +300,32 @@ void Shards::mend_range(const MendingPtr& job, const ShardRange& range, const Sh
     if (!host_.prepare(in_background(job->stripe.id, range.first, range.count, Use::read), retry))
         return;
     if (has_already(*job, range, sums)) return go_on(job);
-    renew(job, range, [this, job](const Status& status) {
+    renew(job, range, [this, job, range](const Status& status) {
+        if (status.code() == Errc::nodata) return skip_lost(job, range);
         if (!status.is_ok()) return end(job, status);
         go_on(job);
+    });
+}
+
+// The rest of the shard gets its redundancy back, and the lost block stays unreadable.
+void Shards::skip_lost(const MendingPtr& job, const ShardRange& range) {
+    if (range.count > 1) {
+        job->next = range.first;
+        job->step = range.count / 2;
+        return go_on(job);
+    }
+    if (++job->lost > kLostBlocksMax)
+        return end(job, Status(Errc::corrupt, "too many blocks are lost"));
+    LFS_LOG(error,
+            "chunk {}: block {} of shard {} is lost",
+            job->stripe.chunk.value,
+            range.first,
+            range.shard);
+    store::BlockData block = blocks_of(Buffer::copy_of(Bytes(kBlockSize)), range.first);
+    block.plain = {store::kLostSum};
+    block.lost = true;
+    write(job, block, [this, job](const Status& status) {
+        status.is_ok() ? go_on(job) : end(job, status);
     });
 }
 
@@ -287,18 +341,22 @@ bool Shards::has_already(const Mending& job, const ShardRange& range, const Shar
 // `done` is not called if the mending has ended.
 void Shards::renew(const MendingPtr& job, const ShardRange& range, const StatusDone& done) {
     const auto way = StripeReader::Way::holder_first;
-    reader_.fetch(job->stripe, range, way, [=, this](const Result<store::BlockData>& blocks) {
+    const auto fetched = [=, this](Result<store::BlockData> blocks) {
         if (!is_on(job)) return;
         if (!blocks) return done(blocks.status());
         job->written += range.count;
+        job->step = std::min(2 * job->step, kMendedAtOnce);
+        blocks->deduplicate = true;
         write(job, *blocks, done);
-    });
+    };
+    reader_.fetch(job->stripe, range, way, fetched, job->offline);
 }
 
 void Shards::write(const MendingPtr& job, const store::BlockData& blocks, const StatusDone& done) {
     const ChunkId id = job->stripe.id;
-    const auto access = in_background(
+    auto access = in_background(
         id, static_cast<uint32_t>(blocks.first_block), blocks.plain.size(), Use::write);
+    access.plain = blocks.plain;
     if (!is_on(job) || !host_.prepare(access, [=, this] { write(job, blocks, done); })) return;
     own_.write(id, blocks, guarded([this, job, done](const Status& status) {
                    if (is_on(job)) done(status);

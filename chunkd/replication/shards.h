@@ -14,6 +14,16 @@ namespace lumeofs::replication {
 
 using CountDone = std::function<void(const Result<uint32_t>& blocks)>;
 
+struct ShardOrder {
+    Stripe stripe;
+    uint32_t shard = 0;
+    store::Lineage lineage;
+    std::vector<uint64_t> offline;  // holders that metad no longer waits for
+};
+
+// The shards of a family's chunks form a family of their own.
+store::Lineage shard_lineage(const ReplicaHost& host, const wire::ChunkGrantT& chunk);
+
 class Shards {
 public:
     Shards(ReplicaHost& host, store::ChunkStore& store) : host_(host), own_(store) {}
@@ -29,9 +39,11 @@ public:
     void put(const wire::ShardBlocksT& message, Buffer payload, const StatusDone& done);
     // --- metad, and the disks
     // This node is to have the shard, whole. `done` gets the blocks that were written for it.
-    void mend(const Stripe& stripe, uint32_t shard, CountDone done);
+    void mend(const ShardOrder& order, CountDone done);
     void heal(ChunkId id, const std::vector<uint32_t>& bad, StatusDone done);
     void remove(ChunkId id, const StatusDone& done);
+    // Before a removal: the shard's new holder takes the blocks that it could not rebuild.
+    void offer(const Stripe& stripe, const Task& done, int tries = 0);
 
     template <typename F>
     auto guarded(F callback) {
@@ -39,9 +51,11 @@ public:
     }
 
 private:
-    struct Mending {
-        Stripe stripe;
-        uint32_t shard = 0;
+    static constexpr uint32_t kMendedAtOnce = 256;  // blocks
+
+    struct Mending : ShardOrder {
+        uint32_t step = kMendedAtOnce;  // halved to isolate a lost block
+        uint32_t lost = 0;
         std::optional<uint32_t> next;  // block, if all of the shard is gone through
         std::set<uint32_t> bad;
         uint32_t written = 0;
@@ -50,6 +64,12 @@ private:
     };
     using MendingPtr = std::shared_ptr<Mending>;
 
+    void append(const wire::ShardBlocksT& message,
+                const Stripe& stripe,
+                const Buffer& payload,
+                const StatusDone& done);
+    void skip_lost(const MendingPtr& job, const ShardRange& range);
+    void take_offer(const wire::ShardBlocksT& message, const StatusDone& done);
     void make_way(const MendingPtr& job);
     void begin(const MendingPtr& job);
     void go_on(const MendingPtr& job);

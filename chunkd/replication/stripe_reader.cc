@@ -66,7 +66,9 @@ struct StripeReader::Search {
     std::set<uint32_t> asked;        // without an answer yet
     std::map<uint32_t, Buffer> got;  // for the code
     uint32_t damaged = 0;            // shards that lack some of it for sure
-    bool met_bad_block = false;
+    uint32_t with_bad_block = 0;     // those of them that are present
+    uint32_t given_up = 0;           // unreachable, and in `offline`
+    std::vector<uint64_t> offline;
     bool is_timed = false, is_late = false;
 
     bool is_enough(uint32_t shard) const {
@@ -105,11 +107,16 @@ void StripeReader::sums(const Stripe& stripe,
     });
 }
 
-void StripeReader::fetch(const Stripe& stripe, const ShardRange& range, Way way, BlocksDone done) {
+void StripeReader::fetch(const Stripe& stripe,
+                         const ShardRange& range,
+                         Way way,
+                         BlocksDone done,
+                         const std::vector<uint64_t>& offline) {
     const auto search = std::make_shared<Search>();
     search->stripe = stripe;
     search->range = range;
     search->way = way;
+    search->offline = offline;
     search->done = std::move(done);
     const auto rank = [&](uint32_t shard) {
         const NodeId node = stripe.nodes[shard];
@@ -184,9 +191,16 @@ void StripeReader::answered(const SearchPtr& search,
                             Result<store::BlockData> blocks) {
     if (blocks.code() == Errc::corrupt || blocks.code() == Errc::not_found) {
         ++search->damaged;
-        search->met_bad_block |= blocks.code() == Errc::corrupt;
+        if (blocks.code() == Errc::corrupt) ++search->with_bad_block;
     } else if (!blocks) {
-        avoid_until_[search->stripe.nodes[shard]] = host_.loop().now() + kAvoidHolder;
+        const NodeId node = search->stripe.nodes[shard];
+        avoid_until_[node] = host_.loop().now() + kAvoidHolder;
+        if (host_.outside().node_removed(node)) {
+            ++search->damaged;
+        } else if (std::ranges::count(search->offline, node.value) != 0 &&
+                   !host_.outside().node_up(node)) {
+            ++search->given_up;
+        }
     }
     if (!blocks || !search->done) return;
     if (search->is_enough(shard)) return std::exchange(search->done, nullptr)(std::move(blocks));
@@ -219,17 +233,24 @@ void StripeReader::give_up(Search& search) {
     const BlocksDone done = std::exchange(search.done, nullptr);
     const auto [shard, first, count] = search.range;
     const Stripe& stripe = search.stripe;
-    if (search.met_bad_block && count > 1) {
+    if (search.with_bad_block > 0 && count > 1) {
         const ShardRange rest{shard, first + count / 2, count - count / 2};
-        return fetch(stripe,
-                     {shard, first, count / 2},
-                     search.way,
-                     [this, stripe, rest, done, way = search.way](Result<store::BlockData> head) {
-                         if (!head) return done(std::move(head));
-                         fetch(stripe, rest, way, behind(std::move(*head), done));
-                     });
+        return fetch(
+            stripe,
+            {shard, first, count / 2},
+            search.way,
+            [this, stripe, rest, done, way = search.way, offline = search.offline](
+                Result<store::BlockData> head) {
+                if (!head) return done(std::move(head));
+                fetch(stripe, rest, way, behind(std::move(*head), done), offline);
+            },
+            search.offline);
     }
     const bool is_table = first >= stripe.part();
+    if (!is_table && search.damaged + search.given_up > stripe.m() &&
+        search.got.size() + search.with_bad_block >= stripe.k) {
+        return done(Status(Errc::nodata, "a block is damaged in too many shards"));
+    }
     if (search.damaged > (is_table ? stripe.width() - 1 : stripe.m())) {
         return done(Status(Errc::corrupt, "too many shards are damaged or gone"));
     }

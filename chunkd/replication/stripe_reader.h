@@ -4,7 +4,8 @@
 // Blocks come from the node of their shard, or are made of the same blocks of K other shards and
 // compared with the table (shard_store.h). A range in which several shards have bad blocks is
 // halved until K are good in each half. So a block is lost only if more than M shards lack this
-// very block: that is Errc::corrupt. While nodes that are away may have it: Errc::unavailable.
+// very block: that is Errc::nodata if K shards are otherwise present, else Errc::corrupt.
+// While nodes that are away may have it: Errc::unavailable.
 // Callbacks may run inside the call. single-thread: the chunkd loop.
 #pragma once
 
@@ -29,7 +30,12 @@ public:
 
     // The whole blocks that cover this range of the chunk; holes behind its end.
     void read(const Stripe& stripe, uint64_t offset, uint64_t length, Way way, BlocksDone done);
-    void fetch(const Stripe& stripe, const ShardRange& range, Way way, BlocksDone done);
+    // Holders in `offline` are not waited for, like those that were removed from the cluster.
+    void fetch(const Stripe& stripe,
+               const ShardRange& range,
+               Way way,
+               BlocksDone done,
+               const std::vector<uint64_t>& offline = {});
     void sums(const Stripe& stripe,
               const ShardRange& range,
               std::function<void(Result<ShardSums>)> done);

@@ -11,6 +11,7 @@
 
 #include "chunkd/replication/client_requests.h"
 #include "common/base/assert.h"
+#include "common/base/checksum.h"
 
 namespace lumeofs::replication {
 
@@ -24,13 +25,22 @@ struct NamedWrite {
     uint64_t length = 0;
     Buffer data;
     std::vector<uint64_t> checksums;
-    bool of_origin = false;  // whole blocks that the chunk's origin has there, too
+    bool of_origin = false;      // whole blocks that the chunk's origin has there, too
+    bool salted = false;         // of_origin, with its stored checksums and without data
+    std::vector<uint32_t> lost;  // as in store::Payload
     SessionId session;
     uint64_t write_no = 0;
     uint64_t lowest_outstanding = 0;
     SessionId void_session;
     uint64_t void_write_no = 0;
     std::vector<std::shared_ptr<ClientWrite>> waiters;
+
+    void set_lost(uint32_t block) {
+        kind = wire::WriteKind::data;
+        data = Buffer::copy_of(Bytes(kBlockSize));
+        checksums = {checksum(data.view())};
+        lost = {block};
+    }
 };
 
 class Window {
@@ -65,6 +75,15 @@ public:
     void add(NamedWrite write) {
         bytes_ += write.data.size();
         writes_.push_back(std::move(write));
+    }
+    // A copy cannot share the blocks of this salted write.
+    void add_data(uint64_t number, NamedWrite loaded) {
+        NamedWrite& write = at(number);
+        bytes_ += loaded.data.size();
+        write.salted = false;
+        write.data = std::move(loaded.data);
+        write.checksums = std::move(loaded.checksums);
+        write.lost = std::move(loaded.lost);
     }
     NamedWrite& commit_next() { return at(committed_++); }
     // All other copies have those below `number`.

@@ -113,7 +113,7 @@ struct ReadFacts {
     // Our copy is as new as what we and the asker know of (confirmation.h)
     bool confirmed = true;
     bool settled = false;     // the asker wants what can never change: it reads a snapshot
-    bool is_overdue = false;  // our recovery should have ended by now
+    bool is_overdue = false;  // our recovery lacks a member, and has decided without it
 };
 Plan<ReadStep> plan_read(const OwnFacts& own, const ReadFacts& read);
 

@@ -139,9 +139,18 @@ void GroupDuties::obey(const wire::OrderT& order, uint64_t term) {
                 status.to_string());
     };
     switch (order.kind) {
-        case wire::OrderKind::remove_chunk:
-            return driver_.remove_chunk(
-                ChunkId{order.grant->chunk}, Epoch{order.grant->epoch}, done);
+        case wire::OrderKind::remove_chunk: {
+            const auto remove = [this,
+                                 done,
+                                 term,
+                                 chunk = ChunkId{order.grant->chunk},
+                                 epoch = Epoch{order.grant->epoch},
+                                 alive = std::weak_ptr(alive_)] {
+                if (!alive.expired() && term == term_) driver_.remove_chunk(chunk, epoch, done);
+            };
+            const Result<Stripe> moved = stripe_of(order.stripe.get());
+            return moved ? driver_.shards().offer(*moved, remove) : remove();
+        }
         case wire::OrderKind::fill_joiner:
             // Done when it is taken up; metad gives it again while the joiner is one.
             return driver_.fill_joiner(*order.grant, NodeId{order.node}, done);
@@ -165,7 +174,9 @@ void GroupDuties::obey_once(const wire::OrderT& order, const replication::Status
     if (!stripe) return ended(stripe.status());
     stripe->position = {InodeId{order.grant->ino}, order.grant->index};
     if (order.kind == wire::OrderKind::mend_shard) {
-        return driver_.mend_shard(*stripe, order.shard, ended);
+        const replication::ShardOrder task{
+            *stripe, order.shard, replication::shard_lineage(driver_, *order.grant), order.offline};
+        return driver_.mend_shard(task, ended);
     }
     replication::encode_chunk(driver_, *order.grant, std::move(*stripe), ended);
 }

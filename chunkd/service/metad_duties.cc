@@ -90,6 +90,7 @@ void MetadDuties::fill_heartbeat(wire::HeartbeatT* beat) {
 }
 
 void MetadDuties::on_beat(const wire::HeartbeatReplyT& reply) {
+    driver_.set_format(reply.format);
     cluster_offset_ = reply.cluster_time_ns - loop_.now();
     // Another leader knows nothing of what we hold.
     const bool another = group_->on_beat(reply);

@@ -21,6 +21,8 @@ void PeerLinks::learn(const std::vector<std::unique_ptr<wire::NodeAddressT>>& no
         const NodeId node{one->node};
         if (node == self_ || !node) continue;
         const auto state = static_cast<wire::NodeState>(one->state);
+        removed_.erase(node);
+        if (one->removed) removed_.insert(node);
         stopped_.erase(node);
         if (state == wire::NodeState::maintenance || state == wire::NodeState::offline)
             stopped_.insert(node);

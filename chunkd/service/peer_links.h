@@ -41,6 +41,7 @@ public:
     void reconnect();
     void stop();
     size_t count() const { return links_.size(); }
+    bool is_removed(NodeId node) const { return removed_.contains(node); }
 
 private:
     Loop& loop_;
@@ -52,6 +53,7 @@ private:
     std::map<NodeId, uint64_t> starts_;  // the newest incarnation that metad has named
     std::map<NodeId, Nanos> down_since_;
     std::set<NodeId> stopped_;
+    std::set<NodeId> removed_;
 };
 
 }  // namespace lumeofs::chunkd

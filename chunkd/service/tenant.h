@@ -65,6 +65,7 @@ private:
         return peers_.push(node, method, std::move(body));
     }
     bool node_up(NodeId node) const override { return peers_.is_up(node); }
+    bool node_removed(NodeId node) const override { return peers_.is_removed(node); }
     bool node_away(NodeId node, Nanos patience) const override {
         return peers_.is_away(node, patience);
     }

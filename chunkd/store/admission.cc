@@ -5,6 +5,7 @@
 
 #include <algorithm>
 
+#include "chunkd/store/duplicates.h"
 #include "common/base/checksum.h"
 #include "common/base/planted_bug.h"
 
@@ -19,7 +20,9 @@ Buffer aligned(const Buffer& data) {
 }
 
 Status check_payload(const WriteRecord& record, Payload& payload) {
-    if (record.origin && (record.offset % kBlock != 0 || record.length % kBlock != 0))
+    if (payload.salted && !payload.data.empty()) return invalid("salted checksums with data");
+    if ((record.origin || !payload.lost.empty()) &&
+        (record.offset % kBlock != 0 || record.length % kBlock != 0))
         return invalid("a clone of a part of a block");
     if (record.origin && payload.data.empty() && payload.plain.size() == record.length / kBlock)
         return ok_status();
@@ -80,11 +83,12 @@ Status check_name(const Chunk& chunk, const WriteRecord& record) {
 Status check_copy(const BlockData& blocks, uint64_t length) {
     const size_t count = blocks.plain.size();
     if (blocks.first_block > kChunkBlocks || count > kChunkBlocks - blocks.first_block ||
-        blocks.data.size() != count * kBlock || blocks.hole.size() != count || count == 0 ||
-        blocks.data.size() > kMaxIoBytes + 2 * kBlock || length > kChunkSize) {
+        blocks.data.size() != (blocks.relative ? 0 : count * kBlock) ||
+        blocks.hole.size() != count || count == 0 || count * kBlock > kMaxIoBytes + 2 * kBlock ||
+        length > kChunkSize) {
         return invalid("malformed blocks");
     }
-    for (size_t i = 0; i < count; ++i) {
+    for (size_t i = 0; i < count && !blocks.relative; ++i) {
         const View block = blocks.data.view().subspan(i * kBlock, kBlock);
         if (!blocks.lost && !blocks.hole[i] && checksum(block) != blocks.plain[i]) {
             return Status(Errc::corrupt,
@@ -104,7 +108,8 @@ Status Admission::plan(const WriteRecord& record,
                        std::vector<uint32_t>* bad) {
     switch (record.kind) {
         case RecordKind::data:
-            return record.origin ? plan_clone(record, payload) : plan_data(record, payload, bad);
+            return record.origin || !payload.lost.empty() ? plan_clone(record, payload)
+                                                          : plan_data(record, payload, bad);
         case RecordKind::zero: return plan_zero(record, bad);
         case RecordKind::truncate: return plan_truncate(record.length, bad);
         case RecordKind::create:
@@ -144,71 +149,153 @@ Status Admission::plan_data(const WriteRecord& record,
     return ok_status();
 }
 
+Result<const Chunk*> Admission::load_other(ChunkId id, uint32_t first, uint32_t end) {
+    // Loading it may let other chunks go that the index has as they are.
+    chunks_.mark_dirty(chunk_);
+    const Chunk* other = nullptr;
+    if (const auto loaded = chunks_.load({0, id}); loaded && *loaded != &chunk_) {
+        LFS_TRY(chunks_.load_pages(**loaded, first, end));
+        other = *loaded;
+    }
+    return other;
+}
+
 Status Admission::plan_clone(const WriteRecord& record, const Payload& payload) {
     const auto first = static_cast<uint32_t>(record.offset / kBlock);
     const auto end = first + static_cast<uint32_t>(record.length / kBlock);
     LFS_TRY(chunks_.load_pages(chunk_, first, end));
-    const Chunk* origin = nullptr;
-    // Loading it may let other chunks go that the index has as they are.
-    chunks_.mark_dirty(chunk_);
-    if (const auto loaded = chunks_.load({0, record.origin}); loaded && *loaded != &chunk_) {
-        LFS_TRY(chunks_.load_pages(**loaded, first, end));
-        origin = *loaded;
-    }
+    LFS_ASSIGN(const Chunk* origin, load_other(record.origin, first, end));
+    // The next clone can share only units that are at home.
+    if (chunk_.meta.lineage.family) direct_min_ = kUnitBytes;
     uint32_t done = first;  // everything before is planned
     const auto copy_up_to = [&](uint32_t to) -> Status {
         if (done == to) return ok_status();
-        const uint64_t* plain = &payload.plain[done - first];
-        const uint64_t from = uint64_t{done - first} * kBlock, bytes = uint64_t{to - done} * kBlock;
         if (!payload.data.empty())
-            return add_blocks(done, aligned(payload.data.slice(from, bytes)), plain);
-        return add_from(origin, done, to, plain);
+            return add_payload(payload, first, done, to, record.origin && !origin);
+        return add_from(origin, done, {&payload.plain[done - first], to - done}, payload.salted);
     };
     for (uint32_t at = (first + kUnitBlocks - 1) / kUnitBlocks * kUnitBlocks;
          origin && at + kUnitBlocks <= end;
          at += kUnitBlocks) {
-        if (!may_share(*origin, at / kUnitBlocks, &payload.plain[at - first])) continue;
-        LFS_TRY(copy_up_to(at));
-        if (record_.runs.empty() || record_.runs.back().kind != RunKind::shared)
-            record_.runs.push_back({at, 0, RunKind::shared, {}});
-        Run& run = record_.runs.back();
-        for (done = at; done < at + kUnitBlocks; ++done, ++run.count)
-            run.sums.push_back(stored_sum(payload.plain[done - first], chunk_.meta.chunk, done));
-        shared_.push_back(origin->unit_of(at / kUnitBlocks));
-        record_.units.push_back({at / kUnitBlocks, shared_.back()});
+        const uint64_t* sums = &payload.plain[at - first];
+        if (!may_share(*origin, at / kUnitBlocks, sums, payload.salted)) continue;
+        if (done < at) LFS_TRY(copy_up_to(at));
+        add_shared(*origin, at / kUnitBlocks, sums, payload.salted);
+        done = at + kUnitBlocks;
     }
     return copy_up_to(end);
 }
 
+Status Admission::plan_share(const BlockData& blocks, const WriteName& as_of) {
+    const auto first = static_cast<uint32_t>(blocks.first_block);
+    const auto end = first + static_cast<uint32_t>(blocks.plain.size());
+    if (first % kUnitBlocks != 0 || end % kUnitBlocks != 0) return invalid("a part of a unit");
+    LFS_ASSIGN(const Chunk* owner, load_other(blocks.relative, first, end));
+    const bool written = std::any_of(chunk_.touched.lower_bound(first),
+                                     chunk_.touched.lower_bound(end),
+                                     [&](const auto& one) { return one.second > as_of; });
+    for (uint32_t at = first; at < end; at += kUnitBlocks) {
+        const uint64_t* sums = &blocks.plain[at - first];
+        if (written || !owner || !may_share(*owner, at / kUnitBlocks, sums, true))
+            return Status(Errc::nodata, "these blocks cannot be shared here");
+        add_shared(*owner, at / kUnitBlocks, sums, true);
+    }
+    return ok_status();
+}
+
 // Our copy of the origin may lack a write or a cut, or have a write that was never answered: only
 // the sums say that it has the bytes that all members are to get [82 copies of an origin differ].
-bool Admission::may_share(const Chunk& origin, uint32_t chunk_unit, const uint64_t* plain) const {
-    const ChunkId id = origin.meta.chunk;
-    const uint32_t unit = origin.unit_of(chunk_unit);
-    if (unit == kNoUnit || !home_.can_share(unit) || origin.has_image_in(chunk_unit) ||
-        (origin.carried && !planted_bug("store.carried_is_shared")) ||
-        chunks_.doubt(id) != Doubt::none) {
-        return false;
-    }
-    for (uint32_t i = 0, block = chunk_unit * kUnitBlocks; i < kUnitBlocks; ++i, ++block) {
-        if (origin.home_sum(block) != stored_sum(plain[i], id, block)) return false;
-    }
-    return true;
+bool Admission::may_share(const Chunk& origin,
+                          uint32_t chunk_unit,
+                          const uint64_t* sums,
+                          bool salted) const {
+    const bool is_doubted = origin.whole_after < chunks_.losses();
+    return !is_doubted && (!salted || origin.salt() == chunk_.salt()) &&
+           is_shareable(origin, chunk_unit, home_) && has_sums(origin, chunk_unit, sums, salted);
+}
+
+void Admission::add_shared(const Chunk& owner,
+                           uint32_t chunk_unit,
+                           const uint64_t* sums,
+                           bool salted) {
+    const uint32_t first = chunk_unit * kUnitBlocks;
+    Run* run = record_.runs.empty() ? nullptr : &record_.runs.back();
+    if (!run || run->kind != RunKind::shared || run->first + run->count != first)
+        run = &record_.runs.emplace_back(Run{first, 0, RunKind::shared, {}});
+    for (uint32_t i = 0; i < kUnitBlocks; ++i, ++run->count)
+        run->sums.push_back(salted ? sums[i] : stored_sum(sums[i], chunk_.salt(), first + i));
+    const uint32_t unit = owner.unit_of(chunk_unit);
+    shared_.push_back(unit);
+    record_.units.push_back({chunk_unit, unit});
 }
 
 Status Admission::add_from(const Chunk* origin,
                            uint32_t first,
-                           uint32_t end,
-                           const uint64_t* plain) {
-    Buffer data = Buffer::allocate(uint64_t{end - first} * kBlock);
+                           std::span<const uint64_t> sums,
+                           bool salted) {
+    Buffer data = Buffer::allocate(sums.size() * kBlock);
     BlockData own;
     const bool read =
         origin &&
         blocks_.read(*origin, first, ReadView::newest, data.mutable_view(), nullptr, &own).is_ok();
-    const bool same = std::ranges::equal(own.plain, std::span(plain, end - first));
+    bool same = read;
+    for (uint32_t i = 0; same && i < sums.size(); ++i)
+        same = sums[i] ==
+               (salted ? stored_sum(own.plain[i], origin->salt(), first + i) : own.plain[i]);
     if (!read || (!same && !planted_bug("store.origin_unchecked")))
         return Status(Errc::nodata, "the origin does not have these blocks here");
     return add_blocks(first, data, own.plain.data());
+}
+
+// Blocks [first, end) of a payload that begins with block `payload_first`.
+Status Admission::add_payload(const Payload& payload,
+                              uint32_t payload_first,
+                              uint32_t first,
+                              uint32_t end,
+                              bool deduplicate) {
+    for (uint32_t to = first; first < end; first = to) {
+        const auto lost = std::ranges::lower_bound(payload.lost, first);
+        const uint32_t next_lost = lost == payload.lost.end() ? end : std::min(*lost, end);
+        to = std::max(next_lost, first + 1);
+        const uint64_t at = first - payload_first;
+        const Buffer data = aligned(payload.data.slice(at * kBlock, uint64_t{to - first} * kBlock));
+        if (next_lost == first) {
+            LFS_TRY(add_lost(first, data, &kLostSum));
+        } else {
+            LFS_TRY(deduplicate ? add_deduplicated(first, data, &payload.plain[at])
+                                : add_blocks(first, data, &payload.plain[at]));
+        }
+    }
+    return ok_status();
+}
+
+// As add_blocks(). New units go straight home, where the next relative can share them.
+Status Admission::add_deduplicated(uint32_t first, const Buffer& data, const uint64_t* plain) {
+    direct_min_ = kUnitBytes;
+    const auto end = first + static_cast<uint32_t>(data.size() / kBlock);
+    const Duplicates duplicates(chunks_, home_, chunk_, first, end);
+    uint32_t done = first;  // everything before is planned
+    const auto write_up_to = [&](uint32_t to) {
+        if (done == to) return ok_status();
+        return add_blocks(done,
+                          data.slice(uint64_t{done - first} * kBlock, uint64_t{to - done} * kBlock),
+                          plain + (done - first));
+    };
+    Buffer stored = Buffer::allocate(kUnitBytes);
+    for (uint32_t unit = (first + kUnitBlocks - 1) / kUnitBlocks; unit < end / kUnitBlocks;
+         ++unit) {
+        const uint32_t block = unit * kUnitBlocks;
+        const uint64_t at = block - first;
+        const Chunk* owner = duplicates.find(unit, plain + at);
+        if (!owner ||
+            !blocks_.read_unverified(owner->newest(block), stored.mutable_view()).is_ok() ||
+            std::memcmp(stored.data(), data.data() + at * kBlock, kUnitBytes) != 0)
+            continue;
+        LFS_TRY(write_up_to(block));
+        add_shared(*owner, unit, plain + at, false);
+        done = block + kUnitBlocks;
+    }
+    return write_up_to(end);
 }
 
 // A block that does not verify stays so, under its sum.
@@ -220,8 +307,7 @@ Status Admission::plan_move_out(const std::vector<uint32_t>& chunk_units) {
             if (chunk_.is_hole(block)) continue;
             const Version old = chunk_.newest(block);
             Buffer image = Buffer::allocate(kBlock);
-            LFS_ASSIGN(const bool good,
-                       blocks_.read_one(chunk_.meta.chunk, block, old, image.mutable_view()));
+            LFS_ASSIGN(const bool good, blocks_.read_one(chunk_, block, old, image.mutable_view()));
             if (!good) std::memset(image.mutable_data(), 0, kBlock);
             record_.runs.push_back({block, 1, good ? RunKind::image : RunKind::lost, {old.sum}});
             images_.push_back(std::move(image));
@@ -272,6 +358,7 @@ Status Admission::plan_copy(const BlockData& blocks, const WriteName& as_of) {
     const auto end = first + static_cast<uint32_t>(blocks.plain.size());
     LFS_TRY(chunks_.load_pages(chunk_, first, end));
     record_.change.kind = RecordKind::rewrite;
+    if (blocks.relative) return plan_share(blocks, as_of);
     auto newer_here = [&](uint32_t block) {
         auto it = chunk_.touched.find(block);
         return it != chunk_.touched.end() && it->second > as_of;
@@ -292,8 +379,9 @@ Status Admission::plan_copy(const BlockData& blocks, const WriteName& as_of) {
             const uint64_t at = from - first;
             const Buffer part = blocks.data.slice(at * kBlock, uint64_t{to - from} * kBlock);
             const uint64_t* sums = &blocks.plain[at];
-            LFS_TRY(blocks.lost ? add_lost(from, part, sums)
-                                : add_blocks(from, aligned(part), sums));
+            LFS_TRY(blocks.lost          ? add_lost(from, part, sums)
+                    : blocks.deduplicate ? add_deduplicated(from, aligned(part), sums)
+                                         : add_blocks(from, aligned(part), sums));
         }
     }
     return ok_status();
@@ -391,7 +479,7 @@ Status Admission::take_units(uint32_t first_block, uint32_t end_block, bool dire
 void Admission::add_run(RunKind kind, uint32_t first, const Buffer& data, const uint64_t* plain) {
     Run run{first, static_cast<uint32_t>(data.size() / kBlock), kind, {}};
     for (uint32_t i = 0; i < run.count; ++i) {
-        run.sums.push_back(stored_sum(plain[i], chunk_.meta.chunk, first + i));
+        run.sums.push_back(stored_sum(plain[i], chunk_.salt(), first + i));
     }
     record_.runs.push_back(std::move(run));
 }
@@ -449,6 +537,7 @@ Status Admission::write_direct(StoreStats& stats) {
         stats.direct_bytes += write.data.size();
     }
     taken_.clear();
+    record_.change.lineage = chunk_.meta.lineage;  // a replay verifies the record on its own
     for (uint32_t unit : shared_) home_.share(unit);
     stats.shared_bytes += shared_.size() * kUnitBytes;
     return ok_status();

@@ -71,8 +71,23 @@ private:
 
     Status plan_data(const WriteRecord& record, const Payload& payload, std::vector<uint32_t>* bad);
     Status plan_clone(const WriteRecord& record, const Payload& payload);
-    bool may_share(const Chunk& origin, uint32_t chunk_unit, const uint64_t* plain) const;
-    Status add_from(const Chunk* origin, uint32_t first, uint32_t end, const uint64_t* plain);
+    Status plan_share(const BlockData& blocks, const WriteName& as_of);
+    Result<const Chunk*> load_other(ChunkId id, uint32_t first, uint32_t end);  // or null
+    bool may_share(const Chunk& origin,
+                   uint32_t chunk_unit,
+                   const uint64_t* sums,
+                   bool salted) const;
+    void add_shared(const Chunk& owner, uint32_t chunk_unit, const uint64_t* sums, bool salted);
+    Status add_from(const Chunk* origin,
+                    uint32_t first,
+                    std::span<const uint64_t> sums,
+                    bool salted);
+    Status add_payload(const Payload& payload,
+                       uint32_t payload_first,
+                       uint32_t first,
+                       uint32_t end,
+                       bool deduplicate);
+    Status add_deduplicated(uint32_t first, const Buffer& data, const uint64_t* plain);
     Status plan_zero(const WriteRecord& record, std::vector<uint32_t>* bad);
     Status plan_truncate(uint64_t length, std::vector<uint32_t>* bad);
     Status merge(
@@ -93,7 +108,7 @@ private:
     ChunkTable& chunks_;
     Blocks& blocks_;
     Home& home_;
-    const uint64_t direct_min_;
+    uint64_t direct_min_;
     LogRecord record_;
     std::vector<Buffer> images_;
     std::vector<DirectWrite> direct_;

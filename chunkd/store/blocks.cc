@@ -67,14 +67,14 @@ Status Blocks::read_unverified(const Version& version, MutableView out) {
     return ok_status();
 }
 
-Result<bool> Blocks::read_one(ChunkId chunk,
+Result<bool> Blocks::read_one(const Chunk& chunk,
                               uint32_t block,
                               const Version& version,
                               MutableView out) {
     const Status status = read_unverified(version, out);
-    if (status.is_ok()) return stored_sum(checksum(out), chunk, block) == version.sum;
+    if (status.is_ok()) return stored_sum(checksum(out), chunk.salt(), block) == version.sum;
     if (status.code() == Errc::corrupt) return false;
-    if (unreadable_.insert({chunk, block}).second) {
+    if (unreadable_.insert({chunk.meta.chunk, block}).second) {
         LFS_LOG(warn, "disk {}: {}", health_.disk(), status.to_string());
     }
     if (unreadable_.size() > kUnreadableMax) return health_.require(status);
@@ -83,7 +83,7 @@ Result<bool> Blocks::read_one(ChunkId chunk,
 
 Status Blocks::read_as_is(const Chunk& chunk, uint32_t block, MutableView out) {
     const ChunkId id = chunk.meta.chunk;
-    LFS_ASSIGN(const bool good, read_one(id, block, chunk.overlay.at(block), out));
+    LFS_ASSIGN(const bool good, read_one(chunk, block, chunk.overlay.at(block), out));
     if (!good) bad_.note(id, block);
     return ok_status();
 }
@@ -94,10 +94,13 @@ Status Blocks::write_home(uint64_t home_block, const Buffer& data) {
 }
 
 // False: not in the cache, or not what was stored (then the disk is asked).
-bool Blocks::take_cached(ChunkId chunk, uint32_t block, const Version& version, MutableView out) {
+bool Blocks::take_cached(const Chunk& chunk,
+                         uint32_t block,
+                         const Version& version,
+                         MutableView out) {
     const uint8_t* cached = bypass_cache_ ? nullptr : cache_.find(version.home_block);
     if (!cached) return false;
-    if (stored_sum(checksum({cached, kBlock}), chunk, block) != version.sum) {
+    if (stored_sum(checksum({cached, kBlock}), chunk.salt(), block) != version.sum) {
         cache_.erase(version.home_block, 1);
         return false;
     }
@@ -107,7 +110,7 @@ bool Blocks::take_cached(ChunkId chunk, uint32_t block, const Version& version, 
 
 // Blocks that follow each other at home are one read. If it fails each is read on its own: one that
 // cannot be read is lost, and costs no other.
-Status Blocks::fetch(ChunkId chunk,
+Status Blocks::fetch(const Chunk& chunk,
                      uint32_t first,
                      std::vector<Version>& versions,
                      MutableView out) {
@@ -146,11 +149,11 @@ Status Blocks::read(const Chunk& chunk,
     for (uint32_t i = 0; i < versions.size(); ++i) {
         const bool newest = view == ReadView::newest;
         versions[i] = newest ? chunk.newest(first + i) : chunk.committed(first + i);
-        if (versions[i].kind == Version::Kind::lost && !newest) {
+        if (versions[i].kind == Version::Kind::lost && !newest && chunk.undo.contains(first + i)) {
             return Status(Errc::busy, "the committed state is not at hand");
         }
     }
-    LFS_TRY(fetch(id, first, versions, out));
+    LFS_TRY(fetch(chunk, first, versions, out));
     std::vector<uint32_t> bad_here;
     for (uint32_t i = 0; i < versions.size(); ++i) {
         const bool hole = versions[i].kind == Version::Kind::hole;
@@ -163,7 +166,8 @@ Status Blocks::read(const Chunk& chunk,
             facts->reserved.push_back(true);
         }
         const bool lost = versions[i].kind == Version::Kind::lost;
-        if (hole || (!lost && stored_sum(sum, id, first + i) == versions[i].sum)) continue;
+        if (hole || (!lost && stored_sum(sum, chunk.salt(), first + i) == versions[i].sum))
+            continue;
         bad_here.push_back(first + i);
         std::memset(block.data(), 0, kBlock);
         bad_.note(id, first + i);

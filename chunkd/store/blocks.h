@@ -48,15 +48,21 @@ public:
     // With no check at all. A version at home may be the first of several that follow each other.
     Status read_unverified(const Version& version, MutableView out);
     // False: it does not verify.
-    Result<bool> read_one(ChunkId chunk, uint32_t block, const Version& version, MutableView out);
+    Result<bool> read_one(const Chunk& chunk,
+                          uint32_t block,
+                          const Version& version,
+                          MutableView out);
     // The newest image of a block as it is; if it does not verify, that is noted.
     Status read_as_is(const Chunk& chunk, uint32_t block, MutableView out);
     Status write_home(uint64_t home_block, const Buffer& data);
     void keep(uint64_t home_block, const Buffer& data) { cache_.insert(home_block, data); }
 
 private:
-    bool take_cached(ChunkId chunk, uint32_t block, const Version& version, MutableView out);
-    Status fetch(ChunkId chunk, uint32_t first, std::vector<Version>& versions, MutableView out);
+    bool take_cached(const Chunk& chunk, uint32_t block, const Version& version, MutableView out);
+    Status fetch(const Chunk& chunk,
+                 uint32_t first,
+                 std::vector<Version>& versions,
+                 MutableView out);
 
     Health& health_;
     const Wal& wal_;

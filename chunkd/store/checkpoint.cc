@@ -157,7 +157,7 @@ Status Checkpoint::carry_run(const Item* items, size_t count) {
         auto it = chunk.overlay.find(items[i].block);
         chunk.set_home_sum(items[i].block, it->second.sum);
         chunk.overlay.erase(it);
-        chunk.carried = true;
+        chunk.carried.insert(items[i].block / kUnitBlocks);
         if (images_left_ > 0) --images_left_;
     }
     return ok_status();
@@ -172,8 +172,7 @@ Status Checkpoint::keep_undo(Chunk& chunk, uint32_t block, uint64_t home_block) 
         Version& version = undo.before;
         if (version.kind != Version::Kind::home || version.home_block != home_block) continue;
         Buffer image = Buffer::allocate(kBlock);
-        LFS_ASSIGN(const bool good,
-                   blocks_.read_one(chunk.meta.chunk, block, version, image.mutable_view()));
+        LFS_ASSIGN(const bool good, blocks_.read_one(chunk, block, version, image.mutable_view()));
         version.kind = good ? Version::Kind::image : Version::Kind::lost;
         version.image = image;
         version.batch = 0;
@@ -192,9 +191,8 @@ Status Checkpoint::keep_undo_images(uint64_t upto) {
                     continue;
                 }
                 Buffer image = Buffer::allocate(kBlock);
-                LFS_ASSIGN(
-                    const bool good,
-                    blocks_.read_one(chunk->meta.chunk, block, version, image.mutable_view()));
+                LFS_ASSIGN(const bool good,
+                           blocks_.read_one(*chunk, block, version, image.mutable_view()));
                 if (!good) version.kind = Version::Kind::lost;
                 version.image = image;
             }

@@ -16,6 +16,11 @@ void Page::set_sum(uint32_t block, uint64_t sum) {
     while (!sums_.empty() && sums_.back() == kHole) sums_.pop_back();
 }
 
+void Page::set_sums(uint32_t first, std::span<const uint64_t> sums) {
+    sums_.resize(std::max(sums_.size(), first + sums.size()), kHole);
+    std::ranges::copy(sums, sums_.begin() + first);
+}
+
 void Page::set_unit(uint32_t unit, uint32_t home_unit) {
     if (unit >= units_.size()) {
         if (home_unit == kNoUnit) return;
@@ -38,7 +43,15 @@ Summary Chunk::summary() const {
             removed_at,
             used_units,
             whole_after,
-            !in_doubt.empty()};
+            !in_doubt.empty(),
+            meta.lineage};
+}
+
+bool Chunk::has_tables(uint32_t first_block, uint32_t end_block) const {
+    for (uint32_t page = first_block / kBlocksPerPage; page * kBlocksPerPage < end_block; ++page) {
+        if (!pages[page] && page_at[page].bytes != 0) return false;
+    }
+    return true;
 }
 
 Page& Chunk::make_page(uint32_t number) {

@@ -12,6 +12,7 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <set>
 #include <vector>
 
 #include "chunkd/store/byte_codec.h"
@@ -67,6 +68,7 @@ public:
     uint64_t sum(uint32_t block) const { return block < sums_.size() ? sums_[block] : kHole; }
     uint32_t unit(uint32_t unit) const { return unit < units_.size() ? units_[unit] : kNoUnit; }
     void set_sum(uint32_t block, uint64_t sum);
+    void set_sums(uint32_t first, std::span<const uint64_t> sums);  // none of a hole
     void set_unit(uint32_t unit, uint32_t home_unit);
     const std::vector<uint64_t>& sums() const { return sums_; }
     const std::vector<uint32_t>& units() const { return units_; }
@@ -91,6 +93,7 @@ struct Summary {
     uint32_t used_units = 0;
     uint32_t whole_after = 0;
     bool in_doubt = false;
+    Lineage lineage = {};
 };
 
 struct Chunk {
@@ -110,8 +113,8 @@ struct Chunk {
     std::array<std::optional<uint16_t>, kPagesPerChunk> counted{};
     uint32_t dirty_pages = 0;  // bit per page; set bits are loaded
     bool meta_dirty = false;
-    // Images have gone home, and no index says so yet: after a crash they would go there again.
-    bool carried = false;
+    // Units whose images have gone home since the last index: a replay would write to them again.
+    std::set<uint32_t> carried;
     std::map<uint32_t, Version> overlay;
 
     // Per block, oldest first; undo_log says in order of records which blocks have one.
@@ -122,6 +125,8 @@ struct Chunk {
 
     ChunkKey key() const { return {trash, meta.chunk}; }
     Summary summary() const;
+    ChunkId salt() const { return meta.lineage.family ? meta.lineage.family : meta.chunk; }
+    bool has_tables(uint32_t first_block, uint32_t end_block) const;  // in memory
     // Does what the record says; returns the home units that are free then. `images`: one for each
     // image block of the record. `redo`: it may have been done before (chunk_apply.cc).
     std::vector<uint32_t> apply(const LogRecord& record, std::vector<Version> images, bool redo);

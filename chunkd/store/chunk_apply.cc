@@ -24,6 +24,25 @@ void free_empty_units(Chunk& chunk, uint32_t first, uint32_t last, std::vector<u
     }
 }
 
+// A new clone takes over whole tables. It needs no undo: its origin answers reads until it is done.
+bool append_shared(Chunk& chunk, const Run& run) {
+    if (run.kind != RunKind::shared || !chunk.meta.lineage.family || chunk.tracking ||
+        uint64_t{run.first} * kBlock < chunk.meta.length ||
+        chunk.undo.lower_bound(run.first) != chunk.undo.end() ||
+        chunk.overlay.lower_bound(run.first) != chunk.overlay.end())
+        return false;
+    for (uint32_t done = 0; done < run.count;) {
+        const uint32_t page = (run.first + done) / kBlocksPerPage;
+        const uint32_t at = (run.first + done) % kBlocksPerPage;
+        const uint32_t count = std::min(run.count - done, kBlocksPerPage - at);
+        chunk.make_page(page).set_sums(at, std::span(run.sums).subspan(done, count));
+        chunk.counted[page].reset();
+        chunk.dirty_pages |= uint32_t{1} << page;
+        done += count;
+    }
+    return true;
+}
+
 void apply_runs(Chunk& chunk,
                 const LogRecord& record,
                 std::vector<Version>& images,
@@ -36,6 +55,7 @@ void apply_runs(Chunk& chunk,
     const uint32_t end = chunk.end_block();
     auto image = images.begin();
     for (const Run& run : record.runs) {
+        if (append_shared(chunk, run)) continue;
         const bool hole = run.kind == RunKind::hole;
         // Behind the last page everything is a hole already.
         const uint32_t last = hole ? std::min(run.first + run.count, end) : run.first + run.count;

@@ -13,11 +13,16 @@
 //   session, u64 lowest_outstanding, u32 count, u64 * count; u32 pages, each u16 number, u16 one
 //   more than its blocks that take space (0: not counted), and the place of its record (u32 file,
 //   u32 bytes, u64 offset).
+// For a chunk with a family, both end with its lineage (log_record.h), and the directory entry
+// adds 2 to `in doubt`.
 #include "chunkd/store/byte_codec.h"
 #include "chunkd/store/chunk.h"
 
 namespace lumeofs::store {
 namespace {
+
+constexpr uint32_t kEntryInDoubt = 1;
+constexpr uint32_t kEntryHasLineage = 2;
 
 void put_place(ByteWriter& out, const IndexPlace& place) {
     out.put<uint32_t>(place.file);
@@ -91,10 +96,12 @@ void put_entry(ByteWriter& out, const ChunkKey& key, const Entry& entry) {
     out.put<uint64_t>(summary.used_units);
     put_place(out, entry.meta_at);
     out.put<uint32_t>(summary.whole_after);
-    out.put<uint32_t>(summary.in_doubt);
+    out.put<uint32_t>((summary.in_doubt ? kEntryInDoubt : 0) |
+                      (summary.lineage.family ? kEntryHasLineage : 0));
     out.put<uint64_t>(summary.epoch.value);
     put_name(out, summary.applied);
     out.put<uint64_t>(summary.length);
+    put_lineage(out, summary.lineage);
 }
 
 Entry get_entry(ByteReader& in, ChunkKey* key) {
@@ -105,10 +112,12 @@ Entry get_entry(ByteReader& in, ChunkKey* key) {
     entry.last.used_units = static_cast<uint32_t>(in.get<uint64_t>());
     entry.meta_at = get_place(in);
     entry.last.whole_after = in.get<uint32_t>();
-    entry.last.in_doubt = in.get<uint32_t>() != 0;
+    const auto flags = in.get<uint32_t>();
+    entry.last.in_doubt = (flags & kEntryInDoubt) != 0;
     entry.last.epoch = Epoch{in.get<uint64_t>()};
     entry.last.applied = get_name(in);
     entry.last.length = in.get<uint64_t>();
+    if ((flags & kEntryHasLineage) != 0) entry.last.lineage = get_lineage(in);
     return entry;
 }
 
@@ -147,6 +156,7 @@ Bytes encode_meta(const Chunk& chunk) {
         out.put<uint16_t>(chunk.counted[number] ? *chunk.counted[number] + 1 : 0);
         put_place(out, place);
     }
+    put_lineage(out, meta.lineage);
     return out.take();
 }
 
@@ -174,6 +184,7 @@ Result<std::unique_ptr<Chunk>> decode_meta(View body, ChunkId id) {
     for (uint32_t i = 0; i < doubts && in.ok(); ++i) chunk->in_doubt.push_back(get_in_doubt(in));
     get_sessions(in, *chunk);
     get_pages(in, *chunk);
+    if (in.ok() && in.left() != 0) meta.lineage = get_lineage(in);
     if (!in.ok() || in.left() != 0) {
         return Status(Errc::corrupt,
                       "index: metadata of chunk " + id.to_string() + " is malformed");

@@ -218,6 +218,7 @@ public:
 
 private:
     friend struct Remains;
+    friend struct Sharing;
 
     ChunkStore(FileSystem& fs, Loop& loop, StoreOptions options);
     Disk* find(ChunkId chunk) const;

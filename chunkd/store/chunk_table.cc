@@ -5,6 +5,7 @@
 
 #include "common/base/assert.h"
 #include "common/base/log.h"
+#include "common/base/planted_bug.h"
 
 namespace lumeofs::store {
 namespace {
@@ -53,7 +54,7 @@ Result<Chunk*> ChunkTable::load(const ChunkKey& key) {
                 health_.disk(),
                 key.id.value,
                 status.to_string());
-        living_.erase(key);
+        forget(key);
         return Status(Errc::not_found, "the copy of chunk " + key.id.to_string() + " is lost");
     }
     LFS_TRY(status);
@@ -109,10 +110,12 @@ Result<uint32_t> ChunkTable::used_blocks(ChunkId id) {
     return blocks;
 }
 
-Chunk* ChunkTable::create(ChunkId id, Epoch epoch) {
+Chunk* ChunkTable::create(ChunkId id, Epoch epoch, const Lineage& lineage) {
     Entry& entry = living_[{0, id}];
     if (!entry.chunk) {
         entry.chunk = std::make_unique<Chunk>(id);
+        entry.chunk->meta.lineage = lineage;
+        add_to_family(id, lineage);
         loaded_.push_back({0, id});
     }
     Chunk* chunk = entry.chunk.get();
@@ -120,6 +123,41 @@ Chunk* ChunkTable::create(ChunkId id, Epoch epoch) {
     chunk->meta_dirty = true;
     mark_dirty(*chunk);
     return chunk;
+}
+
+void ChunkTable::add_to_family(ChunkId id, const Lineage& lineage) {
+    if (!lineage.family) return;
+    families_.emplace(lineage.family, 0, id);
+    families_.emplace(lineage.family, lineage.branch, id);
+}
+
+// A block lives through consecutive versions of a file, so the nearest complete version on each
+// side has it if any has. A second one covers for a copy that was abandoned.
+std::vector<ChunkId> ChunkTable::relatives(ChunkId id, const Lineage& lineage, uint64_t end) const {
+    constexpr int kCompletePerSide = 2, kVisitedPerSide = 12;
+    const ChunkId family = lineage.family ? lineage.family : id;
+    std::vector<ChunkId> found;
+    if (planted_bug("store.relatives_unshared")) return found;
+    const auto walk = [&](auto at, auto last, uint64_t branch) {
+        for (int complete = 0, visited = 0;
+             at != last && complete < kCompletePerSide && visited < kVisitedPerSide;
+             ++at, ++visited) {
+            const auto& [its_family, its_branch, other] = *at;
+            if (its_family != family || its_branch != branch) return;
+            const Entry* entry = find({0, other});
+            if (other == id || entry == nullptr) continue;
+            if (std::ranges::count(found, other) == 0) found.push_back(other);
+            const bool is_filling = entry->chunk && entry->chunk->tracking;
+            if (!is_filling && entry->summary().length >= end) ++complete;
+        }
+    };
+    for (const uint64_t branch : {lineage.branch, uint64_t{0}}) {
+        const auto at = families_.lower_bound({family, branch, id});
+        walk(std::make_reverse_iterator(at), families_.rend(), branch);
+        walk(at, families_.end(), branch);
+    }
+    if (family != id && has({0, family})) found.push_back(family);
+    return found;
 }
 
 void ChunkTable::keep_images(const Chunk& chunk, const Run& run, uint64_t batch) {
@@ -176,6 +214,7 @@ std::vector<uint64_t> ChunkTable::numbers_in_trash(ChunkId id) const {
 void ChunkTable::move_to_trash(ChunkId id, uint64_t number, Nanos wall) {
     auto it = living_.find({0, id});
     LFS_ASSERT(it != living_.end() && it->second.chunk && !has({number, id}));
+    it->second.last = it->second.summary();  // forget() needs the lineage
     Entry entry = std::move(it->second);
     forget({0, id});
     Chunk& chunk = *entry.chunk;
@@ -243,6 +282,11 @@ Result<std::vector<uint32_t>> ChunkTable::purge(const ChunkKey& key) {
 }
 
 void ChunkTable::forget(const ChunkKey& key) {
+    if (const Entry* entry = key.trash == 0 ? find(key) : nullptr) {
+        const Lineage lineage = entry->summary().lineage;
+        families_.erase({lineage.family, 0, key.id});
+        families_.erase({lineage.family, lineage.branch, key.id});
+    }
     dirty_.erase(key);
     (key.trash == 0 ? living_ : trash_).erase(key);
 }
@@ -253,7 +297,8 @@ void ChunkTable::list(ChunkId after, uint32_t max, std::vector<ChunkListing>& ou
     for (auto it = living_.upper_bound({0, after}); it != living_.end() && max > 0; ++it, --max) {
         const ChunkId id = it->first.id;
         const Summary now = it->second.summary();
-        out.push_back({id, now.epoch, now.applied, now.length, health_.disk(), doubt(id)});
+        out.push_back(
+            {id, now.epoch, now.applied, now.length, health_.disk(), doubt(id), now.lineage});
     }
 }
 
@@ -315,6 +360,7 @@ Doubt ChunkTable::doubt(ChunkId id) const {
 // --- index ---------------------------------------------------------------------------------------
 
 void ChunkTable::put(const ChunkKey& key, Entry entry) {
+    if (key.trash == 0) add_to_family(key.id, entry.summary().lineage);
     (key.trash == 0 ? living_ : trash_)[key] = std::move(entry);
     next_trash_ = std::max(next_trash_, key.trash + 1);
 }
@@ -330,11 +376,11 @@ Status ChunkTable::restore(const IndexLog::Record& record) {
     if (record.kind == IndexKind::gone) {
         // Removed and purged since the index before this one: there it was still alive.
         ByteReader in(record.body);
-        if (trash_.erase({in.get<uint64_t>(), id}) == 0) living_.erase({0, id});
+        if (trash_.erase({in.get<uint64_t>(), id}) == 0) forget({0, id});
         return ok_status();
     }
     LFS_ASSIGN(auto chunk, decode_meta(record.body, id));
-    if (chunk->trash != 0 && !has(chunk->key())) living_.erase({0, id});
+    if (chunk->trash != 0 && !has(chunk->key())) forget({0, id});
     put(chunk->key(), {record.place, chunk->summary(), nullptr});
     return ok_status();
 }
@@ -380,7 +426,8 @@ void ChunkTable::append(Entry& entry) {
     chunk.dirty_pages = 0;
     index_.drop(entry.meta_at);
     entry.meta_at = index_.append(IndexKind::meta, id, encode_meta(chunk));
-    chunk.meta_dirty = chunk.carried = false;
+    chunk.meta_dirty = false;
+    chunk.carried.clear();
 }
 
 // The living last: a start that reads "chunk 7 is in the trash", or "gone", takes 7 out of the

@@ -10,6 +10,7 @@
 #include <deque>
 #include <map>
 #include <set>
+#include <tuple>
 #include <vector>
 
 #include "chunkd/store/chunk.h"
@@ -34,7 +35,10 @@ public:
                                     uint32_t first_block,
                                     uint32_t end_block) const;
     Chunk* in_memory(const ChunkKey& key);  // or null
-    Chunk* create(ChunkId id, Epoch epoch);
+    Chunk* create(ChunkId id, Epoch epoch, const Lineage& lineage);
+    // A bounded number of living chunks of its family: those most likely to have its blocks below
+    // byte `end`. The chunk itself need not be here.
+    std::vector<ChunkId> relatives(ChunkId id, const Lineage& lineage, uint64_t end) const;
     void mark_dirty(const Chunk& chunk) { dirty_.insert(chunk.key()); }
     // The log will hold these images; their bytes stay in memory while there is room.
     void keep_images(const Chunk& chunk, const Run& run, uint64_t batch);
@@ -78,7 +82,7 @@ public:
     void restore(const IndexCommit& commit);
     // At most so many bytes are appended by the next two.
     uint64_t bytes_of_changes() const;
-    uint64_t bytes_of_directory() const { return (living_.size() + trash_.size()) * 104 + 4096; }
+    uint64_t bytes_of_directory() const { return (living_.size() + trash_.size()) * 120 + 4096; }
     void append_changes();
     void append_directory();
     // Marks what is in force in an index file as changed, so that this checkpoint and the next ones
@@ -103,6 +107,7 @@ private:
     Entry* find(const ChunkKey& key);
     void put(const ChunkKey& key, Entry entry);
     void append(Entry& entry);
+    void add_to_family(ChunkId id, const Lineage& lineage);
     Status restore_directory(View body);
     Status move_out(const ChunkKey& key, const IndexLog::Record& record);
 
@@ -111,6 +116,8 @@ private:
     const uint64_t cache_bytes_;
     Entries living_;
     Entries trash_;
+    // (family, branch, chunk) of living chunks. Each is also listed under branch 0.
+    std::set<std::tuple<ChunkId, uint64_t, ChunkId>> families_;
     uint64_t next_trash_ = 1;
     std::set<ChunkKey> dirty_;  // differ from the index
     std::vector<Gone> gone_;

@@ -225,7 +225,8 @@ Status Disk::write(WriteRecord record, Payload payload, Done done, std::vector<u
     const ChunkKey key{0, record.chunk};
     const bool create = record.kind == RecordKind::create;
     if (create && chunks_.has(key)) return Status(Errc::exist, "chunk " + key.id.to_string());
-    if (create) chunks_.create(key.id, record.name.epoch);
+    if (create && record.lineage.family) allow_families(fs_, claimed_.identity);
+    if (create) chunks_.create(key.id, record.name.epoch, record.lineage);
     LFS_ASSIGN(Chunk * chunk, chunks_.load(key));
     LFS_TRY(check_name(*chunk, record));
     Admission change(*chunk, health_, chunks_, blocks_, home_, options_.direct_min);

@@ -10,12 +10,13 @@ bool Headroom::prepare(const Access& write, const Task& retry) {
     }
     if (write.priority == IoPriority::user) files_.queue().note_user();
     if (write.priority == IoPriority::user || std::exchange(has_turn_, false)) return true;
-    files_.queue().when_turn([this, retry](const DiskQueue::Turn& turn) {
-        has_turn_ = true;
-        retry();
-        has_turn_ = false;
-        if (health_.ok()) log_.wait([turn](const Status&) {});
-    });
+    files_.queue().when_turn(
+        [this, kept = files_.keep_fetched(retry)](const DiskQueue::Turn& turn) {
+            has_turn_ = true;
+            kept();
+            has_turn_ = false;
+            if (health_.ok()) log_.wait([turn](const Status&) {});
+        });
     return false;
 }
 

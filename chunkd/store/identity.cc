@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <charconv>
 #include <map>
+#include <utility>
 
 #include "chunkd/store/index_format.h"
 #include "common/base/checksum.h"
@@ -71,6 +72,15 @@ std::string value_of(const std::vector<std::string>& lines, std::string_view key
     return "";
 }
 
+std::string identity_text(const Identity& identity) {
+    return with_sum(fmt::format("format {}\nuuid {}\ncluster {}\nnode {}\nready {}\n",
+                                identity.has_families ? kFamilyDiskRevision : kDiskRevision,
+                                identity.uuid_text(),
+                                hex128(identity.cluster_high, identity.cluster_low),
+                                identity.node.value,
+                                identity.ready ? 1 : 0));
+}
+
 Result<Identity> read_identity(FileSystem& fs, const std::string& dir) {
     const std::string path = dir + "/identity";
     LFS_ASSIGN(Bytes bytes, read_file(fs, path, kSmallFileMax));
@@ -80,13 +90,14 @@ Result<Identity> read_identity(FileSystem& fs, const std::string& dir) {
     const std::string format = value_of(lines, "format");
     for (uint32_t older = kOldestDiskRevision; older < kDiskRevision; ++older)
         identity.older |= format == std::to_string(older);
-    if (format != std::to_string(kDiskRevision) && !identity.older) {
+    identity.has_families = format == std::to_string(kFamilyDiskRevision);
+    if (format != std::to_string(kDiskRevision) && !identity.has_families && !identity.older) {
         return Status(Errc::config,
                       fmt::format("{}: format revision {}, this program supports {}: run the "
                                   "release of lumeofs-chunkd that wrote it",
                                   path,
                                   format,
-                                  kDiskRevision));
+                                  kFamilyDiskRevision));
     }
     const std::string node = value_of(lines, "node");
     uint64_t number = 0;
@@ -271,13 +282,13 @@ Status write_records(FileSystem& fs,
 std::string Identity::uuid_text() const { return hex128(uuid_high, uuid_low); }
 
 Status write_identity(FileSystem& fs, const Identity& identity) {
-    const std::string text = fmt::format("format {}\nuuid {}\ncluster {}\nnode {}\nready {}\n",
-                                         kDiskRevision,
-                                         identity.uuid_text(),
-                                         hex128(identity.cluster_high, identity.cluster_low),
-                                         identity.node.value,
-                                         identity.ready ? 1 : 0);
-    return replace_file(fs, identity.dir + "/identity", as_view(with_sum(text)));
+    return replace_file(fs, identity.dir + "/identity", as_view(identity_text(identity)));
+}
+
+void allow_families(QueuedFiles& files, Identity& identity) {
+    if (std::exchange(identity.has_families, true)) return;
+    const std::string text = identity_text(identity);
+    files.replace(identity.dir + "/identity", Bytes(text.begin(), text.end()));
 }
 
 namespace {

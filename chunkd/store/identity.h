@@ -21,6 +21,7 @@
 #include "chunkd/store/chunk_store.h"
 #include "common/base/result.h"
 #include "common/env/file_system.h"
+#include "common/env/queued_files.h"
 
 namespace lumeofs::store {
 
@@ -32,7 +33,8 @@ struct Identity {
     uint64_t cluster_low = 0;
     NodeId node;
     bool ready = false;
-    bool older = false;  // in its revision, or lost: it is written when the index was read
+    bool has_families = false;  // kFamilyDiskRevision
+    bool older = false;         // in its revision, or lost: it is written when the index was read
 
     std::string uuid_text() const;
 };
@@ -47,5 +49,7 @@ struct ClaimedDisk {
 // records of the node's disks up to date. Errors as ChunkStore::open.
 Result<std::vector<ClaimedDisk>> claim_disks(FileSystem& fs, const StoreOptions& options);
 Status write_identity(FileSystem& fs, const Identity& identity);
+// Raises the revision before any later write, so that an older release refuses the disk.
+void allow_families(QueuedFiles& files, Identity& identity);
 
 }  // namespace lumeofs::store

@@ -40,6 +40,8 @@ inline constexpr uint32_t kIndexMagic = 0x3158494C;  // "LIX1"
 inline constexpr uint32_t kIndexHeaderBytes = 40;
 // Of all files on a disk: DIR/identity says it, and a start looks at that one first.
 inline constexpr uint32_t kDiskRevision = 5;
+// DIR/identity says this from the disk's first chunk with a family on.
+inline constexpr uint32_t kFamilyDiskRevision = 6;
 // From this one on they are read as they are: 3 has nothing reserved or counted, 4 nothing shared.
 inline constexpr uint32_t kOldestDiskRevision = 3;
 inline constexpr uint32_t kMaxIndexBody = 16u << 20;

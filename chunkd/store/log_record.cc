@@ -9,6 +9,7 @@ namespace {
 constexpr uint8_t kHasVector = 1;
 constexpr uint8_t kHasBlob = 2;
 constexpr uint8_t kReserves = 4;
+constexpr uint8_t kHasLineage = 8;
 
 Status bad(const char* what) { return Status(Errc::corrupt, what); }
 
@@ -59,14 +60,22 @@ uint32_t LogRecord::images() const {
     return count;
 }
 
+void put_lineage(ByteWriter& out, const Lineage& lineage) {
+    if (!lineage.family) return;
+    out.put<uint64_t>(lineage.family.value);
+    out.put<uint64_t>(lineage.branch);
+}
+
+Lineage get_lineage(ByteReader& in) { return {ChunkId{in.get<uint64_t>()}, in.get<uint64_t>()}; }
+
 void encode_record(const LogRecord& record, ByteWriter& out) {
     const WriteRecord& change = record.change;
     const size_t start = out.size();
     out.put<uint32_t>(0);
     out.put<uint8_t>(static_cast<uint8_t>(record.change.kind));
-    out.put<uint8_t>(static_cast<uint8_t>((change.version_vector ? kHasVector : 0) |
-                                          (change.blob ? kHasBlob : 0) |
-                                          (change.reserves ? kReserves : 0)));
+    out.put<uint8_t>(static_cast<uint8_t>(
+        (change.version_vector ? kHasVector : 0) | (change.blob ? kHasBlob : 0) |
+        (change.reserves ? kReserves : 0) | (change.lineage.family ? kHasLineage : 0)));
     out.put<uint16_t>(0);
     out.put<uint64_t>(change.chunk.value);
     put_name(out, change.name);
@@ -99,6 +108,7 @@ void encode_record(const LogRecord& record, ByteWriter& out) {
     }
     if (change.version_vector) out.bytes(*change.version_vector);
     if (change.blob) out.bytes(*change.blob);
+    put_lineage(out, change.lineage);
     out.patch<uint32_t>(start, static_cast<uint32_t>(out.size() - start));
 }
 
@@ -139,6 +149,7 @@ Result<LogRecord> decode_record(ByteReader& in) {
         View view = in.bytes(blob_bytes);
         change.blob = Bytes(view.begin(), view.end());
     }
+    if ((flags & kHasLineage) != 0) change.lineage = get_lineage(in);
     if (!in.ok() || before - in.left() != bytes) return bad("log record: length");
     return record;
 }

@@ -13,8 +13,8 @@
 // 144 runs:  u32 first block, u32 count, u8 RunKind, 3 zero, then count * u64 salted checksum
 //            (not for holes)
 //     units: u32 unit of the chunk, u32 unit of the home space
-//     version vector, blob
-// flags: 1 = version vector present, 2 = blob present, 4 = it reserves.
+//     version vector, blob, lineage (u64 family, u64 branch)
+// flags: 1 = version vector present, 2 = blob present, 4 = it reserves, 8 = lineage present.
 // Immutable values; thread-compatible.
 #pragma once
 
@@ -58,6 +58,9 @@ struct LogRecord {
 
     uint32_t images() const;
 };
+
+void put_lineage(ByteWriter& out, const Lineage& lineage);  // nothing without a family
+Lineage get_lineage(ByteReader& in);
 
 void encode_record(const LogRecord& record, ByteWriter& out);
 // Reads one record; Errc::corrupt if it is not one (every number is checked against its bounds).

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "chunkd/store/prefetch.h"
+#include "chunkd/store/duplicates.h"
 
 namespace lumeofs::store {
 namespace {
@@ -19,11 +20,7 @@ bool lacks_counts(const Chunk* chunk) {
 }
 
 bool has_tables(const Chunk* chunk, uint32_t first, uint32_t end) {
-    for (uint32_t page = first / kBlocksPerPage; chunk != nullptr && page * kBlocksPerPage < end;
-         ++page) {
-        if (is_unloaded(*chunk, page)) return false;
-    }
-    return chunk != nullptr;
+    return chunk != nullptr && chunk->has_tables(first, end);
 }
 
 }  // namespace
@@ -60,10 +57,35 @@ void Prefetch::add_unshared(const Chunk& origin,
     for (uint32_t unit = first / kUnitBlocks; unit * kUnitBlocks < end; ++unit) {
         const uint32_t from = std::max(first, unit * kUnitBlocks),
                        to = std::min(end, (unit + 1) * kUnitBlocks);
-        if (to - from < kUnitBlocks || origin.carried || origin.has_image_in(unit) ||
-            !home_.can_share(origin.unit_of(unit)))
+        if (to - from < kUnitBlocks || !is_shareable(origin, unit, home_))
             blocks_.add_ranges(origin, from, to, ReadView::newest, ranges);
     }
+}
+
+// New blocks are compared with those of relatives. False: their tables are being loaded.
+bool Prefetch::add_duplicates(const Access& access,
+                              const Task& retry,
+                              std::vector<FileRange>& ranges) {
+    const Chunk* chunk = chunks_.in_memory({0, access.chunk});
+    if (chunk == nullptr || access.plain.empty() || chunks_.has({0, access.origin}) ||
+        access.offset / kBlock + access.plain.size() > kChunkBlocks)
+        return true;
+    const auto first = static_cast<uint32_t>(access.offset / kBlock);
+    const auto end = first + static_cast<uint32_t>(access.plain.size());
+    for (const ChunkId id :
+         chunks_.relatives(access.chunk, chunk->meta.lineage, uint64_t{end} * kBlock)) {
+        if (health_.ok() && !load_tables({0, id}, first, end, access.priority, retry)) return false;
+    }
+    chunk = chunks_.in_memory({0, access.chunk});  // loading may have evicted it
+    if (chunk == nullptr) return true;
+    const Duplicates duplicates(chunks_, home_, *chunk, first, end);
+    for (uint32_t unit = (first + kUnitBlocks - 1) / kUnitBlocks; unit < end / kUnitBlocks;
+         ++unit) {
+        const Chunk* owner = duplicates.find(unit, &access.plain[unit * kUnitBlocks - first]);
+        for (uint32_t i = 0; owner != nullptr && i < kUnitBlocks; ++i)
+            blocks_.add_range(owner->newest(unit * kUnitBlocks + i), ranges);
+    }
+    return true;
 }
 
 bool Prefetch::prepare(const Access& access, const Task& retry, uint64_t trash) {
@@ -83,9 +105,12 @@ bool Prefetch::prepare(const Access& access, const Task& retry, uint64_t trash) 
     if (access.origin && health_.ok() &&
         !load_tables({0, access.origin}, first, end, access.priority, retry))
         return false;
-    const Chunk* chunk = chunks_.in_memory(key);
-    if (!health_.ok() || from == to || access.use == tables) return true;
     std::vector<FileRange> ranges;
+    if (!add_duplicates(access, retry, ranges)) return false;
+    const Chunk* chunk = chunks_.in_memory(key);
+    if (!health_.ok() || from == to) return true;
+    // Disk::prepare() asks for tables before a background write.
+    if (access.use == tables) return files_.fetch(ranges, IoPriority::background, retry);
     const Chunk* origin = access.origin ? chunks_.in_memory({0, access.origin}) : nullptr;
     if (to - from <= kMaxIoBytes && has_tables(origin, first, end))
         add_unshared(*origin, first, end, ranges);

@@ -30,6 +30,7 @@ public:
 private:
     bool load_tables(
         const ChunkKey& key, uint32_t first, uint32_t end, IoPriority priority, const Task& retry);
+    bool add_duplicates(const Access& access, const Task& retry, std::vector<FileRange>& ranges);
     void add_unshared(const Chunk& origin,
                       uint32_t first,
                       uint32_t end,

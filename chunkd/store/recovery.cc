@@ -155,7 +155,9 @@ Result<bool> Recovery::verifies(const LogRecord& record, const Run& run, WalPlac
             return false;
         }
         const uint64_t sum = checksum(block.view());
-        if (stored_sum(sum, record.change.chunk, number) != run.sums[i]) return false;
+        const ChunkId family = record.change.lineage.family;
+        if (stored_sum(sum, family ? family : record.change.chunk, number) != run.sums[i])
+            return false;
     }
     return true;
 }
@@ -183,7 +185,7 @@ Status Recovery::redo(const LogRecord& record, std::vector<Version> images) {
     if (!loaded.is_ok()) {
         // It was removed later, and its trash entry is complete; or it cannot be read.
         if (record.change.kind != RecordKind::create) return ok_status();
-        chunks_.create(id, record.change.name.epoch);
+        chunks_.create(id, record.change.name.epoch, record.change.lineage);
         touched_.insert({0, id});
     }
     Chunk& chunk = *chunks_.in_memory({0, id});

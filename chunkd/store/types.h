@@ -9,6 +9,7 @@
 #include <compare>
 #include <cstdint>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -55,6 +56,16 @@ enum class RecordKind : uint8_t {
     purge = 9,    // a trash entry's space is given back
 };
 
+// Chunks of one family salt their checksums alike, and can share blocks (sharing.h).
+struct Lineage {
+    ChunkId family;       // the first ancestor; 0 for that chunk itself
+    uint64_t branch = 0;  // a hint: chunks of one branch are the most similar
+    bool operator==(const Lineage&) const = default;
+};
+
+// The stored checksum of a block whose contents are known to be lost.
+inline constexpr uint64_t kLostSum = UINT64_MAX - 1;
+
 struct WriteRecord {
     ChunkId chunk;
     RecordKind kind = RecordKind::data;
@@ -88,6 +99,7 @@ struct WriteRecord {
     // has are shared instead of written, and Payload::data may be empty if it has all (else
     // Errc::nodata). create: on the disk of this chunk.
     ChunkId origin;
+    Lineage lineage = {};  // create; needs cluster format 2
 };
 
 // Data of a record and how it was checked. plain[i] = checksum() of those bytes of the payload that
@@ -96,6 +108,8 @@ struct Payload {
     Buffer data;
     std::vector<uint64_t> plain;  // empty: the store computes them
     bool verified = false;        // the caller compared them with the bytes; false: the store does
+    bool salted = false;          // with an origin and no data: `plain` holds the stored checksums
+    std::vector<uint32_t> lost = {};  // whole blocks only, ascending: these become unreadable
 };
 
 // Facts about a chunk; durable with the record that changed them.
@@ -108,6 +122,7 @@ struct ChunkMeta {
     Epoch shrink_epoch;      // newest mark carried out
     Bytes version_vector;    // opaque
     Bytes blob;              // opaque, the replication room's own
+    Lineage lineage = {};
 };
 
 // A named record after the commit point: it may be missing at other members. Its data is what
@@ -150,7 +165,8 @@ struct Access {
     Use use = Use::tables;
     IoPriority priority = IoPriority::user;
     ReadView view = ReadView::newest;
-    ChunkId origin = {};  // WriteRecord::origin
+    ChunkId origin = {};                   // WriteRecord::origin
+    std::span<const uint64_t> plain = {};  // of whole blocks that are to be deduplicated
 };
 
 struct DiskLoad {
@@ -178,6 +194,11 @@ struct BlockData {
     // No copy of these blocks verifies. The bytes are zeros, and `plain` is what block_checksums()
     // says elsewhere: reading them is an error here, too.
     bool lost = false;
+    // For rewrite_blocks(): units that a relative on the disk has, byte for byte, are shared.
+    bool deduplicate = false;
+    // Likewise: no data, `plain` holds stored checksums, and all units are shared with this chunk.
+    // Errc::nodata if that is not possible.
+    ChunkId relative = {};
 };
 
 struct Extent {  // of data, in bytes of the chunk, multiples of kBlockSize
@@ -229,6 +250,7 @@ struct ChunkListing {
     uint64_t length = 0;
     uint32_t disk = 0;
     Doubt doubt = Doubt::none;
+    Lineage lineage = {};
 };
 
 struct TrashEntry {

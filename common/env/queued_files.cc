@@ -191,6 +191,11 @@ void QueuedFiles::preallocate(const Allocation& allocation, std::function<void(b
     });
 }
 
+void QueuedFiles::replace(const std::string& path, Bytes bytes) {
+    queue_.write(
+        {[&fs = below_, path, bytes = std::move(bytes)] { return replace_file(fs, path, bytes); }});
+}
+
 void QueuedFiles::save_hint(const std::string& path, Bytes bytes) {
     queue_.write({[&fs = below_, path, bytes = std::move(bytes)] {
         ignore(replace_file(fs, path, bytes), "only a hint");

@@ -53,6 +53,8 @@ public:
     Task keep_fetched(Task task);
     // While `done(true)` runs, opening the file and allocating the range do not block.
     void preallocate(const Allocation& allocation, std::function<void(bool)> done);
+    // Queues replace_file(). An error stops the queue.
+    void replace(const std::string& path, Bytes bytes);
     // Queues replace_file(), and ignores its errors.
     void save_hint(const std::string& path, Bytes bytes);
 

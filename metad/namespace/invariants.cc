@@ -109,9 +109,11 @@ constexpr Rule kRules[] = {
      "SELECT c.id, c.origin FROM chunk c LEFT JOIN chunk o ON o.id=c.origin WHERE c.origin<>0"
      " AND (o.id IS NULL OR o.state=1 OR o.origin<>0)"},
     {"chunk {} has {} rows in the node table, not one for each copy",
-     "SELECT c.id, coalesce(n.n,0) FROM chunk c LEFT JOIN (SELECT chunk, count(*) n FROM chunk_node"
+     "SELECT c.id, coalesce(n.n,0) FROM chunk c LEFT JOIN (SELECT chunk, count(*) n,"
+     " sum(role=4) families FROM chunk_node"
      " GROUP BY chunk) n ON n.chunk=c.id WHERE coalesce(n.n,0)<>"
-     "c.member_count + (c.joiner<>0) + length(c.absent)/8 OR c.member_count<>length(c.members)/8"
+     "length(c.members)/8 + (c.joiner<>0) + length(c.absent)/8"
+     " OR length(c.members)/8 - c.member_count<>coalesce(n.families,0)"
      " OR (c.member_count=0)<>(c.state=3)"},
     // I21
     {"chunk {} in state {} has shards without being coded, or is coded without shards",

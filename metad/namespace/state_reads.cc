@@ -238,6 +238,17 @@ std::optional<wire::Holdings> ChunkReads::holdings(NodeId node,
                                                    uint32_t count) {
     return tables().chunks.holdings(node, after, end, std::min(count, wire::kCopiesPerSum));
 }
+std::vector<ChunkRow> ChunkReads::relatives(const ChunkRow& row, uint32_t per_side) {
+    return with_lengths(tables().chunks.relatives(row, per_side));
+}
+
+std::vector<AbsentCopy> ChunkReads::written_off_chunks(NodeId node,
+                                                       ChunkId after,
+                                                       ChunkId last,
+                                                       uint32_t limit) {
+    return tables().chunks.page_written_off(node, after, last, limit);
+}
+
 std::vector<AbsentCopy> ChunkReads::absent_chunks(NodeId node, ChunkId after, uint32_t limit) {
     return tables().chunks.page_absent(node, after, limit);
 }

@@ -191,6 +191,13 @@ public:
     std::optional<wire::Holdings> holdings(NodeId node, ChunkId after, ChunkId end, uint32_t count);
     // Copies that `node` has kept of chunks of which it is no member any more, nor the joiner.
     std::vector<AbsentCopy> absent_chunks(NodeId node, ChunkId after, uint32_t limit);
+    // Garbage at `node` of chunks in (after, last] that live on elsewhere.
+    std::vector<AbsentCopy> written_off_chunks(NodeId node,
+                                               ChunkId after,
+                                               ChunkId last,
+                                               uint32_t limit);
+    // Other chunks of its family, coded ones too: the first, and the nearest older and newer ones.
+    std::vector<ChunkRow> relatives(const ChunkRow& row, uint32_t per_side);
     // Chunks with exactly `members` members although more are wanted (joiners do not count).
     std::vector<ChunkRow> under_replicated(uint32_t members, ChunkId after, uint32_t limit);
     // Chunks with more members than wanted, the joiner counted: they are on the move.

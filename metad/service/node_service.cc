@@ -489,7 +489,10 @@ void NodeService::order_removals(LiveNode& node) {
         auto grant = std::make_unique<wire::ChunkGrantT>();
         grant->chunk = chunk;
         grant->epoch = epoch;
-        leader_.order(node, wire::OrderKind::remove_chunk, std::move(grant));
+        const uint64_t order = leader_.order(node, wire::OrderKind::remove_chunk, std::move(grant));
+        // Its successor may lack blocks that only this shard has.
+        if (const auto stripe = leader_.state.stripe(ChunkId{chunk}))
+            node.orders.at(order).stripe = to_wire_ptr(*stripe);
     }
 }
 

@@ -12,6 +12,7 @@
 #include "metad/namespace/state_machine.h"
 #include "metad/service/leader/leader.h"
 #include "metad/service/metad_service.h"
+#include "tests/support/world/space_bound.h"
 #include "tests/support/world/stripes.h"
 
 namespace lumeofs::sim {
@@ -339,6 +340,8 @@ uint64_t Checkers::leftovers(metad::StateMachine& state) {
 }
 
 void Checkers::compare_chunks(metad::MetadServer& leader) {
+    if (const std::string excess = excess_space(cluster_, leader.state()); !excess.empty())
+        return cluster_.fail(excess);
     for (const metad::ChunkRow& row : leader.state().chunks(ChunkId{}, UINT32_MAX)) {
         const auto count = static_cast<uint32_t>((row.length + kBlockSize - 1) / kBlockSize);
         std::vector<uint64_t> expected;

@@ -111,6 +111,10 @@ void put_copy(OpContext& ctx, const MapRow& map, const ChunkRow& frozen, ChunkRo
         source.valid_to = std::min(map.valid_to, frozen.origin_to);
     }
     copy.origin = source.chunk;
+    if (ctx.t.directives.format() >= 2) {
+        const std::optional<ChunkRow> origin = ctx.t.chunks.load(source.chunk);
+        if (origin) copy.family = origin->family_id();
+    }
     copy.origin_to = planted_bug("ns.copy_beyond_valid_to") ? kChunkSize : source.valid_to;
     ctx.t.chunks.insert(copy);
     if (!planted_bug("ns.origin_is_no_reference")) add_reference(ctx, source);

@@ -7,7 +7,7 @@ namespace lumeofs::metad {
 
 namespace {
 
-enum NodeRole : uint32_t { kMember = 1, kJoiner = 2, kAbsent = 3 };
+enum NodeRole : uint32_t { kMember = 1, kJoiner = 2, kAbsent = 3, kFamily = 4 };
 
 // The index and the query of marked chunks say 64.
 static_assert(kMarksToTrim * 16 == 64);
@@ -46,12 +46,21 @@ WriteName unpack_name(View bytes) {
             get_le<uint64_t>(bytes.data() + 16)};
 }
 
+NodeId family_key(ChunkId family) { return NodeId{~family.value}; }
+
+Bytes pack_members(const ChunkRow& row) {
+    std::vector<NodeId> values = row.members;
+    if (row.family) values.emplace_back(row.family.value);
+    return pack_nodes(values);
+}
+
 // (node, role), ascending by node.
 std::vector<std::pair<NodeId, uint32_t>> roles_of(const ChunkRow& row) {
     std::vector<std::pair<NodeId, uint32_t>> roles;
     for (NodeId node : row.members) roles.emplace_back(node, kMember);
     if (row.joiner) roles.emplace_back(row.joiner, kJoiner);
     for (NodeId node : row.absent) roles.emplace_back(node, kAbsent);
+    if (row.family) roles.emplace_back(family_key(row.family), kFamily);
     std::sort(roles.begin(), roles.end());
     return roles;
 }
@@ -60,7 +69,7 @@ uint64_t is_short(const ChunkRow& row) { return row.members.size() < row.wanted 
 
 #define CHUNK_COLUMNS                                                           \
     "c.id, c.epoch, c.state, c.members, c.joiner, c.absent, c.marks, c.wanted," \
-    " c.owner, c.idx, c.refs, c.reached, c.went_on, c.origin, c.origin_to, c.kept"
+    " c.owner, c.idx, c.refs, c.reached, c.went_on, c.origin, c.origin_to, c.kept, c.member_count"
 
 }  // namespace
 
@@ -140,6 +149,14 @@ ChunkTable::ChunkTable(Db& db, Totals& totals, StripeTable& stripes)
                    "SELECT c.id, c.epoch FROM chunk_node n INDEXED BY chunk_absent"
                    " CROSS JOIN chunk c ON c.id=n.chunk WHERE n.role=3 AND n.node=?1 AND n.chunk>?2"
                    " ORDER BY n.chunk LIMIT ?3"),
+      page_written_off_(db,
+                        "SELECT c.id, c.epoch FROM garbage g CROSS JOIN chunk c ON c.id=g.chunk"
+                        " WHERE g.node=?1 AND g.chunk>?2 AND g.chunk<=?3 AND c.member_count>0"
+                        " ORDER BY g.chunk LIMIT ?4"),
+      older_relatives_(db,
+                       "SELECT " CHUNK_COLUMNS
+                       " FROM chunk_node n CROSS JOIN chunk c ON c.id=n.chunk"
+                       " WHERE n.node=?1 AND n.chunk<?2 ORDER BY n.chunk DESC LIMIT ?3"),
       page_short_(db,
                   "SELECT " CHUNK_COLUMNS
                   " FROM chunk c WHERE member_count < wanted"
@@ -168,6 +185,10 @@ std::vector<ChunkRow> ChunkTable::collect(Statement::Cursor cursor) {
         row.epoch = cursor.id<Epoch>(1);
         row.state = static_cast<uint8_t>(cursor.u32(2));
         row.members = unpack_nodes(cursor.blob(3));
+        if (row.members.size() > cursor.u64(16)) {
+            row.family = ChunkId{row.members.back().value};
+            row.members.pop_back();
+        }
         row.joiner = cursor.id<NodeId>(4);
         row.absent = unpack_nodes(cursor.blob(5));
         row.marks = unpack_marks(cursor.blob(6));
@@ -198,7 +219,7 @@ void ChunkTable::insert(const ChunkRow& row) {
     insert_.run(row.id,
                 row.epoch,
                 uint32_t{row.state},
-                pack_nodes(row.members),
+                pack_members(row),
                 uint64_t{row.members.size()},
                 row.joiner,
                 pack_nodes(row.absent),
@@ -222,7 +243,7 @@ void ChunkTable::update(const ChunkRow& before, const ChunkRow& after) {
     update_.run(after.id,
                 after.epoch,
                 uint32_t{after.state},
-                pack_nodes(after.members),
+                pack_members(after),
                 uint64_t{after.members.size()},
                 after.joiner,
                 pack_nodes(after.absent),
@@ -277,6 +298,28 @@ std::vector<AbsentCopy> ChunkTable::page_absent(NodeId node, ChunkId after, uint
     while (cursor.next()) found.push_back({cursor.id<ChunkId>(0), cursor.id<Epoch>(1)});
     return found;
 }
+std::vector<AbsentCopy> ChunkTable::page_written_off(NodeId node,
+                                                     ChunkId after,
+                                                     ChunkId last,
+                                                     uint32_t limit) {
+    std::vector<AbsentCopy> found;
+    Statement::Cursor cursor = page_written_off_.start(node, after, last, limit);
+    while (cursor.next()) found.push_back({cursor.id<ChunkId>(0), cursor.id<Epoch>(1)});
+    return found;
+}
+
+std::vector<ChunkRow> ChunkTable::relatives(const ChunkRow& row, uint32_t per_side) {
+    const NodeId key = family_key(row.family_id());
+    std::vector<ChunkRow> found;
+    if (row.family) {
+        found = collect(older_relatives_.start(key, row.id, per_side));
+        if (auto first = load(row.family)) found.push_back(std::move(*first));
+        std::ranges::reverse(found);
+    }
+    for (ChunkRow& newer : page_of_node(key, row.id, per_side)) found.push_back(std::move(newer));
+    return found;
+}
+
 std::vector<ChunkRow> ChunkTable::page_short(uint32_t members, ChunkId after, uint32_t limit) {
     return collect(page_short_.start(members, after, limit));
 }

@@ -9,6 +9,8 @@
 //
 // Packed columns of a chunk, all u64: members, absent: nodes; marks: epoch, truncate_to for each;
 // reached: epoch, incarnation, sequence, or empty.
+// From cluster format 2 on, a chunk's family follows its `member_count` members, and chunk_node
+// indexes it with role 4 under the complement of the family's ID.
 // single-thread: the metad loop.
 #pragma once
 
@@ -89,6 +91,11 @@ public:
     std::vector<ChunkRow> page(ChunkId after, uint32_t limit);
     std::vector<ChunkRow> page_of_node(NodeId node, ChunkId after, uint32_t limit);
     std::vector<AbsentCopy> page_absent(NodeId node, ChunkId after, uint32_t limit);
+    std::vector<AbsentCopy> page_written_off(NodeId node,
+                                             ChunkId after,
+                                             ChunkId last,
+                                             uint32_t limit);
+    std::vector<ChunkRow> relatives(const ChunkRow& row, uint32_t per_side);
     std::vector<ChunkRow> page_short(uint32_t members, ChunkId after, uint32_t limit);
     std::vector<ChunkRow> page_overfull(ChunkId after, uint32_t limit);
     std::vector<ChunkRow> page_marked(size_t marks, ChunkId after, uint32_t limit);
@@ -107,6 +114,8 @@ private:
     Statement page_;
     Statement page_of_node_;
     Statement page_absent_;
+    Statement page_written_off_;
+    Statement older_relatives_;
     Statement page_short_;
     Statement page_overfull_;
     Statement page_marked_;

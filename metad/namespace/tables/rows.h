@@ -146,7 +146,10 @@ struct ChunkRow {
     uint64_t length = 0;  // bytes of it below its owner's committed size (0: not visible yet)
     InodeId last_owner;   // also if it has let the chunk go: its policy counts
     std::optional<StripeRow> stripe;  // if it is coded
+    // The first ancestor of a copy-on-write chunk; else 0. Its replicas salt checksums with it.
+    ChunkId family = {};
 
+    ChunkId family_id() const { return family ? family : id; }
     bool is_coded() const { return state == static_cast<uint8_t>(wire::ChunkState::coded); }
     const std::vector<NodeId>& holders() const { return stripe ? stripe->nodes : members; }
     uint64_t bytes_per_holder() const { return stripe ? stripe->part_bytes() : length; }

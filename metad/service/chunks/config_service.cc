@@ -35,6 +35,15 @@ bool is_granted(const std::vector<wire::ChunkGrantT>& grants, uint64_t chunk, Ep
     });
 }
 
+// Besides the primary, a node that copies a frozen chunk may ask for another primary.
+bool may_report(const ChunkRow& row, uint64_t node, const wire::MemberFailureT& failure) {
+    const uint64_t primary = row.members[0].value;
+    return node == primary ||
+           (row.state == static_cast<uint8_t>(wire::ChunkState::sealed) && !row.joiner &&
+            !failure.left && static_cast<Errc>(failure.errc) == Errc::gap &&
+            failure.failed == std::vector{primary});
+}
+
 // No commit names more than what is left of the chunk: that counts from now on.
 wire::ConfigChangeT goes_on(const ChunkRow& row, const wire::MemberFailureT& failure) {
     wire::ConfigChangeT change = change_of(row);
@@ -63,7 +72,14 @@ wire::ConfigChangeT change_of(const ChunkRow& row) {
 
 void ConfigService::read_absent(LiveNode* node) {
     if (node->absent_known || node->removals.size() >= kAbsentAtOnce) return;
-    const auto copies = leader_.state.absent_chunks(node->node, node->absent_to, kAbsentAtOnce);
+    auto copies = leader_.state.absent_chunks(node->node, node->absent_to, kAbsentAtOnce);
+    // A node may not know yet of a removal whose replica an earlier leader has written off.
+    const ChunkId last = copies.size() < kAbsentAtOnce ? ChunkId{INT64_MAX} : copies.back().chunk;
+    for (const AbsentCopy& copy :
+         leader_.state.written_off_chunks(node->node, node->absent_to, last, kAbsentAtOnce))
+        copies.push_back(copy);
+    std::ranges::sort(copies, {}, &AbsentCopy::chunk);
+    copies.resize(std::min<size_t>(copies.size(), kAbsentAtOnce));
     for (const AbsentCopy& copy : copies) {
         node->removals.try_emplace(copy.chunk, LiveNode::Removal{copy.epoch, node->lease_until});
         node->absent_to = copy.chunk;
@@ -421,7 +437,7 @@ void ConfigService::report_members(const wire::ReportMembersT& report,
             continue;
         }
         const bool stale =
-            row->epoch.value != failure->epoch || row->members[0].value != report.node;
+            row->epoch.value != failure->epoch || !may_report(*row, report.node, *failure);
         if (!stale && failure->left) {
             if (from_wire(failure->left.get()) < row->reached) {
                 unchanged.push_back(*row);

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "metad/service/chunks/config_service.h"
+#include "metad/service/chunks/families.h"
 
 namespace lumeofs::metad {
 
@@ -13,7 +14,7 @@ std::optional<NodeId> next_home(Leader& leader, const ChunkRow& row) {
         const bool absent = std::find(row.absent.begin(), row.absent.end(), id) != row.absent.end();
         if (node.removals.contains(row.id) || (absent && node.full)) taken.push_back(id);
     }
-    std::vector<Candidate> reachable = leader.candidates();
+    std::vector<Candidate> reachable = favor_relatives(leader, row, leader.candidates());
     for (Candidate& one : reachable) {
         // Its old replica may be on the slow disk, and would be refilled there.
         const bool is_slow =

@@ -5,6 +5,7 @@
 
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
+#include "metad/service/chunks/families.h"
 
 namespace lumeofs::metad {
 
@@ -29,10 +30,12 @@ Status place_chunks(Leader& leader,
 void place_copies(Leader& leader, InodeId ino, Placements* placements) {
     for (const auto& placement : *placements) {
         auto frozen = leader.state.chunk_at(ino, placement->index);
-        if (frozen && frozen->origin) frozen = leader.state.chunk(frozen->origin);
-        if (!frozen || frozen->is_coded()) continue;
-        const auto members = place_near(
-            leader.candidates(), placement->members.size(), frozen->members, leader.prng);
+        if (frozen && frozen->origin) frozen = leader.state.any_chunk(frozen->origin);
+        if (!frozen) continue;
+        const auto members = place_near(favor_relatives(leader, *frozen, leader.candidates()),
+                                        placement->members.size(),
+                                        frozen->members,
+                                        leader.prng);
         placement->members.clear();
         for (NodeId node : members) placement->members.push_back(node.value);
     }

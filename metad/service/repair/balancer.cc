@@ -2,6 +2,7 @@
 #include "metad/service/repair/balancer.h"
 
 #include "common/base/words.h"
+#include "metad/service/chunks/families.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -65,8 +66,9 @@ std::vector<ChunkRow> Balancer::next_page(bool settled) {
 void Balancer::count(Round& round) {
     const auto rows = leader_.state.chunks(round.cursor, kCountedAtOnce);
     for (const ChunkRow& row : rows) {
-        for (NodeId member : row.holders()) round.counted.add_copy(member, row.bytes_per_holder());
-        round.bytes += row.bytes_per_holder();
+        const uint64_t bytes = balanced_bytes(leader_, row);
+        for (NodeId member : row.holders()) round.counted.add_copy(member, bytes);
+        round.bytes += bytes;
         round.cursor = row.id;
     }
     round.chunks += rows.size();

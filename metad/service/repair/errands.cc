@@ -26,6 +26,10 @@ void Errand::give(Leader& leader,
         leader.order(live, kind, std::make_unique<wire::ChunkGrantT>(StateMachine::to_grant(row)));
     live.orders.at(order_).stripe = to_wire_ptr(stripe);
     live.orders.at(order_).shard = shard;
+    for (const NodeId holder : stripe.nodes) {
+        if (leader.state_of(holder) == wire::NodeState::offline)
+            live.orders.at(order_).offline.push_back(holder.value);
+    }
 }
 
 // A node that is started again has no orders.

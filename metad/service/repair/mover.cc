@@ -6,6 +6,7 @@
 
 #include "common/base/planted_bug.h"
 #include "common/base/words.h"
+#include "metad/service/chunks/families.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -119,18 +120,23 @@ void Mover::begin_moves(Changes* changes) {
 
 void Mover::spread(Changes* changes) {
     if (balancer_.is_wanted()) spreader_.move_everything();
+    if (!relatives_.empty()) return;
     const auto move = [&](const ChunkRow& row, NodeId from, NodeId to) {
         const auto is_drained = [this](NodeId node) { return leader_.is_drained(node); };
         if (std::ranges::any_of(row.holders(), is_drained)) return true;
         if (const auto& stripe = row.stripe) {
-            return !shards_.is_at_rest(*stripe) || shards_.online(*stripe) < stripe->width() ||
-                   shards_.move(row, from, to, {Purpose::spread});
+            if (!shards_.is_at_rest(*stripe) || shards_.online(*stripe) < stripe->width())
+                return true;
+            if (!shards_.move(row, from, to, {Purpose::spread})) return false;
+            queue_relatives(row, {from, to});
+            return true;
         }
         if (count_heard(row) != row.wanted || row.wanted >= kMaxReplicas || !is_at_rest(row) ||
             !leader_.nodes.knows_removed(to, row.id))
             return true;
         if (!add_joiner(row, to, {Purpose::spread}, changes)) return false;
         relieved_[row.id] = from;
+        queue_relatives(row, {from, to});
         return true;
     };
     spreader_.step(move, !balancer_.is_wanted() && balancer_.hindrance().empty());
@@ -149,7 +155,7 @@ void Mover::relieve_slow(const LiveNode& slow, Changes* changes) {
             continue;
         std::vector<NodeId> others = row->members;
         if (std::erase(others, slow.node) == 0 || !leader_.nodes.usable(row->members[0])) continue;
-        std::vector<Candidate> places = targets;
+        std::vector<Candidate> places = favor_relatives(leader_, *row, targets);
         std::erase_if(places, [&](const Candidate& one) { return one.node == slow.node; });
         const auto chosen = choose_nodes(places, 1, others, leader_.prng);
         if (chosen.empty() || domains.worsens(row->members, slow.node, chosen[0]) ||
@@ -226,7 +232,8 @@ bool Mover::copy_away(NodeId node,
         if (leader_.nodes.usable(old) && !leader_.nodes.knows_removed(old, row.id))
             taken.push_back(old);
     }
-    const auto chosen = choose_nodes(targets, 1, taken, leader_.prng);
+    const auto chosen =
+        choose_nodes(favor_relatives(leader_, row, targets), 1, taken, leader_.prng);
     if (chosen.empty()) return hindered("no other online chunk server has space for a replica");
     if (for_good && costs_zone(targets, row.members, node, chosen[0])) {
         return hindered(
@@ -267,6 +274,7 @@ bool Mover::add_joiner(const ChunkRow& row, NodeId to, Purpose purpose, Changes*
 }
 
 void Mover::rebalance(Changes* changes) {
+    if (!move_relatives(changes)) return;
     const std::vector<ChunkRow> rows = balancer_.next_page(relieved_.empty() && shards_.is_idle());
     if (rows.empty()) return;
     std::vector<NodeId> places;
@@ -279,11 +287,12 @@ void Mover::rebalance(Changes* changes) {
         const bool whole = row.members.size() == row.wanted && count_heard(row) == row.wanted;
         std::optional<Loads::Move> move;
         if (whole && row.wanted < kMaxReplicas && is_at_rest(row) && !balancer_.loads().is_even()) {
-            move = balancer_.loads().best_move(row.members, row.length, places);
+            move = balancer_.loads().best_move(row.members, balanced_bytes(leader_, row), places);
         }
         if (move && !leader_.nodes.knows_removed(move->to, row.id)) return;
         if (move && !add_joiner(row, move->to, {Purpose::rebalance}, changes)) return;
         if (move) relieved_[row.id] = move->from;
+        if (move) queue_relatives(row, *move);
         balancer_.passed(row, move);
     }
 }
@@ -294,9 +303,10 @@ bool Mover::rebalance_shards(const ChunkRow& row, const std::vector<NodeId>& pla
     std::optional<Loads::Move> move;
     if (shards_.is_at_rest(stripe) && shards_.online(stripe) == stripe.width() &&
         !balancer_.loads().is_even()) {
-        move = balancer_.loads().best_move(stripe.nodes, row.bytes_per_holder(), places);
+        move = balancer_.loads().best_move(stripe.nodes, balanced_bytes(leader_, row), places);
     }
     if (move && !shards_.move(row, move->from, move->to, {Purpose::rebalance})) return false;
+    if (move) queue_relatives(row, *move);
     balancer_.passed(row, move);
     return true;
 }

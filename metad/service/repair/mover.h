@@ -13,6 +13,7 @@
 // Each call reads one page. single-thread: the metad loop.
 #pragma once
 
+#include <deque>
 #include "metad/service/chunks/config_service.h"
 #include "metad/service/repair/balancer.h"
 #include "metad/service/repair/shard_keeper.h"
@@ -55,6 +56,9 @@ private:
     void relieve_slow(const LiveNode& slow, Changes* changes);
     void spread(Changes* changes);
     void rebalance(Changes* changes);
+    // mover_families.cc. move_relatives() returns true if none was queued.
+    void queue_relatives(const ChunkRow& row, const Loads::Move& move);
+    bool move_relatives(Changes* changes);
     bool rebalance_shards(const ChunkRow& row, const std::vector<NodeId>& places);
     // False: the pace does not allow it now, and the page is to go on here.
     bool copy_away(NodeId node,
@@ -69,6 +73,7 @@ private:
     Balancer balancer_;
     Spreader spreader_{leader_};
     ShardKeeper shards_;
+    std::deque<std::pair<ChunkId, Loads::Move>> relatives_;  // of chunks that have moved
     std::map<NodeId, Drain> drains_;
     NodeId last_drained_;
     ChunkId overfull_cursor_;

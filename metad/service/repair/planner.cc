@@ -5,6 +5,8 @@
 
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
+#include "metad/service/chunks/families.h"
+#include "metad/service/repair/family_coding.h"
 
 namespace lumeofs::metad {
 
@@ -12,6 +14,7 @@ namespace {
 
 constexpr uint32_t kPlannedPerPage = 200;
 constexpr size_t kReadyMax = 4'096;
+constexpr size_t kFamiliesMax = 65'536;
 constexpr size_t kJobsAtLeast = 2;   // at a time; else one for every two nodes
 constexpr int kLastChunkWaits = 24;  // times as long, up to a day
 
@@ -46,7 +49,10 @@ void Planner::read_page() {
     const auto nodes =
         static_cast<size_t>(std::ranges::count_if(roomy_nodes(), &Candidate::usable));
     wire::ApplyWantedT command;
+    size_t relatives_read = 0;
     for (const ChunkRow& row : rows) {
+        if (relatives_read >= kPlannedPerPage) break;
+        cursor_ = row.id;
         fewest_of_this_pass_ = std::min<size_t>(fewest_of_this_pass_, row.copies_wanted());
         const std::optional<Policy> policy = policy_of(row);
         if (!policy) continue;
@@ -56,15 +62,26 @@ void Planner::read_page() {
             command.wanted.push_back(wanted);
         }
         if (!is_to_be_coded(row, *policy)) continue;
-        const std::string_view what = waits_for(row, *policy, nodes);
-        ++of_this_pass_[what];
-        if (what == kTurn && ready_.size() < kReadyMax) ready_.insert(row.id);
+        FamilyState state{row.id, waits_for(row, *policy, nodes)};
+        if (state.waits_for == kTurn) {
+            if (families_.size() >= kFamiliesMax) families_.clear();
+            const auto [known, is_new] = families_.try_emplace(row.family_id());
+            if (is_new) {
+                const auto relatives = leader_.state.relatives(row, kAllRelatives);
+                relatives_read += relatives.size();
+                known->second = family_state(row, relatives, *policy, nodes);
+            }
+            state = known->second;
+        }
+        ++of_this_pass_[state.waits_for];
+        if (state.waits_for == kTurn && ready_.size() < kReadyMax) ready_.insert(state.next);
     }
     if (!command.chunks.empty()) {
         propose(leader_, std::move(command), [this](bool) { is_pass_due_ = true; });
     }
-    cursor_ = rows.size() < kPlannedPerPage ? ChunkId{} : rows.back().id;
+    if (rows.empty() || (rows.size() < kPlannedPerPage && cursor_ == rows.back().id)) cursor_ = {};
     if (cursor_) return;
+    families_.clear();
     waiting_ = std::exchange(of_this_pass_, {});
     fewest_ = std::exchange(fewest_of_this_pass_, kMaxReplicas);
     next_pass_ = leader_.loop.now() + kBeat / 2;
@@ -72,8 +89,34 @@ void Planner::read_page() {
 
 // Nothing: the chunk stays as it is.
 std::optional<Policy> Planner::policy_of(const ChunkRow& row) const {
-    if (row.is_coded() || !leader_.state.inode(row.last_owner)) return std::nullopt;
-    return leader_.state.policy_of(row.last_owner);
+    if (row.is_coded()) return std::nullopt;
+    if (leader_.state.inode(row.last_owner)) return leader_.state.policy_of(row.last_owner);
+    // Its file is gone. It is coded with its relatives, since it would keep their replicas' space.
+    for (const ChunkRow& other : newest_in_family(leader_, row)) {
+        if (!leader_.state.inode(other.last_owner)) continue;
+        Policy policy = leader_.state.policy_of(other.last_owner);
+        policy.replicas = row.wanted;
+        if (policy.is_coded()) return policy;
+    }
+    return std::nullopt;
+}
+
+Planner::FamilyState Planner::family_state(const ChunkRow& row,
+                                           const std::vector<ChunkRow>& relatives,
+                                           const Policy& policy,
+                                           size_t nodes) const {
+    FamilyState state{row.id};
+    for (const ChunkRow& other : relatives) {
+        if (other.is_coded() || !is_to_be_coded(other, policy)) continue;
+        const bool has_own =
+            other.last_owner != row.last_owner && leader_.state.inode(other.last_owner);
+        const Policy own = has_own ? leader_.state.policy_of(other.last_owner) : policy;
+        const bool is_alike = own.k == policy.k && own.m == policy.m;
+        state.waits_for = is_alike ? waits_for(other, own, nodes) : kClones;
+        if (state.waits_for != kTurn) break;
+        state.next = std::min(state.next, other.id);
+    }
+    return state;
 }
 
 bool Planner::is_to_be_coded(const ChunkRow& row, const Policy& policy) const {
@@ -95,7 +138,8 @@ std::vector<Candidate> Planner::roomy_nodes() const {
 bool Planner::is_cold(const ChunkRow& row, const Policy& policy) const {
     if (planted_bug("chunkd.encodes_unsealed")) return true;  // else it seldom meets a writer
     const auto attr = leader_.state.inode(row.last_owner);
-    if (!attr || leader_.leases.written_by_other({}, row.last_owner) ||
+    if (!attr) return true;
+    if (leader_.leases.written_by_other({}, row.last_owner) ||
         leader_.state.grower(row.last_owner)) {
         return false;
     }
@@ -132,7 +176,12 @@ void Planner::begin_jobs() {
         const auto row = leader_.state.chunk(id);
         const auto policy = row ? policy_of(*row) : std::nullopt;
         if (!policy || !is_to_be_coded(*row, *policy) || jobs_.contains(id)) continue;
-        const auto nodes = choose_nodes(roomy, policy->k + policy->m, {}, leader_.prng);
+        std::vector<ChunkRow> relatives = leader_.state.relatives(*row, kNearRelatives);
+        // The newest version is usually the longest.
+        if (relatives.size() >= kNearRelatives)
+            relatives.push_back(newest_in_family(leader_, *row).back());
+        const Stripe plan = plan_stripe(*row, relatives, policy->k, policy->m, roomy, leader_.prng);
+        const std::vector<NodeId>& nodes = plan.nodes;
         if (waits_for(*row, *policy, nodes.size()) != kTurn || leader_.state.stripe_of_chunk(id))
             continue;
         Pace::Copy copy{row->members[0], nodes[0], row->length, {Purpose::conversion}};
@@ -142,25 +191,28 @@ void Planner::begin_jobs() {
             ready_.insert(id);
             return;
         }
+        const FamilyState family = family_state(*row, relatives, *policy, nodes.size());
+        if (family.waits_for != kTurn || family.next != id) continue;
         leader_.pace.begin(id, copy, now);
-        begin(*row, policy->k, nodes);
+        begin(*row, plan);
     }
 }
 
-void Planner::begin(const ChunkRow& row, uint32_t k, const std::vector<NodeId>& nodes) {
+void Planner::begin(const ChunkRow& row, const Stripe& plan) {
     wire::ApplyJobT command;
     command.chunk = row.id.value;
     command.epoch = row.epoch.value;
-    command.k = k;
+    command.k = plan.k;
     Job& job = jobs_[row.id];
-    for (NodeId node : nodes) {
+    for (NodeId node : plan.nodes) {
         command.nodes.push_back(node.value);
         job.starts[node] = leader_.nodes.at(node).incarnation;
     }
-    propose(leader_, std::move(command), [this, id = row.id](bool begun) {
+    propose(leader_, std::move(command), [this, id = row.id, blocks = plan.blocks](bool begun) {
         const auto sealed = leader_.state.chunk(id);
-        const auto stripe = leader_.state.stripe_of_chunk(id);
+        auto stripe = leader_.state.stripe_of_chunk(id);
         if (!begun || !sealed || !stripe || sealed->epoch != stripe->sealed) return fail(id);
+        stripe->blocks = blocks;
         jobs_.at(id).errand.give(
             leader_, sealed->members[0], wire::OrderKind::encode, *sealed, *stripe);
     });
@@ -185,6 +237,9 @@ void Planner::ended(ChunkId stripe, uint64_t order, const Result<uint32_t>& bloc
         jobs_.erase(chunk);
         rests_.forget(chunk);
         leader_.pace.finish(chunk, bytes, leader_.loop.now());
+        if (const auto row = leader_.state.any_chunk(chunk)) {
+            for (const ChunkRow& next : leader_.state.relatives(*row, 1)) ready_.insert(next.id);
+        }
         begin_jobs();
     });
 }

@@ -10,6 +10,9 @@
 // A job that fails is forgotten here. A job that nobody here knows is given up, also one of
 // an earlier leader: its shards are garbage, and the next try has another id [87]. Conversions
 // give way to repair. Coded chunks stay as they are until they are written.
+//
+// Shared replicas are freed only with their last owner. A family is therefore converted only if all
+// of it can be, oldest chunk first (family_coding.h).
 // single-thread: the metad loop.
 #pragma once
 
@@ -31,6 +34,7 @@ public:
     static constexpr std::string_view kCopies = "all their replicas to be online";
     static constexpr std::string_view kNodes =
         "K+M chunk servers that are online and below 90 % full";
+    static constexpr std::string_view kClones = "their clones to get the same policy";
     static constexpr std::string_view kAgain =
         "a retry (preallocated space is never erasure-coded)";
 
@@ -49,6 +53,15 @@ private:
         Errand errand;
     };
 
+    struct FamilyState {
+        ChunkId next;  // to be converted
+        std::string_view waits_for = kTurn;
+    };
+
+    FamilyState family_state(const ChunkRow& row,
+                             const std::vector<ChunkRow>& relatives,
+                             const Policy& policy,
+                             size_t nodes) const;
     void read_page();
     std::vector<Candidate> roomy_nodes() const;
     std::optional<Policy> policy_of(const ChunkRow& row) const;
@@ -56,7 +69,7 @@ private:
     std::string_view waits_for(const ChunkRow& row, const Policy& policy, size_t nodes) const;
     bool is_cold(const ChunkRow& row, const Policy& policy) const;
     void begin_jobs();
-    void begin(const ChunkRow& row, uint32_t k, const std::vector<NodeId>& nodes);
+    void begin(const ChunkRow& row, const Stripe& plan);
     void swap(ChunkId stripe, uint32_t blocks, std::function<void(bool)> done);
     void fail(ChunkId chunk);
 
@@ -69,7 +82,8 @@ private:
     Waiting waiting_, of_this_pass_;
     size_t fewest_ = kMaxReplicas, fewest_of_this_pass_ = kMaxReplicas;
     std::set<ChunkId> ready_;
-    std::map<ChunkId, Job> jobs_;  // by chunk
+    std::map<ChunkId, FamilyState> families_;  // a cache for this pass
+    std::map<ChunkId, Job> jobs_;              // by chunk
     Rests rests_;
 };
 

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "common/base/log.h"
+#include "metad/service/chunks/families.h"
 
 namespace lumeofs::metad {
 
@@ -162,10 +163,25 @@ void ShardKeeper::take_strays() {
 
 // --- nodes that go -------------------------------------------------------------------------------
 
+// Nodes that hold or are getting the same shard of a related chunk.
+std::set<NodeId> ShardKeeper::holders_in_family(const StripeRow& stripe, uint32_t shard) const {
+    std::set<NodeId> nodes;
+    const auto row = leader_.state.any_chunk(stripe.chunk);
+    if (!row) return nodes;
+    for (const ChunkRow& other : leader_.state.relatives(*row, kNearRelatives)) {
+        if (!other.stripe || shard >= other.stripe->width()) continue;
+        const auto task = tasks_.find(other.stripe->id);
+        const bool moves = task != tasks_.end() && task->second.shard == shard;
+        nodes.insert(moves ? task->second.node : other.stripe->nodes[shard]);
+    }
+    return nodes;
+}
+
 // The zone of the old node is free for the new one.
 std::optional<NodeId> ShardKeeper::new_home(const StripeRow& stripe, NodeId old) {
     if (const auto has_it = stray(stripe, old)) return has_it;
-    std::vector<Candidate> targets = move_targets(leader_);
+    std::vector<Candidate> targets =
+        favor(holders_in_family(stripe, stripe.shard_of(old)), move_targets(leader_));
     std::erase_if(targets, [old](const Candidate& one) { return one.node == old; });
     const auto chosen = choose_nodes(targets, 1, stripe.nodes, leader_.prng);
     return chosen.empty() ? std::nullopt : std::optional(chosen[0]);

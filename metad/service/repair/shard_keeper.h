@@ -66,6 +66,7 @@ private:
     void mend_doubted();
     void empty(NodeId node, Leaving& leaving);
     bool begin(const ChunkRow& row, const Task& task, Purpose purpose);
+    std::set<NodeId> holders_in_family(const StripeRow& stripe, uint32_t shard) const;
     std::optional<NodeId> new_home(const StripeRow& stripe, NodeId old);
     void commit(const ChunkRow& row, const Task& task, bool done, std::function<void(bool)> then);
     void fail(ChunkId stripe);

@@ -6,7 +6,7 @@ add_library(lumeo_simsqlite STATIC sim_sqlite_vfs.cc)
 target_link_libraries(lumeo_simsqlite PUBLIC lumeo_simdisk PRIVATE PkgConfig::SQLITE3)
 
 # A whole cluster, for the simulation and for the client's tests.
-add_library(lumeo_simcluster STATIC cluster.cc stripes.cc sim_loop.cc sim_network.cc)
+add_library(lumeo_simcluster STATIC cluster.cc space_bound.cc stripes.cc sim_loop.cc sim_network.cc)
 set_target_properties(lumeo_simcluster PROPERTIES UNITY_BUILD ${LUMEO_ROOMS_AT_ONCE})
 target_link_libraries(lumeo_simcluster PUBLIC lumeo_metad lumeo_chunkd lumeo_client lumeo_simsqlite)
 lumeo_speaks_messages(lumeo_simcluster)

@@ -31,6 +31,28 @@ Status clone_from(StoreFixture& f, ChunkId origin, ChunkId chunk, uint64_t offse
     return *answer;
 }
 
+// Every chunk but kA descends from kA.
+Status create_in_family(StoreFixture& f, ChunkId chunk) {
+    WriteRecord record = f.named(chunk, RecordKind::create);
+    if (chunk != kA) record.lineage = {kA, 1};
+    return f.apply(record);
+}
+
+// As a joiner gets it.
+Status fill_with(StoreFixture& f, ChunkId chunk, uint64_t offset, View bytes) {
+    BlockData blocks;
+    blocks.first_block = offset / kBlockSize;
+    blocks.data = Buffer::copy_of(bytes);
+    for (size_t at = 0; at < bytes.size(); at += kBlockSize)
+        blocks.plain.push_back(checksum(bytes.subspan(at, kBlockSize)));
+    blocks.hole.resize(blocks.plain.size());
+    blocks.deduplicate = true;
+    LFS_ASSIGN(const ChunkMeta meta, f.store->meta(chunk));
+    LFS_TRY(f.store->rewrite_blocks(chunk, blocks, meta.applied, offset + bytes.size(), {}));
+    f.loop.run_ready();
+    return ok_status();
+}
+
 Status remove_and_purge(StoreFixture& f, ChunkId chunk) {
     LFS_TRY(f.store->remove(chunk, {}));
     LFS_TRY(f.store->purge_trash(INT64_MAX, 100, {}));
@@ -122,6 +144,19 @@ TEST_CASE("sharing: a bad block stays bad when its chunk moves out, and can be m
     }
 }
 
+TEST_CASE("sharing: repair shares with a relative only if the bytes are equal") {
+    StoreFixture f;
+    REQUIRE(f.open().is_ok());
+    const Bytes bytes = pattern(kShared, 1);
+    for (ChunkId chunk : {kA, kB}) REQUIRE(create_in_family(f, chunk).is_ok());
+    REQUIRE(f.put(kB, 0, bytes).is_ok());
+    REQUIRE(f.store->checkpoint_now().is_ok());
+    f.disk.flip_bit("/disk/home/000000", 0, 0);
+    REQUIRE(fill_with(f, kA, 0, bytes).is_ok());
+    CHECK(f.store->space().used_bytes == kShared + kUnitBytes);
+    CHECK(*f.get(kA, 0, kShared) == bytes);
+}
+
 TEST_CASE("sharing: a unit has at most 256 owners; further clones are copies") {
     Pair f;
     for (uint64_t id = 3; id <= 258; ++id) {
@@ -135,7 +170,7 @@ TEST_CASE("sharing: a unit has at most 256 owners; further clones are copies") {
 // One change at a time, so each chunk is as before or as after the last, block by block.
 class SharingTrace {
 public:
-    explicit SharingTrace(uint64_t seed) : random_(seed) {
+    explicit SharingTrace(uint64_t seed) : random_(seed), in_family_(seed % 2 == 1) {
         f.options.direct_min = 32 * 1024;
         f.options.home_step = 256 * 1024;
         f.options.cache_bytes = 64 * 1024;
@@ -192,7 +227,8 @@ private:
     Status step() {
         const ChunkId id{1 + random_.below(kChunks)}, other{1 + random_.below(kChunks)};
         const uint64_t what = random_.below(100);
-        if (after_.try_emplace(id, kEnd).second) return f.create(id);
+        if (after_.try_emplace(id, kEnd).second)
+            return in_family_ ? create_in_family(f, id) : f.create(id);
         if (what < 5) {
             after_.erase(id);
             return remove_and_purge(f, id);
@@ -203,6 +239,7 @@ private:
             const View bytes =
                 View(after_[other]).subspan(offset, random_.between(1, 64) * kBlockSize);
             std::ranges::copy(bytes, &after_[id][offset]);
+            if (in_family_ && what < 35) return fill_with(f, id, offset, bytes);
             return clone_from(f, other, id, offset, bytes);
         }
         Change change = random_change(random_, kEnd, f, id);
@@ -217,6 +254,7 @@ private:
     }
 
     Prng random_;
+    const bool in_family_;
     std::map<ChunkId, Bytes> before_, after_;
 };
 

@@ -310,6 +310,20 @@ TEST_CASE("where too few would be left another copy is filled first, on a node w
     }
 }
 
+TEST_CASE("a new leader tells a node of a removal whose replica was written off [3]") {
+    Fixture t;
+    t.set_members({t.primary, t.others[0]});
+    wire::ApplyConfigChangesT op;
+    op.changes.push_back(std::make_unique<wire::ConfigChangeT>(change_of(t.row())));
+    op.changes[0]->written_off = {t.others[1].value};
+    REQUIRE(t.fs.command(op).changes == 1);
+    REQUIRE(t.row().absent.empty());
+    LiveNode& node = t.leader->nodes.at(t.others[1]);
+    node.absent_known = false;
+    t.configs.read_absent(&node);
+    CHECK(node.removals.contains(t.row().id));
+}
+
 TEST_CASE("a member that a new leader has not heard yet goes on before a dead one") {
     Fixture t;
     t.kill(t.primary.value);

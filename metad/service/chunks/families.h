@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+// Keeps the chunks of a family on the same nodes, where they share their blocks
+// (docs/design/LAYOUTS.md). single-thread: the metad loop.
+#pragma once
+
+#include <set>
+#include <vector>
+
+#include "metad/service/leader/leader.h"
+
+namespace lumeofs::metad {
+
+// Bounds for ChunkReads::relatives().
+inline constexpr uint32_t kNearRelatives = 16;
+inline constexpr uint32_t kAllRelatives = 2'048;
+
+// Relatives may have diverged completely, so they must not fill a node.
+bool has_space_for_family(uint64_t free_bytes, uint64_t total_bytes);
+// Also the first chunk; may include `row`.
+std::vector<ChunkRow> newest_in_family(Leader& leader, const ChunkRow& row);
+
+// choose_nodes() then takes one of `nodes`, unless that would cost a failure domain.
+std::vector<Candidate> favor(const std::set<NodeId>& nodes, std::vector<Candidate> candidates);
+// Favors the nodes that hold or are getting a replica of a relative.
+std::vector<Candidate> favor_relatives(Leader& leader,
+                                       const ChunkRow& row,
+                                       std::vector<Candidate> candidates);
+// Relatives with the same holders count once in a rebalance, and move with the newest of them.
+uint64_t balanced_bytes(Leader& leader, const ChunkRow& row);
+bool have_same_holders(const ChunkRow& one, const ChunkRow& other);
+
+}  // namespace lumeofs::metad

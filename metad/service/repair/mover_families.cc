@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+// The Mover's handling of families: when a rebalance moves a chunk, its relatives follow.
+#include <algorithm>
+
+#include "metad/service/chunks/families.h"
+#include "metad/service/repair/mover.h"
+
+namespace lumeofs::metad {
+
+void Mover::queue_relatives(const ChunkRow& row, const Loads::Move& move) {
+    for (const ChunkRow& other : leader_.state.relatives(row, kAllRelatives)) {
+        if (have_same_holders(row, other)) relatives_.emplace_back(other.id, move);
+    }
+}
+
+bool Mover::move_relatives(Changes* changes) {
+    if (relatives_.empty()) return true;
+    if (!balancer_.hindrance().empty()) return false;
+    for (; !relatives_.empty(); relatives_.pop_front()) {
+        const auto [id, move] = relatives_.front();
+        const LiveNode& target = leader_.nodes.at(move.to);
+        const std::optional<ChunkRow> row = leader_.state.any_chunk(id);
+        if (!row || !leader_.nodes.usable(move.to) || leader_.is_drained(move.to) ||
+            !has_space_for_family(target.free_bytes, target.total_bytes) ||
+            std::ranges::count(row->holders(), move.from) == 0 ||
+            std::ranges::count(row->holders(), move.to) != 0)
+            continue;
+        if (row->stripe) {
+            if (shards_.is_at_rest(*row->stripe) &&
+                !shards_.move(*row, move.from, move.to, {Purpose::rebalance}))
+                break;
+        } else if (row->members.size() == row->wanted && count_heard(*row) == row->wanted &&
+                   is_at_rest(*row) && leader_.nodes.knows_removed(move.to, id)) {
+            if (!add_joiner(*row, move.to, {Purpose::rebalance}, changes)) break;
+            relieved_[id] = move.from;
+        }
+    }
+    return false;
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,137 @@
+// SPDX-License-Identifier: Apache-2.0
+// Snapshots and clones stay shared through repair, moves and erasure coding.
+// Fails with LUMEO_BUG=store.relatives_unshared or metad.family_scatters.
+#include <cstdlib>
+
+#include "common/base/planted_bug.h"
+#include "tests/unit/sharing/fixture.h"
+
+namespace lumeofs::client_test {
+namespace {
+
+#if LUMEO_PLANTED_BUGS
+const bool kBugChosen = [] {
+    set_planted_bug(std::getenv("LUMEO_BUG"));
+    return true;
+}();
+#endif
+
+TEST_CASE("space: the first write after a snapshot does not read the chunk") {
+    Image f(3, 5 * kImageSize + 8);
+    const std::vector<NodeId> members = f.row().members;
+    f.add_versions(3);
+    for (const NodeId node : members) {
+        CHECK(f.store(node).stats().read_bytes == 0);
+        CHECK(f.store(node).stats().shared_bytes > 14 * kImageSize);
+    }
+    // Once from the log, and once from the index.
+    for (int round = 0; round < 2; ++round) {
+        for (const NodeId node : members) f.cluster.servers().crash(f.process(node), true);
+        for (const NodeId node : members) f.start(node);
+        CHECK(f.has({"image"}, f.bytes));
+        f.cluster.run_for(3 * kSecond);
+        for (const NodeId node : members) REQUIRE(f.store(node).checkpoint_now().is_ok());
+    }
+    const Bytes identity = f.process(members[0]).disk->content("/data/store/identity");
+    CHECK(as_text(identity).starts_with("format 6"));
+}
+
+TEST_CASE("space: a member without the origin gets its data") {
+    Image f(4, 3 * kImageSize);
+    f.snapshot();
+    f.kill(f.row().members[1]);
+    f.cluster.run_for(6 * kSecond);
+    REQUIRE(f.write(0, random_bytes(9, 8)).is_ok());
+    REQUIRE(f.row().members.size() == 3);
+    for (const NodeId node : f.row().members) {
+        const auto blocks = f.store(node).read(f.row().id, 2 * kImageSize, kImageSize);
+        CHECK(as_text(blocks->data.view()) == as_text(View(f.bytes).last(kImageSize)));
+    }
+}
+
+TEST_CASE("space: repair and decommissioning keep versions shared, without blocking") {
+    Image f(7);
+    f.add_versions(15);
+    const uint64_t before = f.used();
+    const std::vector<NodeId> old = f.row().members;
+    uint64_t sent = 0;
+    f.cluster.network.inspect = [&sent](auto, auto, Frame& frame) {
+        if (frame.method == static_cast<uint16_t>(Method::copy_blocks))
+            sent += frame.payload.size();
+        return sim::Fate();
+    };
+    f.kill(old[1]);
+    f.await_without(old[1]);
+    CHECK(f.used() <= before * 12 / 10);
+    CHECK(sent < 10 * kImageSize);  // eight copies begin at once
+    f.order("POST", old[0], "/decommission");
+    f.await_without(old[0]);
+    CHECK(f.used() <= before * 12 / 10);
+    for (const NodeId node : f.row().members)
+        CHECK(f.store(node).stats().blocking_calls <= f.store(old[2]).stats().blocking_calls);
+    f.cluster.network.inspect = {};
+    f.kill(old[2]);
+    f.check();
+}
+
+TEST_CASE("space: a rebalance moves a family as a whole") {
+    Image f(4);
+    f.add_versions(6);
+    const NodeId empty = f.row().members[0];
+    f.order("POST", empty, "/decommission");
+    f.await_without(empty);
+    for (uint64_t i = 0; i < 3; ++i)
+        f.client.written(std::to_string(i), random_bytes(i, kImageSize));
+    f.cluster.run_for(70 * kSecond);
+    const uint64_t before = f.used();
+    f.order("DELETE", empty, "/decommission");
+    REQUIRE(f.cluster.admin({"POST", "/rebalance/start"}).is_ok());
+    const ChunkId family = f.row().family;
+    f.await_all([&](const metad::ChunkRow& one) {
+        return one.family_id() != family ||
+               (one.members.size() == 3 && std::ranges::count(one.members, empty) == 1);
+    });
+    CHECK(f.used() <= before);
+    f.check();
+}
+
+TEST_CASE("space: erasure coding and the repair of shards keep versions shared") {
+    Image f(9);
+    f.add_versions(5);
+    f.snapshot();
+    REQUIRE(f.write(kImageSize, random_bytes(9, 80'000)).is_ok());
+    const uint64_t replicated = f.used();
+    f.encode("ec:4+2");
+    const uint64_t coded = f.used();
+    CHECK(coded < replicated * 3 / 4);
+    f.add_versions(1);
+    f.await_all(&metad::ChunkRow::is_coded);
+    const NodeId dead = f.row().holders()[1];
+    f.kill(dead);
+    f.await_without(dead);
+    CHECK(f.used() <= coded * 11 / 10);
+    f.kill(f.row().holders()[0]);
+    f.check();
+}
+
+TEST_CASE("space: a chunk is not coded while a clone would keep its replicas") {
+    Image f(3, 3 * kImageSize);
+    const Opened from = *f.client.open(f.ino), to = *f.client.create("clone");
+    const auto copy = [&](auto done) {
+        f.client.vfs->copy_file_range({}, from.handle, 0, to.handle, 0, f.bytes.size(), done);
+    };
+    REQUIRE(*f.client.wait<uint64_t>(copy) == f.bytes.size());
+    REQUIRE(f.row().references == 2);
+    REQUIRE(f.client.write(to.handle, 0, {1}).is_ok());
+    REQUIRE(f.client.fsync(to.handle).is_ok());
+    for (const Opened& file : {from, to}) REQUIRE(f.client.close(file.handle).is_ok());
+    const uint64_t before = f.used();
+    f.set_policy("ec:2+1,cold=0", f.ino);
+    f.cluster.run_for(40 * kSecond);
+    CHECK_FALSE(f.row().is_coded());
+    f.encode("ec:2+1");
+    CHECK(f.used() < before * 6 / 10);
+}
+
+}  // namespace
+}  // namespace lumeofs::client_test

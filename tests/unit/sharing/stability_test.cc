@@ -1,0 +1,80 @@
+// SPDX-License-Identifier: Apache-2.0
+// The undecided write of a crashed client never changes a snapshot, or a clone made from it [100].
+#include "tests/unit/sharing/fixture.h"
+
+namespace lumeofs::client_test {
+namespace {
+
+// The client dies with the primary, and of the others only the last member has its write.
+std::vector<NodeId> leave_undecided_write(Image& f) {
+    const metad::ChunkRow row = f.row();
+    const std::vector<NodeId>& members = row.members;
+    {
+        TestClient writer(f.cluster, 99);
+        writer.start();
+        const HandleId handle = writer.open(f.ino)->handle;
+        REQUIRE(writer.write(handle, 0, {1}).is_ok());
+        REQUIRE(writer.fsync(handle).is_ok());
+        f.cluster.network.block(f.process(members[0]).id, f.process(members[1]).id);
+        writer.vfs->write(
+            {}, handle, 0, Buffer::copy_of(random_bytes(5, kBlockSize)), [](const auto&) {});
+        writer.vfs->fsync({}, handle, false, [](const Status&) {});
+        f.cluster.run_for(kSecond / 2);
+        REQUIRE(f.store(members[2]).meta(row.id)->applied >
+                f.store(members[1]).meta(row.id)->applied);
+        f.kill(members[0]);
+    }
+
+    f.cluster.run_for(6 * kSecond);  // its lease
+                                     // Otherwise repair would settle the write first.
+    const ApiRequest request{"POST", "/nodes/" + members[0].to_string() + "/maintenance"};
+    REQUIRE(f.cluster.admin(request).is_ok());
+    f.snapshot();
+    return members;
+}
+
+TEST_CASE("stability: a member that was silent during the first read changes nothing") {
+    Image f(3, 16 * kBlockSize);
+    const std::vector<NodeId> members = leave_undecided_write(f);
+    f.cluster.network.block(f.process(members[1]).id, f.process(members[2]).id);
+    const Bytes first = *f.read({".snap", "0", "image"}, 0, kImageSize);
+    f.cluster.network.unblock(f.process(members[1]).id, f.process(members[2]).id);
+    f.cluster.run_for(15 * kSecond);
+    CHECK(f.has({".snap", "0", "image"}, first));
+}
+
+TEST_CASE("stability: a copy-on-write starts from what the snapshot shows") {
+    Image f(3, 16 * kBlockSize);
+    leave_undecided_write(f);
+    REQUIRE(f.write(8 * kBlockSize, {1}).is_ok());
+    const Bytes copied = *f.read({"image"}, 0, kBlockSize);
+    CHECK((*f.read({".snap", "0", "image"}, 0, kBlockSize) == copied));
+}
+
+TEST_CASE("stability: a copy-on-write gets past a partitioned primary of its origin") {
+    Image f(3, 16 * kBlockSize);
+    f.snapshot();
+    const std::vector<NodeId> members = f.row().members;
+    for (const size_t i : {1u, 2u}) {
+        f.cluster.network.block(f.process(members[0]).id, f.process(members[i]).id);
+        f.cluster.network.block(f.process(members[i]).id, f.process(members[0]).id);
+    }
+    REQUIRE(f.write(0, {1}).is_ok());
+    f.check();
+}
+
+TEST_CASE("stability: a clone shows the same as the snapshot") {
+    Image f(3, 3 * kImageSize);
+    leave_undecided_write(f);
+    const Opened from = *f.client.open(f.ino, 0), to = *f.client.create("clone");
+    const auto copy = [&](auto done) {
+        f.client.vfs->copy_file_range({}, from.handle, 0, to.handle, 0, f.bytes.size(), done);
+    };
+    REQUIRE(*f.client.wait<uint64_t>(copy) == f.bytes.size());
+    REQUIRE(f.row().references == 2);
+    const Bytes cloned = *f.read({"clone"}, 0, kBlockSize);
+    CHECK(f.has({".snap", "0", "image"}, cloned));
+}
+
+}  // namespace
+}  // namespace lumeofs::client_test
