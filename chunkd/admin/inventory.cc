@@ -49,6 +49,10 @@ Json details_json(const store::StoredCopy& copy) {
                                           {"shrink_epoch", copy.meta.shrink_epoch.to_string()}});
     wire::HeldChunkT held;
     replication::describe_shard(copy.meta, &held);
+    // Shards store the complement, and name even the family of a chunk that is no copy.
+    uint64_t family = copy.meta.lineage.family.value;
+    if (held.stripe && family != 0) family = ~family == held.stripe->chunk ? 0 : ~family;
+    item.set("family", std::to_string(family));
     if (held.stripe) {
         return item.merge({{"complete", copy.meta.epoch == kShardWhole},
                            {"shard",

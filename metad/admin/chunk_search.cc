@@ -32,6 +32,7 @@ FoundCopy found_copy_in(NodeId node, const Json& item) {
     copy.applied = write_name_in(item["write"]);
     copy.empty_write = write_name_in(item["empty_write"]);
     copy.same_as = write_name_in(item["same_as"]);
+    copy.family = ChunkId{item["family"].number()};
     copy.shrink_epoch = Epoch{item["shrink_epoch"].number()};
     copy.position = {InodeId{item["inode"].number()},
                      static_cast<uint32_t>(item["index"].number())};
@@ -52,6 +53,7 @@ wire::ApplyRelinkT relink_command(ChunkId chunk, ChunkId replaces, const ChunkSo
     wire::ApplyRelinkT command;
     command.chunk = chunk.value;
     command.replaces = replaces.value;
+    command.family = source.copies[0].family.value;
     command.ino = source.position.ino.value;
     command.index = source.position.index;
     for (const NodeId node : source.stale) command.stale.push_back(node.value);

@@ -19,6 +19,7 @@ struct FoundCopy {
     WriteName applied;
     WriteName empty_write, same_as;  // see EmptyWrites
     Epoch shrink_epoch;
+    ChunkId family;
     FilePosition position;
     std::optional<Stripe> stripe;  // of a shard; its nodes are 0
     uint32_t shard = 0;

@@ -98,6 +98,7 @@ Reply link_successor(OpContext& ctx, const wire::ApplyRelinkT& op) {
         return reply_error(Errc::conflict);
     ChunkRow row;
     row.id = ChunkId{op.chunk};
+    row.family = ChunkId{op.family};
     row.epoch = make_epoch(t.state.cluster.generation, 1);
     row.state = static_cast<uint8_t>(wire::ChunkState::sealed);
     row.wanted = policy_of(t, file->ino).replicas;

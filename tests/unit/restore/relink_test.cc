@@ -19,8 +19,8 @@ void encode(RestoredCluster& site, InodeId ino) {
 
 void drain(RestoredCluster& site, NodeId node) {
     site.order({"POST", "/nodes/" + node.to_string() + "/decommission"});
-    const auto& chunkd = site.cluster.servers().of(node.value)->chunkd;
-    REQUIRE(site.soon([&] { return chunkd->store()->chunk_count() == 0; }, 5 * kMinute));
+    REQUIRE(
+        site.soon([&] { return site.state().chunks_of_node(node, {}, 1).empty(); }, 5 * kMinute));
 }
 
 void restart_chunkds(RestoredCluster& site) {
@@ -52,6 +52,7 @@ void restore_after_rotation() {
     site.await_restore();
     CHECK(site.order({"GET", "/gc/unknown"})["copies"].number() == 0);
     CHECK(site.order({"GET", "/backup/newer"})["items"].items().size() == 2);
+    CHECK(site.state().chunk_at(site.user.lookup("database")->ino, 0).value().family == ChunkId{1});
     site.put("mailbox", {1}, kFileBytes + 100);
     CHECK(*site.get("mailbox", kFileBytes, 100) == Bytes(100));
     CHECK(site.soon([&] { return !site.reports("CHUNKS_LOST"); }, 10 * kSecond));
@@ -159,6 +160,7 @@ TEST_CASE("restore: an encoded file that was written and encoded again survives 
     site.cluster.kill_chunkd(holder.value - Cluster::chunkd_id(0));
     site.restore(backup);
     CHECK(site.has("file", version(2)));
+    CHECK(site.state().chunk_at(ino, 0).value().family == ChunkId{1});
     site.put("file", {1}, kFileBytes);
     CHECK(*site.get("file", 0, kFileBytes) == version(2));
 }
