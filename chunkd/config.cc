@@ -71,6 +71,8 @@ Result<ChunkdConfig> read(JsonConfig json) {
     config.zone = json.text("zone", "");
     config.reserve_percent =
         static_cast<uint32_t>(json.number("reserve_percent", 5, 0, 50, "percent"));
+    config.gc_keep_percent = static_cast<uint32_t>(
+        json.number("gc_keep_percent", config.gc_keep_percent, 0, 50, "percent"));
     config.wal_max_size = json.number(
         "wal_max_size", config.wal_max_size, uint64_t{64} << 20, uint64_t{1} << 40, "bytes");
     config.max_concurrent_writes =

@@ -30,6 +30,7 @@ struct ChunkdConfig {
     Nanos link_silence = kLinkSilence;  // not in the file
     std::string zone;
     uint32_t reserve_percent = 5;
+    uint32_t gc_keep_percent = 10;
     uint64_t wal_max_size = uint64_t{256} << 20;
     uint32_t max_concurrent_writes = 100;
     uint64_t read_cache_size = uint64_t{128} << 20;

@@ -87,6 +87,7 @@ Status ChunkdServer::open_store() {
     options.seed = prng_.next();
     options.wal_max_size = config_.wal_max_size;
     options.reserve_percent = config_.reserve_percent;
+    options.garbage_percent = config_.gc_keep_percent;
     options.cache_bytes = config_.cache_bytes != 0 ? config_.cache_bytes : config_.read_cache_size;
     if (config_.wal_segment_size != 0) options.wal_segment_size = config_.wal_segment_size;
     if (config_.home_file_size != 0) options.home_file_size = config_.home_file_size;

@@ -137,22 +137,21 @@ void upload_file(RemoteFs& remote,
     report.file_begins(from, static_cast<uint64_t>(attr.st_size));
     const LocalFile file = open_local(from, "re", report);
     if (!file) return;
-    auto handle = remote.create(to, attr.st_mode & 07777);
-    if (!handle) return report.problem(words_of(handle.status()));
-    Status status;
     uint64_t sum = 0;
-    for (uint64_t offset = 0; status.is_ok();) {
-        Buffer piece = Buffer::allocate(kPiece);
-        const size_t count = std::fread(piece.mutable_data(), 1, kPiece, file.get());
-        if (std::ferror(file.get())) report.problem("cannot read " + from);
-        if (count == 0) break;
-        sum = checksum_seeded({piece.data(), count}, sum);
-        status = remote.write(*handle, offset, piece.slice(0, count));
-        offset += count;
-        report.bytes_done(count);
-    }
-    const Status synced = remote.close_written(*handle);
-    if (status.is_ok()) status = synced;
+    const auto fill = [&](client::HandleId handle) -> Status {
+        for (uint64_t offset = 0;;) {
+            Buffer piece = Buffer::allocate(kPiece);
+            const size_t count = std::fread(piece.mutable_data(), 1, kPiece, file.get());
+            if (std::ferror(file.get())) return Status(Errc::io, "cannot read " + from);
+            if (count == 0) return ok_status();
+            sum = checksum_seeded({piece.data(), count}, sum);
+            LFS_TRY(remote.write(handle, offset, piece.slice(0, count)));
+            offset += count;
+            report.bytes_done(count);
+        }
+    };
+    const Status status =
+        remote.upload(to, attr.st_mode & 07777, static_cast<uint64_t>(attr.st_size), fill);
     if (!status.is_ok()) return report.problem(to + ": " + words_of(status));
     report.file_stored(to, sum);
 }

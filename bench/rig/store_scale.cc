@@ -46,7 +46,7 @@ struct CountedFile final : File {
         ++syncs;
         return Status();
     }
-    bool may_have_holes() override { return false; }
+    uint64_t allocated_bytes() override { return UINT64_MAX; }
     Result<uint64_t> size() override { return real->size(); }
 
     std::unique_ptr<File> real;

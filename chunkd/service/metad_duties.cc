@@ -65,6 +65,7 @@ std::vector<std::unique_ptr<wire::DiskInfoT>> MetadDuties::disks() const {
         info->failed = disk.state != store::DiskState::ok;
         info->log = disk.log;
         info->slow = disk.slow;
+        info->counting = disk.counting;
         disks.push_back(std::move(info));
     }
     return disks;

@@ -50,6 +50,7 @@ struct StoreOptions {
     Nanos checkpoint_age = 30 * kSecond;  // or when the oldest live record is this old
     uint32_t reserve_percent = 2;         // of a disk, kept for what must never fail
     uint64_t reserve_min_bytes = uint64_t{64} << 20;
+    uint32_t garbage_percent = 10;  // of a disk, that deleted chunks may occupy
     uint64_t home_file_size = uint64_t{1} << 30;
     uint64_t home_step = uint64_t{64} << 20;  // a home file grows by this
     // Fresh home space kept written ahead, in idle time, so that direct writes into it are cheap

@@ -50,6 +50,7 @@ public:
     void move_to_trash(ChunkId id, uint64_t number, Nanos wall);  // it must be in memory
     void take_from_trash(const ChunkKey& key);                    // likewise; see remains.h
     std::vector<ChunkKey> removed_before(Nanos before, Nanos now, uint32_t max) const;
+    const std::map<ChunkKey, Entry>& trash() const { return trash_; }  // oldest first
     // Returns the home units that it had.
     Result<std::vector<uint32_t>> purge(const ChunkKey& key);
     void forget(const ChunkKey& key);  // as if it had never been here

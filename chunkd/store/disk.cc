@@ -7,7 +7,6 @@
 
 #include "chunkd/store/admission.h"
 #include "chunkd/store/recovery.h"
-#include "chunkd/store/trash_delay.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
 
@@ -17,7 +16,6 @@ namespace {
 constexpr Nanos kBackgroundPeriod = 20 * kMillisecond;
 constexpr Nanos kIdleAfter = 200 * kMillisecond;
 constexpr Nanos kWitnessDelay = kSecond / 2;
-constexpr size_t kPurgesAtOnce = 256;
 
 Status check_range(uint64_t offset, uint64_t length, uint64_t length_max) {
     if (length > length_max || offset > kChunkSize || length > kChunkSize - offset) {
@@ -94,8 +92,19 @@ Disk::Disk(FileSystem& fs,
               return std::make_unique<Checkpoint>(
                   fs_, wal_, log_, chunks_, blocks_, home_, index_writer_);
           },
-          [this] { headroom_.wake(); }),
+          [this] { queue_changed(); }),
       headroom_(loop_, fs_, health_, wal_, home_, log_, checkpoints_),
+      reclaimer_({loop_,
+                  fs_,
+                  options,
+                  health_,
+                  home_,
+                  space_,
+                  chunks_,
+                  prefetch_,
+                  log_,
+                  checkpoints_,
+                  [this] { return make_log_room(1024, true); }}),
       background_timer_(loop),
       witness_timer_(loop) {}
 
@@ -124,7 +133,11 @@ Result<bool> Disk::recover() {
     if (found.code() != Errc::not_found) LFS_TRY(found);
     if (std::exchange(identity.older, false)) LFS_TRY(write_identity(fs_, identity));
     scrub_.load_position();
-    if (found.is_ok()) return recovery.replay();
+    if (found.is_ok()) {
+        LFS_ASSIGN(const bool lost, recovery.replay());
+        LFS_TRY(home_.settle_holes());
+        return lost;
+    }
     LFS_TRY(wal_.start(WalHead{}, {}, 0));
     LFS_TRY(index_writer_.write(wal_.head(), wal_.last_synced()));
     return false;
@@ -142,6 +155,7 @@ Status Disk::start(bool lost_data) {
     log_.durable_batch();
     fs_.start();
     queue().workers().limit_waits(DiskQueue::kBlockingMax, claimed_.lock);
+    reclaimer_.count_deleted();
     last_write_ = loop_.now();
     checkpoints_.consider();
     arm_background();
@@ -155,6 +169,7 @@ void Disk::stop(const Status& why) {
     log_.stop(health_.error());
     queue().stop(why);
     loop_.post([this, why] {
+        reclaimer_.wake();
         if (options_.on_disk_failed) options_.on_disk_failed(health_.disk(), why);
     });
 }
@@ -189,11 +204,13 @@ bool Disk::prepare(const Access& access, const Task& retry) {
     old_blocks.priority = IoPriority::user;
     if (access.priority == IoPriority::background) old_blocks.use = Access::Use::tables;
     return prefetch_.prepare(old_blocks, retry) &&
-           (!health_.ok() || headroom_.prepare(access, retry));
+           (!health_.ok() ||
+            (reclaimer_.prepare(access.length, retry) && headroom_.prepare(access, retry)));
 }
 
 void Disk::queue_changed() {
     health_.note_stalled(queue().is_stalled());
+    reclaimer_.wake();
     headroom_.wake();
 }
 
@@ -332,57 +349,12 @@ Status Disk::remove(ChunkId id, Done done) {
     log_.forget_commit(id);
     bad_blocks_.written(id, 0, kChunkBlocks);
     log_.wait(std::move(done));
+    reclaimer_.count_deleted();
     return ok_status();
 }
 
 Result<uint32_t> Disk::purge_trash(Nanos before, uint32_t max, Done done) {
-    if (!health_.ok()) return health_.error();
-    std::vector<ChunkKey> due;
-    if (max > 0 && purging_.size() < kPurgesAtOnce && !queue().is_stalled()) {
-        const auto most = std::min<uint64_t>(max + purging_.size(), UINT32_MAX);
-        due = chunks_.removed_before(before, loop_.wall_now(), static_cast<uint32_t>(most));
-        std::erase_if(due, [this](const ChunkKey& key) { return purging_.contains(key); });
-        due.resize(std::min<size_t>(due.size(), max));
-    }
-    // Space that was freed can be used after a checkpoint only.
-    if ((home_.has_limbo() || !due.empty()) && is_pressed(space_.info())) checkpoints_.start();
-    if (due.empty()) {
-        loop_.post([done = std::move(done)] {
-            if (done) done(ok_status());
-        });
-        return uint32_t{0};
-    }
-    const Task purged =
-        [this, left = std::make_shared<size_t>(due.size()), done = std::move(done)] {
-            if (--*left > 0) return;
-            if (health_.ok()) return log_.wait(done);
-            if (done) loop_.post([done, why = health_.error()] { done(why); });
-        };
-    purging_.insert(due.begin(), due.end());
-    for (const ChunkKey& key : due) purge(key, purged);
-    return static_cast<uint32_t>(due.size());
-}
-
-// An entry that cannot be purged now stays for the next round.
-void Disk::purge(const ChunkKey& key, const Task& done) {
-    const Access tables{key.id, 0, kChunkSize, Access::Use::tables, IoPriority::background};
-    if (!prefetch_.prepare(
-            tables, [=, this] { purge(key, done); }, key.trash))
-        return;
-    purging_.erase(key);
-    // A batch that is still gathering may point to the chunk's images.
-    if (!log_.is_durable(key.id)) ignore(log_.flush(), "checked below");
-    if (health_.ok() && make_log_room(1024, true).is_ok()) {
-        LogRecord record;
-        record.change.kind = RecordKind::purge;
-        record.change.chunk = key.id;
-        record.aux = key.trash;
-        log_.append(record);
-        log_.wait({});
-        const auto units = chunks_.purge(key);
-        for (size_t i = 0; units && i < units->size(); ++i) home_.free_to_limbo((*units)[i]);
-    }
-    done();
+    return reclaimer_.purge_trash(before, max, std::move(done));
 }
 
 // --- reads ---------------------------------------------------------------------------------------
@@ -523,6 +495,7 @@ DiskInfo Disk::info() {
     info.space = space_.info();
     info.chunks = chunks_.living();
     info.trash = chunks_.in_trash();
+    info.counting = reclaimer_.is_counting();
     if (health_.ok()) info.log = log_.durable_batch();
     info.slow = health_.ok() && (queue().is_slow() || queue().is_stalled());
     return info;

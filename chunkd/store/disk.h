@@ -16,6 +16,7 @@
 
 #include "chunkd/store/headroom.h"
 #include "chunkd/store/identity.h"
+#include "chunkd/store/reclaimer.h"
 #include "chunkd/store/scrub.h"
 #include "chunkd/store/space.h"
 #include "chunkd/store/witness.h"
@@ -43,7 +44,7 @@ public:
     // All of these as in ChunkStore.
     bool prepare(const Access& access, const Task& retry);
     DiskLoad load() const;
-    bool is_purging() const { return !purging_.empty(); }
+    bool is_purging() const { return reclaimer_.is_purging(); }
     Status write(WriteRecord record, Payload payload, Done done, std::vector<uint32_t>* bad);
     Status rewrite(
         ChunkId chunk, const BlockData& blocks, const WriteName& as_of, uint64_t length, Done done);
@@ -87,7 +88,6 @@ private:
     Status make_log_room(uint64_t bytes, bool may_use_reserve);
     Status move_out(ChunkId id, std::vector<uint32_t> chunk_units, bool may_use_reserve);
     Status submit(Admission& change, Done done);
-    void purge(const ChunkKey& key, const Task& done);
     void queue_changed();
     void written();
     Status bear_witness();
@@ -115,7 +115,7 @@ private:
     IndexWriter index_writer_;
     CheckpointSchedule checkpoints_;
     Headroom headroom_;
-    std::set<ChunkKey> purging_;  // their tables are being loaded
+    Reclaimer reclaimer_;
 
     Nanos last_write_ = 0;
     Timer background_timer_;

@@ -58,7 +58,6 @@ Status Home::open() {
         LFS_ASSIGN(uint64_t size, state.file->size());
         state.units = static_cast<uint32_t>(std::min<uint64_t>(size / kUnitBytes, units_per_file_));
         total_units_ += state.units;
-        if (state.file->may_have_holes()) LFS_TRY(fill_holes(state, size));
         if (index + 2 >= count) dirty_files_.insert(index);  // its growth may not be durable
         files_.push_back(std::move(state));
     }
@@ -66,26 +65,17 @@ Status Home::open() {
     return ok_status();
 }
 
-// A copy of the directory may have holes instead of zeros: their space would be counted twice, and
-// their units are no written ones any more. Nobody tells, but the file system has less room then.
-Status Home::fill_holes(FileState& state, uint64_t size) {
-    const Result<DiskSpace> before = fs_.space(options_.dir);
-    const Status filled = state.file->allocate(0, size);
-    const Result<DiskSpace> after = fs_.space(options_.dir);
-    const bool known = filled.is_ok() && before && after;
-    if (!known || after->free_bytes < before->free_bytes) state.lost_from = 0;
-    return filled.code() == Errc::nospc ? ok_status() : filled;
-}
-
 void Home::resize_maps() {
     used_.resize(files_.size() * units_per_file_ / 64, 0);
     written_.resize(used_.size(), 0);
     in_limbo_.resize(used_.size(), 0);
+    holes_.resize(used_.size());
 }
 
 bool Home::exists(uint32_t unit) const {
     const size_t index = unit / units_per_file_;
-    return index < files_.size() && unit % units_per_file_ < files_[index].units;
+    return index < files_.size() && unit % units_per_file_ < files_[index].units &&
+           !holes_[unit / 64];
 }
 
 bool Home::used(uint32_t unit) const { return exists(unit) && bit(used_, unit); }
@@ -102,7 +92,7 @@ void Home::set_used(uint32_t unit, bool used) {
 }
 
 void Home::set_written(uint32_t unit) {
-    if (written(unit)) return;
+    if (written(unit) || holes_[unit / 64]) return;
     written_[unit / 64] |= uint64_t{1} << (unit % 64);
     dirty_pages_.insert(unit / kUnitsPerAllocPage);
     if (!bit(used_, unit)) ++free_written_;
@@ -159,6 +149,7 @@ std::optional<Home::Growth> Home::plan_growth(uint64_t bytes) const {
     if (usable * kUnitBytes >= bytes + options_.step / 2) return std::nullopt;
     // The last steps are taken on demand, when it is known which write may use the reserve.
     if (options_.room() < 2 * options_.step + bytes) return std::nullopt;
+    if (auto holes = plan_refill(options_.room())) return holes;
     const bool is_new = files_.empty() || files_.back().units >= units_per_file_;
     const size_t file = files_.size() - (is_new ? 0 : 1);
     if (file >= files_max_) return std::nullopt;
@@ -171,6 +162,8 @@ std::optional<Home::Growth> Home::plan_growth(uint64_t bytes) const {
 }
 
 Status Home::finish_growth(const Growth& growth) {
+    // A hole may have been punched into the range since it was allocated.
+    if (growth.units == 0) return growth.returns == returns_ ? refill(growth) : ok_status();
     if (growth.file == files_.size()) LFS_TRY(add_file());
     const uint32_t has = files_[growth.file].units;
     return has >= growth.units ? ok_status() : grow_file(growth.file, growth.units - has);
@@ -180,6 +173,11 @@ Status Home::finish_growth(const Growth& growth) {
 Result<bool> Home::grow(uint32_t units_wanted) {
     const uint64_t room = options_.room() / kUnitBytes;
     if (room == 0) return false;
+    if (const auto holes = plan_refill(room * kUnitBytes)) {
+        const Status filled = refill(*holes);
+        if (filled.code() != Errc::nospc) LFS_TRY(filled);
+        return filled.is_ok();
+    }
     if (files_.empty() || files_.back().units >= units_per_file_) {
         if (files_.size() >= files_max_) return false;
         LFS_TRY(add_file());
@@ -200,7 +198,7 @@ void Home::collect(std::vector<uint32_t>& out, uint32_t count, uint32_t from, bo
     uint32_t word = from / 64;
     uint64_t mask = ~uint64_t{0} << (from % 64);
     for (uint32_t seen = 0; seen <= words && out.size() < count; ++seen) {
-        uint64_t free = ~used_[word] & mask;
+        uint64_t free = holes_[word] ? 0 : ~used_[word] & mask;
         if (written_only) free &= written_[word];
         while (free != 0 && out.size() < count) {
             const uint32_t unit = word * 64 + static_cast<uint32_t>(std::countr_zero(free));
@@ -222,7 +220,7 @@ uint32_t Home::find_free_run(uint32_t from, uint32_t count) const {
     if (end == from + count || occupied_words_ >= total_units_ / 64) return from;
     for (size_t seen = 0; seen < used_.size(); ++seen) {
         const auto word = static_cast<uint32_t>((run_cursor_ / 64 + seen) % used_.size());
-        if (used_[word] == 0 && exists(word * 64 + 63)) return word * 64;
+        if (used_[word] == 0 && !holes_[word] && exists(word * 64 + 63)) return word * 64;
     }
     return from;
 }
@@ -298,6 +296,28 @@ void Home::release_limbo(const std::function<bool(const Freed&)>& keep) {
         set_used(freed.unit, false);
         return true;
     });
+    limbo_kept_ = limbo_.size();
+}
+
+void Home::mark_deleted(uint32_t unit) {
+    const uint8_t others = other_owners(unit);
+    if (others == 0) return mark_unshared_deleted(1);
+    std::vector<uint8_t>& deleted = shared_.at(unit / kUnitsPerAllocPage).deleted;
+    deleted.resize(kUnitsPerAllocPage);
+    if (deleted[unit % kUnitsPerAllocPage]++ == others) ++garbage_units_;
+}
+
+void Home::unmark_deleted(uint32_t unit) {
+    if (const uint8_t others = other_owners(unit); others != 0) {
+        std::vector<uint8_t>& deleted = shared_.at(unit / kUnitsPerAllocPage).deleted;
+        if (deleted.empty() || --deleted[unit % kUnitsPerAllocPage] != others) return;
+    }
+    if (garbage_units_ > 0) --garbage_units_;
+}
+
+void Home::forget_deleted() {
+    if (std::exchange(garbage_units_, 0) == 0) return;
+    for (auto& [number, page] : shared_) page.deleted.clear();
 }
 
 uint8_t Home::other_owners(uint32_t unit) const {
@@ -323,7 +343,12 @@ void Home::share(uint32_t unit) {
 bool Home::drop_other_owner(uint32_t unit) {
     if (other_owners(unit) == 0) return false;
     SharedPage& page = shared_.at(unit / kUnitsPerAllocPage);
-    --page.others[unit % kUnitsPerAllocPage];
+    const uint32_t at = unit % kUnitsPerAllocPage;
+    if (!page.deleted.empty()) {
+        if (page.deleted[at] == page.others[at]) ++garbage_units_;
+        if (page.others[at] == 1) page.deleted[at] = 0;
+    }
+    --page.others[at];
     --page.count;
     dirty_pages_.insert(unit / kUnitsPerAllocPage);
     return true;
@@ -431,7 +456,7 @@ Result<uint32_t> Home::fill_piece() {
         const uint32_t word = (fill_cursor_ / 64 + seen) % words;
         uint64_t wanted = ~used_[word] & ~written_[word];
         if (seen == 0) wanted &= ~uint64_t{0} << (fill_cursor_ % 64);
-        if (wanted == 0) continue;
+        if (wanted == 0 || holes_[word]) continue;
         const uint32_t found = word * 64 + static_cast<uint32_t>(std::countr_zero(wanted));
         if (exists(found)) unit = found;
     }

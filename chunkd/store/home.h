@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Home: the space of one disk where blocks live, as large files DIR/home/NNNNNN that grow in steps
-// and never shrink. Space is allocated in units of 16 KiB; a block is addressed by its *home block*
+// Home: the space of one disk where blocks live, as large files DIR/home/NNNNNN that grow in steps.
+// Space is allocated in units of 16 KiB; a block is addressed by its *home block*
 // = unit * 4 + block inside the unit, counted over all files.
 //
 // A unit is free, used, or in limbo: freed, but an index on disk or an undecided write may still
@@ -12,9 +12,14 @@
 // A unit may have several owners: a clone shares it with its origin. It is not written to then, nor
 // until limbo is released after the last but one has let go: an index on disk may still name it for
 // that one. The pages of the index count the owners.
+//
+// A *word* is 64 aligned units. Free words can be returned to the host as holes (home_holes.cc).
+// Their units do not exist until growth has allocated and synced them again. Holes are not
+// recorded: after recovery, every free word of a sparse file becomes one.
 // single-thread: the chunkd loop.
 #pragma once
 
+#include <algorithm>
 #include <functional>
 #include <map>
 #include <memory>
@@ -43,6 +48,7 @@ class Home {
 public:
     Home(FileSystem& fs, HomeOptions options);
     Status open();
+    Status settle_holes();  // once recovery knows which units are used
 
     // `count` free units, in as few runs as it can, near behind unit `hint` if that is not kNoUnit.
     // `direct`: for writes that are acknowledged with the next log batch. They want written units;
@@ -68,6 +74,23 @@ public:
     // Units of which `keep` says true stay in limbo.
     void release_limbo(const std::function<bool(const Freed&)>& keep);
 
+    // A unit is garbage when all its owners are deleted chunks. One owner becomes such a chunk, or
+    // stops being one; the latter must precede its free_to_limbo().
+    void mark_deleted(uint32_t unit);
+    void unmark_deleted(uint32_t unit);
+    void mark_unshared_deleted(uint32_t count) { garbage_units_ += count; }
+    void forget_deleted();  // no deleted chunk is left
+    uint64_t garbage_units() const { return std::min(garbage_units_, used_units()); }
+    uint64_t new_limbo_units() const { return limbo_.size() - limbo_kept_; }
+    uint64_t reclaimable_units() const {
+        return garbage_units() + new_limbo_units() + uint64_t{returning_.count} * 64;
+    }
+
+    // Withdraws free words of at most `bytes`. The caller punches them and calls finish_return().
+    std::optional<FileRange> begin_return(uint64_t bytes);
+    void finish_return(bool may_be_hole);
+    uint64_t returnable_bytes() const;
+
     bool any_shared() const { return !shared_.empty(); }
     bool is_shared(uint32_t unit) const;
     bool can_share(uint32_t unit) const { return other_owners(unit) < UINT8_MAX; }
@@ -92,8 +115,9 @@ public:
     // Growth outside the loop: the caller preallocates, and then calls finish_growth().
     struct Growth {
         size_t file = 0;
-        uint32_t units = 0;  // of the file afterwards
+        uint32_t units = 0;  // of the file afterwards; 0 if holes are filled
         Allocation allocation;
+        uint64_t returns = 0;  // before it was planned
     };
     // Nothing if a write of `bytes` leaves enough, or the disk is nearly full.
     std::optional<Growth> plan_growth(uint64_t bytes) const;
@@ -114,15 +138,22 @@ public:
     uint64_t free_units() const { return total_units_ - used_units_; }
     bool has_limbo() const { return !limbo_.empty(); }
     uint64_t used_units() const { return used_units_ - limbo_.size(); }
-    uint64_t grown_bytes() const { return total_units_ * kUnitBytes; }
+    uint64_t grown_bytes() const {
+        return total_units_ * kUnitBytes + returning_.count * kWordBytes;
+    }
     uint64_t syncs() const { return syncs_; }
 
 private:
+    static constexpr uint64_t kWordBytes = uint64_t{64} * kUnitBytes;
+    struct Words {  // inside one file
+        uint32_t first = 0, count = 0;
+    };
     struct FileState {
         std::unique_ptr<File> file;
         uint32_t units = 0;               // grown so far
         uint32_t lost_from = UINT32_MAX;  // units from here on count as never written
         bool has_direct = false;
+        uint32_t holes = 0;                    // words
         std::vector<uint32_t> became_written;  // whole units written since the last sync
     };
 
@@ -131,7 +162,11 @@ private:
     uint32_t find_free_run(uint32_t from, uint32_t count) const;
     bool restore_word(size_t word, uint64_t used, uint64_t written);
     Result<std::unique_ptr<File>> open_file(size_t index);
-    Status fill_holes(FileState& state, uint64_t size);
+    Status settle_holes(size_t index);
+    FileRange range_of(Words words) const;
+    void set_holes(Words words, bool hole);
+    std::optional<Growth> plan_refill(uint64_t room) const;
+    Status refill(const Growth& growth);
     Status bring_back(uint32_t unit);
     Result<bool> grow(uint32_t units_wanted);
     Result<uint32_t> fill_piece();
@@ -155,11 +190,18 @@ private:
     std::vector<uint64_t> written_;
     std::vector<uint64_t> in_limbo_;
     std::vector<Freed> limbo_;
+    size_t limbo_kept_ = 0;  // by the last release_limbo()
+    uint64_t garbage_units_ = 0;
+    std::vector<bool> holes_;  // by word
+    Words returning_;
+    uint64_t returns_ = 0;
+    uint32_t return_cursor_ = 0;  // the search goes down from this word
     // Only of those pages that have shared units.
     struct SharedPage {
         std::vector<uint8_t> others = std::vector<uint8_t>(kUnitsPerAllocPage);  // owners less one
         std::vector<bool> left = std::vector<bool>(kUnitsPerAllocPage);          // is in left_
-        uint32_t count = 0;  // of other owners, with those in left_
+        uint32_t count = 0;            // of other owners, with those in left_
+        std::vector<uint8_t> deleted;  // owners of shared units, modulo 256; empty if none
     };
     std::map<uint32_t, SharedPage> shared_;
     std::vector<Freed> left_;  // the limbo of owners that were not the last

@@ -16,7 +16,11 @@ uint64_t IndexWriter::bytes_of_whole() const {
 
 // The last file grows to twice the size that it began with, and what is in force in it goes into
 // the next one before it is removed.
-uint64_t IndexWriter::ballast_bytes() const { return kBallastBytes + 3 * bytes_of_whole(); }
+// Scattered overwrites also rewrite the block tables, which take 1/450 of the data, before their
+// old versions can be removed.
+uint64_t IndexWriter::ballast_bytes() const {
+    return kBallastBytes + 3 * bytes_of_whole() + home_.used_units() * kUnitBytes / 256;
+}
 
 Status IndexWriter::fill_ballast() { return ballast_.fill(ballast_bytes()); }
 

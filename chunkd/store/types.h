@@ -215,9 +215,9 @@ enum class DiskState : uint8_t {
 
 struct DiskSpaceInfo {
     uint64_t total_bytes = 0;
-    uint64_t free_bytes = 0;      // what new writes may still use; the reserve is not in it
+    uint64_t free_bytes = 0;      // for new writes: with reclaimable space, without the reserve
     uint64_t reserved_bytes = 0;  // for deletes, truncates, checkpoints and the log
-    uint64_t used_bytes = 0;      // home space held by chunks, trash included
+    uint64_t used_bytes = 0;      // home space held by live chunks
 };
 
 struct DiskInfo {
@@ -230,6 +230,7 @@ struct DiskInfo {
     uint64_t trash = 0;  // removed chunks that keep their space
     uint64_t log = 0;    // number of the newest batch that was synced; 0 if it is not ok
     bool slow = false;
+    bool counting = false;  // space.free_bytes does not include all deleted chunks yet
 };
 
 // The work of a disk in one direction. The time of writes is that of a batch with its sync.

@@ -162,7 +162,8 @@ struct StatFs {
     uint64_t free_bytes = 0;
     uint64_t files = 0;
     uint64_t chunks = 0;
-    uint64_t files_max = 0;  // by a quota; 0 = none
+    uint64_t files_max = 0;    // by a quota; 0 = none
+    uint64_t trash_bytes = 0;  // purging the trash could free up to this much more
 };
 
 // open(2) flags, with the numbers of Linux so that an edge may pass them on as they came. Others

@@ -70,8 +70,9 @@ void WrittenDirectories::on_page(InodeId dir,
     for (const Task& then : waiting) then();
 }
 
-void WrittenDirectories::made(InodeId dir) {
+void WrittenDirectories::made(InodeId dir, InodeId parent) {
     Directory& directory = directories_[dir];
+    directory.nesting = directories_.at(parent).nesting + 1;
     directory.state = State::held;
     directory.used = loop_.now();
     directory.surveyed = true;

@@ -29,8 +29,10 @@ public:
     bool take(InodeId dir, Task then);
     void use(InodeId dir);  // for a change
     // In the log, just now.
-    void made(InodeId dir);
+    void made(InodeId dir, InodeId parent);
     void removed(InodeId dir);
+    // False below a long chain of logged directories: only the leader can enforce the depth limit.
+    bool may_log_mkdir(InodeId parent) const { return directories_.at(parent).nesting < 64; }
 
     void give_back(InodeId dir);
     void give_all_back();
@@ -50,6 +52,7 @@ private:
         bool surveyed = false;
         uint64_t cookie = 0;
         uint32_t pages = 0;
+        uint32_t nesting = 0;  // below the nearest directory that was not made in the log
         std::vector<Task> waiting;
     };
 

@@ -218,7 +218,12 @@ void Attributes::statfs(const Caller& caller, InodeId ino, Done<StatFs> done) {
         if (!answer.status.is_ok()) return done(answer.status);
         if (!answer.reply.statfs) return done(Errc::corrupt);
         const wire::StatFsInfoT& info = *answer.reply.statfs;
-        done(StatFs{info.total_bytes, info.free_bytes, info.files, info.chunks, info.files_max});
+        done(StatFs{info.total_bytes,
+                    info.free_bytes,
+                    info.files,
+                    info.chunks,
+                    info.files_max,
+                    info.trash_bytes});
     });
 }
 

@@ -109,7 +109,9 @@ void Changes::go_on(const ChangePtr& change) {
         for (InodeId dir : dirs) {
             if (is_ours(dir)) directories_.use(dir);
         }
-        if (std::optional<LogPlan> plan = plan_change(cache, change->op)) {
+        std::optional<LogPlan> plan = plan_change(cache, change->op);
+        const auto* make = change->op.AsMake();
+        if (plan && (!make || !S_ISDIR(make->mode) || directories_.may_log_mkdir(dirs.front()))) {
             if (data_first && (!rename || plan->victim)) return send_data(change);
             if (log.full() || (change->op.AsMake() && !log.has_inodes()))
                 return log.wait_for_room(again);
@@ -147,7 +149,7 @@ void Changes::answer(Change& change, LogPlan plan) {
         logged.ino = plan.subject.value;
         const InodeId parent{make->parent};
         cache.add_made(newborn(*cache.attr(parent), *make, logged), parent);
-        if (S_ISDIR(make->mode)) directories_.made(plan.subject);
+        if (S_ISDIR(make->mode)) directories_.made(plan.subject, parent);
         plan.touched.emplace_back(plan.subject, nullptr);
         const bool writer = (make->open_flags & static_cast<uint32_t>(wire::OpenFlags::write)) != 0;
         answer.reply.lease = writer ? wire::LeaseMode::write : wire::LeaseMode::read;

@@ -55,7 +55,8 @@ void Space::fallocate(
 void Space::check_room(const JobPtr& job) {
     attributes_.statfs(job->caller, kRootInode, [=, this](const Result<StatFs>& room) {
         const bool known = room && room->total_bytes > 0;
-        if (known && job->end - job->from > room->free_bytes + job->inode->shown().allocated)
+        if (known && job->end - job->from >
+                         room->free_bytes + room->trash_bytes + job->inode->shown().allocated)
             return job->done(Status(Errc::nospc));
         if (job->caller.waits()) begin_step(job);
     });

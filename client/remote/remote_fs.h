@@ -4,6 +4,7 @@
 // Blocking; thread-safe after connect(): the work runs on a loop of its own.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <string>
 #include <vector>
@@ -37,6 +38,13 @@ public:
     Status remove(const std::string& path);  // a file, or an empty directory
     // Made or emptied, for writing.
     Result<HandleId> create(const std::string& path, uint32_t mode);
+    // Stores what `fill` writes. `path` changes only after all of it is durable, and an existing
+    // file keeps its inode. It is rewritten in place if the directory is not writable, or if
+    // `size` bytes fit only without the old contents.
+    Status upload(const std::string& path,
+                  uint32_t mode,
+                  uint64_t size,
+                  const std::function<Status(HandleId)>& fill);
     Result<Opened> open(InodeId file);
     Status write(HandleId handle, uint64_t offset, Buffer data);
     // Short only at the end.
@@ -55,6 +63,7 @@ public:
 private:
     struct Inside;
     class TreeClone;
+    Status overwrite(const Attr& target, const Opened& staged);
     std::unique_ptr<Inside> inside_;
 };
 

@@ -332,7 +332,8 @@ void ChunkClient::on_written(uint64_t number,
     report(write.ino, write.chunk, node, code, [this, number](const Status& told) {
         auto again = writes_.find(number);
         if (again == writes_.end()) return;
-        if (told.code() == Errc::noent || told.code() == Errc::stale) {
+        if (told.code() == Errc::noent || told.code() == Errc::stale ||
+            told.code() == Errc::nospc) {
             return finish_write(number, told);
         }
         retry_write(number, backoff(again->second.tries));

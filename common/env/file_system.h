@@ -45,8 +45,11 @@ public:
     // Reserves space for [offset, offset+length) and extends the file to it.
     virtual Status allocate(uint64_t offset, uint64_t length) = 0;
     virtual Status sync() = 0;  // fdatasync
-    // False if all of the file is known to have disk space.
-    virtual bool may_have_holes() { return true; }
+    // Returns the range's space to the file system and keeps the size. May fail with opnotsupp.
+    virtual Status punch(uint64_t /*offset*/, uint64_t /*length*/) {
+        return Status(Errc::opnotsupp);
+    }
+    virtual uint64_t allocated_bytes() { return 0; }  // 0 if unknown
     virtual Result<uint64_t> size() = 0;
 };
 

@@ -137,10 +137,22 @@ public:
         return ok_status();
     }
 
-    bool may_have_holes() override {
+    Status punch(uint64_t offset, uint64_t length) override {
+        const int result = retried([&] {
+            return fallocate(fd_.get(),
+                             FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE,
+                             static_cast<off_t>(offset),
+                             static_cast<off_t>(length));
+        });
+        if (result == 0) return ok_status();
+        return failed(
+            "punch a hole in", path_, errno == ENOSYS || errno == EINVAL ? EOPNOTSUPP : errno);
+    }
+
+    uint64_t allocated_bytes() override {
         struct stat attributes {};
-        return fstat(fd_.get(), &attributes) < 0 ||
-               attributes.st_blocks * S_BLKSIZE < attributes.st_size;
+        if (fstat(fd_.get(), &attributes) < 0) return 0;
+        return static_cast<uint64_t>(attributes.st_blocks) * S_BLKSIZE;
     }
 
     Result<uint64_t> size() override {

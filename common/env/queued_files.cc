@@ -89,7 +89,11 @@ public:
         LFS_TRY(files_.block());
         return files_.call_now([=, file = below] { return file->size(); });
     }
-    bool may_have_holes() override { return below->may_have_holes(); }
+    Status punch(uint64_t offset, uint64_t length) override {
+        LFS_TRY(files_.block());
+        return files_.call_now([=, file = below] { return file->punch(offset, length); });
+    }
+    uint64_t allocated_bytes() override { return below->allocated_bytes(); }
 
     const std::shared_ptr<File> below;
     const std::shared_ptr<FileOverlay> overlay = std::make_shared<FileOverlay>();
@@ -194,6 +198,16 @@ void QueuedFiles::preallocate(const Allocation& allocation, std::function<void(b
 void QueuedFiles::replace(const std::string& path, Bytes bytes) {
     queue_.write(
         {[&fs = below_, path, bytes = std::move(bytes)] { return replace_file(fs, path, bytes); }});
+}
+
+void QueuedFiles::punch(const FileRange& range, std::function<void(Errc)> done) {
+    const auto code = std::make_shared<std::atomic<Errc>>(Errc::canceled);
+    queue_.write({[file = static_cast<QueuedFile*>(range.file)->below, range, code] {
+        const Status status = file->punch(range.offset, range.length);
+        *code = status.code();
+        return *code == Errc::opnotsupp || *code == Errc::nospc ? ok_status() : status;
+    }});
+    queue_.when_written([code, done = std::move(done)] { done(*code); });
 }
 
 void QueuedFiles::save_hint(const std::string& path, Bytes bytes) {

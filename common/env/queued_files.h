@@ -55,6 +55,8 @@ public:
     void preallocate(const Allocation& allocation, std::function<void(bool)> done);
     // Queues replace_file(). An error stops the queue.
     void replace(const std::string& path, Bytes bytes);
+    // Queues File::punch(). The errors opnotsupp and nospc do not stop the queue.
+    void punch(const FileRange& range, std::function<void(Errc)> done);
     // Queues replace_file(), and ignores its errors.
     void save_hint(const std::string& path, Bytes bytes);
 

@@ -215,7 +215,7 @@ void look_at_places(const Facts& facts, Problems& found) {
                  roomy,
                  count_text(online, "chunk server"),
                  facts.least),
-             {{"add disks or chunk servers; or delete files, then run", "lumeofs gc run --now"}}});
+             {{"add disks or chunk servers, or delete files or snapshots", "lumeofs nodes"}}});
     }
     if (online >= facts.wanted) look_at_spread(facts, found);
     if (facts.wanted == 1) found.push_back({"ONE_COPY", "", "each chunk has only one replica"});
@@ -546,6 +546,12 @@ std::vector<Problem> diagnose(const Facts& facts) {
     look_at_metads(facts, found);
     look_at_chunkds(facts, found);
     look_at_chunks(facts, found);
+    if (facts.purged_early > 0) {
+        found.push_back({"TRASH_PURGED",
+                         "",
+                         format("the trash was purged early to free space: {}",
+                                count_text(facts.purged_early, "item"))});
+    }
     look_at_newer(facts, found);
     look_at_conversions(facts, found);
     look_at_places(facts, found);

@@ -123,6 +123,7 @@ struct Facts {
     ConsensusStatus group;
     DiskRoom leader_disk;
     bool group_has_room = true;
+    uint64_t purged_early = 0;  // files and directories that recently left the trash for space
     bool leaders_fall_silent = false;
     uint64_t generation = 0;
     bool metadata_old = false, adopting = false;

@@ -248,6 +248,7 @@ Facts gather(const LeaderParts& at,
     facts.generation = leader.state.cluster().generation;
     facts.adopting = at.old.is_adopting();
     facts.group_has_room = leader.consensus.has_room();
+    facts.purged_early = leader.pressure.purged_inodes;
     const auto& silences = leader.consensus.figures().silences;
     facts.leaders_fall_silent =
         silences.size() == ConsensusFigures::kSilencesKept && now - silences.front() < 15 * kMinute;

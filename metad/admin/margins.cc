@@ -8,6 +8,7 @@
 #include "common/base/words.h"
 #include "metad/admin/diagnose.h"
 #include "metad/admin/volume_trouble.h"
+#include "metad/placement/capacity.h"
 
 namespace lumeofs::metad {
 
@@ -65,13 +66,7 @@ size_t spare_chunkds(const Facts& facts) {
 
 uint64_t after_copies(const Facts& facts, std::vector<uint64_t> bytes) {
     if (bytes.size() < facts.least) return 0;
-    std::ranges::sort(bytes);
-    uint64_t fits = UINT64_MAX;
-    for (size_t copies = std::min<size_t>(facts.wanted, bytes.size()); copies > 0; --copies) {
-        fits = std::min(fits, std::accumulate(bytes.begin(), bytes.end(), uint64_t{0}) / copies);
-        bytes.pop_back();  // the largest takes one copy of all, and the others the rest
-    }
-    return fits;
+    return spread_capacity(std::move(bytes), facts.wanted);
 }
 
 std::string why_not_stop(const Facts& facts, const ChunkdFacts& node) {
@@ -137,8 +132,8 @@ std::string why_not_decommission(const Facts& facts, const ChunkdFacts& node) {
     }
     if (room < moving) {
         return format(
-            "{} must be moved, but the other servers have {} free: add a chunk server, or reclaim "
-            "space with `lumeofs gc run --now`",
+            "{} must be moved, but the other servers have {} free: add a chunk server, or delete "
+            "files",
             size_text(moving),
             size_text(room));
     }

@@ -11,6 +11,8 @@ namespace lumeofs::metad {
 
 namespace {
 
+constexpr size_t kTruncationsRemembered = 4096;
+
 // The marks that still count once the chunk is cut at `offset`: a member below an older epoch takes
 // the smallest mark above its own, which is the new one if the older is not smaller.
 std::vector<ShrinkMark> marks_before(const ChunkRow& chunk, uint64_t offset) {
@@ -137,8 +139,11 @@ void drop_range(OpContext& ctx, InodeRow& row, uint64_t first, uint64_t last) {
         row.chunks -= rows.size();
         return;
     }
-    const bool all = from == 0 && to == kLastChunkIndex;
-    row.blocks -= all ? row.blocks : ctx.t.map.live_blocks(row.ino, from, to);
+    if (to == kLastChunkIndex && from <= row.chunks / 2) {  // fewer rows stay than go
+        row.blocks = from == 0 ? 0 : ctx.t.map.live_blocks(row.ino, 0, from - 1);
+    } else {
+        row.blocks -= ctx.t.map.live_blocks(row.ino, from, to);
+    }
     ctx.t.cleanup.insert(
         {++ctx.t.state.cleanup_counter, CleanupKind::map_range, row.ino, from, to, ctx.index});
     ++row.dead_ranges;
@@ -163,6 +168,9 @@ void cut_data(OpContext& ctx, InodeRow& row, uint64_t size) {
     if (offset != 0) {
         const std::optional<MapRow> map = live_map(ctx.t, row, static_cast<uint32_t>(index));
         if (map) mark_chunk(ctx, *map, offset);
+        std::set<ChunkId>& truncated = ctx.t.truncated;
+        if (truncated.size() >= kTruncationsRemembered) truncated.erase(truncated.begin());
+        if (map) truncated.insert(map->chunk);
         const auto left = static_cast<uint32_t>((offset + kBlockSize - 1) / kBlockSize);
         if (map && map->blocks > left) set_blocks(ctx.t, row, map->index, map->chunk, left);
     }

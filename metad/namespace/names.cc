@@ -2,9 +2,11 @@
 #include "metad/namespace/names.h"
 
 #include <algorithm>
+#include <array>
 
 #include "common/base/planted_bug.h"
 #include "metad/namespace/file_data.h"
+#include "metad/namespace/quotas.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -12,11 +14,31 @@ namespace {
 // Compilers and editors remove their temporary files sooner.
 constexpr Nanos kTrashedFromAge = kMinute;
 
+// A young file is not temporary if it has replaced an older one, which is then in the trash under
+// the same name, or was renamed to a backup. A young version gives way to its direct successor.
+bool take_over_version(OpContext& ctx, const InodeRow& row, const DentryRow& name) {
+    Tables& t = ctx.t;
+    if (t.directives.format() < 2) return false;
+    if (const auto entry = t.trash.last_named(name.parent, name.name)) {
+        const InodeRow before = t.inodes.load_any(entry->ino).value_or(InodeRow());
+        const auto removed = static_cast<Nanos>(entry->entry);
+        const bool was_replaced = before.uid == row.uid && row.btime_ns - removed < kSecond;
+        if (was_replaced && !before.is_dir() && removed - before.btime_ns < kTrashedFromAge)
+            purge_entry(ctx, *entry);
+        return true;
+    }
+    return std::ranges::any_of(std::array{"~", ".bak"}, [&](const char* suffix) {
+        const std::string backup = name.name + suffix;
+        return t.trash.last_named(name.parent, backup) || t.dentries.load(name.parent, backup);
+    });
+}
+
 // A directory is kept as long as the names that were in it, whatever its age and the rule above.
 void put_in_trash(OpContext& ctx, const InodeRow& row, const DentryRow& name, FileTime dir_mtime) {
     const Nanos kept = ctx.t.rules.trash_of(name.parent).value_or(ctx.command->trash_ns);
     const Nanos now = ctx.t.state.now_ns;
-    const bool young = ctx.now_ns - row.btime_ns < kTrashedFromAge;
+    bool young = ctx.now_ns - row.btime_ns < kTrashedFromAge;
+    if (young && kept > 0 && !row.is_dir()) young = !take_over_version(ctx, row, name);
     Nanos until = kept <= 0 || young ? 0 : now + std::min(kept, INT64_MAX - now);
     if (row.is_dir()) until = std::max(until, ctx.t.trash.names_kept_until(row.ino));
     if (until == 0) return;
@@ -99,16 +121,19 @@ void add_name(OpContext& ctx, InodeRow& row, InodeRow& dir, const std::string& n
         row.parent = dir.ino;
     }
     row.nlink += row.is_dir() ? 2u : 1u;
+    if (takes_charge(ctx.t, row, dir.ino)) row.parent = dir.ino;
     touch(row, ctx.now_ns);
     ctx.t.inodes.update(row);
 }
 
 void follow_names(Tables& t, InodeRow& row, InodeId otherwise) {
+    if (otherwise && takes_charge(t, row, otherwise)) row.parent = otherwise;
     if (!otherwise || (!row.is_dir() && row.nlink > 1)) {
         const auto there = t.dentries.place_of(row.ino, InodeId{row.parent.value - 1});
         if ((there && there->parent == row.parent) || planted_bug("ns.charge_stays")) return;
     }
     row.parent = otherwise ? otherwise : t.dentries.place_of(row.ino).value_or(Place()).parent;
+    keep_charge_in_quota(t, row);
 }
 
 Errc check_empty(Tables& t, const InodeRow& dir) {

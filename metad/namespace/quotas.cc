@@ -11,6 +11,18 @@ uint64_t room_in(const RuleRow& rule, const Quota& quota, uint64_t used, Nanos n
     return limit - std::min(used, limit);
 }
 
+constexpr uint32_t kLinksSearched = 256;
+constexpr uint32_t kNamesSearched = 10'000;
+
+bool charges_by_quota(Tables& t) { return t.rules.has_quotas() && t.directives.format() >= 2; }
+
+// Some quota applies to `dir` but not to `other`.
+bool has_further_quota(Tables& t, InodeId dir, InodeId other) {
+    const std::vector<RuleRow> own = t.rules.quotas_over(dir);
+    return !own.empty() &&
+           std::ranges::count(t.rules.quotas_over(other), own.front().ino, &RuleRow::ino) == 0;
+}
+
 }  // namespace
 
 Errc check_quota(OpContext& ctx, InodeId dir, const Sums& more, InodeId from) {
@@ -33,6 +45,45 @@ Errc check_quota(OpContext& ctx, InodeId dir, const Sums& more, InodeId from) {
 Errc check_growth(OpContext& ctx, const InodeRow& file, uint64_t size) {
     if (size <= file.size || file.nlink == 0) return Errc::ok;
     return check_quota(ctx, file.parent, {0, 0, size - file.size});
+}
+
+Errc check_link(OpContext& ctx, const InodeRow& file, InodeId dir) {
+    if (!charges_by_quota(ctx.t) || !has_further_quota(ctx.t, dir, file.parent)) return Errc::ok;
+    if (has_further_quota(ctx.t, file.parent, dir)) return Errc::xdev;
+    return check_quota(ctx, dir, TreeTable::own(file), file.parent);
+}
+
+Errc check_links_below(OpContext& ctx, const InodeRow& tree, InodeId dir) {
+    Tables& t = ctx.t;
+    if (ctx.caller.uid == 0 || !charges_by_quota(t) || !has_further_quota(t, dir, tree.parent))
+        return Errc::ok;
+    std::vector<InodeId> inside{tree.ino};
+    std::set<InodeId> charged;
+    uint32_t left = kNamesSearched;
+    for (size_t i = 0; i < inside.size(); ++i) {
+        for (const auto& entry : t.dentries.page(inside[i], 0, left, true)) {
+            if (--left == 0 || !entry.inode) return Errc::xdev;
+            if (entry.inode->is_dir()) inside.push_back(entry.inode->ino);
+            charged.insert(entry.inode->parent);
+        }
+    }
+    for (const InodeId one : inside) charged.erase(one);
+    const auto is_outside = [&](InodeId one) { return has_further_quota(t, dir, one); };
+    return std::ranges::any_of(charged, is_outside) ? Errc::xdev : Errc::ok;
+}
+
+bool takes_charge(Tables& t, const InodeRow& file, InodeId dir) {
+    return !file.is_dir() && file.nlink > 1 && charges_by_quota(t) &&
+           has_further_quota(t, dir, file.parent) && !has_further_quota(t, file.parent, dir);
+}
+
+void keep_charge_in_quota(Tables& t, InodeRow& file) {
+    if (file.is_dir() || file.nlink < 2 || !charges_by_quota(t)) return;
+    auto link = t.dentries.place_of(file.ino);
+    for (uint32_t seen = 0; link && seen < kLinksSearched; ++seen) {
+        if (takes_charge(t, file, link->parent)) file.parent = link->parent;
+        link = t.dentries.place_of(file.ino, link->parent);
+    }
 }
 
 // A file without a name is held against the quota of its directory, though it is not charged.

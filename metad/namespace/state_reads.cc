@@ -272,6 +272,13 @@ bool ChunkReads::is_garbage(ChunkId chunk) { return tables().garbage.contains(ch
 std::vector<InodeId> FileReads::orphans(InodeId after, uint32_t limit) {
     return tables().orphans.page(after, limit);
 }
+std::set<ChunkId> FileReads::take_truncated() { return std::exchange(tables().truncated, {}); }
+
+bool FileReads::is_dropping_chunks() {
+    return tables().cleanup.first() || !tables().snapshots.removed().empty() ||
+           !tables().truncated.empty();
+}
+
 bool FileReads::cleanup_pending(const wire::ApplyCleanupT& op, Nanos now) {
     return has_cleanup(tables(), op, now);
 }

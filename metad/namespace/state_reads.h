@@ -123,6 +123,8 @@ public:
     bool tail_uncut(InodeId ino);
     std::vector<GrowerRow> growers(InodeId after, uint32_t limit);  // ascending by inode
     std::vector<InodeId> orphans(InodeId after, uint32_t limit);    // unlinked, kept because open
+    std::set<ChunkId> take_truncated();  // since the last call; a hint that is not replicated
+    bool is_dropping_chunks();           // a deletion or truncation is still being applied in steps
     // This command would have something to do.
     bool cleanup_pending(const wire::ApplyCleanupT& op = {}, Nanos now = 0);
     // As it is inherited, with its number of replicas. The cluster's for an inode that is gone.

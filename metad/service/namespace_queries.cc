@@ -9,6 +9,7 @@
 #include "common/wire/footprint.h"
 #include "common/wire/views.h"
 #include "metad/service/leader/addresses.h"
+#include "metad/service/leader/cluster_space.h"
 #include "metad/service/mirror_service.h"
 #include "metad/service/sessions/export_guard.h"
 
@@ -197,13 +198,8 @@ void NamespaceService::send(const Asked& asked, wire::MetaReplyT reply) {
 
 // The room of the chunkds, at the cost of the inode's policy. A quota may leave less.
 void NamespaceService::add_room(InodeId ino, wire::StatFsInfoT* info) const {
-    const Policy policy = leader_.state.policy_of(ino);
-    uint64_t total = 0, free = 0;
-    for (const auto& [id, node] : leader_.nodes) {
-        if (leader_.state_of(id) == wire::NodeState::offline) continue;
-        total += policy.stored_in(node.total_bytes);
-        free += policy.stored_in(node.free_bytes);
-    }
+    const auto [total, used, free] = cluster_space(leader_, leader_.state.policy_of(ino), false);
+    info->trash_bytes = std::min(used, leader_.state.in_trash().bytes);
     if (info->total_bytes == 0) {
         info->total_bytes = total;
         info->free_bytes = free;

@@ -51,11 +51,11 @@ bool clean_xattrs(OpContext& ctx, const CleanupRow& entry) {
 
 std::optional<TrashRow> next_to_purge(Tables& t, const wire::ApplyCleanupT& op, Nanos now) {
     const std::optional<TrashRow> due = t.trash.next_due();
-    if (!due || due->until <= now) return due;
-    if (op.trash_bytes < 0 ||
-        t.tree.below(kTrashAccount).bytes <= static_cast<uint64_t>(op.trash_bytes))
-        return std::nullopt;
-    const std::vector<TrashRow> oldest = t.trash.oldest_first(0, TrashTable::kEnd, 1);
+    if (!due || due->until <= (op.trash_time_ns != 0 ? op.trash_time_ns : now)) return due;
+    const bool is_too_large = op.trash_bytes >= 0 && t.tree.below(kTrashAccount).bytes >
+                                                         static_cast<uint64_t>(op.trash_bytes);
+    const std::vector<TrashRow> oldest =
+        t.trash.oldest_first(0, is_too_large ? TrashTable::kEnd : op.trash_before, 1);
     return oldest.empty() ? std::nullopt : std::optional(oldest.front());
 }
 

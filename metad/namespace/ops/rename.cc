@@ -113,6 +113,12 @@ Errc check_tree(OpContext& ctx, Move& m) {
 Errc check_quotas(OpContext& ctx, const wire::RenameT& op, Move& m) {
     if (!ctx.t.rules.has_quotas()) return Errc::ok;
     const InodeId from = m.from_dir.ino, to = m.new_dir().ino;
+    const auto check_links = [&](const InodeRow& row, InodeId dir) {
+        if (row.is_dir()) return check_links_below(ctx, row, dir);
+        return m.same_dir || row.nlink < 2 ? Errc::ok : check_link(ctx, row, dir);
+    };
+    if (Errc e = check_links(m.inode, to); e != Errc::ok) return e;
+    if (Errc e = m.exchange ? check_links(*m.target, from) : Errc::ok; e != Errc::ok) return e;
     const Sums moved = m.inode.parent == from ? ctx.t.tree.with_all_below(m.inode) : Sums();
     const bool leaves = m.target && (m.target->is_dir() || m.target->nlink == 1);
     const Sums gone = leaves ? ctx.t.tree.with_all_below(*m.target) : Sums();

@@ -28,6 +28,7 @@ Errc restore_entry(OpContext& ctx, const wire::RestoredT& op, InodeRow* row) {
     if ((found->is_dir() ? dir.nlink : found->nlink) >= kMaxLinks) return Errc::mlink;
     const Sums more = found->nlink == 0 ? TreeTable::own(*found) : Sums();
     if (Errc e = check_quota(ctx, dir.ino, more); e != Errc::ok) return e;
+    if (found->nlink != 0 && check_link(ctx, *found, dir.ino) == Errc::dquot) return Errc::dquot;
 
     if (!planted_bug("ns.restored_is_purged")) ctx.t.trash.remove(entry->entry);
     // If its removal was the last change there, the directory is as it was before.
@@ -57,8 +58,17 @@ Reply restore(OpContext& ctx, const wire::RestoreT& op) {
     return reply;
 }
 
+// The former contents of a directory cannot be restored without it.
+bool has_trashed_contents(Tables& t, uint64_t number) {
+    const std::optional<TrashRow> entry = t.trash.load(number);
+    return entry && t.trash.names_kept_until(entry->ino) != 0;
+}
+
 Reply purge(OpContext& ctx, const wire::PurgeT& op) {
     if (ctx.caller.uid != 0) return reply_error(Errc::perm);
+    const bool is_of_mount = ctx.session && op.entries.size() == 1;
+    if (is_of_mount && ctx.t.directives.format() >= 2 && has_trashed_contents(ctx.t, op.entries[0]))
+        return reply_error(Errc::notempty);
     uint64_t looked_at = 0;
     for (uint64_t number : op.entries) {
         if (looked_at == kPurgedPerCommand ||

@@ -168,6 +168,7 @@ struct Tables {
     Db& db;
     State state;
     std::vector<std::string> complaints;  // since the start, not too many
+    std::set<ChunkId> truncated;          // see FileReads::take_truncated()
     StateTable state_row;
     SnapshotTable snapshots;
     History history;

@@ -7,6 +7,7 @@
 #include "common/base/planted_bug.h"
 #include "common/wire/write_name.h"
 #include "metad/service/chunks/member_room.h"
+#include "metad/service/leader/cluster_space.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -309,6 +310,8 @@ void ConfigService::answer_report(const Report& report) {
     if (row->epoch.value > report.report.epoch || row->is_coded()) return reply_now();
     const NodeId primary = row->members[0];
     const bool about_primary = report.report.node == primary.value;
+    if (lacks_space_for_repair(leader_, *row) && !request_space(leader_))
+        return report.done(Status(Errc::nospc, "no chunkd has space to replace a missing replica"));
     if (!about_primary || leader_.nodes.usable(primary)) {
         // It is well as far as we know: told so after a while, the client tries again.
         // If we do not hear it either, another try would only outlast its lease.

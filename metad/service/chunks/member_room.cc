@@ -5,6 +5,7 @@
 
 #include "metad/service/chunks/config_service.h"
 #include "metad/service/chunks/families.h"
+#include "metad/service/leader/cluster_space.h"
 
 namespace lumeofs::metad {
 
@@ -65,7 +66,22 @@ RoomMade make_room(Leader& leader, const ChunkRow& row, const std::vector<uint64
         std::any_of(candidates.begin(), candidates.end(), [&leader](const Candidate& one) {
             return one.awaited && !leader.nodes.at(one.node).full;
         });
-    return {std::nullopt, wait};
+    return {std::nullopt, wait || doubts_report(leader, row.id, full) || request_space(leader)};
+}
+
+bool lacks_space_for_repair(const Leader& leader, const ChunkRow& row) {
+    size_t able = 0, full = 0;
+    for (const auto& [id, node] : leader.nodes) {
+        if (leader.directive(Directive::removed, id)) continue;
+        // An outdated replica needs space only for what it has missed.
+        const bool has_old =
+            id == row.joiner || (!node.full && std::ranges::count(row.absent, id) != 0);
+        const bool is_able = std::ranges::count(row.members, id) != 0 || node.total_bytes == 0 ||
+                             node.free_bytes >= (has_old ? kMaxIoBytes : kChunkSize);
+        ++(is_able ? able : full);
+    }
+    const size_t least = leader.state.cluster().min_write_replicas;
+    return leader.nodes.usable(row.members[0]) && able < least && able + full >= least;
 }
 
 }  // namespace lumeofs::metad

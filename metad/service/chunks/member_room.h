@@ -23,4 +23,8 @@ struct RoomMade {
 };
 RoomMade make_room(Leader& leader, const ChunkRow& row, const std::vector<uint64_t>& full);
 
+// The chunk has too few members to take writes, and all other nodes are full. A node that is only
+// offline counts: ENOSPC would discard buffered data that its return can save.
+bool lacks_space_for_repair(const Leader& leader, const ChunkRow& row);
+
 }  // namespace lumeofs::metad

@@ -6,6 +6,7 @@
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
 #include "metad/service/chunks/families.h"
+#include "metad/service/leader/cluster_space.h"
 
 namespace lumeofs::metad {
 
@@ -18,7 +19,10 @@ Status place_chunks(Leader& leader,
     const uint32_t wanted = leader.state.policy_of(like).replicas;
     const auto candidates = leader.candidates();
     for (uint32_t index : indices) {
-        LFS_ASSIGN(const auto members, place_chunk(candidates, wanted, least, leader.prng));
+        auto placed = place_chunk(candidates, wanted, least, leader.prng);
+        if (placed.code() == Errc::nospc && request_space(leader))
+            return Status(Errc::unavailable, "space is being reclaimed");
+        LFS_ASSIGN(const auto members, std::move(placed));
         auto placement = std::make_unique<wire::PlacementT>();
         placement->index = index;
         for (NodeId node : members) placement->members.push_back(node.value);

@@ -24,12 +24,12 @@
 #include "metad/placement/allocator.h"
 #include "metad/placement/pace.h"
 #include "metad/service/leader/complaints.h"
-#include "metad/service/leader/disk_room.h"
 #include "metad/service/leader/lease_table.h"
 #include "metad/service/leader/node_registry.h"
 #include "metad/service/leader/passes.h"
 #include "metad/service/leader/read_leases.h"
 #include "metad/service/leader/session_registry.h"
+#include "metad/service/leader/space_pressure.h"
 #include "metad/service/leader/volume_map.h"
 
 namespace lumeofs::metad {
@@ -81,6 +81,7 @@ public:
     LeaseTable leases;
     ReadLeases readers;
     DiskRoom disk;  // of this metad
+    SpacePressure pressure;
     Pace pace;
     Passes passes{*this};
     std::shared_ptr<RequestStats> requests;  // of all leaderships of this process

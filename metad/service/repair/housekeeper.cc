@@ -5,7 +5,6 @@
 
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
-#include "common/base/words.h"
 #include "metad/service/chunks/member_room.h"
 
 namespace lumeofs::metad {
@@ -19,8 +18,6 @@ constexpr uint32_t kChunksPerBeat = 64;
 constexpr uint32_t kChunksPerStep = 200;  // their changes fit into one command
 constexpr Nanos kSoughtAt = 5 * kSecond;  // one node, by the primary of a lost chunk
 constexpr Nanos kSoughtAgain = 60 * kSecond;
-constexpr uint64_t kFreePercentBeforeTrash = 5;
-constexpr Nanos kTrashLeftAlone = 15 * kMinute;
 
 bool holds(const std::vector<NodeId>& nodes, NodeId node) {
     return std::find(nodes.begin(), nodes.end(), node) != nodes.end();
@@ -29,9 +26,9 @@ bool holds(const std::vector<NodeId>& nodes, NodeId node) {
 }  // namespace
 
 void Housekeeper::tick() {
+    trash_.tick(!sessions_.recovering());
     if (sessions_.recovering()) return;
     free_orphans();
-    bound_trash();
     clean_up();
     follow_directives();
     take_out();
@@ -84,38 +81,18 @@ void Housekeeper::free_orphans() {
     });
 }
 
-// The room that a purge gives is seen only when the chunkds have let the copies go. So the trash
-// gives what is lacking, and is then left alone for a while.
-void Housekeeper::bound_trash() {
-    const Nanos now = leader_.loop.now();
-    if (now < trash_bounded_until_) return;
-    uint64_t total = 0, free = 0;
-    for (const auto& [id, node] : leader_.nodes) {
-        if (leader_.nodes.heard(id)) total += node.total_bytes, free += node.free_bytes;
-    }
-    const uint64_t wanted = total / 100 * kFreePercentBeforeTrash;
-    const uint64_t held = free < wanted ? leader_.state.in_trash().bytes : 0;
-    if (held == 0) return;
-    const uint64_t lacking = std::min(held, leader_.state.policy_of({}).stored_in(wanted - free));
-    LFS_LOG(warn, "the chunkds are nearly full: the oldest {} of the trash go", size_text(lacking));
-    cleanup_.trash_bytes = static_cast<int64_t>(std::min<uint64_t>(held - lacking, INT64_MAX));
-    trash_bounded_until_ = now + kTrashLeftAlone;
-}
-
 void Housekeeper::clean_up() {
     if (cleanup_running_) return;
-    if (!leader_.state.cleanup_pending(cleanup_, leader_.cluster_time())) {
-        cleanup_ = {};
-        return;
-    }
+    const wire::ApplyCleanupT cleanup = trash_.next_cleanup();
+    if (!leader_.state.cleanup_pending(cleanup, leader_.cluster_time())) return;
     cleanup_running_ = true;
     wire::CommandOpUnion op;
-    op.Set(wire::ApplyCleanupT(cleanup_));
+    op.Set(wire::ApplyCleanupT(cleanup));
     const Nanos next = leader_.loop.now() + kPurgeEvery;
     leader_.propose(std::move(op), [this, next](const Result<wire::MetaReplyT>& reply) {
         if (!reply || !reply->more) {
             cleanup_running_ = false;
-            cleanup_ = {};
+            trash_.next_cleanup();  // ends a finished purge before more files are deleted
             return;
         }
         leader_.loop.after(std::max<Nanos>(next - leader_.loop.now(), 0), leader_.guarded([this] {
@@ -441,6 +418,7 @@ void Housekeeper::repair(bool beat) {
 }
 
 void Housekeeper::move() {
+    cuts_.tick();
     if (repair_running_ || sessions_.recovering() || !mover_.has_work()) return;
     Changes changes;
     mover_.finish_moves(&changes);

@@ -14,7 +14,9 @@
 
 #include "metad/service/chunks/config_service.h"
 #include "metad/service/leader/leader.h"
+#include "metad/service/repair/cut_announcer.h"
 #include "metad/service/repair/mover.h"
+#include "metad/service/repair/trash_keeper.h"
 #include "metad/service/sessions/session_service.h"
 
 namespace lumeofs::metad {
@@ -38,7 +40,6 @@ private:
         std::map<NodeId, Nanos> asked;
     };
     void free_orphans();
-    void bound_trash();
     void clean_up();
     void follow_directives();
     void repair(bool beat);
@@ -66,8 +67,8 @@ private:
     std::map<InodeId, Nanos> unused_orphans_;  // not open since then, as far as we have looked
     InodeId orphan_cursor_;
     bool cleanup_running_ = false;
-    wire::ApplyCleanupT cleanup_;  // the next one
-    Nanos trash_bounded_until_ = 0;
+    TrashKeeper trash_{leader_};
+    CutAnnouncer cuts_{leader_, configs_};
     bool repair_running_ = false;
     bool repair_due_ = false;             // a beat came meanwhile
     std::map<ChunkId, Search> searches_;  // of lost ones

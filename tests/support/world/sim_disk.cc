@@ -59,6 +59,7 @@ public:
         std::erase_if(inode_->unreadable, [&](uint64_t page) {
             return page >= offset / SimDisk::kPage && page * SimDisk::kPage < offset + total;
         });
+        fill_holes(offset, total);
         for (View part : parts) {
             inode_->pages.write(offset, part);
             offset += part.size();
@@ -70,6 +71,7 @@ public:
     Status truncate(uint64_t size) override {
         LFS_TRY(check(DiskOp::truncate, true));
         if (size < inode_->size) inode_->pages.cut(size);
+        fill_holes(size, inode_->size);
         inode_->size = size;
         return ok_status();
     }
@@ -77,12 +79,29 @@ public:
     Status allocate(uint64_t offset, uint64_t length) override {
         LFS_TRY(check(DiskOp::allocate, true));
         const uint64_t pages = (offset + length + SimDisk::kPage - 1) / SimDisk::kPage;
-        const uint64_t missing = pages - std::min(pages, inode_->page_count());
+        const uint64_t missing =
+            pages - std::min(pages, inode_->page_count()) + count_holes(offset, length);
         if (missing > 0 && disk_.used_bytes() + missing * SimDisk::kPage > disk_.capacity_) {
             return Status(Errc::nospc, path_ + ": the disk is full");
         }
         inode_->size = std::max(inode_->size, offset + length);
+        fill_holes(offset, length);
         return ok_status();
+    }
+
+    Status punch(uint64_t offset, uint64_t length) override {
+        LFS_TRY(check(DiskOp::truncate, true));
+        LFS_ASSERT((offset | length) % SimDisk::kPage == 0 && offset + length <= inode_->size);
+        const Bytes zeros(SimDisk::kPage);
+        for (uint64_t at = offset; at < offset + length; at += SimDisk::kPage) {
+            if (inode_->pages.written(at / SimDisk::kPage)) inode_->pages.write(at, zeros);
+            inode_->holes.insert(at / SimDisk::kPage);
+        }
+        return ok_status();
+    }
+
+    uint64_t allocated_bytes() override {
+        return (inode_->page_count() - inode_->holes.size()) * SimDisk::kPage;
     }
 
     Status sync() override {
@@ -111,7 +130,16 @@ private:
                     reinterpret_cast<uintptr_t>(data) % SimDisk::kPage == 0));
     }
     bool overwrites(uint64_t offset, uint64_t length) const {
-        return offset + length <= inode_->size;
+        return offset + length <= inode_->size && count_holes(offset, length) == 0;
+    }
+    std::set<uint64_t>::iterator hole_from(uint64_t offset) const {
+        return inode_->holes.lower_bound(offset / SimDisk::kPage);
+    }
+    uint64_t count_holes(uint64_t offset, uint64_t length) const {
+        return static_cast<uint64_t>(std::distance(hole_from(offset), hole_from(offset + length)));
+    }
+    void fill_holes(uint64_t offset, uint64_t length) {
+        inode_->holes.erase(hole_from(offset), hole_from(offset + length));
     }
 
     SimDisk& disk_;
@@ -197,6 +225,7 @@ void SimDisk::settle_inode(Inode& inode, Prng& random) {
     inode.pages.settle(random);
     if (inode.size != inode.durable_size && random.below(2) == 0) inode.size = inode.durable_size;
     inode.pages.forget(inode.page_count());
+    inode.holes.erase(inode.holes.lower_bound(inode.page_count()), inode.holes.end());
     inode.durable_size = inode.size;
 }
 
@@ -272,6 +301,7 @@ Bytes SimDisk::content(const std::string& path) const {
 void SimDisk::put(const std::string& path, View bytes) {
     Inode& inode = *names_.at(path);
     inode.pages.cut(0);
+    inode.holes.clear();
     inode.pages.write(0, bytes);
     inode.pages.sync();
     inode.durable_size = inode.size = bytes.size();
@@ -313,7 +343,7 @@ std::vector<std::string> SimDisk::files(std::string_view part) const {
 
 uint64_t SimDisk::used_bytes() const {
     uint64_t pages = 0;
-    for (const auto& [path, inode] : names_) pages += inode->page_count();
+    for (const auto& [path, inode] : names_) pages += inode->page_count() - inode->holes.size();
     return pages * kPage;
 }
 

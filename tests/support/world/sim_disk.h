@@ -122,6 +122,7 @@ private:
         uint64_t size = 0;
         uint64_t durable_size = 0;
         std::set<uint64_t> unreadable = {};  // pages with a bad sector
+        std::set<uint64_t> holes = {};       // punched pages; a power cut does not undo a punch
         uint64_t page_count() const { return (size + kPage - 1) / kPage; }
     };
     using InodeRef = std::shared_ptr<Inode>;

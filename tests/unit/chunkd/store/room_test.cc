@@ -161,6 +161,9 @@ TEST_CASE("a home file that was copied with holes has all its space again") {
     options.step = kSize;
     Home home(fs, options);
     REQUIRE(home.open().is_ok());
+    for (uint32_t unit = 0; unit < kSize / kUnitBytes; ++unit)
+        REQUIRE(home.add_owner(unit).is_ok());
+    REQUIRE(home.settle_holes().is_ok());
     struct stat attributes {};
     REQUIRE(stat(path.c_str(), &attributes) == 0);
     CHECK(static_cast<uint64_t>(attributes.st_blocks) * 512 >= kSize);

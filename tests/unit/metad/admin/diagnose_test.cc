@@ -68,6 +68,7 @@ const std::map<std::string_view, void (*)(Facts&)> kCauses = {
      }},
     {"MAINTENANCE", [](Facts& f) { f.chunkds[0].state = wire::NodeState::maintenance; }},
     {"NODE_FULL", [](Facts& f) { f.chunkds[0].full = true; }},
+    {"TRASH_PURGED", [](Facts& f) { f.purged_early = 3; }},
     {"SPACE_LOW", [](Facts& f) { f.chunkds[0].used_bytes *= 4; }},
     {"DISK_FAILED", [](Facts& f) { f.chunkds[0].disks.emplace_back().failed = true; }},
     {"DRAINING",

@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/service/leader/cluster_space.h"
+
+#include "common/base/planted_bug.h"
+#include "metad/placement/capacity.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr Nanos kReportDoubted = 3 * kSecond;
+constexpr Nanos kFreeingAwaited = 10 * kSecond;
+
+uint64_t capacity_under(const Policy& policy, const std::vector<uint64_t>& bytes) {
+    const size_t shards = policy.k + policy.m;
+    if (policy.is_coded() && bytes.size() >= shards)
+        return spread_capacity(bytes, shards) * policy.k;
+    return spread_capacity(bytes, policy.replicas);
+}
+
+bool is_freeing(const Leader& leader, const LiveNode& node) {
+    return node.orders_of(wire::OrderKind::adopt) > 0 ||
+           std::ranges::any_of(node.disks, &wire::DiskInfoT::counting) ||
+           !leader.state.garbage_of_node(node.node, {}, 1).empty();
+}
+
+// A file that is deleted just after its close is an orphan for a second or two.
+bool has_closing_orphans(Leader& leader) {
+    return std::ranges::any_of(leader.state.orphans({}, 256), [&leader](InodeId ino) {
+        const wire::AttrT attr = leader.state.inode(ino).value_or(wire::AttrT());
+        return attr.size > kInlineMax &&
+               (!leader.leases.is_open(ino) || leader.cluster_time() - attr.ctime_ns < kSecond);
+    });
+}
+
+}  // namespace
+
+// Writes go on with fewer replicas while enough nodes have space, so full nodes do not count.
+ClusterSpace cluster_space(const Leader& leader, const Policy& policy, bool with_offline) {
+    std::vector<uint64_t> totals, rooms;
+    uint64_t used = 0;
+    for (const auto& [id, node] : leader.nodes) {
+        if (node.total_bytes == 0 || leader.directive(Directive::removed, id)) continue;
+        if (!with_offline && leader.state_of(id) == wire::NodeState::offline) continue;
+        used += node.used_bytes;
+        if (leader.directive(Directive::decommission, id)) continue;
+        totals.push_back(node.total_bytes);
+        if (node.free_bytes >= kChunkSize) rooms.push_back(node.free_bytes);
+    }
+    const size_t least = std::min<size_t>(leader.state.cluster().min_write_replicas, totals.size());
+    ClusterSpace space;
+    space.used = policy.stored_in(used);
+    space.free = rooms.size() < least ? 0 : capacity_under(policy, rooms);
+    space.total = std::max(capacity_under(policy, totals), space.used + space.free);
+    return space;
+}
+
+bool awaits_freed_space(Leader& leader) {
+    bool is_pending = leader.state.is_dropping_chunks() || has_closing_orphans(leader);
+    uint64_t used = 0;
+    for (const auto& [id, node] : leader.nodes) {
+        used += node.used_bytes;
+        is_pending = is_pending || (leader.nodes.usable(id) && is_freeing(leader, node));
+    }
+    auto& freeing = leader.pressure.freeing;
+    if (!is_pending) {
+        freeing.reset();
+        return false;
+    }
+    const Nanos now = leader.loop.now();
+    if (!freeing || used + kChunkSize <= freeing->used_bytes ||
+        now - freeing->seen_at > kFreeingAwaited)
+        freeing = SpacePressure::Freeing{now, now, used};
+    leader.pressure.freed_at = freeing->seen_at = now;
+    return now - freeing->progress_at < kFreeingAwaited;
+}
+
+bool doubts_report(Leader& leader, ChunkId chunk, const std::vector<uint64_t>& full) {
+    SpacePressure& pressure = leader.pressure;
+    const Nanos now = leader.loop.now();
+    std::erase_if(pressure.doubted,
+                  [now](const auto& one) { return now - one.second > kFreeingAwaited; });
+    if (pressure.freed_at < now - kFreeingAwaited && leader.state.in_trash().bytes == 0)
+        return false;
+    const bool any_has_space = std::ranges::any_of(full, [&leader](uint64_t id) {
+        const LiveNode* node = leader.nodes.find(NodeId{id});
+        return node != nullptr && node->free_bytes >= kChunkSize;
+    });
+    return any_has_space &&
+           now - pressure.doubted.try_emplace(chunk, now).first->second < kReportDoubted;
+}
+
+bool request_space(Leader& leader) {
+    if (planted_bug("metad.nospc_before_trash")) return false;
+    if (awaits_freed_space(leader)) return true;
+    leader.pressure.requested = leader.state.in_trash().bytes > 0;
+    return leader.pressure.requested;
+}
+
+}  // namespace lumeofs::metad

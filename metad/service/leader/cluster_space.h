@@ -1,0 +1,24 @@
+// SPDX-License-Identifier: Apache-2.0
+// The space of the chunkds as users see it: for statfs, the trash, and the decision between waiting
+// and ENOSPC. single-thread: the metad loop.
+#pragma once
+
+#include "metad/service/leader/leader.h"
+
+namespace lumeofs::metad {
+
+struct ClusterSpace {  // in bytes of file data
+    uint64_t total = 0, used = 0, free = 0;
+};
+ClusterSpace cluster_space(const Leader& leader, const Policy& policy, bool with_offline);
+
+// The chunkds have not yet reported the space of all deletions and truncations. This ends after ten
+// seconds without progress, so that a stream of small deletions cannot postpone ENOSPC.
+bool awaits_freed_space(Leader& leader);
+// A primary reports members as full whose heartbeats show space. Either may be outdated while space
+// is being reclaimed. True: the primary should ask again.
+bool doubts_report(Leader& leader, ChunkId chunk, const std::vector<uint64_t>& full);
+// A write has found no space. True: some may be reclaimed, so the write should wait.
+bool request_space(Leader& leader);
+
+}  // namespace lumeofs::metad

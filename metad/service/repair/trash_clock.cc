@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/service/repair/trash_clock.h"
+
+#include "common/base/planted_bug.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr Nanos kStepFollowed = 15 * kMinute;  // an idle cluster commits every ten minutes
+
+}  // namespace
+
+TrashClock::TrashClock(Leader& leader)
+    : leader_(leader), now_(leader.state.last_now_ns()), ticked_at_(leader.loop.now()) {
+    if (const DirectiveRow* saved = leader.directive(Directive::trash_clock))
+        now_ = static_cast<Nanos>(saved->amount);
+}
+
+void TrashClock::tick() {
+    const Nanos cluster = leader_.cluster_time();
+    const Nanos elapsed = leader_.loop.now() - ticked_at_;
+    ticked_at_ += elapsed;
+    // No entry ages before the oldest one was removed.
+    const std::vector<TrashRow> oldest = leader_.state.trash_after(0, 1);
+    now_ = std::max(now_ + elapsed + elapsed / 16,
+                    oldest.empty() ? cluster : static_cast<Nanos>(oldest.front().entry));
+    const bool lags = cluster - now_ > kStepFollowed && !planted_bug("metad.trash_follows_clock");
+    if (!lags) now_ = cluster;
+
+    const DirectiveRow* saved = leader_.directive(Directive::trash_clock);
+    const bool is_current =
+        saved ? lags && now_ - static_cast<Nanos>(saved->amount) < kStepFollowed : !lags;
+    if (is_current || leader_.format() < 2 || std::exchange(saving_, true)) return;
+    leader_.direct(
+        {.kind = Directive::trash_clock, .amount = static_cast<uint64_t>(now_)},
+        [this](const Status&) { saving_ = false; },
+        !lags);
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+// Decides which trash entries the next clean-up purges: those that have expired, and the oldest
+// when the chunkds or the metads run out of space.
+//
+// Sparse and shared files free less than their size, so an early purge proceeds in rounds. Each
+// waits until the chunkds have reported all earlier deletions, and then purges what still lacks.
+// single-thread: the metad loop.
+#pragma once
+
+#include "metad/service/repair/trash_clock.h"
+
+namespace lumeofs::metad {
+
+class TrashKeeper {
+public:
+    explicit TrashKeeper(Leader& leader) : leader_(leader), clock_(leader) {}
+
+    void tick(bool may_purge);  // every beat
+    wire::ApplyCleanupT next_cleanup();
+
+private:
+    void relieve_chunkds();
+    void relieve_metads();
+
+    Leader& leader_;
+    TrashClock clock_;
+    wire::ApplyCleanupT early_;  // the bounds of the purge in progress
+    uint64_t inodes_ = 0;        // in the trash, at the last look during that purge
+    Nanos purged_at_ = 0;
+};
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,178 @@
+// SPDX-License-Identifier: Apache-2.0
+// Free space in a whole cluster: statfs, truncation, the trash, and ENOSPC.
+//
+// It sees these planted bugs: metad.nospc_before_trash, metad.trash_follows_clock.
+#include "metad/service/leader/leader.h"
+#include "metad/service/metad_service.h"
+#include "tests/support/world/cluster.h"
+#include "tests/unit/client/namer.h"
+
+namespace lumeofs::client_test {
+namespace {
+
+constexpr uint64_t kMiB = 1 << 20;
+
+struct SmallCluster {
+    // Other programs leave this much to each chunkd.
+    void leave(const std::vector<uint64_t>& mebibytes) {
+        cluster.run_for(3 * kSecond);
+        for (size_t i = 0; i < mebibytes.size(); ++i) {
+            const metad::LiveNode& node = leader().nodes.at(NodeId{Cluster::chunkd_id(i)});
+            cluster.servers().chunkd(i).disk->set_capacity(node.total_bytes - node.free_bytes +
+                                                           mebibytes[i] * kMiB);
+        }
+        cluster.run_for(3 * kSecond);
+    }
+    metad::Leader& leader() { return *cluster.leading().service().leader(); }
+    uint64_t free_mebibytes() {
+        cluster.run_for(3 * kSecond);
+        return client.wait<StatFs>([&](auto done) { client.vfs->statfs({}, kRootInode, done); })
+                   ->free_bytes /
+               kMiB;
+    }
+    Status allocate(const std::string& name, uint64_t mebibytes) {
+        LFS_ASSIGN(const Opened file, client.create(name));
+        const Status status = client.punch(file.handle, 0, 0, mebibytes * kMiB);
+        const Status closed = client.close(file.handle);
+        return status.is_ok() ? closed : status;
+    }
+    void fill_trash(int files, uint64_t bytes) {
+        REQUIRE(client.set_xattr(kRootInode, "lumeofs.trash", {'5', 'm'}).is_ok());
+        for (int i = 0; i < files; ++i) {
+            const std::string name = std::to_string(i);
+            REQUIRE((bytes < kMiB ? client.file(kRootInode, name, bytes).status()
+                                  : allocate(name, bytes / kMiB))
+                        .is_ok());
+        }
+        cluster.run_for(kMinute + kSecond);
+        for (int i = 0; i < files; ++i)
+            REQUIRE(client.unlink(kRootInode, std::to_string(i)).is_ok());
+    }
+    size_t in_trash() { return leader().state.trash_after(0, 10'000).size(); }
+    bool warns() {
+        return cluster.admin({"GET", "/status"}).json.indented().find("TRASH_PURGED") !=
+               std::string::npos;
+    }
+
+    Cluster cluster;
+    Namer client{cluster, 7, false};
+};
+
+TEST_CASE_FIXTURE(SmallCluster, "statfs shows what fits on unequal chunkds") {
+    leave({300, 300, 3'000});
+    CHECK(free_mebibytes() == 300);
+    REQUIRE(allocate("f", 256).is_ok());
+    CHECK(free_mebibytes() == 0);
+    CHECK(allocate("g", 64).code() == Errc::nospc);
+    REQUIRE(client.unlink(kRootInode, "f").is_ok());
+    CHECK(allocate("g", 64).is_ok());
+}
+
+TEST_CASE_FIXTURE(SmallCluster, "statfs shows deleted and truncated space within seconds") {
+    const uint64_t empty = free_mebibytes();
+    REQUIRE(allocate("deleted", 128).is_ok());
+    REQUIRE(allocate("cut", 60).is_ok());
+    CHECK(free_mebibytes() <= empty - 188);
+    REQUIRE(client.unlink(kRootInode, "deleted").is_ok());
+    REQUIRE(client.truncate(client.lookup("cut")->ino, kMiB).is_ok());
+    CHECK(free_mebibytes() >= empty - 4);
+}
+
+TEST_CASE_FIXTURE(SmallCluster, "scratch files neither fill the cluster nor purge the trash") {
+    leave({300, 300, 300});
+    fill_trash(5, 10'000);
+    for (int i = 0; i < 20; ++i) {
+        const std::string name = "scratch" + std::to_string(i);
+        REQUIRE(allocate(name, 60).is_ok());
+        REQUIRE((i < 10 ? client.unlink(kRootInode, name)
+                        : client.truncate(client.lookup(name)->ino, kMiB).status())
+                    .is_ok());
+    }
+    cluster.run_for(10 * kSecond);
+    CHECK(in_trash() == 5);
+    CHECK(!warns());
+}
+
+TEST_CASE_FIXTURE(SmallCluster, "the trash is purged as far as needed before ENOSPC") {
+    leave({500, 500, 500});
+    fill_trash(12, 32 * kMiB);
+    REQUIRE(allocate("large", 256).is_ok());
+    cluster.run_for(20 * kSecond);
+    CHECK(in_trash() >= 3);
+    CHECK(warns());
+    Status status;
+    for (int i = 0; i < 10 && status.is_ok(); ++i)
+        status = allocate("more" + std::to_string(i), 64);
+    CHECK(status.code() == Errc::nospc);
+    CHECK(in_trash() == 0);
+}
+
+TEST_CASE_FIXTURE(SmallCluster, "a full metad purges the trash only if that helps") {
+    fill_trash(200, 4'000);
+    cluster.fill_metads();
+    cluster.run_for(10 * kSecond);
+    REQUIRE(client.create("f").code() == Errc::nospc);
+    CHECK(in_trash() == 200);
+    const metad::DiskRoom room = leader().disk;
+    sim::SimDisk& disk = *cluster.servers().metad(0).disk;
+    disk.set_capacity(disk.used_bytes() + room.kept_bytes - room.usable() - 100'000);
+    cluster.run_for(10 * kSecond);
+    CHECK(in_trash() < 200);
+    CHECK(client.create("f").is_ok());
+}
+
+TEST_CASE_FIXTURE(SmallCluster, "a clock that jumps ahead does not shorten the retention") {
+    fill_trash(3, 100);
+    cluster.servers().metad(0).skew.wall_offset += 400 * kDay;
+    cluster.run_for(10 * kSecond);
+    REQUIRE(client.mkdir(kRootInode, "stamped").is_ok());
+    cluster.kill_metad(0);
+    cluster.start_metad(0);
+    cluster.run_for(4 * kMinute);
+    CHECK(in_trash() == 3);
+    cluster.run_for(kMinute);
+    CHECK(in_trash() == 0);
+    CHECK(leader().directive(metad::Directive::trash_clock) == nullptr);
+}
+
+TEST_CASE_FIXTURE(SmallCluster,
+                  "a write fails if no chunkd has space to replace a removed member") {
+    leave({0, 500, 500});
+    const InodeId ino = client.written("f", pattern(1, 100'000));
+    const std::vector<uint64_t> members = cluster.chunks(ino).at(0).members;
+    REQUIRE(members.size() == 2);
+    size_t dead = 0;
+    SUBCASE("the primary") { dead = members[0] - Cluster::chunkd_id(0); }
+    SUBCASE("the secondary") { dead = members[1] - Cluster::chunkd_id(0); }
+    cluster.kill_chunkd(dead);
+    const HandleId file = client.open(ino)->handle;
+    REQUIRE(client.write(file, 100'000, pattern(2, 10'000)).is_ok());
+    std::optional<Status> synced;
+    client.vfs->fsync(client.caller, file, false, [&](const Status& status) { synced = status; });
+    cluster.run_for(kMinute);
+    CHECK(!synced);  // it may come back
+    leader().direct({.kind = metad::Directive::removed, .node = NodeId{Cluster::chunkd_id(dead)}},
+                    {});
+    REQUIRE(cluster.run_until([&] { return synced.has_value(); }, kMinute));
+    CHECK(synced->code() == Errc::nospc);
+    cluster.empty_disks();
+    cluster.run_for(3 * kSecond);
+    REQUIRE(client.write(file, 100'000, pattern(3, 10'000)).is_ok());
+    CHECK(client.fsync(file).is_ok());
+    CHECK(*client.read(file, 0, 100'000) == pattern(1, 100'000));
+    CHECK(*client.read(file, 100'000, 10'000) == pattern(3, 10'000));
+}
+
+TEST_CASE("runaway nesting of directories ends with an error, and loses nothing") {
+    Cluster cluster;
+    Namer client(cluster, 7);
+    Result<Attr> dir = client.getattr(kRootInode);
+    int depth = -1;
+    for (; dir && depth < 4'200; ++depth) dir = client.mkdir(dir->ino, "d");
+    CHECK(dir.code() == Errc::nametoolong);
+    CHECK(depth >= 4'096);
+    CHECK(client.sync_all().is_ok());
+}
+
+}  // namespace
+}  // namespace lumeofs::client_test
