@@ -45,6 +45,7 @@ public:
     bool prepare(const Access& access, const Task& retry);
     DiskLoad load() const;
     bool is_purging() const { return reclaimer_.is_purging(); }
+    Reclaimer& reclaimer() { return reclaimer_; }
     Status write(WriteRecord record, Payload payload, Done done, std::vector<uint32_t>* bad);
     Status rewrite(
         ChunkId chunk, const BlockData& blocks, const WriteName& as_of, uint64_t length, Done done);

@@ -71,6 +71,7 @@ std::vector<ChunkId> Remains::undelete(ChunkStore& store, const std::vector<Stor
         for (const StoredAt& at : copies) {
             const ChunkKey key{at.trash, at.chunk};
             if (at.disk != number || store.has(at.chunk) || !table.load(key)) continue;
+            disk.reclaimer().uncount(key);
             table.take_from_trash(key);
             restored.push_back(at.chunk);
         }
