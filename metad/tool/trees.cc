@@ -241,8 +241,8 @@ struct Extraction {
         } else if (S_ISLNK(attr.mode)) {
             wire::ReadLinkT read;
             read.ino = attr.ino;
-            LFS_ASSIGN(const wire::MetaReplyT target, ask(state, read));
-            LFS_TRY(checked(symlink(std::string(as_text(target.data)).c_str(), to.c_str()), path));
+            LFS_ASSIGN(const wire::MetaReplyT link, ask(state, read));
+            LFS_TRY(checked(symlink(std::string(as_text(link.data)).c_str(), to.c_str()), path));
         } else {
             LFS_TRY(checked(mknod(to.c_str(), (attr.mode & S_IFMT) | 0600, attr.rdev), path));
         }
