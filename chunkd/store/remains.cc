@@ -65,7 +65,7 @@ std::vector<ChunkId> Remains::undelete(ChunkStore& store, const std::vector<Stor
         Disk& disk = *store.disks_[number];
         ChunkTable& table = disk.chunks();
         if (std::ranges::count(copies, number, &StoredAt::disk) == 0 || !disk.health().ok() ||
-            !disk.checkpoint_now().is_ok() || disk.is_purging())
+            !disk.checkpoint_now().is_ok())
             continue;
         const size_t first = restored.size();
         for (const StoredAt& at : copies) {
