@@ -51,14 +51,19 @@ TEST_CASE("chunks are spread over three hosts or zones") {
     }
 }
 
-TEST_CASE("versions that only snapshots hold are counted, but move only on request") {
+TEST_CASE("a snapshot's chunk follows the live version, and otherwise moves only on request") {
     Site site(1, 4);
     const auto mount = site.mount();
     const InodeId ino = mount->written("file", Bytes(8192));
     const metad::ChunkRow old = site.leading().state().chunk_at(ino, 0).value();
     REQUIRE(site.order({"POST", "/snapshots", {{"path", "/"}, {"name", "s"}}}).error_text() == "");
     const HandleId file = mount->open(ino)->handle;
-    REQUIRE(mount->write(file, 0, Bytes(10, 1)).is_ok());
+    bool is_live = true;
+    SUBCASE("overwritten") { REQUIRE(mount->write(file, 0, Bytes(10, 1)).is_ok()); }
+    SUBCASE("truncated") {
+        is_live = false;
+        REQUIRE(mount->truncate(ino, 0, file).is_ok());
+    }
     REQUIRE(mount->fsync(file).is_ok());
     for (size_t i = 0; i < 4; ++i) {
         const uint64_t id = Site::chunkd_id(i),
@@ -67,10 +72,16 @@ TEST_CASE("versions that only snapshots hold are counted, but move only on reque
             config.address = "127.0.1." + std::to_string(host);
         });
     }
-    CHECK(site.eventually([&] { return site.reports("1 chunk with too many"); }));
-    CHECK(std::ranges::is_permutation(site.leading().state().chunk(old.id).value().members,
-                                      old.members));
-    REQUIRE(site.order({"POST", "/rebalance/start"}).is_ok());
+    const auto members = [&] { return site.leading().state().chunk(old.id).value().members; };
+    const auto has_moved = [&] {
+        return members().size() == 3 && !std::ranges::is_permutation(members(), old.members);
+    };
+    CHECK(site.eventually(has_moved) == is_live);
+    if (!is_live) {
+        CHECK(site.reports("1 chunk with too many"));
+        REQUIRE(site.order({"POST", "/rebalance/start"}).is_ok());
+        CHECK(site.eventually(has_moved));
+    }
     CHECK(site.eventually([&] { return !site.reports("ZONE_SHORT"); }));
 }
 
