@@ -315,7 +315,7 @@ constexpr Command kCommands[] = {
     {"client", "Manage client sessions and file locks"},
     {"client list", "List client sessions", "--volume=VOLUME", list_clients},
     {"client evict",
-     "End a session; its buffered writes are lost",
+     "End a session; its buffered writes are not applied",
      "SESSION --volume=VOLUME",
      evict_client},
     {"client locks",

@@ -58,6 +58,15 @@ target_link_libraries(lumeo_client_fixture PUBLIC lumeo_simcluster)
 lumeo_unit(client client MESSAGES LINKS lumeo_client_fixture)
 lumeo_unit(health health MESSAGES LINKS lumeo_client_fixture)
 lumeo_unit(outage outage MESSAGES LINKS lumeo_client_fixture)
+if(LUMEO_PLANTED_BUGS)
+    foreach(bug metad.declared_beside_writer metad.silent_is_ended metad.resumes_without_locks
+            metad.replay_unchecked metad.incomplete_replaces client.log_not_replayed
+            client.tail_not_kept client.reclaim_unchecked client.nothing_salvaged)
+        lumeo_test(outage_planted_bugs.${bug} unit LONG COMMAND env LUMEO_BUG=${bug}
+            $<TARGET_FILE:unit_outage> --abort-after=1)
+        set_tests_properties(outage_planted_bugs.${bug} PROPERTIES PASS_REGULAR_EXPRESSION "is NOT correct")
+    endforeach()
+endif()
 lumeo_unit(overload overload MESSAGES LINKS lumeo_client_fixture)
 lumeo_unit(space space MESSAGES LINKS lumeo_client_fixture)
 lumeo_unit(erasure erasure MESSAGES LINKS lumeo_client_fixture)
