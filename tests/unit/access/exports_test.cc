@@ -185,6 +185,28 @@ TEST_CASE_FIXTURE(TwoTrees, "a read-only export changes nothing") {
     expect(i, changes(in), Errc::rofs);
 }
 
+TEST_CASE_FIXTURE(TwoTrees, "a client saves its data inside an export whose root it cannot write") {
+    const InodeId top = made_directory(*owner, kRootInode, "top", 0755);
+    const InodeId file = made_file(*owner, top, "file", 0666);
+    const auth::Token key = c.token({{"name", "a"}, {"export", "/top"}, {"uids", "0-999=501000"}});
+    const auto mount = c.mount(key);
+    REQUIRE(mount->write(mount->open(file)->handle, 0, pattern(1, 50)).is_ok());
+    mount->lose_session();
+    c.run_for(15 * kSecond);
+    const auto saved = owner->wait<client::Attr>([&](auto done) {
+        owner->vfs->resolve_path({}, top, "lost+found-65534/file", false, done);
+    });
+    REQUIRE(saved.is_ok());
+    CHECK(saved->size == 50);
+
+    Intruder i(c, key);
+    REQUIRE(i.enter() == Errc::ok);
+    auto foreign = named<MakeT>(top, "lost+found-7");
+    foreign.mode = S_IFDIR | 0700;
+    foreign.recovery = true;
+    CHECK(errc_of(i.change(foreign)) == Errc::inval);
+}
+
 TEST_CASE_FIXTURE(TwoTrees, "who is squashed cannot be root, whatever he says") {
     const InodeId closed = made_directory(*owner, in.top, "closed", 0700);
     const InodeId secret = made_file(*owner, in.top, "secret", 0600);

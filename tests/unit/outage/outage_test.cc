@@ -7,6 +7,7 @@
 #include "metad/server.h"
 #include "metad/service/metad_service.h"
 #include "metad/service/sessions/session_service.h"
+#include "tests/support/world/cluster.h"
 #include "tests/unit/client/namer.h"
 
 namespace lumeofs::client_test {
@@ -306,6 +307,16 @@ TEST_CASE_FIXTURE(Outage, "the logged files of an ended session are saved") {
     reconnect();
     CHECK(holds("lost+found-1000/d/sub/empty", {}));
     CHECK(holds("lost+found-1000/d/sub/full", data_of_size(9'000)));
+}
+
+TEST_CASE_FIXTURE(Outage, "a dormant session ends after a day") {
+    SUBCASE("partition") { partition(); }
+    SUBCASE("connection reset") { away.cut_off(); }
+    wait_out();
+    cluster.servers().metad(0).skew.wall_offset += kDay - kMinute;
+    cluster.run_for(kSecond);
+    CHECK(cluster.lives(session));
+    CHECK(cluster.run_until([&] { return !cluster.lives(session); }, 2 * kMinute));
 }
 
 TEST_CASE("with soft, a wait for a lock times out only while the cluster is silent") {
