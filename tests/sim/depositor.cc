@@ -45,12 +45,12 @@ private:
         if (finishing_) return verify();
         const Process& other = cluster_.client(1 - client_);
         const bool visits =
-            other.loop && other.vfs && !other.vfs->status().lease_valid && random_.chance(1, 3);
+            other.loop && other.vfs && !other.vfs->status().lease_valid && random_.chance(2, 3);
         const size_t owner = visits ? 1 - client_ : client_;
         uint64_t& last = kept_.last_deposit[owner];
         const std::string contested = std::to_string(visits ? last - random_.below(3) : ++last);
         const std::string unique = fmt::format("u{}", random_.next());
-        if (!visits && random_.chance(1, 60)) shared_.isolate_client(client_);
+        if (!visits && random_.chance(1, 20)) shared_.isolate_client(client_);
         switch (random_.below(4)) {
             case 0: return deposit(inboxes_[owner], "log", "");
             case 1: return deposit(inboxes_[owner], contested, "");
@@ -82,8 +82,11 @@ private:
         const auto written = [=, this](const auto&) {
             for (uint64_t i = 0; i < blocks; ++i)
                 unseen_[first + i] = name[0] == 'u' && new_name.empty();
-            if (random_.chance(1, blocks == kLargeBlocks ? 2 : 80))
+            if (blocks == kLargeBlocks) {
                 soon(100 * kMillisecond, [this] { shared_.isolate_client(client_); });
+            } else if (random_.chance(1, name == "log" ? 3 : 15)) {
+                shared_.isolate_client(client_);
+            }
             soon(random_.chance(1, 2) ? kMicrosecond : 200 * kMillisecond,
                  [=, this] { vfs_.flush({}, file_, then("close", closed)); });
         };

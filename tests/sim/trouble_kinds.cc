@@ -300,12 +300,19 @@ void Trouble::cut_namers() {
 // The depositors choose the moment: while they have unwritten changes.
 void Trouble::outages() {
     if (!has_room()) return;
-    shared_.isolate_client = [this](size_t client) {
-        later(0, [this, id = cluster_.client(client).id] {
+    constexpr size_t kOutagesAwaited = 3;
+    const auto ends = std::make_shared<std::vector<Nanos>>();
+    shared_.isolate_client = [this, ends](size_t client) {
+        later(0, [this, ends, id = cluster_.client(client).id] {
             const Nanos now = cluster_.world.now();
-            const Nanos time = static_cast<Nanos>(random_.between(6, 70)) * kSecond;
-            const bool resets = random_.chance(1, 2);
-            if (lasts_until_ == 0) lasts_until_ = now + time;
+            // Mostly one at a time, so that the other client can cause conflicts.
+            if (!ends->empty() && now < ends->back() && !random_.chance(1, 100)) return;
+            const bool resets = random_.chance(2, 3);
+            const uint64_t least = resets && random_.chance(2, 3) ? 8 : 32;
+            const Nanos time = static_cast<Nanos>(least + random_.below(8)) * kSecond;
+            ends->push_back(now + time + 3 * kSecond);
+            if (ends->size() <= kOutagesAwaited)
+                lasts_until_ = std::max(lasts_until_, ends->back() + 2 * kSecond);
             if (resets) cluster_.hung_up_until[id] = now + time;
             for (size_t i = 0; i < kMetads + cluster_.chunkds(); ++i) {
                 const ProcessId server = cluster_.processes()[i]->id;
