@@ -154,7 +154,6 @@ Status FileCopy::replace(InodeId scratch, InodeId to, uint64_t pair) {
     for (;;) {
         wire::MirrorStepT step;
         step.body = wire::encode<wire::MirrorOrder>(order);
-        step.inodes = {to.value};  // so that this client drops its cached attributes
         wire::MutationOpUnion op;
         op.Set(std::move(step));
         LFS_ASSIGN(const wire::MetaReplyT reply,

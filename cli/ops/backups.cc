@@ -363,8 +363,7 @@ int free_unknown(Call& call) {
         return format(
             "unreferenced replicas: {0} ({1})\n"
             "{2}They belong to files created or modified after the restore point. First recover "
-            "any that you "
-            "need from a later backup with `lumeofs backup extract`.\n"
+            "any that you need from a later backup with `lumeofs backup extract`.\n"
             "Nothing has changed. To free them: lumeofs gc resume --copies {0}\n",
             copies,
             size,

@@ -4,6 +4,7 @@
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
+#include "metad/service/leader/cluster_space.h"
 #include "metad/service/repair/housekeeper.h"
 
 namespace lumeofs::metad {
@@ -136,21 +137,17 @@ void MirrorService::release_if_full() {
     if (hears_program() && report_.trouble.empty()) worked_at_ = space_checked_at_;
     if (space_checked_at_ - worked_at_ < kStalledAfter || leader_.directive(Directive::write_fence))
         return;
-    uint64_t used = 0, free = 0, held = 0;
-    for (const auto& [id, node] : leader_.nodes) {
-        if (!leader_.nodes.usable(id)) continue;
-        used += node.used_bytes;
-        free += node.free_bytes;
-    }
-    if (free >= (used + free) / kFullShare) return;
+    const ClusterSpace space = cluster_space(leader_, leader_.state.policy_of(kRootInode), true);
+    if (space.free >= (space.used + space.free) / kFullShare) return;
     const wire::MirrorStateT mirror = leader_.state.mirror();
     if (mirror.role != wire::MirrorRole::serving || report_.is_split) return;
+    uint64_t held = 0;
     for (const uint64_t id : {mirror.common.snapshot(), mirror.pending.snapshot()}) {
         if (id == 0) continue;
         for (const SnapshotRow& snapshot : leader_.state.snapshots(id - 1, 1))
             held += snapshot.holds;
     }
-    if (held * leader_.state.cluster().default_replicas <= free) return;  // it would not help
+    if (held <= space.free) return;  // it would not help
     LFS_LOG(warn,
             "the cluster is nearly full: the snapshots of the stalled mirror are deleted, and its "
             "next round compares all files");

@@ -219,6 +219,8 @@ TEST_CASE("mirror: a merge replaces a huge file in steps of 4 GiB or more, and r
     REQUIRE(!sites.b.state().chunk_at(ino, kPieces - 1));
     sites.b.order({"POST", "/synceronly", {{"enable", false}}});
     sites.between_requests = {};
+    sites.b.site.restart();  // each run is a new process
+    REQUIRE(sites.line.wait_until_up(sites.b.site, kMinute).is_ok());
     CHECK(sites.reunite(mirror::Reunion::apply).starts_with("taken    changed /file"));
     for (uint64_t i = 0; i < kPieces; ++i)
         CHECK(*sites.b.get("file", i * kChunkSize, 1) == Bytes{2});
