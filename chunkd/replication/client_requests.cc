@@ -16,7 +16,6 @@ namespace {
 constexpr size_t kWaitingMax = 1024;
 // A recovery that takes longer lacks a member. The last copy of a snapshot is read all the same.
 constexpr Nanos kRecoveryPatience = kSecond;
-constexpr Nanos kPrimaryGone = 10 * kSecond;  // longer than a node lease
 
 }  // namespace
 
@@ -217,15 +216,12 @@ void ClientRequests::forward(const std::shared_ptr<ClientWrite>& write) {
 
 // ------------------------------------------------------------------------------------------- reads
 
-// A clone may share the chunk of a snapshot. Its reads spread over all members, but a primary
-// that has failed may have left a crashed client's write on some of them.
+// A clone may share the chunk of a snapshot. Its reads spread over all members, unless the last
+// writer crashed: only the primary knows whether that left a write on some of them.
 bool ClientRequests::must_settle(const ClientRead& read) const {
     if (planted_bug("chunkd.frozen_unsettled")) return read.settled && read.session;
     if (read.settled || read.grant.state != wire::ChunkState::sealed) return read.settled;
-    const bool unsettled = copy_.role() == Role::member
-                               ? host_.outside().node_away(copy_.config().primary(), kPrimaryGone)
-                               : copy_.role() == Role::recovering;
-    if (!unsettled) return false;
+    if (!read.session || copy_.role() == Role::serving) return false;
     const auto writers = host_.store().session_writes(copy_.chunk());
     return writers && !writers->empty() && host_.session_fenced(writers->back().session);
 }
@@ -264,7 +260,8 @@ void ClientRequests::handle(const std::shared_ptr<ClientRead>& read) {
             if (settling_.size() >= kWaitingMax) return answer(read->answer, Errc::busy);
             // A copy-on-write asks: its writer gets ENOSPC instead of waiting.
             if (!read->session && lead->room().is_stuck()) return answer(read->answer, Errc::nospc);
-            if (lead->age() >= kRecoveryPatience) lead->recovery().stop_waiting();
+            if (lead->age() >= kRecoveryPatience && !planted_bug("chunkd.frozen_unsettled"))
+                lead->recovery().stop_waiting();
             settling_.add(read->deadline, again(read));
             return host_.wake(copy_.chunk());
         }

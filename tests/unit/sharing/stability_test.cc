@@ -15,6 +15,7 @@ std::vector<NodeId> leave_undecided_write(Image& f) {
         const HandleId handle = writer.open(f.ino)->handle;
         REQUIRE(writer.write(handle, 0, {1}).is_ok());
         REQUIRE(writer.fsync(handle).is_ok());
+        f.cluster.run_for(kSecond);  // the members learn that it is committed
         f.cluster.network.block(f.process(members[0]).id, f.process(members[1]).id);
         writer.vfs->write(
             {}, handle, 0, Buffer::copy_of(random_bytes(5, kBlockSize)), [](const auto&) {});
