@@ -39,6 +39,14 @@ def test_a_new_file_is_checked(tool, path, text, capfd):
     assert path in capfd.readouterr().out
 
 
+def test_each_source_of_a_library_is_checked(capfd):
+    for name in "abc":
+        Path(f"tests/{name}.cc").write_text(f"double {name}(int n) {{ return 1.0 + n / 2; }}\n")
+    assert lint("clang-tidy") == 1
+    output = capfd.readouterr().out
+    assert all(f"{name}.cc:1:" in output for name in "abc")
+
+
 def test_a_moved_file_stays_old_after_a_rewrite():
     sh(f"git mv old.py first.py && {COMMIT} && git mv first.py second.py")
     assert lint("flake8") == 0
