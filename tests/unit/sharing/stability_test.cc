@@ -17,12 +17,12 @@ std::vector<NodeId> leave_undecided_write(Image& f) {
         REQUIRE(writer.fsync(handle).is_ok());
         f.cluster.run_for(kSecond);  // the members learn that it is committed
         f.cluster.network.block(f.process(members[0]).id, f.process(members[1]).id);
-        writer.vfs->write(
-            {}, handle, 0, Buffer::copy_of(random_bytes(5, kBlockSize)), [](const auto&) {});
-        writer.vfs->fsync({}, handle, false, [](const Status&) {});
-        f.cluster.run_for(kSecond / 2);
-        REQUIRE(f.store(members[2]).meta(row.id)->applied >
-                f.store(members[1]).meta(row.id)->applied);
+        const auto sync = [&](const auto&) {
+            writer.vfs->fsync({}, handle, false, [](const Status&) {});
+        };
+        writer.vfs->write({}, handle, 0, Buffer::copy_of(random_bytes(5, kBlockSize)), sync);
+        const auto end = [&](size_t i) { return f.store(members[i]).meta(row.id)->applied; };
+        REQUIRE(f.cluster.run_until([&] { return end(2) > end(1); }, 3 * kSecond));
         f.kill(members[0]);
     }
 
