@@ -27,7 +27,8 @@ std::vector<NodeId> leave_undecided_write(Image& f) {
     }
 
     f.cluster.run_for(6 * kSecond);  // its lease
-                                     // Otherwise repair would settle the write first.
+
+    // Otherwise repair would settle the write first.
     const ApiRequest request{"POST", "/nodes/" + members[0].to_string() + "/maintenance"};
     REQUIRE(f.cluster.admin(request).is_ok());
     f.snapshot();
