@@ -190,6 +190,7 @@ TEST_CASE_FIXTURE(TwoTrees, "a client saves its data inside an export whose root
     const InodeId file = made_file(*owner, top, "file", 0666);
     const auth::Token key = c.token({{"name", "a"}, {"export", "/top"}, {"uids", "0-999=501000"}});
     const auto mount = c.mount(key);
+    REQUIRE(c.run_until([&] { return !c.is_open(file); }));  // only a sole opener buffers
     REQUIRE(mount->write(mount->open(file)->handle, 0, pattern(1, 50)).is_ok());
     mount->lose_session();
     c.run_for(15 * kSecond);
