@@ -7,9 +7,9 @@
 namespace lumeofs::client_test {
 namespace {
 
-// A file of 6 MiB and its clone, both open.
+// A file and its clone, both open. It is larger than the space that a store allocates ahead.
 struct Twins {
-    static constexpr uint64_t kSize = (6 << 20) + 123;
+    static constexpr uint64_t kSize = (12 << 20) + 123;
 
     explicit Twins(size_t metads = 1) : cluster(1, metads), client(cluster) {
         client.start();
