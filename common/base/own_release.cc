@@ -7,7 +7,9 @@
 namespace lumeofs {
 
 const Release& own_release() {
-    static const Release release{LUMEO_VERSION, kOldestFormat, kNewestFormat};
+    // Builds of one version can differ in their formats, and VERSIONS_MIXED compares names.
+    static const Release release{
+        LUMEO_VERSION "+f" + std::to_string(kNewestFormat), kOldestFormat, kNewestFormat};
     return release;
 }
 
