@@ -24,6 +24,18 @@ function(lumeo_unit name dir)
     lumeo_test(unit_${name} unit COMMAND $<TARGET_FILE:unit_${name}>)
 endfunction()
 
+# lumeo_planted(NAME BUG…): with each of these bugs, an assertion of unit_NAME must fail.
+function(lumeo_planted name)
+    if(NOT LUMEO_PLANTED_BUGS)
+        return()
+    endif()
+    foreach(bug ${ARGN})
+        lumeo_test(${name}_planted_bugs.${bug} unit LONG COMMAND env LUMEO_BUG=${bug}
+            $<TARGET_FILE:unit_${name}> --abort-after=1)
+        set_tests_properties(${name}_planted_bugs.${bug} PROPERTIES PASS_REGULAR_EXPRESSION "is NOT correct")
+    endforeach()
+endfunction()
+
 lumeo_unit(base common/base LINKS lumeo_base)
 lumeo_unit(coding common/coding LINKS lumeo_coding)
 lumeo_unit(env common/env LINKS lumeo_env)
@@ -40,6 +52,7 @@ lumeo_unit(placement metad/placement LINKS lumeo_placement)
 lumeo_unit(metad_service metad/service MESSAGES LINKS lumeo_metad_admin)
 lumeo_unit(metad_admin metad/admin MESSAGES LINKS lumeo_metad_admin)
 lumeo_unit(store chunkd/store LINKS lumeo_store lumeo_simdisk)
+lumeo_planted(store store.shared_is_garbage store.write_does_not_reclaim store.holes_forgotten)
 if(LUMEO_PLANTED_BUGS)
     # One for each ordering rule of the disk queue. An assertion of these cases must fail.
     foreach(bug queue.sync_overtakes queue.continues_after_error queue.done_early queue.read_misses_write
@@ -58,19 +71,15 @@ target_link_libraries(lumeo_client_fixture PUBLIC lumeo_simcluster)
 lumeo_unit(client client MESSAGES LINKS lumeo_client_fixture)
 lumeo_unit(health health MESSAGES LINKS lumeo_client_fixture)
 lumeo_unit(outage outage MESSAGES LINKS lumeo_client_fixture)
-if(LUMEO_PLANTED_BUGS)
-    foreach(bug metad.declared_beside_writer metad.silent_is_ended metad.resumes_without_locks
-            metad.replay_unchecked metad.incomplete_replaces client.log_not_replayed
-            client.tail_not_kept client.reclaim_unchecked client.nothing_salvaged)
-        lumeo_test(outage_planted_bugs.${bug} unit LONG COMMAND env LUMEO_BUG=${bug}
-            $<TARGET_FILE:unit_outage> --abort-after=1)
-        set_tests_properties(outage_planted_bugs.${bug} PROPERTIES PASS_REGULAR_EXPRESSION "is NOT correct")
-    endforeach()
-endif()
+lumeo_planted(outage metad.declared_beside_writer metad.silent_is_ended metad.resumes_without_locks
+    metad.replay_unchecked metad.incomplete_replaces client.log_not_replayed
+    client.tail_not_kept client.reclaim_unchecked client.nothing_salvaged)
 lumeo_unit(overload overload MESSAGES LINKS lumeo_client_fixture)
 lumeo_unit(space space MESSAGES LINKS lumeo_client_fixture)
+lumeo_planted(space metad.nospc_before_trash metad.trash_follows_clock)
 lumeo_unit(erasure erasure MESSAGES LINKS lumeo_client_fixture)
 lumeo_unit(sharing sharing MESSAGES LINKS lumeo_client_fixture)
+lumeo_planted(sharing store.relatives_unshared metad.family_scatters chunkd.frozen_unsettled)
 lumeo_unit(access access MESSAGES LINKS lumeo_client_fixture)
 target_sources(unit_access PRIVATE access/fixture.cc)
 lumeo_unit(fuse fuse MESSAGES LINKS lumeo_fuse)

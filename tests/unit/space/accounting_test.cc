@@ -2,6 +2,9 @@
 // Free space in a whole cluster: statfs, truncation, the trash, and ENOSPC.
 //
 // It sees these planted bugs: metad.nospc_before_trash, metad.trash_follows_clock.
+#include <cstdlib>
+
+#include "common/base/planted_bug.h"
 #include "metad/service/leader/leader.h"
 #include "metad/service/metad_service.h"
 #include "tests/support/world/cluster.h"
@@ -9,6 +12,13 @@
 
 namespace lumeofs::client_test {
 namespace {
+
+#if LUMEO_PLANTED_BUGS
+const bool kBugChosen = [] {
+    set_planted_bug(std::getenv("LUMEO_BUG"));
+    return true;
+}();
+#endif
 
 constexpr uint64_t kMiB = 1 << 20;
 
