@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "common/base/planted_bug.h"
+#include "common/base/result.h"
 
 namespace lumeofs {
 namespace {

@@ -250,7 +250,8 @@ void ChunkSearch::describe() {
 void ChunkSearch::choose_sources() {
     std::vector<NodeId> nodes;
     for (const auto& [id, node] : leader_.nodes) nodes.push_back(id);
-    std::ranges::stable_partition(nodes, [this](NodeId id) { return responding_.contains(id); });
+    std::stable_partition(
+        nodes.begin(), nodes.end(), [this](NodeId id) { return responding_.contains(id); });
     for (uint32_t i = 0; i < kSearchRowsPerTask && !found_.empty(); ++i) {
         const auto one = found_.extract(found_.begin());
         const ChunkId id = one.key();
@@ -312,8 +313,9 @@ void ChunkSearch::choose_successors() {
             of_file.push_back(std::move(link));
         }
         // The intact chunks go first: an interrupted pass must still find the file incomplete.
-        std::ranges::stable_partition(
-            of_file, [this](const Link& link) { return !missing_.contains(link.replaces); });
+        std::stable_partition(of_file.begin(), of_file.end(), [this](const Link& link) {
+            return !missing_.contains(link.replaces);
+        });
         if (has_changed) links_.insert(links_.end(), of_file.begin(), of_file.end());
     }
     later(successors_.empty() ? &ChunkSearch::undelete : &ChunkSearch::choose_successors);
