@@ -38,11 +38,11 @@ int sync_mount(Call& call) {
     if (error == 0) return call.tell({200, Json{{"synced", true}}}, nothing);
     const std::string why = std::strerror(error);
     if (error == EIO || error == ENOSPC) {
-        return call.complain(
-            api_error(500,
-                      "lost",
-                      "changes that this mount had acknowledged are lost: " + why,
-                      "see the log of lumeofs-fuse; lumeofs file info INODE shows the path"));
+        return call.complain(api_error(
+            500,
+            "lost",
+            "changes that this mount had acknowledged were lost or moved to lost+found-UID: " + why,
+            "see the log of lumeofs-fuse; lumeofs file info INODE shows the path"));
     }
     if (error == ETIMEDOUT || error == ENOTCONN) {
         return call.complain(api_error(503,
