@@ -60,9 +60,13 @@ public:
 
     bool run_now(Step step) override {
         const auto ended = std::make_shared<std::atomic<bool>>(false);
-        run([ended, step = std::move(step)] { return !(*ended = !step()); }, [] {});
+        const auto job = std::make_shared<Step>(std::move(step));
+        run([ended, job] { return !(*ended = !(*job)()); }, [] {});
         std::unique_lock lock(shared_->mutex);
-        return await(lock, [&ended] { return ended->load(); });
+        if (!await(lock, [&ended] { return ended->load(); })) return false;
+        lock.unlock();
+        *job = nullptr;  // or its buffers would stay until the loop takes the completion
+        return true;
     }
 
     void limit_waits(Nanos limit, const std::shared_ptr<void>& lock) override {

@@ -66,6 +66,16 @@ TEST_CASE("a hung call holds up neither the loop nor the exit, and keeps the dis
     CHECK(!wrote_more);
 }
 
+TEST_CASE("a blocking call releases its buffers before the loop runs again") {
+    RealLoop loop;
+    loop.run_and_wait([&loop] {
+        const auto buffer = std::make_shared<Bytes>(1);
+        CHECK(make_io_threads(loop)->run_now([buffer] { return false; }));
+        CHECK(buffer.use_count() == 1);
+    });
+    loop.stop();
+}
+
 TEST_CASE("only this host's addresses are local") {
     CHECK(is_local_address("127.0.0.1:9100"));
     CHECK(!is_local_address("203.0.113.77:9100"));
