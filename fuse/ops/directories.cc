@@ -113,7 +113,9 @@ void init(void* session, fuse_conn_info* connection) {
     connection->want = connection->capable & wanted;
     connection->max_write = std::min(connection->max_write, Session::kMaxWriteBytes);
     connection->max_background = Session::kBackgroundRequests;
-    connection->congestion_threshold = 48;
+    // Above this threshold the kernel frees the pages that it allocated for read-ahead, and retries
+    // for each page. Every sequential reader has about two requests in flight.
+    connection->congestion_threshold = Session::kBackgroundRequests * 3 / 4;
 }
 
 }  // namespace
