@@ -30,6 +30,29 @@ uint64_t ReadCache::next_start(uint64_t offset) const {
     return it == segments_.end() ? UINT64_MAX : it->first;
 }
 
+// Unread data would have to be fetched again, so it is evicted last, and no more than necessary.
+void ReadCache::make_room(uint64_t length) {
+    const auto full = [&] { return budget_->bytes_ + length > budget_->limit_; };
+    std::list<ReadCache*>& by_use = budget_->by_use_;
+    for (auto next = by_use.begin(); full() && *next != this;) {
+        ReadCache& other = **next++;
+        other.drop_before(other.is_idle() ? UINT64_MAX : other.read_to_);
+    }
+    while (full() && by_use.front() != this) {
+        by_use.front()->erase(std::prev(by_use.front()->segments_.end()));
+    }
+}
+
+// Others have fetched a whole budget since its last use, and it is not waiting for a slow disk.
+bool ReadCache::is_idle() const {
+    return budget_->fetched_ - last_use_ > budget_->limit_ && segments_.rbegin()->second->ready;
+}
+
+void ReadCache::note_read(uint64_t end) {
+    read_to_ = end;
+    last_use_ = budget_->fetched_;
+}
+
 std::shared_ptr<Segment> ReadCache::add(uint64_t offset, uint64_t length) {
     std::list<ReadCache*>& by_use = budget_->by_use_;
     if (segments_.empty()) {
@@ -37,33 +60,34 @@ std::shared_ptr<Segment> ReadCache::add(uint64_t offset, uint64_t length) {
     } else {
         by_use.splice(by_use.end(), by_use, place_);
     }
-    while (budget_->bytes_ + length > budget_->limit_ && by_use.front() != this) {
-        by_use.front()->clear();
-    }
+    make_room(length);
     auto segment = std::make_shared<Segment>();
     segment->offset = offset;
     segment->length = length;
     segments_[offset] = segment;
     bytes_ += length;
     budget_->bytes_ += length;
-    last_fetch_ = budget_->fetched_ += length;
+    last_use_ = budget_->fetched_ += length;
     return segment;
 }
 
-// A file is being streamed if more than its first read-ahead is unread, and others have not fetched
-// a whole budget since its last fetch.
+// A file is being streamed if more than its first read-ahead is unread. Streams that started
+// earlier can hold more than an equal share; a later one then gets only what is left.
 uint64_t ReadCache::fair_share() const {
     constexpr uint64_t kMinShare = 4 * kReadAheadMin;
     const uint64_t limit = budget_->limit_;
     uint64_t streams = 1;
+    uint64_t left = limit;
     auto other = budget_->by_use_.rbegin();
     for (uint64_t seen = 1; other != budget_->by_use_.rend() && seen < limit / kMinShare;
          ++seen, ++other) {
-        if (budget_->fetched_ - (*other)->last_fetch_ > limit) break;
+        if (*other == this || (*other)->is_idle()) continue;
         const uint64_t end = (*other)->segments_.rbegin()->second->end();
-        if (*other != this && end > (*other)->read_to_ + kReadAheadMin) ++streams;
+        if (end <= (*other)->read_to_ + kReadAheadMin) continue;
+        ++streams;
+        left -= std::min(left, (*other)->bytes_);
     }
-    return limit / streams;
+    return std::min(limit / streams, std::max(left / (streams > 1 ? 2 : 1), kMinShare));
 }
 
 void ReadCache::erase(std::map<uint64_t, std::shared_ptr<Segment>>::iterator at) {

@@ -47,7 +47,7 @@ struct Segment {
 class ReadCache;
 
 // The memory that the caches of all files take together. A cache that needs more than is left
-// empties those that were used longest ago; its own reader stays within its window.
+// takes it from the others; its own reader stays within its window.
 class CacheBudget {
 public:
     explicit CacheBudget(uint64_t limit) : limit_(limit) {}
@@ -77,20 +77,22 @@ public:
     // Everything that ends at or before `offset` was consumed.
     void drop_before(uint64_t offset);
     void clear();
-    void note_read(uint64_t end) { read_to_ = end; }
+    void note_read(uint64_t end);
     // This file's part of the budget, which the files that are being streamed share equally.
     // Readers that stay within it do not evict each other's unread data.
     uint64_t fair_share() const;
     uint64_t bytes() const { return bytes_; }
 
 private:
+    bool is_idle() const;
+    void make_room(uint64_t length);
     void erase(std::map<uint64_t, std::shared_ptr<Segment>>::iterator at);
 
     std::shared_ptr<CacheBudget> budget_;
     std::list<ReadCache*>::iterator place_;  // in by_use_, while something is held
     std::map<uint64_t, std::shared_ptr<Segment>> segments_;
     uint64_t read_to_ = 0;
-    uint64_t last_fetch_ = 0;  // the budget's fetched_ at that time
+    uint64_t last_use_ = 0;  // the budget's fetched_ at that time
     uint64_t bytes_ = 0;
 };
 

@@ -32,4 +32,24 @@ TEST_CASE("the caches of all files share one bound; those used longest ago give 
     CHECK(two.find(4 * kMiB));
 }
 
+TEST_CASE("consumed data is evicted before the read-ahead of a slow stream") {
+    constexpr uint64_t kMiB = 1 << 20;
+    auto budget = std::make_shared<CacheBudget>(4 * kMiB);
+    ReadCache slow(budget), finished(budget), fast(budget);
+    slow.add(0, kMiB);
+    slow.add(kMiB, kMiB);
+    finished.add(0, 2 * kMiB)->fill(Buffer());
+    finished.note_read(2 * kMiB);
+    for (uint64_t offset = 0; offset < 10 * kMiB; offset += kMiB) {
+        fast.drop_before(offset);
+        fast.add(offset, kMiB);
+    }
+    CHECK(finished.bytes() == 0);
+    CHECK(slow.bytes() == 2 * kMiB);
+    CHECK(fast.fair_share() == kMiB);
+    fast.add(10 * kMiB, 2 * kMiB);
+    CHECK(slow.bytes() == kMiB);
+    CHECK(slow.find(0));
+}
+
 }  // namespace lumeofs::client
