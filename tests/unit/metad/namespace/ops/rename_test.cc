@@ -137,8 +137,14 @@ TEST_CASE("rename: write permission on a directory that changes its parent") {
 
 TEST_CASE("rename: below a bounded depth directories keep their parents [40]") {
     Cluster fs;
-    uint64_t deep = kRoot;
-    for (int i = 0; i < 10'001; ++i) deep = fs.dir(deep, "d");
+    // 73 * 137 = 10,001 levels, built from the bottom because a mkdir visits all its ancestors.
+    uint64_t deep = 0;
+    for (int part = 0; part < 137; ++part) {
+        uint64_t end = fs.dir(kRoot, std::to_string(part));
+        for (int i = 1; i < 73; ++i) end = fs.dir(end, "d");
+        if (part == 0) deep = end;
+        if (part > 0) REQUIRE(fs.rename(kRoot, std::to_string(part - 1), end, "d").errc == 0);
+    }
     fs.dir(kRoot, "other");
     CHECK_ERRC(fs.rename(kRoot, "other", deep, "other"), inval);
     fs.dir(deep, "a");
