@@ -34,7 +34,9 @@ uint64_t ReadCache::next_start(uint64_t offset) const {
 void ReadCache::make_room(uint64_t length) {
     const auto full = [&] { return budget_->bytes_ + length > budget_->limit_; };
     std::list<ReadCache*>& by_use = budget_->by_use_;
-    for (auto next = by_use.begin(); full() && *next != this;) {
+    constexpr int kScanMax = 256;
+    auto next = by_use.begin();
+    for (int seen = 0; seen < kScanMax && full() && *next != this; ++seen) {
         ReadCache& other = **next++;
         other.drop_before(other.is_idle() ? UINT64_MAX : other.read_to_);
     }
@@ -45,12 +47,13 @@ void ReadCache::make_room(uint64_t length) {
 
 // Others have fetched a whole budget since its last use, and it is not waiting for a slow disk.
 bool ReadCache::is_idle() const {
-    return budget_->fetched_ - last_use_ > budget_->limit_ && segments_.rbegin()->second->ready;
+    return budget_->fetched_ - last_use_ > budget_->limit_ &&
+           std::ranges::all_of(segments_, [](const auto& one) { return one.second->ready; });
 }
 
 void ReadCache::note_read(uint64_t end) {
     read_to_ = end;
-    last_use_ = budget_->fetched_;
+    if (find(end - 1)) last_use_ = budget_->fetched_;
 }
 
 std::shared_ptr<Segment> ReadCache::add(uint64_t offset, uint64_t length) {
@@ -81,7 +84,7 @@ uint64_t ReadCache::fair_share() const {
     auto other = budget_->by_use_.rbegin();
     for (uint64_t seen = 1; other != budget_->by_use_.rend() && seen < limit / kMinShare;
          ++seen, ++other) {
-        if (*other == this || (*other)->is_idle()) continue;
+        if (*other == this || (*other)->read_to_ == 0 || (*other)->is_idle()) continue;
         const uint64_t end = (*other)->segments_.rbegin()->second->end();
         if (end <= (*other)->read_to_ + kReadAheadMin) continue;
         ++streams;

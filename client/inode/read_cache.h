@@ -78,7 +78,7 @@ public:
     void drop_before(uint64_t offset);
     void clear();
     void note_read(uint64_t end);
-    // This file's part of the budget, which the files that are being streamed share equally.
+    // This file's part of the budget: at most an equal share among the files being streamed.
     // Readers that stay within it do not evict each other's unread data.
     uint64_t fair_share() const;
     uint64_t bytes() const { return bytes_; }

@@ -37,7 +37,8 @@ TEST_CASE("consumed data is evicted before the read-ahead of a slow stream") {
     auto budget = std::make_shared<CacheBudget>(4 * kMiB);
     ReadCache slow(budget), finished(budget), fast(budget);
     slow.add(0, kMiB);
-    slow.add(kMiB, kMiB);
+    slow.add(kMiB, kMiB)->fill(Buffer());
+    slow.note_read(1);
     finished.add(0, 2 * kMiB)->fill(Buffer());
     finished.note_read(2 * kMiB);
     for (uint64_t offset = 0; offset < 10 * kMiB; offset += kMiB) {
@@ -49,7 +50,9 @@ TEST_CASE("consumed data is evicted before the read-ahead of a slow stream") {
     CHECK(fast.fair_share() == kMiB);
     fast.add(10 * kMiB, 2 * kMiB);
     CHECK(slow.bytes() == kMiB);
-    CHECK(slow.find(0));
+    REQUIRE(slow.find(0));
+    slow.find(0)->fill(Buffer());  // nobody reads it, so the file is idle now
+    CHECK(fast.fair_share() == 4 * kMiB);
 }
 
 }  // namespace lumeofs::client
