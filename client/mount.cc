@@ -71,8 +71,8 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
             locks,
             pages),
       names(meta_, known_names_, changes, inodes_, attributes, files, options_),
-      reader(meta_, chunks_, options_),
-      writer(meta_, leases_, flusher_, pages, quotas_, lost_locks),
+      reader(meta_, chunks_, leases_, options_),
+      writer(meta_, leases_, flusher_, pages, quotas_, locks, lost_locks),
       view_files(meta_, inodes_, reader, [this] { return status(); }),
       copier(known_names_,
              inodes_,
@@ -82,7 +82,8 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
              writer,
              lost_locks,
              options_.clone_min),
-      space(known_names_, chunks_, leases_, flusher_, attributes, reader, quotas_, lost_locks),
+      space(
+          known_names_, chunks_, leases_, flusher_, pages, attributes, reader, quotas_, lost_locks),
       holes(loop_, meta_, chunks_, inodes_, flusher_, attributes) {
     known_names_.log().set_replay_events(replay_events());
 }
@@ -123,7 +124,9 @@ MetaEvents Mount::meta_events() {
         if (!shown.directories.empty()) meta_.tell(std::move(shown));
     };
     on.on_beat = [this] { leases_.say_obeying(); };
-    on.on_recall = [this](const wire::RecallT& recall) { on_recall(recall); };
+    on.on_recall = [this](const wire::RecallT& recall) {
+        leases_.after_turn(recall, [this, recall] { on_recall(recall); });
+    };
     on.on_lease = [this] {
         reader.resume();
         leases_.on_time();
@@ -273,6 +276,7 @@ void Mount::start(StatusDone done) {
     meta_.start();
     tick_timer_.repeat(kTick, [this] {
         flusher_.flush_late();
+        files.tick();
         pages.tick();
         directories_.tick();
         locks.time_out_waiters();

@@ -222,6 +222,7 @@ void Flusher::allocate(const InodePtr& inode) {
     op.ino = inode->ino.value;
     op.first = first;
     op.count = count;
+    op.partial_lease = inode->lease.partial();
     op.truncate_generation = inode->held->truncate_generation;
     op.move_out_version = inode->held->is_inline ? inode->held->attr.version : 0;
     write_back(inode, op, [this, inode](const MetaAnswer& answer) {
@@ -328,6 +329,7 @@ Flusher::Commit Flusher::begin_commit(Inode& inode, uint64_t covered, bool relea
     commit.said.truncate_generation = held.truncate_generation;
     commit.said.ctime_ns = held.ctime_ns();
     commit.said.release = release;
+    commit.said.partial_lease = inode.lease.partial();
     if (held.gathered != SetAttrs{}) {
         commit.said.attrs = std::make_unique<wire::SetAttrT>(to_wire(inode.ino, held.gathered));
     }

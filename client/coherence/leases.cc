@@ -8,6 +8,17 @@
 #include "common/base/planted_bug.h"
 
 namespace lumeofs::client {
+namespace {
+
+// A busy writer's turn is a multiple of the time that it waited for the lease.
+constexpr int kTurnPerWait = 8;
+constexpr Nanos kTurnMax = 100 * kMillisecond;
+constexpr Nanos kWriterIdle = 2 * kMillisecond;
+constexpr int kQuietReads = 4;
+constexpr int kReadsAfterRefusal = 1'000;
+constexpr Nanos kSharedFor = kSecond;
+
+}  // namespace
 
 Leases::Leases(OwnLoop& loop,
                MetaClient& meta,
@@ -25,6 +36,7 @@ Leases::Leases(OwnLoop& loop,
       events_(std::move(events)) {}
 
 bool Leases::counts(const Inode& inode) const {
+    if (inode.lease.partial() && !planted_bug("client.partial_knows_size")) return false;
     return inode.lease.held() && !inode.lease.releasing() && meta_.lease_valid();
 }
 
@@ -32,21 +44,60 @@ bool Leases::knows_attr(const Inode& inode) const {
     return counts(inode) && inode.held->attr_known;
 }
 
-bool Leases::may_write_now(const Inode& inode) const {
-    return inode.lease.may_write() && !inode.exclusive && inode.waiters.empty() &&
+bool Leases::may_write_now(const Inode& inode, ChunkSpan span) const {
+    const bool covered =
+        inode.lease.span().contains(span) || planted_bug("client.writes_outside_span");
+    return inode.lease.may_write() && covered && !inode.exclusive && inode.waiters.empty() &&
            meta_.lease_valid();
 }
 
 // --- taking it
 
-void Leases::queue(const InodePtr& inode, bool exclusive, StatusDone run) {
-    inode->waiters.push_back({exclusive, std::move(run)});
+void Leases::note_write(Inode& inode, uint64_t bytes) {
+    inode.use.written_at = loop_.now();
+    inode.use.bytes_written += bytes;
+}
+
+void Leases::note_unleased_read(const InodePtr& inode, uint64_t version) {
+    LeaseUse& use = inode->use;
+    if (std::exchange(use.version_read, version) != version)
+        use.quiet_reads = std::min(use.quiet_reads, 0);
+    use.quiet_reads = std::min(use.quiet_reads + 1, kQuietReads);
+    if (use.quiet_reads < kQuietReads || inode->lease.held() || inode->busy() ||
+        inode->opens.handles == 0 || inode->opens.asking || inode->has_pages_alone())
+        return;
+    use.quiet_reads = 0;
+    inode->lease.ask();
+    wire::AcquireLeaseT op;
+    op.ino = inode->ino.value;
+    op.mode = wire::LeaseMode::read;
+    meta_.session_request(
+        op, [this, inode, times = inode->lease.times_given_back()](const MetaAnswer& answer) {
+            inode->lease.answered();
+            if (!answer.status.is_ok() || answer.reply.lease == wire::LeaseMode::none) {
+                inode->use.quiet_reads = -kReadsAfterRefusal;
+            } else if (!inode->lost && !inode->lease.is_void(answer.reply.grant_number, times)) {
+                inode->adopt_grant(answer.reply, true);
+            }
+            advance(inode);
+        });
+}
+
+void Leases::recheck_sharing(const InodePtr& inode) {
+    if (inode->lease.shared() && !inode->has_pages_alone() &&
+        loop_.now() - inode->use.granted_at > kSharedFor)
+        wind_down(inode);
+}
+
+void Leases::queue(const InodePtr& inode, LeaseWaiter waiter) {
+    waiter.since = loop_.now();
+    inode->waiters.push_back(std::move(waiter));
     advance(inode);
 }
 
 void Leases::need_alone(const InodePtr& inode, StatusDone refused, Alone run) {
     ++inode->opens.pending;
-    queue(inode, true, [=, this](const Status& status) {
+    StatusDone begin = [=, this](const Status& status) {
         if (!status.is_ok()) {
             --inode->opens.pending;
             return refused(status);
@@ -66,7 +117,8 @@ void Leases::need_alone(const InodePtr& inode, StatusDone refused, Alone run) {
             end();
             refused(Status(Errc::io, "the lease has ended"));
         });
-    });
+    };
+    queue(inode, {true, std::move(begin)});
 }
 
 void Leases::advance(const InodePtr& at) {
@@ -82,8 +134,12 @@ void Leases::advance(const InodePtr& at) {
             case LeaseStep::give_back:
                 inode->end_lease();
                 give_back(inode);
+                inode->wake_readers();
                 break;
-            case LeaseStep::wind: inode->lease.wind(); break;
+            case LeaseStep::wind:
+                inode->use.scattered = inode->use.bytes_written < WriteBuffer::kPieceBytes;
+                inode->lease.wind();
+                break;
             case LeaseStep::run:
                 if (!meta_.lease_valid()) return;  // on_time() comes back
                 run_next(inode);
@@ -114,20 +170,20 @@ void Leases::acquire(const InodePtr& inode) {
     wire::AcquireLeaseT op;
     op.ino = inode->ino.value;
     op.mode = wire::LeaseMode::write;
-    op.transient = inode->lease.shared(loop_.now());
+    op.transient = true;
+    const bool needs_all = inode->held || inode->lease.forgotten() || inode->has_pages_alone() ||
+                           inode->waiters.empty() || inode->use.scattered;
+    if (!needs_all) inode->waiters.front().span.put(&op);
     meta_.session_request(
-        op,
-        [this, inode, transient = op.transient, times = inode->lease.times_given_back()](
-            const MetaAnswer& answer) {
+        op, [this, inode, times = inode->lease.times_given_back()](const MetaAnswer& answer) {
             inode->lease.answered();
-            if (!inode->lost) on_acquired(inode, transient, times, answer);
+            if (!inode->lost) on_acquired(inode, times, answer);
             if (!inode->lease.forgotten()) inode->wake_readers();
             advance(inode);
         });
 }
 
 void Leases::on_acquired(const InodePtr& inode,
-                         bool transient,
                          uint64_t times_given_back,
                          const MetaAnswer& answer) {
     if (!answer.status.is_ok()) {
@@ -143,13 +199,13 @@ void Leases::on_acquired(const InodePtr& inode,
     }
     const bool is_void = inode->lease.is_void(answer.reply.grant_number, times_given_back);
     if (is_void && !planted_bug("client.grant_after_recall")) return;
-    if (answer.reply.lease == wire::LeaseMode::write) {
-        if (inode->reclaim != Reclaim::none) return end_reclaim(inode, answer.reply, transient);
-        inode->adopt_grant(answer.reply, transient);
-        flusher_.pump(inode);
-    } else {  // somebody else has it open: take it for one operation at a time
-        inode->lease.share(loop_.now());
-    }
+    if (answer.reply.lease != wire::LeaseMode::write) return;
+    if (inode->reclaim != Reclaim::none) return end_reclaim(inode, answer.reply);
+    const Nanos now = loop_.now();
+    const Nanos waited = inode->waiters.empty() ? 0 : now - inode->waiters.front().since;
+    inode->use = {.granted_at = now, .turn_until = now + std::min(kTurnPerWait * waited, kTurnMax)};
+    inode->adopt_grant(answer.reply, !answer.reply.sole_opener);
+    flusher_.pump(inode);
 }
 
 // The lease that came with an open, unless we have or are doing something with a lease already, or
@@ -160,11 +216,9 @@ void Leases::take(const InodePtr& inode, uint64_t times_given_back, const wire::
     const bool is_void = inode->lease.is_void(reply.grant_number, times_given_back);
     if (is_void && !planted_bug("client.grant_after_recall")) return;
     if (reply.lease == wire::LeaseMode::none) {
-        inode->lease.share(loop_.now());
         if (!inode->lease.held() && reply.attr) inode->opens.attr = to_attr(*reply.attr);
         return;
     }
-    inode->lease.alone();
     ++inode->serial;
     inode->adopt_grant(reply, false);
 }
@@ -179,6 +233,29 @@ void Leases::on_time() {
 
 // --- recalls
 
+// Without turns, a reader that follows a log would take the lease after every write. A stream gets
+// no turn: it would only buffer more data for the other session to wait for.
+void Leases::after_turn(const wire::RecallT& recall, const Task& obey) {
+    const InodePtr inode = inodes_.find(InodeId{recall.ino});
+    if (!inode || recall.kind != wire::RecallKind::revoke) return obey();
+    const Nanos until = std::min(inode->use.turn_until, inode->use.written_at + kWriterIdle);
+    const bool buffers = inode->lease.may_write() && inode->dirty() &&
+                         inode->unwritten.jobs.empty() &&
+                         inode->unwritten.buffer.bytes() < WriteBuffer::kPieceBytes;
+    if (!buffers || loop_.now() >= until) return obey();
+    wire::RecallT rest = recall;
+    if (rest.look != 0 && may_show(*inode)) show(*inode, std::exchange(rest.look, 0));
+    loop_.at(until, [this, inode, rest, obey] {
+        if (!inode->lost) after_turn(rest, obey);
+    });
+}
+
+bool Leases::may_show(const Inode& inode) const {
+    if (!inode.dirty() || inode.exclusive) return false;
+    if (!inode.lease.partial()) return knows_attr(inode);
+    return inode.lease.may_write() && meta_.lease_valid() && inode.held->gathered == SetAttrs{};
+}
+
 void Leases::on_recall(const wire::RecallT& recall) {
     const InodeId ino{recall.ino};
     if (recall.kind == wire::RecallKind::drop) {
@@ -187,7 +264,7 @@ void Leases::on_recall(const wire::RecallT& recall) {
         });
     }
     const InodePtr inode = inodes_.find(ino);
-    if (recall.look != 0 && inode && inode->dirty() && !inode->exclusive && knows_attr(*inode)) {
+    if (recall.look != 0 && inode && may_show(*inode)) {
         show(*inode, recall.look);
         if (recall.kind == wire::RecallKind::show) return;
     }
@@ -203,6 +280,12 @@ void Leases::on_recall(const wire::RecallT& recall) {
     inode->opens.wanted_elsewhere = true;
     inode->lease.recalled(recall.last_grant);
     if (!inode->lease.held() && !inode->lease.forgotten()) return give_back(inode);
+    inodes_.obtain(ino);  // it is no longer cached
+    // A closed file is released instead, so that the other session becomes its only opener.
+    if (inode->opens.registered && !inode->opens.wanted() && !inode->opens.asking &&
+        !inode->busy() && !inode->unsaved() && inode->waiters.empty() &&
+        names_.log().position_of(ino) == 0)
+        return events_.on_idle(inode);
     inode->revoked = true;
     names_.log().hurry(names_.log().position_of(ino));
     wind_down(inode);
@@ -289,6 +372,7 @@ std::vector<wire::OpenRecordT> Leases::declare() const {
         record.readers = inode->opens.registered ? 1 : 0;
         record.writers = inode->opens.registered_writer ? 1 : 0;
         record.lease = inode->lease.mode();
+        inode->lease.span().put(&record);
         if (auto slot = meta_.slot_of(inode->release_request); slot && inode->lease.releasing()) {
             record.release_slot = slot->number;
             record.release_sequence = slot->sequence;
@@ -298,6 +382,7 @@ std::vector<wire::OpenRecordT> Leases::declare() const {
 }
 
 void Leases::drop_expired() {
+    inodes_.drop_cached();  // the leader closes the files that an Attach does not declare
     if (meta_.lease_valid()) return;
     const Inodes::Table inodes = inodes_.all();
     for (const auto& [ino, inode] : inodes) {
@@ -314,6 +399,7 @@ void Leases::on_lost(InodeId ino) {
     if (!inode->dirty() && !inode->unwritten.committing && !beyond_buffer &&
         !inode->lease.forgotten()) {
         inode->end_lease();
+        inode->wake_readers();
         return advance(inode);
     }
     // An fallocate writes to the chunkds by itself, and cannot be suspended.
@@ -334,7 +420,7 @@ void Leases::on_lapsed() {
     }
 }
 
-void Leases::end_reclaim(const InodePtr& inode, const wire::MetaReplyT& grant, bool transient) {
+void Leases::end_reclaim(const InodePtr& inode, const wire::MetaReplyT& grant) {
     Held& held = *inode->held;
     const wire::AttrT* now = grant.attr.get();
     const bool unchanged =
@@ -347,7 +433,7 @@ void Leases::end_reclaim(const InodePtr& inode, const wire::MetaReplyT& grant, b
     inode->unwritten.requeue(held.tail_start());
     held.written_end = held.attr.size;
     inode->void_data();
-    inode->adopt_grant(grant, transient);
+    inode->adopt_grant(grant, !grant.sole_opener);
     flusher_.account(inode);
     flusher_.flush(inode, [](const Status&) {});
 }

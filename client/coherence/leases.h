@@ -3,6 +3,8 @@
 // states of the lease (lease.h): advance() is called whenever something has changed, and does what
 // can be done now. When nobody needs an inode any more it says so (on_idle).
 //
+//   F4  A client caches and buffers only the chunks that its lease covers. It trusts the file's
+//       size and times only under a lease of the whole file.
 //   R4  Data that this client has acknowledged ends up in its file or in a recovery directory.
 //
 // If a write lease is lost with changes pending, the client *reclaims* the file: it waits for the
@@ -41,15 +43,22 @@ public:
            LeaseEvents events);
 
     // --- for operations
-    bool counts(const Inode& inode) const;         // held, and its time is not over
-    bool knows_attr(const Inode& inode) const;     // without asking the leader
-    bool may_write_now(const Inode& inode) const;  // without waiting for the lease
+    bool counts(const Inode& inode) const;      // held for the whole file, and its time is not over
+    bool knows_attr(const Inode& inode) const;  // without asking the leader
+    bool may_write_now(const Inode& inode, ChunkSpan span = {}) const;  // without waiting
     // Runs `run` under the write lease; an error says why there is none.
-    void need_write(const InodePtr& inode, StatusDone run) { queue(inode, false, std::move(run)); }
+    void need_write(const InodePtr& inode, StatusDone run, ChunkSpan span = {}) {
+        queue(inode, {false, std::move(run), span});
+    }
     // Runs `run` with the file to itself, when all changes are flushed, or have failed; nobody else
     // begins until it calls `end`. `refused`: there is no lease, or it has ended by then.
     using Alone = std::function<void(const Status& flushed, const Task& end)>;
     void need_alone(const InodePtr& inode, StatusDone refused, Alone run);
+    void note_write(Inode& inode, uint64_t bytes);
+    // After a read without a lease. Requests one once the file has stopped changing.
+    void note_unleased_read(const InodePtr& inode, uint64_t version);
+    // Ends a shared lease that is no longer new: the next grant tells if the file is still shared.
+    void recheck_sharing(const InodePtr& inode);
 
     // --- for opens and closes
     void take(const InodePtr& inode, uint64_t times_given_back, const wire::MetaReplyT& reply);
@@ -61,6 +70,8 @@ public:
     void on_released(const InodePtr& inode, bool given_back);
 
     // --- what the session tells
+    // Calls `obey` at once, unless a busy writer has only just received this lease.
+    void after_turn(const wire::RecallT& recall, const Task& obey);
     void on_recall(const wire::RecallT& recall);
     void on_lost(InodeId ino);  // to others: the leader had not heard of us for too long
     void on_lapsed();
@@ -78,15 +89,13 @@ public:
     uint64_t files_lost() const { return files_lost_; }
 
 private:
-    void queue(const InodePtr& inode, bool exclusive, StatusDone run);
-    void on_acquired(const InodePtr& inode,
-                     bool transient,
-                     uint64_t times_given_back,
-                     const MetaAnswer& answer);
+    void queue(const InodePtr& inode, LeaseWaiter waiter);
+    bool may_show(const Inode& inode) const;
+    void on_acquired(const InodePtr& inode, uint64_t times_given_back, const MetaAnswer& answer);
     void run_next(const InodePtr& inode);
     void fail_waiters(Inode& inode, const Status& status);
     void fail(const InodePtr& inode);
-    void end_reclaim(const InodePtr& inode, const wire::MetaReplyT& grant, bool transient);
+    void end_reclaim(const InodePtr& inode, const wire::MetaReplyT& grant);
     void give_back(const InodePtr& inode);
     void on_flush_recall(const InodePtr& inode, uint64_t number);
     void show(const Inode& inode, uint64_t look);

@@ -11,6 +11,7 @@
 // owner [52 an old release drops a new lock]. single-thread: the loop.
 #pragma once
 
+#include <algorithm>
 #include <map>
 
 #include "client/coherence/lost_locks.h"
@@ -33,7 +34,12 @@ public:
     void handle_closed(InodeId ino, HandleId handle);
     void interrupt(OpId op);  // one that waits ends at once, whatever the network does
     bool ends_writing(InodeId ino, Lock range) const;
-    bool has_any(InodeId ino) const;  // held, or asked for
+    bool has_any(InodeId ino) const;                                 // held, or asked for
+    bool tracks(InodeId ino) const { return files_.contains(ino); }  // also for a lock lease
+    bool holds_any() const {
+        return std::ranges::any_of(files_,
+                                   [](const auto& one) { return !one.second.held.empty(); });
+    }
     const LostLocks& lost() const { return lost_; }
 
     // --- the leader knows that the file is open here; not any more

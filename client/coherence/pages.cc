@@ -33,9 +33,7 @@ std::vector<DataRange> all_but_held(const KernelPages& pages) {
 
 std::vector<DataRange> take_refilled(KernelPages& pages, DataRange within, int32_t writer) {
     std::vector<DataRange> found;
-    const auto refilled = std::exchange(pages.refilled, std::nullopt);
-    if (!refilled) return found;
-    for (const auto& [one, reader] : *refilled) {
+    for (const auto& [one, reader] : std::exchange(pages.refilled, {})) {
         const uint64_t from = std::max(one.offset, within.offset),
                        to = std::min(one.end(), within.end());
         if (from < to && reader != writer) found.push_back({from, to - from});
@@ -55,7 +53,10 @@ void Pages::read(const InodePtr& inode,
     const auto go = [=, this](const Status& status) {
         if (!status.is_ok()) return done(status);
         auto& refilled = inode->pages.refilled;
-        if (refilled && refilled->size() < kRefillsNoted) refilled->push_back({range, caller.pid});
+        if (refilled.size() == 2 * kRefillsNoted)
+            refilled.erase(refilled.begin(), refilled.begin() + kRefillsNoted);
+        if (inode->opens.mappers > 0 && !planted_bug("client.refill_unnoticed"))
+            refilled.push_back({range, caller.pid});
         const uint64_t number = ++last_number_;
         inode->pages.reading[number] = [=, this] { read(inode, range, caller, fetch, done); };
         fetch([=](Result<ReadData> data) {
@@ -100,12 +101,29 @@ Done<uint64_t> Pages::pass(const InodePtr& inode,
     };
 }
 
+StatusDone Pages::pass_hole(const InodePtr& inode, DataRange hole, StatusDone done) {
+    if (!inode->may_store() || planted_bug("client.page_fills_hole")) return done;
+    const Done<uint64_t> passed =
+        pass(inode,
+             Way::past_pages,
+             {0, hole.offset, {}, hole.length},
+             hole,
+             [done = std::move(done)](const Result<uint64_t>& result) { done(result.status()); });
+    return
+        [passed](const Status& status) { status.is_ok() ? passed(uint64_t{0}) : passed(status); };
+}
+
 Buffer Pages::under_passing(const Inode& inode, uint64_t offset, Buffer page) {
     for (const auto& [number, one] : inode.pages.passing) {
         const uint64_t from = std::max(offset, one.offset);
-        const uint64_t to = std::min(offset + page.size(), one.offset + one.data.size());
+        const uint64_t to =
+            std::min(offset + page.size(), one.offset + one.data.size() + one.zeros);
         if (from >= to) continue;
         page = Buffer::copy_of(page.view());
+        if (one.zeros > 0) {
+            std::memset(page.mutable_data() + (from - offset), 0, to - from);
+            continue;
+        }
         std::memcpy(page.mutable_data() + (from - offset),
                     one.data.data() + (from - one.offset),
                     to - from);
@@ -124,9 +142,9 @@ void Pages::opened(const InodePtr& inode, bool still_right, const std::function<
     go(keeps);
 }
 
-// We have a lease of our own that lasts, and is strong enough.
+// We have a lease of our own that is strong enough.
 bool Pages::is_alone(const Inode& inode) const {
-    return leases_.counts(inode) && !inode.lease.busy() && !inode.lease.transient() &&
+    return leases_.counts(inode) && !inode.lease.busy() &&
            (inode.opens.mappers == 0 || inode.lease.writes());
 }
 
@@ -165,7 +183,7 @@ void Pages::granted(const InodePtr& inode, Under lease, const Status& status) {
 
 uint64_t Pages::size_to_raise(const Attr& attr) {
     const InodePtr inode = inodes_.find(attr.ino);
-    if (!inode || inode->opens.handles == 0 || (inode->held && !inode->lease.transient())) return 0;
+    if (!inode || inode->opens.handles == 0 || (inode->held && !inode->lease.shared())) return 0;
     const std::optional<Attr> before = std::exchange(inode->pages.told, attr);
     if (before && before->version == attr.version && before->size == attr.size) return 0;
     // A raise makes it drop `attr`: it would keep old rights, and pages whose lease is gone.
@@ -199,7 +217,7 @@ void Pages::collect_stores(InodeId ino, const Task& done) {
 }
 
 void Pages::write_back(const InodePtr& inode, const Task& done) {
-    if (!inode->lease.transient()) return done();
+    if (!inode->lease.shared()) return done();
     collect_stores(inode->ino,
                    [=, this] { flusher_.flush(inode, [done](const Status&) { done(); }); });
 }
@@ -262,7 +280,7 @@ void Pages::close(const InodePtr& inode, Nanos patience) {
 
 void Pages::sweep(const InodePtr& inode, Nanos patience) {
     inode->pages.phase = Phase::sweeping;
-    inode->pages.refilled.emplace();
+    inode->pages.refilled.clear();
     const auto state = std::make_shared<Sweep>();
     watch(inode, state, patience);
     forget_(inode->ino, all_but_held(inode->pages), [=, this] {
@@ -271,7 +289,7 @@ void Pages::sweep(const InodePtr& inode, Nanos patience) {
         inode->pages.lease = Under::none;
         inode->pages.phase = Phase::open;
         inode->pages.passing.clear();
-        inode->pages.refilled.emplace();
+        inode->pages.refilled.clear();
         for (const Task& gone : std::exchange(inode->pages.gone, {})) gone();
         if (stale_.erase(inode.get()) > 0 && stale_.empty()) {
             for (const Task& go : std::exchange(wait_for_fresh_, {})) go();

@@ -5,8 +5,8 @@
 //   I13  Two kernels never have a page that one of them may store into.
 //
 // A store sends nothing. So where a handle is open for reading and writing, pages need the write
-// lease, which is then kept until it is recalled. Else any lease of the file will do: that of the
-// only opener, or the read lease that many sessions share.
+// lease, which is then kept until it is recalled. Else any lease of the whole file will do, or
+// the read lease of its attributes.
 //
 // Taking them back is a *sweep*, which writes dirty pages back and waits for locked ones:
 //   open      requests for pages are served, when there is a lease
@@ -20,7 +20,7 @@
 // A write *passes* the pages if its handle is direct. The kernel may read the page just before, a
 // program store beside those bytes, and the page go back over them [62 an old page goes back]. So
 // until its old pages are gone the write is unanswered, and lies over each page that goes back.
-// The first write through the pages after a sweep may pass them, too: the sweep may have taken the
+// A write through the pages may pass them, too: a sweep, or the kernel itself, may have taken the
 // page that it had changed, and a read brought the old one anew. Only pages that other threads
 // have read are dropped, and not for long: the write may hold the lock of its page.
 // single-thread: the loop.
@@ -56,6 +56,8 @@ public:
                         KernelPages::Passing write,
                         DataRange old,
                         Done<uint64_t> done);
+    // The same for a range that fallocate has zeroed.
+    StatusDone pass_hole(const InodePtr& inode, DataRange hole, StatusDone done);
     // A page goes back: with those writes laid over it.
     static Buffer under_passing(const Inode& inode, uint64_t offset, Buffer page);
 

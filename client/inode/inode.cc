@@ -24,10 +24,12 @@ void Opens::answered() {
     next();
 }
 
-void Inode::adopt_grant(const wire::MetaReplyT& reply, bool transient) {
+void Inode::adopt_grant(const wire::MetaReplyT& reply, bool shared) {
     // Our changes stay; what was committed may have changed.
     const bool again = lease.forgotten() && dirty();
-    lease.granted(reply.lease, transient);
+    const bool was_partial = lease.partial();
+    lease.granted(reply.lease, shared, ChunkSpan::of(reply));
+    if (lease.partial()) unwritten.goes_with_names = false;
     if (!again) {
         LFS_ASSERT(!dirty());
         held = std::make_unique<Held>(cache_budget);
@@ -38,6 +40,7 @@ void Inode::adopt_grant(const wire::MetaReplyT& reply, bool transient) {
     if (reply.attr) learn(*reply.attr);
     held->adopt_layout(reply);
     held->learn_quota(reply);
+    if (was_partial) held->size = std::max(held->size, held->attr.size);
     if (again) return;
     held->written_end = held->attr.size;
     if (held->is_inline) held->inline_data.assign(reply.data.begin(), reply.data.end());
@@ -60,12 +63,16 @@ void Inode::void_data() {
 
 void Inode::learn(const wire::AttrT& attr) {
     if (!held || attr.version < held->attr.version) return;
+    // If another session holds the file's end, the size in a reply may not be committed yet.
+    const uint64_t size =
+        lease.span().has_end() || held->attr.size == 0 ? attr.size : held->attr.size;
     held->attr = to_attr(attr);
+    held->attr.size = size;
     held->attr_known = true;
     held->truncate_generation = attr.truncate_generation;
     held->is_inline = attr.is_inline;
     if (dirty()) return;
-    held->size = attr.size;
+    held->size = size;
     held->mtime = FileTime(attr.mtime);
 }
 
@@ -74,7 +81,13 @@ void Inode::wake_readers() {
 }
 
 Attr Inode::overlaid(Attr attr) const {
-    if (held && dirty()) held->lay_over(unwritten.untold_bytes(), &attr);
+    if (!held || !dirty()) return attr;
+    const Attr theirs = attr;
+    held->lay_over(unwritten.untold_bytes(), &attr);
+    if (lease.partial()) {
+        attr.size = std::max(attr.size, theirs.size);
+        attr.mtime = std::max(attr.mtime, theirs.mtime);
+    }
     return attr;
 }
 
@@ -110,7 +123,8 @@ std::string Inode::describe() const {
     auto count = [&text](size_t number, const char* name) {
         if (number != 0) text += ", " + std::to_string(number) + " " + name;
     };
-    flag(lease.transient(), "transient");
+    flag(lease.shared(), "shared");
+    flag(lease.partial(), "partial");
     flag(lease.forgotten(), "forgotten");
     flag(lease.winding(), "winding");
     flag(lease.releasing(), "releasing");

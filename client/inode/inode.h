@@ -42,6 +42,10 @@ struct Opens {
     bool behind_log = false;        // its close waits for the name log
     bool wanted_elsewhere = false;  // its lease was recalled since it was opened last
     Attr attr;                      // as last known, for an open that brings no lease
+    bool cacheable = false;         // its read lease may outlast the last close
+    bool was_read = false;
+    bool was_appended = false;  // through a handle that is closed
+    bool reopened = false;      // and then opened for appending again
     bool asking = false;
     std::deque<Task> waiting;
 
@@ -56,6 +60,19 @@ struct Opens {
 struct LeaseWaiter {
     bool exclusive = false;
     StatusDone run;  // ok: the lease is held now; else why not
+    ChunkSpan span = {};
+    Nanos since = 0;
+};
+
+// Recent use of the file, which decides what lease to request and how long to keep it.
+struct LeaseUse {
+    Nanos granted_at = 0;
+    Nanos turn_until = 0;  // a busy writer defers a revoke until then
+    Nanos written_at = 0;
+    uint64_t bytes_written = 0;  // under this lease
+    bool scattered = false;      // the last partial lease was of little use
+    uint64_t version_read = 0;   // by the last read without a lease
+    int quiet_reads = 0;         // consecutive reads of that version
 };
 
 // The kernel's pages of the file; pages.h tells the rules.
@@ -75,6 +92,7 @@ struct KernelPages {
         int32_t pid = 0;
         uint64_t offset = 0;
         Buffer data;
+        uint64_t zeros = 0;  // length of a hole, instead of data
     };
     Lease lease = Lease::none;
     Phase phase = Phase::open;
@@ -83,7 +101,7 @@ struct KernelPages {
     uint64_t void_grants = 0;
     std::map<uint64_t, Task> reading;  // each can be begun anew
     std::map<uint64_t, Passing> passing;
-    std::optional<std::vector<Refill>> refilled;  // since a sweep, until a write through them
+    std::vector<Refill> refilled;  // since the last sweep or write through them
     std::vector<Request> held;
     std::vector<Task> gone;    // wait until the kernel has none
     std::optional<Attr> told;  // when its size was raised last
@@ -108,6 +126,7 @@ struct Inode {
 
     Opens opens;
     Lease lease;
+    LeaseUse use;
     std::unique_ptr<Held> held;  // while the lease is held, or taken again
     Unwritten unwritten;
     KernelPages pages;
@@ -138,11 +157,12 @@ struct Inode {
     // Programs may store into them, and nobody is told.
     bool may_store() const { return has_pages_alone() && lease.writes() && opens.mappers > 0; }
     LeaseStep next_step() const {
-        return lease.next({lost, exclusive, !waiters.empty(), unsaved(), has_pages_alone()});
+        const ChunkSpan needed = waiters.empty() ? ChunkSpan{} : waiters.front().span;
+        return lease.next({lost, exclusive, !waiters.empty(), unsaved(), needed});
     }
 
     // The reply of Open, Make or AcquireLease gave us the lease.
-    void adopt_grant(const wire::MetaReplyT& reply, bool transient);
+    void adopt_grant(const wire::MetaReplyT& reply, bool shared);
     // From here on nothing that was known under the lease counts [8].
     void end_lease();
     // Bytes that are being fetched, or were, are of the file before a cut.

@@ -5,9 +5,14 @@
 // names no inode: the lease that its answer brings is in doubt if the inode was given up, or cut,
 // meanwhile. An open waits for the cut of a file that nobody has open here: a lease that was
 // granted before the cut would be of the old file, and writes under it would be refused.
+//
+// A *cached* file is closed here but keeps its read lease, and so stays open at the leader. Scans
+// of all() skip these files, and obtain() makes one active again.
 // single-thread: the loop.
 #pragma once
 
+#include <functional>
+#include <list>
 #include <map>
 #include <memory>
 #include <set>
@@ -29,7 +34,7 @@ public:
 
     // Copied by whoever calls back: the table may change meanwhile.
     const Table& all() const { return inodes_; }
-    InodePtr find(InodeId ino) const;  // null if it is not open
+    InodePtr find(InodeId ino) const;  // null if it is neither open nor cached
     InodePtr unlisted(InodeId ino) const { return std::make_shared<Inode>(ino, cache_budget_); }
     InodePtr obtain(InodeId ino);
     void forget(const InodePtr& inode);
@@ -37,11 +42,19 @@ public:
     void lose(const InodePtr& inode);
     Table lose_all();
 
+    // --- cached files
+    void cache(const InodePtr& inode, Nanos now);
+    void evict_older(Nanos than);
+    void drop_cached();  // without telling the leader
+    // The file is active again, and is to be closed at the leader.
+    std::function<void(const InodePtr&)> on_evicted;
+
     // An answer of the leader with our changes laid over it, and what it tells of an open inode.
     Attr overlaid(Attr attr) const;
     void learn(const wire::MetaReplyT& reply);
     // It is asked for again before it is shown. `back`: the leader's may be older than ours.
     void doubt_attr(InodeId ino, bool back = false);
+    void doubt_all();
 
     HandleId open_handle(HandlePtr handle);
     HandlePtr handle(HandleId id) const;  // null if unknown
@@ -66,8 +79,20 @@ private:
         std::vector<Task> waiting;
     };
 
+    struct Cached {
+        InodePtr inode;
+        Nanos since = 0;
+        uint64_t bytes = 0;
+    };
+
+    InodePtr take_cached(InodeId ino);  // null if it is not cached
+    void evict(InodeId ino);
+
     std::shared_ptr<CacheBudget> cache_budget_;
     Table inodes_;
+    std::list<Cached> by_age_;
+    std::map<InodeId, std::list<Cached>::iterator> cached_;
+    uint64_t cached_bytes_ = 0;
     std::map<HandleId, HandlePtr> handles_;
     HandleId last_handle_ = 0;
     int creates_ = 0;             // under way

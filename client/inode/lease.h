@@ -2,7 +2,7 @@
 // PURE: the lease of one inode at this client: its states, and every way from one to the next.
 //
 //   none       the leader grants it                       -> held
-//   held       recall, close, or a transient one is done  -> winding: all changes are flushed
+//   held       recall, close, or other chunks are needed  -> winding: all changes are flushed
 //   winding    nothing is left to flush: GiveBack is sent -> none
 //              the last commit is sent, and gives it back -> releasing: nothing of it counts now
 //   releasing  that commit was answered                   -> none; if refused: winding again
@@ -18,6 +18,7 @@
 #include <algorithm>
 
 #include "common/base/limits.h"
+#include "common/wire/chunk_span.h"
 #include "common/wire/messages.h"
 
 namespace lumeofs::client {
@@ -28,7 +29,7 @@ struct LeaseFacts {
     bool exclusive = false;  // an operation has the file to itself
     bool wanted = false;     // operations wait for the write lease
     bool unsaved = false;    // only a commit can end it
-    bool pages = false;      // the kernel has pages under it
+    ChunkSpan needed = {};   // by the first of the waiting operations
 };
 enum class LeaseStep : uint8_t {
     fail,       // all who wait are told that the session has ended
@@ -36,7 +37,7 @@ enum class LeaseStep : uint8_t {
     take,       // ask the leader for the write lease
     flush,      // write changes back; the last commit gives the lease back
     give_back,  // tell the leader
-    wind,       // it was for one operation, which is done
+    wind,       // it does not cover the next operation
     run,        // let the next operation begin
     idle,       // nobody needs it now
 };
@@ -47,7 +48,9 @@ public:
     bool held() const { return mode_ != wire::LeaseMode::none; }
     bool writes() const { return mode_ == wire::LeaseMode::write; }
     bool may_write() const { return writes() && state_ == State::held; }
-    bool transient() const { return transient_; }  // for one operation
+    bool shared() const { return shared_; }  // others had the file open when it was granted
+    ChunkSpan span() const { return span_; }
+    bool partial() const { return !span_.whole(); }  // others may write the remaining chunks
     bool forgotten() const { return forgotten_; }
     bool winding() const { return state_ == State::winding; }
     bool releasing() const { return state_ == State::releasing; }
@@ -66,14 +69,16 @@ public:
         if (winding() && !facts.unsaved) return LeaseStep::give_back;
         if (forgotten_) return LeaseStep::take;
         if (winding()) return LeaseStep::flush;
-        if (facts.wanted) return writes() ? LeaseStep::run : LeaseStep::take;
-        return transient_ && !facts.pages ? LeaseStep::wind : LeaseStep::idle;
+        if (!facts.wanted) return LeaseStep::idle;
+        if (!writes()) return LeaseStep::take;
+        return span_.contains(facts.needed) ? LeaseStep::run : LeaseStep::wind;
     }
 
     // --- from state to state
-    void granted(wire::LeaseMode mode, bool transient) {
+    void granted(wire::LeaseMode mode, bool shared, ChunkSpan span = {}) {
         mode_ = mode;
-        transient_ = transient;
+        shared_ = shared || !span.whole();
+        span_ = span;
         forgotten_ = false;
         if (state_ == State::none) state_ = State::held;
     }
@@ -92,7 +97,8 @@ public:
     void end() {
         state_ = State::none;
         mode_ = wire::LeaseMode::none;
-        transient_ = forgotten_ = false;
+        shared_ = forgotten_ = false;
+        span_ = {};
     }
 
     // --- messages that cross
@@ -112,24 +118,18 @@ public:
         return grant <= void_grants_ || times_given_back != gave_back_;
     }
 
-    // Others have the file open, too: for a while it is asked for one operation at a time.
-    void share(Nanos now) { shared_until_ = now + kSharedFor; }
-    void alone() { shared_until_ = -1; }
-    bool shared(Nanos now) const { return now <= shared_until_; }
-
 private:
-    static constexpr Nanos kSharedFor = kSecond;
     enum class State : uint8_t { none, held, winding, releasing };
 
     State state_ = State::none;
     wire::LeaseMode mode_ = wire::LeaseMode::none;
-    bool transient_ = false;
+    ChunkSpan span_;
+    bool shared_ = false;
     bool forgotten_ = false;
     bool asking_ = false;
     uint64_t gave_back_ = 0;  // requests that gave it back, ever
     int giving_back_ = 0;     // those under way
     uint64_t void_grants_ = 0;
-    Nanos shared_until_ = -1;
 };
 
 }  // namespace lumeofs::client

@@ -35,10 +35,23 @@ std::optional<Attr> Attributes::known(const Caller& caller, InodeId ino) const {
     return attr;
 }
 
-// An open inode changes without the kernel's doing (write-behind, the data lease): never lent.
+bool Attributes::lacks_flag(const Caller& caller, InodeId ino, uint32_t flag) const {
+    const InodePtr inode = inodes_.find(ino);
+    if (inode && inode->lease.partial() && inode->lease.may_write() && meta_.lease_valid() &&
+        inode->held->attr_known)
+        return (inode->held->attr.flags & flag) == 0;
+    const std::optional<Attr> attr = known(caller, ino);
+    return attr && (attr->flags & flag) == 0;
+}
+
+// An open inode changes without the kernel's doing (write-behind, the data lease): it is lent
+// only while it is leased for reading.
 Attr Attributes::lent(const Caller& caller, Attr attr) {
     atimes_.lay_over(&attr);
-    attr.attr_time = inodes_.find(attr.ino) ? 0 : names_.lend_attr(caller, attr);
+    const InodePtr inode = inodes_.find(attr.ino);
+    const bool stable = !inode || (inode->lease.mode() == wire::LeaseMode::read && !inode->busy() &&
+                                   !inode->opens.registered_writer && !inode->opens.asking);
+    attr.attr_time = stable ? names_.lend_attr(caller, attr) : 0;
     if (meta_.views.is_in_snapshot(attr.ino)) attr.attr_time = kSnapshotLent;
     return attr;
 }
@@ -130,7 +143,7 @@ void Attributes::setattr(const Caller& caller,
 // data is committed: a reader of bytes sees the mode that was set before they were written, even if
 // this client dies. After the close it is a change like others: an fsync of anything covers it.
 bool Attributes::may_gather(const Caller& caller, const Inode& inode, const SetAttrs& attrs) const {
-    const bool ours = leases_.may_write_now(inode) && !inode.lease.transient();
+    const bool ours = leases_.may_write_now(inode) && !inode.lease.shared();
     const bool is_written = inode.opens.writers > 0 && !inode.opens.maybe_closed;
     if (!ours || !is_written || caller.check || !inode.held->attr_known) return false;
     const bool only_times = !attrs.mode && !attrs.uid && !attrs.gid;

@@ -234,9 +234,7 @@ void Names::rename(const Caller& caller, wire::RenameT op, StatusDone done) {
         caller, std::move(op), [this, done = std::move(done)](const MetaAnswer& answer) {
             if (answer.status.is_ok()) inodes_.learn(answer.reply);
             // The answer to a repeat does not name the replaced file, which may be open here.
-            if (!answer.logged && answer.reply.changed.empty()) {
-                for (const auto& [ino, inode] : inodes_.all()) inodes_.doubt_attr(ino);
-            }
+            if (!answer.logged && answer.reply.changed.empty()) inodes_.doubt_all();
             done(answer.status);
         });
 }

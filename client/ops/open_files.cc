@@ -13,6 +13,8 @@ constexpr uint32_t kOpen = static_cast<uint32_t>(wire::OpenFlags::open);
 constexpr uint32_t kOpenWrite = kOpen | static_cast<uint32_t>(wire::OpenFlags::write);
 constexpr Nanos kLinger = 100 * kMillisecond;  // with a lease: opening it again costs nothing
 constexpr Nanos kGatherReleases = 5 * kMillisecond;
+// If this host loses power, its cached files keep their space after they are removed.
+constexpr Nanos kCachedFor = 10 * kMinute;
 constexpr size_t kLingeringMax = 1024;
 constexpr size_t kKernelPagesNoted = 16 * 1024;
 
@@ -40,7 +42,9 @@ OpenFiles::OpenFiles(Loop& loop,
       attributes_(attributes),
       locks_(locks),
       pages_(pages),
-      timer_(loop) {}
+      timer_(loop) {
+    inodes_.on_evicted = [this](const InodePtr& inode) { linger(inode); };
+}
 
 void OpenFiles::open(const Caller& caller, InodeId ino, uint32_t flags, Done<Opened> done) {
     if (inodes_.wait_for_cut(ino, [=, this] { open(caller, ino, flags, done); })) return;
@@ -68,7 +72,8 @@ void OpenFiles::make_known(const InodePtr& inode, bool writer, StatusDone done) 
     inode->opens.ask([this, inode, writer, done = std::move(done)] {
         Opens& opens = inode->opens;
         // One that was only not yet released is opened anew if it has no lease: it may get one.
-        const bool usable = opens.handles > 0 || inode->lease.held();
+        const bool usable = opens.handles > 0 || inode->lease.writes() ||
+                            (inode->lease.held() && meta_.lease_valid());
         const bool known = opens.registered && usable && (!writer || opens.registered_writer);
         if (inode->lost || known) {
             done(inode->lost ? Status(Errc::no_session, "the session was ended") : ok_status());
@@ -77,12 +82,14 @@ void OpenFiles::make_known(const InodePtr& inode, bool writer, StatusDone done) 
         wire::OpenT op;
         op.ino = inode->ino.value;
         op.flags = writer ? kOpenWrite : kOpen;
+        op.shares = true;
         meta_.session_request(op,
                               [this, inode, writer, times = inode->lease.times_given_back(), done](
                                   const MetaAnswer& answer) {
                                   if (answer.status.is_ok() && !inode->lost) {
                                       inode->opens.registered = true;
                                       inode->opens.registered_writer |= writer;
+                                      inode->opens.cacheable = answer.reply.cacheable;
                                       leases_.take(inode, times, answer.reply);
                                       locks_.opened(inode->ino, answer.reply);
                                   }
@@ -109,8 +116,10 @@ void OpenFiles::add_handle(const InodePtr& inode,
     if (file->writer) ++inode->opens.writers;
     if (file->writer) inode->opens.maybe_closed = false;
     if (file->writer) names_.kernel().forget_attr(inode->ino);  // a write may change its mode
+    if (file->writer)
+        inode->opens.reopened = inode->opens.was_appended && (flags & OpenMode::kAppend) != 0;
     if (file->may_map()) ++inode->opens.mappers;
-    const bool alone = inode->lease.writes() && !inode->lease.transient();
+    const bool alone = inode->lease.writes() && !inode->lease.shared();
     // Each read must come here: for the atime; or as the kernel lets programs store into the pages
     // of an append-only file.
     const bool no_pages =
@@ -245,6 +254,7 @@ void OpenFiles::release(HandleId id) {
     if (file->writer && !file->cached) --file->inode->opens.past;
     --file->inode->opens.handles;
     if (file->writer) --file->inode->opens.writers;
+    if (file->writer) file->inode->opens.was_appended = (file->flags & OpenMode::kAppend) != 0;
     if (file->may_map()) --file->inode->opens.mappers;
     // The next open decides about the pages that the kernel keeps.
     KernelPages& pages = file->inode->pages;
@@ -263,7 +273,10 @@ void OpenFiles::close_if_unused(const InodePtr& inode) {
 
 // Changes are written back, the lease ends, the leader forgets the open.
 void OpenFiles::close(const InodePtr& inode, bool may_linger) {
+    if (inodes_.find(inode->ino) == inode) inodes_.obtain(inode->ino);  // it is no longer cached
     if (inode->lease.writes() && (inode->dirty() || inode->held->grower)) {
+        // A log that is opened for each line is written back once per kLinger.
+        if (may_linger && inode->opens.reopened) return linger(inode);
         if (may_linger && !inode->held->grower && flusher_.send_ahead(inode)) return;
         return leases_.wind_down(inode);
     }
@@ -273,7 +286,12 @@ void OpenFiles::close(const InodePtr& inode, bool may_linger) {
     if (!inode->opens.registered) {
         return inode->lease.held() ? leases_.wind_down(inode) : inodes_.forget(inode);
     }
-    if (may_linger && !inode->opens.wanted_elsewhere) return linger(inode);
+    if (may_linger && !inode->opens.wanted_elsewhere) {
+        if (!may_cache(*inode)) return linger(inode);
+        // The kernel caches the data that was read.
+        if (inode->opens.was_read) inode->held->cache.clear();
+        return inodes_.cache(inode, loop_.now());
+    }
     if (inode->lease.held()) inode->end_lease();  // Release gives it back too
     inode->opens.ask([this, inode] {
         if (inode->lost) return inode->opens.answered();
@@ -284,6 +302,14 @@ void OpenFiles::close(const InodePtr& inode, bool may_linger) {
         if (!gathering_) send_releases();
     });
 }
+
+bool OpenFiles::may_cache(const Inode& inode) const {
+    return inode.opens.cacheable && !inode.opens.registered_writer && !inode.opens.lingering &&
+           inode.lease.mode() == wire::LeaseMode::read && leases_.knows_attr(inode) &&
+           inode.held->attr.nlink > 0 && !locks_.tracks(inode.ino);
+}
+
+void OpenFiles::tick() { inodes_.evict_older(loop_.now() - kCachedFor); }
 
 // The leader may not know yet that it is open.
 void OpenFiles::close_behind_log(const InodePtr& inode) {
@@ -346,7 +372,7 @@ void OpenFiles::run_lingering() {
 
 void OpenFiles::end_linger(InodeId ino) {
     const InodePtr inode = inodes_.find(ino);
-    if (!inode || !inode->opens.lingering || inode->opens.wanted()) return;
+    if (!inode || inode->opens.wanted() || !(inode->opens.lingering || may_cache(*inode))) return;
     auto [from, to] = lingering_.equal_range(inode->opens.linger_until);
     auto at = std::find_if(from, to, [&](const auto& entry) { return entry.second == inode; });
     if (at != to) lingering_.erase(at);

@@ -2,6 +2,9 @@
 // OpenFiles: create, open, release. The leader knows of each inode whether this session has it
 // open, and for writing; opens beyond that are local. It hears of a close a little later, and of
 // many at once: the file may be opened again.
+//
+//   F6  A file that was only read keeps its lease after the close, and counts as open at the leader
+//       for as long. So it can be reopened without a request, and then survives an unlink.
 // single-thread: the loop.
 #pragma once
 
@@ -59,6 +62,7 @@ public:
     void close_if_unused(const InodePtr& inode);
     // It is about to be removed: the leader should not keep it as one that is open.
     void end_linger(InodeId ino);
+    void tick();
     void close_at_once() { lingers_ = false; }  // from now on
     void stop() { timer_.stop(); }
 
@@ -67,6 +71,7 @@ private:
     void add_handle(const InodePtr& inode, const Caller& caller, uint32_t flags, Done<Opened> done);
     void prepare(const HandlePtr& file, const Caller& caller, StatusDone done);
     void close(const InodePtr& inode, bool may_linger);
+    bool may_cache(const Inode& inode) const;
     void close_behind_log(const InodePtr& inode);
     void linger(const InodePtr& inode);
     void run_lingering();

@@ -74,13 +74,14 @@ struct Reader::Parts {
     }
 };
 
-Reader::Reader(MetaClient& meta, ChunkClient& chunks, const ClientOptions& options)
-    : meta_(meta), chunks_(chunks), window_max_(options.read_ahead_max) {}
+Reader::Reader(MetaClient& meta, ChunkClient& chunks, Leases& leases, const ClientOptions& options)
+    : meta_(meta), chunks_(chunks), leases_(leases), window_max_(options.read_ahead_max) {}
 
 void Reader::read(const Caller& caller,
                   const HandlePtr& file,
                   DataRange range,
                   Done<ReadData> done) {
+    file->inode->opens.was_read = true;
     attempt(std::make_shared<Read>(Read{caller, file, range, std::move(done)}));
 }
 
@@ -107,6 +108,11 @@ void Reader::attempt(const ReadPtr& read) {
         return inode->readers.push_back(again);
     }
     if (inode->lease.held() && !meta_.lease_valid()) return stalled_.push_back(again);
+    const ChunkSpan needed = ChunkSpan::of_bytes(read->range.offset, read->range.length);
+    if (!inode->lease.span().contains(needed) && !planted_bug("client.reads_outside_span")) {
+        inode->readers.push_back(again);
+        return leases_.wind_down(inode);
+    }
     if (inode->lease.held()) return read_leased(read, std::move(done));
     read_unleased(read, std::move(done));
 }
@@ -124,7 +130,8 @@ void Reader::read_leased(const ReadPtr& read, Done<ReadData> done) {
     // order. The rest allows for the segments at both ends.
     const uint64_t share = held.cache.fair_share();
     const uint64_t ahead = read_ahead.on_read(offset, size, std::min(window_max_, share / 2));
-    const uint64_t last = std::min(std::max(ahead, offset + size), held.size);
+    const uint64_t last =
+        std::min({std::max(ahead, offset + size), held.size, inode->lease.span().end_offset()});
     if (!held.layout.knows(chunk_index(offset), chunk_index(offset + size - 1))) {
         ++inode->opens.pending;
         return need_layout(
@@ -184,6 +191,7 @@ void Reader::read_unleased(const ReadPtr& read, Done<ReadData> done) {
         if (!answer.status.is_ok()) return done(answer.status);
         if (!answer.reply.attr) return done(Status(Errc::corrupt, "a layout without attributes"));
         const wire::AttrT& attr = *answer.reply.attr;
+        leases_.note_unleased_read(inode, attr.version);
         if (offset >= attr.size) return done(ReadData{});
         const uint64_t size = std::min(read->range.length, attr.size - offset);
         if (attr.is_inline) return done(slice_inline(answer.reply.data, offset, size));

@@ -7,7 +7,7 @@
 #include <map>
 #include <vector>
 
-#include "client/inode/inode.h"
+#include "client/coherence/leases.h"
 #include "client/rpc/chunk_client.h"
 #include "client/rpc/meta_client.h"
 
@@ -15,7 +15,7 @@ namespace lumeofs::client {
 
 class Reader {
 public:
-    Reader(MetaClient& meta, ChunkClient& chunks, const ClientOptions& options);
+    Reader(MetaClient& meta, ChunkClient& chunks, Leases& leases, const ClientOptions& options);
 
     void read(const Caller& caller, const HandlePtr& file, DataRange range, Done<ReadData> done);
     // Learns the chunks of the range, and of some beyond; they are kept as long as the lease.
@@ -40,6 +40,7 @@ private:
 
     MetaClient& meta_;
     ChunkClient& chunks_;
+    Leases& leases_;
     const uint64_t window_max_;
     std::vector<Task> stalled_;
 };

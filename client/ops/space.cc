@@ -114,6 +114,10 @@ void Space::end_step(const JobPtr& job, const Status& status) {
     if (status.is_ok()) {
         if (!job->has(kFallocateKeepSize) && job->step_end > held.size)
             held.size = held.written_end = job->step_end;
+        if (job->has(kFallocatePunchHole | kFallocateZeroRange)) {
+            const DataRange hole{job->from, std::min(job->step_end, job->end) - job->from};
+            job->done = pages_.pass_hole(inode, hole, std::move(job->done));
+        }
         held.written_by(job->caller);
         flusher_.touch(*inode);
     } else if (!inode->unwritten.chunks.empty()) {

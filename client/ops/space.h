@@ -15,6 +15,7 @@
 #include "client/coherence/flusher.h"
 #include "client/coherence/leases.h"
 #include "client/coherence/lost_locks.h"
+#include "client/coherence/pages.h"
 #include "client/coherence/quotas.h"
 #include "client/names/known_names.h"
 #include "client/ops/attributes.h"
@@ -29,6 +30,7 @@ public:
           ChunkClient& chunks,
           Leases& leases,
           Flusher& flusher,
+          Pages& pages,
           Attributes& attributes,
           Reader& reader,
           Quotas& quotas,
@@ -37,6 +39,7 @@ public:
           chunks_(chunks),
           leases_(leases),
           flusher_(flusher),
+          pages_(pages),
           attributes_(attributes),
           reader_(reader),
           quotas_(quotas),
@@ -69,6 +72,7 @@ private:
     ChunkClient& chunks_;
     Leases& leases_;
     Flusher& flusher_;
+    Pages& pages_;
     Attributes& attributes_;
     Reader& reader_;
     Quotas& quotas_;

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "client/base/layout.h"
+#include "common/base/planted_bug.h"
 
 namespace lumeofs::client {
 namespace {
@@ -43,13 +44,23 @@ void Writer::write(const Caller& caller,
     if (flusher_.full()) {
         return flusher_.wait_for_room([=, this] { write(caller, file, job, done); });
     }
-    if (leases_.may_write_now(*inode)) return admit(caller, file, job, std::move(done));
+    const ChunkSpan span =
+        job.at_end ? ChunkSpan{} : ChunkSpan::of_bytes(job.offset, job.data.size());
+    if (leases_.may_write_now(*inode, span)) return admit(caller, file, job, std::move(done));
     ++inode->opens.pending;
-    leases_.need_write(inode, [=, this](const Status& status) {
+    const auto leased = [=, this](const Status& status) {
         --inode->opens.pending;
         if (!status.is_ok()) return done(status);
         if (caller.waits()) admit(caller, file, job, done);
-    });
+    };
+    leases_.need_write(inode, leased, span);
+}
+
+bool Writer::writes_through(const Handle& file, const WriteJob& job) const {
+    const Inode& inode = *file.inode;
+    if (!inode.lease.shared() || !file.may_map() || job.at_end) return false;
+    if (job.way == Way::of_page && inode.may_store()) return false;  // a sweep's pages go together
+    return locks_.holds_any() && !planted_bug("client.locked_write_buffered");
 }
 
 // Requires: the write lease is held and counts, nobody has exclusive use.
@@ -83,8 +94,9 @@ void Writer::admit(const Caller& caller,
         done = pages_.pass(inode, job.way, {caller.pid, offset, job.data}, old, std::move(done));
     }
     flusher_.account(inode);
-    // The pages of one sweep go together.
-    if (inode->lease.transient() && (job.way != Way::of_page || !inode->may_store())) {
+    leases_.note_write(*inode, size);
+    if (writes_through(*file, job)) {
+        leases_.recheck_sharing(inode);
         return flusher_.flush(inode, [file, size, done](const Status& status) {
             const Status written = status.is_ok() ? error_for_write(*file) : status;
             if (!written.is_ok()) return done(written);
@@ -119,7 +131,7 @@ void Writer::close(const HandlePtr& file, bool may_defer, StatusDone done) {
     // After a crash, nothing would show that the committed part is not the whole file (R3).
     const bool hides_rest = inode->held && inode->held->looks_complete;
     if (may_defer && !hides_rest && meta_.responsive() && leases_.may_write_now(*inode) &&
-        !inode->lease.transient() && meta_.roomy() && !flusher_.has_failed_lately()) {
+        meta_.roomy() && !flusher_.has_failed_lately()) {
         inode->unwritten.closed_early = true;
         return done(untold_error(*file));
     }

@@ -1,13 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 // Writer: write, fsync, close. A write is taken into memory under the write lease
-// and answered; without a lasting lease (others have the file open) it is written through and
-// committed before it is answered.
+// and answered.
+//
+//   F5  While the mount holds a lock, a write to a shared file that is open for reading and writing
+//       is committed before it is answered. A database on another mount relies on the order of such
+//       writes across files, even if this mount crashes.
 // single-thread: the loop.
 #pragma once
 
 #include "client/coherence/flusher.h"
 #include "client/coherence/leases.h"
-#include "client/coherence/lost_locks.h"
+#include "client/coherence/locks.h"
 #include "client/coherence/pages.h"
 #include "client/coherence/quotas.h"
 #include "client/inode/inode.h"
@@ -32,12 +35,14 @@ public:
            Flusher& flusher,
            Pages& pages,
            Quotas& quotas,
+           const Locks& locks,
            const LostLocks& lost_locks)
         : meta_(meta),
           leases_(leases),
           flusher_(flusher),
           pages_(pages),
           quotas_(quotas),
+          locks_(locks),
           lost_locks_(lost_locks) {}
 
     void write(const Caller& caller,
@@ -54,6 +59,7 @@ private:
                const HandlePtr& file,
                const WriteJob& job,
                Done<uint64_t> done);
+    bool writes_through(const Handle& file, const WriteJob& job) const;
     void apply(Inode& inode, uint64_t offset, const Buffer& data);
 
     MetaClient& meta_;
@@ -61,6 +67,7 @@ private:
     Flusher& flusher_;
     Pages& pages_;
     Quotas& quotas_;
+    const Locks& locks_;
     const LostLocks& lost_locks_;
 };
 

@@ -42,7 +42,7 @@ void Xattrs::get(const Caller& caller, InodeId ino, const std::string& name, Don
         };
     }
     const std::optional<Attr> attr = flag != 0 ? attributes_.known(caller, ino) : std::nullopt;
-    if (attr && (attr->flags & flag) == 0) return done(Errc::nodata);
+    if (flag != 0 && attributes_.lacks_flag(caller, ino, flag)) return done(Errc::nodata);
     const auto kept = kept_.find({ino, flag});
     if (attr && kept != kept_.end() && kept->second.version == attr->version)
         return done(kept->second.value);

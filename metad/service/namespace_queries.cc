@@ -141,6 +141,7 @@ bool NamespaceService::revoke_covers(const std::shared_ptr<Asked>& asked, InodeI
 
 // Lays over the attributes that the holder of the write lease has changed and not committed yet.
 void NamespaceService::lay_over(const wire::AttrT& shown, wire::AttrT* attr) {
+    if (shown.mode == 0) return merge_shown(shown, attr);
     attr->size = shown.size;
     attr->allocated = shown.allocated;
     attr->mode = shown.mode;

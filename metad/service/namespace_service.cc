@@ -186,7 +186,7 @@ void NamespaceService::start(const RunningPtr& run) {
     const wire::Footprint print = wire::footprint_of(mutation.op);
     run->takes_all_leases = print.takes_all_leases && !planted_bug("metad.clone_leaves_lease");
     const InodeId leased = print.write_lease;
-    if (leased && !run->replays && leader_.leases.held(run->session, leased) != Lease::write) {
+    if (leased && !run->replays && !leader_.leases.permits(run->session, leased, mutation.op)) {
         return finish(run, error_reply(Errc::recall, "take the write lease first"));
     }
     if (++run->attempts > 100) {
@@ -283,7 +283,7 @@ void NamespaceService::claim_next(const RunningPtr& run) {
     const Lease own = leader_.leases.held(run->session, ino);
     if (run->takes_all_leases && !(ino == run->source && own == Lease::read))
         return leader_.leases.claim({}, ino, Claim::data, now, leader_.guarded(claimed));
-    if (own != Lease::none) return claimed();
+    if (leader_.leases.may_skip_claim(run->session, ino, run->mutation.op)) return claimed();
     leader_.leases.claim(run->session, ino, Claim::change, now, leader_.guarded(claimed));
 }
 

@@ -281,6 +281,9 @@ void Keepers::tick() {
                 [this](auto&&... all) { return make_depositor(all..., shared_); });
             add(shared_.quotas, [](auto&&... all) { return std::make_unique<Filler>(all...); });
             add(shared_.trash, [](auto&&... all) { return std::make_unique<Trasher>(all...); });
+            add(shared_.stripers, [this](Cluster& cluster, size_t client, Prng random, Kept&) {
+                return make_striper(cluster, client, random, stripes_);
+            });
         }
         for (const auto& program : host.programs) {
             if (finishing_) program->finish();

@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "tests/sim/program.h"
+#include "tests/sim/stripers.h"
 #include "tests/sim/workload.h"
 
 namespace lumeofs::sim {
@@ -90,6 +91,7 @@ private:
     const Shared& shared_;
     Prng random_;
     Kept kept_;
+    StripeBook stripes_;
     bool finishing_ = false;
     std::array<Host, kClients> hosts_;
 };

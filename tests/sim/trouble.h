@@ -105,6 +105,7 @@ private:
     void snapshots();
     void quotas();
     void trash();
+    void stripers();
     void only_keepers();
     void lockers();
     void only_lockers();

@@ -17,6 +17,7 @@ std::vector<Trouble::Row> Trouble::with_programs(std::vector<Row> faults) {
         {"snapshots", 4, true, &Trouble::snapshots, 0},
         {"quotas", 6, true, &Trouble::quotas, 0},
         {"trash", 6, true, &Trouble::trash, 0},
+        {"stripers", 4, true, &Trouble::stripers, 0},
         {"only-keepers", kAlone, true, &Trouble::only_keepers, 0},
         {"volumes", kAlone, true, nullptr, 0},  // a run of its own: volumes.h
         {"lockers", 4, true, &Trouble::lockers, 0},
@@ -262,6 +263,7 @@ void Trouble::clones() { shared_.clones = random_.between(3, 20); }
 void Trouble::snapshots() { shared_.snapshots = has_room(); }
 void Trouble::quotas() { shared_.quotas = has_room(); }
 void Trouble::trash() { shared_.trash = has_room(); }
+void Trouble::stripers() { shared_.stripers = has_room(); }
 void Trouble::only_keepers() {
     shared_.snapshots = shared_.quotas = shared_.trash = has_room();
     shared_.actors_rest = true;

@@ -62,13 +62,15 @@ Errc make_plan(OpContext& ctx, const wire::AllocateT& op, const InodeRow& row, P
     if (op.count == 0 || op.count > kMaxChunksPerAllocate) return Errc::inval;
     if (uint64_t{op.first} + op.count - 1 > kLastChunkIndex) return Errc::fbig;
     plan->grower = ctx.t.growers.load(row.ino);
-    if (plan->grower && plan->grower->session != ctx.session) {
-        if (Errc e = can_cut_tail(ctx.t, row); e != Errc::ok) return e;
-        plan->cut_first = true;
-        plan->grower.reset();
-    }
     const uint64_t end = (uint64_t{op.first} + op.count) * kChunkSize;
     plan->grows = end > row.size || row.is_inline;
+    if (plan->grower && plan->grower->session != ctx.session) {
+        // Under a partial lease, the grower may be the holder of the file's end (F3).
+        plan->cut_first = plan->grows || !op.partial_lease || ctx.t.directives.format() < 2 ||
+                          tail_uncut(ctx.t, row.ino) || planted_bug("ns.partial_cuts_tail");
+        if (Errc e = plan->cut_first ? can_cut_tail(ctx.t, row) : Errc::ok; e != Errc::ok) return e;
+        plan->grower.reset();
+    }
     if (row.is_inline && !(plan->grower && plan->grower->moving_out)) {
         plan->becomes_chunked = ctx.t.inline_data.load(row.ino).empty();
         plan->begins_move_out = !plan->becomes_chunked;

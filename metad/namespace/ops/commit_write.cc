@@ -93,11 +93,18 @@ static Reply commit_write(OpContext& ctx, const wire::CommitWriteT& op) {
     } else if (mine != nullptr && mine->moving_out && !row.is_inline) {
         ctx.t.growers.save({row.ino, ctx.session, false});
     }
-    if (op.mtime != 0) row.mtime = std::min(FileTime(op.mtime), FileTime::of(ctx.now_ns));
+    // Holders of partial leases commit in any order, and only the grower knows the file's end.
+    const bool partial = op.partial_lease && ctx.t.directives.format() >= 2;
+    const bool overtaken =
+        partial && FileTime(op.mtime) < row.mtime && row.mtime <= FileTime::of(ctx.now_ns);
+    if (op.mtime != 0 && !overtaken)
+        row.mtime = std::min(FileTime(op.mtime), FileTime::of(ctx.now_ns));
     if (op.mtime != 0) drop_capability(ctx, row);
     if (op.clear_suid) row.mode = without_set_id(row.mode, true);
-    row.flags &= ~InodeFlags::kIncomplete;
-    if (op.incomplete) row.flags |= InodeFlags::kIncomplete;
+    if (!partial || mine != nullptr) {
+        row.flags &= ~InodeFlags::kIncomplete;
+        if (op.incomplete) row.flags |= InodeFlags::kIncomplete;
+    }
     set_gathered(ctx, op.attrs.get(), row);
     touch_since(row, op.ctime_ns, ctx.now_ns);
     ctx.t.inodes.update(row);

@@ -5,9 +5,18 @@
 #include <utility>
 
 #include "common/base/assert.h"
+#include "common/base/file_time.h"
 #include "common/base/planted_bug.h"
 
 namespace lumeofs::metad {
+
+void merge_shown(const wire::AttrT& shown, wire::AttrT* attr) {
+    attr->size = std::max(attr->size, shown.size);
+    attr->allocated = std::max(attr->allocated, shown.allocated);
+    if (attr->mtime == 0 || FileTime(attr->mtime) < FileTime(shown.mtime))
+        attr->mtime = shown.mtime;
+    attr->ctime_ns = std::max(attr->ctime_ns, shown.ctime_ns);
+}
 
 void LeaseTable::add_opener(SessionId session, InodeId ino, bool writer) {
     bool& is_writer = inodes_[ino].openers[session];
@@ -19,7 +28,7 @@ void LeaseTable::remove_opener(SessionId session, InodeId ino) {
     auto it = inodes_.find(ino);
     if (it == inodes_.end()) return;
     it->second.openers.erase(session);
-    if (it->second.holder != session) {
+    if (!it->second.holders.contains(session)) {
         if (auto own = by_session_.find(session); own != by_session_.end()) own->second.erase(ino);
     }
     forget_if_idle(ino);
@@ -48,96 +57,200 @@ void LeaseTable::set_dormant(SessionId session, bool dormant) {
     dormant ? void(dormant_.insert(session)) : void(dormant_.erase(session));
 }
 
+LeaseTable::Holder* LeaseTable::find_holder(SessionId session, InodeId ino) {
+    return held(session, ino) == Lease::none ? nullptr : &inodes_.at(ino).holders.at(session);
+}
+
 Lease LeaseTable::held(SessionId session, InodeId ino) const {
     auto it = inodes_.find(ino);
-    if (it == inodes_.end() || it->second.holder != session) return Lease::none;
+    if (it == inodes_.end() || !it->second.holders.contains(session)) return Lease::none;
     return it->second.mode;
 }
 
-bool LeaseTable::written_by_other(SessionId session, InodeId ino) const {
-    auto it = inodes_.find(ino);
-    if (it == inodes_.end() || !it->second.holder) return stranger_may_hold(ino);
-    const Inode& inode = it->second;
-    return inode.holder != session && inode.mode == Lease::write &&
-           !cut_off_.contains(inode.holder);
+ChunkSpan LeaseTable::span(SessionId session, InodeId ino) const {
+    return inodes_.at(ino).holders.at(session).span;
 }
 
-bool LeaseTable::grantable(SessionId session, InodeId ino) const {
+bool LeaseTable::is_split(InodeId ino) const {
+    const auto it = inodes_.find(ino);
+    return it != inodes_.end() && !it->second.holders.empty() &&
+           !it->second.holders.begin()->second.span.whole();
+}
+
+bool LeaseTable::written_by_other(SessionId session, InodeId ino) const {
+    if (stranger_may_hold(ino)) return true;
+    auto it = inodes_.find(ino);
+    return it != inodes_.end() && !obstacles(it->second, {session, Claim::flush, {}}, 1).empty();
+}
+
+bool LeaseTable::grantable(SessionId session, InodeId ino, Lease mode, ChunkSpan span) const {
     auto it = inodes_.find(ino);
     if (it == inodes_.end()) return true;
-    const Inode& inode = it->second;
-    return inode.blocks == 0 && (!inode.holder || inode.holder == session);
+    const Waiter wish = mode == Lease::read
+                            ? Waiter{session, Claim::share, {}}
+                            : Waiter{session, Claim::data, {}, [span] { return span; }};
+    return it->second.blocks == 0 && obstacles(it->second, wish, 1).empty();
 }
 
-void LeaseTable::grant(SessionId session, InodeId ino, Lease mode) {
+void LeaseTable::grant(SessionId session, InodeId ino, Lease mode, ChunkSpan span) {
     LFS_ASSERT(mode != Lease::none);
-    LFS_ASSERT(grantable(session, ino));  // one holder, and none while a mutation is under way
+    LFS_ASSERT(grantable(session, ino, mode, span));
+    if (mode == Lease::read) span = {};
     Inode& inode = inodes_[ino];
-    inode.holder = session;
+    const auto [holder, added] = inode.holders.try_emplace(session, Holder{span});
+    holder->second.span = holder->second.span.hull(span);
+    if (added) ++count_;
     inode.mode = std::max(inode.mode, mode);
     by_session_[session].insert(ino);
 }
 
+ChunkSpan LeaseTable::widened(SessionId session,
+                              InodeId ino,
+                              ChunkSpan span,
+                              uint32_t limit) const {
+    const auto stop_before = [&](SessionId other, ChunkSpan taken) {
+        if (other != session && taken.first > span.last) limit = std::min(limit, taken.first - 1);
+    };
+    if (const auto it = inodes_.find(ino); it != inodes_.end()) {
+        for (const auto& [other, holder] : it->second.holders) stop_before(other, holder.span);
+        for (const Waiter& one : it->second.waiters)
+            stop_before(one.session, span_of(it->second, one));
+    }
+    return {span.first, std::max(span.last, limit)};
+}
+
+bool LeaseTable::permits(SessionId session, InodeId ino, const wire::MutationOpUnion& op) const {
+    if (held(session, ino) != Lease::write) return false;
+    const ChunkSpan own = span(session, ino);
+    if (own.whole()) return true;
+    if (const auto* commit = op.AsCommitWrite()) return commit->partial_lease;
+    const auto* allocate = op.AsAllocate();
+    return allocate != nullptr && allocate->partial_lease && allocate->first >= own.first &&
+           uint64_t{allocate->first} + allocate->count <= uint64_t{own.last} + 1;
+}
+
+bool LeaseTable::may_skip_claim(SessionId session,
+                                InodeId ino,
+                                const wire::MutationOpUnion& op) const {
+    if (held(session, ino) == Lease::none) return false;
+    if (permits(session, ino, op) || planted_bug("metad.holder_skips_recall")) return true;
+    return inodes_.at(ino).holders.size() == 1 && !stranger_may_hold(ino);
+}
+
 void LeaseTable::give_back(SessionId session, InodeId ino, Nanos now) {
-    auto it = inodes_.find(ino);
-    if (it == inodes_.end() || it->second.holder != session) return;
-    Inode& inode = it->second;
-    inode.holder = SessionId{};
-    inode.mode = Lease::none;
-    end_recall(inode);
+    Holder* holder = find_holder(session, ino);
+    if (holder == nullptr) return;
+    end_recall(*holder);
+    Inode& inode = inodes_.at(ino);
+    inode.holders.erase(session);
+    --count_;
+    if (inode.holders.empty()) inode.mode = Lease::none;
     if (!inode.openers.contains(session)) by_session_[session].erase(ino);
-    wake(ino, now, {UINT64_MAX});
+    responded(session, ino, UINT64_MAX, nullptr, now);
 }
 
 void LeaseTable::acknowledge(SessionId session, InodeId ino, uint64_t number, Nanos now) {
-    auto it = inodes_.find(ino);
-    if (it == inodes_.end() || it->second.holder != session) return;
-    Inode& inode = it->second;
-    if (inode.recall.number == 0 || number > inode.recall.number) return;
-    inode.recall.heard = now;
-    if (inode.recall.what != RecallWhat::revoke && number == inode.recall.number) end_recall(inode);
-    wake(ino, now, {number});
+    Holder* holder = find_holder(session, ino);
+    if (holder == nullptr) return;
+    PendingRecall& recall = holder->recall;
+    if (recall.number == 0 || number > recall.number) return;
+    recall.heard = now;
+    if (recall.what != RecallWhat::revoke && number == recall.number) end_recall(*holder);
+    responded(session, ino, number, nullptr, now);
 }
 
 void LeaseTable::obeying(SessionId session, InodeId ino, Nanos now) {
     if (planted_bug("metad.busy_is_silent")) return;
-    auto it = inodes_.find(ino);
-    if (it != inodes_.end() && it->second.holder == session) it->second.recall.heard = now;
+    if (Holder* holder = find_holder(session, ino)) holder->recall.heard = now;
 }
 
 void LeaseTable::show(SessionId session, uint64_t look, const wire::AttrT& attr, Nanos now) {
     const InodeId ino{attr.ino};
     if (held(session, ino) != Lease::write) return;
-    Inode& inode = inodes_.at(ino);
-    inode.recall.heard = now;
-    if (inode.recall.what == RecallWhat::show && inode.recall.look <= look) end_recall(inode);
-    wake(ino, now, {0, look, &attr});
+    Holder& holder = *find_holder(session, ino);
+    holder.recall.heard = now;
+    if (holder.recall.what == RecallWhat::show && holder.recall.look <= look) end_recall(holder);
+    responded(session, ino, look, &attr, now);
 }
 
-bool LeaseTable::satisfied(const Inode& inode, const Waiter& waiter, const Obeyed& obeyed) const {
-    const bool other = inode.holder && inode.holder != waiter.session;
-    const bool can_commit = other && !cut_off_.contains(inode.holder);
-    const auto reached = [&waiter](uint64_t number) {
-        return waiter.needs != 0 && waiter.needs <= number;
-    };
-    switch (waiter.what) {
-        case Claim::look:
-            if (reached(obeyed.shown)) return true;
-            break;
-        case Claim::flush: break;
-        case Claim::change: return !can_commit && inode.blocks == 0;
-        case Claim::data: return !other && inode.blocks == 0;
+// The session has flushed, or has `shown` its attributes, in response to recalls up to `number`.
+void LeaseTable::responded(
+    SessionId session, InodeId ino, uint64_t number, const wire::AttrT* shown, Nanos now) {
+    const auto it = inodes_.find(ino);
+    if (it == inodes_.end()) return;
+    for (Waiter& waiter : it->second.waiters) {
+        const auto awaited = waiter.awaited.find(session);
+        if (awaited == waiter.awaited.end()) continue;
+        if (awaited->second > number || (shown != nullptr && waiter.what != Claim::look)) {
+            if (find_holder(session, ino)->recall.number == 0)
+                awaited->second = start_recall(session, ino, waiter.what, now);
+            continue;
+        }
+        waiter.awaited.erase(awaited);
+        if (planted_bug("metad.first_writer_answers")) waiter.awaited.clear();
+        if (shown == nullptr) continue;
+        if (span(session, ino).whole()) {
+            waiter.shown = *shown;
+        } else {
+            merge_shown(*shown, waiter.shown ? &*waiter.shown : &waiter.shown.emplace());
+        }
     }
-    return !can_commit || inode.mode != Lease::write || reached(obeyed.flushed);
+    wake(ino, now);
+}
+
+ChunkSpan LeaseTable::span_of(const Inode& inode, const Waiter& waiter) {
+    if (!waiter.needed) return {};
+    const auto own = inode.holders.find(waiter.session);
+    return own == inode.holders.end() ? waiter.needed() : waiter.needed().hull(own->second.span);
+}
+
+// Up to `most` of the holders that conflict with the claim.
+std::vector<SessionId> LeaseTable::obstacles(const Inode& inode,
+                                             const Waiter& waiter,
+                                             size_t most) const {
+    std::vector<SessionId> found;
+    const bool minds_readers =
+        waiter.what == Claim::change ||
+        (waiter.what == Claim::data && !planted_bug("metad.writer_ignores_readers"));
+    if (inode.mode != Lease::write && !minds_readers) return found;
+    const bool minds_fenced = waiter.what == Claim::data || waiter.what == Claim::share;
+    const ChunkSpan wanted = span_of(inode, waiter);
+    for (const auto& [session, holder] : inode.holders) {
+        if (session == waiter.session || !holder.span.overlaps(wanted)) continue;
+        if (minds_fenced || !cut_off_.contains(session)) found.push_back(session);
+        if (found.size() == most) break;
+    }
+    return found;
+}
+
+bool LeaseTable::satisfied(const Inode& inode, const Waiter& waiter) const {
+    if (!waiter.revokes()) return waiter.awaited.empty();
+    if (inode.blocks > 0 || !obstacles(inode, waiter, 1).empty()) return false;
+    if (inode.holders.contains(waiter.session)) return true;
+    // A stream of new holders must not starve an earlier claim.
+    const ChunkSpan wanted = span_of(inode, waiter);
+    const bool reads = waiter.what == Claim::share || waiter.what == Claim::pages;
+    if (!reads && wanted.whole()) return true;
+    for (const Waiter& earlier : inode.waiters) {
+        if (&earlier == &waiter) break;
+        if (earlier.revokes() && span_of(inode, earlier).overlaps(wanted)) return false;
+    }
+    return true;
 }
 
 void LeaseTable::claim(
     SessionId session, InodeId ino, Claim what, Nanos now, std::function<void()> done) {
-    wait(ino, {session, what, 0, [done = std::move(done)](const wire::AttrT*) { done(); }}, now);
+    wait(ino, {session, what, [done = std::move(done)](const wire::AttrT*) { done(); }}, now);
+}
+
+void LeaseTable::claim_chunks(
+    SessionId session, InodeId ino, Needed needed, Nanos now, std::function<void()> done) {
+    const Looked go = [done = std::move(done)](const wire::AttrT*) { done(); };
+    wait(ino, {session, Claim::data, go, std::move(needed)}, now);
 }
 
 void LeaseTable::look(SessionId session, InodeId ino, Nanos now, Looked done) {
-    wait(ino, {session, Claim::look, 0, std::move(done)}, now);
+    wait(ino, {session, Claim::look, std::move(done)}, now);
 }
 
 void LeaseTable::wait(InodeId ino, Waiter waiter, Nanos now) {
@@ -146,24 +259,36 @@ void LeaseTable::wait(InodeId ino, Waiter waiter, Nanos now) {
             ino, [this, ino, waiter = std::move(waiter), now] { wait(ino, waiter, now); });
     }
     auto it = inodes_.find(ino);
-    if (it == inodes_.end() || satisfied(it->second, waiter, {})) return waiter.done(nullptr);
+    if (it == inodes_.end()) return waiter.done(nullptr);
     Inode& inode = it->second;
-    if (inode.holder && inode.holder != waiter.session) {
-        waiter.needs = start_recall(inode, ino, waiter.what, now);
+    if (!waiter.revokes()) {
+        for (const SessionId writer : obstacles(inode, waiter, SIZE_MAX))
+            waiter.awaited[writer] = start_recall(writer, ino, waiter.what, now);
     }
+    if (satisfied(inode, waiter)) return waiter.done(nullptr);
+    if (waiter.revokes()) revoke_obstacles(ino, waiter, now);
     inode.waiters.push_back(std::move(waiter));
+}
+
+// Does nothing while the first one is being revoked, so that each response costs constant time.
+void LeaseTable::revoke_obstacles(InodeId ino, const Waiter& waiter, Nanos now) {
+    const Inode& inode = inodes_.at(ino);
+    const std::vector<SessionId> first = obstacles(inode, waiter, 1);
+    if (first.empty() || inode.holders.at(first.front()).recall.what == RecallWhat::revoke) return;
+    for (const SessionId holder : obstacles(inode, waiter, SIZE_MAX))
+        start_recall(holder, ino, waiter.what, now);
 }
 
 // A revoke that is under way answers flush claims too, and whoever looks joins any recall; anything
 // else needs a recall of its own.
-uint64_t LeaseTable::start_recall(Inode& inode, InodeId ino, Claim why, Nanos now) {
-    PendingRecall& recall = inode.recall;
+uint64_t LeaseTable::start_recall(SessionId session, InodeId ino, Claim why, Nanos now) {
+    PendingRecall& recall = find_holder(session, ino)->recall;
     const bool pending = recall.number != 0;
     if (pending && recall.what == RecallWhat::revoke && why != Claim::look) return recall.number;
     const uint64_t number = ++last_number_;
     if (!pending) {
-        recall = {inode.holder, ino, number, 0, RecallWhat::show, now, now, now};
-        recalled_.insert(ino);
+        recall = {session, ino, number, 0, RecallWhat::show, now, now, now};
+        recalled_.insert({ino, session});
     }
     if (why == Claim::look) {
         recall.look = number;
@@ -176,35 +301,29 @@ uint64_t LeaseTable::start_recall(Inode& inode, InodeId ino, Claim why, Nanos no
     return number;
 }
 
-void LeaseTable::end_recall(Inode& inode) {
-    recalled_.erase(inode.recall.ino);
-    inode.recall = {};
+void LeaseTable::end_recall(Holder& holder) {
+    recalled_.erase({holder.recall.ino, holder.recall.session});
+    holder.recall = {};
 }
 
 // Runs the waiters that are satisfied, first come first served. A waiter's `done` may take
 // the lease or block the inode: the state is looked at anew before each, and who is then
 // in the way is recalled.
-void LeaseTable::wake(InodeId ino, Nanos now, const Obeyed& obeyed) {
+void LeaseTable::wake(InodeId ino, Nanos now) {
     for (;;) {
         auto it = inodes_.find(ino);
         if (it == inodes_.end()) return;
         Inode& inode = it->second;
         auto ready = std::find_if(inode.waiters.begin(), inode.waiters.end(), [&](const Waiter& w) {
-            return satisfied(inode, w, obeyed);
+            return satisfied(inode, w);
         });
         if (ready == inode.waiters.end()) break;
-        const Looked done = std::move(ready->done);
+        const Waiter waiter = std::move(*ready);
         inode.waiters.erase(ready);
-        done(obeyed.attr);
+        waiter.done(waiter.shown ? &*waiter.shown : nullptr);
     }
-    auto it = inodes_.find(ino);
-    if (it == inodes_.end()) return;
-    Inode& inode = it->second;
-    for (Waiter& waiter : inode.waiters) {  // a new holder came in between
-        if (!inode.holder || inode.holder == waiter.session) continue;
-        if (waiter.needs == 0 || inode.recall.number == 0) {
-            waiter.needs = start_recall(inode, ino, waiter.what, now);
-        }
+    for (const Waiter& waiter : inodes_.at(ino).waiters) {
+        if (waiter.revokes()) revoke_obstacles(ino, waiter, now);
     }
     forget_if_idle(ino);
 }
@@ -215,7 +334,7 @@ void LeaseTable::unblock(InodeId ino, Nanos now) {
     auto it = inodes_.find(ino);
     LFS_ASSERT(it != inodes_.end() && it->second.blocks > 0);
     --it->second.blocks;
-    wake(ino, now, {});
+    wake(ino, now);
 }
 
 bool LeaseTable::blocked(InodeId ino) const {
@@ -228,14 +347,14 @@ void LeaseTable::cut_off(SessionId session, Nanos now) {
     const auto own = by_session_.find(session);
     if (own == by_session_.end()) return;
     const std::set<InodeId> inodes = own->second;
-    for (InodeId ino : inodes) wake(ino, now, {});
+    for (InodeId ino : inodes) responded(session, ino, UINT64_MAX, nullptr, now);
 }
 
-// A lease of this table was given rightfully: no stranger has it.
+// A lease of this table was given rightfully: no stranger has the same chunks.
 bool LeaseTable::stranger_may_hold(InodeId ino) const {
     if (strangers_ == 0) return false;
     const auto it = inodes_.find(ino);
-    if (it != inodes_.end() && it->second.holder) return false;
+    if (it != inodes_.end() && !it->second.holders.empty() && !is_split(ino)) return false;
     const std::optional<uint64_t> taken = outside_.taken(ino);
     return taken && *taken < strangers_;
 }
@@ -249,14 +368,7 @@ void LeaseTable::drop_session(SessionId session, Nanos now) {
             auto it = inodes_.find(ino);
             if (it == inodes_.end()) continue;
             it->second.openers.erase(session);
-            const bool held = it->second.holder == session;
-            if (held) {
-                it->second.holder = SessionId{};
-                it->second.mode = Lease::none;
-                end_recall(it->second);
-            }
-            // Of one that had it open only, nothing was asked for: the holder has still to flush.
-            wake(ino, now, {held ? UINT64_MAX : 0});
+            give_back(session, ino, now);
             forget_if_idle(ino);
         }
     }
@@ -292,7 +404,8 @@ std::vector<InodeId> LeaseTable::opened_by(SessionId session) const {
 
 std::vector<PendingRecall> LeaseTable::pending() const {
     std::vector<PendingRecall> result;
-    for (InodeId ino : recalled_) result.push_back(inodes_.at(ino).recall);
+    for (const auto& [ino, session] : recalled_)
+        result.push_back(inodes_.at(ino).holders.at(session).recall);
     std::sort(result.begin(), result.end(), [](const PendingRecall& a, const PendingRecall& b) {
         return a.started < b.started;
     });
@@ -300,8 +413,8 @@ std::vector<PendingRecall> LeaseTable::pending() const {
 }
 
 void LeaseTable::resend(Nanos now, Nanos older_than) {
-    for (InodeId ino : recalled_) {
-        PendingRecall& recall = inodes_.at(ino).recall;
+    for (const auto& [ino, session] : recalled_) {
+        PendingRecall& recall = find_holder(session, ino)->recall;
         if (now - recall.last_sent < older_than) continue;
         recall.last_sent = now;
         outside_.send(recall);
@@ -312,7 +425,8 @@ void LeaseTable::forget_if_idle(InodeId ino) {
     auto it = inodes_.find(ino);
     if (it == inodes_.end()) return;
     const Inode& inode = it->second;
-    if (inode.openers.empty() && !inode.holder && inode.blocks == 0 && inode.waiters.empty()) {
+    if (inode.openers.empty() && inode.holders.empty() && inode.blocks == 0 &&
+        inode.waiters.empty()) {
         inodes_.erase(it);
     }
 }

@@ -5,18 +5,14 @@
 // may hold is *taken* from them, by a committed entry, before anybody else is given it. So every
 // later leader knows it too.
 //
-// One session at a time holds the lease of an inode, in mode read (nobody else has it open: data,
-// size and layout may be kept) or write (may also buffer changes). An operation that needs the
-// inode in a state that the lease contradicts calls claim(): the holder is recalled, and the claim
-// is answered when it has obeyed or was evicted. *Recall first, then propose* [22 recall after the
-// commit]: while blocked() an inode gives no new leases to anybody.
+//   F1  An inode has readers, or writers whose chunk spans do not overlap, but never both.
+//   F2  A flush or a look is answered only after every other writer has responded.
 //
-// Transitions of one inode (holder, waiting claims):
-//   free      -- grant(s, m) -->            held(s, m)
-//   held(s,m) -- claim(other, change) -->   held + revoke pending  -- gave_back/evicted --> free
-//                claim(other, data)         (but change is content with a fenced holder)
-//   held(s,w) -- claim(other, flush) -->    held + flush pending   -- flushed/gave_back/evicted
-//                look(other) -->            held + show pending    -- shown, or as for a flush
+// A reader may cache data, size and layout; a writer may also buffer changes. An operation that
+// conflicts with a lease calls claim(): the holders are recalled, and the claim is answered when
+// they have obeyed or were evicted. *Recall first, then propose* [22 recall after the commit]:
+// while blocked() an inode gives no new leases to anybody. A claim sends one recall per holder.
+//
 // Recalls are numbered. A claim is answered only by an acknowledgement of a recall that was sent
 // after the claim was made: one that was already under way may have been obeyed before the change
 // that the claim must not miss. A holder that is fenced can commit nothing more: it is in the way
@@ -24,8 +20,8 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <functional>
+#include <list>
 #include <map>
 #include <optional>
 #include <set>
@@ -34,6 +30,7 @@
 #include "common/base/ids.h"
 #include "common/base/limits.h"
 #include "common/base/status.h"
+#include "common/wire/chunk_span.h"
 #include "common/wire/messages.h"
 
 namespace lumeofs::metad {
@@ -47,6 +44,8 @@ enum class Claim : uint8_t {
     flush,   // what it had buffered by then is in the state
     change,  // it has no lease, or can commit nothing under it: names and attributes may change
     data,    // it has no lease, and none of its writes can land any more: another may have it
+    share,   // as data, but it may keep a lease in mode read
+    pages,   // as change, but it may keep a lease in mode read
 };
 
 // Grants and recalls of a leader have numbers above all that any earlier leader gave: the
@@ -64,6 +63,9 @@ struct PendingRecall {
     Nanos last_sent = 0;
     Nanos heard = 0;  // when the holder last answered or said that it is at it, or was first told
 };
+
+// Raises the size and the times of `attr` to those that a writer of some chunks has shown.
+void merge_shown(const wire::AttrT& shown, wire::AttrT* attr);
 
 class LeaseTable {
 public:
@@ -89,10 +91,22 @@ public:
     Lease held(SessionId session, InodeId ino) const;
     // A session other than `session` holds it in mode write.
     bool written_by_other(SessionId session, InodeId ino) const;
-    // True if nobody else holds it and no mutation is under way on it.
-    bool grantable(SessionId session, InodeId ino) const;
-    // Requires grantable(). Stronger of old and new mode.
-    void grant(SessionId session, InodeId ino, Lease mode);
+    // Requires: the session holds the lease.
+    ChunkSpan span(SessionId session, InodeId ino) const;
+    bool is_split(InodeId ino) const;  // its writers hold only parts of it
+    // True if no other lease conflicts and no mutation is under way on it.
+    bool grantable(SessionId session,
+                   InodeId ino,
+                   Lease mode = Lease::write,
+                   ChunkSpan span = {}) const;
+    // Requires grantable(). A lease never gets weaker or smaller: the request may be a late repeat.
+    void grant(SessionId session, InodeId ino, Lease mode, ChunkSpan span = {});
+    // Extends `span` up to chunk `limit`, or to the next chunk that another session holds or wants.
+    ChunkSpan widened(SessionId session, InodeId ino, ChunkSpan span, uint32_t limit) const;
+    // The session holds the write lease that this mutation of `ino` needs.
+    bool permits(SessionId session, InodeId ino, const wire::MutationOpUnion& op) const;
+    // The session holds a lease, and its mutation has no other holder to recall.
+    bool may_skip_claim(SessionId session, InodeId ino, const wire::MutationOpUnion& op) const;
     void give_back(SessionId session, InodeId ino, Nanos now);
     // A recall was obeyed. Unknown or older numbers are ignored.
     void acknowledge(SessionId session, InodeId ino, uint64_t number, Nanos now);
@@ -100,8 +114,13 @@ public:
     // Calls `done` (maybe at once) when no other session than `session` holds the inode in a way
     // that contradicts `what`, and (but for a flush) it is not blocked by somebody else's mutation.
     void claim(SessionId session, InodeId ino, Claim what, Nanos now, std::function<void()> done);
+    // Claim::data for some chunks. The span may change while the claim waits.
+    using Needed = std::function<ChunkSpan()>;
+    void claim_chunks(
+        SessionId session, InodeId ino, Needed needed, Nanos now, std::function<void()> done);
     // For whoever only wants to see the attributes: `done` gets those that the holder shows, for
-    // this one time, or null: the state has them.
+    // this one time, or null: the state has them. Mode 0 marks the merged size and times of
+    // partial writers, which are lower bounds.
     using Looked = std::function<void(const wire::AttrT* shown)>;
     void look(SessionId session, InodeId ino, Nanos now, Looked done);
     // They include all that the holder had answered to its programs when it heard of this look.
@@ -138,44 +157,55 @@ public:
     void resend(Nanos now, Nanos older_than);
 
     size_t inodes() const { return inodes_.size(); }
+    size_t count() const { return count_; }     // leases of all sessions
     size_t inodes_of(SessionId session) const;  // opened or held
 
 private:
     struct Waiter {
         SessionId session;
         Claim what;
-        uint64_t needs;  // number whose recall or look, obeyed, answers it; 0 = just be free
         Looked done;
+        Needed needed = {};  // unset: the whole file
+        // Of a flush or look: the writers that must still respond, and to which number.
+        std::map<SessionId, uint64_t> awaited = {};
+        std::optional<wire::AttrT> shown = {};
+
+        bool revokes() const { return what != Claim::look && what != Claim::flush; }
     };
-    struct Obeyed {
-        uint64_t flushed = 0;  // by the holder, up to this recall
-        uint64_t shown = 0;    // up to this look
-        const wire::AttrT* attr = nullptr;
+    struct Holder {
+        ChunkSpan span;
+        PendingRecall recall = {};  // number 0 = none
     };
     struct Inode {
         std::map<SessionId, bool> openers;  // value: writer
-        SessionId holder;                   // 0 = free
-        Lease mode = Lease::none;
+        std::map<SessionId, Holder> holders;
+        Lease mode = Lease::none;  // of all holders
         int blocks = 0;
-        PendingRecall recall;  // number 0 = none
-        std::deque<Waiter> waiters;
+        std::list<Waiter> waiters;
     };
 
+    Holder* find_holder(SessionId session, InodeId ino);
+    static ChunkSpan span_of(const Inode& inode, const Waiter& waiter);
+    std::vector<SessionId> obstacles(const Inode& inode, const Waiter& waiter, size_t most) const;
     void wait(InodeId ino, Waiter waiter, Nanos now);
-    bool satisfied(const Inode& inode, const Waiter& waiter, const Obeyed& obeyed) const;
-    uint64_t start_recall(Inode& inode, InodeId ino, Claim why, Nanos now);
-    void end_recall(Inode& inode);
-    void wake(InodeId ino, Nanos now, const Obeyed& obeyed);
+    bool satisfied(const Inode& inode, const Waiter& waiter) const;
+    void revoke_obstacles(InodeId ino, const Waiter& waiter, Nanos now);
+    uint64_t start_recall(SessionId session, InodeId ino, Claim why, Nanos now);
+    void end_recall(Holder& holder);
+    void responded(
+        SessionId session, InodeId ino, uint64_t number, const wire::AttrT* shown, Nanos now);
+    void wake(InodeId ino, Nanos now);
     void forget_if_idle(InodeId ino);
 
     uint64_t last_number_;
     Outside outside_;
     std::map<InodeId, Inode> inodes_;
-    std::set<InodeId> recalled_;                         // with a recall under way
+    std::set<std::pair<InodeId, SessionId>> recalled_;   // with a recall under way
     std::map<SessionId, std::set<InodeId>> by_session_;  // opened or held
     std::set<SessionId> dormant_;
     std::set<SessionId> cut_off_;
     uint64_t strangers_ = 0;
+    size_t count_ = 0;
 };
 
 }  // namespace lumeofs::metad

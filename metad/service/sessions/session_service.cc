@@ -13,7 +13,6 @@
 namespace lumeofs::metad {
 namespace {
 
-constexpr uint32_t kLayoutWithOpen = 16;         // chunks whose grants ride on the reply of an open
 constexpr size_t kLostMax = kMaxBodyBytes / 16;  // that an answer has room for
 
 wire::MetaReplyT failed(Errc code, std::string_view text) {
@@ -333,8 +332,8 @@ std::vector<InodeId> SessionService::declare(LiveSession& session) {
         const bool exists = bool(leader_.state.directory_of(ino));
         if (!exists && (!row || row->lapsed == 0 || leader_.state.may_make(id, ino))) continue;
         const bool free = exists && !session.known && !taken(ino) && !dormancy(id);
-        if (free && leases.grantable(id, ino)) {
-            leases.grant(id, ino, mode);
+        if (free && leases.grantable(id, ino, mode, ChunkSpan::of(open))) {
+            leases.grant(id, ino, mode, ChunkSpan::of(open));
             if (mode == Lease::write) leader_.readers.recall_all_but(id, ino, now);  // N1
         } else {
             lost.push_back(ino);
@@ -425,37 +424,6 @@ bool SessionService::is_allowed(SessionId id, InodeId ino, bool writes, const An
     return allowed.is_ok();
 }
 
-void SessionService::open(SessionId id, const wire::OpenT& op, const Answer& answer) {
-    const InodeId ino{op.ino};
-    const bool writer = (op.flags & static_cast<uint32_t>(wire::OpenFlags::write)) != 0;
-    if (!leader_.sessions.active(id))
-        return answer(failed(Errc::no_session, "the session was ended"));
-    if (holds_back([=, this] { open(id, op, answer); })) return;
-    if (!is_allowed(id, ino, writer, answer)) return;
-    if (directories_.revoke_covers(id, {ino}, [=, this] { open(id, op, answer); })) return;
-    if (!leader_.state.inode(ino)) return answer(failed(Errc::stale, "the inode is gone"));
-    if (writer && gates_.bars_lease(id, ino))
-        return gates_.wait(nullptr, [=, this] { open(id, op, answer); });
-    // Registered before the recall, so that an unlink meanwhile keeps the data.
-    leader_.leases.add_opener(id, ino, writer);
-    claim(id, ino, writer ? Lease::write : Lease::read, [=, this] {
-        LiveSession* session = leader_.sessions.active(id);
-        if (!session) return answer(failed(Errc::no_session, "the session was ended"));
-        if (holds_back([=, this] { open(id, op, answer); })) return;
-        wire::MetaReplyT reply;
-        auto attr = leader_.state.inode(ino);
-        if (!attr) {
-            close(id, ino);
-            return answer(failed(Errc::stale, "the inode is gone"));
-        }
-        if (!is_allowed(id, ino, writer, answer)) return;  // it may have been moved
-        reply.attr = std::make_unique<wire::AttrT>(std::move(*attr));
-        complete_open(*session, ino, writer, &reply);
-        dress(leader_, id, &reply);
-        answer(reply);
-    });
-}
-
 void SessionService::show(SessionId id, uint64_t look, wire::AttrT attr) {
     ExportGuard(leader_, id).take_in_shown(&attr);
     attr.ctime_ns = std::min(attr.ctime_ns, leader_.latest_time());  // other mounts go by it
@@ -464,8 +432,8 @@ void SessionService::show(SessionId id, uint64_t look, wire::AttrT attr) {
 
 void SessionService::close(SessionId id, InodeId ino) {
     locks_.closed(id, ino);
-    leader_.leases.give_back(id, ino, leader_.loop.now());
     leader_.leases.remove_opener(id, ino);
+    leader_.leases.give_back(id, ino, leader_.loop.now());
 }
 
 // Readers of pages and writers take turns: each goes behind whoever waits already.
@@ -482,97 +450,7 @@ void SessionService::share_pages(SessionId id, InodeId ino, const Answer& answer
         reply.grant_number = ++session->grants;
         answer(reply);
     };
-    leader_.leases.claim(id, ino, Claim::change, leader_.loop.now(), leader_.guarded(claimed));
-}
-
-// Recalls what contradicts a lease in this mode: that of another only opener, and for writing also
-// what others keep of the inode to read (no new read leases meanwhile, so that it stays so).
-void SessionService::claim(SessionId id, InodeId ino, Lease mode, std::function<void()> go) {
-    const Nanos now = leader_.loop.now();
-    if (mode != Lease::write) {
-        return leader_.leases.claim(id, ino, Claim::data, now, leader_.guarded(std::move(go)));
-    }
-    leader_.readers.block(ino);
-    auto claimed = leader_.guarded([this, id, ino, go = std::move(go)] {
-        // A reader of pages may have had his turn meanwhile.
-        leader_.readers.others_have(id, ino) && !planted_bug("ns.no_read_recall")
-            ? claim(id, ino, Lease::write, go)
-            : go();
-        leader_.readers.unblock(ino);
-    });
-    leader_.readers.recall_others(
-        id, ino, now, leader_.guarded([this, id, ino, now, claimed]() mutable {
-            leader_.leases.claim(id, ino, Claim::data, now, std::move(claimed));
-        }));
-}
-
-void SessionService::complete_open(LiveSession& session,
-                                   InodeId ino,
-                                   bool writer,
-                                   wire::MetaReplyT* reply) {
-    leader_.leases.add_opener(session.id, ino, writer);
-    const bool read_elsewhere = writer && leader_.readers.others_have(session.id, ino);
-    if (leader_.leases.only_opener(session.id, ino) && leader_.leases.grantable(session.id, ino) &&
-        !read_elsewhere && !leader_.state.tail_uncut(ino) && data_settled(ino) &&
-        !leader_.leases.stranger_may_hold(ino) && !(writer && gates_.bars_lease(session.id, ino))) {
-        leader_.leases.grant(session.id, ino, writer ? Lease::write : Lease::read);
-    }
-    reply->lease = static_cast<wire::LeaseMode>(leader_.leases.held(session.id, ino));
-    reply->lock_lease = locks_.opened(session, ino);
-    reply->grant_number = ++session.grants;
-    fill_layout(session.id, ino, writer && reply->lease == wire::LeaseMode::write, reply);
-}
-
-void SessionService::acquire(SessionId id, const wire::AcquireLeaseT& op, const Answer& answer) {
-    const InodeId ino{op.ino};
-    const auto mode = static_cast<Lease>(op.mode);
-    if (mode != Lease::read && mode != Lease::write) {
-        return answer(failed(Errc::protocol, "a lease is taken in mode read or write"));
-    }
-    if (!is_allowed(id, ino, mode == Lease::write, answer)) return;
-    if (directories_.revoke_covers(id, {ino}, [=, this] { acquire(id, op, answer); })) return;
-    if (!data_settled(ino)) {
-        return when_data_settled(ino, [=, this] { acquire(id, op, answer); });
-    }
-    claim(id, ino, mode, [=, this] {
-        LiveSession* session = leader_.sessions.active(id);
-        if (!session) return answer(failed(Errc::no_session, "the session was ended"));
-        if (holds_back([=, this] { acquire(id, op, answer); })) return;
-        if (!is_allowed(id, ino, mode == Lease::write, answer)) return;  // it may be new, or moved
-        if (!data_settled(ino)) return acquire(id, op, answer);  // the holder has lapsed meanwhile
-        if (mode == Lease::write && gates_.bars_lease(id, ino))
-            return gates_.wait(nullptr, [=, this] { acquire(id, op, answer); });
-        wire::MetaReplyT reply;
-        auto attr = leader_.state.inode(ino);
-        if (!attr) return answer(failed(Errc::stale, "the inode is gone"));
-        if (leader_.state.tail_uncut(ino)) {
-            return answer(failed(Errc::unavailable, "the file's tail is being cut"));
-        }
-        reply.attr = std::make_unique<wire::AttrT>(std::move(*attr));
-        // While others have it open the lease serves one operation only: the protocol of sharing.
-        if (op.transient || leader_.leases.only_opener(id, ino)) {
-            leader_.leases.grant(id, ino, mode);
-        }
-        reply.lease = static_cast<wire::LeaseMode>(leader_.leases.held(id, ino));
-        reply.grant_number = ++session->grants;
-        fill_layout(id, ino, reply.lease == wire::LeaseMode::write, &reply);
-        dress(leader_, id, &reply);
-        answer(reply);
-    });
-}
-
-void SessionService::fill_layout(SessionId id,
-                                 InodeId ino,
-                                 bool writable,
-                                 wire::MetaReplyT* reply) {
-    wire::MetaReplyT layout = leader_.state.layout(ino, 0, kLayoutWithOpen, id, writable);
-    if (layout.errc != 0) return;  // no regular file: nothing to lay out
-    if (writable) reply->quota = leader_.state.quota_room(ino);
-    reply->grants = std::move(layout.grants);
-    reply->data = std::move(layout.data);
-    // Whether these are all chunks of the file: the rest is asked for by GetLayout.
-    const uint64_t size = reply->attr ? reply->attr->size : 0;
-    reply->whole_layout = size <= uint64_t{kLayoutWithOpen} * kChunkSize;
+    leader_.leases.claim(id, ino, Claim::pages, leader_.loop.now(), leader_.guarded(claimed));
 }
 
 void SessionService::peer_closed(const RpcPeer* peer) {

@@ -63,9 +63,13 @@ public:
     void let_through() {
         for (const Task& again : std::exchange(held_back_, {})) again();
     }
-    // Registers the open and, if the session is alone, gives the lease: fills reply.lease,
+    // Registers the open and, if the session is alone or `shares`, gives the lease: fills lease,
     // grant_number, and grants and data of the layout. Requires: claimed for data, inode exists.
-    void complete_open(LiveSession& session, InodeId ino, bool writer, wire::MetaReplyT* reply);
+    void complete_open(LiveSession& session,
+                       InodeId ino,
+                       bool writer,
+                       wire::MetaReplyT* reply,
+                       bool shares = false);
     // Every 100 ms or so: recalls that are not obeyed, silent sessions, fences that are complete.
     void tick();
     // Ends a session as if it had fallen silent: when its leases have run out [9].
@@ -109,7 +113,7 @@ private:
     void close_session(SessionId id, const Answer& answer);
     void open(SessionId id, const wire::OpenT& op, const Answer& answer);
     void acquire(SessionId id, const wire::AcquireLeaseT& op, const Answer& answer);
-    void claim(SessionId id, InodeId ino, Lease mode, std::function<void()> go);
+    void claim_for_writing(SessionId id, InodeId ino, ChunkSpan wanted, const Task& go);
     void share_pages(SessionId id, InodeId ino, const Answer& answer);
     void show(SessionId id, uint64_t look, wire::AttrT attr);
     void close(SessionId id, InodeId ino);

@@ -49,11 +49,13 @@ TEST_CASE("a lease that the leader has forgotten is taken again before anything 
     CHECK(lease.next({.unsaved = true}) == LeaseStep::flush);  // it is recalled still
 }
 
-TEST_CASE("a lease for one operation is given back after it") {
+TEST_CASE("a shared lease stays until an operation needs other chunks") {
     Lease lease;
-    lease.granted(kWrite, true);
-    CHECK(lease.next({.wanted = true}) == LeaseStep::run);
-    CHECK(lease.next({}) == LeaseStep::wind);
+    lease.granted(kWrite, true, {2, 3});
+    CHECK(lease.next({.wanted = true, .needed = {3, 3}}) == LeaseStep::run);
+    CHECK(lease.next({}) == LeaseStep::idle);
+    CHECK(lease.next({.wanted = true, .needed = {3, 4}}) == LeaseStep::wind);
+    CHECK(lease.next({.wanted = true}) == LeaseStep::wind);
 }
 
 TEST_CASE("grants that crossed their recall or a give-back are void") {

@@ -45,7 +45,7 @@ struct Forgotten {
     Result<Opened> file = Errc::noent, reader = Errc::noent;
 };
 
-// The lease is asked for once more to write them: for one operation, as others have the file open.
+// The lease is asked for once more to write them.
 TEST_CASE("changes are written though the lease was forgotten and others have the file open") {
     Forgotten t;
     auto synced = begin<bool>([&](const Done<bool>& done) {

@@ -85,6 +85,39 @@ TEST_CASE("an old page that goes back leaves a write that has passed it [62]") {
     CHECK(t.elsewhere(0, 3) == expected);
 }
 
+TEST_CASE("an old page that is written back does not fill a new hole") {
+    Mapped t;
+    t.store(7);
+    std::optional<Status> punched;
+    t.a.vfs->fallocate(
+        {}, t.handle, kFallocatePunchHole | kFallocateKeepSize, 1, 2, [&](const Status& status) {
+            punched = status;
+        });
+    const auto page = t.write_back({});
+    REQUIRE(t.a.turn([&] { return page->has_value(); }));
+    if (t.end_drop) t.end_drop();
+    REQUIRE(t.a.turn([&] { return punched.has_value(); }));
+    CHECK(punched->is_ok());
+    CHECK(t.elsewhere(0, 3) == Bytes{7, 0, 0});
+}
+
+TEST_CASE("a write through the pages drops a page that was evicted and read ahead of it") {
+    Mapped t;
+    const auto page = t.fault(0, {.pid = 1});
+    REQUIRE(t.a.turn([&] { return page->has_value(); }));
+    t.a.vfs->write(
+        {.pid = 2},
+        t.handle,
+        1,
+        Buffer::copy_of(View(Bytes{8})),
+        [](const auto&) {},
+        Append::no,
+        Sync::none,
+        Way::through_pages);
+    REQUIRE(t.dropped.size() == 1);
+    CHECK(t.dropped[0].offset == 1);
+}
+
 TEST_CASE("a write that is lost while it waits for the old pages to go says so") {
     Mapped t;
     t.store(7);

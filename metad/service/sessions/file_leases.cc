@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: Apache-2.0
+// The part of SessionService that opens files and grants their leases.
+//
+//   F3  A partial write lease either lies wholly below the committed size, or covers everything
+//       from the chunk with the file's end onwards. So only one session grows the file.
+//
+// Leases are shared or split only in cluster format 2, because an older leader could not take
+// them over. An open revokes a write lease of the whole file, so its holder learns of the sharing.
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <utility>
+
+#include "common/base/inode_flags.h"
+#include "common/base/planted_bug.h"
+#include "metad/service/sessions/export_guard.h"
+#include "metad/service/sessions/session_service.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr uint32_t kLayoutWithOpen = 16;  // chunks whose grants ride on the reply of an open
+constexpr size_t kCacheableLeases = size_t{1} << 20;  // further ones end at their last close
+
+wire::MetaReplyT lease_error(Errc code, std::string_view text) {
+    wire::MetaReplyT reply;
+    reply.errc = static_cast<uint16_t>(code);
+    reply.text = text;
+    return reply;
+}
+
+// The smallest span that contains `wanted` and satisfies F3.
+ChunkSpan required_span(const std::optional<wire::AttrT>& attr, ChunkSpan wanted) {
+    if (!attr || !S_ISREG(attr->mode) || attr->is_inline) return {};
+    // A write would change these attributes, or must know the exact size.
+    constexpr uint32_t kSpecial = InodeFlags::kProtected | InodeFlags::kCapability;
+    if ((attr->mode & (S_ISUID | S_ISGID)) != 0 || (attr->flags & kSpecial) != 0) return {};
+    const uint32_t end = ChunkSpan::index_of(attr->size);
+    if (wanted.last < end || planted_bug("metad.span_without_end")) return wanted;
+    return {std::min(wanted.first, end), ChunkSpan::kEnd};
+}
+
+void describe_lease(Leader& leader, LiveSession& session, InodeId ino, wire::MetaReplyT* reply) {
+    const Lease mode = leader.leases.held(session.id, ino);
+    reply->lease = static_cast<wire::LeaseMode>(mode);
+    if (mode != Lease::none) leader.leases.span(session.id, ino).put(reply);
+    reply->sole_opener = leader.leases.only_opener(session.id, ino);
+    reply->grant_number = ++session.grants;
+}
+
+}  // namespace
+
+void SessionService::open(SessionId id, const wire::OpenT& op, const Answer& answer) {
+    const InodeId ino{op.ino};
+    const bool writer = (op.flags & static_cast<uint32_t>(wire::OpenFlags::write)) != 0;
+    const Task again = [=, this] { open(id, op, answer); };
+    if (leader_.sessions.active(id) == nullptr)
+        return answer(lease_error(Errc::no_session, "the session was ended"));
+    if (holds_back(again) || !is_allowed(id, ino, writer, answer)) return;
+    if (directories_.revoke_covers(id, {ino}, again)) return;
+    if (!leader_.state.inode(ino)) return answer(lease_error(Errc::stale, "the inode is gone"));
+    if (writer && gates_.bars_lease(id, ino)) return gates_.wait(nullptr, again);
+    // Registered before the recall, so that an unlink meanwhile keeps the data.
+    leader_.leases.add_opener(id, ino, writer);
+    const bool shares = op.shares && !writer && leader_.format() >= 2;
+    const LeaseTable::Looked go = leader_.guarded([=, this](const wire::AttrT* shown) {
+        LiveSession* session = leader_.sessions.active(id);
+        if (session == nullptr)
+            return answer(lease_error(Errc::no_session, "the session was ended"));
+        if (holds_back(again)) return;
+        wire::MetaReplyT reply;
+        const auto attr = leader_.state.inode(ino);
+        if (!attr) {
+            close(id, ino);
+            return answer(lease_error(Errc::stale, "the inode is gone"));
+        }
+        if (!is_allowed(id, ino, writer, answer)) return;  // it may have been moved
+        reply.attr = std::make_unique<wire::AttrT>(*attr);
+        complete_open(*session, ino, writer, &reply, shares);
+        if (shown != nullptr && reply.lease == wire::LeaseMode::none)
+            merge_shown(*shown, reply.attr.get());
+        dress(leader_, id, &reply);
+        answer(reply);
+    });
+    const Nanos now = leader_.loop.now();
+    if (writer && leader_.leases.is_split(ino)) return leader_.leases.look(id, ino, now, go);
+    const Task claimed = [go] { go(nullptr); };
+    if (writer) return claim_for_writing(id, ino, {}, claimed);
+    leader_.leases.claim(id, ino, shares ? Claim::share : Claim::data, now, claimed);
+}
+
+// Also recalls the attributes that others cache, and grants none meanwhile.
+void SessionService::claim_for_writing(SessionId id,
+                                       InodeId ino,
+                                       ChunkSpan wanted,
+                                       const Task& go) {
+    leader_.readers.block(ino);
+    const Task claimed = leader_.guarded([=, this] {
+        // SharePages may have been granted meanwhile.
+        leader_.readers.others_have(id, ino) && !planted_bug("ns.no_read_recall")
+            ? claim_for_writing(id, ino, wanted, go)
+            : go();
+        leader_.readers.unblock(ino);
+    });
+    const LeaseTable::Needed needed = [=, this] {
+        return wanted.whole() ? wanted : required_span(leader_.state.inode(ino), wanted);
+    };
+    leader_.readers.recall_others(id, ino, leader_.loop.now(), leader_.guarded([=, this] {
+        leader_.leases.claim_chunks(id, ino, needed, leader_.loop.now(), claimed);
+    }));
+}
+
+void SessionService::complete_open(
+    LiveSession& session, InodeId ino, bool writer, wire::MetaReplyT* reply, bool shares) {
+    LeaseTable& leases = leader_.leases;
+    leases.add_opener(session.id, ino, writer);
+    const Lease mode = writer ? Lease::write : Lease::read;
+    const bool barred = writer && (leader_.readers.others_have(session.id, ino) ||
+                                   gates_.bars_lease(session.id, ino));
+    const bool free =
+        shares ? leases.grantable(session.id, ino, mode)
+               : leases.only_opener(session.id, ino) && leases.grantable(session.id, ino);
+    if (free && !barred && !leader_.state.tail_uncut(ino) && data_settled(ino) &&
+        !leases.stranger_may_hold(ino))
+        leases.grant(session.id, ino, mode);
+    // The lock lease of a closed file would delay other sessions if its holder died.
+    if (!shares) reply->lock_lease = locks_.opened(session, ino);
+    reply->cacheable =
+        shares && leases.count() < kCacheableLeases && memory_.may_cache(session.credential);
+    describe_lease(leader_, session, ino, reply);
+    fill_layout(session.id, ino, writer && reply->lease == wire::LeaseMode::write, reply);
+}
+
+void SessionService::acquire(SessionId id, const wire::AcquireLeaseT& op, const Answer& answer) {
+    const InodeId ino{op.ino};
+    const auto mode = static_cast<Lease>(op.mode);
+    const bool writes = mode == Lease::write;
+    if (mode != Lease::read && !writes)
+        return answer(lease_error(Errc::protocol, "a lease is taken in mode read or write"));
+    const Task again = [=, this] { acquire(id, op, answer); };
+    if (!is_allowed(id, ino, writes, answer) || directories_.revoke_covers(id, {ino}, again))
+        return;
+    if (!data_settled(ino)) return when_data_settled(ino, again);
+    const bool shares = !writes && leader_.format() >= 2;
+    const bool splits = writes && leader_.format() >= 2 && leader_.leases.written_by_other(id, ino);
+    const ChunkSpan wanted = splits ? ChunkSpan::of(op) : ChunkSpan{};
+    const Task go = leader_.guarded([=, this] {
+        LiveSession* session = leader_.sessions.active(id);
+        if (session == nullptr)
+            return answer(lease_error(Errc::no_session, "the session was ended"));
+        if (holds_back(again)) return;
+        if (!is_allowed(id, ino, writes, answer)) return;  // it may be new, or moved
+        if (!data_settled(ino)) return again();            // the holder has lapsed meanwhile
+        if (writes && gates_.bars_lease(id, ino)) return gates_.wait(nullptr, again);
+        const auto attr = leader_.state.inode(ino);
+        if (!attr) return answer(lease_error(Errc::stale, "the inode is gone"));
+        if (leader_.state.tail_uncut(ino))
+            return answer(lease_error(Errc::unavailable, "the file's tail is being cut"));
+        LeaseTable& leases = leader_.leases;
+        // A stream needs the following chunks next.
+        const uint32_t last_full = std::max(ChunkSpan::index_of(attr->size), 1U) - 1;
+        const ChunkSpan span = leases.widened(id, ino, required_span(attr, wanted), last_full);
+        if (op.transient || shares || leases.only_opener(id, ino))
+            leases.grant(id, ino, mode, span);
+        wire::MetaReplyT reply;
+        reply.attr = std::make_unique<wire::AttrT>(*attr);
+        describe_lease(leader_, *session, ino, &reply);
+        fill_layout(id, ino, reply.lease == wire::LeaseMode::write, &reply);
+        dress(leader_, id, &reply);
+        answer(reply);
+    });
+    if (writes) return claim_for_writing(id, ino, wanted, go);
+    leader_.leases.claim(id, ino, shares ? Claim::share : Claim::data, leader_.loop.now(), go);
+}
+
+void SessionService::fill_layout(SessionId id,
+                                 InodeId ino,
+                                 bool writable,
+                                 wire::MetaReplyT* reply) {
+    wire::MetaReplyT layout = leader_.state.layout(ino, 0, kLayoutWithOpen, id, writable);
+    if (layout.errc != 0) return;  // no regular file: nothing to lay out
+    if (writable) reply->quota = leader_.state.quota_room(ino);
+    reply->grants = std::move(layout.grants);
+    reply->data = std::move(layout.data);
+    // Whether these are all chunks of the file: the rest is asked for by GetLayout.
+    const uint64_t size = reply->attr ? reply->attr->size : 0;
+    reply->whole_layout = size <= uint64_t{kLayoutWithOpen} * kChunkSize;
+}
+
+}  // namespace lumeofs::metad
