@@ -17,6 +17,8 @@ constexpr Nanos kWriterIdle = 2 * kMillisecond;
 constexpr int kQuietReads = 4;
 constexpr int kReadsAfterRefusal = 1'000;
 constexpr Nanos kSharedFor = kSecond;
+constexpr Nanos kSharedFlushAfter = 100 * kMillisecond;
+constexpr Nanos kSharedReturnAfter = 2 * kSecond;
 
 }  // namespace
 
@@ -231,6 +233,22 @@ void Leases::on_time() {
     }
 }
 
+void Leases::tick() {
+    std::vector<InodePtr> shared;
+    for (const auto& [ino, inode] : inodes_.all()) {
+        if (inode->lease.shared() && inode->lease.may_write()) shared.push_back(inode);
+    }
+    for (const InodePtr& inode : shared) {
+        if (inode->busy() || !inode->unwritten.jobs.empty()) continue;
+        const Nanos idle = loop_.now() - std::max(inode->use.written_at, inode->use.granted_at);
+        if (inode->dirty()) {
+            if (idle > kSharedFlushAfter) flusher_.flush(inode, [](const Status&) {});
+        } else if (idle > kSharedReturnAfter && !inode->has_pages_alone()) {
+            wind_down(inode);
+        }
+    }
+}
+
 // --- recalls
 
 // Without turns, a reader that follows a log would take the lease after every write. A stream gets
@@ -238,7 +256,9 @@ void Leases::on_time() {
 void Leases::after_turn(const wire::RecallT& recall, const Task& obey) {
     const InodePtr inode = inodes_.find(InodeId{recall.ino});
     if (!inode || recall.kind != wire::RecallKind::revoke) return obey();
-    const Nanos until = std::min(inode->use.turn_until, inode->use.written_at + kWriterIdle);
+    const LeaseUse& use = inode->use;
+    const Nanos pause = std::max(kWriterIdle, (use.written_at - use.granted_at) / 2);
+    const Nanos until = std::min(use.turn_until, use.written_at + pause);
     const bool buffers = inode->lease.may_write() && inode->dirty() &&
                          inode->unwritten.jobs.empty() &&
                          inode->unwritten.buffer.bytes() < WriteBuffer::kPieceBytes;
@@ -309,6 +329,8 @@ void Leases::show(const Inode& inode, uint64_t look) {
     op.look = look;
     op.attr = std::make_unique<wire::AttrT>();
     put_attr(inode.shown(), op.attr.get());
+    // A repeated request may have widened the lease at the leader only.
+    if (inode.lease.partial()) op.attr->mode = 0;
     meta_.tell(std::move(op));
 }
 
@@ -427,6 +449,9 @@ void Leases::end_reclaim(const InodePtr& inode, const wire::MetaReplyT& grant) {
         now && now->size == held.attr.size && FileTime(now->mtime) == held.attr.mtime &&
         now->is_inline == held.is_inline && (now->nlink > 0 || held.attr.nlink == 0);
     const bool matters = inode->dirty() || inode->reclaim == Reclaim::all;
+    if (!unchanged && now && now->nlink > 0 && !planted_bug("client.appends_conflict") &&
+        append_again(inode, grant))
+        return;
     if (!unchanged && matters && !planted_bug("client.reclaim_unchecked"))
         return abandon(inode->ino);
     inode->reclaim = Reclaim::none;
@@ -436,6 +461,35 @@ void Leases::end_reclaim(const InodePtr& inode, const wire::MetaReplyT& grant) {
     inode->adopt_grant(grant, !grant.sole_opener);
     flusher_.account(inode);
     flusher_.flush(inode, [](const Status&) {});
+}
+
+// Appends to a shared log do not conflict with those of other clients: they go to its new end.
+bool Leases::append_again(const InodePtr& inode, const wire::MetaReplyT& grant) {
+    Unwritten& changes = inode->unwritten;
+    const Held& old = *inode->held;
+    if (!inode->lease.shared() || inode->reclaim != Reclaim::buffered ||
+        changes.last_overwrite > changes.committed || old.size <= old.attr.size ||
+        old.gathered != SetAttrs{} || (grant.attr->flags & InodeFlags::kImmutable) != 0)
+        return false;
+    const uint64_t start = old.attr.size, length = old.size - start;
+    changes.requeue(old.tail_start());
+    std::vector<WriteBuffer::Piece> pieces = changes.buffer.overlay(start, length);
+    if (old.small() && old.inline_data.size() == old.size)
+        pieces = {{start, Buffer::copy_of(View(old.inline_data).subspan(start))}};
+    uint64_t found = 0;
+    for (const WriteBuffer::Piece& piece : pieces) found += piece.data.size();
+    if (found != length || grant.attr->size > kFileSizeLimit - length) return false;
+    changes.discard();
+    changes.chunks.clear();
+    inode->reclaim = Reclaim::none;
+    inode->void_data();
+    inode->adopt_grant(grant, !grant.sole_opener);
+    for (const WriteBuffer::Piece& piece : pieces)
+        inode->write(inode->held->size, piece.data, meta_.cluster_now());
+    for (FlushJob& job : changes.jobs) job.target = inode->last_change();
+    flusher_.account(inode);
+    flusher_.flush(inode, [](const Status&) {});
+    return true;
 }
 
 // Programs that have the file open get Errc::io, and all else goes on.

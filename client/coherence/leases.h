@@ -10,7 +10,8 @@
 // If a write lease is lost with changes pending, the client *reclaims* the file: it waits for the
 // outcome of its requests, takes the lease again and compares size and mtime with the last commit.
 // If they match, it writes everything uncommitted again. Otherwise, or if the session has ended,
-// the data is salvaged and the file's handles return Errc::io.
+// the data is salvaged and the file's handles return Errc::io. Appends to a shared file are
+// repeated at its new end instead.
 // single-thread: the loop.
 #pragma once
 
@@ -64,6 +65,8 @@ public:
     void take(const InodePtr& inode, uint64_t times_given_back, const wire::MetaReplyT& reply);
     void wind_down(const InodePtr& inode);  // gives it back when all changes are flushed
     void advance(const InodePtr& inode);
+    // Flushes idle shared files and returns their leases, so that a crash here delays nobody.
+    void tick();
 
     // --- for the flusher
     void acquire(const InodePtr& inode);
@@ -96,6 +99,7 @@ private:
     void fail_waiters(Inode& inode, const Status& status);
     void fail(const InodePtr& inode);
     void end_reclaim(const InodePtr& inode, const wire::MetaReplyT& grant);
+    bool append_again(const InodePtr& inode, const wire::MetaReplyT& grant);
     void give_back(const InodePtr& inode);
     void on_flush_recall(const InodePtr& inode, uint64_t number);
     void show(const Inode& inode, uint64_t look);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "client/inode/inode.h"
 
+#include <cstring>
 #include <utility>
 
 #include "client/rpc/convert.h"
@@ -89,6 +90,22 @@ Attr Inode::overlaid(Attr attr) const {
         attr.mtime = std::max(attr.mtime, theirs.mtime);
     }
     return attr;
+}
+
+void Inode::write(uint64_t offset, const Buffer& data, int64_t now_ns) {
+    const uint64_t end = offset + data.size();
+    if (held->small() && std::max(held->size, end) > kInlineMax) move_out();
+    if (held->small()) {
+        if (held->inline_data.size() < end) held->inline_data.resize(end);
+        std::memcpy(held->inline_data.data() + offset, data.data(), data.size());
+        held->inline_change.add({offset, end});
+        unwritten.touch();
+    } else {
+        unwritten.buffer.write(offset, data);
+    }
+    held->cache.drop(offset, data.size());
+    held->size = std::max(held->size, end);
+    held->modified(now_ns);
 }
 
 void Inode::move_out() {

@@ -169,6 +169,7 @@ struct Inode {
     void void_data();
     // Takes the committed state over, unless we know a later one. Our changes stay on top.
     void learn(const wire::AttrT& attr);
+    void write(uint64_t offset, const Buffer& data, int64_t now_ns);  // into memory
     // With our changes: what is known, or an answer of the leader.
     Attr shown() const { return overlaid(held ? held->attr : opens.attr); }
     Attr overlaid(Attr attr) const;

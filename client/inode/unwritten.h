@@ -40,6 +40,7 @@ struct ChunkReach {
 struct Unwritten {
     WriteBuffer buffer;
     uint64_t committed = 0;
+    uint64_t last_overwrite = 0;  // the last write that was not an append
     Nanos dirty_since = 0;
     uint64_t accounted = 0;                 // of its bytes, in the sum of all files
     std::map<uint64_t, ChunkReach> chunks;  // by id

@@ -15,6 +15,7 @@ constexpr Nanos kLinger = 100 * kMillisecond;  // with a lease: opening it again
 constexpr Nanos kGatherReleases = 5 * kMillisecond;
 // If this host loses power, its cached files keep their space after they are removed.
 constexpr Nanos kCachedFor = 10 * kMinute;
+constexpr uint64_t kCachedSizeMax = kChunkSize;
 constexpr size_t kLingeringMax = 1024;
 constexpr size_t kKernelPagesNoted = 16 * 1024;
 
@@ -306,10 +307,14 @@ void OpenFiles::close(const InodePtr& inode, bool may_linger) {
 bool OpenFiles::may_cache(const Inode& inode) const {
     return inode.opens.cacheable && !inode.opens.registered_writer && !inode.opens.lingering &&
            inode.lease.mode() == wire::LeaseMode::read && leases_.knows_attr(inode) &&
-           inode.held->attr.nlink > 0 && !locks_.tracks(inode.ino);
+           inode.held->attr.nlink > 0 && inode.held->size <= kCachedSizeMax &&
+           !locks_.tracks(inode.ino);
 }
 
-void OpenFiles::tick() { inodes_.evict_older(loop_.now() - kCachedFor); }
+void OpenFiles::tick() {
+    leases_.tick();
+    inodes_.evict_older(loop_.now() - kCachedFor);
+}
 
 // The leader may not know yet that it is open.
 void OpenFiles::close_behind_log(const InodePtr& inode) {

@@ -85,9 +85,11 @@ void Writer::admit(const Caller& caller,
     has_begun(caller.fate);
     held.written_by(caller);
     inode->opens.maybe_closed = false;
-    apply(*inode,
-          offset,
-          job.way == Way::of_page ? Pages::under_passing(*inode, offset, job.data) : job.data);
+    inode->write(
+        offset,
+        job.way == Way::of_page ? Pages::under_passing(*inode, offset, job.data) : job.data,
+        meta_.cluster_now());
+    if (!job.at_end) inode->unwritten.last_overwrite = inode->last_change();
     if (job.way != Way::of_page) {
         const uint64_t from = std::min(offset, job.offset);
         const DataRange old{from, job.at_end ? kFileSizeLimit - from : size};
@@ -106,23 +108,6 @@ void Writer::admit(const Caller& caller,
     done(size);
     flusher_.pump(inode);  // full pieces go out at once
     quotas_.commit_if_due(inode);
-}
-
-void Writer::apply(Inode& inode, uint64_t offset, const Buffer& data) {
-    Held& held = *inode.held;
-    const uint64_t end = offset + data.size();
-    if (held.small() && std::max(held.size, end) > kInlineMax) inode.move_out();
-    if (held.small()) {
-        if (held.inline_data.size() < end) held.inline_data.resize(end);
-        std::memcpy(held.inline_data.data() + offset, data.data(), data.size());
-        held.inline_change.add({offset, end});
-        inode.unwritten.touch();
-    } else {
-        inode.unwritten.buffer.write(offset, data);
-    }
-    held.cache.drop(offset, data.size());
-    held.size = std::max(held.size, end);
-    held.modified(meta_.cluster_now());
 }
 
 void Writer::close(const HandlePtr& file, bool may_defer, StatusDone done) {

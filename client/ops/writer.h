@@ -60,7 +60,6 @@ private:
                const WriteJob& job,
                Done<uint64_t> done);
     bool writes_through(const Handle& file, const WriteJob& job) const;
-    void apply(Inode& inode, uint64_t offset, const Buffer& data);
 
     MetaClient& meta_;
     Leases& leases_;

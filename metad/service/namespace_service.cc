@@ -281,7 +281,8 @@ void NamespaceService::claim_next(const RunningPtr& run) {
     const Nanos now = leader_.loop.now();
     // A clone takes even the asker's own [85 a right outlives the clone].
     const Lease own = leader_.leases.held(run->session, ino);
-    if (run->takes_all_leases && !(ino == run->source && own == Lease::read))
+    if (ino == run->source && own == Lease::read) return claimed();
+    if (run->takes_all_leases)
         return leader_.leases.claim({}, ino, Claim::data, now, leader_.guarded(claimed));
     if (leader_.leases.may_skip_claim(run->session, ino, run->mutation.op)) return claimed();
     leader_.leases.claim(run->session, ino, Claim::change, now, leader_.guarded(claimed));

@@ -80,7 +80,8 @@ lumeo_planted(space metad.nospc_before_trash metad.trash_follows_clock)
 lumeo_unit(leases leases MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(leases metad.writer_ignores_readers metad.holder_skips_recall metad.first_writer_answers
     metad.span_without_end ns.partial_cuts_tail client.partial_knows_size client.reads_outside_span
-    client.writes_outside_span client.locked_write_buffered client.cached_survives_attach)
+    client.writes_outside_span client.locked_write_buffered client.cached_survives_attach
+    client.appends_conflict)
 lumeo_unit(erasure erasure MESSAGES LINKS lumeo_client_fixture)
 lumeo_unit(sharing sharing MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(sharing store.relatives_unshared metad.family_scatters chunkd.frozen_unsettled)

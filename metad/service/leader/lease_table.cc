@@ -9,6 +9,11 @@
 #include "common/base/planted_bug.h"
 
 namespace lumeofs::metad {
+namespace {
+
+constexpr Nanos kChunkClaimPatience = kSecond;
+
+}  // namespace
 
 void merge_shown(const wire::AttrT& shown, wire::AttrT* attr) {
     attr->size = std::max(attr->size, shown.size);
@@ -189,7 +194,7 @@ void LeaseTable::responded(
         waiter.awaited.erase(awaited);
         if (planted_bug("metad.first_writer_answers")) waiter.awaited.clear();
         if (shown == nullptr) continue;
-        if (span(session, ino).whole()) {
+        if (span(session, ino).whole() && shown->mode != 0) {
             waiter.shown = *shown;
         } else {
             merge_shown(*shown, waiter.shown ? &*waiter.shown : &waiter.shown.emplace());
@@ -322,7 +327,15 @@ void LeaseTable::wake(InodeId ino, Nanos now) {
         inode.waiters.erase(ready);
         waiter.done(waiter.shown ? &*waiter.shown : nullptr);
     }
-    for (const Waiter& waiter : inodes_.at(ino).waiters) {
+    Inode& inode = inodes_.at(ino);
+    for (Waiter& waiter : inode.waiters) {
+        // Overlapping commits of other chunks could keep the inode blocked for ever.
+        if (inode.blocks == 0 || !obstacles(inode, waiter, 1).empty())
+            waiter.blocked_since = 0;
+        else if (waiter.blocked_since == 0)
+            waiter.blocked_since = now;
+        else if (now - waiter.blocked_since > kChunkClaimPatience)
+            waiter.needed = nullptr;
         if (waiter.revokes()) revoke_obstacles(ino, waiter, now);
     }
     forget_if_idle(ino);

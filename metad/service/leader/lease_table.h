@@ -169,6 +169,7 @@ private:
         // Of a flush or look: the writers that must still respond, and to which number.
         std::map<SessionId, uint64_t> awaited = {};
         std::optional<wire::AttrT> shown = {};
+        Nanos blocked_since = 0;  // with no holder in its way
 
         bool revokes() const { return what != Claim::look && what != Claim::flush; }
     };

@@ -71,6 +71,24 @@ TEST_CASE("a writer keeps buffering beside a reader, who sees each write") {
     CHECK(t.requests([&] { CHECK(*t.b.read(reader, 0, 100) == pattern(1, 100)); }) == 0);
 }
 
+TEST_CASE("a partitioned client's appends to a shared log follow those of the others") {
+    Hosts t;
+    const HandleId first = t.a.open(t.ino, kAppending)->handle;
+    const HandleId second = t.b.open(t.ino, kAppending)->handle;
+    Bytes lines;
+    SUBCASE("inline") { lines = pattern(2, 100); }
+    SUBCASE("in a chunk") { lines = pattern(2, 50'000); }
+    REQUIRE(t.a.write(first, 0, lines).is_ok());
+    t.a.cut_off();
+    Hosts::put(t.b, second, 0, 3);
+    t.a.join_again();
+    REQUIRE(t.a.fsync(first).is_ok());
+    CHECK(t.cat(t.c, 100) == pattern(3, 100));
+    CHECK(*t.c.read(t.c.open(t.ino, 0)->handle, 200, 100'000) == lines);
+    Hosts::put(t.a, first, 0, 4);
+    CHECK(t.cluster.run_until([&] { return t.table().count() == 0; }, 4 * kSecond));
+}
+
 TEST_CASE("a busy writer delays another one for a bounded turn") {
     Hosts t;
     const HandleId first = t.a.open(t.ino, kAppending)->handle;
@@ -215,7 +233,7 @@ TEST_CASE("uncommitted growth survives another writer's new chunk") {
     const Bytes piece = pattern(5, 1 << 20);
     const uint64_t offset = Split::kFar + piece.size();
     REQUIRE(t.b.write(t.high, offset, piece).is_ok());
-    t.cluster.run_for(kSecond);
+    t.cluster.run_for(90 * kMillisecond);
     REQUIRE(t.cluster.committed(t.ino).size < offset);
     SUBCASE("below the end") { Hosts::put(t.a, t.low, kChunkSize, 6); }
     SUBCASE("beyond the end") {
