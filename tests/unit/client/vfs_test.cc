@@ -648,7 +648,9 @@ TEST_CASE("pages of the kernel outlive a close while nobody changes the file") {
     CHECK(look());
     const auto changed = two.open(made->attr.ino);
     REQUIRE(two.write(changed->handle, 0, pattern(2, 100)).is_ok());
-    CHECK_FALSE(look());  // shared: nothing is known
+    CHECK_FALSE(look());
+    CHECK(look());  // the writer is idle
+    REQUIRE(two.write(changed->handle, 0, pattern(5, 100)).is_ok());
     REQUIRE(two.close(changed->handle).is_ok());
     cluster.run_for(kSecond);
     CHECK_FALSE(look());
