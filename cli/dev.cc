@@ -323,7 +323,16 @@ int dev_down(const DevOptions& options) {
     if (const Status locked = lock_place(place->dir); !locked.is_ok()) return trouble(locked);
     size_t running = 0;
     for (const DevDaemon& daemon : place->daemons) running += pid_of(daemon) != 0;
-    const bool cluster_runs = running == place->daemons.size();
+    // The mount is killed without a write-back only if the cluster cannot serve it.
+    const auto has_majority = [&](const char* role) {
+        int surplus = 0;
+        for (const DevDaemon& daemon : place->daemons) {
+            if (daemon.role == role) surplus += pid_of(daemon) != 0 ? 1 : -1;
+        }
+        return surplus > 0;
+    };
+    const bool cluster_runs =
+        running == place->daemons.size() || (has_majority("metad") && has_majority("chunkd"));
     running += place->shape.embedded && mount_pid(place->dir, place->shape) != 0;
     const Status status = unmount_cluster(place->dir, place->shape, cluster_runs);
     if (!status.is_ok()) {
