@@ -39,7 +39,8 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
                options_.dirty_limit,
                {[this](const InodePtr& inode) { leases_.acquire(inode); },
                 [this](const InodePtr& inode, bool back) { leases_.on_released(inode, back); },
-                [this](const InodePtr& inode) { leases_.advance(inode); }}),
+                [this](const InodePtr& inode) { leases_.advance(inode); },
+                [this](const Inode& inode) { salvage.on_no_space(inode); }}),
       quotas_(meta_, inodes_, flusher_),
       leases_(loop_,
               meta_,
@@ -100,7 +101,7 @@ MetaEvents Mount::meta_events() {
     on.declare = [this] {
         Declared all{leases_.declare()};
         all.locks_serial = locks.declare(all.opens);
-        all.holds_locks = locks.held_in_outage();
+        lock_fence.declare(all.opens);
         directories_.declare(&all.opens);
         for (InodeId ino : kernel().lent()) {
             wire::OpenRecordT& record = all.opens.emplace_back();
@@ -115,10 +116,12 @@ MetaEvents Mount::meta_events() {
         leases_.on_lost(ino);
         pages.tick();
     };
+    on.on_locks_lost = [this](const auto& inodes) { lock_fence.on_locks_lost(inodes); };
     on.on_lapsed = [this] { leases_.on_lapsed(); };
     on.may_change = [this](int32_t pid) { return lost_locks.check(pid); };
     on.on_attached = [this] {
         quotas_.on_attached();
+        lock_fence.on_attached();
         wire::ShownT shown;
         if (options_.directories) shown.directories = options_.directories(kDirectoriesTold);
         if (!shown.directories.empty()) meta_.tell(std::move(shown));
@@ -128,6 +131,7 @@ MetaEvents Mount::meta_events() {
         leases_.after_turn(recall, [this, recall] { on_recall(recall); });
     };
     on.on_lease = [this] {
+        salvage.on_outage_over();
         reader.resume();
         leases_.on_time();
         locks.on_time();
@@ -184,6 +188,7 @@ NameLog::ReplayEvents Mount::replay_events() {
     };
     on.on_conflict = [this](const NameLog::Entry& entry) {
         known_names_.forget_all();
+        salvage.on_conflict(entry);
         on_change_failed(entry);
     };
     on.divert = [this](const Caller& owner, const Location& origin, Done<Location> done) {
@@ -279,7 +284,7 @@ void Mount::start(StatusDone done) {
         files.tick();
         pages.tick();
         directories_.tick();
-        locks.time_out_waiters();
+        locks.tick();
         kernel().tick();
         meta_.views.drop_unused();
         inodes_.untold().forget_threads(options_.is_dying);
@@ -349,10 +354,11 @@ void Mount::finish_stop(Nanos patience, const Status& status, StatusDone done) {
     files.stop();
     locks.lose_all();
     chunks_.stop();
-    meta_.stop(std::min(patience, kRpcTimeout), [this, status, done = std::move(done)] {
-        loop_.forget_tasks();
-        done(status);
-    });
+    meta_.stop(
+        std::min(patience, kRpcTimeout), status.is_ok(), [this, status, done = std::move(done)] {
+            loop_.forget_tasks();
+            done(status);
+        });
 }
 
 // --- for people
@@ -368,6 +374,8 @@ ClientStatus Mount::status() const {
     status.refusal = meta_.refusal();
     status.sessions_lost = meta_.counts().sessions_lost + leases_.files_lost() +
                            known_names_.log().losses() + known_names_.log().replays();
+    status.locks_lost = lock_fence.losses();
+    status.sessions_lost += status.locks_lost;
     status.recovery_pending = salvage.pending();
     status.late_errors = inodes_.untold().data_told();
     status.changes_logged = known_names_.log().size();

@@ -17,12 +17,12 @@
 #include "client/base/op_tracker.h"
 #include "client/ops/copier.h"
 #include "client/ops/holes.h"
+#include "client/ops/lock_fence.h"
 #include "client/ops/names.h"
 #include "client/ops/open_files.h"
 #include "client/ops/salvage.h"
 #include "client/ops/space.h"
 #include "client/ops/view_files.h"
-#include "client/ops/writer.h"
 #include "client/ops/xattrs.h"
 #include "common/rpc/lanes.h"
 
@@ -95,6 +95,7 @@ public:
     Space space;
     Holes holes;
     Salvage salvage{loop_, recovery_paths_, inodes_, changes, files, writer};
+    LockFence lock_fence{options_, meta_, inodes_, known_names_.log(), leases_, pages, locks};
 };
 
 }  // namespace lumeofs::client

@@ -293,6 +293,7 @@ struct ClientStatus {
     uint64_t late_errors = 0;     // those that were told to another program, after an early close
     uint64_t changes_logged = 0;  // answered, and not durable yet
     uint64_t changes_lost = 0;
+    uint64_t locks_lost = 0;          // files whose locks others took during an outage
     uint64_t recovery_pending = 0;    // files that are still to be saved in a recovery directory
     uint64_t recalls_waited_out = 0;  // the kernel did not obey before its time was over
     std::string leader;               // address, "" = not known now

@@ -167,6 +167,7 @@ void Flusher::send_piece(const InodePtr& inode, const WriteBuffer::Piece& piece)
 void Flusher::piece_done(const InodePtr& inode,
                          const WriteBuffer::Piece& piece,
                          const Status& status) {
+    if (status.code() == Errc::nospc) events_.on_no_space(*inode);
     inode->unwritten.buffer.finish(piece.offset);
     Held* held = inode->held.get();
     if (held != nullptr && !inode->lost) {
@@ -417,6 +418,7 @@ void Flusher::on_committed(const InodePtr& inode, const Commit& commit, const Me
     if (code == Errc::recall || outdated || code == Errc::not_inline) {
         return commit_again(inode, commit, answer);
     }
+    if (code == Errc::nospc) events_.on_no_space(*inode);
     if (!commit.partial || !ok) changes.committed = std::max(changes.committed, commit.covered);
     drop_gathered(held.gathered, commit.gathered);
     // The next try after a refusal needs the lease: a later commit gives it back.

@@ -27,6 +27,8 @@ struct FlusherEvents {
     std::function<void(const InodePtr&, bool given_back)> on_released;
     // Something that others may wait for has ended.
     std::function<void(const InodePtr&)> on_progress;
+    // The cluster is full, and changes are about to be dropped.
+    std::function<void(const Inode&)> on_no_space;
 };
 
 class Flusher {

@@ -48,7 +48,7 @@ void Locks::unlock(InodeId ino, const Lock& range, const StatusDone& done) {
     if (file == files_.end() || !weakens(file->second.held, range)) return done(Status());
     if (!fits(file->second.held, 0, range)) return done(Status(Errc::nolck));
     set_lock(file->second.held, range);
-    released_at_ = loop_.now();
+    released_[ino] = loop_.now();
     changed(ino, [done] { done(Status()); });
 }
 
@@ -63,7 +63,7 @@ void Locks::descriptor_closed(InodeId ino, HandleId handle, uint64_t owner, cons
     File& file = found->second;
     const size_t gone = std::erase_if(
         file.held, [owner](const Lock& one) { return !one.flock && one.owner == owner; });
-    if (gone > 0) released_at_ = loop_.now();
+    if (gone > 0) released_[ino] = loop_.now();
     const bool may_go = std::ranges::count(file.held, handle, &Lock::handle) > 0;
     if (may_go) file.closing_until = loop_.now() + kLastCloseLate;
     gone > 0 || may_go ? changed(ino, done) : done();
@@ -79,7 +79,7 @@ void Locks::handle_closed(InodeId ino, HandleId handle) {
                    : one.handle == handle + 1 && planted_bug("client.release_drops_next_lock");
     };
     if (std::erase_if(file->second.held, goes) == 0) return;
-    released_at_ = loop_.now();
+    released_[ino] = loop_.now();
     changed(ino);
 }
 
@@ -270,9 +270,31 @@ uint64_t Locks::declare(std::vector<wire::OpenRecordT>& opens) {
     return attached_at_ = last_number_;
 }
 
-bool Locks::held_in_outage() const {
-    return released_at_ > meta_.lease_until() - kClientLease ||
-           std::ranges::any_of(files_, [](const auto& file) { return !file.second.held.empty(); });
+std::set<InodeId> Locks::held_in_outage() const {
+    std::set<InodeId> found;
+    for (const auto& [ino, file] : files_) {
+        if (!file.held.empty()) found.insert(ino);
+    }
+    for (const auto& [ino, release] : released_) {
+        if (is_in_outage(release)) found.insert(ino);
+    }
+    return found;
+}
+
+Locks::Loss Locks::lose(InodeId ino) {
+    const auto release = released_.extract(ino);
+    Loss loss{.holders_known = !release || !is_in_outage(release.mapped())};
+    for (const Lock& one : files_[ino].held) {
+        loss.was_held = true;
+        loss.holders_known &= one.pid != 0;
+    }
+    closed(ino);
+    return loss;
+}
+
+void Locks::tick() {
+    std::erase_if(released_, [this](const auto& one) { return !is_in_outage(one.second); });
+    time_out_waiters();
 }
 
 void Locks::time_out_waiters() {
@@ -292,8 +314,8 @@ void Locks::drop_held(InodeId ino) {
     for (const Lock& one : std::exchange(files_[ino].held, {})) {
         if (planted_bug("client.lost_lock_forgotten") || !lost_.add(ino, one)) continue;
         LFS_LOG(error,
-                "process {0} has lost its lock on inode {1} through `lumeofs client break` or the "
-                "end of its session: all its changes fail with EIO until it closes that file",
+                "process {0} has lost its lock on inode {1} through `lumeofs client break` or an "
+                "outage: all its changes fail with EIO until it closes that file",
                 one.pid,
                 ino.value);
     }
@@ -311,6 +333,7 @@ void Locks::closed(InodeId ino) {
 
 void Locks::lose_all() {
     while (!files_.empty()) closed(files_.begin()->first);
+    released_.clear();
     void_grants_ = 0;
 }
 

@@ -13,6 +13,7 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 
 #include "client/coherence/lost_locks.h"
 #include "client/rpc/meta_client.h"
@@ -51,9 +52,14 @@ public:
     void on_time();  // leases count again
     // For an Attach. Answers to all earlier declarations are void; the result says which these are.
     uint64_t declare(std::vector<wire::OpenRecordT>& opens);
-    // A program holds a lock, or has released one that the leader may have given away before.
-    bool held_in_outage() const;
-    void time_out_waiters();  // with `soft`, while no leader answers
+    // Files with a lock that is held, or was released when the leader may have given it away.
+    std::set<InodeId> held_in_outage() const;
+    struct Loss {
+        bool was_held = false;
+        bool holders_known = true;  // LostLocks has all of them
+    };
+    Loss lose(InodeId ino);  // another client has had the locks of this file
+    void tick();
     void lose_all();
 
 private:
@@ -84,6 +90,10 @@ private:
     void settle(InodeId ino, uint64_t number, Errc verdict, const Lock& obstacle = {});
     void when_told(File& file, const Task& done);
     void confirm(File& file, uint64_t serial);
+    void time_out_waiters();  // with `soft`, while no leader answers
+    bool is_in_outage(Nanos time) const {
+        return time >= std::min(meta_.last_heard(), meta_.lease_until());
+    }
     void drop_held(InodeId ino);
     std::vector<InodeId> in_use() const;
 
@@ -96,7 +106,7 @@ private:
     uint64_t last_number_ = 0;  // of requests and declarations
     uint64_t attached_at_ = 0;  // that number
     uint64_t void_grants_ = 0;
-    Nanos released_at_ = INT64_MIN;
+    std::map<InodeId, Nanos> released_;  // the last time for each file
 };
 
 }  // namespace lumeofs::client

@@ -15,6 +15,13 @@ void Unwritten::discard() {
     committed = buffer.last_write();
 }
 
+void Unwritten::note_writer(int32_t pid) {
+    constexpr size_t kWritersMax = 64;
+    if (!dirty()) writers.clear();
+    if (writers.size() > kWritersMax || std::ranges::find(writers, pid) != writers.end()) return;
+    writers.push_back(writers.size() < kWritersMax ? pid : 0);
+}
+
 void Unwritten::trim_tail(uint64_t start) {
     std::erase_if(tail, [start](const WriteBuffer::Piece& piece) { return piece.end() <= start; });
     tail_bytes = 0;

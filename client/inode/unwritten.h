@@ -61,6 +61,9 @@ struct Unwritten {
     uint64_t tail_bytes = 0;
     uint64_t tail_accounted = 0;
 
+    std::vector<int32_t> writers;  // process IDs since the file was last clean; 0: unknown
+
+    void note_writer(int32_t pid);   // before its write
     void trim_tail(uint64_t start);  // forgets the bytes before this offset
     // Everything that is not committed must be written again. Requires: no piece is being sent.
     void requeue(uint64_t tail_start);

@@ -249,7 +249,7 @@ void NameLog::drop_all(const Status& why) {
 void NameLog::lose_session() {
     sending_ = ++last_batch_;  // nothing leaves meanwhile, and no answer counts
     ranges_.clear();
-    end_batch(Status(Errc::no_session, "the session was ended"));
+    end_batch(Status(Errc::no_session, "the session or a lock was lost"));
 }
 
 }  // namespace lumeofs::client

@@ -36,25 +36,37 @@ void RecoveryPaths::prepare(const Caller& owner, const Location& origin, Done<Lo
     const wire::IdMap* ids = meta_.exported() ? meta_.exported()->ids.get() : nullptr;
     if (ids && !wire::is_mapped(*ids, owner.uid)) walk->owner.uid = ids->other_uid();
     if (!origin.name.empty()) walk->path.push_back(origin.name);
-    ascend(walk, origin.parent);
+    ascend(walk, origin.parent, [this, walk] {
+        walk->path.push_front(std::string(wire::kRecoveryPrefix) + std::to_string(walk->owner.uid));
+        make_directory(walk, root(), 0);
+    });
 }
 
-void RecoveryPaths::ascend(const WalkPtr& walk, InodeId ino) {
+void RecoveryPaths::describe(const Location& origin, const std::function<void(std::string)>& done) {
+    const auto walk = std::make_shared<Walk>();
+    if (!origin.name.empty()) walk->path.push_back(origin.name);
+    ascend(walk, origin.parent, [walk, done] {
+        std::string path;
+        for (const std::string& component : walk->path) path += "/" + component;
+        done(path.empty() ? "/" : path);
+    });
+}
+
+void RecoveryPaths::ascend(const WalkPtr& walk, InodeId ino, const Task& then) {
     wire::GetPathT op;
     op.ino = ino.value;
     op.below = root().value;
-    const auto answered = [this, walk, ino](const MetaAnswer& answer) {
+    const auto answered = [this, walk, ino, then](const MetaAnswer& answer) {
         const auto known = known_.find(ino);
         if (answer.status.is_ok() && !answer.reply.data.empty()) {
             prepend_components({answer.reply.data.begin(), answer.reply.data.end()}, &walk->path);
         } else if (known != known_.end() && walk->path.size() < kComponentsMax) {
             walk->path.push_front(known->second.name);
-            return ascend(walk, known->second.parent);
+            return ascend(walk, known->second.parent, then);
         } else {
             walk->path.push_front("inode-" + ino.to_string());
         }
-        walk->path.push_front(std::string(wire::kRecoveryPrefix) + std::to_string(walk->owner.uid));
-        make_directory(walk, root(), 0);
+        then();
     };
     meta_.query({}, op, answered, true);
 }

@@ -25,9 +25,12 @@ public:
     void remember(const std::vector<InodeId>& inodes) { names_.cache().locate(inodes, &known_); }
     void remember(InodeId ino, const Location& location) { known_[ino] = location; }
     void forget() { known_.clear(); }
+    InodeId root() const;
 
     // An `origin` without a name stands for the inode `origin.parent` itself.
     void prepare(const Caller& owner, const Location& origin, Done<Location> done);
+    // The original path, from the root of the volume or export.
+    void describe(const Location& origin, const std::function<void(std::string)>& done);
 
 private:
     struct Walk {
@@ -37,8 +40,7 @@ private:
     };
     using WalkPtr = std::shared_ptr<Walk>;
 
-    InodeId root() const;
-    void ascend(const WalkPtr& walk, InodeId ino);
+    void ascend(const WalkPtr& walk, InodeId ino, const Task& then);
     void make_directory(const WalkPtr& walk, InodeId parent, int attempt);
     void find_free_name(const WalkPtr& walk, InodeId parent, int attempt);
 

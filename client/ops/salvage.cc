@@ -15,14 +15,16 @@ namespace lumeofs::client {
 namespace {
 
 constexpr Nanos kSalvageRetry = 2 * kSecond;
+constexpr int kSalvageDoublingsMax = 3;  // while the cluster is full
 constexpr uint32_t kOpenWriteOnly = 1;
+constexpr const char* kReportName = "UNAPPLIED-CHANGES";
 
 }  // namespace
 
 void Salvage::add(const Inode& inode) {
-    const bool is_copy = handle_ && handle_->ino == inode.ino;
-    if (!inode.held || !inode.dirty() || inode.held->attr.nlink == 0 || is_copy) return;
-    File file{inode.shown(), inode.unwritten.tail, {}, {}};
+    if (!inode.held || !inode.dirty() || inode.held->attr.nlink == 0) return;
+    if (std::ranges::find(queue_, inode.ino, &File::copy) != queue_.end()) return;
+    File file{inode.shown(), inode.unwritten.tail, {}, {}, inode.unwritten.dirty_since};
     for (const WriteBuffer::Piece& piece : inode.unwritten.buffer.overlay(0, kFileSizeLimit))
         file.pieces.push_back(piece);
     if (inode.held->small() && !inode.held->inline_data.empty())
@@ -52,7 +54,7 @@ void Salvage::add(const std::deque<NameLog::Entry>& dropped) {
                               std::ranges::any_of(queue_, [ino](const File& one) {
                                   return one.attr.ino == ino || one.copy == ino;
                               });
-        if (S_ISDIR(make->mode) || has_data || removed.contains(logged.ino)) continue;
+        if (has_data || removed.contains(logged.ino)) continue;
         File file;
         file.attr.ino = ino;
         file.attr.mode = make->mode & ~(logged.caller->umask & 0777);
@@ -61,6 +63,37 @@ void Salvage::add(const std::deque<NameLog::Entry>& dropped) {
         file.link_target = make->target;
         enqueue(std::move(file));
     }
+    for (const NameLog::Entry& entry : dropped) report(entry);
+}
+
+// A new name that is about to be diverted needs no report.
+void Salvage::on_conflict(const NameLog::Entry& entry) {
+    if (entry.diversions > 0 || entry.origin.name.empty()) report(entry);
+}
+
+void Salvage::on_no_space(const Inode& inode) {
+    const Unwritten& changes = inode.unwritten;
+    if (!changes.closed_early && changes.dirty_since >= outage_ended_) return;
+    const auto is_same = [&](const File& file) {
+        return file.attr.ino == inode.ino && file.dirty_since == changes.dirty_since;
+    };
+    if (std::ranges::none_of(queue_, is_same)) add(inode);
+}
+
+void Salvage::report(const NameLog::Entry& entry) {
+    if (entry.done) return;
+    const wire::CallerT& caller = *entry.op.caller;
+    const auto open = std::find_if(queue_.rbegin(), queue_.rend(), [&](const File& file) {
+        return !file.changes.empty() && file.pieces.empty() && file.attr.uid == caller.uid;
+    });
+    if (open != queue_.rend()) return open->changes.push_back(unapplied_change(entry));
+    File file;
+    file.attr.mode = S_IFREG | 0600;
+    file.attr.uid = caller.uid;
+    file.attr.gid = caller.gid;
+    file.attr.mtime = FileTime::of(entry.op.time_ns);
+    file.changes = {unapplied_change(entry)};
+    enqueue(std::move(file));
 }
 
 void Salvage::enqueue(File file) {
@@ -78,8 +111,34 @@ void Salvage::start() {
                 on_opened(opened);
             });
     }
-    paths_.prepare(file.owner(), {file.attr.ino, ""}, [this](const Result<Location>& location) {
-        location ? create(*location) : finish(location.status());
+    const bool is_report = !file.changes.empty(), is_directory = S_ISDIR(file.attr.mode);
+    if (is_report && file.pieces.empty()) return compose_report(0, 0);
+    // A directory is created as the parent of a name that stays unused.
+    const Location origin = is_report ? Location{paths_.root(), kReportName}
+                                      : Location{file.attr.ino, is_directory ? "unused" : ""};
+    paths_.prepare(file.owner(), origin, [this, is_directory](const Result<Location>& location) {
+        location && !is_directory ? create(*location) : finish(location.status());
+    });
+}
+
+void Salvage::compose_report(size_t change, size_t path) {
+    File& file = queue_.front();
+    if (change == file.changes.size()) {
+        const Buffer text = Buffer::copy_of(as_view(std::exchange(report_text_, {})));
+        for (uint64_t at = 0; at < text.size(); at += kMaxIoBytes)
+            file.pieces.push_back(
+                {at, text.slice(at, std::min<uint64_t>(kMaxIoBytes, text.size() - at))});
+        return start();
+    }
+    const UnappliedChange& line = file.changes[change];
+    if (path == 0) report_text_ += line.verb;
+    if (path == line.paths.size()) {
+        report_text_ += line.details + "\n";
+        return compose_report(change + 1, 0);
+    }
+    paths_.describe(line.paths[path], [=, this](const std::string& text) {
+        report_text_ += " " + quoted_bytes(text);
+        compose_report(change, path + 1);
     });
 }
 
@@ -139,22 +198,22 @@ void Salvage::finish(const Status& status) {
     if (handle_) files_.release(std::exchange(handle_, nullptr)->id);
     File file = std::move(queue_.front());
     queue_.pop_front();
-    const uint64_t ino = file.attr.ino.value;
+    const std::string what = file.changes.empty()
+                                 ? "the unwritten data of inode " + file.attr.ino.to_string()
+                                 : kReportName;
     if (status.is_ok()) {
-        LFS_LOG(warn,
-                "saved the unwritten data of inode {} in the recovery directory of user {}",
-                ino,
-                file.attr.uid);
+        LFS_LOG(warn, "saved {} in the recovery directory of user {}", what, file.attr.uid);
     } else {
         if (!refused_)
             LFS_LOG(error,
-                    "cannot save inode {} in a recovery directory; retrying: {}",
-                    ino,
+                    "cannot save {} in a recovery directory; retrying: {}",
+                    what,
                     status.to_string());
         queue_.push_back(std::move(file));
     }
     refused_ = !status.is_ok();
-    if (!queue_.empty()) loop_.after(refused_ ? kSalvageRetry : 0, [this] { start(); });
+    if (!queue_.empty()) loop_.after(refused_ ? kSalvageRetry << backoff_ : 0, [this] { start(); });
+    backoff_ = status.code() == Errc::nospc ? std::min(backoff_ + 1, kSalvageDoublingsMax) : 0;
 }
 
 }  // namespace lumeofs::client

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Salvage: saves acknowledged data that cannot be written in place, as new files in the recovery
 // directory (R4). A saved file has the uncommitted ranges at their offsets, and holes elsewhere.
+// Changes without data are listed in a report, which is saved in the same way.
 //
 // Files are saved one at a time with ordinary operations. Their data stays in memory until that
 // has succeeded. single-thread: the loop.
@@ -12,6 +13,7 @@
 
 #include "client/names/recovery_paths.h"
 #include "client/ops/open_files.h"
+#include "client/ops/unapplied_change.h"
 #include "client/ops/writer.h"
 
 namespace lumeofs::client {
@@ -32,8 +34,13 @@ public:
           writer_(writer) {}
 
     void add(const Inode& inode);
-    // Saves the empty files and links of a dropped log, and notes the paths of its other files.
+    // Reports a dropped log, saves what it created without data, and notes the other paths.
     void add(const std::deque<NameLog::Entry>& dropped);
+    void on_conflict(const NameLog::Entry& entry);
+    // Keeps data whose writer cannot be expected to handle ENOSPC: it has closed the file, or wrote
+    // before an outage.
+    void on_no_space(const Inode& inode);
+    void on_outage_over() { outage_ended_ = loop_.now(); }
 
     size_t pending() const { return queue_.size(); }
     // False if nothing is pending, or the cluster has refused the last attempt.
@@ -45,13 +52,17 @@ private:
         std::vector<WriteBuffer::Piece> pieces;
         std::string link_target;
         InodeId copy;  // once it is created
+        Nanos dirty_since = 0;
+        std::vector<UnappliedChange> changes = {};  // only a report has them
 
         Caller owner() const { return {.uid = attr.uid, .gid = attr.gid}; }
     };
 
+    void report(const NameLog::Entry& entry);
     void enqueue(File file);
     // Each of these concerns the first file of the queue.
     void start();
+    void compose_report(size_t change, size_t path);
     void create(const Location& location);
     void on_opened(const Result<Opened>& opened);
     void write_from(size_t piece);
@@ -67,6 +78,9 @@ private:
     std::deque<File> queue_;
     HandlePtr handle_;  // of the copy
     bool refused_ = false;
+    int backoff_ = 0;  // doublings of the pause
+    std::string report_text_;
+    Nanos outage_ended_ = 0;
 };
 
 }  // namespace lumeofs::client

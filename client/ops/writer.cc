@@ -83,6 +83,7 @@ void Writer::admit(const Caller& caller,
         return quotas_.ask(inode, [=, this] { write(caller, file, again, done); });
     }
     has_begun(caller.fate);
+    inode->unwritten.note_writer(job.way == Way::of_page ? 0 : caller.pid);
     held.written_by(caller);
     inode->opens.maybe_closed = false;
     inode->write(

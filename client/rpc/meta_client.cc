@@ -80,6 +80,21 @@ void MetaClient::send_batch(wire::BatchT batch, MetaDone done) {
     submit(std::move(request), std::nullopt);
 }
 
+std::vector<MetaDone> MetaClient::withdraw(const Selector& selects) {
+    std::vector<MetaDone> withdrawn;
+    for (auto it = requests_.begin(); it != requests_.end();) {
+        Request& request = it->second;
+        if (!request.mutation || !selects(request.change, *request.mutation, request.pid)) {
+            ++it;
+            continue;
+        }
+        if (request.slot) slots_.release(*request.slot);
+        withdrawn.push_back(std::move(request.done));
+        it = requests_.erase(it);
+    }
+    return withdrawn;
+}
+
 void MetaClient::submit_query(const Caller& caller,
                               wire::QueryOpUnion op,
                               MetaDone done,

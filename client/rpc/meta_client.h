@@ -56,7 +56,6 @@ using MetaDone = std::function<void(MetaAnswer)>;
 struct Declared {
     std::vector<wire::OpenRecordT> opens;
     uint64_t locks_serial = 0;
-    bool holds_locks = false;
 };
 
 struct MetaEvents {
@@ -64,6 +63,8 @@ struct MetaEvents {
     // The inodes that the session holds, for Attach; and one that it has lost by then to others.
     std::function<Declared()> declare;
     std::function<void(InodeId)> on_lease_gone;
+    // Others have had the locks of these files. Nothing is sent before the next Attach.
+    std::function<void(const std::vector<uint64_t>&)> on_locks_lost;
     std::function<void()> on_lapsed;         // the chunkds reject all writes sent so far
     std::function<void(uint32_t)> on_group;  // from now on all links are to lead to this one
     std::function<void()> on_attached;
@@ -104,11 +105,16 @@ public:
     void start();
     // Ends the session at the leader if that is possible now, then all links. Pending requests are
     // dropped without an answer. `done` once, after `patience` at the latest.
-    void stop(Nanos patience, std::function<void()> done);
+    // If all is written (`clean`), it also waits for an election.
+    void stop(Nanos patience, bool clean, std::function<void()> done);
 
     // The result is the number of the request, for slot_of().
     uint64_t mutate(Change change, const Caller& caller, wire::MutationOpUnion op, MetaDone done);
     void send_batch(wire::BatchT batch, MetaDone done);
+    // Cancels the selected mutations, which may have been carried out already, and returns their
+    // callbacks. Requires: the leader has none of this session's mutations in progress.
+    using Selector = std::function<bool(Change, const wire::MutationT&, int32_t pid)>;
+    std::vector<MetaDone> withdraw(const Selector& selects);
     // `op` is one of the union's requests. `ahead`: it need not wait for the name log.
     template <typename T>
     void query(const Caller& caller, T op, MetaDone done, bool ahead = false) {
@@ -218,6 +224,8 @@ private:
     void resend_all();
 
     // meta_session.cc
+    void close_session(bool repeats);
+    void finish_stop();
     void on_up(size_t at);
     void on_down(size_t at, uint64_t link);
     void on_push(size_t at, const RpcPush& push);

@@ -50,33 +50,41 @@ void MetaClient::start() {
     metads_.start(options_.metads);
 }
 
-void MetaClient::stop(Nanos patience, std::function<void()> done) {
+void MetaClient::stop(Nanos patience, bool clean, std::function<void()> done) {
     stopped_ = std::move(done);
     requests_.clear();
     later_.clear();
     probe_timer_.stop();
     renew_timer_.stop();
-    auto end = [this] {
-        phase_ = Phase::stopped;
-        stop_timer_.stop();
-        metads_.stop();
-        if (auto call = std::exchange(stopped_, nullptr)) call();
-    };
-    Connector* link = leader_link();
-    if (link == nullptr || session_.number == 0) {
-        stop_timer_.start(0, end);
-        return;
-    }
-    wire::SessionRequestT request;
-    request.session = session_.number;
-    request.op.Set(wire::CloseSessionT{});
-    stop_timer_.start(patience, end);
-    link->call(static_cast<uint16_t>(Method::session),
-               wire::encode<wire::SessionRequest>(request),
-               {},
-               patience,
-               [this, end](const RpcReply&) { stop_timer_.start(0, end); });
+    const bool closes = session_.number != 0 && (clean || leader_link() != nullptr);
     phase_ = Phase::stopped;
+    stop_timer_.start(closes ? patience : 0, [this] { finish_stop(); });
+    if (closes) close_session(clean);
+}
+
+// This needs no Attach, so all metads are asked: the leader may just have changed.
+void MetaClient::close_session(bool repeats) {
+    const auto waiting = std::make_shared<size_t>(0);
+    const auto end = [this] { stop_timer_.start(0, [this] { finish_stop(); }); };
+    for (size_t at = 0; at < metads_.size(); ++at) {
+        if (metads_.link(at) == 0 || (!repeats && at != leader_)) continue;
+        ++*waiting;
+        wire::SessionOpUnion op;
+        op.Set(wire::CloseSessionT{});
+        ask(at, std::move(op), [=, this](const RpcReply& reply) {
+            if (!stopped_) return;
+            const Errc code = to_answer(reply).status.code();
+            if (!repeats || code == Errc::ok || code == Errc::no_session) return end();
+            if (--*waiting == 0) probe_timer_.start(kProbePause, [this] { close_session(true); });
+        });
+    }
+    if (*waiting == 0) end();
+}
+
+void MetaClient::finish_stop() {
+    probe_timer_.stop();
+    metads_.stop();
+    if (auto call = std::exchange(stopped_, nullptr)) call();
 }
 
 bool MetaClient::lease_valid() const { return loop_.now() < session_.lease_until; }
@@ -175,7 +183,6 @@ void MetaClient::attach(size_t at, uint64_t number, const std::shared_ptr<Declar
     wire::AttachT op;
     op.number = number;
     op.locks_serial = left->locks_serial;
-    op.holds_locks = left->holds_locks;
     op.resumes = true;
     op.directory_news = options_.follow != nullptr;
     for (size_t rows = 0; !left->opens.empty() && rows < kOpensPerAttach; ++rows) {
@@ -229,6 +236,10 @@ void MetaClient::on_probe(size_t at, uint64_t number, bool attach, Nanos sent, R
     if (attach && (code == Errc::no_session || code == Errc::fenced)) {
         metads_.guess(at);
         return session_lost();
+    }
+    if (attach && code == Errc::nolck) {
+        events_.on_locks_lost(answer.reply.lost);
+        metads_.guess(at);
     }
     // A leader that is not ready yet is asked again; another one only if it is known who leads.
     if (code == Errc::not_leader) {

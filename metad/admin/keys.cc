@@ -55,10 +55,14 @@ void find_behind(Office& at, const std::function<void(const std::vector<std::str
         }
         // Several hosts may have one key.
         for (const auto& [id, live] : leader.sessions) {
+            const bool dormant = leader.leases.is_dormant(id);
+            if (dormant && !live.outage.was_writing) continue;
+            const std::string advice =
+                dormant ? fmt::format(" (if it is gone: `lumeofs client evict {}`)", id.value) : "";
             const wire::CredentialT* key = leader.state.credential(live.credential);
             const auto row = leader.state.session(id);
             if (row && key && key->generation == current && live.key_generation < current)
-                behind.push_back(fmt::format("{}:{}", row->host, row->mount));
+                behind.push_back(fmt::format("{}:{}{}", row->host, row->mount, advice));
         }
         for (const VolumeFacts& one : at.volumes.facts()) {
             for (const Json& used : one.share["keys"].items()) {

@@ -87,6 +87,7 @@ Json share_of(const Leader& leader) {
         seats.push_back({{"node", seat.node.value}, {"votes", seat.votes}, {"well", seat.is_well}});
     std::set<std::pair<uint64_t, uint16_t>> used;
     for (const auto& [id, live] : leader.sessions) {
+        if (leader.leases.is_dormant(id) && !live.outage.was_writing) continue;
         if (live.credential != 0 && !live.ending)
             used.emplace(live.credential, live.key_generation);
     }

@@ -150,6 +150,10 @@ InodeId FileReads::directory_of(InodeId ino) {
     return !row ? InodeId{} : row->is_dir() ? ino : row->parent;
 }
 
+bool FileReads::has_inode_numbers(SessionId session) {
+    return !tables().inode_ranges.load(session).empty();
+}
+
 bool FileReads::may_make(SessionId session, InodeId ino) {
     return std::ranges::any_of(tables().inode_ranges.load(session), [ino](const InodeRange& one) {
         return one.next <= ino.value && ino.value <= one.last;

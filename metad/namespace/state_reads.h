@@ -114,6 +114,7 @@ public:
     std::optional<Place> place_of(InodeId ino);  // one of its names
     // A directory itself; of anything else, the one that it is charged to. 0: it is gone.
     InodeId directory_of(InodeId ino);
+    bool has_inode_numbers(SessionId session);
     bool may_make(SessionId session, InodeId ino);  // it has that number, and has not used it
     // The log index of the last ApplyTake of the file or directory, or of its creation.
     std::optional<uint64_t> taken(InodeId ino);

@@ -46,6 +46,13 @@ Status MirrorService::prepare(SessionId asker, wire::MirrorStepT* step) {
     const Verb verb = order->verb;
     step->at_rest =
         verb == Verb::follow || verb == Verb::cut || verb == Verb::fence || verb == Verb::depose;
+    if (verb == Verb::follow && leader_.state.totals().inodes == 1 &&
+        leader_.state.mirror().role == wire::MirrorRole::none) {
+        for (const SessionRow& row : leader_.state.sessions()) {
+            if (leader_.state.has_inode_numbers(row.id))  // they prevent it (M5)
+                LFS_TRY(sessions_.end_if_dormant(row, "the volume becomes a mirror"));
+        }
+    }
     if (order->page) LFS_TRY(check_no_snapshot_goes(*order->page));
     std::set<uint64_t> inodes = {order->scratch, order->file};
     if (const wire::MirrorStateT mirror = leader_.state.mirror();

@@ -72,8 +72,9 @@ LiveSession* NamespaceService::asker_of(const RpcPeer& peer,
                                         SessionId id,
                                         const Responder& responder) {
     LiveSession* session = leader_.session_of(peer, id);
-    const bool is_elsewhere =
-        session && !leader_.settings.exports->empty() && session->peer.get() != &peer;
+    // An earlier connection may still deliver a mutation that the client has withdrawn since.
+    const bool is_elsewhere = session && session->peer.get() != &peer &&
+                              (session->outage.resumes || !leader_.settings.exports->empty());
     if (session && session->attached && !is_elsewhere) return session;
     const Status why =
         session ? Status(Errc::unavailable, "attach first") : sessions_.why_inactive(id);

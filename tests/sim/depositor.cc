@@ -5,7 +5,7 @@
 // It creates, renames and appends to files in its own inbox and never syncs. While the other client
 // is away, it also uses that client's newest names. Nothing is removed or overwritten, and every
 // block is unique, so each acknowledged block must be found at the end. A file with an uncontested
-// name must be in place unless the session has ended.
+// name must be in place unless the session or a lock was lost.
 #include <cstring>
 #include <map>
 
@@ -24,6 +24,10 @@ public:
 private:
     static constexpr size_t kBlock = 1024;
     static constexpr uint64_t kLargeBlocks = 1'100;  // its first piece is sent before the close
+    struct Block {
+        bool contested = false;   // its name
+        uint64_t locks_lost = 0;  // before its file was created
+    };
     struct Unread {
         InodeId ino;
         bool is_directory = false;
@@ -32,6 +36,11 @@ private:
     };
 
     bool has_more_to_do() const override { return !unseen_.empty(); }
+    bool may_be_moved(const Block& block) const {
+        const client::ClientStatus status = vfs_.status();
+        return block.contested || status.session != session_ ||
+               status.locks_lost != block.locks_lost;
+    }
     static std::string inbox_name(size_t client) { return fmt::format("inbox{}", client); }
 
     void round() override {
@@ -66,6 +75,7 @@ private:
 
     void deposit(InodeId dir, const std::string& name, const std::string& new_name) {
         const auto next = [this](const auto&) { soon(300 * kMillisecond, [this] { begin(); }); };
+        const uint64_t locks_lost = vfs_.status().locks_lost;
         const uint64_t first = random_.next() / 2;
         const uint64_t blocks = random_.chance(1, 80) ? kLargeBlocks : random_.between(1, 8);
         const auto closed = [=, this](const Status& status) {
@@ -81,7 +91,7 @@ private:
         };
         const auto written = [=, this](const auto&) {
             for (uint64_t i = 0; i < blocks; ++i)
-                unseen_[first + i] = name[0] == 'u' && new_name.empty();
+                unseen_[first + i] = {name[0] != 'u' || !new_name.empty(), locks_lost};
             if (blocks == kLargeBlocks) {
                 soon(100 * kMillisecond, [this] { shared_.isolate_client(client_); });
             } else if (random_.chance(1, name == "log" ? 3 : 15)) {
@@ -165,8 +175,7 @@ private:
                 if (block == unseen_.end()) continue;
                 fill(stamp, expected.data());
                 if (std::memcmp(expected.data(), data->data() + at, kBlock) != 0) continue;
-                if (file.in_place || !block->second || vfs_.status().session != session_)
-                    unseen_.erase(block);
+                if (file.in_place || may_be_moved(block->second)) unseen_.erase(block);
             }
             if (data->size() == kMaxIoBytes)
                 unread_.push_back({file.ino, false, file.in_place, file.position + kMaxIoBytes});
@@ -185,7 +194,7 @@ private:
     const uint64_t session_ = vfs_.status().session;
     std::vector<InodeId> inboxes_;
     client::HandleId file_ = 0;
-    std::map<uint64_t, bool> unseen_;  // by stamp; true: its name is uncontested
+    std::map<uint64_t, Block> unseen_;  // by stamp
     std::vector<Unread> unread_;
 };
 

@@ -13,11 +13,13 @@ LockBook::Life LockBook::life_of(size_t client) {
     const Process& process = cluster_.client(client);
     if (!process.vfs || !process.loop) return {client};
     const client::ClientStatus status = process.vfs->status();
-    return {client, process.starts, status.sessions_lost, status.session};
+    return {client, process.starts, status.sessions_lost, status.session, status.locks_lost};
 }
 
 // Its client may not know yet. Only the leader's memory is read: its disk may be in trouble.
 bool LockBook::has_ended(const Life& life) {
+    const Life now = life_of(life.client);
+    if (now.session == life.session && now.locks_lost != life.locks_lost) return true;
     for (size_t i = 0; i < kMetads; ++i) {
         Process& process = cluster_.metad(i);
         metad::Leader* leader =
@@ -26,12 +28,18 @@ bool LockBook::has_ended(const Life& life) {
         const uint64_t term = leader->term.value;
         last_term_ = std::max(last_term_, term);
         const metad::LiveSession* live = leader->sessions.active(SessionId{life.session});
-        if (live && (live->attached || !live->outage.locks_dropped)) {
+        if (live && !live->known) continue;  // this leader cannot tell yet
+        if (live && !live->outage.locks_unknown && live->outage.locks_taken.empty()) {
             seen_in_term_.try_emplace(life.session, term);
             // The leader that has ended it was cut off, and has not committed that. Or it was only
             // parked, and has resumed.
             const auto ended = ended_in_term_.find(life.session);
-            if (ended != ended_in_term_.end() && ended->second <= term) ended_in_term_.erase(ended);
+            if (ended != ended_in_term_.end() && ended->second <= term) {
+                ended_in_term_.erase(ended);
+                for (auto& [number, store] : stores_)
+                    store.forbidden &=
+                        store.by.session != now.session || store.by.locks_lost != now.locks_lost;
+            }
         } else if (seen_in_term_.contains(life.session) && seen_in_term_[life.session] <= term) {
             ended_in_term_.try_emplace(life.session, term);
         }

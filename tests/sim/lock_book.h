@@ -23,7 +23,7 @@ public:
     // A client between two losses.
     struct Life {
         size_t client = 0;
-        uint64_t start = 0, losses = 0, session = 0;
+        uint64_t start = 0, losses = 0, session = 0, locks_lost = 0;
         bool operator==(const Life&) const = default;
     };
 
@@ -48,7 +48,7 @@ private:
     };
     bool lasts(const Life& life);
     bool has_session(const Life& life);
-    bool has_ended(const Life& life);
+    bool has_ended(const Life& life);  // its locks may have passed on
 
     Cluster& cluster_;
     std::map<std::pair<uint64_t, int32_t>, std::pair<Life, LockType>> holds_;

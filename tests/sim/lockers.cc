@@ -127,7 +127,9 @@ private:
         if (random_.chance(1, 3))
             loop_.after(static_cast<Nanos>(random_.below(30 * kMillisecond)),
                         [this, op = caller.op] { vfs_.interrupt(op); });
+        const uint64_t locks_lost = book_.life_of(life_.client).locks_lost;
         const auto granted = then("lock", [=, this](const auto&) {
+            if (!holds) life_.locks_lost = locks_lost;
             for (uint64_t at = lock.from; at <= lock.to; ++at) hold(at, lock.type);
             go_on();
         });

@@ -73,7 +73,8 @@ lumeo_unit(health health MESSAGES LINKS lumeo_client_fixture)
 lumeo_unit(outage outage MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(outage metad.declared_beside_writer metad.silent_is_ended metad.resumes_without_locks
     metad.replay_unchecked metad.incomplete_replaces client.log_not_replayed
-    client.tail_not_kept client.reclaim_unchecked client.nothing_salvaged)
+    client.tail_not_kept client.reclaim_unchecked client.nothing_salvaged
+    client.lost_lock_guards_nothing metad.lock_taken_unrecorded metad.abandoned_tail_stays)
 lumeo_unit(overload overload MESSAGES LINKS lumeo_client_fixture)
 lumeo_unit(space space MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(space metad.nospc_before_trash metad.trash_follows_clock)

@@ -6,6 +6,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <vector>
 
 #include "common/base/rate.h"
@@ -47,7 +48,10 @@ struct LiveSession {
     struct Outage {                  // sessions/session_dormancy.cc
         bool resumes = false;        // its client can resume a dormant session
         bool hung_up = false;        // its connection closed while it was responsive
-        bool locks_dropped = false;  // others may have had its locks
+        bool seems_dead = false;     // and its lease time is over
+        bool locks_unknown = false;  // it was parked
+        bool was_writing = false;    // when it lapsed, so its client may have unwritten changes
+        std::set<InodeId> locks_taken = {};
     };
     Outage outage;
 

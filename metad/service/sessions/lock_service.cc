@@ -20,6 +20,7 @@ constexpr int64_t kCircleSteps = 200'000;  // of a round; Linux gives up on long
 }  // namespace
 
 struct LockService::Round {
+    const InodeId ino;
     const std::vector<Lock> in_force;
     const LockIndex index{in_force};
     std::vector<Lock> offered = {};
@@ -46,10 +47,39 @@ bool LockService::knows_all(InodeId ino) {
     return all_attached_ || ino > last_inherited_ || planted_bug("metad.locks_before_attach");
 }
 
+// --- parked sessions
+
+void LockService::expect(SessionId session) {
+    if (const auto row = leader_.state.session(session)) expected_.emplace(row->lapsed, session);
+}
+
+void LockService::stop_expecting(SessionId session) {
+    std::erase_if(expected_, [session](const auto& one) { return one.second == session; });
+}
+
+bool LockService::may_be_reclaimed(InodeId ino) const {
+    return !expected_.empty() && !planted_bug("metad.lock_taken_unrecorded") &&
+           leader_.state.taken(ino).value_or(UINT64_MAX) <= expected_.rbegin()->first;
+}
+
+// After a failure the next tick tries again.
+void LockService::record_as_taken(InodeId ino) {
+    if (!being_taken_.insert(ino).second) return;
+    wire::ApplyTakeT command;
+    command.inodes = {ino.value};
+    wire::CommandOpUnion op;
+    op.Set(std::move(command));
+    leader_.propose(std::move(op), [this, ino](const Result<wire::MetaReplyT>& reply) {
+        being_taken_.erase(ino);
+        if (reply && files_.contains(ino) && !may_be_reclaimed(ino)) decide(ino);
+    });
+}
+
 // --- what sessions say
 
 uint64_t LockService::opened(LiveSession& session, InodeId ino) {
-    if (files_.contains(ino) || !leader_.leases.only_opener(session.id, ino) || !knows_all(ino))
+    if (files_.contains(ino) || !leader_.leases.only_opener(session.id, ino) || !knows_all(ino) ||
+        may_be_reclaimed(ino))
         return 0;
     File& file = files_[ino];
     file.lessee = session.id;
@@ -96,7 +126,7 @@ wire::MetaReplyT LockService::declare(LiveSession& session, const wire::LocksT& 
                       leader_.loop.now() >= file.contended_until;
     const auto is_own = [&](const Lock& one) { return one.session == session.id; };
     if (calm && std::ranges::all_of(file.held, is_own) &&
-        leader_.leases.only_opener(session.id, ino) && knows_all(ino)) {
+        leader_.leases.only_opener(session.id, ino) && knows_all(ino) && !may_be_reclaimed(ino)) {
         take_over(file, session.id, {});
         files_.erase(ino);
         reply.verdicts.clear();
@@ -146,11 +176,15 @@ void LockService::closed(SessionId session, InodeId ino) {
 
 // --- verdicts
 
-// True if the holder is dormant. The request then waits until the holder is parked.
-bool LockService::contests(const Request& request, SessionId holder) {
-    if (!leader_.leases.is_dormant(holder) || leader_.leases.is_dormant(request.lock.session))
-        return false;
-    contested_.insert(holder);
+bool LockService::is_absent(SessionId session) const {
+    const LiveSession* live = leader_.sessions.find(session);
+    return leader_.leases.is_dormant(session) || (live != nullptr && live->outage.seems_dead);
+}
+
+// True if the holder is absent. The request then waits until its locks on the file are taken.
+bool LockService::contests(InodeId ino, const Request& request, SessionId holder) {
+    if (!is_absent(holder) || is_absent(request.lock.session)) return false;
+    contested_[holder].insert(ino);
     return true;
 }
 
@@ -162,12 +196,13 @@ void LockService::decide(InodeId ino, SessionId asker) {
     const bool again = leader_.loop.now() - file.called_at >= kBeat;
     if (again) file.called_at = leader_.loop.now();
     if (file.lessee) {
-        for (const Request& one : file.queue) contests(one, file.lessee);
+        for (const Request& one : file.queue) contests(ino, one, file.lessee);
         if (again || asker) call(file.lessee, ino);
         return;
     }
     if (!knows_all(ino)) return;
-    Round round{file.in_force()};
+    if (may_be_reclaimed(ino)) return record_as_taken(ino);
+    Round round{ino, file.in_force()};
     std::set<SessionId> called;
     for (Request& one : file.queue) {
         const bool is_new = !one.verdict && (one.verdict = judge(file, round, one));
@@ -193,7 +228,7 @@ std::optional<Errc> LockService::judge(const File& file, Round& round, Request& 
                             std::ranges::none_of(round.in_force, is_own);
         return yields ? std::nullopt : std::optional(Errc::ok);
     }
-    if (contests(request, obstacle->session)) return std::nullopt;
+    if (contests(round.ino, request, obstacle->session)) return std::nullopt;
     if (!waits(request.wish)) {
         if (now < std::min(file.closing_until, request.since + kLastCloseLate)) return std::nullopt;
         request.obstacle = *obstacle;

@@ -5,7 +5,7 @@
 // answer has the verdicts so far. So a message may be lost or repeated, and an Attach tells a new
 // leader the same. When there is a verdict for somebody else, he is *called* to declare again.
 //
-//   I12  Two programs never hold locks that conflict, unless the session of one was ended.
+//   I12  Two programs never hold locks that conflict, unless one of them is fenced.
 //
 // - A yes is an offer. It is in force beside what the session holds, until a declaration has it
 //   among its locks or wants it no more: the program may have been interrupted [53 granted and
@@ -15,6 +15,8 @@
 // - Nothing is decided while a session has not attached to this leader and is not ended, but for
 //   files that are younger than this leadership [55 a new leader gives a lock].
 // - Locks end with the session, after its fence is in force [9].
+// - A dormant session loses its locks file by file (session_dormancy.cc). The locks of a parked one
+//   are unknown, so a file is recorded as taken before its next lock or lock lease is granted.
 //
 // Waiters are served in order. A new one lets earlier ones go first for a second at most: so short
 // readers do not starve a writer, and courtesy closes no circle. single-thread: the metad loop.
@@ -59,8 +61,12 @@ public:
     wire::MetaReplyT declare(LiveSession& session, const wire::LocksT& said);
     void closed(SessionId session, InodeId ino);
     void tick();
-    // Dormant sessions whose locks others have asked for since the last call.
-    std::set<SessionId> take_contested() { return std::exchange(contested_, {}); }
+    // The files whose locks others have requested from absent sessions since the last call.
+    using Contested = std::map<SessionId, std::set<InodeId>>;
+    Contested take_contested() { return std::exchange(contested_, {}); }
+    // The session may return with locks that are not in this table; it no longer may.
+    void expect(SessionId session);
+    void stop_expecting(SessionId session);
     size_t locks_of(SessionId session) const;  // held and wanted
 
     // --- for people
@@ -71,7 +77,10 @@ private:
     struct Round;  // one pass over the queue of a file
 
     bool knows_all(InodeId ino);
-    bool contests(const Request& request, SessionId holder);
+    bool may_be_reclaimed(InodeId ino) const;
+    void record_as_taken(InodeId ino);
+    bool is_absent(SessionId session) const;
+    bool contests(InodeId ino, const Request& request, SessionId holder);
     void take_over(File& file, SessionId session, const wire::LocksT& said);
     void decide(InodeId ino, SessionId asker = {});
     std::optional<Errc> judge(const File& file, Round& round, Request& request);
@@ -83,7 +92,9 @@ private:
     std::map<InodeId, File> files_;  // that are open
     std::set<InodeId> asked_;        // those with a queue
     std::map<SessionId, size_t> counts_;
-    std::set<SessionId> contested_;
+    Contested contested_;
+    std::set<std::pair<uint64_t, SessionId>> expected_;  // by the log index of the lapse
+    std::set<InodeId> being_taken_;
 };
 
 }  // namespace lumeofs::metad

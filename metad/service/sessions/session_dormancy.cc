@@ -4,12 +4,16 @@
 //   R1  A dormant session delays nobody, and resumes with nothing that another session has had.
 //
 // After kSessionTimeout the session lapses. Once that fence is in force, a directive records it as
-// asleep. It keeps its opens, leases and locks, and loses each lease that another session requests.
+// asleep. It keeps its opens, leases and locks, and loses those of each file that another session
+// requests. If its connection has closed, a request for one of its locks makes it dormant as soon
+// as its lease time is over.
 //
-// It is *parked* if its process seems dead, another session requests one of its locks, or the
-// leader changes. It then leaves the registry and keeps only its slots and inode numbers. On its
-// return the client reclaims its files (client/coherence/leases.h). If it held a lock, the session
-// ends instead, because any of its changes may depend on that lock.
+// It is *parked* if its process seems dead after kSessionTimeout, or the leader changes. It then
+// leaves the registry and keeps only its slots and inode numbers. On its return the client reclaims
+// its files (client/coherence/leases.h), and the locks of all files that were not taken meanwhile.
+//
+// A file is recorded as taken before its locks pass on. An Attach that claims them is refused, so
+// the client has withdrawn what they guarded (client/ops/lock_fence.h) before it can send anything.
 //
 // Before an Attach succeeds the directive changes to waking: a new leader then waits for the
 // session, but does not trust its declaration. The directive goes when the lapse is over.
@@ -28,6 +32,8 @@ namespace {
 constexpr uint64_t kAwake = 0, kAsleep = 1, kWaking = 2;
 constexpr Nanos kResumableFor = kDay;
 constexpr uint32_t kGrowersSearched = 4'000;
+constexpr size_t kLostLocksPerReply = 16'384;
+constexpr Nanos kHurriedTick = 10 * kMillisecond;
 
 }  // namespace
 
@@ -53,10 +59,28 @@ Status SessionService::why_inactive(SessionId id) const {
                                 : Status(Errc::no_session, "the session was ended or never opened");
 }
 
+void SessionService::peer_closed(const RpcPeer* peer) {
+    const Nanos lease = leader_.settings.client_lease;
+    for (auto& [id, session] : leader_.sessions) {
+        if (session.peer.get() != peer) continue;
+        session.peer.reset();
+        session.outage.hung_up = silence(session.last_renewed) < lease;
+        if (session.outage.hung_up && !session.ending)
+            leader_.loop.after(lease - silence(session.last_renewed) + kMillisecond,
+                               leader_.guarded([this] { tick(); }));
+    }
+}
+
 // Takes one step with each tick.
 void SessionService::on_silent(SessionId id) {
     LiveSession* session = leader_.sessions.active(id);
-    if (!session || leader_.leases.is_dormant(id)) return;
+    if (!session) return;
+    if (leader_.leases.is_dormant(id)) {
+        // A mutation that is still waiting must not commit after a lock has passed on.
+        if (session->outage.hung_up && session->in_flight.empty() && !proposed_.contains(id))
+            park(id);
+        return;
+    }
     if (leader_.format() < 2 || session->evicted || (session->known && !session->outage.resumes) ||
         planted_bug("metad.silent_is_ended"))
         return end(id, "it has been silent for too long");
@@ -67,8 +91,8 @@ void SessionService::on_silent(SessionId id) {
         mark_incomplete(leader_, written_by(id));
         return record_dormancy(id, kAsleep);
     }
-    LFS_LOG(warn, "session {} is fenced after a long silence; it can resume for a day", id.value);
-    if (!session->known || session->outage.hung_up) return park(id);
+    LFS_LOG(warn, "session {} does not respond and is fenced; it can resume for a day", id.value);
+    if (!session->known || session->outage.locks_unknown) return park(id);
     session->news.wanted = false;
     leader_.leases.set_dormant(id, true);
     leader_.readers.drop_session(id);
@@ -90,7 +114,6 @@ void SessionService::park(SessionId id) {
     LiveSession& session = leader_.sessions.at(id);
     // Pending requests would otherwise report that the session has ended.
     if (const auto peer = std::exchange(session.peer, nullptr)) peer->close();
-    session.in_flight.clear();
     parked_[id] = std::move(session);
     finish_end(id);
 }
@@ -99,7 +122,10 @@ void SessionService::park_inherited() {
     for (auto& [id, session] : leader_.sessions) {
         if (!session.ending && is_asleep(id)) parked_[id] = std::move(session);
     }
-    for (const auto& [id, session] : parked_) leader_.sessions.remove(id);
+    for (const auto& [id, session] : parked_) {
+        leader_.sessions.remove(id);
+        locks_.expect(id);
+    }
 }
 
 void SessionService::unpark(SessionId id) {
@@ -107,41 +133,113 @@ void SessionService::unpark(SessionId id) {
     if (!parked) return;
     LiveSession& session = leader_.sessions.enroll(id);
     session = std::move(parked.mapped());
+    session.outage.was_writing |= !session.known;
     session.known = true;  // it holds nothing
     session.lapse = Lapse::committed;
-    session.outage = {.resumes = true, .hung_up = true, .locks_dropped = true};
+    session.outage.resumes = session.outage.hung_up = session.outage.locks_unknown = true;
 }
 
-Status SessionService::resume(LiveSession& session, const wire::AttachT& op) {
+bool SessionService::has_lost_locks(const LiveSession& session, InodeId ino) const {
+    if (planted_bug("metad.resumes_without_locks")) return false;
+    if (session.known && !session.outage.locks_unknown)
+        return session.outage.locks_taken.contains(ino);
+    const auto row = leader_.state.session(session.id);
+    return row && row->lapsed != 0 && leader_.state.taken(ino).value_or(UINT64_MAX) > row->lapsed;
+}
+
+Status SessionService::resume(LiveSession& session,
+                              const wire::AttachT& op,
+                              std::vector<uint64_t>* lost_locks) {
     const SessionId id = session.id;
-    LiveSession::Outage& outage = session.outage;
-    outage.resumes = op.resumes;
-    outage.hung_up = false;
+    session.outage.resumes = op.resumes;
+    session.outage.hung_up = session.outage.seems_dead = false;
     if (!dormancy(id)) return {};
     leader_.leases.set_dormant(id, false);
-    outage.locks_dropped |= !session.known;
-    const bool lost_locks =
-        outage.locks_dropped && op.holds_locks && !planted_bug("metad.resumes_without_locks");
-    if (!op.resumes || lost_locks) {
-        is_asleep(id) ? end(id, lost_locks ? "it has lost its locks" : "its client cannot resume")
-                      : evict(id, [] {});
+    if (!op.resumes) {
+        is_asleep(id) ? end(id, "its client cannot resume") : evict(id, [] {});
         return Status(Errc::unavailable, "the session is being ended");
     }
     if (is_asleep(id)) {
         record_dormancy(id, kWaking);
         return Status(Errc::unavailable, "the session is being resumed");
     }
-    // The client gives these up when its lease time is over.
-    if (outage.locks_dropped &&
-        std::ranges::any_of(session.declared, &wire::OpenRecordT::lock_lease))
-        return Status(Errc::unavailable, "the session's lock leases have not expired yet");
-    return {};
+    for (const wire::OpenRecordT& open : session.declared) {
+        if (!(open.locked || open.lock_lease) || !has_lost_locks(session, InodeId{open.ino}))
+            continue;
+        // The client gives these up when its lease time is over.
+        if (open.lock_lease)
+            return Status(Errc::unavailable, "the session's lock leases have not expired yet");
+        if (lost_locks->size() < kLostLocksPerReply) lost_locks->push_back(open.ino);
+    }
+    return lost_locks->empty() ? Status() : Status(Errc::nolck, "other clients have had its locks");
+}
+
+// No Attach succeeds while the entry is under way.
+void SessionService::take_locks(SessionId id, const std::set<InodeId>& inodes) {
+    wire::ApplyTakeT command;
+    for (const InodeId ino : inodes) {
+        if (command.inodes.size() < kMaxRowsPerCommand) command.inodes.push_back(ino.value);
+    }
+    wire::CommandOpUnion op;
+    op.Set(wire::ApplyTakeT(command));
+    propose(id, std::move(op), [this, id, taken = command.inodes](bool ok) {
+        LiveSession* session = leader_.sessions.active(id);
+        if (!ok || !session) return;
+        for (const uint64_t ino : taken) {
+            LFS_LOG(warn, "the locks of inode {} are taken from session {}", ino, id.value);
+            session->outage.locks_taken.insert(InodeId{ino});
+            locks_.closed(id, InodeId{ino});
+        }
+    });
+}
+
+void SessionService::watch_locks() {
+    for (auto& [id, session] : leader_.sessions) {
+        LiveSession::Outage& outage = session.outage;
+        outage.seems_dead = outage.hung_up && outage.resumes && leader_.format() >= 2 &&
+                            silence(session.last_renewed) > leader_.settings.client_lease;
+    }
+    locks_.tick();
+    bool hurries = false;
+    for (const auto& [id, inodes] : locks_.take_contested()) {
+        const LiveSession* session = leader_.sessions.active(id);
+        if (!session) continue;
+        if (session->outage.seems_dead && !leader_.leases.is_dormant(id)) {
+            hurries |= silence(session->last_renewed) < leader_.settings.client_lease + kBeat;
+            on_silent(id);
+        } else if (leader_.leases.is_dormant(id) && session->in_flight.empty() &&
+                   !proposed_.contains(id)) {
+            take_locks(id, inodes);
+        }
+    }
+    if (!hurries || std::exchange(ticking_soon_, true)) return;
+    leader_.loop.after(kHurriedTick, leader_.guarded([this] {
+        ticking_soon_ = false;
+        tick();
+    }));
+}
+
+Status SessionService::end_if_dormant(const SessionRow& row, const std::string& reason) {
+    const SessionId id = row.id;
+    if (!is_asleep(id)) return {};
+    const LiveSession* session =
+        parked_.contains(id) ? &parked_.at(id) : leader_.sessions.active(id);
+    if (session && (!session->known || session->outage.was_writing)) {
+        return Status(Errc::notempty,
+                      fmt::format("{}:{} does not respond and may have unwritten changes. If it is "
+                                  "gone, run `lumeofs client evict {}`",
+                                  row.host,
+                                  row.mount,
+                                  id.value));
+    }
+    if (!proposed_.contains(id)) {
+        unpark(id);
+        end(id, reason);
+    }
+    return Status(Errc::unavailable, "a dormant session is being ended");
 }
 
 void SessionService::watch_dormant() {
-    for (const SessionId id : locks_.take_contested()) {
-        if (leader_.leases.is_dormant(id) && leader_.sessions.active(id)) park(id);
-    }
     std::vector<SessionId> obsolete;
     std::vector<std::pair<Nanos, SessionId>> asleep;
     for (const DirectiveRow& row : leader_.directives()) {

@@ -88,7 +88,7 @@ void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
     if (const Status no = check_share(*peer, request); !no.is_ok()) return answer(failed(no));
     if (const auto* op = request.op.AsOpenSession()) return open_session(peer, *op, answer);
     const SessionId id{request.session};
-    if (request.op.AsAttach()) unpark(id);
+    if (request.op.AsAttach() || request.op.AsCloseSession()) unpark(id);
     LiveSession* session = leader_.session_of(*peer, id);
     if (!session) return answer(failed(why_inactive(id)));
     if (session->evicted) return answer(failed(Errc::unavailable, "the session is being ended"));
@@ -244,7 +244,12 @@ void SessionService::attach(const std::shared_ptr<RpcPeer>& peer,
     for (const auto& open : op.opens)
         session.declared_bytes += KeyMemory::bytes_of(session.declared.emplace_back(*open));
     if (op.more) return answer({});
-    if (const Status wait = resume(session, op); !wait.is_ok()) return answer(failed(wait));
+    std::vector<uint64_t> lost_locks;
+    if (const Status wait = resume(session, op, &lost_locks); !wait.is_ok()) {
+        wire::MetaReplyT refusal = failed(wait);
+        refusal.lost = std::move(lost_locks);
+        return answer(refusal);
+    }
     // Its writes from before a lapse must not land on those from now on [10], and a file that is
     // being taken from it is not its own any more.
     const auto row = leader_.state.session(id);
@@ -263,6 +268,8 @@ void SessionService::attach(const std::shared_ptr<RpcPeer>& peer,
     session.answered.clear();
     session.locks_serial = std::max(session.locks_serial, op.locks_serial);
     const std::vector<InodeId> lost = declare(session);
+    session.outage = {.resumes = op.resumes};
+    locks_.stop_expecting(id);
     if (lost.size() > kLostMax) {
         end(id, "others have had more of its leases than an answer can say");
         return answer(failed(Errc::no_session, "the session was ended"));
@@ -323,6 +330,7 @@ std::vector<InodeId> SessionService::declare(LiveSession& session) {
         if (open.readers + open.writers > 0) leases.add_opener(id, ino, open.writers > 0);
         declared.insert(ino);
         locks_.attached(session, open);
+        if (open.abandoned && !planted_bug("metad.abandoned_tail_stays")) lost.push_back(ino);
         if (mode == Lease::none) {
             leases.give_back(id, ino, now);
             continue;
@@ -382,7 +390,6 @@ void SessionService::renew(LiveSession& session, const wire::RenewT& op, const A
     // It has had the answer to its attach, and so knows what it has lost: what it holds now counts
     // for the next leader too.
     if (session.lapse == Lapse::told) come_back(session.id);
-    session.outage.locks_dropped = false;
     wire::MetaReplyT reply;
     if (!session.overdue) {
         session.last_renewed = leader_.loop.now();
@@ -451,14 +458,6 @@ void SessionService::share_pages(SessionId id, InodeId ino, const Answer& answer
         answer(reply);
     };
     leader_.leases.claim(id, ino, Claim::pages, leader_.loop.now(), leader_.guarded(claimed));
-}
-
-void SessionService::peer_closed(const RpcPeer* peer) {
-    for (auto& [id, session] : leader_.sessions) {
-        if (session.peer.get() != peer) continue;
-        session.peer.reset();
-        session.outage.hung_up = silence(session.last_renewed) < leader_.settings.client_lease;
-    }
 }
 
 }  // namespace lumeofs::metad

@@ -74,6 +74,9 @@ public:
     void tick();
     // Ends a session as if it had fallen silent: when its leases have run out [9].
     void evict(SessionId id, std::function<void()> fenced);
+    // Ends a dormant session unless its client may have unwritten changes (Errc::notempty).
+    // Errc::unavailable while that is under way. Other sessions are left alone.
+    Status end_if_dormant(const SessionRow& row, const std::string& reason);
     // The answer for a session that is not active.
     Status why_inactive(SessionId id) const;
     LockService& locks() { return locks_; }
@@ -150,7 +153,10 @@ private:
     void park(SessionId id);
     void park_inherited();
     void unpark(SessionId id);
-    Status resume(LiveSession& session, const wire::AttachT& op);
+    bool has_lost_locks(const LiveSession& session, InodeId ino) const;
+    Status resume(LiveSession& session, const wire::AttachT& op, std::vector<uint64_t>* lost_locks);
+    void take_locks(SessionId id, const std::set<InodeId>& inodes);
+    void watch_locks();
     void watch_dormant();
 
     Leader& leader_;
@@ -162,6 +168,7 @@ private:
     DirectoryLeases directories_{leader_, gates_};
     bool recovering_ = true;
     bool pressing_soon_ = false;
+    bool ticking_soon_ = false;
     Nanos last_tick_;
     Nanos listens_since_ = 0;  // it stood still before
     uint64_t strangers_fence_ = 0;

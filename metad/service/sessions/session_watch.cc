@@ -148,6 +148,7 @@ void SessionService::lapse(SessionId id) {
     LFS_LOG(warn, "session {} is not there: others go on without it", id.value);
     leader_.sessions.at(id).lapse = Lapse::wanted;
     leader_.sessions.at(id).attached = false;
+    leader_.sessions.at(id).outage.was_writing |= !written_by(id).empty();
     wire::ApplyLapseT command;
     command.session = id.value;
     wire::CommandOpUnion op;
@@ -290,7 +291,7 @@ void SessionService::tick() {
     }
     for (SessionId id : ending) go_on_ending(id);
     settle_data();
-    locks_.tick();
+    watch_locks();
     watch_dormant();
 }
 
@@ -315,6 +316,7 @@ void SessionService::go_on_ending(SessionId id) {
 
 void SessionService::finish_end(SessionId id) {
     leader_.sessions.remove(id);
+    parked_.contains(id) ? locks_.expect(id) : locks_.stop_expecting(id);
     for (InodeId ino : leader_.leases.opened_by(id)) locks_.closed(id, ino);
     leader_.leases.drop_session(id, leader_.loop.now());
     leader_.readers.drop_session(id);

@@ -194,6 +194,33 @@ TEST_CASE("tokens from before a rotation are named before their copies are locke
     CHECK(c.order({"POST", "/keys/retire"}).json["maybe_copied"].compact() == copied.compact());
 }
 
+TEST_CASE("a powered-off mount delays the retirement of a key only if it was writing") {
+    Locked c;
+    const auth::Token shared = c.token({{"name", "shared"}, {"root", true}});
+    const auto running = c.mount(shared), off = c.mount(shared);
+    bool writes = false;
+    SUBCASE("idle") {}
+    SUBCASE("writing") {
+        writes = true;
+        REQUIRE(off->write(off->create("f")->handle, 0, {1}).is_ok());
+    }
+    c.network.block(off->id, 1);
+    c.network.block(1, off->id);
+    REQUIRE(c.order({"DELETE", "/tokens/admin"}).is_ok());
+    REQUIRE(c.order({"POST", "/keys/rotate"}).is_ok());
+    c.run_for(10 * kSecond);
+    CHECK(c.order({"POST", "/keys/retire"}).error_code() == "busy");
+    c.run_for(kSessionTimeout);
+    if (writes) {
+        const std::string id = std::to_string(off->vfs->status().session);
+        CHECK(c.order({"POST", "/keys/retire"}).error_text().find("client evict " + id) !=
+              std::string::npos);
+        REQUIRE(c.order({"DELETE", "/sessions/" + id}).is_ok());
+        c.run_for(2 * kBeat);
+    }
+    CHECK(c.order({"POST", "/keys/retire"}).is_ok());
+}
+
 TEST_CASE("a metad with the key from before a rotation is told as that") {
     Locked c(1, 3);
     const size_t late = (c.leader() + 1) % 3;

@@ -13,10 +13,12 @@
 namespace lumeofs::client_test {
 namespace {
 
+constexpr int32_t kHolder = 77, kBystander = 88;
+
 Bytes data_of_size(uint64_t size) { return pattern(size, size); }
 
 Errc try_lock(TestClient& mount, HandleId handle, LockWish wish = LockWish::once) {
-    const Lock lock{1, LockType::write, 0, Lock::kEnd, false, 77};
+    const Lock lock{1, LockType::write, 0, Lock::kEnd, false, mount.caller.pid};
     return mount.wait<Lock>([&](auto done) { mount.vfs->lock({}, handle, lock, wish, done); })
         .code();
 }
@@ -27,6 +29,7 @@ struct Outage {
         set_planted_bug(std::getenv("LUMEO_BUG"));  // see tests/sim/PLANTED.md
 #endif
         away.caller.uid = away.caller.gid = 1000;
+        away.caller.pid = kHolder;
         dir = away.mkdir(kRootInode, "d")->ino;
         REQUIRE(away.mkdir(dir, "first").is_ok());  // takes the lease
         REQUIRE(away.rmdir(dir, "first").is_ok());
@@ -84,6 +87,9 @@ struct Outage {
         return std::ranges::any_of(status.json["problems"].items(), [](const Json& one) {
             return one["code"].text() == "FILES_RECOVERED";
         });
+    }
+    bool lists(const std::string& lines) {
+        return holds("lost+found-1000/UNAPPLIED-CHANGES", Bytes(lines.begin(), lines.end()));
     }
     bool resumed() const { return away.vfs->status().session == session; }
 
@@ -171,6 +177,7 @@ TEST_CASE_FIXTURE(Outage, "a replay does not remove or replace what another clie
     CHECK(holds("d/removed", data_of_size(11)));
     CHECK(holds("d/replaced", data_of_size(12)));
     CHECK(holds("lost+found-1000~1/d/replaced", data_of_size(30)));
+    CHECK(stat("lost+found-1000~1/UNAPPLIED-CHANGES").is_ok());
 }
 
 TEST_CASE_FIXTURE(Outage, "data that cannot be written in place is saved under its original path") {
@@ -307,6 +314,170 @@ TEST_CASE_FIXTURE(Outage, "the logged files of an ended session are saved") {
     reconnect();
     CHECK(holds("lost+found-1000/d/sub/empty", {}));
     CHECK(holds("lost+found-1000/d/sub/full", data_of_size(9'000)));
+}
+
+TEST_CASE_FIXTURE(Outage, "a session loses only the requested lock, and what its holder changed") {
+    const Opened lock = *away.create("lock"), guarded = unsynced("guarded", kLarge);
+    REQUIRE(try_lock(away, lock.handle) == Errc::ok);
+    away.caller.pid = kBystander;
+    const Opened kept = *away.create("kept"), unrelated = unsynced("unrelated", 100);
+    REQUIRE(try_lock(away, kept.handle) == Errc::ok);
+    bool restarts_before = false, restarts_after = false;
+    partition();
+    SUBCASE("partition") {}
+    SUBCASE("connection reset") {
+        away.join_again();
+        away.cut_off();
+    }
+    SUBCASE("a new leader passes it on") { restarts_before = true; }
+    SUBCASE("a new leader has not seen it pass on") { restarts_after = true; }
+    wait_out();
+    if (restarts_before) restart_leader();
+    const HandleId theirs = other.open(lock.attr.ino)->handle;
+    REQUIRE(try_lock(other, theirs) == Errc::ok);
+    REQUIRE(other.close(theirs).is_ok());
+    if (restarts_after) restart_leader();
+    reconnect();
+    CHECK(resumed());
+    CHECK(away.fsync(unrelated.handle).is_ok());
+    CHECK(holds("d/unrelated", data_of_size(100)));
+    CHECK(try_lock(other, other.open(kept.attr.ino)->handle) == Errc::again);
+    CHECK(holds("lost+found-1000/d/guarded", data_of_size(kLarge)));
+    // The chunkds had its first piece, which must not show in a hole.
+    const HandleId again = away.open(guarded.attr.ino)->handle;
+    REQUIRE(away.write(again, 9'999, {0}).is_ok());
+    REQUIRE(away.fsync(again).is_ok());
+    CHECK(holds("d/guarded", Bytes(10'000)));
+    away.caller.pid = kHolder;
+    CHECK(away.mkdir(dir, "late").code() == Errc::io);
+}
+
+TEST_CASE_FIXTURE(Outage, "pending directory changes are applied unless a lost lock guarded them") {
+    REQUIRE(other.file(kRootInode, "doomed", 10).is_ok());
+    const Opened lock = *away.create("lock");
+    REQUIRE(try_lock(away, lock.handle) == Errc::ok);
+    REQUIRE(away.sync_all().is_ok());
+    partition();
+    std::optional<Errc> removal;
+    away.vfs->unlink(
+        {.pid = kHolder, .check = true}, kRootInode, "doomed", [&](const Status& status) {
+            removal = status.code();
+        });
+    SUBCASE("by the holder") {}
+    SUBCASE("by another process") { away.caller.pid = kBystander; }
+    REQUIRE(away.mkdir(dir, "new").is_ok());
+    wait_out();
+    REQUIRE(try_lock(other, other.open(lock.attr.ino)->handle) == Errc::ok);
+    reconnect();
+    CHECK(resumed());
+    CHECK(removal == Errc::io);
+    CHECK(stat("doomed").is_ok());
+    const bool guarded = away.caller.pid == kHolder;
+    CHECK(stat("d/new").is_ok() != guarded);
+    CHECK(lists("mkdir \"/d/new\" mode=0755\n") == guarded);
+}
+
+TEST_CASE_FIXTURE(Outage, "a lock released during an outage may have guarded any change") {
+    const Opened lock = *away.create("lock");
+    REQUIRE(try_lock(away, lock.handle) == Errc::ok);
+    away.caller.pid = kBystander;
+    unsynced("f", 100);
+    bool during = false;
+    SUBCASE("during") {
+        during = true;
+        partition();
+    }
+    SUBCASE("just before") {}
+    REQUIRE(away.close(lock.handle).is_ok());
+    away.caller.check = true;  // asks the leader
+    if (!during) REQUIRE(away.find(kRootInode, "nothing").code() == Errc::noent);
+    partition();
+    wait_out();
+    restart_leader();
+    REQUIRE(try_lock(other, other.open(lock.attr.ino)->handle) == Errc::ok);
+    reconnect();
+    CHECK(holds(during ? "lost+found-1000/d/f" : "d/f", data_of_size(100)));
+}
+
+TEST_CASE_FIXTURE(Outage, "a lock lease without locks costs a session nothing") {
+    const Opened idle = *away.create("idle", 0), lock = *away.create("lock"),
+                 file = unsynced("f", 100);
+    REQUIRE(try_lock(away, lock.handle) == Errc::ok);
+    partition();
+    wait_out();
+    REQUIRE(try_lock(other, other.open(idle.attr.ino)->handle) == Errc::ok);
+    reconnect();
+    CHECK(away.fsync(file.handle).is_ok());
+    CHECK(try_lock(away, idle.handle) == Errc::again);
+}
+
+TEST_CASE_FIXTURE(Outage, "the locks of a disconnected mount pass on when its lease is over") {
+    const Opened lock = *away.create("lock");
+    REQUIRE(try_lock(away, lock.handle) == Errc::ok);
+    const HandleId theirs = other.open(lock.attr.ino)->handle;
+    away.cut_off();
+    const Nanos closed = cluster.now();
+    REQUIRE(try_lock(other, theirs, LockWish::wait) == Errc::ok);
+    CHECK(cluster.now() - closed < kClientLease + kSecond / 10);
+    CHECK_FALSE(away.vfs->status().lease_valid);
+}
+
+TEST_CASE_FIXTURE(Outage, "the other logged changes of an ended session are reported") {
+    const InodeId file = *away.file(dir, "a", 10);
+    REQUIRE(away.file(dir, "gone\n", 10).is_ok());
+    REQUIRE(away.sync_all().is_ok());
+    cluster.run_for(kSecond / 2);
+    away.cut_off();
+    REQUIRE(away.mkdir(dir, "empty").is_ok());
+    REQUIRE(away.set_mode(file, 0640).is_ok());
+    REQUIRE(away.link(file, dir, "b").is_ok());
+    REQUIRE(away.rename(dir, "a", dir, "c").is_ok());
+    REQUIRE(away.unlink(dir, "gone\n").is_ok());
+    away.lose_session();
+    reconnect();
+    CHECK(stat("lost+found-1000/d/empty").is_ok());
+    CHECK(
+        lists("mkdir \"/d/empty\" mode=0755\n"
+              "setattr \"/d/a\" mode=0640\n"
+              "link \"/d/a\" \"/d/b\"\n"
+              "rename \"/d/a\" \"/d/c\"\n"
+              "unlink \"/d/gone\\x0a\"\n"));
+    CHECK(reported());
+}
+
+TEST_CASE_FIXTURE(Outage,
+                  "data is kept until there is room if the cluster fills during an outage") {
+    uint64_t size = 0;
+    SUBCASE("chunkds") { size = 900'000; }
+    SUBCASE("metads") { size = 3'000; }
+    unsynced("open", size);
+    partition();
+    REQUIRE(away.file(dir, "closed", size + 1).is_ok());
+    wait_out();
+    size > kInlineMax ? cluster.fill_chunkds() : cluster.fill_metads();
+    cluster.run_for(3 * kSecond);
+    away.join_again();
+    CHECK_FALSE(away.sync_all().is_ok());
+    cluster.run_for(20 * kSecond);
+    CHECK(away.vfs->status().recovery_pending > 0);
+    cluster.empty_disks();
+    reconnect();
+    // One of them still fits into space that the servers had set aside.
+    for (const std::string path : {"d/open", "d/closed"}) {
+        const Bytes data = data_of_size(size++);
+        CHECK((holds(path, data) || holds("lost+found-1000/" + path, data)));
+    }
+}
+
+TEST_CASE_FIXTURE(Outage, "a clean unmount closes a session that is not attached") {
+    cluster.run_for(10 * kSecond);
+    cluster.network.inspect = [this](sim::ProcessId from, sim::ProcessId, Frame&) {
+        return sim::Fate{.lost = from == away.id};
+    };
+    REQUIRE(away.turn([&] { return away.vfs->status().leader.empty(); }));
+    cluster.network.inspect = nullptr;
+    REQUIRE(away.status([&](const StatusDone& done) { away.vfs->stop(kMinute, done); }).is_ok());
+    CHECK_FALSE(cluster.lives(session));
 }
 
 TEST_CASE_FIXTURE(Outage, "a dormant session ends after a day") {

@@ -30,7 +30,8 @@ struct MirroredSite : RestoredCluster {
 };
 
 struct SitePair {
-    SitePair() {
+    explicit SitePair(void (*prepare_follower)(MirroredSite&) = nullptr) {
+        if (prepare_follower) prepare_follower(b);
         a.put("file", pattern(1, 50'000));
         REQUIRE(line.wait_until_up(a.site, kMinute).is_ok());
         REQUIRE(line.wait_until_up(b.site, kMinute).is_ok());
@@ -89,6 +90,21 @@ void snapshot_after_daemon_died() {
 }
 
 }  // namespace
+
+TEST_CASE("mirror: a dormant session does not keep an empty volume from following") {
+    SitePair sites([](MirroredSite& site) {
+        Namer gone(site.cluster, 9);
+        const InodeId dir = gone.mkdir(kRootInode, "d")->ino;
+        REQUIRE(gone.mkdir(dir, "logged").is_ok());
+        REQUIRE(gone.rmdir(dir, "logged").is_ok());
+        REQUIRE(gone.rmdir(kRootInode, "d").is_ok());
+        REQUIRE(gone.sync_all().is_ok());
+        site.cluster.run_for(kMinute);  // it returns its directory leases
+        gone.cut_off();
+        site.cluster.run_for(kSessionTimeout + 5 * kSecond);
+    });
+    CHECK(sites.b.has("file", pattern(1, 50'000)));
+}
 
 TEST_CASE("mirror: a restored primary is read-only, and a resync resumes the mirror") {
     SitePair sites;
