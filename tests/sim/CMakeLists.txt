@@ -1,7 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 # The simulation. seeds.txt tells which seeds have found something.
 add_executable(lumeo_sim sim_main.cc planted.cc run.cc trouble.cc trouble_kinds.cc trouble_disks.cc
-    trouble_orders.cc checkers.cc promises.cc
+    trouble_orders.cc checkers.cc promises.cc restore.cc workload_private.cc
     workload.cc workload_shared.cc workload_log.cc workload_clones.cc modes.cc private_file.cc history.cc
     kernel.cc lease_watch.cc lock_book.cc lockers.cc name_kernel.cc name_history.cc namers.cc nester.cc
     program.cc keepers.cc keepers_snapshots.cc depositor.cc stripers.cc volumes.cc)
@@ -16,6 +16,7 @@ lumeo_test(sim_locks sim COMMAND ${sim} --seeds 20 --faults only-lockers)
 lumeo_test(sim_names sim COMMAND ${sim} --seeds 20 --faults only-namers)
 lumeo_test(sim_keepers sim COMMAND ${sim} --seeds 16 --faults only-keepers)
 lumeo_test(sim_outages sim COMMAND ${sim} --seeds 5 --faults outages)
+lumeo_test(sim_restores sim COMMAND ${sim} --seeds 2 --faults restore,snapshots,clones,coding)
 lumeo_test(sim_clones sim COMMAND ${sim} --seeds 10 --faults clones)
 lumeo_test(sim_keys sim COMMAND ${sim} --seeds 16 --faults keys)
 lumeo_test(sim_stripers sim COMMAND ${sim} --seeds 3 --faults stripers)

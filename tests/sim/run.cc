@@ -11,6 +11,7 @@
 #include "tests/sim/lockers.h"
 #include "tests/sim/namers.h"
 #include "tests/sim/promises.h"
+#include "tests/sim/restore.h"
 #include "tests/sim/volumes.h"
 #include "tests/sim/workload.h"
 #include "tests/support/world/cluster.h"
@@ -64,6 +65,8 @@ public:
         start_up();
         if (good()) trouble();
         if (good()) wind_up();
+        if (good() && trouble_.restores())
+            check_restore(cluster_, checkers_, trouble_, random_.fork("restore"));
         RunResult result;
         result.violation = cluster_.violation();
         result.hash = cluster_.world.hash();

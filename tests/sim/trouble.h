@@ -62,6 +62,7 @@ public:
     void tick();     // maybe the next one happens
     void heal();     // everything ends; whoever can is started
     void operate();  // what the person does who looks after the cluster
+    bool restores() const { return restores_; }
     uint64_t fired() const { return fired_; }
     Nanos lasts_until() const { return lasts_until_; }  // what has begun needs so long to show
 
@@ -114,6 +115,7 @@ private:
     void kill_namers();
     void cut_namers();
     void outages();
+    void restore() { restores_ = true; }
     bool has_room() const;
     void sessions_must_live() { cluster_.sessions_must_live = true; }
     void removals_must_be_known() { cluster_.removals_must_be_known = true; }
@@ -183,6 +185,7 @@ private:
     bool quick_ = false;       // whoever dies is mostly back at once
     bool clients_too_ = true;  // else nothing happens to clients and their links
     bool healing_ = false;
+    bool restores_ = false;
     std::array<bool, kMetads> outside_ = {};  // was no member, and has no vote yet
     Process* damaged_ = nullptr;              // the one whose disk was lost or damaged last
     Nanos damaged_at_ = 0;

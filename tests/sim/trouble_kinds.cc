@@ -27,6 +27,7 @@ std::vector<Trouble::Row> Trouble::with_programs(std::vector<Row> faults) {
         {"kill-namers", 3, true, &Trouble::kill_namers, 0},
         {"cut-namers", 3, true, &Trouble::cut_namers, 0},
         {"outages", 5, true, &Trouble::outages, 0},
+        {"restore", 6, true, &Trouble::restore, 0},  // at the end of the run: restore.h
     };
     faults.insert(faults.end(), std::begin(programs), std::end(programs));
     return faults;
