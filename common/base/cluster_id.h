@@ -9,6 +9,8 @@
 namespace lumeofs {
 
 inline constexpr const char* kClusterAttribute = "system.lumeofs.cluster";
+// The group number of the mounted volume. Unlike the name, it never changes.
+inline constexpr const char* kVolumeAttribute = "system.lumeofs.volume";
 
 // Of a message or row with the two halves.
 inline std::string cluster_id_text(const auto& of) {

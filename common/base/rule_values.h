@@ -1,0 +1,16 @@
+// SPDX-License-Identifier: Apache-2.0
+// The values of the `lumeofs.*` attributes enter the Raft log as text, in a narrow grammar that all
+// releases apply alike. Clients and the admin API translate other spellings into it first. Pure.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "common/base/result.h"
+
+namespace lumeofs {
+
+// Ranges are checked when the entry is applied. Values of other attributes are returned unchanged.
+Result<std::string> canonical_rule_value(std::string_view name, std::string_view value);
+
+}  // namespace lumeofs
