@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "chunkd/config.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <set>
 
 #include "common/auth/key_file.h"
+#include "common/base/quantities.h"
 #include "common/base/words.h"
 #include "common/config/addresses.h"
 #include "common/config/json_config.h"
@@ -13,9 +16,12 @@ namespace lumeofs::chunkd {
 namespace {
 
 void read_masters(JsonConfig& json, ChunkdConfig* config) {
-    auto masters = parse_metads(json.required_text("master_address"));
+    auto masters =
+        parse_metads(fmt::format("{}", fmt::join(json.required_texts("master_address"), ",")));
     if (!masters) {
-        return json.refuse("master_address", "a list such as \"h1:9100,h2:9100,h3:9100\"");
+        return json.refuse(
+            "master_address",
+            "a list such as \"h1:9100,h2:9100,h3:9100\"" + cause_of(masters.status()));
     }
     config->masters = std::move(*masters);
     // Manuals of other systems name the HTTP port here. No metad takes RPC on it.
@@ -50,9 +56,7 @@ void read_reserved(JsonConfig& json) {
 Result<ChunkdConfig> read(JsonConfig json) {
     ChunkdConfig config;
     config.node_id = json.required_node("node_id");
-    config.address = json.text("address", config.address);
-    if (config.address.empty()) json.refuse("address", "a host name or address");
-    if (has_port(config.address)) json.refuse("address", kNoPort);
+    config.address = json.host("address", config.address);
     config.port = static_cast<uint16_t>(json.number("port", config.port, 0, 65535));
     config.http_port = {
         static_cast<uint16_t>(json.number("http_port", config.http_port.number, 0, 65535)),
@@ -99,6 +103,12 @@ Result<ChunkdConfig> read(JsonConfig json) {
 
 Result<ChunkdConfig> load_chunkd_config(FileSystem& fs, const std::string& path) {
     LFS_ASSIGN(auto json, JsonConfig::load(fs, path));
+    // An existing directory with such a name may hold data, and stays valid.
+    for (const std::string& dir : json.texts("data_dir")) {
+        if (dir.find(",/") == dir.npos && dir.find(" /") == dir.npos) continue;
+        if (const Result<bool> exists = fs.exists(dir); exists && !*exists)
+            json.refuse("data_dir", R"(a list to name several disks: ["/disk1", "/disk2"])");
+    }
     return read(std::move(json));
 }
 

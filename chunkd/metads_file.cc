@@ -13,9 +13,13 @@ namespace lumeofs::chunkd {
 std::vector<std::string> MetadsFile::with(std::vector<std::string> configured) {
     constexpr uint64_t kBytesMax = 4'096;
     if (path_.empty()) return configured;
-    if (const Result<Bytes> bytes = read_file(fs_, path_, kBytesMax)) line_ = as_text(*bytes);
-    const auto noted = parse_metads(line_.substr(0, line_.find('\n')));
-    if (!noted) return configured;
+    const Result<Bytes> bytes = read_file(fs_, path_, kBytesMax);
+    if (bytes) line_ = as_text(*bytes);
+    const auto noted = parse_metads_file(line_);
+    if (!noted || (!bytes && bytes.code() != Errc::noent)) {
+        LFS_LOG(warn, "ignoring {}: {}", path_, (bytes ? noted.status() : bytes.status()).text());
+        return configured;
+    }
     for (const std::string& address : *noted) {
         if (std::ranges::count(configured, address) == 0) configured.push_back(address);
     }

@@ -7,6 +7,7 @@
 
 #include <sstream>
 #include "cli/help_topics.h"
+#include "common/base/text.h"
 #include "common/base/words.h"
 #include "common/config/addresses.h"
 #include "common/env/daemon.h"
@@ -89,6 +90,11 @@ Arguments parse_arguments(const std::vector<std::string>& args) {
     add_commands(app, &out);
     app.footer("Run `lumeofs COMMAND --help` for options and examples.");
     std::vector<std::string> reversed(args.rbegin(), args.rend());  // as CLI11 wants it
+    if (args.size() > 1 && args[0] == "--json") {                   // it belongs to the command
+        reversed.pop_back();
+        const auto dashes = std::ranges::find(reversed, "--");
+        reversed.insert(dashes == reversed.end() ? reversed.begin() : dashes + 1, "--json");
+    }
     try {
         app.parse(reversed);
     } catch (const CLI::CallForVersion& asked) {
@@ -111,7 +117,7 @@ Arguments parse_arguments(const std::vector<std::string>& args) {
             reached += " " + at->get_name();
             if (const std::string hint = unknown_subcommand(*at); !hint.empty()) what = hint;
         }
-        out.text = "lumeofs: " + what + " (see lumeofs" + reached + " --help)\n";
+        out.text = "lumeofs: " + escape_controls(what) + " (see lumeofs" + reached + " --help)\n";
     }
     if (out.exit_status >= 0 || out.command->is_local()) return out;
     std::string metads = out.given["metads"].text();
@@ -123,7 +129,8 @@ Arguments parse_arguments(const std::vector<std::string>& args) {
         out.metads = *parsed;
     } else {
         out.exit_status = kExitUsage;
-        out.text = "lumeofs: --metads '" + metads + "': " + std::string(parsed.status().text()) +
+        out.text = "lumeofs: --metads '" + escape_controls(metads) +
+                   "': " + std::string(parsed.status().text()) +
                    "; HOST:PORT,HOST:PORT… is expected\n";
     }
     return out;

@@ -30,13 +30,23 @@ Call::Call(const Json& given, std::vector<std::string> metads)
     guess_ = shape.status().text();
     // An order for a mistyped directory must not reach another cluster.
     if (!dir.empty()) return;
-    const auto noted = read_whole_file(metads_file(auth::kKeyDirectory));
-    const auto known = parse_metads(noted ? noted->substr(0, noted->find('\n')) : "");
-    if (known) guess_.clear();
-    metads_ = known ? *known : std::vector<std::string>{"127.0.0.1:9100"};
+    const std::string file = metads_file(auth::kKeyDirectory);
+    const auto noted = read_whole_file(file);
+    const auto known = parse_metads_file(noted ? *noted : "");
+    if (!known) {
+        metads_file_error_ = known.status().with_context(file);
+    } else if (!known->empty()) {
+        metads_ = *known;
+        guess_.clear();
+    } else {
+        metads_ = {"127.0.0.1:9100"};
+        if (access(file.c_str(), F_OK) == 0)
+            guess_ += "; " + (noted ? file + " is empty" : std::string(noted.status().text()));
+    }
 }
 
 Status Call::read_key() {
+    LFS_TRY(metads_file_error_);
     const auto roles = {Role::admin, Role::metad, Role::metrics, Role::client};
     const char* of_environment = std::getenv("LUMEOFS_KEY_FILE");
     if (key_file_.empty() && of_environment) key_file_ = of_environment;
@@ -144,9 +154,10 @@ int Call::complain(const ApiAnswer& error) const {
     const bool nobody = error.error_code() == "no_leader" || error.error_code() == "unreachable";
     const std::string next = error.json["error"]["next"].text();
     if (as_json()) print(error.json.indented() + "\n");
-    if (!metads_.empty() || !nobody) fmt::print(stderr, "lumeofs: {}\n", error.error_text());
+    if (!metads_.empty() || !nobody)
+        fmt::print(stderr, "lumeofs: {}\n", printable(error.error_text()));
     if (!next.empty()) {
-        fmt::print(stderr, "   next: {}\n", next);
+        fmt::print(stderr, "   next: {}\n", printable(next));
     } else if (error.error_code() == "no_leader" && !guess_.empty()) {
         fmt::print(stderr,
                    "lumeofs: which cluster? Give --metads HOST:PORT,…, set LUMEOFS_METADS, or give "

@@ -22,8 +22,10 @@ public:
     Json operator[](std::string_view name) const { return given_[name]; }
     bool as_json() const { return given_["json"].flag(); }
     AdminClient& admin();
+    const std::vector<std::string>& metads() const { return metads_; }
+    bool is_cluster_guessed() const { return !guess_.empty(); }
     // Before all else: the key of --key, or else of $LUMEOFS_KEY_FILE, of the local cluster, or of
-    // this host. The cluster key stands for an administrator.
+    // this host. The cluster key stands for an administrator. Also reports a malformed metads file.
     Status read_key();
     const std::string& key_file() const { return key_file_; }  // "": none
     const std::optional<auth::Token>& key() const { return key_; }
@@ -50,6 +52,7 @@ private:
     const Json given_;
     std::vector<std::string> metads_;
     std::string guess_;  // why metads_ is only a guess
+    Status metads_file_error_;
     std::string key_file_;
     std::optional<auth::Token> key_;
     std::optional<AdminClient> admin_;

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/format.h"
+#include "common/base/text.h"
 
 #include <unistd.h>
 #include <algorithm>
@@ -31,11 +32,7 @@ void print(std::string_view text) {
 
 void begin_screen() { print(isatty(STDOUT_FILENO) == 1 ? "\033[H\033[2J" : "\n"); }
 
-std::string printable(std::string text) {
-    std::ranges::replace_if(
-        text, [](unsigned char c) { return c < ' ' || c == 0x7f; }, '?');
-    return text;
-}
+std::string printable(std::string_view text) { return escape_controls(text); }
 
 std::string table_text(const Rows& rows) {
     std::vector<size_t> widths;
@@ -81,11 +78,13 @@ std::string record_text(const Json& record) {
     return table_text(rows);
 }
 
-std::string message_text(const Json& answer) { return answer["message"].text() + "\n"; }
+std::string message_text(const Json& answer) { return printable(answer["message"].text()) + "\n"; }
+
+std::string own_message_text(const Json& answer) { return answer["message"].text() + "\n"; }
 
 std::string task_text(const Json& task) {
     const std::string state = task["state"].text();
-    const std::string why = task["why"].is_null() ? "" : ": " + task["why"].text();
+    const std::string why = task["why"].is_null() ? "" : ": " + printable(task["why"].text());
     const uint64_t done = task["done"].number(), left = task["left"].number();
     if (state == "idle" || state == "done")
         return format("{}: {}{}", task["kind"].text(), state, why);

@@ -15,7 +15,7 @@ using Rows = std::vector<std::vector<std::string>>;
 void print(std::string_view text);
 void begin_screen();  // a terminal is cleared, a file gets an empty line
 // Users choose the names of files, and administrators read them: no character steers a terminal.
-std::string printable(std::string text);
+std::string printable(std::string_view text);
 
 // Columns as wide as needed, two spaces between; the first row is the heading.
 std::string table_text(const Rows& rows);
@@ -23,6 +23,7 @@ std::string table_text(const Rows& rows);
 std::string table_text(const Json& items, std::string_view columns);
 std::string record_text(const Json& record);  // a line for each plain field that has a value
 std::string message_text(const Json& answer);
-std::string task_text(const Json& task);  // without the end of the line
+std::string own_message_text(const Json& answer);  // written by this program; may span lines
+std::string task_text(const Json& task);           // without the end of the line
 
 }  // namespace lumeofs::cli

@@ -5,7 +5,9 @@
 #include <vector>
 
 #include "cli/arguments.h"
+#include "cli/host_paths.h"
 #include "common/base/log.h"
+#include "common/base/text.h"
 #include "common/config/json_config.h"
 
 using namespace lumeofs;
@@ -20,9 +22,15 @@ int main(int argc, char** argv) {
     log.level = LogLevel::off;  // what matters is said once, by the command itself
     log.program = "lumeofs";
     init_log(log);
-    cli::Call call(typed.given, typed.metads);
-    if (const Status key = typed.command->asks() ? call.read_key() : Status(); !key.is_ok()) {
-        std::fprintf(stderr, "lumeofs: %s\n", std::string(key.text()).c_str());
+    const Result<cli::Arguments> resolved = cli::resolve_host_paths(typed);
+    const cli::Arguments& arguments = resolved ? *resolved : typed;
+    cli::Call call(arguments.given, arguments.metads);
+    const Status ready = resolved && typed.command->asks() ? call.read_key() : resolved.status();
+    if (ready.code() == Errc::unavailable)
+        return call.complain(api_error(503, "no_leader", ready.text()));
+    if (!resolved && ready.code() != Errc::config) return call.complain(api_error(ready));
+    if (!ready.is_ok()) {
+        std::fprintf(stderr, "lumeofs: %s\n", escape_controls(ready.text()).c_str());
         return kExitConfig;
     }
     return typed.command->run(call);

@@ -20,6 +20,7 @@
 
 extern char** environ;
 
+#include "common/base/text.h"
 #include "common/env/daemon.h"
 
 namespace lumeofs::cli {
@@ -212,6 +213,14 @@ Result<std::string> read_whole_file(const std::string& path) {
     std::fclose(file);
     if (bad) return Status(Errc::io, "cannot read " + path);
     return text;
+}
+
+std::string argument_or_input(const std::string& argument) {
+    if (argument != "-") return std::string(trim(argument));
+    for (char line[4096]; std::fgets(line, sizeof line, stdin) != nullptr;) {
+        if (const auto content = content_lines(line); !content.empty()) return content[0];
+    }
+    return "";
 }
 
 Status make_directories(const std::string& path) {

@@ -49,6 +49,8 @@ void look_again_later(Nanos pause = 20 * kMillisecond);
 std::string own_directory();
 bool write_whole_file(const std::string& path, const std::string& text);  // by rename
 Result<std::string> read_whole_file(const std::string& path);
+// The trimmed argument or, for "-", the first line of standard input that is not a comment.
+std::string argument_or_input(const std::string& argument);
 Status make_directories(const std::string& path);
 // True if something on this machine listens on that TCP port (any address).
 bool port_is_listened_on(uint16_t port);

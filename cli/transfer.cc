@@ -12,8 +12,10 @@
 
 #include "cli/format.h"
 #include "cli/process.h"
+#include "cli/tree_copy.h"
 #include "client/remote/remote_fs.h"
 #include "common/base/checksum.h"
+#include "common/base/text.h"
 
 namespace lumeofs::cli {
 namespace {
@@ -25,20 +27,48 @@ std::string words_of(const Status& error) {
 }
 using client::RemoteFs;
 
-constexpr size_t kPiece = size_t{1} << 20;
-
 struct FileCloser {
     void operator()(FILE* file) const { std::fclose(file); }
 };
 using LocalFile = std::unique_ptr<FILE, FileCloser>;
 
+// A sum over a stream, the same however it comes in pieces: XXH3 of each full piece, seeded with
+// the sum so far.
+class Sum {
+public:
+    void add(View bytes) {
+        while (!bytes.empty()) {
+            const size_t count = std::min(bytes.size(), kTransferPiece - piece_.size());
+            piece_.insert(
+                piece_.end(), bytes.begin(), bytes.begin() + static_cast<ptrdiff_t>(count));
+            bytes = bytes.subspan(count);
+            size_ += count;
+            if (piece_.size() == kTransferPiece) close_piece();
+        }
+    }
+    uint64_t result() {
+        if (!piece_.empty()) close_piece();
+        return sum_;
+    }
+    uint64_t size() const { return size_; }
+
+private:
+    void close_piece() {
+        sum_ = checksum_seeded(piece_, sum_);
+        piece_.clear();
+    }
+
+    Bytes piece_;
+    uint64_t sum_ = 0, size_ = 0;
+};
+
 // Counts what is done, and shows it on a terminal.
-class Report {
+class Report final : public CopyObserver {
 public:
     explicit Report(const char* verb) : verb_(verb), shown_(isatty(2) == 1), start_(time_now()) {}
 
-    void file_begins(const std::string& name, uint64_t size) {
-        name_ = name;
+    void file_begins(const std::string& name, uint64_t size) override {
+        name_ = printable(name);
         size_ = size;
         in_file_ = 0;
         ++files_;
@@ -60,13 +90,23 @@ public:
                      size_text(speed(now)).c_str(),
                      name_.c_str());
     }
-    void file_stored(const std::string& path, uint64_t sum) {
-        stored_ = format("{} {}, checksum {:016x}\n", path, size_text(in_file_), sum);
+    void copied(uint64_t hole, View data) override {
+        bytes_done(hole + data.size());
+        if (summed_.empty()) return;
+        const Bytes zeros(std::min<uint64_t>(hole, kTransferPiece));
+        for (uint64_t at = 0; at < hole; at += zeros.size())
+            sum_.add(View(zeros).first(std::min<uint64_t>(hole - at, zeros.size())));
+        sum_.add(data);
     }
+    void failed(const std::string& path, const Status& why) override {
+        problem(path + ": " + words_of(why));
+    }
+    // The copy is of this one file.
+    void show_checksum_of(const std::string& path) { summed_ = path; }
     void problem(const std::string& text) { problems_.push_back(text); }
 
     // Prints the outcome; the exit status.
-    int finish(bool as_json) const {
+    int finish(bool as_json) {
         if (shown_) std::fputs("\r\033[K", stderr);
         if (as_json) {
             const Json out = {{"action", verb_},
@@ -77,9 +117,13 @@ public:
             print(out.indented() + "\n");
         } else {
             for (const std::string& text : problems_) {
-                std::fprintf(stderr, "lumeofs: %s\n", text.c_str());
+                std::fprintf(stderr, "lumeofs: %s\n", printable(text).c_str());
             }
-            if (files_ == 1) print(stored_);
+            if (!summed_.empty() && problems_.empty())
+                print(format("{} {}, checksum {:016x}\n",
+                             printable(summed_),
+                             size_text(bytes_),
+                             sum_.result()));
             std::printf("%s: %llu files, %s, %s/s, %zu problems\n",
                         verb_,
                         static_cast<unsigned long long>(files_),
@@ -100,14 +144,11 @@ private:
     const bool shown_;
     const Nanos start_;
     Nanos last_shown_ = 0;
-    std::string name_, stored_;
+    std::string name_, summed_;
+    Sum sum_;
     uint64_t size_ = 0, in_file_ = 0, files_ = 0, bytes_ = 0;
     std::vector<std::string> problems_;
 };
-
-std::string below(const std::string& directory, const std::string& name) {
-    return directory.empty() || directory.back() == '/' ? directory + name : directory + "/" + name;
-}
 
 bool is_directory(const client::Attr& attr) { return S_ISDIR(attr.mode); }
 bool is_file(const client::Attr& attr) { return S_ISREG(attr.mode); }
@@ -129,45 +170,6 @@ LocalFile open_local(const std::string& path, const char* mode, Report& report) 
     return file;
 }
 
-void upload_file(RemoteFs& remote,
-                 const std::string& from,
-                 const std::string& to,
-                 const struct stat& attr,
-                 Report& report) {
-    report.file_begins(from, static_cast<uint64_t>(attr.st_size));
-    const LocalFile file = open_local(from, "re", report);
-    if (!file) return;
-    uint64_t sum = 0;
-    const auto fill = [&](client::HandleId handle) -> Status {
-        for (uint64_t offset = 0;;) {
-            Buffer piece = Buffer::allocate(kPiece);
-            const size_t count = std::fread(piece.mutable_data(), 1, kPiece, file.get());
-            if (std::ferror(file.get())) return Status(Errc::io, "cannot read " + from);
-            if (count == 0) return ok_status();
-            sum = checksum_seeded({piece.data(), count}, sum);
-            LFS_TRY(remote.write(handle, offset, piece.slice(0, count)));
-            offset += count;
-            report.bytes_done(count);
-        }
-    };
-    const Status status =
-        remote.upload(to, attr.st_mode & 07777, static_cast<uint64_t>(attr.st_size), fill);
-    if (!status.is_ok()) return report.problem(to + ": " + words_of(status));
-    report.file_stored(to, sum);
-}
-
-void upload_tree(RemoteFs& remote, const std::string& from, const std::string& to, Report& report) {
-    struct stat attr = {};
-    if (lstat(from.c_str(), &attr) != 0) return report.problem("no " + from);
-    if (S_ISREG(attr.st_mode)) return upload_file(remote, from, to, attr, report);
-    if (!S_ISDIR(attr.st_mode)) return report.problem(from + ": neither file nor directory");
-    auto made = remote.make_directory(to, attr.st_mode & 07777);
-    if (!made) return report.problem(to + ": " + words_of(made.status()));
-    for (const std::string& name : local_names(from, report)) {
-        upload_tree(remote, below(from, name), below(to, name), report);
-    }
-}
-
 // Gives the file's bytes, piece by piece.
 template <typename Take>
 Status read_remote(RemoteFs& remote, InodeId file, Take take) {
@@ -175,7 +177,7 @@ Status read_remote(RemoteFs& remote, InodeId file, Take take) {
     const client::HandleId handle = opened.handle;
     Status status;
     for (uint64_t offset = 0;;) {
-        auto data = remote.read(handle, offset, kPiece);
+        auto data = remote.read(handle, offset, kTransferPiece);
         if (!data) status = data.status();
         if (!data || data->size == 0) break;
         for (const Buffer& part : data->parts) take(part.view());
@@ -184,72 +186,6 @@ Status read_remote(RemoteFs& remote, InodeId file, Take take) {
     remote.close(handle);
     return status;
 }
-
-void download_tree(RemoteFs& remote,
-                   const std::string& from,
-                   const client::Attr& attr,
-                   const std::string& to,
-                   Report& report) {
-    if (is_directory(attr)) {
-        if (mkdir(to.c_str(), attr.mode & 07777) != 0 && !files::is_directory(to)) {
-            return report.problem("cannot create " + to);
-        }
-        auto entries = remote.list(attr.ino);
-        if (!entries) return report.problem(from + ": " + words_of(entries.status()));
-        for (const client::DirEntry& entry : *entries) {
-            auto child = remote.find(below(from, entry.name));
-            if (!child) {
-                report.problem(words_of(child.status()));
-            } else {
-                download_tree(
-                    remote, below(from, entry.name), *child, below(to, entry.name), report);
-            }
-        }
-        return;
-    }
-    if (!is_file(attr)) return report.problem(from + ": neither file nor directory");
-    report.file_begins(from, attr.size);
-    LocalFile file = open_local(to, "we", report);
-    if (!file) return;
-    bool good = fchmod(fileno(file.get()), attr.mode & 0777) == 0;
-    const Status status = read_remote(remote, attr.ino, [&](View part) {
-        good = std::fwrite(part.data(), 1, part.size(), file.get()) == part.size() && good;
-        report.bytes_done(part.size());
-    });
-    good = std::fclose(file.release()) == 0 && good;
-    if (!status.is_ok()) report.problem(from + ": " + words_of(status));
-    if (!good) report.problem("cannot write " + to);
-}
-
-// A sum over a stream, the same however it comes in pieces: XXH3 of each full piece, seeded with
-// the sum so far.
-class Sum {
-public:
-    void add(View bytes) {
-        while (!bytes.empty()) {
-            const size_t count = std::min(bytes.size(), kPiece - piece_.size());
-            piece_.insert(
-                piece_.end(), bytes.begin(), bytes.begin() + static_cast<ptrdiff_t>(count));
-            bytes = bytes.subspan(count);
-            size_ += count;
-            if (piece_.size() == kPiece) close_piece();
-        }
-    }
-    uint64_t result() {
-        close_piece();
-        return sum_;
-    }
-    uint64_t size() const { return size_; }
-
-private:
-    void close_piece() {
-        sum_ = checksum_seeded(piece_, sum_);
-        piece_.clear();
-    }
-
-    Bytes piece_;
-    uint64_t sum_ = 0, size_ = 0;
-};
 
 void verify_file(RemoteFs& remote,
                  const std::string& local,
@@ -260,8 +196,9 @@ void verify_file(RemoteFs& remote,
     const LocalFile file = open_local(local, "re", report);
     if (!file) return;
     Sum here, there;
-    auto piece = Buffer::allocate(kPiece);
-    for (size_t count; (count = std::fread(piece.mutable_data(), 1, kPiece, file.get())) > 0;) {
+    auto piece = Buffer::allocate(kTransferPiece);
+    for (size_t count;
+         (count = std::fread(piece.mutable_data(), 1, kTransferPiece, file.get())) > 0;) {
         here.add({piece.data(), count});
     }
     if (std::ferror(file.get())) return report.problem("cannot read " + local);
@@ -276,6 +213,26 @@ void verify_file(RemoteFs& remote,
     } else if (here.result() != there.result()) {
         report.problem(path + " differs from " + local);
     }
+}
+
+// False unless both are symbolic links, or special files of one type.
+bool verify_special(RemoteFs& remote,
+                    const std::string& local,
+                    const std::string& path,
+                    Report& report) {
+    struct stat here = {};
+    if (lstat(local.c_str(), &here) != 0 || S_ISREG(here.st_mode) || S_ISDIR(here.st_mode))
+        return false;
+    const auto there = remote.find_link(path);
+    if (!there || (there->mode & S_IFMT) != (here.st_mode & S_IFMT)) return false;
+    bool is_equal = there->rdev == here.st_rdev;
+    if (S_ISLNK(here.st_mode)) {
+        std::error_code error;
+        const auto target = remote.read_link(there->ino);
+        is_equal = target && *target == files::read_symlink(local, error).string();
+    }
+    if (!is_equal) report.problem(path + " differs from " + local);
+    return true;
 }
 
 void verify_tree(RemoteFs& remote,
@@ -297,20 +254,15 @@ void verify_tree(RemoteFs& remote,
     if (!entries) return report.problem(path + ": " + words_of(entries.status()));
     for (const client::DirEntry& entry : *entries) names.insert(entry.name);
     for (const std::string& name : names) {
+        if (verify_special(remote, below(local, name), below(path, name), report)) continue;
         verify_tree(remote, below(local, name), below(path, name), report);
     }
 }
 
 // `work` gets the file system and the path in it that was given.
 int with_remote(Call& call, const std::function<Result<int>(RemoteFs&, const std::string&)>& work) {
-    client::ClientOptions options;
-    options.metads = call.admin().metads();
-    options.mount_path = "lumeofs";
-    options.volume = call["volume"].text();
-    // Only a caller whose rights need no check is answered from memory: the clone of a tree.
-    options.deferred = [] { return client::Deferred{true, true}; };
     RemoteFs fs(call.key());
-    if (const Status up = fs.connect(options); !up.is_ok())
+    if (const Status up = open_session(call, fs); !up.is_ok())
         return call.complain(up.code() == Errc::acces || up.code() == Errc::not_found
                                  ? api_error(up)
                                  : api_error(503, "no_leader", up.text()));
@@ -320,11 +272,27 @@ int with_remote(Call& call, const std::function<Result<int>(RemoteFs&, const std
 
 std::string last_part(const std::string& path) {
     const std::string name = files::path(path).lexically_normal().filename().string();
+    if (name == "..") return ".";  // a copy must not land outside its target
     return name.empty() ? files::path(path).lexically_normal().parent_path().filename().string()
                         : name;
 }
 
+// The name of a copy of REMOTE. That of a symbolic link is its own.
+std::string name_of_copy(const Call& call) {
+    return last_part(call[call["typed_remote"].is_null() ? "remote" : "typed_remote"].text());
+}
+
 }  // namespace
+
+Status open_session(Call& call, RemoteFs& fs) {
+    client::ClientOptions options;
+    options.metads = call.admin().metads();
+    options.mount_path = "lumeofs";
+    options.volume = call["volume"].text();
+    // Only a caller whose rights need no check is answered from memory: the clone of a tree.
+    options.deferred = [] { return client::Deferred{true, true}; };
+    return fs.connect(options);
+}
 
 // As cp: what goes onto an existing directory goes into it.
 int upload(Call& call) {
@@ -333,7 +301,15 @@ int upload(Call& call) {
         Report report("upload");
         auto there = fs.find(remote);
         const bool into = there && is_directory(*there);
-        upload_tree(fs, local, into ? below(remote, last_part(local)) : remote, report);
+        const std::string target = into ? below(remote, last_part(local)) : remote;
+        const auto host = local_tree();
+        if (const Result<TreeEntry> source = host->find(local, true)) {
+            if (is_file(source->attr)) report.show_checksum_of(target);
+            copy_tree(*host, *source, *cluster_tree(fs), target, report);
+        } else {
+            report.failed(local, source.status());
+        }
+        if (const Status synced = fs.sync(); !synced.is_ok()) report.failed(target, synced);
         return report.finish(call.as_json());
     });
 }
@@ -343,8 +319,10 @@ int download(Call& call) {
         const std::string local = call["local"].is_null() ? "." : call["local"].text();
         LFS_ASSIGN(const client::Attr there, fs.find(remote));
         Report report("download");
-        const bool into = files::is_directory(local) && !last_part(remote).empty();
-        download_tree(fs, remote, there, into ? below(local, last_part(remote)) : local, report);
+        std::error_code error;
+        const bool into = files::is_directory(local, error);
+        const std::string target = into ? below(local, name_of_copy(call)) : local;
+        copy_tree(*cluster_tree(fs), {remote, there}, *local_tree(), target, report);
         return report.finish(call.as_json());
     });
 }
@@ -368,13 +346,14 @@ int list_directory(Call& call) {
         } else {
             names.insert(remote);
         }
-        return call.tell(api_list(std::vector<Json>(names.begin(), names.end())),
-                         [](const Json& list) {
-                             std::string text;
-                             for (const Json& name : list["items"].items())
-                                 text += printable(name.text()) + "\n";
-                             return text;
-                         });
+        const auto lines = [&names](const Json&) {
+            // A script that reads a name in another encoding needs its bytes.
+            const auto invalid = isatty(1) == 1 ? InvalidUtf8::escape : InvalidUtf8::keep;
+            std::string text;
+            for (const std::string& name : names) text += escape_controls(name, invalid) + "\n";
+            return text;
+        };
+        return call.tell(api_list(std::vector<Json>(names.begin(), names.end())), lines);
     });
 }
 
@@ -399,7 +378,7 @@ int clone_file(Call& call) {
             return Status(Errc::inval, remote + " is not a regular file; a directory needs -r");
         std::string target = call["clone"].text();
         if (const auto there = fs.find(target); there && is_directory(*there))
-            target = below(target, last_part(remote));
+            target = below(target, name_of_copy(call));
         if (fs.find(target)) return Status(Errc::exist, target + " already exists");
         LFS_ASSIGN(const client::Opened from, is_tree ? client::Opened() : fs.open(source.ino));
         LFS_ASSIGN(const RemoteFs::Cloned done,
@@ -417,9 +396,9 @@ int clone_file(Call& call) {
 }
 
 int remove_file(Call& call) {
-    return with_remote(call, [](RemoteFs& fs, const std::string& remote) -> Result<int> {
+    return with_remote(call, [&call](RemoteFs& fs, const std::string& remote) -> Result<int> {
         LFS_TRY(fs.remove(remote).with_context(remote));
-        return 0;
+        return call.tell({200, Json{{"path", remote}}}, [](const Json&) { return std::string(); });
     });
 }
 

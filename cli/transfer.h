@@ -1,14 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 // `lumeofs upload | download | verify | ls | cat | rm | clone`: files and whole directories between
 // the local machine and the cluster through the client library, without a mount. Uploads are synced
-// before they count. verify compares XXH3 sums of both sides. Regular files and directories; others
-// are reported. Exit status: 0; 1 an error or a difference; 2 no metad could be asked.
+// before they count. verify compares XXH3 sums of both sides.
+// Exit status: 0; 1 an error or a difference; 2 no metad could be asked.
 // Blocking; single-thread: main.
 #pragma once
 
 #include "cli/call.h"
+#include "client/remote/remote_fs.h"
 
 namespace lumeofs::cli {
+
+// Errc::unavailable if no leader can be asked.
+Status open_session(Call& call, client::RemoteFs& fs);
 
 int upload(Call& call);
 int download(Call& call);

@@ -2,11 +2,11 @@
 #include "fuse/mount_options.h"
 
 #include <algorithm>
-#include <charconv>
 #include <filesystem>
 #include <set>
 #include <variant>
 
+#include "common/base/quantities.h"
 #include "common/config/addresses.h"
 
 namespace lumeofs::fusefs {
@@ -26,12 +26,6 @@ std::vector<std::string> split_options(const std::string& text) {
         }
     }
     return options;
-}
-
-bool parse_number(const std::string& text, uint64_t low, uint64_t high, uint64_t* value) {
-    const char* end = text.data() + text.size();
-    const auto result = std::from_chars(text.data(), end, *value);
-    return result.ec == std::errc() && result.ptr == end && *value >= low && *value <= high;
 }
 
 Status wrong(const std::string& what) { return Status(Errc::config, what); }
@@ -78,25 +72,10 @@ bool apply_flag(const std::string& name, MountOptions* options) {
 }
 
 bool meaningless(const std::string& name) {
-    static const std::set<std::string> names = {"",
-                                                "user_xattr",
-                                                "iversion",
-                                                "noiversion",
-                                                "mand",
-                                                "nomand",
-                                                "silent",
-                                                "loud",
-                                                "_netdev",
-                                                "auto",
-                                                "noauto",
-                                                "user",
-                                                "nouser",
-                                                "users",
-                                                "owner",
-                                                "group",
-                                                "defaults",
-                                                "nofail",
-                                                "default_permissions"};
+    static const std::set<std::string> names = {
+        "",      "user_xattr", "iversion", "noiversion", "mand", "nomand",   "silent",
+        "loud",  "_netdev",    "auto",     "noauto",     "user", "nouser",   "users",
+        "owner", "group",      "defaults", "nofail",     "intr", "nonempty", "default_permissions"};
     // mount(8) repeats what the kernel says of a mount when it is mounted anew.
     static const std::set<std::string> prefixes = {"x-", "comment=", "user_id=", "group_id="};
     return names.contains(name) ||
@@ -242,14 +221,15 @@ Status apply_option(const std::string& option, MountOptions* options) {
         return wrong("option " + option + ": " + text->help + " is expected");
     }
     if (const Number* number = find_row(kNumbers, name); number != std::end(kNumbers)) {
-        uint64_t n = 0;
-        if (!parse_number(value, number->low, number->high, &n)) {
+        const Result<uint64_t> n = number->unit == kMegabyte ? parse_size_in(value, kMegabyte)
+                                                             : parse_duration_in(value, kSecond);
+        if (!n || *n < number->low || *n > number->high) {
             return wrong("option " + name + "=" + value + ": a number from " +
                          std::to_string(number->low) + " to " + std::to_string(number->high) +
-                         " is expected");
+                         " is expected" + cause_of(n.status()));
         }
         const auto set = [&]<typename T>(T Client::*field) {
-            options->client.*field = static_cast<T>(n * number->unit);
+            options->client.*field = static_cast<T>(*n * number->unit);
         };
         std::visit(set, number->value);
         note_said(option, options);

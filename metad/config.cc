@@ -19,15 +19,14 @@ void read_peers(JsonConfig& json, MetadConfig* config) {
     std::set<NodeId> seen;
     for (JsonConfig& peer : json.sections("peers")) {
         const NodeId node = peer.required_node("node_id");
-        const std::string host = peer.required_text("address");
-        if (has_port(host)) peer.refuse("address", kNoPort);
+        const std::string host = peer.host("address");
         const uint64_t port = peer.number("port", 9100, 1, 65535);
         if (!seen.insert(node).second) json.refuse("peers", "a list with each node_id once");
         config->peers.push_back({node, host + ":" + std::to_string(port)});
     }
-    if (config->peers.empty()) {  // a metad alone
-        config->peers.push_back({config->node_id, config->listen_address()});
-    }
+}
+
+void check_peers(JsonConfig& json, const MetadConfig* config) {
     const size_t count = config->peers.size();
     // The second of a group that grows by `lumeofs join` knows no third yet.
     const bool joins = json.flag("joins", false);
@@ -81,8 +80,9 @@ bool is_vip(const std::string& vip, const std::string& own) {
 Result<MetadConfig> read(JsonConfig json) {
     MetadConfig config;
     config.node_id = json.required_node("node_id");
-    config.address = json.text("address", config.address);
-    if (has_port(config.address)) json.refuse("address", kNoPort);
+    // An empty address listens on all interfaces.
+    const bool is_wildcard = json.text("address", config.address).empty();
+    config.address = is_wildcard ? "" : json.host("address", config.address);
     if (const std::string vip = json.text("vip_address", "none"); is_vip(vip, config.address))
         config.vip_address = vip;
     else if (vip != "none")
@@ -99,6 +99,10 @@ Result<MetadConfig> read(JsonConfig json) {
         json.refuse("data_dir", "an absolute path");
     }
     read_peers(json, &config);
+    if (config.peers.empty()) {  // a metad alone
+        config.peers.push_back({config.node_id, config.listen_address()});
+    }
+    check_peers(json, &config);
     config.peers_file = json.text("peers_file", "");
     if (json.has("peers_file") && !config.peers_file.starts_with('/'))
         json.refuse("peers_file", "an absolute path");
@@ -149,13 +153,21 @@ Result<MetadConfig> read(JsonConfig json) {
 Result<MetadConfig> load_metad_config(FileSystem& fs, const std::string& path) {
     LFS_ASSIGN(auto json, JsonConfig::load(fs, path));
     LFS_ASSIGN(MetadConfig config, read(std::move(json)));
-    // A file that does not name this metad at its address is of an earlier place.
-    if (auto noted = JsonConfig::load(fs, config.peers_file); noted && noted->has("peers")) {
-        MetadConfig later = config;
-        later.peers.clear();
-        read_peers(*noted, &later);
-        if (noted->finish().is_ok()) return later;
-    }
+    if (config.peers_file.empty()) return config;
+    if (const Result<bool> exists = fs.exists(config.peers_file); exists && !*exists) return config;
+    // Without the file's list, a metad that has lost its disk could found a second cluster.
+    LFS_ASSIGN(JsonConfig noted, JsonConfig::load(fs, config.peers_file));
+    MetadConfig later = config;
+    later.peers.clear();
+    read_peers(noted, &later);
+    if (later.peers.empty()) noted.refuse("peers", "a list of metads that is not empty");
+    noted.flag("joins", false);
+    LFS_TRY(noted.finish());
+    check_peers(noted, &later);
+    const Status fits = noted.finish();
+    if (fits.is_ok()) return later;
+    // A well-formed list can be outdated, for example after this metad has changed its address.
+    config.remark = fmt::format("ignoring {}", fits.text());
     return config;
 }
 

@@ -45,6 +45,7 @@ struct MetadConfig {
     AuthConfig auth;
     ExportRules exports;
     LogOptions log;
+    std::string remark;  // about the files, for the log
 
     std::string listen_address() const { return address + ":" + std::to_string(port); }
 };

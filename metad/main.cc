@@ -67,6 +67,7 @@ void stop_server(RealLoop& loop, metad::MetadServer& server, const std::function
 int main(int argc, char** argv) {
     DaemonProgram program("lumeofs-metad", metad::load_metad_config);
     if (!program.begin(argc, argv)) return program.exit_status();
+    if (!program.config().remark.empty()) LFS_LOG(warn, "{}", program.config().remark);
     const Status supported = refuse_legacy_data(program.fs(), {program.config().data_dir});
     if (!supported.is_ok()) return program.fail(supported);
 

@@ -8,6 +8,7 @@
 #include <map>
 
 #include "common/base/log.h"
+#include "common/base/quantities.h"
 #include "common/base/volume_words.h"
 #include "common/env/await.h"
 #include "common/env/daemon.h"
@@ -135,7 +136,9 @@ int main(int argc, char** argv) {
             stderr, "lumeofs-mirror: {}\n", sentence_for_volume(words_of(status), settings.volume));
         return exit_status;
     };
-    const Nanos interval = parse_time(every).value_or(0);
+    const Result<Nanos> parsed = parse_duration(every);
+    if (!parsed) return complain(parsed.status().with_context("--every"), kExitUsage);
+    const Nanos interval = *parsed;
     if (interval < kSecond || interval > kDay)
         return complain(Status(Errc::inval, "--every must be from 1s to 1d, not " + every),
                         kExitUsage);

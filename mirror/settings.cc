@@ -8,6 +8,7 @@
 
 #include <fstream>
 
+#include "common/base/text.h"
 #include "common/config/addresses.h"
 
 namespace lumeofs::mirror {
@@ -31,16 +32,18 @@ Status Settings::read_home_key() {
 }
 
 Status Settings::read() {
-    std::ifstream sites(file("sites"));
-    std::string first, second;
-    if (!std::getline(sites, first) || !std::getline(sites, second)) {
+    std::string text;
+    if (!std::getline(std::ifstream(file("sites")), text, '\0')) {
         return Status(
             Errc::config,
             file("sites") +
                 " is missing: run this on the host where `lumeofs mirror create` was run");
     }
-    LFS_ASSIGN(home, parse_metads(first));
-    LFS_ASSIGN(away, parse_metads(second));
+    const std::vector<std::string> sites = content_lines(text);
+    if (sites.size() < 2)
+        return Status(Errc::config, file("sites") + " must have one line of metads for each site");
+    LFS_ASSIGN(home, parse_metads(sites[0]));
+    LFS_ASSIGN(away, parse_metads(sites[1]));
     const std::string key = access(file("key").c_str(), F_OK) == 0 ? file("key") : "";
     LFS_ASSIGN(away_keys, auth::open_keyring<auth::TokenKeys>(key, {Role::client}));
     return read_home_key();

@@ -10,7 +10,7 @@
 #include <filesystem>
 
 #include "common/auth/key_file.h"
-#include "common/base/words.h"
+#include "common/base/quantities.h"
 #include "common/config/addresses.h"
 #include "common/env/daemon.h"
 #include "common/env/local_address.h"
@@ -37,7 +37,8 @@ Status take_option(std::string_view option, Settings* settings) {
     const size_t sign = option.find('=');
     const std::string_view name = option.substr(0, sign);
     const std::string_view value = sign == option.npos ? "" : option.substr(sign + 1);
-    const uint64_t seconds = parse_number(value).value_or(UINT64_MAX);
+    const Result<uint64_t> parsed = parse_duration_in(value, kSecond);
+    const uint64_t seconds = parsed ? *parsed : UINT64_MAX;
     if ((name != "timeout" && name != "connect_timeout") || seconds > kTimeoutSecondsMax) {
         return Status(Errc::inval,
                       fmt::format("option '{}': timeout=SECONDS or connect_timeout=SECONDS is "

@@ -9,6 +9,8 @@
 #include "cli/process.h"
 #include "common/backup/folder.h"
 #include "common/backup/target.h"
+#include "common/base/quantities.h"
+#include "common/base/text.h"
 #include "common/env/daemon.h"
 #include "common/env/posix_file_system.h"
 
@@ -35,15 +37,9 @@ Json stored_json(const backup::Stored& one) {
             {"database_revision", head.database_revision}};
 }
 
-Result<uint64_t> rate_of(std::string text) {
-    if (text.empty()) return 50 * kMegabyte;
-    uint64_t unit = 1;
-    if (const size_t mark = std::string_view("KMG").find(text.back()); mark != std::string::npos) {
-        for (size_t i = 0; i <= mark; ++i) unit *= 1'000;
-        text.pop_back();
-    }
-    const uint64_t count = parse_number(text).value_or(0);
-    if (count <= UINT32_MAX && count * unit >= 100'000) return count * unit;
+Result<uint64_t> rate_of(const std::string& text) {
+    LFS_ASSIGN(const uint64_t rate, parse_rate(text.empty() ? "50M" : text));
+    if (rate >= 100'000) return rate;
     return Status(Errc::inval,
                   "--rate must be in bytes per second, such as 50M, and at least 100K");
 }
@@ -104,7 +100,8 @@ Status check_outside(Call& call, const std::string& dir) {
 
 Result<backup::Stored> fetch_into(Call& call, const std::string& dir) {
     LFS_ASSIGN(const uint64_t rate, rate_of(call["rate"].text()));
-    const Nanos keep = parse_time(call["keep"].text()).value_or(0);
+    LFS_ASSIGN(const Nanos keep,
+               parse_duration(call["keep"].is_null() ? "0" : call["keep"].text()));
     if (!call["keep"].is_null() && keep <= 0)
         return Status(Errc::inval, "--keep must be a time such as 30d");
     PosixFileSystem fs;
@@ -290,7 +287,9 @@ int show_backup(Call& call) {
     const std::string path = call["backup"].text();
     if (fs.list(path))
         return backup_failed(
-            call, Status(Errc::inval, "this is a directory: see lumeofs backup list " + path));
+            call,
+            Status(Errc::inval,
+                   "this is a directory: see lumeofs backup list " + shell_word(path)));
     if (const auto whole = backup::read_through(fs, path); !whole)
         return backup_failed(call, whole.status());
     return call.tell({200, stored_json(backup::look_at(fs, path)).set("is_whole", true)},

@@ -21,6 +21,7 @@
 #include "common/base/network.h"
 #include "common/base/words.h"
 #include "common/config/addresses.h"
+#include "common/config/relaxed_json.h"
 #include "common/wire/frame.h"
 
 namespace lumeofs::cli {
@@ -37,7 +38,8 @@ uint16_t usual_port(Role role) { return role == Role::metad ? kMetadPort : kChun
 
 Json configuration_of(Role role) {
     const Result<std::string> text = read_whole_file(config_file_of(role, kEtc));
-    return text ? Json::parse(*text) : Json();
+    const Result<std::string> strict = to_strict_json(text ? *text : "");
+    return strict ? Json::parse(*strict) : Json();
 }
 
 NodeId configured_node(Role role) {

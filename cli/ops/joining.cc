@@ -22,7 +22,7 @@ namespace lumeofs::cli {
 namespace {
 
 int finish_setup(Call& call, const Result<Json>& done) {
-    if (done) return call.tell({200, *done}, message_text);
+    if (done) return call.tell({200, *done}, own_message_text);
     fmt::print(stderr, "lumeofs: {}\n", done.status().text());
     return done.code() == Errc::config ? kExitConfig : kExitTrouble;
 }
@@ -153,8 +153,8 @@ Result<Json> join_daemon(Call& call, const std::string& etc, const Invitation& i
 }
 
 Result<Invitation> read_invitation(Call& call) {
-    std::string line = call["token"].text();
-    if (char word[4096] = ""; line == "-") line = std::scanf("%4095s", word) == 1 ? word : "";
+    std::string line = argument_or_input(call["token"].text());
+    if (call["token"].text() == "-") line = line.substr(0, line.find_first_of(" \t"));
     const std::string bare = auth::without_metads(line);
     LFS_ASSIGN(const auth::Token token, auth::parse_token(bare));
     Invitation invitation{token, call.admin().metads(), bare != line};
@@ -248,9 +248,10 @@ Status check_absent(const std::string& file) {
 }
 
 Result<std::string> address_of(Call& call, const std::string& peer) {
-    if (has_port(call["address"].text()))
-        return wrong_setup("--address takes a host without a port");
-    return call["address"].is_null() ? own_address(peer) : call["address"].text();
+    if (call["address"].is_null()) return own_address(peer);
+    Result<std::string> host = parse_host(call["address"].text());
+    if (!host) return host.status().with_context("--address takes a host without a port");
+    return host;
 }
 
 std::string config_file_of(Role daemon, const std::string& etc) {

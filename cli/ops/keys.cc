@@ -5,6 +5,7 @@
 #include "cli/ops/ops.h"
 #include "cli/process.h"
 #include "common/auth/key_file.h"
+#include "common/base/quantities.h"
 
 namespace lumeofs::cli {
 namespace {
@@ -76,9 +77,14 @@ int create_token(Call& call) {
                        : "On its host: lumeofs join TOKEN");
         return key["token"].text() + "\n";
     };
-    return call.tell(
-        "POST /tokens name role export ro root as uids net expires max_ops uses volume mirror",
-        show);
+    ApiRequest request = call.request(
+        "POST /tokens name role export ro root as uids net expires max_ops uses volume mirror");
+    if (looks_like_date(call["expires"].text())) {  // the leader may be in another time zone
+        const Result<Nanos> date = parse_date(call["expires"].text());
+        if (!date) return call.complain(api_error(date.status()));
+        request.arguments.set("expires", date_text(*date));
+    }
+    return call.tell(call.ask(request), show);
 }
 
 int list_tokens(Call& call) {

@@ -130,9 +130,7 @@ int show_mirror(Call& call) {
 }
 
 int create_mirror(Call& call) {
-    std::string site = call["site"].text();
-    if (char line[4096] = ""; site == "-" && std::fgets(line, sizeof line, stdin))
-        site.assign(line, std::strcspn(line, "\r\n"));
+    const std::string site = argument_or_input(call["site"].text());
     setenv("LUMEOFS_MIRROR_TOKEN", site.c_str(), 1);
     return run_mirror(call, "create");
 }

@@ -112,7 +112,7 @@ int tell_nagios(const ApiAnswer& answer) {
 std::string wrapped(std::string_view label, std::string_view text) {
     constexpr size_t kWidth = 86;
     const size_t end = text.size() <= kWidth ? text.size() : text.rfind(' ', kWidth);
-    const std::string line = format("  {:<8} {}\n", label, text.substr(0, end));
+    const std::string line = format("  {:<8} {}\n", label, printable(text.substr(0, end)));
     return end >= text.size() ? line : line + wrapped("", text.substr(end + 1));
 }
 
@@ -143,8 +143,10 @@ std::string problems_text(const Json& problems) {
         if (!one["task"].is_null()) text += wrapped("now", task_text(one["task"]));
         for (const Json& step : one["next"].items()) {
             const std::string command = step["command"].text();
-            text += format(
-                "  next     {}{}{}\n", step["text"].text(), command.empty() ? "" : ": ", command);
+            text += format("  next     {}{}{}\n",
+                           printable(step["text"].text()),
+                           command.empty() ? "" : ": ",
+                           printable(command));
         }
     }
     return text;

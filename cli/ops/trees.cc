@@ -126,7 +126,8 @@ int restore_trash(Call& call) {
         if (all["left_out"].number() == 0) return line;
         return line + format("left in the trash: {} ({})\n   next: lumeofs trash list\n",
                              all["left_out"].number(),
-                             all["why"].is_null() ? "their names are in use" : all["why"].text());
+                             all["why"].is_null() ? "their names are in use"
+                                                  : printable(all["why"].text()));
     };
     return call.tell(
         answer, text, answer.json["done"].number() != 0 && answer.json["why"].is_null());

@@ -14,6 +14,7 @@
 #include "cli/process.h"
 #include "common/auth/key_file.h"
 #include "common/config/json_config.h"
+#include "common/config/relaxed_json.h"
 
 namespace lumeofs::cli {
 namespace {
@@ -70,7 +71,8 @@ Result<VipPlan> plan_vip(Call& call) {
                                               : absolute_path(call["etc"].text())) +
                        "/metad.json";
     const auto text = read_whole_file(plan.config_file);
-    plan.config = Json::parse(text ? *text : "");
+    const auto strict = to_strict_json(text ? *text : "");
+    plan.config = Json::parse(strict ? *strict : "");
     if (!plan.config.is_object())
         return bad_vip(plan.config_file + " cannot be read: run this as root on a metad's host");
     if (plan.config["http_port"].text() == "0")
@@ -154,6 +156,10 @@ vrrp_instance lumeofs {{
 
 // The metad must still be able to read it.
 bool rewrite_config(const std::string& file, const Json& config) {
+    if (const auto old = read_whole_file(file); old && Json::parse(*old).is_null()) {
+        if (!write_whole_file(file + ".orig", *old)) return false;
+        fmt::print(stderr, "lumeofs: rewriting {0} without comments; see {0}.orig\n", file);
+    }
     struct stat before;
     return stat(file.c_str(), &before) == 0 && write_whole_file(file, config.indented() + "\n") &&
            chown(file.c_str(), before.st_uid, before.st_gid) == 0 &&
@@ -191,7 +197,7 @@ Result<std::string> configure_vip(Call& call) {
 
 int vip_config(Call& call) {
     const Result<std::string> said = configure_vip(call);
-    if (said) return call.tell({200, {{"message", *said}}}, message_text);
+    if (said) return call.tell({200, {{"message", *said}}}, own_message_text);
     fmt::print(stderr, "lumeofs: {}\n", said.status().text());
     return said.code() == Errc::config        ? kExitConfig
            : said.code() == Errc::unavailable ? kExitUnreachable

@@ -3,6 +3,7 @@
 
 #include "common/base/acl.h"
 #include "common/base/log.h"
+#include "common/base/rule_values.h"
 
 namespace lumeofs::client {
 namespace {
@@ -74,6 +75,16 @@ void Xattrs::list(const Caller& caller, InodeId ino, Done<Bytes> done) {
 void Xattrs::set(const Caller& caller, const wire::SetXattrT& op, StatusDone done) {
     if (const Status status = check_xattr(op.name); !status.is_ok()) return done(status);
     if (op.value.size() > kMaxXattrValueBytes) return done(Status(Errc::toobig));
+    if (op.name.starts_with(kVirtualPrefix)) {
+        // An invalid value is sent as it is: the metad may have a prior error, such as EPERM.
+        wire::SetXattrT rule = op;
+        if (const auto value = canonical_rule_value(op.name, as_text(op.value))) {
+            rule.value.assign(value->begin(), value->end());
+        } else {
+            LFS_LOG(warn, "setxattr: {}", value.status().text());
+        }
+        return changes_.carry_out(caller, rule, changed(std::move(done)));
+    }
     const InodeId ino{op.ino};
     // `cp -p` sets the mode of each file in this way, and a mode can go with the data.
     const std::optional<Acl> acl = op.name == kAclName ? Acl::parse(op.value) : std::nullopt;

@@ -14,6 +14,7 @@ namespace {
 
 constexpr Nanos kWritePatience = 60 * kSecond;
 constexpr uint32_t kPageBytes = 128 * 1024;
+constexpr int kCallerGroupsMax = 1'024;  // as of a mount
 
 }  // namespace
 
@@ -22,6 +23,9 @@ RemoteFs::RemoteFs(const std::optional<auth::Token>& key) : inside_(std::make_un
     caller.uid = geteuid();
     caller.gid = getegid();
     caller.umask = 022;
+    caller.groups.resize(kCallerGroupsMax);
+    const int groups = getgroups(kCallerGroupsMax, caller.groups.data());
+    caller.groups.resize(static_cast<size_t>(std::max(groups, 0)));
     caller.pid = getpid();
     caller.check = true;  // no kernel has looked at permissions
 }
@@ -54,6 +58,7 @@ Status RemoteFs::connect(ClientOptions options) {
         in.vfs = std::make_unique<Vfs>(in.loop, in.transport, Prng(system_random()), options);
         in.vfs->start([&in, done](const Status& status) {
             in.caller = in.vfs->as_exported(in.caller);
+            if (in.caller.is_squashed) in.caller.groups.clear();
             done(status);
         });
     });

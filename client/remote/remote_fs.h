@@ -60,6 +60,24 @@ public:
     Status close_written(HandleId handle);  // the data is on stable storage
     void close(HandleId handle);
 
+    uint32_t volume_group();
+    Result<std::string> path_of(InodeId directory);
+    Result<Attr> find_link(const std::string& path);  // as lstat(2)
+    Result<std::string> read_link(InodeId link);
+    // Of any type in `mode` but a regular file. `target` is that of a symbolic link.
+    Result<Attr> make_node(const std::string& path,
+                           uint32_t mode,
+                           uint32_t device,
+                           const std::string& target);
+    Status link(InodeId file, const std::string& path);
+    Result<Attr> set_attributes(InodeId ino, const SetAttrs& changes);
+    Result<Bytes> list_xattrs(InodeId ino);  // names, each ended by a NUL
+    Result<Bytes> get_xattr(InodeId ino, const std::string& name);
+    Status set_xattr(InodeId ino, const std::string& name, View value);
+    Status remove_xattr(InodeId ino, const std::string& name);
+    Result<uint64_t> seek_data(HandleId handle, uint64_t offset);  // Errc::nxio: none follows
+    Status sync();
+
 private:
     struct Inside;
     class TreeClone;

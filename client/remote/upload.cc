@@ -34,7 +34,9 @@ Status RemoteFs::upload(const std::string& path,
         if (staged) close(staged->handle);
         LFS_ASSIGN(const HandleId handle, create(path, mode));
         const Status filled = fill(handle), synced = close_written(handle);
-        return filled.is_ok() ? synced : filled;
+        if (filled.is_ok() && synced.is_ok()) return ok_status();
+        return (filled.is_ok() ? synced : filled)
+            .with_context("left incomplete by an upload in place");
     }
     if (!staged) return staged.status();
     const auto publish = [&]() -> Status {

@@ -147,6 +147,7 @@ public:
     const wire::ExportT* exported() const { return exported_.get(); }  // null: everything
     std::string refusal() const;
     const Hello& hello() const { return hello_; }
+    uint32_t group() const { return group_; }
     // The cluster's time, never behind what any answer has shown [35].
     int64_t cluster_now() const { return loop_.now() + clock_.offset; }
     // A time that the leader gave to something: the cluster's clock is at least there.

@@ -4,6 +4,7 @@
 #include <cmath>
 #include <nlohmann/json.hpp>
 
+#include "common/base/text.h"
 #include "common/base/words.h"
 
 namespace lumeofs {
@@ -11,7 +12,7 @@ namespace {
 
 constexpr int kDepthMax = 32;  // the library copies and prints by recursion
 
-// Names need not be UTF-8: bytes that are none become a replacement character.
+// Values are valid UTF-8 (see bytes_to_unicode). Invalid bytes in keys are replaced.
 std::string printed(const nlohmann::ordered_json& tree, int indent) {
     return tree.dump(indent, ' ', false, nlohmann::ordered_json::error_handler_t::replace);
 }
@@ -20,7 +21,7 @@ std::string printed(const nlohmann::ordered_json& tree, int indent) {
 
 Json::Json(bool value) : tree_(std::make_shared<Tree>(value)) {}
 Json::Json(double value) : tree_(std::make_shared<Tree>(std::round(value * 1e6) / 1e6)) {}
-Json::Json(std::string_view text) : tree_(std::make_shared<Tree>(std::string(text))) {}
+Json::Json(std::string_view text) : tree_(std::make_shared<Tree>(bytes_to_unicode(text))) {}
 Json::Json(const Json& other) = default;
 Json& Json::operator=(const Json& other) = default;
 Json::~Json() = default;
@@ -105,7 +106,7 @@ std::vector<std::string> Json::keys() const {
 
 std::string Json::text() const {
     if (is_null()) return "";
-    return tree().is_string() ? tree().get<std::string>() : compact();
+    return tree().is_string() ? unicode_to_bytes(tree().get_ref<const std::string&>()) : compact();
 }
 
 uint64_t Json::number() const {

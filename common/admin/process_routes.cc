@@ -67,8 +67,11 @@ void restart(Loop& loop, const ApiRequest& request, const ApiDone& done) {
         return done({200, {{"message", "the server has already restarted"}}});
     find_installed(loop, [&loop, done](const Result<Release>& found) {
         if (!found) return done(api_error(409, "conflict", found.status().text()));
-        done({202, {{"message", "restarting as release " + found->name}}});
-        loop.after(kAnswerLeaves, ask_for_restart);
+        check_installed_config(loop, [&loop, done, release = found->name](const Status& checked) {
+            if (!checked.is_ok()) return done(api_error(409, "conflict", checked.text()));
+            done({202, {{"message", "restarting as release " + release}}});
+            loop.after(kAnswerLeaves, ask_for_restart);
+        });
     });
 }
 

@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "common/base/text.h"
 #include "common/wire/codec.h"
 #include "common/wire/frame.h"
 #include "common/wire/messages.h"
@@ -29,12 +30,7 @@ std::optional<std::string_view> match(std::string_view pattern, std::string_view
 }
 
 // A stranger's words must neither fill a log nor forge a line of it.
-std::string tamed(std::string text) {
-    text.resize(std::min<size_t>(text.size(), 200));
-    std::replace_if(
-        text.begin(), text.end(), [](unsigned char c) { return c < ' ' || c > '~'; }, '?');
-    return text;
-}
+std::string tamed(const std::string& text) { return excerpt(unicode_to_bytes(text), 200); }
 
 void take_volume(ApiRequest* request) {
     const Json given = std::exchange(request->arguments, {});

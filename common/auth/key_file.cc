@@ -14,6 +14,7 @@
 #include <sstream>
 
 #include "common/base/network.h"
+#include "common/base/text.h"
 #include "common/env/posix_file_system.h"
 #include "common/wire/frame.h"
 
@@ -61,7 +62,7 @@ Result<Tokens> read_key_file(const std::string& path, std::initializer_list<Role
 
 Result<Tokens> read_key_file_as_guest(const std::string& path, std::initializer_list<Role> roles) {
     LFS_ASSIGN(const std::string text, read_private_file(path));
-    std::istringstream words(text);
+    std::istringstream words(fmt::format("{}", fmt::join(content_lines(text), " ")));
     std::optional<ClusterKeys> all;  // it takes generations of one key only
     for (std::string word; words >> word;) {
         const Result<Token> token = parse_token(without_metads(word));

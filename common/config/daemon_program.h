@@ -39,12 +39,14 @@ public:
         file_ = std::move(args.config_file);
         auto config = load_(fs_, file_);
         exit_status_ = config.is_ok() ? kExitOk : fail(config.status());
+        if (config.is_ok() && args.check_only && !config->remark.empty())
+            std::fprintf(stderr, "warning: %s\n", config->remark.c_str());
         if (!config.is_ok() || args.check_only) return false;
         config_ = std::move(*config);
         init_log(config_->log);
         block_daemon_signals();
         raise_file_limit();
-        allow_restart();
+        allow_restart(file_);
         return true;
     }
 

@@ -9,7 +9,11 @@
 #include <numeric>
 #include <set>
 #include <utility>
+#include "common/base/quantities.h"
+#include "common/base/text.h"
 #include "common/base/words.h"
+#include "common/config/addresses.h"
+#include "common/config/relaxed_json.h"
 
 namespace lumeofs {
 
@@ -19,14 +23,14 @@ using Json = nlohmann::json;
 constexpr uint64_t kMaxConfigBytes = 1u << 20;
 
 std::string shown(const Json& value) {
-    std::string text = value.dump(-1, ' ', false, Json::error_handler_t::replace);
-    if (text.size() > 80) text = text.substr(0, 77) + "...";
-    return text;
+    return excerpt(value.dump(-1, ' ', false, Json::error_handler_t::replace));
 }
 
 // Hears only what is wrong with a text.
 struct FirstError final : nlohmann::json_sax<Json> {
-    std::string text;  // "line 1, column 2: …"
+    std::string text;                         // "line 1, column 2: …"
+    std::string twice;                        // the first repeated key
+    std::vector<std::set<std::string>> keys;  // of each open object
 
     bool null() override { return true; }
     bool boolean(bool /*value*/) override { return true; }
@@ -35,9 +39,18 @@ struct FirstError final : nlohmann::json_sax<Json> {
     bool number_float(double /*value*/, const std::string& /*text*/) override { return true; }
     bool string(std::string& /*value*/) override { return true; }
     bool binary(Json::binary_t& /*value*/) override { return true; }
-    bool start_object(size_t /*size*/) override { return true; }
-    bool key(std::string& /*key*/) override { return true; }
-    bool end_object() override { return true; }
+    bool start_object(size_t /*size*/) override {
+        keys.emplace_back();
+        return true;
+    }
+    bool key(std::string& name) override {
+        if (!keys.back().insert(name).second && twice.empty()) twice = name;
+        return true;
+    }
+    bool end_object() override {
+        keys.pop_back();
+        return true;
+    }
     bool start_array(size_t /*size*/) override { return true; }
     bool end_array() override { return true; }
     bool parse_error(size_t /*at*/,
@@ -81,6 +94,17 @@ std::string advice(std::string_view key, const std::set<std::string, std::less<>
 std::string whole_number(std::string_view unit, uint64_t low, uint64_t high) {
     return fmt::format(
         "a whole number{}{} from {} to {}", unit.empty() ? "" : " of ", unit, low, high);
+}
+
+// Nothing if the value has the wrong type.
+std::optional<Result<uint64_t>> count_of(const Json& value, std::string_view unit) {
+    if (value.is_number_unsigned()) return value.get<uint64_t>();
+    if (!value.is_string()) return std::nullopt;
+    const auto& text = value.get_ref<const std::string&>();
+    if (unit == "bytes") return parse_size(text);
+    if (unit == "milliseconds") return parse_duration_in(text, kMillisecond);
+    if (unit == "days") return parse_duration_in(text, kDay);
+    return std::nullopt;
 }
 
 }  // namespace
@@ -135,28 +159,19 @@ Result<JsonConfig> JsonConfig::load(FileSystem& fs, const std::string& path) {
 Result<JsonConfig> JsonConfig::parse(std::string_view text, std::string file_name) {
     auto file = std::make_shared<File>();
     file->name = std::move(file_name);
-    std::string twice;
-    std::vector<std::set<std::string>> keys;
-    auto watch = [&](int /*depth*/, Json::parse_event_t event, Json& parsed) {
-        if (event == Json::parse_event_t::object_start) keys.emplace_back();
-        if (event == Json::parse_event_t::object_end && !keys.empty()) keys.pop_back();
-        if (event == Json::parse_event_t::key && !keys.empty()) {
-            const std::string key = parsed.get<std::string>();
-            if (!keys.back().insert(key).second && twice.empty()) twice = key;
-        }
-        return true;
-    };
-    file->root = Json::parse(text, watch, false);
-    if (file->root.is_discarded()) {
-        FirstError first;
-        Json::sax_parse(text, &first);
-        return Status(Errc::config, file->name + ": is not valid JSON at " + first.text);
-    }
+    const Result<std::string> strict = to_strict_json(text);
+    if (!strict) return strict.status().with_context(file->name);
+    FirstError first;
+    if (!Json::sax_parse(*strict, &first))
+        return Status(Errc::config,
+                      file->name + ": is not valid JSON at " + excerpt(first.text, 300));
+    file->root = Json::parse(*strict, nullptr, false);
     if (!file->root.is_object()) {
         return Status(Errc::config, file->name + ": must be one JSON object");
     }
-    if (!twice.empty()) {
-        return Status(Errc::config, fmt::format("{}: \"{}\" appears twice", file->name, twice));
+    if (!first.twice.empty()) {
+        return Status(Errc::config,
+                      fmt::format("{}: \"{}\" appears twice", file->name, excerpt(first.twice)));
     }
     file->nodes.push_back(Node{&file->root, "", {}});
     Node* root = &file->nodes.back();
@@ -171,11 +186,12 @@ uint64_t JsonConfig::number(
     std::string_view key, uint64_t fallback, uint64_t low, uint64_t high, std::string_view unit) {
     const Json* value = node_->ask(key);
     if (value == nullptr) return fallback;
-    if (value->is_number_unsigned()) {
-        const uint64_t found = value->get<uint64_t>();
-        if (found >= low && found <= high) return found;
-    }
-    file_->wrong(*node_, key, *value, whole_number(unit, low, high));
+    const std::optional<Result<uint64_t>> found = count_of(*value, unit);
+    if (found && found->is_ok() && **found >= low && **found <= high) return **found;
+    file_->wrong(*node_,
+                 key,
+                 *value,
+                 whole_number(unit, low, high) + (found ? cause_of(found->status()) : ""));
     return fallback;
 }
 
@@ -192,6 +208,17 @@ std::string JsonConfig::text(std::string_view key, std::string fallback) {
     if (value == nullptr) return fallback;
     if (value->is_string()) return value->get<std::string>();
     file_->wrong(*node_, key, *value, "a string");
+    return fallback;
+}
+
+std::string JsonConfig::host(std::string_view key, const std::string& fallback) {
+    const std::string given = fallback.empty() ? required_text(key) : text(key, fallback);
+    const Result<std::string> parsed = parse_host(given);
+    if (parsed) return *parsed;
+    const bool has_port = given.find(',') == given.npos && parse_metads(given).is_ok();
+    refuse(key,
+           has_port ? "a host without a port; use \"port\" for that"
+                    : "a host name or address" + cause_of(parsed.status()));
     return fallback;
 }
 
@@ -315,8 +342,8 @@ Status JsonConfig::finish() const {
                           fmt::format("{}: unknown key \"{}{}\"; {}",
                                       file_->name,
                                       node.path,
-                                      key,
-                                      advice(key, node.known)));
+                                      excerpt(key),
+                                      advice(excerpt(key), node.known)));
         }
     }
     return file_->error;

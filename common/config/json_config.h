@@ -32,13 +32,6 @@ namespace lumeofs {
 
 inline constexpr int kExitConfig = 78;  // EX_CONFIG of sysexits.h
 
-// An "address" that is "HOST:PORT", and what it must be. (IPv6 addresses have more than one colon.)
-inline bool has_port(std::string_view address) {
-    const size_t colon = address.find(':');
-    return colon != std::string_view::npos && colon == address.rfind(':');
-}
-inline constexpr std::string_view kNoPort = "a host without a port; use \"port\" for that";
-
 class JsonConfig {
 public:
     // Errc::config if it cannot be read, is not JSON, has a key twice or is not an object.
@@ -48,6 +41,7 @@ public:
     bool has(std::string_view key) const;
 
     // Absent: the default. Present: must have the type and keep the bounds (both ends included).
+    // With the unit "bytes", "milliseconds" or "days", a string such as "30s" is accepted too.
     uint64_t number(std::string_view key,
                     uint64_t fallback,
                     uint64_t low,
@@ -55,6 +49,8 @@ public:
                     std::string_view unit = "");  // "milliseconds"
     bool flag(std::string_view key, bool fallback);
     std::string text(std::string_view key, std::string fallback);
+    // As parse_host() returns it. Without a fallback the key is required.
+    std::string host(std::string_view key, const std::string& fallback = "");
     // One of the texts in `allowed`.
     std::string choice(std::string_view key,
                        std::string fallback,

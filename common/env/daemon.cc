@@ -33,9 +33,12 @@ DaemonArgs parse_daemon_args(const char* program, int argc, char** argv) {
     DaemonArgs args;
     for (int i = 1; i < argc; ++i) {
         const char* arg = argv[i];
-        if (std::strcmp(arg, "-config") == 0 && i + 1 < argc) {
+        const std::string_view option = std::strncmp(arg, "--", 2) == 0 ? arg + 1 : arg;
+        if (option == "-config" && i + 1 < argc) {
             args.config_file = argv[++i];
-        } else if (std::strcmp(arg, "-check-config") == 0) {
+        } else if (option.starts_with("-config=")) {
+            args.config_file = option.substr(option.find('=') + 1);
+        } else if (option == "-check-config") {
             args.check_only = true;
         } else if (std::strcmp(arg, "--version") == 0) {
             std::printf("%s %s\n", program, own_release().name.c_str());

@@ -10,6 +10,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <utility>
+#include <vector>
 
 #include "common/base/limits.h"
 #include "common/base/log.h"
@@ -20,49 +21,78 @@ namespace {
 
 constexpr std::string_view kDeleted = " (deleted)";  // so ends the link /proc/self/exe then
 constexpr Nanos kFormatsPatience = 3 * kSecond;
+constexpr Nanos kConfigCheckPatience = 15 * kSecond;
+constexpr size_t kOutputBytesMax = 16 * 1024;
 constexpr unsigned kStopSeconds = 90;
 
 struct {
     uint64_t start = 0;
     std::string program;  // as at the start: the file may be renamed since
+    std::string config_file;
     bool is_asked = false;
 } restart_state;
 
-struct FormatsQuestion {
+using OutputDone = std::function<void(Result<std::string>)>;
+
+struct InstalledRun {
     Loop& loop;
     int pid, pipe;
     Nanos deadline;
-    std::function<void(Result<Release>)> done;
+    OutputDone done;
+    std::string output = {};
 };
 
 Status no_program() {
     return Status(Errc::io, restart_state.program + " does not run: install it again");
 }
 
-// The line is written at once.
-void await_formats(const FormatsQuestion& question) {
-    char line[256] = "", name[256] = "";
-    const bool is_silent = read(question.pipe, line, sizeof line - 1) < 0;
-    if (is_silent && question.loop.now() < question.deadline) {
-        question.loop.after(10 * kMillisecond, [question] { await_formats(question); });
+void await_output(InstalledRun run) {
+    char piece[4096];
+    const ssize_t count = read(run.pipe, piece, sizeof piece);
+    if (count > 0 && run.output.size() < kOutputBytesMax)
+        run.output.append(piece, static_cast<size_t>(count));
+    if (count != 0 && run.loop.now() < run.deadline) {
+        run.loop.after(10 * kMillisecond, [run] { await_output(run); });
         return;
     }
-    close(question.pipe);
+    close(run.pipe);
     // The HTTP companion's keeper reaps all children: after that the number may be another's.
-    if (waitpid(question.pid, nullptr, WNOHANG) == 0) {
-        kill(question.pid, SIGKILL);
-        waitpid(question.pid, nullptr, 0);
+    if (waitpid(run.pid, nullptr, WNOHANG) == 0) {
+        kill(run.pid, SIGKILL);
+        waitpid(run.pid, nullptr, 0);
     }
-    Release release;
-    if (std::sscanf(line, "%255s %u %u", name, &release.oldest_format, &release.newest_format) != 3)
-        return question.done(no_program());
-    release.name = name;
-    question.done(release);
+    if (count != 0 && run.output.empty()) return run.done(no_program());
+    run.done(run.output);
+}
+
+// Collects what the installed program writes to the descriptor `stream`.
+void run_installed(Loop& loop,
+                   std::vector<std::string> arguments,
+                   int stream,
+                   Nanos patience,
+                   const OutputDone& done) {
+    int ends[2];
+    if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) != 0) return done(Status(Errc::io, "no pipe"));
+    posix_spawn_file_actions_t files;
+    posix_spawn_file_actions_init(&files);
+    posix_spawn_file_actions_adddup2(&files, ends[1], stream);
+    posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
+    std::vector<char*> words = {restart_state.program.data()};
+    for (std::string& argument : arguments) words.push_back(argument.data());
+    words.push_back(nullptr);
+    int pid = 0;
+    const int error = posix_spawn(&pid, words[0], &files, nullptr, words.data(), environ);
+    posix_spawn_file_actions_destroy(&files);
+    close(ends[1]);
+    if (error == 0) return await_output({loop, pid, ends[0], loop.now() + patience, done});
+    close(ends[0]);
+    done(no_program());
 }
 
 }  // namespace
 
-void allow_restart() {
+void allow_restart(const std::string& config_file) {
+    restart_state.config_file = config_file;
     restart_state.start = system_random() | 1;
     restart_state.program = own_path();
     if (restart_state.program.ends_with(kDeleted))
@@ -80,21 +110,34 @@ void print_formats() {
 
 void find_installed(Loop& loop, std::function<void(Result<Release>)> done) {
     if (!is_program_replaced()) return done(own_release());
-    int ends[2];
-    if (pipe2(ends, O_CLOEXEC | O_NONBLOCK) != 0) return done(Status(Errc::io, "no pipe"));
-    posix_spawn_file_actions_t files;
-    posix_spawn_file_actions_init(&files);
-    posix_spawn_file_actions_adddup2(&files, ends[1], STDOUT_FILENO);
-    posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
-    char option[] = "-formats";
-    char* words[] = {restart_state.program.data(), option, nullptr};
-    int pid = 0;
-    const int error = posix_spawn(&pid, words[0], &files, nullptr, words, environ);
-    posix_spawn_file_actions_destroy(&files);
-    close(ends[1]);
-    if (error == 0) return await_formats({loop, pid, ends[0], loop.now() + kFormatsPatience, done});
-    close(ends[0]);
-    done(no_program());
+    const auto parse = [done](const Result<std::string>& line) {
+        if (!line) return done(line.status());
+        Release release;
+        char name[256] = "";
+        const int fields = std::sscanf(
+            line->c_str(), "%255s %u %u", name, &release.oldest_format, &release.newest_format);
+        if (fields != 3) return done(no_program());
+        release.name = name;
+        done(release);
+    };
+    run_installed(loop, {"-formats"}, STDOUT_FILENO, kFormatsPatience, parse);
+}
+
+// The exit status may be reaped elsewhere. A refusal is a line that starts with the program's name.
+void check_installed_config(Loop& loop, std::function<void(Status)> done) {
+    const auto judge = [done](const Result<std::string>& errors) {
+        if (!errors) return done(errors.status());
+        const size_t at = ("\n" + *errors).find("\nlumeofs-");
+        if (at == std::string::npos) return done(ok_status());
+        done(
+            Status(Errc::config,
+                   "it would not start again: " + errors->substr(at, errors->find('\n', at) - at)));
+    };
+    run_installed(loop,
+                  {"-config", restart_state.config_file, "-check-config"},
+                  STDERR_FILENO,
+                  kConfigCheckPatience,
+                  judge);
 }
 
 // Once: a second signal would end the process at once.

@@ -17,7 +17,7 @@ namespace lumeofs {
 
 inline constexpr int kExitRestart = 75;  // EX_TEMPFAIL
 
-void allow_restart();
+void allow_restart(const std::string& config_file);
 // Random for each start; 0 unless a restart is allowed.
 uint64_t start_id();
 // The file of the running program was replaced or deleted.
@@ -26,6 +26,8 @@ bool is_program_replaced();
 // For `PROGRAM -formats`, which find_installed() runs if the program was replaced.
 void print_formats();
 void find_installed(Loop& loop, std::function<void(Result<Release>)> done);
+// Has the installed program check the configuration file with which it would start.
+void check_installed_config(Loop& loop, std::function<void(Status)> done);
 
 void ask_for_restart();
 // After a clean stop: the exit status, unless the process begins anew.

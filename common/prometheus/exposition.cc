@@ -7,6 +7,7 @@
 #include <map>
 
 #include "common/base/histogram.h"
+#include "common/base/text.h"
 
 namespace lumeofs {
 namespace {
@@ -14,7 +15,7 @@ namespace {
 prometheus::ClientMetric sample_of(const Json& metric) {
     prometheus::ClientMetric sample;
     for (const std::string& key : metric["labels"].keys()) {
-        sample.label.push_back({key, metric["labels"][key].text()});
+        sample.label.push_back({key, escape_controls(metric["labels"][key].text())});
     }
     auto& histogram = sample.histogram;
     sample.gauge.value = sample.counter.value = histogram.sample_sum = metric["value"].real();

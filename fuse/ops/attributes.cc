@@ -202,6 +202,10 @@ void get_xattr(fuse_req_t req, fuse_ino_t ino, const char* name, size_t size) {
             const std::string id = cluster_id_text(s.vfs().parts().meta().hello());
             return sized_answer(size)(*r, Bytes(id.begin(), id.end()));
         }
+        if (name == kVolumeAttribute) {
+            const std::string group = std::to_string(s.vfs().parts().meta().group());
+            return sized_answer(size)(*r, Bytes(group.begin(), group.end()));
+        }
         if (name == kOptionsAttribute) {
             const std::string lines = options_in_force(s.options());
             return sized_answer(size)(*r, Bytes(lines.begin(), lines.end()));

@@ -2,6 +2,7 @@
 // The cluster in one look: status, health, mutes, events, clients.
 #include "common/admin/judge_group.h"
 #include "common/admin/process_routes.h"
+#include "common/base/quantities.h"
 #include "common/base/release.h"
 #include "common/base/words.h"
 #include "metad/admin/legacy_fields.h"
@@ -210,8 +211,14 @@ void cluster_config(Office& at, const ApiRequest&, const ApiDone& done) {
     const char* origin = at.leader.settings.grow_replicas
                              ? "the number of chunk servers that have joined"
                              : "the cluster's initial configuration";
-    add("default_replicas", cluster.default_replicas, origin);
-    add("min_write_replicas", cluster.min_write_replicas, origin);
+    const auto& settings = at.leader.settings;
+    const auto add_fixed = [&](std::string_view key, uint32_t value, uint32_t configured) {
+        add(key, value, origin);
+        if (settings.grow_replicas ? configured < value : configured != value)
+            out.set(key, out[key].set("configured", configured));
+    };
+    add_fixed("default_replicas", cluster.default_replicas, settings.default_replicas);
+    add_fixed("min_write_replicas", cluster.min_write_replicas, settings.min_write_replicas);
     for (const std::string& key : at.here.config.keys()) {
         add(key, at.here.config[key], "the configuration of " + metad_name(at.here.self()));
     }
@@ -267,12 +274,12 @@ void mute(Office& at, const ApiRequest& request, const ApiDone& done) {
         row.node = node.id;
     }
     const Json given = request.arguments["for"];
-    const auto time = given.is_null() ? 4 * kHour : parse_time(given.text());
+    const auto time = parse_duration(given.is_null() ? "4h" : given.text());
     if (!time || *time > 7 * kDay) {
-        return done(
-            api_error(400,
-                      "bad_request",
-                      "for must be a time such as 30m or 4h, up to 7d, not " + given.compact()));
+        return done(api_error(400,
+                              "bad_request",
+                              "for must be a time such as 30m or 4h, up to 7d, not " +
+                                  given.compact() + cause_of(time.status())));
     }
     row.until = at.leader.loop.wall_now() + *time;
     const bool ends = request.method == "DELETE";

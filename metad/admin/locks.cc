@@ -2,6 +2,7 @@
 // The locks of programs: who holds, who waits; and the end of those that are in the way.
 #include <sys/stat.h>
 
+#include "common/base/text.h"
 #include "common/base/words.h"
 #include "metad/admin/paths.h"
 #include "metad/admin/routes.h"
@@ -159,11 +160,11 @@ void break_locks(Office& at, const ApiRequest& request, const ApiDone& done) {
             if (items.size() < kLocksPerAnswer) items.push_back(item);
         }
         if (broken.empty() && !seen.empty()) {
-            return done(
-                api_error(404,
-                          "not_found",
-                          fmt::format("{} is locked, but not on the host '{}'", path, host),
-                          "lumeofs client locks " + (given.empty() ? ino.to_string() : given)));
+            return done(api_error(
+                404,
+                "not_found",
+                fmt::format("{} is locked, but not on the host '{}'", path, host),
+                "lumeofs client locks " + (given.empty() ? ino.to_string() : shell_word(given))));
         }
         await_broken(at, ino, broken, 0, [=, &at] {
             with_other_locks(at, ino, lost, [=](const std::vector<Json>& others, uint64_t count) {

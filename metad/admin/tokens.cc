@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
+#include "common/base/quantities.h"
 #include "common/base/words.h"
 #include "common/wire/frame.h"
 #include "common/wire/id_map.h"
@@ -119,10 +120,14 @@ Status read_bounds(const ApiRequest& request, Nanos now, wire::CredentialT* key)
     key->uses_left = static_cast<uint32_t>(uses);
     if (joins) key->expires_ns = now + kJoinTime;
     if (request.arguments["expires"].is_null()) return {};
-    const std::optional<Nanos> time = parse_time(request.arguments["expires"].text());
-    if (!time || *time <= 0 || *time > 36'500 * kDay)
-        return wrong_argument(request, "expires", "a time such as 12h or 90d");
-    key->expires_ns = now + *time;
+    const std::string expires = request.arguments["expires"].text();
+    const bool is_date = looks_like_date(expires);
+    const Result<Nanos> time = is_date ? parse_date(expires) : parse_duration(expires);
+    if (!time) return time.status().with_context("expires");
+    const Nanos lifetime = is_date ? *time - now : *time;
+    if (lifetime <= 0 || lifetime > 36'500 * kDay)
+        return wrong_argument(request, "expires", "in the next 100 years, such as 12h or 90d");
+    key->expires_ns = now + lifetime;
     return {};
 }
 

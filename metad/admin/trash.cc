@@ -5,6 +5,8 @@
 // of its removal, and every entry finds its directory. It is purged in the order of its removal.
 #include <sys/stat.h>
 
+#include "common/base/quantities.h"
+#include "common/base/text.h"
 #include "common/base/words.h"
 #include "metad/admin/paths.h"
 #include "metad/admin/routes.h"
@@ -254,7 +256,7 @@ void restore_trash(Office& at, const ApiRequest& given, const ApiDone& done) {
     work->cursor = kNewest;
     if (Status read = work->read_cursor(given); !read.is_ok()) return done(api_error(read));
     if (const Json since = given.arguments["since"]; !since.is_null()) {
-        LFS_OR_ANSWER(const Nanos span, parse_span(since.text()));
+        LFS_OR_ANSWER(const Nanos span, parse_duration(since.text()));
         work->since = static_cast<uint64_t>(std::max<Nanos>(at.leader.cluster_time() - span, 1));
     }
     ApiRequest request = given;
@@ -276,7 +278,8 @@ void restore_trash(Office& at, const ApiRequest& given, const ApiDone& done) {
             "conflict",
             work->path + " exists, and " +
                 (older ? "an earlier one is in the trash" : "none of that name is in the trash"),
-            older ? fmt::format("lumeofs trash restore {0} --to {0}.old", work->path) : "");
+            older ? fmt::format("lumeofs trash restore {0} --to {0}.old", shell_word(work->path))
+                  : "");
         if (older && !to) work->otherwise = in_use;
         way.back().entry || (!to && !is_file) ? work->restore_way(way, to) : done(in_use);
     });

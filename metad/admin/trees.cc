@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include "common/base/inode_flags.h"
+#include "common/base/rule_values.h"
 #include "common/base/words.h"
 #include "metad/admin/paths.h"
 #include "metad/admin/routes.h"
@@ -23,6 +24,10 @@ void set_rules(Office& at,
                const ApiDone& done,
                const Task& then) {
     if (left.empty()) return then();
+    for (const auto& later : left) {  // a mistyped value must not leave the others half set
+        const auto valid = canonical_rule_value(later.first, later.second.text());
+        if (!later.second.is_null() && !valid) return done(api_error(valid.status()));
+    }
     const auto [name, value] = left.back();
     left.pop_back();
     const auto changed = [=, &at](const wire::MetaReplyT& reply) {
@@ -36,7 +41,7 @@ void set_rules(Office& at,
         op.name = name;
         return carry_out(at, op, changed);
     }
-    const std::string text = value.text();
+    LFS_OR_ANSWER(const std::string text, canonical_rule_value(name, value.text()));
     wire::SetXattrT op;
     op.ino = ino.value;
     op.name = name;

@@ -3,6 +3,7 @@
 
 #include <fmt/format.h>
 
+#include "common/base/quantities.h"
 #include "common/base/words.h"
 
 namespace lumeofs::backup {
@@ -42,13 +43,13 @@ Result<Schedule> Schedule::parse(const Json& given) {
     const auto daily = time_of_day(text("daily", "02:00"));
     if (!daily) return wrong("daily", "a time of day in UTC, such as 02:00");
     out.daily = *daily;
-    out.retention.keep = parse_time(text("keep", "30d")).value_or(0);
+    LFS_ASSIGN(out.retention.keep, parse_duration(text("keep", "30d")));
     if (out.retention.keep <= 0 || out.retention.keep > 36'500 * kDay)
         return wrong("keep", "a time such as 30d");
     out.retention.keep_full = parse_number(text("keep_full", "1")).value_or(0);
     if (out.retention.keep_full == 0) return wrong("keep_full", "1 or more");
     if (!given["log"].flag() && given["log_every"].is_null()) return out;
-    out.log_every = parse_time(text("log_every", "1m")).value_or(0);
+    LFS_ASSIGN(out.log_every, parse_duration(text("log_every", "1m")));
     if (out.log_every < kSecond || out.log_every > kHour)
         return wrong("log_every", "a time from 1s to 1h");
     return out;

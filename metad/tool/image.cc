@@ -5,6 +5,7 @@
 #include <cstring>
 #include <filesystem>
 
+#include "common/base/text.h"
 #include "common/base/words.h"
 #include "common/env/real_loop.h"
 #include "metad/consensus/identity.h"
@@ -143,7 +144,7 @@ Result<std::vector<Stored>> fulls_before(FileSystem& fs, const std::string& dir,
     if (!fulls.empty()) return fulls;
     return Status(Errc::noent,
                   fmt::format("{0} has no full backup{1}: see lumeofs backup list {0}",
-                              dir,
+                              shell_word(dir),
                               until == kUntilEnd ? "" : " from before " + date_text(until)));
 }
 

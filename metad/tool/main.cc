@@ -2,11 +2,11 @@
 // lumeofs-metad-tool: the metadata without a metad, in a backup or in a data_dir.
 // `lumeofs backup restore` and `extract` run it. Exit status: 0 good; 1 not; 64 wrong arguments.
 #include <cstdlib>
-#include <ctime>
 #include <fstream>
 
 #include "common/auth/key_file.h"
 #include "common/base/cluster_id.h"
+#include "common/base/quantities.h"
 #include "common/base/words.h"
 #include "common/config/addresses.h"
 #include "common/env/daemon.h"
@@ -51,21 +51,6 @@ struct Given {
 };
 
 PosixFileSystem fs;
-
-std::optional<Nanos> parse_moment(const std::string& text) {
-    if (text == "end") return kUntilEnd;
-    if (text.starts_with('@')) return parse_time(text.substr(1) + "s");
-    for (const char* form : {"%FT%T%z", "%F %T %z", "%FT%T", "%F %T", "%F %R"}) {
-        tm parts{};
-        parts.tm_isdst = -1;
-        const char* end = strptime(text.c_str(), form, &parts);
-        if (end == nullptr || *end != '\0' || parts.tm_year < 70 || parts.tm_year > 300) continue;
-        const long offset = parts.tm_gmtoff;
-        const bool has_zone = std::string_view(form).ends_with('z');
-        return (has_zone ? timegm(&parts) - offset : mktime(&parts)) * kSecond;
-    }
-    return std::nullopt;
-}
 
 Result<std::unique_ptr<HeldDataDir>> hold_used(const std::string& dir) {
     LFS_ASSIGN(const bool is_used, fs.exists(dir + "/raft"));
@@ -181,10 +166,12 @@ void tell_next(const std::string& name, const char* others) {
 // voters, the others have no vote; but they may serve volumes.
 Status check_peers_are_all(const MetadConfig& config, const std::string& config_file) {
     const std::string noted = parent_dir(config_file) + "/metads";
-    std::string line;
-    std::ifstream(noted) >> line;
-    const auto metads = parse_metads(line);
-    if (!metads || metads->size() <= config.peers.size()) return {};
+    std::string text;
+    std::getline(std::ifstream(noted), text, '\0');
+    const auto metads = parse_metads_file(text);
+    if (!metads) return metads.status().with_context(noted);
+    if (metads->size() <= config.peers.size()) return {};
+    const std::string line = fmt::format("{}", fmt::join(*metads, ","));
     std::vector<raft::Member> all;
     for (const std::string& address : *metads) all.push_back({{}, {}, address});
     if (const auto is_noted = fs.exists(config.peers_file); is_noted && *is_noted)
@@ -341,10 +328,13 @@ Status run(std::vector<std::string> words) {
             return Status(Errc::inval, words[0] + " does not accept " + words[i]);
         given.options.emplace(words[i], words[i + 1]);
     }
-    if (given.options.contains("--until") && !(given.until = parse_moment(given["--until"]))) {
-        return Status(Errc::inval,
-                      "--until must be a time such as '2027-01-31 14:02:00', or end; not " +
-                          given["--until"]);
+    if (given.options.contains("--until")) {
+        const std::string text = given["--until"];
+        const Result<Nanos> until = text == "end" ? Result<Nanos>(kUntilEnd) : parse_date(text);
+        if (!until)
+            return until.status().with_context(
+                "--until must be a time such as '2027-01-31 14:02:00', or end");
+        given.until = *until;
     }
     return command->run(given);
 }

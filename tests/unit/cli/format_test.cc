@@ -9,9 +9,9 @@ TEST_CASE("a table shows values by their keys, and lets no name steer the termin
     const Json items =
         Json::parse(R"([{"free_bytes":2048,"file":{"path":"/a\u001b[2J\n"},"ok":true},{}])");
     CHECK(table_text(items, "FREE=free_bytes FILE=file.path OK=ok") ==
-          "FREE     FILE     OK\n"
-          "2.0 KiB  /a?[2J?  yes\n"
-          "-        -        -\n");
+          "FREE     FILE           OK\n"
+          "2.0 KiB  /a\\x1b[2J\\x0a  yes\n"
+          "-        -              -\n");
 }
 
 TEST_CASE("a task says how far it is, or why it waits") {

@@ -23,3 +23,23 @@ TEST_CASE("lists of metads get the default port, and errors name the part that i
         CHECK(parsed.status().text() == error);
     }
 }
+
+TEST_CASE("IPv6 addresses, sources and files of metads") {
+    using List = std::vector<std::string>;
+    CHECK(*parse_host("fd00::1:2") == "[fd00::1:2]");
+    CHECK(*parse_metads("::1,[::1],[::1]:7\r") == List{"[::1]:9100", "[::1]:9100", "[::1]:7"});
+    CHECK(parse_source("[::1]:/")->metads == List{"[::1]:9100"});
+    CHECK(parse_source("h:7:")->metads == List{"h:7"});
+    CHECK(*parse_metads_file("\ufeff# ours\r\na,b, # two\r\n\r\nc:1") ==
+          List{"a:9100", "b:9100", "c:1"});
+    const std::pair<std::string, const char*> wrong[] = {{"h1 h2", "commas"},
+                                                         {"h1:1 h2:1", "commas"},
+                                                         {"http://h1:9100", "URL"},
+                                                         {"127.0.0.1/8", "prefix length"},
+                                                         {"10.0.0.256", "IPv4"},
+                                                         {"fd00::1:9100", "ambiguous"},
+                                                         {"[::1", "IPv6"}};
+    for (const auto& one : wrong)
+        CHECK_MESSAGE(parse_metads(one.first).status().text().find(one.second) != one.first.npos,
+                      one.first);
+}

@@ -39,9 +39,9 @@ TEST_CASE("values, defaults, lists and sections") {
 
 TEST_CASE("each mistake is one line that names file, key, value and what is allowed") {
     CHECK(error_of(R"({"node_id": 1})") == "");
-    CHECK(error_of("{\n  \"node_id\": 1,\n}")
+    CHECK(error_of("{\n  \"node_id\": \n}")
               .starts_with("f.json: is not valid JSON at line 3, column 1: "));
-    CHECK(error_of("").starts_with("f.json: is not valid JSON at line 1, column 1: "));
+    CHECK(error_of("") == "f.json: is empty; it must be one JSON object");
     CHECK(error_of("[]") == "f.json: must be one JSON object");
     CHECK(error_of(R"({"node_id": 1, "node_id": 2})") == "f.json: \"node_id\" appears twice");
     CHECK(error_of("{}") ==
@@ -67,4 +67,36 @@ TEST_CASE("an unknown key is named before what is missing for it, with the one t
           "f.json: unknown key \"log.levle\"; did you mean \"level\"?");
     CHECK(error_of(R"({"node_id": 1, "log": {"colour": 1}})") ==
           "f.json: unknown key \"log.colour\"; valid keys are: level");
+}
+
+TEST_CASE("comments, trailing commas and units") {
+    auto json = JsonConfig::parse(
+        "\ufeff// ours\r\n{ # \"\r\n"
+        R"("text": "/* \" # ,}//", /* [ */ "wait": "30s", "size": "256MiB", "keep": "2w",)"
+        R"("address": "::1", "list": ["a",], /**/ })",
+        "f.json");
+    REQUIRE(json.is_ok());
+    CHECK(json->text("text", "") == "/* \" # ,}//");
+    CHECK(json->number("wait", 0, 0, UINT64_MAX, "milliseconds") == 30'000);
+    CHECK(json->number("size", 0, 0, UINT64_MAX, "bytes") == 256 << 20);
+    CHECK(json->number("keep", 0, 0, UINT64_MAX, "days") == 14);
+    CHECK(json->host("address") == "[::1]");
+    CHECK(json->texts("list") == std::vector<std::string>{"a"});
+    CHECK(json->finish().is_ok());
+    CHECK(error_of("/*\n*/{,}").starts_with("f.json: is not valid JSON at line 2, column 4"));
+    CHECK(error_of("{} /*") == "f.json: has a /* comment that is never closed");
+    CHECK(error_of("\xff\xfe{") == "f.json: is UTF-16 or binary; save it as UTF-8");
+}
+
+TEST_CASE("an oversized configuration gets a short refusal") {
+    CHECK(error_of("{\"node_id\":" + std::string(100'000, '[') + std::string(100'000, ']') + "}") ==
+          "f.json: is nested more than 16 levels deep");
+    std::string many = "{\"peers\":[";
+    for (int i = 0; i < 60'000; ++i) many += "{},";
+    CHECK(error_of(many + "{}]}") == "f.json: has more than 60000 objects and lists");
+    for (const char* end : {"\":1}", ""}) {
+        const std::string error = error_of("{\"" + std::string(90'000, 'k') + end);
+        CHECK(error.find("kkk...") != error.npos);
+        CHECK(error.size() < 400);
+    }
 }
