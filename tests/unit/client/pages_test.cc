@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // The kernel's pages of a file. The test is the kernel: it reads them, and writes them back.
+#include <cstdlib>
+
+#include "common/base/planted_bug.h"
 #include "tests/unit/client/fixture.h"
 
 namespace lumeofs::client_test {
@@ -13,6 +16,9 @@ ClientOptions impatient() {
 
 struct Mapped {
     Mapped() {
+#if LUMEO_PLANTED_BUGS
+        set_planted_bug(std::getenv("LUMEO_BUG"));
+#endif
         a.start();
         b.start();
         ino = a.written("f", pattern(1, 1 << 20));
