@@ -9,6 +9,7 @@
 #include "common/config/daemon_program.h"
 #include "common/env/legacy_data.h"
 #include "common/env/service_manager.h"
+#include "common/env/startup_files.h"
 #include "common/rpc/detour.h"
 #include "common/rpc/nng_transport.h"
 
@@ -23,7 +24,8 @@ static Result<chunkd::ChunkdConfig> load_usable_config(FileSystem& fs, const std
 int main(int argc, char** argv) {
     DaemonProgram program("lumeofs-chunkd", load_usable_config);
     if (!program.begin(argc, argv)) return program.exit_status();
-    const Status supported = refuse_legacy_data(program.fs(), program.config().data_dirs);
+    StartupFiles files(program.fs(), program.config().data_dirs);
+    const Status supported = refuse_legacy_data(files, program.config().data_dirs);
     if (!supported.is_ok()) return program.fail(supported);
 
     const AuthConfig& login = program.config().auth;
@@ -40,10 +42,11 @@ int main(int argc, char** argv) {
     };
     if (!program.config().remark.empty()) LFS_LOG(warn, "{}", program.config().remark);
     HttpCompanion http(loop);
-    chunkd::ChunkdEnv env{loop, program.fs(), transport, system_random(), fail, &http, *keys};
+    chunkd::ChunkdEnv env{loop, files, transport, system_random(), fail, &http, *keys};
     auto server = std::make_unique<chunkd::ChunkdServer>(env, program.config());
     Status started;
     loop.run_and_wait([&] { started = server->start(); });
+    files.end_startup();
     if (!started.is_ok()) {
         loop.run_and_wait([&] { server.reset(); });
         loop.stop();

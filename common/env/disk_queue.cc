@@ -12,6 +12,7 @@ namespace {
 // Each step of a commit waits in the device behind this many reads.
 constexpr size_t kReadsAtOnce = 4;
 constexpr size_t kTurnsWhenIdle = 4;
+constexpr size_t kReadsPerOwnerMin = 64;  // may wait even if others have filled the queue
 constexpr Nanos kUsersRemembered = 200 * kMillisecond;
 constexpr Nanos kPauseMax = 100 * kMillisecond;  // guarantees background work a share
 // Stalls are counted in ticks, so that a suspended process does not blame its disks.
@@ -148,22 +149,35 @@ void DiskQueue::read(IoPriority priority, std::function<IoWorkers::Step()> start
     if (!failure_.is_ok()) return loop_.post(std::move(done));
     if (priority == IoPriority::user) {
         note_user();
-        reads_.push_back({std::move(start), std::move(done)});
+        reads_.push(owner_, {std::move(start), std::move(done)});
         return start_reads();
     }
     when_turn([this, start = std::move(start), done = std::move(done)](const Turn& turn) {
         if (!failure_.is_ok()) return done();
-        reads_.push_front({start, [turn, done] { done(); }});
+        turn_reads_.push_back({start, [turn, done] { done(); }});
         start_reads();
     });
 }
 
+bool DiskQueue::has_room_for_reads(uint64_t owner) const {
+    const bool is_modest = owner != 0 && reads_.size_of(owner) < kReadsPerOwnerMin;
+    return reads_.size() + turns_.size() < (is_modest ? 2 : 1) * kWaitingReadsMax;
+}
+
+DiskQueue::Read DiskQueue::take_read() {
+    if (turn_reads_.empty()) return reads_.pop();
+    Read next = std::move(turn_reads_.back());
+    turn_reads_.pop_back();
+    return next;
+}
+
 void DiskQueue::start_reads() {
-    for (; reading_ < kReadsAtOnce && !reads_.empty(); reads_.pop_front()) {
+    while (reading_ < kReadsAtOnce && reads_.size() + turn_reads_.size() > 0) {
+        Read next = take_read();
         ++reading_;
         const auto job = std::make_shared<Job>();
-        job->done.push_back(std::move(reads_.front().done));
-        launch(job, reads_.front().start(), [this, job] {
+        job->done.push_back(std::move(next.done));
+        launch(job, next.start(), [this, job] {
             --reading_;
             release(job);
             start_reads();
@@ -255,7 +269,7 @@ void DiskQueue::stop(const Status& why) {
     for (Entry& entry : std::exchange(writes_, {})) {
         if (entry.done) loop_.post(std::move(entry.done));
     }
-    for (Read& read : std::exchange(reads_, {})) loop_.post(std::move(read.done));
+    while (reads_.size() + turn_reads_.size() > 0) loop_.post(take_read().done);
     start_turns();
     loop_.post([this] { events_.changed(); });
 }

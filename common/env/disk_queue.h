@@ -18,6 +18,7 @@
 #include <vector>
 
 #include "common/base/status.h"
+#include "common/env/fair_queue.h"
 #include "common/env/io_workers.h"
 #include "common/env/own_loop.h"
 #include "common/env/stall_meter.h"
@@ -59,6 +60,8 @@ public:
     Status run_now(IoWorkers::Step step);
     // `start` runs on the loop when the read's time has come, and returns its calls.
     void read(IoPriority priority, std::function<IoWorkers::Step()> start, Task done);
+    // The following user reads belong to `owner`. Owners take turns.
+    void set_owner(uint64_t owner) { owner_ = owner; }
     void when_turn(std::function<void(const Turn&)> work);
     void note_user() { user_seen_ = loop_.now(); }
     // Drops all I/O. Every callback still runs, so callbacks must check the disk's state.
@@ -66,7 +69,7 @@ public:
 
     // The callers enforce the bounds.
     uint64_t write_bytes() const { return write_bytes_; }
-    bool has_room_for_reads() const { return reads_.size() + turns_.size() < kWaitingReadsMax; }
+    bool has_room_for_reads(uint64_t owner = 0) const;
     bool is_writing() const { return writing_ || !writes_.empty(); }
     bool has_users() const;
     bool is_full() const { return retries_ > 0; }
@@ -104,6 +107,7 @@ private:
     void continue_writes();
     Status give_up();
     void finish_writes();
+    Read take_read();
     void start_reads();
     void start_turns();
     void end_turn(Nanos began);
@@ -121,7 +125,9 @@ private:
     bool scheduled_ = false;
     int retries_ = 0;  // of a write that lacks space
     JobPtr writing_;
-    std::deque<Read> reads_;
+    FairQueue<Read> reads_;
+    std::vector<Read> turn_reads_;  // have waited for their turn already
+    uint64_t owner_ = 0;
     size_t reading_ = 0;
     std::list<JobPtr> running_;
     std::deque<std::function<void(const Turn&)>> turns_;

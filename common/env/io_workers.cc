@@ -23,7 +23,7 @@ constexpr Nanos kWaitSlice = 100 * kMillisecond;
 // which saves a wake-up. It does not count as idle meanwhile, so that task may call wait().
 class IoThreads final : public IoWorkers {
 public:
-    explicit IoThreads(Loop& loop) : loop_(loop) {}
+    explicit IoThreads(Loop* loop) : loop_(loop) {}
 
     ~IoThreads() override {
         std::unique_lock lock(shared_->mutex);
@@ -47,7 +47,7 @@ public:
             ++shared_->unfinished;
             if (shared_->jobs.size() > shared_->idle) {
                 ++shared_->idle;
-                threads_.emplace_back([shared = shared_, &loop = loop_] { work(shared, loop); });
+                threads_.emplace_back([shared = shared_, loop = loop_] { work(shared, loop); });
             }
         }
         shared_->has_job.notify_one();
@@ -102,7 +102,7 @@ private:
         return false;
     }
 
-    static void work(const std::shared_ptr<Shared>& shared, Loop& loop) {
+    static void work(const std::shared_ptr<Shared>& shared, Loop* loop) {
         std::unique_lock lock(shared->mutex);
         while (true) {
             shared->has_job.wait(lock, [&] { return shared->stopped || !shared->jobs.empty(); });
@@ -118,9 +118,13 @@ private:
             shared->calling.erase(std::this_thread::get_id());
             --shared->unfinished;
             shared->finished.notify_all();
+            if (loop == nullptr) {
+                ++shared->idle;
+                continue;
+            }
             lock.unlock();
             // The job's captures are destroyed on the loop.
-            loop.post([shared, ended = std::move(job)] {
+            loop->post([shared, ended = std::move(job)] {
                 if (!shared->stopped) ended.done();
             });
             lock.lock();
@@ -128,7 +132,7 @@ private:
         }
     }
 
-    Loop& loop_;
+    Loop* const loop_;
     const std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
     std::vector<std::thread> threads_;
     std::optional<Nanos> limit_;
@@ -137,6 +141,12 @@ private:
 
 }  // namespace
 
-std::unique_ptr<IoWorkers> make_io_threads(Loop& loop) { return std::make_unique<IoThreads>(loop); }
+std::unique_ptr<IoWorkers> make_io_threads(Loop& loop) {
+    return std::make_unique<IoThreads>(&loop);
+}
+
+std::unique_ptr<IoWorkers> make_blocking_io_threads() {
+    return std::make_unique<IoThreads>(nullptr);
+}
 
 }  // namespace lumeofs

@@ -30,5 +30,7 @@ public:
 };
 
 std::unique_ptr<IoWorkers> make_io_threads(Loop& loop);
+// Without a loop: only for run_now(), which any thread may call.
+std::unique_ptr<IoWorkers> make_blocking_io_threads();
 
 }  // namespace lumeofs

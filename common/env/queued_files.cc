@@ -188,8 +188,10 @@ void QueuedFiles::preallocate(const Allocation& allocation, std::function<void(b
     const auto publish = [this, job] {
         if (job->file) preallocated_[job->allocation.path] = job;
     };
+    ++preallocating_;
     queue_.write({call, 0, publish});
     queue_.when_written([this, path = allocation.path, done = std::move(done)] {
+        --preallocating_;
         done(preallocated_.contains(path));
         preallocated_.erase(path);
     });

@@ -53,6 +53,7 @@ public:
     Task keep_fetched(Task task);
     // While `done(true)` runs, opening the file and allocating the range do not block.
     void preallocate(const Allocation& allocation, std::function<void(bool)> done);
+    bool is_preallocating() const { return preallocating_ > 0; }
     // Queues replace_file(). An error stops the queue.
     void replace(const std::string& path, Bytes bytes);
     // Queues File::punch(). The errors opnotsupp and nospc do not stop the queue.
@@ -91,6 +92,7 @@ private:
     std::shared_ptr<void> fetched_;  // of the retry that is running
     const std::shared_ptr<char> alive_ = std::make_shared<char>();
     uint64_t blocking_calls_ = 0;
+    size_t preallocating_ = 0;
     std::map<std::string, std::shared_ptr<Preallocated>> preallocated_;
 };
 

@@ -2,6 +2,7 @@
 // The disk queue on real threads and files.
 #include <doctest/doctest.h>
 
+#include <sys/stat.h>
 #include <cstdlib>
 #include <filesystem>
 #include <latch>
@@ -10,6 +11,7 @@
 #include "common/env/posix_file_system.h"
 #include "common/env/queued_files.h"
 #include "common/env/real_loop.h"
+#include "common/env/startup_files.h"
 
 namespace lumeofs {
 namespace {
@@ -81,6 +83,32 @@ TEST_CASE("only this host's addresses are local") {
     CHECK(!is_local_address("203.0.113.77:9100"));
     CHECK(!is_local_address("[2001:db8::77]:9100"));
     CHECK(!is_local_address("no-such-host.invalid:9100"));
+}
+
+TEST_CASE("a disk that hangs at startup fails alone, and stays locked") {
+    std::string root = std::filesystem::temp_directory_path() / "lumeofs-startup-XXXXXX";
+    REQUIRE(mkdtemp(root.data()) != nullptr);
+    const std::string hung = root + "/disk", good = root + "/disk2";
+    PosixFileSystem fs;
+    {
+        StartupFiles files(fs, {hung, good}, 2 * kSecond);
+        for (const std::string& dir : {hung, good}) REQUIRE(files.make_dirs(dir).is_ok());
+        REQUIRE(files.lock(hung + "/lock").is_ok());
+        // Opening a pipe blocks until it has a writer.
+        REQUIRE(mkfifo((hung + "/pipe").c_str(), 0600) == 0);
+        CHECK(files.open(hung + "/pipe", {.read_only = true}).code() == Errc::io);
+        const auto file = files.open(good + "/file", {.create = true});
+        REQUIRE((*file)->write_at(0, as_view("one")).is_ok());
+        CHECK(as_text(*read_file(files, good + "/file", 9)) == "one");
+        files.end_startup();
+        REQUIRE((*file)->write_at(3, as_view("two")).is_ok());
+        CHECK(as_text(*read_file(files, good + "/file", 9)) == "onetwo");
+        CHECK(files.list(hung).code() == Errc::io);
+        CHECK(fs.lock(hung + "/lock").code() == Errc::busy);
+        REQUIRE(fs.open(hung + "/pipe", {}).is_ok());
+    }
+    CHECK(fs.lock(hung + "/lock").is_ok());
+    std::filesystem::remove_all(root);
 }
 
 }  // namespace
