@@ -60,7 +60,6 @@ Status ChunkdServer::start() {
     admin_ = std::make_unique<AdminService>(env_.loop,
                                             env_.transport,
                                             Here{OwnLoop(env_.loop),
-                                                 env_.fs,
                                                  chunkd_name(config_.node_id),
                                                  requests_,
                                                  first_->metad(),
@@ -88,6 +87,7 @@ Status ChunkdServer::open_store() {
     options.wal_max_size = config_.wal_max_size;
     options.reserve_percent = config_.reserve_percent;
     options.garbage_percent = config_.gc_keep_percent;
+    options.punches_holes = false;
     options.cache_bytes = config_.cache_bytes != 0 ? config_.cache_bytes : config_.read_cache_size;
     if (config_.wal_segment_size != 0) options.wal_segment_size = config_.wal_segment_size;
     if (config_.home_file_size != 0) options.home_file_size = config_.home_file_size;
@@ -257,6 +257,7 @@ bool ChunkdServer::beaten(uint32_t group, const wire::HeartbeatReplyT& reply) {
                    : standings_->obey(group, newest);
     }
     if (group != 0) return true;
+    if (reply.format >= 2) store_->allow_holes();
     if (planted_bug("volumes.one_lease_for_all"))
         for_each_tenant([&reply](Tenant& one) { one.metad().renew_lease(reply); });
     admission_->hear(reply.keys.get(), *server_);

@@ -58,7 +58,6 @@ void status(Here& here, const ApiRequest&, const ApiDone& done) {
     for (const store::DiskInfo& disk : store.disks()) {
         if (disk.slow) stalling += (stalling.empty() ? "" : ", ") + disk.dir;
         const bool good = disk.state == store::DiskState::ok;
-        const Result<DiskSpace> space = good ? here.fs.space(disk.dir) : Result(DiskSpace());
         disks.push_back(
             {{"path", disk.dir},
              {"uuid", disk.uuid},
@@ -68,8 +67,7 @@ void status(Here& here, const ApiRequest&, const ApiDone& done) {
              {"chunks", disk.chunks},
              {"error", Json::unless_empty(disk.reason)},
              {"file_system",
-              space && space->file_system != 0 ? Json(std::to_string(space->file_system))
-                                               : Json()}});
+              good && disk.file_system != 0 ? Json(std::to_string(disk.file_system)) : Json()}});
     }
     const std::vector<store::BadBlock> bad = store.quarantine();
     std::vector<Json> first_bad;
@@ -232,18 +230,7 @@ void garbage(Here& here, const ApiRequest& request, const ApiDone& done) {
                              {"quarantined_bytes", store.quarantine().size() * kBlockSize}})});
 }
 
-// For files out of a backup: what is left of a chunk; with `length` its bytes.
-void remains(Here& here, const ApiRequest& request, const ApiDone& done) {
-    store::ChunkStore& store = here.driver->store();
-    const ChunkId chunk{parse_number(request.subject).value_or(0)};
-    LFS_OR_ANSWER(const uint64_t trash, request.number("trash", 0, 0, INT64_MAX));
-    LFS_OR_ANSWER(const uint64_t offset, request.number("offset", 0, 0, kChunkSize));
-    LFS_OR_ANSWER(const uint64_t length, request.number("length", 0, 1, kMaxIoBytes));
-    if (length != 0) {
-        LFS_OR_ANSWER(const auto blocks, store::Remains::read(store, chunk, trash, offset, length));
-        const View bytes = blocks.data.view().subspan(offset % kBlockSize, length);
-        return done({200, {}, std::string(as_text(bytes))});
-    }
+void describe_remains(store::ChunkStore& store, ChunkId chunk, const ApiDone& done) {
     const auto found = store::Remains::find(store, chunk);
     if (!found) return done(api_error(404, "not_found", found.status().text()));
     const store::ChunkMeta& meta = found->meta;
@@ -263,6 +250,24 @@ void remains(Here& here, const ApiRequest& request, const ApiDone& done) {
            {"write_epoch", meta.applied.epoch.to_string()},
            {"write_incarnation", meta.applied.incarnation.to_string()},
            {"write_sequence", meta.applied.sequence}}});
+}
+
+// For files out of a backup: what is left of a chunk; with `length` its bytes.
+void remains(Here& here, const ApiRequest& request, const ApiDone& done) {
+    store::ChunkStore& store = here.driver->store();
+    const ChunkId chunk{parse_number(request.subject).value_or(0)};
+    LFS_OR_ANSWER(const uint64_t trash, request.number("trash", 0, 0, INT64_MAX));
+    LFS_OR_ANSWER(const uint64_t offset, request.number("offset", 0, 0, kChunkSize));
+    LFS_OR_ANSWER(const uint64_t length, request.number("length", 0, 1, kMaxIoBytes));
+    std::vector<store::StoredAt> copies(store.disks().size());
+    for (uint32_t disk = 0; disk < copies.size(); ++disk) copies[disk] = {disk, trash, chunk};
+    if (length == 0) copies = store::Remains::locate(store, chunk);
+    when_prepared(here, std::move(copies), {offset, length}, done, [=, &store] {
+        if (length == 0) return describe_remains(store, chunk, done);
+        LFS_OR_ANSWER(const auto blocks, store::Remains::read(store, chunk, trash, offset, length));
+        const View bytes = blocks.data.view().subspan(offset % kBlockSize, length);
+        done({200, {}, std::string(as_text(bytes))});
+    });
 }
 
 // For restored metadata: how far the copies with ids under `below` have gone.
@@ -372,6 +377,19 @@ void AdminService::end_serving() {
     here_.loop.forget_tasks();
     here_.driver = nullptr;
     here_.upkeep = nullptr;
+}
+
+void when_prepared(Here& here,
+                   std::vector<store::StoredAt> copies,
+                   const store::Extent& range,
+                   const ApiDone& done,
+                   Task handler) {
+    const auto prepared = [&here, done, handler = std::move(handler)] {
+        if (here.driver == nullptr)
+            return done(api_error(Status(Errc::unavailable, "this chunkd is stopping")));
+        handler();
+    };
+    store::Remains::prepare(here.driver->store(), std::move(copies), range, prepared);
 }
 
 }  // namespace lumeofs::chunkd

@@ -6,6 +6,7 @@
 
 #include "chunkd/service/metad_link.h"
 #include "chunkd/service/upkeep.h"
+#include "chunkd/store/remains.h"
 #include "common/admin/asker.h"
 #include "common/admin/router.h"
 #include "common/env/http_companion.h"
@@ -16,7 +17,6 @@ namespace lumeofs::chunkd {
 // This chunkd as its handlers see it.
 struct Here {
     OwnLoop loop;
-    FileSystem& fs;
     std::string name;
     const RequestStats& requests;
     const MetadLink& metad;
@@ -27,6 +27,13 @@ struct Here {
     replication::Driver* driver = nullptr;
     Upkeep* upkeep = nullptr;
 };
+
+// Runs `handler` after store::Remains::prepare(), unless the chunkd stops meanwhile.
+void when_prepared(Here& here,
+                   std::vector<store::StoredAt> copies,
+                   const store::Extent& range,
+                   const ApiDone& done,
+                   Task handler);
 
 class AdminService {
 public:

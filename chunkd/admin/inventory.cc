@@ -83,33 +83,39 @@ void list_inventory(Here& here, const ApiRequest& request, const ApiDone& done) 
     LFS_OR_ANSWER(const auto wanted, parse_addresses(request.arguments["at"]));
     LFS_OR_ANSWER(const auto from, parse_addresses(request.arguments["from"]));
     LFS_OR_ANSWER(const uint64_t group, request.number("group", 0, 0, kLastGroup));
-    std::vector<Json> items;
-    Json next;
-    for (const store::StoredAt& at : wanted) {
-        if (const auto copy = store::Remains::load(store, at)) items.push_back(details_json(*copy));
-    }
-    if (wanted.empty()) {
-        const auto page =
-            store::Remains::list(store, from.empty() ? store::StoredAt() : from[0], kInventoryPage);
-        for (const store::StoredCopy& copy : page) {
-            if (group_of(copy.at.chunk) == group) items.push_back(summary_json(copy));
+    when_prepared(here, wanted, {}, done, [=, &here, &store] {
+        std::vector<Json> items;
+        Json next;
+        for (const store::StoredAt& at : wanted) {
+            if (const auto copy = store::Remains::load(store, at))
+                items.push_back(details_json(*copy));
         }
-        if (page.size() == kInventoryPage) next = address_text(page.back().at);
-    }
-    done({200, {{"id", here.name}, {"items", items}, {"next", next}}});
+        if (wanted.empty()) {
+            const auto page = store::Remains::list(
+                store, from.empty() ? store::StoredAt() : from[0], kInventoryPage);
+            for (const store::StoredCopy& copy : page) {
+                if (group_of(copy.at.chunk) == group) items.push_back(summary_json(copy));
+            }
+            if (page.size() == kInventoryPage) next = address_text(page.back().at);
+        }
+        done({200, {{"id", here.name}, {"items", items}, {"next", next}}});
+    });
 }
 
 void undelete_copies(Here& here, const ApiRequest& request, const ApiDone& done) {
     store::ChunkStore& store = here.driver->store();
     LFS_OR_ANSWER(const auto wanted, parse_addresses(request.arguments["at"]));
-    for (const ChunkId chunk : store::Remains::undelete(store, wanted)) {
-        if (replication::Driver* driver = here.driver_of(group_of(chunk))) driver->reload(chunk);
-    }
-    std::vector<Json> living;  // also by an earlier request whose reply was lost
-    for (const store::StoredAt& at : wanted) {
-        if (store.has(at.chunk)) living.push_back({{"id", at.chunk.to_string()}});
-    }
-    done({200, {{"id", here.name}, {"items", living}, {"next", Json()}}});
+    when_prepared(here, wanted, {}, done, [=, &here, &store] {
+        for (const ChunkId chunk : store::Remains::undelete(store, wanted)) {
+            if (replication::Driver* driver = here.driver_of(group_of(chunk)))
+                driver->reload(chunk);
+        }
+        std::vector<Json> living;  // also by an earlier request whose reply was lost
+        for (const store::StoredAt& at : wanted) {
+            if (store.has(at.chunk)) living.push_back({{"id", at.chunk.to_string()}});
+        }
+        done({200, {{"id", here.name}, {"items", living}, {"next", Json()}}});
+    });
 }
 
 }  // namespace lumeofs::chunkd

@@ -199,8 +199,8 @@ bool ChunkStore::prepare(const Access& access, const Task& retry) {
     return disks.empty() || disks.front()->prepare(access, retry);
 }
 
-DiskLoad ChunkStore::load(ChunkId chunk) const {
-    if (const Disk* disk = find(chunk)) return disk->load();
+DiskLoad ChunkStore::load(ChunkId chunk, uint64_t owner) const {
+    if (const Disk* disk = find(chunk)) return disk->load(owner);
     const std::vector<Disk*> disks = disks_for_new({});
     return disks.empty() ? DiskLoad{} : disks.front()->load();
 }

@@ -51,6 +51,8 @@ struct StoreOptions {
     uint32_t reserve_percent = 2;         // of a disk, kept for what must never fail
     uint64_t reserve_min_bytes = uint64_t{64} << 20;
     uint32_t garbage_percent = 10;  // of a disk, that deleted chunks may occupy
+    // A chunkd of cluster format 1 takes holes for allocated space if it cannot fill them.
+    bool punches_holes = true;
     uint64_t home_file_size = uint64_t{1} << 30;
     uint64_t home_step = uint64_t{64} << 20;  // a home file grows by this
     // Fresh home space kept written ahead, in idle time, so that direct writes into it are cheap
@@ -94,8 +96,9 @@ public:
     // True: the access can be made now. False: `retry` runs later, and must ask again before it
     // returns. The chunk may have changed by then.
     bool prepare(const Access& access, const Task& retry);
-    DiskLoad load(ChunkId chunk) const;  // of its disk, or of the one that would get it
-    void note_pause(Nanos pause);        // the process did not run: all disks were that slow
+    // Of its disk, or of the one that would get it.
+    DiskLoad load(ChunkId chunk, uint64_t owner = 0) const;
+    void note_pause(Nanos pause);  // the process did not run: all disks were that slow
 
     // --- changes --------------------------------------------------------------------------------
     // Admits a record or refuses it at once. Not ok: nothing has happened and `done` is never
@@ -124,6 +127,7 @@ public:
     // False, and `done` is not called, if all records of the chunk are durable already.
     bool await_durable(ChunkId chunk, Done done);
     bool is_purging() const;
+    void allow_holes() { options_.punches_holes = true; }
 
     // --- repair and catch-up --------------------------------------------------------------------
     // Whole blocks read elsewhere when `as_of` was the newest record applied there. A block that a

@@ -127,7 +127,11 @@ Chunk* ChunkTable::create(ChunkId id, Epoch epoch, const Lineage& lineage) {
 
 void ChunkTable::add_to_family(ChunkId id, const Lineage& lineage) {
     if (!lineage.family) return;
-    families_.emplace(lineage.family, 0, id);
+    if (lineage.branch != kGroupBranch) {
+        families_.emplace(lineage.family, 0, id);
+    } else if (!groups_.emplace(id, lineage.family).second) {
+        return;
+    }
     families_.emplace(lineage.family, lineage.branch, id);
 }
 
@@ -138,12 +142,12 @@ std::vector<ChunkId> ChunkTable::relatives(ChunkId id, const Lineage& lineage, u
     const ChunkId family = lineage.family ? lineage.family : id;
     std::vector<ChunkId> found;
     if (planted_bug("store.relatives_unshared")) return found;
-    const auto walk = [&](auto at, auto last, uint64_t branch) {
+    const auto walk = [&](auto at, auto last, ChunkId key, uint64_t branch) {
         for (int complete = 0, visited = 0;
              at != last && complete < kCompletePerSide && visited < kVisitedPerSide;
              ++at, ++visited) {
             const auto& [its_family, its_branch, other] = *at;
-            if (its_family != family || its_branch != branch) return;
+            if (its_family != key || its_branch != branch) return;
             const Entry* entry = find({0, other});
             if (other == id || entry == nullptr) continue;
             if (std::ranges::count(found, other) == 0) found.push_back(other);
@@ -151,12 +155,16 @@ std::vector<ChunkId> ChunkTable::relatives(ChunkId id, const Lineage& lineage, u
             if (!is_filling && entry->summary().length >= end) ++complete;
         }
     };
-    for (const uint64_t branch : {lineage.branch, uint64_t{0}}) {
-        const auto at = families_.lower_bound({family, branch, id});
-        walk(std::make_reverse_iterator(at), families_.rend(), branch);
-        walk(at, families_.end(), branch);
-    }
+    const auto add_nearest = [&](ChunkId key, uint64_t branch) {
+        const auto at = families_.lower_bound({key, branch, id});
+        walk(std::make_reverse_iterator(at), families_.rend(), key, branch);
+        walk(at, families_.end(), key, branch);
+    };
+    add_nearest(family, lineage.branch);
+    add_nearest(family, 0);
     if (family != id && has({0, family})) found.push_back(family);
+    if (const auto group = groups_.find(id); group != groups_.end())
+        add_nearest(group->second, kGroupBranch);
     return found;
 }
 
@@ -286,6 +294,8 @@ void ChunkTable::forget(const ChunkKey& key) {
         const Lineage lineage = entry->summary().lineage;
         families_.erase({lineage.family, 0, key.id});
         families_.erase({lineage.family, lineage.branch, key.id});
+        if (const auto group = groups_.extract(key.id))
+            families_.erase({group.mapped(), kGroupBranch, key.id});
     }
     dirty_.erase(key);
     (key.trash == 0 ? living_ : trash_).erase(key);

@@ -39,6 +39,9 @@ public:
     // A bounded number of living chunks of its family: those most likely to have its blocks below
     // byte `end`. The chunk itself need not be here.
     std::vector<ChunkId> relatives(ChunkId id, const Lineage& lineage, uint64_t end) const;
+    // With kGroupBranch, it joins a group until the next restart (sharing.h).
+    void add_to_family(ChunkId id, const Lineage& lineage);
+    static constexpr uint64_t kGroupBranch = UINT64_MAX;
     void mark_dirty(const Chunk& chunk) { dirty_.insert(chunk.key()); }
     // The log will hold these images; their bytes stay in memory while there is room.
     void keep_images(const Chunk& chunk, const Run& run, uint64_t batch);
@@ -108,7 +111,6 @@ private:
     Entry* find(const ChunkKey& key);
     void put(const ChunkKey& key, Entry entry);
     void append(Entry& entry);
-    void add_to_family(ChunkId id, const Lineage& lineage);
     Status restore_directory(View body);
     Status move_out(const ChunkKey& key, const IndexLog::Record& record);
 
@@ -119,6 +121,7 @@ private:
     Entries trash_;
     // (family, branch, chunk) of living chunks. Each is also listed under branch 0.
     std::set<std::tuple<ChunkId, uint64_t, ChunkId>> families_;
+    std::map<ChunkId, ChunkId> groups_;  // by chunk; also in families_, as a special branch
     uint64_t next_trash_ = 1;
     std::set<ChunkKey> dirty_;  // differ from the index
     std::vector<Gone> gone_;

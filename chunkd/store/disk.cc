@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "chunkd/store/admission.h"
+#include "chunkd/store/duplicates.h"
 #include "chunkd/store/recovery.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
@@ -66,13 +67,13 @@ Disk::Disk(FileSystem& fs,
              options.home_file_size,
              options.home_step,
              options.fill_ahead,
-             [this] { return space_.growing_room(); }}),
+             [this] { return headroom_.is_home_full() ? 0 : space_.growing_room(); }}),
       index_(fs_,
              claimed_.identity.dir + "/index",
              claimed_.identity.uuid_high,
              claimed_.identity.uuid_low),
       witness_(fs_, claimed_.identity.dir, claimed_.identity.uuid_low),
-      space_(fs, loop_, options, health_, home_, wal_),
+      space_(fs, fs_, loop_, options, health_, home_, wal_),
       chunks_(health_, index_, options.cache_bytes),
       bad_blocks_(loop_, options, health_, stats),
       blocks_(health_, wal_, home_, bad_blocks_, options.read_cache_bytes),
@@ -154,6 +155,7 @@ Status Disk::start(bool lost_data) {
     space_.warn_if_small();
     log_.durable_batch();
     fs_.start();
+    space_.start();
     queue().workers().limit_waits(DiskQueue::kBlockingMax, claimed_.lock);
     reclaimer_.count_deleted();
     last_write_ = loop_.now();
@@ -198,14 +200,53 @@ Status Disk::note_loss() {
 }
 
 bool Disk::prepare(const Access& access, const Task& retry) {
-    if (access.use != Access::Use::write) return prefetch_.prepare(access, retry);
     // Space comes last: nobody can take it before the write. A background turn is for the write.
     Access old_blocks = access;
-    old_blocks.priority = IoPriority::user;
-    if (access.priority == IoPriority::background) old_blocks.use = Access::Use::tables;
-    return prefetch_.prepare(old_blocks, retry) &&
-           (!health_.ok() ||
-            (reclaimer_.prepare(access.length, retry) && headroom_.prepare(access, retry)));
+    if (access.use == Access::Use::write && access.priority == IoPriority::background) {
+        old_blocks.priority = IoPriority::user;
+        old_blocks.use = Access::Use::tables;
+    }
+    queue().set_owner(access.owner);
+    const bool is_fetched = prefetch_.prepare(old_blocks, retry);
+    queue().set_owner(0);
+    return is_fetched && (!health_.ok() || prepare_space(access, retry));
+}
+
+bool Disk::prepare_space(const Access& access, const Task& retry) {
+    const bool is_change = access.use == Access::Use::change;
+    if (!is_change && access.use != Access::Use::write) return true;
+    Access write = access;
+    if (is_change) write.length = 0;
+    const uint64_t free = home_.free_units();
+    const bool lacks_units = free < write.length / kUnitBytes + 2 && free < units_needed(access);
+    if (is_change && !lacks_units) return true;
+    if (!reclaimer_.prepare(write.length, retry)) return false;
+    space_.open_reserve(lacks_units && (access.admitted || is_change));
+    const bool has_room = headroom_.prepare(write, retry);
+    space_.open_reserve(false);
+    return has_room;
+}
+
+// A change needs units only for the shared ones that it covers in part.
+uint64_t Disk::units_needed(const Access& access) {
+    const Chunk* chunk = chunks_.in_memory({0, access.chunk});
+    const Chunk* origin = chunks_.in_memory({0, access.origin});
+    const uint64_t from = std::min(access.offset, kChunkSize);
+    const uint64_t to = from + std::min(access.length, kChunkSize - from);
+    uint64_t needed = 0;
+    for (uint64_t at = from - from % kUnitBytes; at < to; at += kUnitBytes) {
+        const auto number = static_cast<uint32_t>(at / kUnitBytes);
+        const auto has_table = [number](const Chunk* one) {
+            return one != nullptr &&
+                   one->has_tables(number * kUnitBlocks, (number + 1) * kUnitBlocks);
+        };
+        const uint32_t unit = has_table(chunk) ? chunk->unit_of(number) : kNoUnit;
+        const bool is_whole = at >= from && at + kUnitBytes <= to;
+        if (access.use == Access::Use::change && (is_whole || unit == kNoUnit)) continue;
+        if (is_whole && has_table(origin) && is_shareable(*origin, number, home_)) continue;
+        if (unit == kNoUnit || home_.is_shared(unit)) ++needed;
+    }
+    return needed;
 }
 
 void Disk::queue_changed() {
@@ -214,9 +255,9 @@ void Disk::queue_changed() {
     headroom_.wake();
 }
 
-DiskLoad Disk::load() const {
+DiskLoad Disk::load(uint64_t owner) const {
     const DiskQueue& queue = fs_.queue();
-    return {queue.is_stalled(), queue.is_slow(), !queue.has_room_for_reads(), queue.is_full()};
+    return {queue.is_stalled(), queue.is_slow(), !queue.has_room_for_reads(owner), queue.is_full()};
 }
 
 // --- changes -------------------------------------------------------------------------------------
@@ -493,6 +534,7 @@ DiskInfo Disk::info() {
     info.state = health_.state();
     info.reason = health_.reason();
     info.space = space_.info();
+    info.file_system = space_.file_system_id();
     info.chunks = chunks_.living();
     info.trash = chunks_.in_trash();
     info.counting = reclaimer_.is_counting();

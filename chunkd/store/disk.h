@@ -43,7 +43,7 @@ public:
 
     // All of these as in ChunkStore.
     bool prepare(const Access& access, const Task& retry);
-    DiskLoad load() const;
+    DiskLoad load(uint64_t owner = 0) const;
     bool is_purging() const { return reclaimer_.is_purging(); }
     Reclaimer& reclaimer() { return reclaimer_; }
     Status write(WriteRecord record, Payload payload, Done done, std::vector<uint32_t>* bad);
@@ -70,9 +70,12 @@ public:
                                         bool reserved_too);
 
     ChunkTable& chunks() { return chunks_; }
+    const Home& home() const { return home_; }
+    std::map<uint32_t, ChunkId>& group_samples() { return group_samples_; }
     QueuedFiles& files() { return fs_; }
     size_t streams() { return headroom_.streams(); }
     DiskQueue& queue() { return fs_.queue(); }
+    Prefetch& prefetch() { return prefetch_; }
     GroupCommit& log() { return log_; }
     Blocks& blocks() { return blocks_; }
     CheckpointSchedule& checkpoints() { return checkpoints_; }
@@ -85,6 +88,8 @@ public:
 
 private:
     void stop(const Status& why);
+    bool prepare_space(const Access& access, const Task& retry);
+    uint64_t units_needed(const Access& access);
     Status note_loss();
     Status make_log_room(uint64_t bytes, bool may_use_reserve);
     Status move_out(ChunkId id, std::vector<uint32_t> chunk_units, bool may_use_reserve);
@@ -118,6 +123,7 @@ private:
     Headroom headroom_;
     Reclaimer reclaimer_;
 
+    std::map<uint32_t, ChunkId> group_samples_;  // by unit, for Sharing::group()
     Nanos last_write_ = 0;
     Timer background_timer_;
     Timer witness_timer_;

@@ -28,6 +28,8 @@ public:
     // As ChunkStore::prepare().
     bool prepare(const Access& write, const Task& retry);
     void wake();
+    // The file system has just refused to extend the data area.
+    bool is_home_full() const { return loop_.now() < home_growth_.full_until; }
     // Chunks that are receiving large writes, up to kStreamsMax.
     static constexpr size_t kStreamsMax = 6;
     size_t streams();
@@ -36,10 +38,15 @@ public:
     bool use_idle_time();
 
 private:
+    struct Growth {
+        bool running = false;
+        Nanos full_until = 0;
+    };
+
     bool has_room(uint64_t bytes);
     bool grow_log(uint64_t segments, bool fill);  // true: it is growing
-    bool grow_home(uint64_t bytes);
-    void grow(const Allocation& allocation, bool* growing, std::function<Status()> finish);
+    bool grow_home(uint64_t bytes, bool is_needed);
+    void grow(const Allocation& allocation, Growth* growth, std::function<Status()> finish);
 
     Loop& loop_;
     QueuedFiles& files_;
@@ -48,11 +55,11 @@ private:
     Home& home_;
     GroupCommit& log_;
     CheckpointSchedule& checkpoints_;
-    std::vector<Task> waiting_;
+    FairQueue<Task> waiting_;
+    uint64_t last_owner_ = 0;  // whose write had room last
     std::map<ChunkId, Nanos> streams_;
-    bool log_growing_ = false, home_growing_ = false;
+    Growth log_growth_, home_growth_;
     bool has_turn_ = false;  // one background write may proceed
-    Nanos full_until_ = 0;
 };
 
 }  // namespace lumeofs::store

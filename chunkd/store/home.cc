@@ -142,19 +142,20 @@ Status Home::add_file() {
     return ok_status();
 }
 
-std::optional<Home::Growth> Home::plan_growth(uint64_t bytes) const {
+std::optional<Home::Growth> Home::plan_growth(uint64_t bytes, bool is_needed) const {
     const uint64_t words = total_units_ / 64;
     const uint64_t in_runs = (words - std::min(words, occupied_words_)) * 64;
     const uint64_t usable = bytes >= uint64_t{kLargeUnits} * kUnitBytes ? in_runs : free_units();
     if (usable * kUnitBytes >= bytes + options_.step / 2) return std::nullopt;
-    // The last steps are taken on demand, when it is known which write may use the reserve.
-    if (options_.room() < 2 * options_.step + bytes) return std::nullopt;
-    if (auto holes = plan_refill(options_.room())) return holes;
+    const uint64_t room = options_.room();
+    if (room < (is_needed ? kUnitBytes : 2 * options_.step + bytes)) return std::nullopt;
+    if (auto holes = plan_refill(room)) return holes;
     const bool is_new = files_.empty() || files_.back().units >= units_per_file_;
     const size_t file = files_.size() - (is_new ? 0 : 1);
     if (file >= files_max_) return std::nullopt;
     const uint64_t from = is_new ? 0 : files_.back().units;
-    const uint64_t units = std::min(options_.step / kUnitBytes, units_per_file_ - from);
+    const uint64_t units =
+        std::min(std::min(options_.step, room) / kUnitBytes, units_per_file_ - from);
     return Growth{
         file,
         static_cast<uint32_t>(from + units),
@@ -323,6 +324,14 @@ void Home::forget_deleted() {
 uint8_t Home::other_owners(uint32_t unit) const {
     const auto page = shared_.find(unit / kUnitsPerAllocPage);
     return page == shared_.end() ? 0 : page->second.others[unit % kUnitsPerAllocPage];
+}
+
+uint32_t Home::live_owners(uint32_t unit) const {
+    const uint32_t others = other_owners(unit);
+    if (others == 0) return 1;
+    const std::vector<uint8_t>& deleted = shared_.at(unit / kUnitsPerAllocPage).deleted;
+    return 1 + others -
+           (deleted.empty() ? 0 : std::min<uint32_t>(others, deleted[unit % kUnitsPerAllocPage]));
 }
 
 bool Home::is_shared(uint32_t unit) const {

@@ -48,7 +48,9 @@ class Home {
 public:
     Home(FileSystem& fs, HomeOptions options);
     Status open();
-    Status settle_holes();  // once recovery knows which units are used
+    // Once recovery knows which units are used. Fills holes that others made, if there is space.
+    Status settle_holes();
+    std::string holes_marker() const { return options_.dir + "/holes"; }  // exists if we made some
 
     // `count` free units, in as few runs as it can, near behind unit `hint` if that is not kNoUnit.
     // `direct`: for writes that are acknowledged with the next log batch. They want written units;
@@ -92,6 +94,7 @@ public:
     uint64_t returnable_bytes() const;
 
     bool any_shared() const { return !shared_.empty(); }
+    uint32_t live_owners(uint32_t unit) const;  // of a unit that a live chunk has
     bool is_shared(uint32_t unit) const;
     bool can_share(uint32_t unit) const { return other_owners(unit) < UINT8_MAX; }
     void share(uint32_t unit);
@@ -120,7 +123,8 @@ public:
         uint64_t returns = 0;  // before it was planned
     };
     // Nothing if a write of `bytes` leaves enough, or the disk is nearly full.
-    std::optional<Growth> plan_growth(uint64_t bytes) const;
+    // The last steps before the disk is full are planned only if `is_needed`.
+    std::optional<Growth> plan_growth(uint64_t bytes, bool is_needed) const;
     Status finish_growth(const Growth& growth);
     uint64_t bytes_to_fill() const;  // of free space that fill_step() wants
 
@@ -162,7 +166,7 @@ private:
     uint32_t find_free_run(uint32_t from, uint32_t count) const;
     bool restore_word(size_t word, uint64_t used, uint64_t written);
     Result<std::unique_ptr<File>> open_file(size_t index);
-    Status settle_holes(size_t index);
+    Status settle_holes(size_t index, bool has_punched);
     FileRange range_of(Words words) const;
     void set_holes(Words words, bool hole);
     std::optional<Growth> plan_refill(uint64_t room) const;

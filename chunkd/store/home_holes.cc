@@ -30,16 +30,22 @@ void Home::set_holes(Words words, bool hole) {
 
 Status Home::settle_holes() {
     if (planted_bug("store.holes_forgotten")) return ok_status();
-    for (size_t index = 0; index < files_.size(); ++index) LFS_TRY(settle_holes(index));
+    LFS_ASSIGN(const bool has_punched, fs_.exists(holes_marker()));
+    for (size_t index = 0; index < files_.size(); ++index)
+        LFS_TRY(settle_holes(index, has_punched));
     return ok_status();
 }
 
 // A sparse copy of the directory may also have holes in used words, which need their space back.
-Status Home::settle_holes(size_t index) {
+Status Home::settle_holes(size_t index, bool has_punched) {
     File& file = *files_[index].file;
     const uint64_t size = uint64_t{files_[index].units} * kUnitBytes;
     const uint64_t allocated = file.allocated_bytes();
     if (allocated >= size) return ok_status();
+    if (!has_punched) {
+        const Status filled = file.allocate(0, size);
+        if (filled.code() != Errc::nospc) return filled.is_ok() ? file.sync() : filled;
+    }
     const auto allocate = [&file](uint64_t offset, uint64_t length) {
         const Status status = file.allocate(offset, length);
         return status.code() == Errc::nospc ? ok_status() : status;

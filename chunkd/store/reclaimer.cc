@@ -158,7 +158,7 @@ void Reclaimer::wake() {
 }
 
 uint64_t Reclaimer::surplus() {
-    if (!can_punch_ || !disk_.health.ok()) return 0;
+    if (!can_punch_ || !disk_.options.punches_holes || !disk_.health.ok()) return 0;
     uint64_t kept = std::max(4 * disk_.options.home_step, 2 * disk_.options.fill_ahead);
     // On a full host, returned space cannot be taken back.
     if (disk_.space.growing_room() == 0) kept = std::max(kept, 2 * kChunkSize);
@@ -178,6 +178,9 @@ void Reclaimer::return_surplus() {
         if (!range) return;
         disk_.files.punch(*range, [this, turn](Errc code) {
             can_punch_ = code != Errc::opnotsupp;
+            // Afterwards, because a full disk has no space for the marker before.
+            if (code == Errc::ok && !std::exchange(has_punched_, true))
+                disk_.files.save_hint(disk_.home.holes_marker(), {});
             disk_.home.finish_return(can_punch_);
             returning_ = false;
             if (code != Errc::ok) surplus_since_.reset();

@@ -58,7 +58,7 @@ private:
     Nanos failing_until_ = 0;     // after a purge that found no room in the log
     std::vector<Task> waiting_;
     std::optional<Nanos> surplus_since_;
-    bool returning_ = false, can_punch_ = true;
+    bool returning_ = false, can_punch_ = true, has_punched_ = false;
 };
 
 }  // namespace lumeofs::store

@@ -8,6 +8,34 @@
 
 namespace lumeofs::store {
 
+std::vector<StoredAt> Remains::locate(ChunkStore& store, ChunkId chunk) {
+    std::vector<StoredAt> copies;
+    for (uint32_t disk = 0; disk < store.disks_.size(); ++disk) {
+        const ChunkTable& table = store.disks_[disk]->chunks();
+        if (!store.disks_[disk]->health().ok()) continue;
+        if (table.has({0, chunk})) copies.push_back({disk, 0, chunk});
+        for (const uint64_t trash : table.numbers_in_trash(chunk))
+            copies.push_back({disk, trash, chunk});
+    }
+    return copies;
+}
+
+void Remains::prepare(ChunkStore& store,
+                      std::vector<StoredAt> copies,
+                      const Extent& range,
+                      const Task& done) {
+    const auto left = std::make_shared<std::vector<StoredAt>>(std::move(copies));
+    const Task retry = [=, &store] { prepare(store, std::move(*left), range, done); };
+    for (; !left->empty(); left->pop_back()) {
+        const StoredAt at = left->back();
+        if (at.disk >= store.disks_.size()) continue;
+        Disk& disk = *store.disks_[at.disk];
+        const Access access{at.chunk, range.offset, range.length, Access::Use::read};
+        if (!disk.prefetch().prepare(access, retry, at.trash)) return;
+    }
+    done();
+}
+
 Result<Remains> Remains::find(ChunkStore& store, ChunkId chunk) {
     std::optional<Remains> best;
     if (const auto living = store.meta(chunk); living && store.doubt(chunk) == Doubt::none)

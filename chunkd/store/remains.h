@@ -28,6 +28,13 @@ struct Remains {
     uint64_t trash = 0;  // its number there; 0: it lives
     ChunkMeta meta;
 
+    static std::vector<StoredAt> locate(ChunkStore& store, ChunkId chunk);
+    // Calls `done` when the records of these copies, and `range` of the first, can be read without
+    // blocking; possibly at once.
+    static void prepare(ChunkStore& store,
+                        std::vector<StoredAt> copies,
+                        const Extent& range,
+                        const Task& done);
     static Result<Remains> find(ChunkStore& store, ChunkId chunk);
     // As ChunkStore::read.
     static Result<BlockData> read(

@@ -4,6 +4,22 @@
 #include "chunkd/store/disk.h"
 
 namespace lumeofs::store {
+namespace {
+
+constexpr size_t kSamplesPerGroup = 4;
+constexpr size_t kGroupSamplesMax = size_t{1} << 18;  // per disk
+
+std::vector<uint32_t> loaded_units(Disk* disk, ChunkId id) {
+    std::vector<uint32_t> units;
+    const Chunk* chunk = disk != nullptr ? disk->chunks().in_memory({0, id}) : nullptr;
+    if (chunk == nullptr) return units;
+    for (const auto& page : chunk->pages) {
+        if (page) std::ranges::remove_copy(page->units(), std::back_inserter(units), kNoUnit);
+    }
+    return units;
+}
+
+}  // namespace
 
 ChunkId Sharing::any_relative(const ChunkStore& store, ChunkId chunk, const Lineage& lineage) {
     std::vector<ChunkId> most;
@@ -21,6 +37,9 @@ std::vector<ChunkListing> Sharing::relatives(const ChunkStore& store, ChunkId ch
     if (own == nullptr) return found;
     for (const ChunkId id : disk->chunks().relatives(chunk, own->meta.lineage, 0))
         disk->chunks().list(ChunkId{id.value - 1}, 1, found);
+    std::erase_if(found, [own](const ChunkListing& one) {
+        return (one.lineage.family ? one.lineage.family : one.chunk) != own->salt();
+    });
     return found;
 }
 
@@ -41,6 +60,43 @@ std::vector<uint64_t> Sharing::locations(const ChunkStore& store,
             found[unit - first] = (uint64_t{disk->health().disk()} + 1) << 32 | own->unit_of(unit);
     }
     return found;
+}
+
+double Sharing::share(const ChunkStore& store, ChunkId chunk, uint32_t owners) {
+    Disk* disk = store.find(chunk);
+    const std::vector<uint32_t> units = loaded_units(disk, chunk);
+    double sum = 0;
+    for (const uint32_t unit : units)
+        sum += std::min(1.0, double(owners) / disk->home().live_owners(unit));
+    return units.empty() ? 1 : sum / double(units.size());
+}
+
+ChunkId Sharing::group(ChunkStore& store, ChunkId chunk) {
+    Disk* disk = store.find(chunk);
+    if (disk == nullptr) return {};
+    std::map<uint32_t, ChunkId>& samples = disk->group_samples();
+    std::vector<uint32_t> shared;
+    std::vector<ChunkId> hits;
+    for (const uint32_t unit : loaded_units(disk, chunk)) {
+        if (const auto hit = samples.find(unit); hit != samples.end()) hits.push_back(hit->second);
+        if (disk->home().is_shared(unit)) shared.push_back(unit);
+    }
+    if (hits.empty() && shared.empty()) return {};
+    const ChunkId found = hits.empty() ? chunk : std::ranges::min(hits);
+    if (hits.size() >= kSamplesPerGroup || shared.empty()) return found;
+    if (samples.size() >= kGroupSamplesMax) samples.clear();
+    for (size_t i = 0; i < kSamplesPerGroup; ++i)
+        samples[shared[(2 * i + 1) * shared.size() / (2 * kSamplesPerGroup)]] = found;
+    return found;
+}
+
+ChunkId Sharing::any_in_group(const ChunkStore& store, ChunkId group) {
+    return group ? any_relative(store, {}, {group, ChunkTable::kGroupBranch}) : ChunkId{};
+}
+
+void Sharing::join_group(ChunkStore& store, ChunkId chunk, ChunkId group) {
+    if (Disk* disk = store.find(chunk))
+        disk->chunks().add_to_family(chunk, {group, ChunkTable::kGroupBranch});
 }
 
 }  // namespace lumeofs::store

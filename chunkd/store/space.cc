@@ -11,34 +11,69 @@ namespace {
 
 constexpr Nanos kAnswerAge = 100 * kMillisecond;
 constexpr Nanos kPatience = 5 * kSecond;
+constexpr Nanos kSampleEvery = kSecond / 2;
+
+Result<DiskSpace> query_space(FileSystem& fs, const std::string& dir) {
+    for (const char* part : {"/home", "/index", "/wal"}) {  // somebody may delete these alone
+        const auto there = fs.exists(dir + part);
+        if (there && !*there) return Status(Errc::noent, dir + part + " was deleted");
+    }
+    return fs.space(dir);
+}
 
 }  // namespace
+
+void Space::start() {
+    timer_.repeat(kSampleEvery, [this] {
+        if (!sampling_for_) return sample();
+        *sampling_for_ += kSampleEvery;
+        if (*sampling_for_ >= DiskQueue::kFailedAfter)
+            health_.take_out(DiskState::failed,
+                             Status(Errc::io, "the disk has not responded for two minutes"));
+    });
+}
+
+void Space::sample() {
+    if (!timer_.running()) return note(query_space(fs_, health_.dir()));
+    if (sampling_for_ || !health_.ok()) return;
+    sampling_for_ = 0;
+    const auto result = std::make_shared<Result<DiskSpace>>(DiskSpace());
+    const auto query = [result, &fs = fs_, dir = health_.dir()] {
+        *result = query_space(fs, dir);
+        return false;
+    };
+    files_.queue().workers().run(query, [this, result, before = taken()] {
+        sampling_for_.reset();
+        // Growth during the sample could be counted twice.
+        const bool is_exact = before == taken() && !files_.is_preallocating();
+        if (is_exact || loop_.now() - answered_at_ >= 2 * kSampleEvery) note(*result);
+    });
+}
+
+DiskSpace Space::file_system() {
+    if (!answer_ || loop_.now() - answered_at_ >= kAnswerAge || taken() != taken_) sample();
+    if (!answer_ || (silent_since_ && planted_bug("store.no_answer_is_no_room"))) return {};
+    DiskSpace space = *answer_;
+    space.free_bytes += taken_;
+    space.free_bytes -= std::min(space.free_bytes, taken());
+    return space;
+}
 
 // A question that fails once is no full disk: the last answer counts. A disk that never answers, or
 // whose directory is gone, has failed; it is taken out by a task of its own, since who asks may be
 // in the middle of a change.
-DiskSpace Space::file_system() {
+void Space::note(const Result<DiskSpace>& sampled) {
     const Nanos now = loop_.now();
-    const uint64_t taken = home_.grown_bytes() + wal_.allocated_bytes();
-    if (answer_ && now - answered_at_ < kAnswerAge && taken == taken_) return *answer_;
-    auto asked = fs_.space(health_.dir());
-    for (const char* part : {"/home", "/index", "/wal"}) {  // somebody may delete these alone
-        const auto there = fs_.exists(health_.dir() + part);
-        if (there && !*there) asked = Status(Errc::noent, health_.dir() + part + " was deleted");
-    }
-    if (asked.is_ok()) {
-        answer_ = *asked;
+    if (sampled.is_ok()) {
+        answer_ = *sampled;
         answered_at_ = now;
-        taken_ = taken;
-        silent_since_.reset();
-        return *answer_;
+        taken_ = taken();
+        return silent_since_.reset();
     }
-    if (planted_bug("store.no_answer_is_no_room")) return {};
     if (!silent_since_) silent_since_ = now;
-    if (asked.code() == Errc::noent || now - *silent_since_ >= kPatience) {
-        loop_.post([this, why = asked.status()] { health_.take_out(DiskState::failed, why); });
+    if (sampled.code() == Errc::noent || now - *silent_since_ >= kPatience) {
+        loop_.post([this, why = sampled.status()] { health_.take_out(DiskState::failed, why); });
     }
-    return answer_.value_or(DiskSpace{});
 }
 
 // Bytes that growing must leave to the file system: the configured reserve and the log's right to

@@ -167,6 +167,8 @@ struct Access {
     ReadView view = ReadView::newest;
     ChunkId origin = {};                   // WriteRecord::origin
     std::span<const uint64_t> plain = {};  // of whole blocks that are to be deduplicated
+    uint64_t owner = 0;                    // the key or session whose turn it takes
+    bool admitted = false;                 // WriteRecord::admitted
 };
 
 struct DiskLoad {
@@ -230,7 +232,8 @@ struct DiskInfo {
     uint64_t trash = 0;  // removed chunks that keep their space
     uint64_t log = 0;    // number of the newest batch that was synced; 0 if it is not ok
     bool slow = false;
-    bool counting = false;  // space.free_bytes does not include all deleted chunks yet
+    bool counting = false;     // space.free_bytes does not include all deleted chunks yet
+    uint64_t file_system = 0;  // DiskSpace::file_system
 };
 
 // The work of a disk in one direction. The time of writes is that of a batch with its sync.

@@ -2,6 +2,7 @@
 // Background work on a disk that seeks: it must not block the loop or double the writes.
 #include <doctest/doctest.h>
 
+#include "chunkd/store/remains.h"
 #include "tests/unit/chunkd/store/fixture.h"
 
 namespace lumeofs::store {
@@ -230,6 +231,70 @@ TEST_CASE("only small direct writes make an idle disk write zeros ahead") {
     CHECK(syncs_while_idle() == 0);
     REQUIRE(f.put(kA, 3 << 20, pattern(256 << 10, 2)).is_ok());
     CHECK(syncs_while_idle() > 0);
+}
+
+TEST_CASE("a disk fills up, and then uses its reserve, without a call on the loop") {
+    StoreOptions options = small_options();
+    options.reserve_percent = 0;
+    options.reserve_min_bytes = 4 << 20;
+    options.wal_max_size = 4 * options.wal_segment_size;
+    QueuedStore f(options);
+    f.disk.set_capacity(f.disk.used_bytes() + (11 << 20));
+    f.loop.run_for(kSecond);
+    REQUIRE(f.create(kA).is_ok());
+    size_t on_loop = 0;
+    f.disk.set_delay_hook([&](sim::DiskOp) { on_loop += f.disk.working_model() ? 0 : 1; });
+    const Bytes bytes = pattern(256 << 10, 1);
+    Access access{kA, 0, bytes.size(), Access::Use::write};
+    const auto append = [&] {
+        WriteRecord record = f.named(kA, RecordKind::data);
+        record.offset = access.offset;
+        record.length = access.length;
+        record.admitted = access.admitted;
+        Status status(Errc::timeout);
+        f.when_ready(access, [&] { status = f.submit(record, bytes); });
+        f.loop.run_for(10 * kMillisecond);
+        return status;
+    };
+    for (const uint64_t mebibytes : {7u, 9u}) {
+        while (append().is_ok()) access.offset += access.length;
+        CHECK(append().code() == Errc::nospc);
+        CHECK(access.offset <= mebibytes << 20);
+        CHECK(access.offset + access.length >= mebibytes << 20);
+        access.admitted = true;
+    }
+    CHECK(on_loop == 0);
+    f.disk.set_delay_hook({});
+}
+
+TEST_CASE("an idle disk that hangs reports its last free space, and then goes offline") {
+    Quiet quiet;
+    QueuedStore f(two_disks());
+    f.loop.run_for(kSecond);
+    const uint64_t free = f.store->space().free_bytes;
+    f.disk.model("/two").hung = true;
+    f.loop.run_for(kMinute);
+    CHECK(f.store->space().free_bytes == free);
+    f.loop.run_for(DiskQueue::kFailedAfter);
+    CHECK(f.store->disks()[0].state == DiskState::ok);
+    CHECK(f.store->disks()[1].state == DiskState::failed);
+}
+
+TEST_CASE("a deleted chunk is read without blocking") {
+    QueuedStore f;
+    f.fill(kA, 1);
+    REQUIRE(f.store->remove(kA, {}).is_ok());
+    REQUIRE(f.store->checkpoint_now().is_ok());
+    REQUIRE(f.reopen().is_ok());
+    const std::vector<StoredAt> copies = Remains::locate(*f.store, kA);
+    Result<BlockData> blocks = Errc::timeout;
+    Remains::prepare(*f.store, copies, {0, 1 << 20}, [&] {
+        blocks = Remains::read(*f.store, kA, copies.at(0).trash, 0, 1 << 20);
+    });
+    f.loop.run_for(kSecond);
+    REQUIRE(blocks.is_ok());
+    CHECK(std::ranges::equal(blocks->data.view(), pattern(1 << 20, 0)));
+    CHECK(f.store->stats().blocking_calls == 0);
 }
 
 }  // namespace
