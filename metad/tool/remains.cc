@@ -2,12 +2,17 @@
 #include "metad/tool/remains.h"
 
 #include "common/base/words.h"
+#include "common/coding/code.h"
 #include "common/wire/empty_writes.h"
 
 namespace lumeofs::metad::tool {
 namespace {
 
 constexpr uint64_t kReadAtOnce = 1u << 20;
+
+bool is_missing(const Status& status) {
+    return status.code() == Errc::nodata || status.code() == Errc::unavailable;
+}
 
 ApiRequest about(ChunkId id) { return {"GET", "/backup/remains/" + id.to_string()}; }
 
@@ -26,6 +31,7 @@ Remains::Remains(StateMachine& state, AdminClient& admin) : state_(state), admin
     }
     const ApiAnswer now =
         admin.ask_leader({"GET", "/nodes", {{"role", "chunkd"}, {"limit", 1'000}}});
+    if (now.is_ok()) chunkds_.clear();  // some may have been removed since the backup
     for (const Json& node : now.json["items"].items())
         chunkds_[parse_node_name(node["id"].text())] = node["address"].text();
 }
@@ -36,6 +42,7 @@ std::vector<Remains::Copy> Remains::copies_of(ChunkId id) {
     for (const auto& [node, address] : chunkds_) addresses.push_back(address);
     const std::vector<ApiAnswer> answers = admin_.ask_all(addresses, about(id));
     std::vector<Copy> copies;
+    refusal_.clear();
     for (size_t i = 0; i < answers.size(); ++i) {
         const Json& said = answers[i].json;
         if (answers[i].is_ok()) {
@@ -44,8 +51,9 @@ std::vector<Remains::Copy> Remains::copies_of(ChunkId id) {
                                  said["write_sequence"].number()};
             copies.push_back({addresses[i], said, last});
         } else if (answers[i].status != 404) {
-            if (silent_.empty()) silent_ = answers[i].error_text();
+            refusal_ = answers[i].error_text();
             if (answers[i].error_code() != "unreachable") continue;  // it may be registering
+            if (silent_.empty()) silent_ = refusal_;
             std::erase_if(chunkds_, [&](const auto& one) { return one.second == addresses[i]; });
         }
     }
@@ -53,38 +61,82 @@ std::vector<Remains::Copy> Remains::copies_of(ChunkId id) {
     return copies;
 }
 
+Result<std::string> Remains::fetch_piece(const Copy& copy,
+                                         ChunkId id,
+                                         uint64_t offset,
+                                         uint64_t count) {
+    ApiRequest request = about(id);
+    request.arguments = {{"trash", copy.said["trash"]}, {"offset", offset}, {"length", count}};
+    ApiAnswer answer = admin_.ask(copy.address, request);
+    if (answer.raw && answer.raw->size() == count) return std::move(*answer.raw);
+    const bool may_return = answer.status == 503 || answer.error_code() == "unreachable";
+    return Status(may_return ? Errc::unavailable : Errc::nodata,
+                  copy.address + ": " + answer.error_text());
+}
+
 Status Remains::fetch(
     const Copy& copy, ChunkId id, uint64_t length, uint64_t base, const Sink& sink) {
     length = std::min(length, copy.said["length_bytes"].number());
     for (uint64_t offset = 0; offset < length; offset += kReadAtOnce) {
         const uint64_t count = std::min(kReadAtOnce, length - offset);
-        ApiRequest request = about(id);
-        request.arguments = {{"trash", copy.said["trash"]}, {"offset", offset}, {"length", count}};
-        const ApiAnswer answer = admin_.ask(copy.address, request);
-        if (!answer.raw || answer.raw->size() != count)
-            return Status(Errc::nodata, copy.address + ": " + answer.error_text());
-        LFS_TRY(sink(base + offset, *answer.raw));
+        LFS_ASSIGN(const std::string bytes, fetch_piece(copy, id, offset, count));
+        LFS_TRY(sink(base + offset, bytes));
     }
     return {};
 }
 
 Status Remains::is_gone(ChunkId id) const {
-    return Status(Errc::nodata,
-                  fmt::format("no chunkd has chunk {} any more{}",
-                              id.value,
-                              silent_.empty() ? "" : ", but one could not be queried: " + silent_));
+    const std::string& why = silent_.empty() ? refusal_ : silent_;
+    if (why.empty())
+        return Status(Errc::nodata, fmt::format("no chunkd has chunk {} any more", id.value));
+    return Status(
+        Errc::unavailable,
+        fmt::format("chunk {} may be on a chunkd that could not be queried: {}", id.value, why));
+}
+
+Status Remains::reconstruct(const Stripe& stripe,
+                            const std::map<uint32_t, Copy>& shards,
+                            uint32_t missing,
+                            uint64_t length,
+                            const Sink& sink) {
+    if (const Status backend = coding::check_backend(); !backend.is_ok())
+        return Status(Errc::unavailable, backend.text());
+    for (uint64_t offset = 0; offset < length; offset += kReadAtOnce) {
+        const uint64_t count = std::min(kReadAtOnce, stripe.part_bytes() - offset);
+        std::map<uint32_t, Buffer> sources;
+        Status failure = is_gone(stripe.chunk);
+        for (const auto& [number, copy] : shards) {
+            if (sources.size() == stripe.k) break;
+            const Result<std::string> bytes = fetch_piece(copy, stripe.id, offset, count);
+            if (bytes) sources[number] = Buffer::copy_of(as_view(*bytes));
+            if (bytes.code() == Errc::unavailable) failure = bytes.status();
+        }
+        if (sources.size() < stripe.k) return failure;
+        const Buffer bytes =
+            sources.contains(missing) ? sources[missing] : coding::derive(sources, {missing})[0];
+        LFS_TRY(sink(missing * stripe.part_bytes() + offset,
+                     as_text(bytes.view()).substr(0, length - offset)));
+    }
+    return {};
 }
 
 Status Remains::read_shards(const Stripe& stripe, uint64_t length, const Sink& sink) {
-    const std::vector<Copy> copies = copies_of(stripe.id);
-    for (uint64_t shard = 0; shard < stripe.k && shard * stripe.part_bytes() < length; ++shard) {
-        const auto copy = std::ranges::find_if(copies, [shard](const Copy& one) {
-            return !one.said["shard"].is_null() && one.said["shard"].number() == shard &&
-                   one.said["epoch"].number() == kShardWhole.value;
-        });
-        if (copy == copies.end()) return is_gone(stripe.chunk);
+    std::map<uint32_t, Copy> shards;
+    for (const Copy& copy : copies_of(stripe.id)) {
+        const Json number = copy.said["shard"];
+        if (!number.is_null() && number.number() < stripe.width() &&
+            copy.said["epoch"].number() == kShardWhole.value)
+            shards.emplace(static_cast<uint32_t>(number.number()), copy);
+    }
+    for (uint32_t shard = 0; shard < stripe.k && shard * stripe.part_bytes() < length; ++shard) {
         const uint64_t base = shard * stripe.part_bytes();
-        LFS_TRY(fetch(*copy, stripe.id, std::min(stripe.part_bytes(), length - base), base, sink));
+        const uint64_t count = std::min(stripe.part_bytes(), length - base);
+        const Status direct = shards.contains(shard)
+                                  ? fetch(shards.at(shard), stripe.id, count, base, sink)
+                                  : is_gone(stripe.chunk);
+        LFS_TRY(is_missing(direct) && shards.size() >= stripe.k
+                    ? reconstruct(stripe, shards, shard, count, sink)
+                    : direct);
     }
     return {};
 }
@@ -104,7 +156,7 @@ Result<bool> Remains::read(ChunkId chunk, uint64_t length, const Sink& sink) {
         // A shard has no other copy, and may go into the trash between question and read.
         const uint64_t left = length_after(row->stripe->sealed);
         const Status first = read_shards(*row->stripe, left, sink);
-        LFS_TRY(first.code() == Errc::nodata ? read_shards(*row->stripe, left, sink) : first);
+        LFS_TRY(is_missing(first) ? read_shards(*row->stripe, left, sink) : first);
         return false;
     }
     if (row->reached.sequence == 0) return false;
@@ -121,7 +173,7 @@ Result<bool> Remains::read(ChunkId chunk, uint64_t length, const Sink& sink) {
         const bool is_cut =
             cut > row->epoch && copy.said["length_bytes"].number() < length_after(cut);
         if (status.is_ok()) return repairs.last_change(copy.last) > row->reached || is_cut;
-        if (status.code() != Errc::nodata) break;
+        if (!is_missing(status)) break;
     }
     return status.is_ok() ? is_gone(chunk) : status;
 }

@@ -144,7 +144,7 @@ struct Extraction {
     const std::string top;  // path in the image
     PosixFileSystem fs = {};
     std::map<uint64_t, std::string> linked = {};
-    uint64_t files = 0, newer = 0, gone = 0;
+    uint64_t files = 0, newer = 0, gone = 0, unavailable = 0;
 
     Result<bool> fill(const Attr& attr, File& out) {
         bool is_newer = false;
@@ -237,6 +237,11 @@ struct Extraction {
                 fmt::print("gone: {}: {}\n", shown(path), made.text());
                 return {};
             }
+            if (made.code() == Errc::unavailable) {
+                ++unavailable;
+                fmt::print("unavailable: {}: {}\n", shown(path), made.text());
+                return {};
+            }
             LFS_TRY(made);
         } else if (S_ISLNK(attr.mode)) {
             wire::ReadLinkT read;
@@ -288,6 +293,11 @@ Status extract_tree(Image& image,
                date_text(image.as_of),
                work.newer,
                work.gone);
+    if (work.unavailable > 0) {
+        return Status(Errc::unavailable,
+                      count_text(work.unavailable, "file") +
+                          " could not be read: start all chunkds and extract again");
+    }
     if (work.gone == 0) return {};
     return Status(Errc::nodata, count_text(work.gone, "file") + " could not be recovered");
 }
