@@ -267,9 +267,10 @@ void ClientRequests::handle(const std::shared_ptr<ClientRead>& read) {
         }
         case ReadStep::serve: {
             const Use use = read->extents || read->salted ? Use::tables : Use::read;
-            if (prepare({copy_.chunk(), read->offset, read->length, use, IoPriority::user, view()},
-                        read))
-                serve(*read);
+            store::Access access{
+                copy_.chunk(), read->offset, read->length, use, IoPriority::user, view()};
+            access.owner = read->key;
+            if (prepare(access, read)) serve(*read);
             return;
         }
         case ReadStep::from_origin:

@@ -20,6 +20,11 @@
 
 namespace lumeofs::replication {
 
+// The key of the client, for store::Access::owner; 0 in a cluster without keys.
+inline uint64_t key_of(const wire::ChunkGrantT& grant) {
+    return grant.capability ? grant.capability->credential : 0;
+}
+
 struct ClientWrite {
     wire::WriteChunkT request;
     Configuration grant;
@@ -32,12 +37,17 @@ struct ClientWrite {
 
     store::Access access() const {
         const Use use = request.kind == wire::WriteKind::zero ? Use::change : Use::write;
-        return {ChunkId{request.grant->chunk}, request.offset, request.length, use};
+        return {.chunk = ChunkId{request.grant->chunk},
+                .offset = request.offset,
+                .length = request.length,
+                .use = use,
+                .owner = key_of(*request.grant)};
     }
 };
 struct ClientRead {
     Configuration grant;
     SessionId session;
+    uint64_t key = 0;
     uint64_t offset = 0;
     uint64_t length = 0;
     bool extents = false;  // ranges instead of bytes

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "chunkd/replication/primaryship.h"
+#include "chunkd/store/sharing.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
@@ -98,7 +99,8 @@ void Driver::write(
     if (!request.grant) return refuse(answer, Errc::corrupt);
     auto grant = from_wire(*request.grant);
     if (!grant.is_ok()) return refuse(answer, Errc::corrupt);
-    if (inbox_.is_full()) return refuse(answer, Errc::busy);
+    const uint64_t key = key_of(*request.grant);
+    if (inbox_.is_full(key)) return refuse(answer, Errc::busy);
     auto write = std::make_shared<ClientWrite>();
     write->request = std::move(request);
     write->grant = std::move(grant).value();
@@ -106,8 +108,8 @@ void Driver::write(
     write->forwarded = forwarded;
     write->deadline = deadline;
     write->answer = std::move(answer);
-    inbox_.run(write->payload.size(),
-               std::bind_front(&Driver::try_write, this, write, loop_.now()));
+    inbox_.run(
+        write->payload.size(), std::bind_front(&Driver::try_write, this, write, loop_.now()), key);
 }
 
 bool Driver::try_write(const std::shared_ptr<ClientWrite>& write, Nanos since, const Task& retry) {
@@ -125,7 +127,7 @@ bool Driver::try_write(const std::shared_ptr<ClientWrite>& write, Nanos since, c
         return true;
     }
     if (*writes_ - *waiting_writes_ >= options_.max_concurrent_writes) {
-        want_slot_.push_back(retry);
+        want_slot_.push(write->access().owner, retry);
         return false;
     }
     ++*writes_;
@@ -147,9 +149,7 @@ void Driver::slot_freed() {
     loop_.post(while_alive([this] {
         while (!want_slot_.empty() &&
                *writes_ - *waiting_writes_ < options_.max_concurrent_writes) {
-            const Task retry = std::move(want_slot_.front());
-            want_slot_.pop_front();
-            retry();
+            want_slot_.pop()();
         }
     }));
 }
@@ -221,13 +221,15 @@ void Driver::read_as(const Request& request, Nanos deadline, ChunkAnswer answer)
     auto grant = from_wire(*request.grant);
     if (!grant.is_ok()) return refuse(answer, Errc::corrupt);
     const ChunkId chunk{request.grant->chunk};
-    const store::DiskLoad load = store_.load(chunk);
+    const uint64_t key = key_of(*request.grant);
+    const store::DiskLoad load = store_.load(chunk, key);
     if (!load.can_read() && load.stalled && request.settled) hand_over(*request.grant);
     if (!load.can_read()) return refuse(answer, Errc::busy);
     auto read = std::make_shared<ClientRead>();
     read->grant = std::move(grant).value();
     read->session = SessionId{request.session};
     read->reached = from_wire(request.grant->reached.get());
+    read->key = key;
     read->offset = request.offset;
     read->length = request.length;
     read->settled = request.settled;
@@ -239,12 +241,13 @@ void Driver::read_as(const Request& request, Nanos deadline, ChunkAnswer answer)
     }
     read->deadline = deadline;
     read->answer = std::move(answer);
-    inbox_.run(0, [this, chunk, read](const Task& retry) {
-        if (!store_.prepare({chunk}, retry)) return false;
+    const auto attempt = [this, chunk, read](const Task& retry) {
+        if (!store_.prepare({.chunk = chunk, .owner = read->key}, retry)) return false;
         const Result<Replica> found = table_.get(chunk);
         found.is_ok() ? (*found)->requests().handle(read) : refuse(read->answer, found.code());
         return true;
-    });
+    };
+    inbox_.run(0, attempt, key);
 }
 
 // ------------------------------------------------------------------------------------- other nodes
@@ -458,6 +461,13 @@ void Driver::after_earlier_orders(ChunkId chunk, Task order) {
 
 void Driver::mend_shard(const ShardOrder& order, CountDone done) {
     after_earlier_orders(order.stripe.id, [=, this] { shards_.mend(order, done); });
+}
+
+void Driver::measure_sharing(ChunkId chunk, const CountDone& done) {
+    if (!store_.has(chunk) || store_.load(chunk).stalled) return done(Status(Errc::unavailable));
+    if (prepare(in_background(chunk, 0, kBlocksPerChunk, Use::tables),
+                [=, this] { measure_sharing(chunk, done); }))
+        done(static_cast<uint32_t>(store::Sharing::share(store_, chunk) * 1e6));
 }
 
 void Driver::remove_now(ChunkId chunk, Epoch epoch, const StatusDone& done) {

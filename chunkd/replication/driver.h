@@ -24,6 +24,7 @@
 #include "chunkd/replication/relay.h"
 #include "chunkd/replication/replica_table.h"
 #include "chunkd/replication/shards.h"
+#include "common/env/fair_queue.h"
 
 namespace lumeofs::replication {
 
@@ -87,7 +88,8 @@ public:
     void check_copies(const wire::ChunkGrantT& grant, StatusDone done);
     // To the store's trash, if our copy is not newer than `epoch` (conflict if it is).
     void remove_chunk(ChunkId chunk, Epoch epoch, StatusDone done);
-    void mend_shard(const ShardOrder& order, CountDone done);  // see Shards::mend
+    void mend_shard(const ShardOrder& order, CountDone done);    // see Shards::mend
+    void measure_sharing(ChunkId chunk, const CountDone& done);  // Sharing::share(), in millionths
 
     // A disk was taken out: what it held is not held any more.
     void disk_failed();
@@ -189,7 +191,7 @@ private:
     Relay relay_{*this, loop_};
     Inbox inbox_;       // of clients
     Inbox peer_inbox_;  // separate: the writes of clients wait for these
-    std::deque<Task> want_slot_;
+    FairQueue<Task> want_slot_;
     Inbox adoptions_;
     std::multiset<ChunkId> adopting_;
     std::set<ChunkId> handed_over_;  // lately

@@ -15,7 +15,9 @@ store::Access access_for(const wire::ReplicateT& message) {
             .use = message.kind == wire::WriteKind::zero ? Use::change : Use::write,
             .origin = ChunkId{message.origin},
             .plain = message.origin != 0 && !message.salted ? std::span(message.checksums)
-                                                            : std::span<const uint64_t>()};
+                                                            : std::span<const uint64_t>(),
+            .owner = message.session,
+            .admitted = message.fill == 0};
 }
 
 store::Access access_for(const wire::CopyBlocksT& message) {

@@ -5,6 +5,7 @@
 #include <numeric>
 
 #include "chunkd/replication/driver.h"
+#include "chunkd/store/sharing.h"
 #include "common/base/planted_bug.h"
 #include "common/coding/code.h"
 #include "common/wire/codec.h"
@@ -20,11 +21,13 @@ constexpr int kSettleTries = 40;
 
 class Encoder : public std::enable_shared_from_this<Encoder> {
 public:
-    Encoder(Driver& driver, const wire::ChunkGrantT& sealed, Stripe stripe, CountDone done)
+    Encoder(Driver& driver, const wire::OrderT& order, Stripe stripe, CountDone done)
         : driver_(driver),
-          chunk_(sealed.chunk),
-          epoch_(sealed.epoch),
-          lineage_(shard_lineage(driver, sealed)),
+          chunk_(order.grant->chunk),
+          epoch_(order.grant->epoch),
+          lineage_(shard_lineage(driver, order)),
+          replicas_(order.grant->members.size()),
+          known_owners_(order.known_owners),
           stripe_(std::move(stripe)),
           done_(std::move(done)) {}
 
@@ -49,6 +52,8 @@ private:
     const ChunkId chunk_;
     const Epoch epoch_;
     const store::Lineage lineage_;
+    const size_t replicas_;
+    const uint32_t known_owners_;
     Stripe stripe_;
     CountDone done_;
     std::vector<store::Extent> extents_;
@@ -85,6 +90,11 @@ Status Encoder::measure() {
     LFS_ASSIGN(const auto taken, driver_.store().extents(chunk_, 0, kChunkSize, true));
     if (taken != extents_) return Status(Errc::opnotsupp, "shards cannot keep a reservation");
     if (extents_.empty()) return Status(Errc::opnotsupp, "the chunk holds no data");
+    // Metad does not know the clones of cluster format 1, so each would get shards of its own.
+    const double share =
+        known_owners_ == 0 ? 1 : store::Sharing::share(driver_.store(), chunk_, known_owners_);
+    if (share < 1 && share * double(replicas_ * stripe_.k) < stripe_.width())
+        return Status(Errc::mlink, "shards would take more space than the shared replicas");
     const store::Extent& last = extents_.back();
     // Metad may ask for more blocks, so that the shards line up with those of related chunks.
     stripe_.blocks = std::max(
@@ -206,9 +216,10 @@ void Encoder::sent(const Status& status) {
 
 }  // namespace
 
-void encode_chunk(Driver& driver, const wire::ChunkGrantT& sealed, Stripe stripe, CountDone done) {
+void encode_chunk(Driver& driver, const wire::OrderT& order, Stripe stripe, CountDone done) {
+    const wire::ChunkGrantT& sealed = *order.grant;
     if (sealed.state != wire::ChunkState::sealed) return done(Status(Errc::inval));
-    const auto job = std::make_shared<Encoder>(driver, sealed, std::move(stripe), std::move(done));
+    const auto job = std::make_shared<Encoder>(driver, order, std::move(stripe), std::move(done));
     if (planted_bug("chunkd.encodes_unsealed")) return job->begin();
     driver.check_copies(sealed, driver.shards().guarded([job](const Status& status) {
         if (!status.is_ok()) return job->end(status);

@@ -18,6 +18,7 @@ namespace lumeofs::replication {
 class Driver;
 
 // `done` gets the blocks of the chunk, when all shards are whole and durable.
-void encode_chunk(Driver& driver, const wire::ChunkGrantT& sealed, Stripe stripe, CountDone done);
+// Errc::mlink: it shares too many blocks with chunks that the order does not count.
+void encode_chunk(Driver& driver, const wire::OrderT& order, Stripe stripe, CountDone done);
 
 }  // namespace lumeofs::replication

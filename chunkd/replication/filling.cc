@@ -5,6 +5,7 @@
 
 #include "chunkd/replication/primaryship.h"
 #include "chunkd/replication/shared_runs.h"
+#include "chunkd/store/sharing.h"
 #include "common/base/log.h"
 #include "common/wire/codec.h"
 
@@ -71,13 +72,16 @@ void Filling::compare(bool start) {
         asking_ = false;
         if (stage_ != Stage::giving_up) compare(start);
     });
-    if (!host_.prepare(in_background(copy_.chunk(), next_block_, kCompareStep, Use::tables), retry))
+    const uint64_t blocks = start ? kBlocksPerChunk : kCompareStep;
+    if (!host_.prepare(in_background(copy_.chunk(), next_block_, blocks, Use::tables), retry))
         return;
     wire::CompareBlocksT message;
     message.config = copy_.grant();
     message.incarnation = host_.incarnation().value;
     message.fill = number_;
     message.start = start;
+    if (start && host_.has_format_2())
+        message.sharing_group = store::Sharing::group(host_.store(), copy_.chunk()).value;
     message.first = next_block_;
     message.count = std::min(kCompareStep, static_cast<uint32_t>(kBlocksPerChunk - next_block_));
     host_.outside().call_node(

@@ -265,8 +265,9 @@ void Following::on_compare(NodeId sender,
         }
         return answer(checksums(Status(), message.first, message.count), {});
     }
-    if (!copy_.has()) status = copy_.create(false);
+    if (!copy_.has()) status = copy_.create(false, ChunkId{message.sharing_group});
     if (!status.is_ok()) return refuse(status);
+    store::Sharing::join_group(host_.store(), copy_.chunk(), ChunkId{message.sharing_group});
     followed_.filling = message.fill;
     host_.store().track_writes(copy_.chunk(), false);
     host_.store().track_writes(copy_.chunk(), true);

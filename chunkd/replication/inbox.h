@@ -16,24 +16,28 @@ public:
     // Returns true when it is done. Otherwise it must arrange for `retry` to run later.
     using Attempt = std::function<bool(const Task& retry)>;
 
-    bool is_full() const { return bytes_ >= kBytesMax; }
+    // An owner with few requests still gets in when others have filled it.
+    bool is_full(uint64_t owner = 0) const;
     bool empty() const { return bytes_ == 0; }
     // Both make the first attempt at once if they can.
-    void run(uint64_t payload_bytes, Attempt attempt);
+    void run(uint64_t payload_bytes, Attempt attempt, uint64_t owner = 0);
     void run_in_order(ChunkId chunk, uint64_t payload_bytes, Attempt attempt);
 
 private:
     static constexpr uint64_t kBytesMax = uint64_t{256} << 20;
+    static constexpr uint64_t kBytesPerOwnerMin = uint64_t{8} << 20;
     static constexpr uint64_t kBytesPerRequest = 8192;
     struct Request {
         uint64_t bytes = 0;
         Attempt attempt;
+        uint64_t owner = 0;
     };
 
     void try_once(const std::shared_ptr<Request>& request);
     void try_next(ChunkId chunk);
 
     uint64_t bytes_ = 0;
+    std::map<uint64_t, uint64_t> bytes_by_owner_;
     std::map<ChunkId, std::deque<Request>> ordered_;
     const std::shared_ptr<char> alive_ = std::make_shared<char>();
 };

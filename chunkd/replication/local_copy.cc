@@ -113,7 +113,7 @@ Status LocalCopy::write_config(StatusDone done) {
 
 // ------------------------------------------------------------------------------ what becomes of it
 
-Status LocalCopy::create(bool complete) {
+Status LocalCopy::create(bool complete, ChunkId sharing_group) {
     if (host_.was_removed(chunk_, config_.epoch)) {
         return Status(Errc::not_found, "this chunk was removed");
     }
@@ -128,6 +128,7 @@ Status LocalCopy::create(bool complete) {
     record.origin = host_.store().has(config_.origin)
                         ? config_.origin
                         : store::Sharing::any_relative(host_.store(), chunk_, config_.lineage);
+    if (!record.origin) record.origin = store::Sharing::any_in_group(host_.store(), sharing_group);
     record.name.epoch = config_.epoch;
     record.blob = record_blob();
     LFS_TRY(write(std::move(record), {}));

@@ -81,7 +81,7 @@ public:
     Status adopt(const Configuration& config, StatusDone done);
 
     // --- what becomes of the copy
-    Status create(bool complete);
+    Status create(bool complete, ChunkId sharing_group = {});
     void confirm() { confirmed_ = true; }
     void lose_end();          // a member knows that it ends before what was committed
     void doubt();             // clients do, and members may not

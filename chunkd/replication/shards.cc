@@ -3,6 +3,7 @@
 
 #include <algorithm>
 
+#include "chunkd/replication/client_requests.h"
 #include "chunkd/replication/slices.h"
 #include "common/base/log.h"
 #include "common/wire/codec.h"
@@ -41,8 +42,10 @@ void answer_error(const ChunkAnswer& answer, const Status& status) {
 
 }  // namespace
 
-store::Lineage shard_lineage(const ReplicaHost& host, const wire::ChunkGrantT& chunk) {
+store::Lineage shard_lineage(const ReplicaHost& host, const wire::OrderT& order) {
     if (!host.has_format_2()) return {};
+    const wire::ChunkGrantT& chunk = *order.grant;
+    if (order.shard_family != 0) return {ChunkId{~order.shard_family}, chunk.branch};
     return {ChunkId{~(chunk.family != 0 ? chunk.family : chunk.chunk)}, chunk.branch};
 }
 
@@ -54,13 +57,15 @@ void Shards::serve(const wire::ReadChunkT& request, const ChunkAnswer& answer) {
     if (!stripe) return answer_error(answer, stripe.status());
     if (length > kMaxIoBytes) return answer_error(answer, Status(Errc::inval));
     ++host_.stats().reads;
-    reader_.read(*stripe, offset, length, StripeReader::Way::holder_last, [=](const auto& blocks) {
+    const auto read = [=](const auto& blocks) {
         if (!blocks) return answer_error(answer, blocks.status());
         wire::ChunkReplyT reply;
         Buffer payload;
         reply.checksums = slice_checksums(*blocks, offset, length, &payload);
         answer(std::move(reply), std::move(payload));
-    });
+    };
+    reader_.read(
+        *stripe, offset, length, StripeReader::Way::holder_last, read, key_of(*request.grant));
 }
 
 // The table has the data shards one behind the other, as the chunk has.

@@ -22,7 +22,7 @@ struct ShardOrder {
 };
 
 // The shards of a family's chunks form a family of their own.
-store::Lineage shard_lineage(const ReplicaHost& host, const wire::ChunkGrantT& chunk);
+store::Lineage shard_lineage(const ReplicaHost& host, const wire::OrderT& order);
 
 class Shards {
 public:

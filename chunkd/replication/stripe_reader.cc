@@ -69,6 +69,7 @@ struct StripeReader::Search {
     uint32_t with_bad_block = 0;     // those of them that are present
     uint32_t given_up = 0;           // unreachable, and in `offline`
     std::vector<uint64_t> offline;
+    uint64_t key = 0;  // of the client
     bool is_timed = false, is_late = false;
 
     bool is_enough(uint32_t shard) const {
@@ -80,22 +81,28 @@ struct StripeReader::Search {
     }
 };
 
-void StripeReader::read(
-    const Stripe& stripe, uint64_t offset, uint64_t length, Way way, BlocksDone done) {
+void StripeReader::read(const Stripe& stripe,
+                        uint64_t offset,
+                        uint64_t length,
+                        Way way,
+                        BlocksDone done,
+                        uint64_t key) {
     const auto first = static_cast<uint32_t>(offset / kBlockSize);
     const auto count = static_cast<uint32_t>(piece_count(offset, length));
     if (first >= stripe.blocks) return done(filled_up({first, {}, {}, {}, {}}, count));
     ShardRange range{first / stripe.part(), first % stripe.part(), 0};
     range.count = std::min({count, stripe.part() - range.first, kBlocksPerRead});
-    fetch(stripe, range, way, [=, this](Result<store::BlockData> head) {
+    const auto fetched = [=, this](Result<store::BlockData> head) {
         if (head) head->first_block = first;
         if (!head || range.count == count) return done(std::move(head));
         read(stripe,
              (first + range.count) * kBlockSize,
              (count - range.count) * kBlockSize,
              Way::holder_first,
-             behind(std::move(*head), done));
-    });
+             behind(std::move(*head), done),
+             key);
+    };
+    fetch(stripe, range, way, fetched, {}, key);
 }
 
 void StripeReader::sums(const Stripe& stripe,
@@ -111,12 +118,14 @@ void StripeReader::fetch(const Stripe& stripe,
                          const ShardRange& range,
                          Way way,
                          BlocksDone done,
-                         const std::vector<uint64_t>& offline) {
+                         const std::vector<uint64_t>& offline,
+                         uint64_t key) {
     const auto search = std::make_shared<Search>();
     search->stripe = stripe;
     search->range = range;
     search->way = way;
     search->offline = offline;
+    search->key = key;
     search->done = std::move(done);
     const auto rank = [&](uint32_t shard) {
         const NodeId node = stripe.nodes[shard];
@@ -179,9 +188,9 @@ void StripeReader::read_own(const SearchPtr& search, const ShardRange& range) {
         ask_more(search);
     });
     const bool hangs = host_.store().load(id).stalled;
-    if (!hangs &&
-        !host_.prepare({id, range.first * kBlockSize, range.count * kBlockSize, Use::read}, retry))
-        return;
+    store::Access access{id, range.first * kBlockSize, range.count * kBlockSize, Use::read};
+    access.owner = search->key;
+    if (!hangs && !host_.prepare(access, retry)) return;
     search->asked.erase(range.shard);
     answered(search, range.shard, hangs ? Status(Errc::busy) : own_.read(search->stripe, range));
 }

@@ -29,13 +29,19 @@ public:
     StripeReader(ReplicaHost& host, ShardStore& own) : host_(host), own_(own) {}
 
     // The whole blocks that cover this range of the chunk; holes behind its end.
-    void read(const Stripe& stripe, uint64_t offset, uint64_t length, Way way, BlocksDone done);
+    void read(const Stripe& stripe,
+              uint64_t offset,
+              uint64_t length,
+              Way way,
+              BlocksDone done,
+              uint64_t key = 0);
     // Holders in `offline` are not waited for, like those that were removed from the cluster.
     void fetch(const Stripe& stripe,
                const ShardRange& range,
                Way way,
                BlocksDone done,
-               const std::vector<uint64_t>& offline = {});
+               const std::vector<uint64_t>& offline = {},
+               uint64_t key = 0);
     void sums(const Stripe& stripe,
               const ShardRange& range,
               std::function<void(Result<ShardSums>)> done);

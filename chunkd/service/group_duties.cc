@@ -37,6 +37,11 @@ void GroupDuties::fill_heartbeat(wire::HeartbeatT* beat) {
         beat->acked_removals.push_back(chunk);
         beat->acked_removals.push_back(epoch);
     }
+    for (const auto& removal : heard_) {
+        if (adopting_.contains(removal) && !planted_bug("chunkd.removals_unheard"))
+            beat->heard_removals.insert(beat->heard_removals.end(),
+                                        {removal.first, removal.second});
+    }
     beat->orders_term = term_;
     beat->done_orders.assign(orders_sent_.begin(), orders_sent_.end());
     for (const auto& [number, outcome] : outcomes_) beat->outcomes.push_back(outcome);
@@ -58,9 +63,7 @@ bool GroupDuties::on_beat(const wire::HeartbeatReplyT& reply) {
     orders_sent_.clear();
     const bool another = follow(reply.term);
     take_fences(reply);
-    for (const auto& grant : reply.removals) {
-        if (grant) adopt_removal(*grant);
-    }
+    take_removals(reply);
     for (const auto& order : reply.orders) {
         if (order) obey(*order, reply.term);
     }
@@ -97,6 +100,19 @@ void GroupDuties::acknowledge_fence() {
     if (patient && driver_.pending_fenced()) return;
     fence_acked_ = fence_wanted_;
     beat_soon_();
+}
+
+// The lease is withheld until all removals were heard, so those of a hung disk must not hold up the
+// next page. Healthy disks set the pace.
+void GroupDuties::take_removals(const wire::HeartbeatReplyT& reply) {
+    const auto before = std::exchange(heard_, {});
+    for (const auto& grant : reply.removals) {
+        if (!grant) continue;
+        if (driver_.store().load(ChunkId{grant->chunk}).stalled)
+            heard_.emplace_back(grant->chunk, grant->epoch);
+        adopt_removal(*grant);
+    }
+    if (reply.lease_ns == 0 && heard_ != before) beat_soon_();
 }
 
 void GroupDuties::adopt_removal(const wire::ChunkGrantT& grant) {
@@ -156,6 +172,7 @@ void GroupDuties::obey(const wire::OrderT& order, uint64_t term) {
             return driver_.fill_joiner(*order.grant, NodeId{order.node}, done);
         case wire::OrderKind::adopt: return driver_.adopt(*order.grant, done);
         case wire::OrderKind::check_copies: return driver_.check_copies(*order.grant, done);
+        case wire::OrderKind::measure_sharing:
         case wire::OrderKind::encode:
         case wire::OrderKind::mend_shard: return obey_once(order, done);
     }
@@ -170,15 +187,20 @@ void GroupDuties::obey_once(const wire::OrderT& order, const replication::Status
         outcomes_[number] = {number, blocks ? *blocks : 0, static_cast<uint16_t>(blocks.code())};
         done(Status());
     };
+    if (order.kind == wire::OrderKind::measure_sharing) {
+        const wire::ChunkGrantT& grant = *order.grant;
+        return driver_.measure_sharing(ChunkId{grant.stripe ? grant.stripe->id : grant.chunk},
+                                       ended);
+    }
     Result<Stripe> stripe = stripe_of(order.stripe.get());
     if (!stripe) return ended(stripe.status());
     stripe->position = {InodeId{order.grant->ino}, order.grant->index};
     if (order.kind == wire::OrderKind::mend_shard) {
         const replication::ShardOrder task{
-            *stripe, order.shard, replication::shard_lineage(driver_, *order.grant), order.offline};
+            *stripe, order.shard, replication::shard_lineage(driver_, order), order.offline};
         return driver_.mend_shard(task, ended);
     }
-    replication::encode_chunk(driver_, *order.grant, std::move(*stripe), ended);
+    replication::encode_chunk(driver_, order, std::move(*stripe), ended);
 }
 
 }  // namespace lumeofs::chunkd

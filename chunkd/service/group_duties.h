@@ -53,12 +53,14 @@ public:
     void on_write_decided() { acknowledge_fence(); }
     // Orders that are carried out are not told any more.
     std::set<std::pair<uint64_t, uint64_t>> adopting_;  // removals that wait for the disk
+    std::vector<std::pair<uint64_t, uint64_t>> heard_;  // in the last reply, for stalled disks
     void stop() { alive_.reset(); }
 
     uint64_t term() const { return term_; }
 
 private:
     bool follow(uint64_t term);
+    void take_removals(const wire::HeartbeatReplyT& reply);
     void take_fences(const wire::HeartbeatReplyT& reply);
     void acknowledge_fence();
     void adopt_removal(const wire::ChunkGrantT& grant);

@@ -11,7 +11,7 @@ namespace lumeofs::metad {
 namespace {
 
 constexpr uint32_t kSearchRowsPerTask = 500;
-constexpr size_t kDescribedAtOnce = 32;  // each may cost the chunkd a blocking read
+constexpr size_t kDescribedAtOnce = 32;  // each may cost the chunkd a seek
 constexpr size_t kUndeletedAtOnce = 128;
 constexpr size_t kRelinkedAtOnce = 64;
 constexpr Nanos kInventoryTimeout = 10 * kSecond;

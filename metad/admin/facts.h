@@ -49,6 +49,7 @@ struct ChunkdFacts {
     wire::NodeState state = wire::NodeState::online;
     bool late = false;        // online by its lease, but it may have died
     bool only_sends = false;  // its heartbeats arrive, but the leader cannot connect to it
+    bool unchecked = false;   // this leader cannot tell yet whether its replicas count
     bool full = false;
     bool decommissioning = false;
     Nanos maintenance_until = 0;  // wall clock; 0 = nobody has asked for one

@@ -108,8 +108,15 @@ ChunkdFacts chunkd_of(const LeaderParts& at,
     node.zone = row.zone;
     node.state = leader.state_of(row.id);
     node.late = node.online() && (!live.peer || !leader.nodes.heard(row.id));
-    if (const auto survey = seen.find(chunkd_name(row.id)); survey != seen.end())
-        node.only_sends = node.online() && survey->second.unanswered >= kUnreachableAfter;
+    const auto survey = seen.find(chunkd_name(row.id));
+    const uint32_t unanswered = survey == seen.end() ? 0 : survey->second.unanswered;
+    node.only_sends = node.online() && unanswered >= kUnreachableAfter;
+    const bool was_reached =
+        leader.settings.group != 0 ||
+        (survey != seen.end() && (unanswered == 0 || !survey->second.status.is_null()));
+    const bool may_lack_replicas =
+        !live.holdings_reported && std::ranges::any_of(live.disks, &wire::DiskInfoT::failed);
+    node.unchecked = node.online() && !node.only_sends && (!was_reached || may_lack_replicas);
     node.full = live.full;
     node.silent = now - std::max({live.last_beat, live.here_since, leader.since});
     node.in_state = node.online() ? now - live.here_since : node.silent;

@@ -52,6 +52,7 @@ size_t spare_metads(const Facts& facts) {
 }
 
 size_t spare_chunkds(const Facts& facts) {
+    if (!facts.count.whole) return 0;
     const auto& few = facts.count.by_copies;
     const size_t copies =
         few.empty() ? std::min<size_t>(facts.wanted, facts.chunkds_online()) : few.begin()->first;
@@ -60,7 +61,8 @@ size_t spare_chunkds(const Facts& facts) {
         if (one.share["is_counted"].flag())
             spare = std::min<size_t>(spare, one.share["spare_chunkds"].number());
     }
-    const auto unreachable = std::ranges::count_if(facts.chunkds, &ChunkdFacts::only_sends);
+    const auto unreachable = std::ranges::count_if(
+        facts.chunkds, [](const ChunkdFacts& one) { return one.only_sends || one.unchecked; });
     return spare - std::min(spare, static_cast<size_t>(unreachable));
 }
 
@@ -102,6 +104,8 @@ std::string why_not_stop(const Facts& facts, const ChunkdFacts& node) {
             return chunkd_name(other.id) + " has just stopped responding";
         if (other.only_sends && !node.only_sends)
             return chunkd_name(other.id) + " does not accept connections";
+        if (other.unchecked && other.id != node.id)
+            return "the leader has not checked " + chunkd_name(other.id) + " yet: try again";
     }
     if (facts.doubted_chunks == 0) return "";
     return format("the replicas on {} are being checked: try again",

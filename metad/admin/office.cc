@@ -56,7 +56,13 @@ bool Office::may_hear_more() const {
 }
 
 void Office::report(std::function<void(const Report&)> then) {
-    if (may_hear_more()) {
+    if (here.group() == 0) survey();
+    const bool awaits_survey = std::ranges::any_of(leader.nodes, [this](const auto& node) {
+        const auto asked = asked_at_.find(chunkd_name(node.first));
+        return asked != asked_at_.end() && !seen_.contains(asked->first) &&
+               leader.loop.now() - asked->second < kBeat;
+    });
+    if (may_hear_more() || awaits_survey) {
         leader.loop.after(kLookAgain, leader.guarded([this, then] { report(then); }));
         return;
     }
@@ -89,7 +95,8 @@ void Office::find_stuck_moves(Facts& facts) {
         if (task.why.empty()) task.why = "no chunk migration is completing";
     };
     if (leader.pace.repairs(now)) return;
-    if (facts.rebalance.state == "running") look({}, facts.rebalance);
+    if (facts.rebalance.state == "running" && !parts.mover.balancer().is_measuring())
+        look({}, facts.rebalance);
     for (ChunkdFacts& node : facts.chunkds) {
         if (node.decommissioning && node.migration->state != "done") look(node.id, *node.migration);
     }

@@ -146,6 +146,7 @@ ConsensusStatus RaftDriver::status() const {
             out.behind = (said != nullptr && said->lacks_state) ||
                          (leadership_ && leadership_->is_behind(follower.match));
             out.serves = follower.match && !out.behind &&
+                         (!leadership_ || follower.match >= leadership_->inherited()) &&
                          out.silent_for < 3 * options_.tick * options_.heartbeat_ticks;
         }
         status.members.push_back(std::move(out));

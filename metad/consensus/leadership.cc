@@ -14,6 +14,7 @@ Leadership::Leadership(Loop& loop, DurableRaft& raft, const Group& group, PeerLi
       raft_(raft),
       group_(group),
       links_(links),
+      inherited_(raft.state().applied()),
       later_(loop) {
     ask_all();
 }

@@ -33,6 +33,7 @@ public:
     void tick();
     // A follower whose log ends here lacks entries that were committed several seconds ago.
     bool is_behind(LogIndex match) const { return match < due_; }
+    LogIndex inherited() const { return inherited_; }  // applied when this leadership began
 
     // Sends what waits for the others, first to those that were the fastest (ask_first.h).
     void flush();
@@ -49,6 +50,7 @@ private:
     std::map<uint64_t, Nanos> rounds_;  // contact round -> boot time at which it was sent
     Nanos quorum_contact_ = -1;
     AskFirst ask_first_;
+    LogIndex inherited_;
     LogIndex due_, due_next_;  // the last two samples of the applied index
     Nanos sampled_at_ = 0;
     LogIndex held_back_;  // the newest entry when entries began to wait for later_

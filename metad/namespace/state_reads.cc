@@ -38,6 +38,27 @@ Reply answer(const Moment& at, const wire::QueryT& query) {
     return reply_error(Errc::corrupt);
 }
 
+// Format 1 recorded no families, but the history has the versions of each piece of a file. Returns
+// all of them if a snapshot from before format 2 holds one.
+std::set<ChunkId> format_1_versions(Tables& t, const ChunkRow& row) {
+    if (t.snapshots.all().empty()) return {};
+    const std::vector<DirectiveRow> directives = t.directives.all();
+    const auto format =
+        std::ranges::find(directives, wire::DirectiveKind::format, &DirectiveRow::kind);
+    if (format == directives.end() || format->amount < 2) return {};
+    const auto is_old = [&](uint64_t id) {
+        const std::optional<SnapshotRow> snapshot = t.snapshots.load(id);
+        return snapshot && snapshot->created < format->since;
+    };
+    if (!is_old(*t.snapshots.all().begin())) return {};
+    const auto versions = t.chunks.old_versions(row.last_owner, row.index);
+    if (versions.empty() || !is_old(versions.front().second)) return {};
+    std::set<ChunkId> ids;
+    for (const auto& [chunk, snapshot] : versions) ids.insert(chunk);
+    if (const auto live = t.map.load(row.last_owner, row.index)) ids.insert(live->chunk);
+    return ids;
+}
+
 wire::MetaReplyT FileReads::query(const wire::QueryT& query) {
     Reply reply =
         query.view == wire::kLiveView ? answer(tables(), query) : answer_in_view(tables(), query);
@@ -243,7 +264,25 @@ std::optional<wire::Holdings> ChunkReads::holdings(NodeId node,
     return tables().chunks.holdings(node, after, end, std::min(count, wire::kCopiesPerSum));
 }
 std::vector<ChunkRow> ChunkReads::relatives(const ChunkRow& row, uint32_t per_side) {
-    return with_lengths(tables().chunks.relatives(row, per_side));
+    std::vector<ChunkRow> found = tables().chunks.relatives(row, per_side);
+    const std::set<ChunkId> versions = format_1_versions(tables(), row);
+    const auto add = [&](auto at, auto end) {
+        for (uint32_t left = per_side; left > 0 && at != end; --left, ++at) {
+            auto other = tables().chunks.load(*at);
+            if (other && other->family_id() != row.family_id()) found.push_back(std::move(*other));
+        }
+    };
+    add(std::make_reverse_iterator(versions.lower_bound(row.id)), versions.rend());
+    add(versions.upper_bound(row.id), versions.end());
+    if (!versions.empty()) std::ranges::sort(found, {}, &ChunkRow::id);
+    return with_lengths(std::move(found));
+}
+
+// Later versions inherit the family of the newest.
+ChunkId ChunkReads::shard_family(const ChunkRow& row) {
+    const std::set<ChunkId> versions = format_1_versions(tables(), row);
+    const auto newest = versions.empty() ? std::nullopt : tables().chunks.load(*versions.rbegin());
+    return newest ? newest->family_id() : ChunkId{};
 }
 
 std::vector<AbsentCopy> ChunkReads::written_off_chunks(NodeId node,
@@ -289,6 +328,8 @@ bool FileReads::cleanup_pending(const wire::ApplyCleanupT& op, Nanos now) {
 
 Policy FileReads::policy_of(InodeId ino) { return metad::policy_of(tables(), ino); }
 bool FileReads::has_policies() { return tables().rules.has_policies(); }
+
+size_t FileReads::fewest_copies_by_policy() { return tables().rules.fewest_copies(); }
 
 std::vector<NodeRow> ClusterReads::nodes() { return tables().nodes.all(); }
 std::optional<NodeRow> ClusterReads::node(NodeId node) { return tables().nodes.load(node); }

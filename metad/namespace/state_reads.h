@@ -131,6 +131,7 @@ public:
     // As it is inherited, with its number of replicas. The cluster's for an inode that is gone.
     Policy policy_of(InodeId ino);
     bool has_policies();
+    size_t fewest_copies_by_policy();
 
 protected:
     ~FileReads() = default;
@@ -200,7 +201,10 @@ public:
                                                ChunkId last,
                                                uint32_t limit);
     // Other chunks of its family, coded ones too: the first, and the nearest older and newer ones.
+    // Snapshot versions from cluster format 1 count too.
     std::vector<ChunkRow> relatives(const ChunkRow& row, uint32_t per_side);
+    // The family under which such versions store their shards; 0 for other chunks.
+    ChunkId shard_family(const ChunkRow& row);
     // Chunks with exactly `members` members although more are wanted (joiners do not count).
     std::vector<ChunkRow> under_replicated(uint32_t members, ChunkId after, uint32_t limit);
     // Chunks with more members than wanted, the joiner counted: they are on the move.

@@ -53,6 +53,8 @@ struct MetadService::Leadership {
                      copies.done(primary, chunk, order);
                  },
                  [this](const wire::OrderT& order, const Result<uint32_t>& blocks) {
+                     if (order.kind == wire::OrderKind::measure_sharing)
+                         return housekeeper.weights().measured(ChunkId{order.grant->chunk}, blocks);
                      const ChunkId stripe{order.stripe->id};
                      planner.ended(stripe, order.number, blocks);
                      housekeeper.shards().ended(stripe, order.number, blocks);

@@ -332,6 +332,7 @@ void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
     reply.copies = leader_.pace.uses(node->node, now);
     reply.straight_clients = !leader_.settings.exports->empty();
     configs_.acknowledged(node->node, op.acked_removals);
+    node->note_heard(op.heard_removals);
     reply.min_write_replicas = leader_.state.cluster().min_write_replicas;
     if (op.orders_term == leader_.term.value) finish_orders(*node, op);
     if (op.goodbye) {
@@ -415,16 +416,19 @@ std::string NodeService::refusal(NodeId id,
 // False: there are more to come.
 bool NodeService::tell_removals(LiveNode& node, wire::HeartbeatReplyT* reply) {
     configs_.read_absent(&node);
-    for (auto it = node.removals.begin(); it != node.removals.end();) {
-        if (reply->removals.size() == kRemovalsPerBeat) return false;
-        const auto row = leader_.state.chunk(it->first);
-        if (!row) {
-            it = node.removals.erase(it);
-            continue;
+    // Heard ones are repeated in case storing them fails, but they do not hold up the lease.
+    for (const bool heard : {false, true}) {
+        for (auto next = node.removals.begin(); next != node.removals.end();) {
+            const auto it = next++;
+            if ((it->second.heard_by == node.incarnation) != heard) continue;
+            if (reply->removals.size() == kRemovalsPerBeat) return heard && node.absent_known;
+            if (const auto row = leader_.state.chunk(it->first)) {
+                reply->removals.push_back(
+                    std::make_unique<wire::ChunkGrantT>(StateMachine::to_grant(*row)));
+            } else {
+                node.removals.erase(it);
+            }
         }
-        reply->removals.push_back(
-            std::make_unique<wire::ChunkGrantT>(StateMachine::to_grant(*row)));
-        ++it;
     }
     return node.absent_known;
 }
@@ -555,6 +559,8 @@ wire::ConfigReplyT NodeService::chunk_report(const wire::ChunkReportT& op) {
     }
     configs_.condemn_deleted(NodeId{op.node}, unknown);
     events_.reported(op);
+    if (LiveNode* node = leader_.nodes.find(NodeId{op.node}))
+        node->holdings_reported |= op.end == UINT64_MAX;
     return reply;
 }
 
@@ -563,6 +569,8 @@ wire::ConfigReplyT NodeService::compare(const wire::ChunkDigestT& op) {
     const auto expected =
         leader_.state.holdings(NodeId{op.node}, ChunkId{op.after}, ChunkId{op.end}, op.count);
     reply.differs = expected != wire::Holdings{op.count, op.sum};
+    if (LiveNode* node = leader_.nodes.find(NodeId{op.node}))
+        node->holdings_reported |= op.end == UINT64_MAX && !reply.differs;
     return reply;
 }
 

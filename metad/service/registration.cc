@@ -10,6 +10,23 @@ namespace {
 
 constexpr Nanos kDuplicateRemembered = kHour;
 
+Status check_current(Leader& leader,
+                     const wire::RegisterT& op,
+                     const NodeRow& row,
+                     LiveNode& holder) {
+    if (row.address == op.address || leader.settings.group != 0 || holder.given_up ||
+        row.state == static_cast<uint8_t>(wire::NodeState::removed) ||
+        older_disks(holder.disk_logs, op.disks).empty())
+        return {};
+    holder.refused = fmt::format(
+        "the server at {} has an outdated copy of the disks of {}, which last ran at {}. Start the "
+        "original. If that is lost, accept the copy with `lumeofs recovery start`",
+        op.address,
+        chunkd_name(row.id),
+        row.address);
+    return {Errc::busy, holder.refused};
+}
+
 }  // namespace
 
 // Everybody calls an address with the ticket for the chunkd that has registered it. So a chunkd
@@ -55,6 +72,7 @@ Status check_unique(Leader& leader,
     const Nanos now = leader.loop.now();
     Duplicates& others = holder->duplicates;
     if (!holder->may_serve(now) || (row->address == op.address && now >= others.contested_until)) {
+        LFS_TRY(check_current(leader, op, *row, *holder));
         if (others.displaced.lock() == peer) others.contested_until = now + kMinute;
         others.displaced = holder->peer;
         others.waiting_since.clear();

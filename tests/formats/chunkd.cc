@@ -103,6 +103,50 @@ void read_disk(const Files& fixture) {
     }
 }
 
+// --- a disk with families ------------------------------------------------------------------------
+
+constexpr ChunkId kAncestor{4};
+constexpr Lineage kLineage{kAncestor, 7};
+
+Bytes shared_unit() {
+    Bytes unit = text("shared");
+    unit.resize(kUnitBytes);
+    return unit;
+}
+
+Files write_family_disk() {
+    StoreFixture box(disk_options());
+    REQUIRE(box.open().is_ok());
+    REQUIRE(box.create(kAncestor).is_ok());
+    REQUIRE(box.put(kAncestor, 0, shared_unit()).is_ok());
+    for (ChunkId chunk : {kInIndex, kInLog}) {
+        REQUIRE(box.store->checkpoint_now().is_ok());
+        WriteRecord create = box.named(chunk, RecordKind::create);
+        create.lineage = kLineage;
+        REQUIRE(box.apply(create).is_ok());
+        WriteRecord copy = box.named(chunk, RecordKind::data);
+        copy.origin = kAncestor;
+        copy.length = kUnitBytes;
+        REQUIRE(box.apply(copy, shared_unit()).is_ok());
+        REQUIRE(box.put(chunk, kUnitBytes, text("own")).is_ok());
+    }
+    return files_of(box.disk);
+}
+
+void read_family_disk(const Files& fixture) {
+    StoreFixture box(disk_options());
+    put_files(box.disk, fixture);
+    REQUIRE(box.open().is_ok());
+    CHECK(as_text(box.disk.content("/disk/identity")).starts_with("format 6"));
+    CHECK(box.store->space().used_bytes == 3 * kUnitBytes);
+    for (ChunkId chunk : {kInIndex, kInLog}) {
+        CHECK(box.store->doubt(chunk) == Doubt::none);
+        CHECK(box.store->meta(chunk)->lineage == kLineage);
+        CHECK(*box.get(chunk, 0, kUnitBytes) == shared_unit());
+        CHECK(*box.get(chunk, kUnitBytes, 3) == text("own"));
+    }
+}
+
 // --- its records, one by one ---------------------------------------------------------------------
 
 constexpr uint64_t kUuid = 0xABCDEF;
@@ -330,6 +374,12 @@ const Format kChunkdDisk = {"chunkd_disk",
                             write_disk,
                             read_disk,
                             false};
+const Format kChunkdFamilies = {"chunkd_families",
+                                kFamilyDiskRevision,
+                                "kFamilyDiskRevision (chunkd/store/index_format.h)",
+                                write_family_disk,
+                                read_family_disk,
+                                false};
 const Format kShards = {
     "shards", 1, "kShardRevision (chunkd/replication/shard_store.cc)", write_shards, read_shards};
 const Format kChunkdRecords = {

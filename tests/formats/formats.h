@@ -39,6 +39,7 @@ extern const Format kMetadTables;
 extern const Format kBackup;
 extern const Format kChunkdIdentity;
 extern const Format kChunkdDisk;
+extern const Format kChunkdFamilies;
 extern const Format kChunkdRecords;
 extern const Format kShards;
 

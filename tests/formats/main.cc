@@ -30,6 +30,7 @@ const Format* const kFormats[] = {&kWire,
                                   &kBackup,
                                   &kChunkdIdentity,
                                   &kChunkdDisk,
+                                  &kChunkdFamilies,
                                   &kChunkdRecords,
                                   &kShards};
 

@@ -157,6 +157,8 @@ ChunkTable::ChunkTable(Db& db, Totals& totals, StripeTable& stripes)
                        "SELECT " CHUNK_COLUMNS
                        " FROM chunk_node n CROSS JOIN chunk c ON c.id=n.chunk"
                        " WHERE n.node=?1 AND n.chunk<?2 ORDER BY n.chunk DESC LIMIT ?3"),
+      old_versions_(
+          db, "SELECT chunk, keep FROM old_map WHERE ino=?1 AND idx=?2 ORDER BY died LIMIT 2048"),
       page_short_(db,
                   "SELECT " CHUNK_COLUMNS
                   " FROM chunk c WHERE member_count < wanted"
@@ -317,6 +319,13 @@ std::vector<ChunkRow> ChunkTable::relatives(const ChunkRow& row, uint32_t per_si
         std::ranges::reverse(found);
     }
     for (ChunkRow& newer : page_of_node(key, row.id, per_side)) found.push_back(std::move(newer));
+    return found;
+}
+
+std::vector<std::pair<ChunkId, uint64_t>> ChunkTable::old_versions(InodeId ino, uint32_t index) {
+    std::vector<std::pair<ChunkId, uint64_t>> found;
+    Statement::Cursor cursor = old_versions_.start(ino, index);
+    while (cursor.next()) found.emplace_back(cursor.id<ChunkId>(0), cursor.u64(1));
     return found;
 }
 

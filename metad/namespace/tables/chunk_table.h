@@ -96,6 +96,8 @@ public:
                                              ChunkId last,
                                              uint32_t limit);
     std::vector<ChunkRow> relatives(const ChunkRow& row, uint32_t per_side);
+    // The chunks that snapshots hold for a piece, oldest first, each with its newest snapshot.
+    std::vector<std::pair<ChunkId, uint64_t>> old_versions(InodeId ino, uint32_t index);
     std::vector<ChunkRow> page_short(uint32_t members, ChunkId after, uint32_t limit);
     std::vector<ChunkRow> page_overfull(ChunkId after, uint32_t limit);
     std::vector<ChunkRow> page_marked(size_t marks, ChunkId after, uint32_t limit);
@@ -116,6 +118,7 @@ private:
     Statement page_absent_;
     Statement page_written_off_;
     Statement older_relatives_;
+    Statement old_versions_;
     Statement page_short_;
     Statement page_overfull_;
     Statement page_marked_;

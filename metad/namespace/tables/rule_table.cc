@@ -35,6 +35,9 @@ RuleTable::RuleTable(Db& db, InodeTable& inodes)
                "INSERT OR REPLACE INTO rule VALUES(?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11,?12,?13)"),
       delete_(db, "DELETE FROM rule WHERE ino=?1"),
       quotas_(db, "SELECT * FROM " LFS_QUOTAS " AND ino>?1 ORDER BY ino LIMIT ?2"),
+      fewest_(db,
+              "SELECT min(CASE WHEN k>0 THEN m+1 ELSE replicas END)"
+              " FROM rule INDEXED BY rule_policy WHERE replicas>=0"),
       exist_(db,
              "SELECT EXISTS(SELECT 1 FROM rule INDEXED BY rule_policy WHERE replicas>=0),"
              " EXISTS(SELECT 1 FROM rule INDEXED BY rule_trash WHERE trash>=0),"
@@ -53,6 +56,12 @@ RuleRow RuleTable::load(InodeId ino) {
         return cursor.next() ? std::optional(read_rule(cursor)) : std::nullopt;
     };
     return recent_.load({ino.value}, read).value_or(RuleRow{ino});
+}
+
+size_t RuleTable::fewest_copies() {
+    if (!any_.policy) return kMaxReplicas;
+    Statement::Cursor cursor = fewest_.start();
+    return cursor.next() ? cursor.u32(0) : 1;
 }
 
 void RuleTable::save(const RuleRow& row) {

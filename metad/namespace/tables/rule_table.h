@@ -31,6 +31,8 @@ public:
     std::vector<RuleRow> page_of_quotas(InodeId after, uint32_t limit);
 
     bool has_policies() const { return any_.policy; }
+    // That any policy asks for; shards count as in ChunkRow::copies_wanted().
+    size_t fewest_copies();
     bool has_quotas() const { return any_.quota; }
     std::optional<Policy> policy_of(InodeId ino);
     std::optional<Nanos> trash_of(InodeId dir);
@@ -53,6 +55,7 @@ private:
     Statement replace_;
     Statement delete_;
     Statement quotas_;
+    Statement fewest_;
     Statement exist_;
     Any any_;
     RecentRows<RuleRow> recent_;

@@ -72,7 +72,7 @@ wire::ConfigChangeT change_of(const ChunkRow& row) {
 }
 
 void ConfigService::read_absent(LiveNode* node) {
-    if (node->absent_known || node->removals.size() >= kAbsentAtOnce) return;
+    if (node->absent_known || node->unheard_removals() >= kAbsentAtOnce) return;
     auto copies = leader_.state.absent_chunks(node->node, node->absent_to, kAbsentAtOnce);
     // A node may not know yet of a removal whose replica an earlier leader has written off.
     const ChunkId last = copies.size() < kAbsentAtOnce ? ChunkId{INT64_MAX} : copies.back().chunk;

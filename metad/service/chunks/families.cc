@@ -39,6 +39,8 @@ std::vector<ChunkRow> newest_in_family(Leader& leader, const ChunkRow& row) {
     ChunkRow end;
     end.id = ChunkId{INT64_MAX};
     end.family = row.family_id();
+    end.last_owner = row.last_owner;
+    end.index = row.index;
     return leader.state.relatives(end, kNearRelatives);
 }
 
@@ -46,18 +48,6 @@ bool have_same_holders(const ChunkRow& one, const ChunkRow& other) {
     if (one.is_coded() != other.is_coded() || planted_bug("metad.family_scatters")) return false;
     return one.is_coded() ? one.holders() == other.holders()
                           : std::ranges::is_permutation(one.members, other.members);
-}
-
-uint64_t balanced_bytes(Leader& leader, const ChunkRow& row) {
-    // The next version usually decides it, which saves reading the whole family.
-    for (const uint32_t per_side : {1u, 4 * kNearRelatives}) {
-        const std::vector<ChunkRow> relatives = leader.state.relatives(row, per_side);
-        if (relatives.empty() || relatives.back().id < row.id) break;
-        for (const ChunkRow& other : relatives) {
-            if (other.id > row.id && have_same_holders(row, other)) return 0;
-        }
-    }
-    return row.bytes_per_holder();
 }
 
 }  // namespace lumeofs::metad

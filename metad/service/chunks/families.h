@@ -25,8 +25,7 @@ std::vector<Candidate> favor(const std::set<NodeId>& nodes, std::vector<Candidat
 std::vector<Candidate> favor_relatives(Leader& leader,
                                        const ChunkRow& row,
                                        std::vector<Candidate> candidates);
-// Relatives with the same holders count once in a rebalance, and move with the newest of them.
-uint64_t balanced_bytes(Leader& leader, const ChunkRow& row);
+
 bool have_same_holders(const ChunkRow& one, const ChunkRow& other);
 
 }  // namespace lumeofs::metad

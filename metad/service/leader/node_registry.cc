@@ -12,6 +12,19 @@ size_t LiveNode::orders_of(wire::OrderKind kind) const {
         }));
 }
 
+void LiveNode::note_heard(const std::vector<uint64_t>& heard) {
+    for (size_t i = 0; i + 1 < heard.size(); i += 2) {
+        const auto found = removals.find(ChunkId{heard[i]});
+        if (found != removals.end() && found->second.epoch.value <= heard[i + 1])
+            found->second.heard_by = incarnation;
+    }
+}
+
+size_t LiveNode::unheard_removals() const {
+    return static_cast<size_t>(std::ranges::count_if(
+        removals, [this](const auto& one) { return one.second.heard_by != incarnation; }));
+}
+
 LiveNode& NodeRegistry::enroll(NodeId id) {
     LiveNode& node = nodes_[id];
     node.node = id;

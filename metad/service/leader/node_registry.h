@@ -31,6 +31,7 @@ struct LiveNode {
     struct Removal {  // from a chunk's configuration
         Epoch epoch;
         Nanos until = 0;  // it may serve the older one until then, by the lease that it had
+        Incarnation heard_by = {};  // this start no longer serves it, but has not stored that yet
     };
     NodeId node;
     std::shared_ptr<RpcPeer> peer;
@@ -55,10 +56,13 @@ struct LiveNode {
     bool slow = false;                  // all its disks do, or the host
     Duplicates duplicates;
     DiskLogs disk_logs;
-    Nanos disk_logs_saved = 0;            // in the replicated state
-    std::map<ChunkId, Removal> removals;  // that it must acknowledge
-    ChunkId absent_to;          // those of earlier leaders are among them, up to this chunk
-    bool absent_known = false;  // that is all of them
+    Nanos disk_logs_saved = 0;                            // in the replicated state
+    std::map<ChunkId, Removal> removals;                  // that it must acknowledge
+    void note_heard(const std::vector<uint64_t>& heard);  // Heartbeat.heard_removals
+    size_t unheard_removals() const;
+    bool holdings_reported = false;  // to this leader
+    ChunkId absent_to;               // those of earlier leaders are among them, up to this chunk
+    bool absent_known = false;       // that is all of them
     std::map<uint64_t, wire::OrderT> orders;
     static constexpr size_t kOrdersMax = 128;  // of a kind
     size_t orders_of(wire::OrderKind kind) const;

@@ -2,7 +2,6 @@
 #include "metad/service/repair/balancer.h"
 
 #include "common/base/words.h"
-#include "metad/service/chunks/families.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -40,7 +39,10 @@ Loads Balancer::empty_loads() const {
 }
 
 std::vector<ChunkRow> Balancer::next_page(bool settled) {
-    if (!is_wanted()) round_.reset();
+    if (!is_wanted()) {
+        round_.reset();
+        weights_.clear();
+    }
     if (!is_wanted() || !hindrance().empty()) return {};
     Loads empty = empty_loads();
     if (!round_ || round_->counted.nodes() != empty.nodes()) round_ = Round{std::move(empty)};
@@ -64,15 +66,18 @@ std::vector<ChunkRow> Balancer::next_page(bool settled) {
 }
 
 void Balancer::count(Round& round) {
-    const auto rows = leader_.state.chunks(round.cursor, kCountedAtOnce);
+    // Chunks with relatives cost more rows.
+    const uint32_t page = weights_.empty() ? kCountedAtOnce : kWeighedAtOnce;
+    const auto rows = leader_.state.chunks(round.cursor, page);
+    if (!weights_.measure(rows)) return;
     for (const ChunkRow& row : rows) {
-        const uint64_t bytes = balanced_bytes(leader_, row);
+        const uint64_t bytes = weights_.stored_bytes(row);
         for (NodeId member : row.holders()) round.counted.add_copy(member, bytes);
         round.bytes += bytes;
         round.cursor = row.id;
     }
     round.chunks += rows.size();
-    if (rows.size() == kCountedAtOnce) return;
+    if (rows.size() == page) return;
     loads_ = round.counted;
     mean_chunk_bytes_ = std::max<uint64_t>(1, round.bytes / std::max<uint64_t>(1, round.chunks));
     round.stage = Round::moving;
@@ -83,7 +88,7 @@ void Balancer::passed(const ChunkRow& row, const std::optional<Loads::Move>& mov
     round_->cursor = row.id;
     if (!move) return;
     ++round_->moves;
-    loads_.apply(*move, row.bytes_per_holder());
+    loads_.apply(*move, weights_.moved_bytes(row));
 }
 
 }  // namespace lumeofs::metad

@@ -10,6 +10,7 @@
 
 #include "metad/placement/moves.h"
 #include "metad/service/leader/leader.h"
+#include "metad/service/repair/chunk_weights.h"
 
 namespace lumeofs::metad {
 
@@ -26,6 +27,8 @@ public:
 
     // Of the last whole count, as if the moves that were begun were done.
     const Loads& loads() const { return loads_; }
+    bool is_measuring() const { return weights_.is_measuring(); }
+    ChunkWeights& weights() { return weights_; }
     uint64_t mean_chunk_bytes() const { return mean_chunk_bytes_; }
 
 private:
@@ -40,6 +43,7 @@ private:
 
     Leader& leader_;
     std::optional<Round> round_;
+    ChunkWeights weights_{leader_};
     Loads loads_;
     uint64_t mean_chunk_bytes_ = kChunkSize;
 };

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/service/repair/errands.h"
+#include "metad/service/chunks/families.h"
 
 #include <algorithm>
 
@@ -26,6 +27,12 @@ void Errand::give(Leader& leader,
         leader.order(live, kind, std::make_unique<wire::ChunkGrantT>(StateMachine::to_grant(row)));
     live.orders.at(order_).stripe = to_wire_ptr(stripe);
     live.orders.at(order_).shard = shard;
+    live.orders.at(order_).shard_family = leader.state.shard_family(row).value;
+    if (kind == wire::OrderKind::encode && leader.format() >= 2) {
+        const auto known =
+            static_cast<uint32_t>(leader.state.relatives(row, kNearRelatives).size());
+        live.orders.at(order_).known_owners = known < kNearRelatives ? known + 1 : 0;
+    }
     for (const NodeId holder : stripe.nodes) {
         if (leader.state_of(holder) == wire::NodeState::offline)
             live.orders.at(order_).offline.push_back(holder.value);

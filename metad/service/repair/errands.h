@@ -9,7 +9,7 @@
 
 namespace lumeofs::metad {
 
-// An order to encode, or to mend a shard. Its outcome comes with a heartbeat.
+// An order to encode, to mend a shard or to measure. Its outcome comes with a heartbeat.
 class Errand {
 public:
     void give(Leader& leader,

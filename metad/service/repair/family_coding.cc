@@ -5,6 +5,36 @@
 
 namespace lumeofs::metad {
 
+std::optional<uint32_t> plan_blocks(const ChunkRow& row,
+                                    const std::vector<ChunkRow>& relatives,
+                                    uint32_t k,
+                                    uint32_t m) {
+    constexpr uint64_t kSumsPerBlock = kBlockSize / sizeof(uint64_t);
+    if (relatives.empty()) return 0;
+    std::map<ChunkId, const ChunkRow*> versions{{row.id, &row}};
+    for (const ChunkRow& other : relatives) versions.emplace(other.id, &other);
+    const uint64_t part = kBlocksPerChunk / k, width = k + m;
+    const uint64_t tables = width * width * part / kSumsPerBlock;
+    std::map<InodeId, uint32_t> previous;
+    bool has_grown = false;
+    uint32_t layout = 0, longest = 0;
+    uint64_t coded = 0;  // blocks that the replicated versions would take in the full layout
+    for (const auto& [id, one] : versions) {
+        const auto blocks = static_cast<uint32_t>((one->length + kBlockSize - 1) / kBlockSize);
+        const uint32_t before = std::exchange(previous[one->last_owner], blocks);
+        has_grown = has_grown || (before != 0 && blocks > before);
+        if (one->stripe && one->stripe->k == k && one->stripe->m() == m)
+            layout = one->stripe->blocks;
+        if (one->stripe || blocks <= longest) continue;
+        const uint64_t added = blocks - std::exchange(longest, blocks);
+        coded += added + m * std::min(added, part) + tables;
+    }
+    if (longest <= layout) return layout;
+    if (!has_grown) return longest;
+    if (coded >= uint64_t{row.wanted} * longest) return std::nullopt;
+    return uint32_t{kBlocksPerChunk};
+}
+
 Stripe plan_stripe(const ChunkRow& row,
                    const std::vector<ChunkRow>& relatives,
                    uint32_t k,
@@ -14,18 +44,10 @@ Stripe plan_stripe(const ChunkRow& row,
     Stripe plan;
     plan.k = k;
     plan.nodes.resize(k + m);
-    uint64_t longest = relatives.empty() ? 0 : row.length;
+    plan.blocks = plan_blocks(row, relatives, k, m).value_or(0);
     for (const ChunkRow& other : relatives) {
-        longest = std::max(longest, other.length);
         if (!other.stripe || other.stripe->k != k || other.stripe->m() != m) continue;
         plan.nodes = other.stripe->nodes;
-        plan.blocks = other.stripe->blocks;
-    }
-    // A growing file doubles its layout, so that it needs only a few different ones.
-    if (plan.blocks * kBlockSize < row.length) {
-        const uint64_t wanted =
-            std::max((longest + kBlockSize - 1) / kBlockSize, uint64_t{2} * plan.blocks);
-        plan.blocks = static_cast<uint32_t>(std::min<uint64_t>(wanted, kBlocksPerChunk));
     }
     std::vector<NodeId> kept;
     for (NodeId& node : plan.nodes) {

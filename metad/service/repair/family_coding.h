@@ -10,6 +10,14 @@
 
 namespace lumeofs::metad {
 
+// The least number of blocks. Stripes of different layouts share nothing, so a file that has grown
+// between its versions gets the layout of a full chunk, which it cannot outgrow. Nothing: that
+// layout would not save space yet.
+std::optional<uint32_t> plan_blocks(const ChunkRow& row,
+                                    const std::vector<ChunkRow>& relatives,
+                                    uint32_t k,
+                                    uint32_t m);
+
 // Sets k, nodes and the least number of blocks. No nodes: there are too few candidates.
 Stripe plan_stripe(const ChunkRow& row,
                    const std::vector<ChunkRow>& relatives,

@@ -31,6 +31,7 @@ public:
     void joined();
     void move();  // often: moves go on page by page
     const Mover& mover() const { return mover_; }
+    ChunkWeights& weights() { return mover_.weights(); }
     ShardKeeper& shards() { return mover_.shards(); }
 
 private:

@@ -128,7 +128,7 @@ void Mover::spread(Changes* changes) {
             if (!shards_.is_at_rest(*stripe) || shards_.online(*stripe) < stripe->width())
                 return true;
             if (!shards_.move(row, from, to, {Purpose::spread})) return false;
-            queue_relatives(row, {from, to});
+            queue_relatives(row, {from, to}, spreader_.is_unlimited());
             return true;
         }
         if (count_heard(row) != row.wanted || row.wanted >= kMaxReplicas || !is_at_rest(row) ||
@@ -136,7 +136,7 @@ void Mover::spread(Changes* changes) {
             return true;
         if (!add_joiner(row, to, {Purpose::spread}, changes)) return false;
         relieved_[row.id] = from;
-        queue_relatives(row, {from, to});
+        queue_relatives(row, {from, to}, spreader_.is_unlimited());
         return true;
     };
     spreader_.step(move, !balancer_.is_wanted() && balancer_.hindrance().empty());
@@ -287,12 +287,12 @@ void Mover::rebalance(Changes* changes) {
         const bool whole = row.members.size() == row.wanted && count_heard(row) == row.wanted;
         std::optional<Loads::Move> move;
         if (whole && row.wanted < kMaxReplicas && is_at_rest(row) && !balancer_.loads().is_even()) {
-            move = balancer_.loads().best_move(row.members, balanced_bytes(leader_, row), places);
+            move = balancer_.loads().best_move(row.members, weights().moved_bytes(row), places);
         }
         if (move && !leader_.nodes.knows_removed(move->to, row.id)) return;
         if (move && !add_joiner(row, move->to, {Purpose::rebalance}, changes)) return;
         if (move) relieved_[row.id] = move->from;
-        if (move) queue_relatives(row, *move);
+        if (move) queue_relatives(row, *move, true);
         balancer_.passed(row, move);
     }
 }
@@ -303,10 +303,10 @@ bool Mover::rebalance_shards(const ChunkRow& row, const std::vector<NodeId>& pla
     std::optional<Loads::Move> move;
     if (shards_.is_at_rest(stripe) && shards_.online(stripe) == stripe.width() &&
         !balancer_.loads().is_even()) {
-        move = balancer_.loads().best_move(stripe.nodes, balanced_bytes(leader_, row), places);
+        move = balancer_.loads().best_move(stripe.nodes, weights().moved_bytes(row), places);
     }
     if (move && !shards_.move(row, move->from, move->to, {Purpose::rebalance})) return false;
-    if (move) queue_relatives(row, *move);
+    if (move) queue_relatives(row, *move, true);
     balancer_.passed(row, move);
     return true;
 }

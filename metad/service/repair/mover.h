@@ -39,9 +39,15 @@ public:
     std::string hindrance(NodeId node) const;
     const Balancer& balancer() const { return balancer_; }
     uint64_t crowded_chunks() const { return spreader_.crowded(); }
+    ChunkWeights& weights() { return balancer_.weights(); }
     ShardKeeper& shards() { return shards_; }
 
 private:
+    struct Follower {
+        ChunkId chunk;
+        Loads::Move move;
+        bool is_requested = false;  // by `rebalance start`
+    };
     struct Drain {
         ChunkId cursor;
         Nanos rests_until = 0;
@@ -57,7 +63,7 @@ private:
     void spread(Changes* changes);
     void rebalance(Changes* changes);
     // mover_families.cc. move_relatives() returns true if none was queued.
-    void queue_relatives(const ChunkRow& row, const Loads::Move& move);
+    void queue_relatives(const ChunkRow& row, const Loads::Move& move, bool is_requested);
     bool move_relatives(Changes* changes);
     bool rebalance_shards(const ChunkRow& row, const std::vector<NodeId>& places);
     // False: the pace does not allow it now, and the page is to go on here.
@@ -73,7 +79,7 @@ private:
     Balancer balancer_;
     Spreader spreader_{leader_};
     ShardKeeper shards_;
-    std::deque<std::pair<ChunkId, Loads::Move>> relatives_;  // of chunks that have moved
+    std::deque<Follower> relatives_;  // of chunks that have moved
     std::map<NodeId, Drain> drains_;
     NodeId last_drained_;
     ChunkId overfull_cursor_;

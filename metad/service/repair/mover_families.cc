@@ -7,17 +7,20 @@
 
 namespace lumeofs::metad {
 
-void Mover::queue_relatives(const ChunkRow& row, const Loads::Move& move) {
-    for (const ChunkRow& other : leader_.state.relatives(row, kAllRelatives)) {
-        if (have_same_holders(row, other)) relatives_.emplace_back(other.id, move);
-    }
+void Mover::queue_relatives(const ChunkRow& row, const Loads::Move& move, bool is_requested) {
+    for (const ChunkRow& other : weights().companions(row, kAllRelatives))
+        relatives_.push_back({other.id, move, is_requested});
 }
 
 bool Mover::move_relatives(Changes* changes) {
+    if (leader_.directive(Directive::rebalance) == nullptr) {  // it was stopped
+        std::erase_if(relatives_, [](const Follower& one) { return one.is_requested; });
+        spreader_.restore_limits();
+    }
     if (relatives_.empty()) return true;
     if (!balancer_.hindrance().empty()) return false;
     for (; !relatives_.empty(); relatives_.pop_front()) {
-        const auto [id, move] = relatives_.front();
+        const auto [id, move, is_requested] = relatives_.front();
         const LiveNode& target = leader_.nodes.at(move.to);
         const std::optional<ChunkRow> row = leader_.state.any_chunk(id);
         if (!row || !leader_.nodes.usable(move.to) || leader_.is_drained(move.to) ||

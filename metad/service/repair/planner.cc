@@ -15,8 +15,10 @@ namespace {
 constexpr uint32_t kPlannedPerPage = 200;
 constexpr size_t kReadyMax = 4'096;
 constexpr size_t kFamiliesMax = 65'536;
-constexpr size_t kJobsAtLeast = 2;   // at a time; else one for every two nodes
-constexpr int kLastChunkWaits = 24;  // times as long, up to a day
+constexpr size_t kRefusedChunksMax = size_t{1} << 20;
+constexpr uint32_t kRefusalsPerDay = 6;  // the first may be due to chunks that are being deleted
+constexpr size_t kJobsAtLeast = 2;       // at a time; else one for every two nodes
+constexpr int kLastChunkWaits = 24;      // times as long, up to a day
 
 }  // namespace
 
@@ -24,6 +26,11 @@ void Planner::go_on() {
     growth_.go_on();
     if (!cursor_ && leader_.loop.now() >= next_pass_) {
         const bool has_policies = leader_.state.has_policies();
+        // Stripes outlive their policy, and a new leader must count them once.
+        if (!fewest_ && !has_policies) {
+            is_pass_due_ = is_pass_due_ || sample_stripes();
+            if (!is_pass_due_) fewest_ = kMaxReplicas;
+        }
         if (std::exchange(is_pass_due_, has_policies) || has_policies) read_page();
     } else if (cursor_) {
         read_page();
@@ -31,7 +38,29 @@ void Planner::go_on() {
     begin_jobs();
 }
 
+// The fewest copies that the oldest stripe of any node counts for; nothing without stripes.
+std::optional<size_t> Planner::sample_stripes() const {
+    std::optional<size_t> fewest;
+    for (const auto& [node, live] : leader_.nodes) {
+        const auto ids = leader_.state.stripes_of_node(node, {}, 1);
+        if (const auto stripe = ids.empty() ? std::nullopt : leader_.state.stripe(ids[0]))
+            fewest = std::min<size_t>(fewest.value_or(kMaxReplicas), stripe->m() + 1);
+    }
+    return fewest;
+}
+
+// Until the first pass ends, every policy is assumed to be in use.
+size_t Planner::fewest_copies() const {
+    if (fewest_) return *fewest_;
+    return std::min(leader_.state.fewest_copies_by_policy(),
+                    sample_stripes().value_or(kMaxReplicas));
+}
+
 void Planner::tick() {
+    if (leader_.loop.now() - refusals_since_ >= kDay) {
+        refusals_.clear();
+        refusals_since_ = leader_.loop.now();
+    }
     std::vector<ChunkId> failed;
     for (auto& [chunk, job] : jobs_) {
         if (job.errand.has_failed(leader_)) failed.push_back(chunk);
@@ -105,6 +134,7 @@ Planner::FamilyState Planner::family_state(const ChunkRow& row,
                                            const std::vector<ChunkRow>& relatives,
                                            const Policy& policy,
                                            size_t nodes) const {
+    if (!plan_blocks(row, relatives, policy.k, policy.m)) return {row.id, kGrowing};
     FamilyState state{row.id};
     for (const ChunkRow& other : relatives) {
         if (other.is_coded() || !is_to_be_coded(other, policy)) continue;
@@ -160,6 +190,7 @@ std::string_view Planner::waits_for(const ChunkRow& row, const Policy& policy, s
         !configs_.in_force(row) || leader_.nodes.is_lost(row)) {
         return kCopies;
     }
+    if (refusals_.contains(row.id) && refusals_.at(row.id) >= kRefusalsPerDay) return kOldClones;
     return rests_.has(row.id, leader_.loop.now()) ? kAgain : kTurn;
 }
 
@@ -230,6 +261,9 @@ void Planner::ended(ChunkId stripe, uint64_t order, const Result<uint32_t>& bloc
     });
     if (!blocks)
         LFS_LOG(info, "chunk {} was not encoded: {}", chunk.value, blocks.status().to_string());
+    if (blocks.code() == Errc::mlink &&
+        (refusals_.size() < kRefusedChunksMax || refusals_.contains(chunk)))
+        ++refusals_[chunk];
     if (!blocks || !all_here) return fail(chunk);
     job->second.errand = {};
     swap(stripe, *blocks, [this, chunk, bytes = *blocks * kBlockSize](bool swapped) {

@@ -35,6 +35,8 @@ public:
     static constexpr std::string_view kNodes =
         "K+M chunk servers that are online and below 90 % full";
     static constexpr std::string_view kClones = "their clones to get the same policy";
+    static constexpr std::string_view kOldClones = "their clones of cluster format 1 to diverge";
+    static constexpr std::string_view kGrowing = "their shorter snapshot versions to expire";
     static constexpr std::string_view kAgain =
         "a retry (preallocated space is never erasure-coded)";
 
@@ -45,7 +47,7 @@ public:
     void ended(ChunkId stripe, uint64_t order, const Result<uint32_t>& blocks);
 
     const Waiting& waiting() const { return waiting_; }  // in the last pass
-    size_t fewest_copies() const { return fewest_; }     // that a chunk is to have, likewise
+    size_t fewest_copies() const;                        // that a chunk is to have, likewise
 
 private:
     struct Job {
@@ -63,6 +65,7 @@ private:
                              const Policy& policy,
                              size_t nodes) const;
     void read_page();
+    std::optional<size_t> sample_stripes() const;
     std::vector<Candidate> roomy_nodes() const;
     std::optional<Policy> policy_of(const ChunkRow& row) const;
     bool is_to_be_coded(const ChunkRow& row, const Policy& policy) const;
@@ -80,11 +83,14 @@ private:
     Nanos next_pass_ = 0;
     ChunkId cursor_;
     Waiting waiting_, of_this_pass_;
-    size_t fewest_ = kMaxReplicas, fewest_of_this_pass_ = kMaxReplicas;
+    std::optional<size_t> fewest_;
+    size_t fewest_of_this_pass_ = kMaxReplicas;
     std::set<ChunkId> ready_;
     std::map<ChunkId, FamilyState> families_;  // a cache for this pass
     std::map<ChunkId, Job> jobs_;              // by chunk
     Rests rests_;
+    std::map<ChunkId, uint32_t> refusals_;  // for kOldClones; cleared daily
+    Nanos refusals_since_ = leader_.since;
 };
 
 }  // namespace lumeofs::metad

@@ -27,6 +27,8 @@ public:
     void step(const Move& move, bool may_move);
     // Lifts the limits on space, until a pass finds nothing to move.
     void move_everything() { is_unlimited_ = true; }
+    bool is_unlimited() const { return is_unlimited_; }
+    void restore_limits() { is_unlimited_ = false; }
     bool is_running() const { return is_running_; }
     // At least so many, as of the last pass or the current one.
     uint64_t crowded() const { return std::max(crowded_, found_); }

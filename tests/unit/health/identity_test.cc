@@ -23,6 +23,32 @@ TEST_CASE("a cloned chunkd exits and never displaces the original") {
     CHECK(original.chunkd->incarnation() == before);
 }
 
+TEST_CASE("an outdated clone that starts first does not take the original's place") {
+    Site site(3, 3);
+    const sim::Process& original = site.servers().chunkd(0);
+    sim::Process& clone = site.servers().chunkd(2);
+    const auto image = original.disk->image();
+    site.mount()->written("file", Bytes(8192));
+    site.run_for(2 * kSecond);
+    site.kill_chunkd(0);
+    site.kill_chunkd(2);
+    site.run_for(kSecond);
+    site.change_leader();
+    clone.disk->restore(*image);
+    clone.excuses = sim::kRefuses;
+    site.restart_chunkd(2, [](chunkd::ChunkdConfig& config) { config.node_id = NodeId{11}; });
+    REQUIRE(site.eventually([&] { return site.reports("outdated copy"); }));
+    CHECK(!clone.chunkd->serving());
+    SUBCASE("the original returns") {
+        site.start_chunkd(0);
+        CHECK(site.eventually([&] { return !clone.up && original.chunkd->serving(); }));
+    }
+    SUBCASE("the operator accepts the copy") {
+        REQUIRE(site.order({"POST", "/recovery/start"}).is_ok());
+        CHECK(site.eventually([&] { return clone.chunkd->serving(); }));
+    }
+}
+
 TEST_CASE("a clone that advertises the original's address exits too") {
     Site site(1, 4);
     const sim::Process& original = site.servers().chunkd(0);

@@ -45,6 +45,20 @@ TEST_CASE("a chunkd that only sends heartbeats does not count") {
     CHECK(site.eventually([&] { return site.may_stop("chunkd-12"); }));
 }
 
+TEST_CASE("a new leader does not count a chunkd before it has reached it") {
+    Site site(3, 3);
+    site.change_leader();
+    CHECK(site.status()["tolerates"]["chunkds"].number() == 2);
+    site.network.inspect = [](sim::ProcessId, sim::ProcessId to, const Frame& frame) {
+        return sim::Fate{to == 11 && frame.method == static_cast<uint16_t>(Method::admin)};
+    };
+    site.change_leader();
+    for (int i = 0; i < 20; ++i, site.run_for(kSecond)) {
+        REQUIRE(site.status()["tolerates"]["chunkds"].number() == 1);
+        REQUIRE(!site.may_stop("chunkd-12"));
+    }
+}
+
 TEST_CASE("a node's record marks the disk that the status calls slow") {
     Site site(1, 3);
     const auto is_slow = [&] {

@@ -92,6 +92,35 @@ struct Image {
         }
     }
 
+    // Returns a clone of the image that starts with `data`.
+    InodeId clone(const std::string& name, const Bytes& data) {
+        const Opened from = *client.open(ino), to = *client.create(name);
+        const auto copy = [&](auto done) {
+            client.vfs->copy_file_range({}, from.handle, 0, to.handle, 0, bytes.size(), done);
+        };
+        REQUIRE(*client.wait<uint64_t>(copy) == bytes.size());
+        REQUIRE(row().references == 2);
+        REQUIRE(client.write(to.handle, 0, data).is_ok());
+        REQUIRE(client.fsync(to.handle).is_ok());
+        for (const Opened& file : {from, to}) REQUIRE(client.close(file.handle).is_ok());
+        return to.attr.ino;
+    }
+    void add_disks() {
+        for (size_t i = 0; i < cluster.servers().chunkds(); ++i) {
+            cluster.kill_chunkd(i);
+            cluster.servers().chunkd(i).configure = [](chunkd::ChunkdConfig& config) {
+                config.data_dirs = {"/data", "/two", "/three"};
+            };
+            cluster.start_chunkd(i);
+        }
+        cluster.run_for(3 * kSecond);
+    }
+    // Of four nodes, the one without a replica.
+    NodeId spare() {
+        NodeId node{Cluster::chunkd_id(0)};
+        while (std::ranges::count(row().members, node) != 0) ++node.value;
+        return node;
+    }
     // By a new mount.
     Result<Bytes> read(const std::vector<std::string>& path, uint64_t offset, uint64_t size) {
         TestClient reader(cluster, static_cast<uint64_t>(cluster.now()));

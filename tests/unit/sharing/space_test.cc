@@ -51,6 +51,8 @@ TEST_CASE("space: a member without the origin gets its data") {
 
 TEST_CASE("space: repair and decommissioning keep versions shared, without blocking") {
     Image f(7);
+    SUBCASE("one disk each") {}
+    SUBCASE("three disks each") { f.add_disks(); }
     f.add_versions(15);
     const uint64_t before = f.used();
     const std::vector<NodeId> old = f.row().members;
@@ -97,9 +99,11 @@ TEST_CASE("space: a rebalance moves a family as a whole") {
 
 TEST_CASE("space: erasure coding and the repair of shards keep versions shared") {
     Image f(9);
+    SUBCASE("one disk each") {}
+    SUBCASE("three disks each") { f.add_disks(); }
     f.add_versions(5);
     f.snapshot();
-    REQUIRE(f.write(kImageSize, random_bytes(9, 80'000)).is_ok());
+    REQUIRE(f.write(kImageSize / 2, random_bytes(9, 80'000)).is_ok());
     const uint64_t replicated = f.used();
     f.encode("ec:4+2");
     const uint64_t coded = f.used();
@@ -116,21 +120,60 @@ TEST_CASE("space: erasure coding and the repair of shards keep versions shared")
 
 TEST_CASE("space: a chunk is not coded while a clone would keep its replicas") {
     Image f(3, 3 * kImageSize);
-    const Opened from = *f.client.open(f.ino), to = *f.client.create("clone");
-    const auto copy = [&](auto done) {
-        f.client.vfs->copy_file_range({}, from.handle, 0, to.handle, 0, f.bytes.size(), done);
-    };
-    REQUIRE(*f.client.wait<uint64_t>(copy) == f.bytes.size());
-    REQUIRE(f.row().references == 2);
-    REQUIRE(f.client.write(to.handle, 0, {1}).is_ok());
-    REQUIRE(f.client.fsync(to.handle).is_ok());
-    for (const Opened& file : {from, to}) REQUIRE(f.client.close(file.handle).is_ok());
+    f.clone("clone", {1});
     const uint64_t before = f.used();
     f.set_policy("ec:2+1,cold=0", f.ino);
     f.cluster.run_for(40 * kSecond);
     CHECK_FALSE(f.row().is_coded());
     f.encode("ec:2+1");
     CHECK(f.used() < before * 6 / 10);
+}
+
+TEST_CASE("space: a file that grows under snapshots is coded only when that saves space") {
+    Image f(6);
+    for (uint64_t i = 0; i < 4; ++i) {
+        f.snapshot();
+        REQUIRE(f.write(f.bytes.size(), random_bytes(2 + i, kImageSize / 8)).is_ok());
+        f.set_policy("ec:4+2,cold=0");
+        f.cluster.run_for(15 * kSecond);
+        CHECK(f.used() <= 3 * f.bytes.size());
+    }
+    f.snapshot();
+    REQUIRE(f.write(f.bytes.size(), random_bytes(9, 10 * kImageSize)).is_ok());
+    f.await_all(&metad::ChunkRow::is_coded);
+    CHECK(f.used() < 3 * f.bytes.size());
+    CHECK(f.has({".snap", "1", "image"}, f.snapshots[1]));
+}
+
+TEST_CASE("space: a rebalance spreads clones that have diverged") {
+    Image f(4, 3 * kImageSize);
+    const NodeId empty = f.spare();
+    for (uint64_t i = 0; i < 3; ++i)
+        f.clone(std::to_string(i), random_bytes(2 + i, f.bytes.size()));
+    REQUIRE(f.store(empty).chunk_count() == 0);
+    REQUIRE(f.cluster.admin({"POST", "/rebalance/start"}).is_ok());
+    f.cluster.run_for(30 * kSecond);
+    CHECK(f.store(empty).chunk_count() == 3);
+}
+
+TEST_CASE("space: no move of a family begins after the rebalance was stopped") {
+    Image f(4);
+    f.add_versions(20);
+    const NodeId empty = f.spare();
+    f.kill(empty);
+    f.cluster.run_for(7 * kSecond);
+    f.client.written("other", random_bytes(1, 2 * kImageSize));
+    f.start(empty);
+    f.process(empty).disk->model("/data").seek = 20 * kMillisecond;
+    const auto moved = [&] { return f.state().chunks_of_node(empty, {}, 99).size(); };
+    REQUIRE(f.cluster.admin({"POST", "/rebalance/start"}).is_ok());
+    REQUIRE(f.cluster.run_until([&] { return f.store(empty).chunk_count() > 0; }, kMinute));
+    REQUIRE(f.cluster.admin({"POST", "/rebalance/stop"}).is_ok());
+    f.cluster.run_for(20 * kMillisecond);
+    const size_t begun = moved();
+    REQUIRE(begun < 20);
+    f.cluster.run_for(20 * kSecond);
+    CHECK(moved() == begun);
 }
 
 }  // namespace
