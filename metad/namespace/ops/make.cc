@@ -2,6 +2,7 @@
 // create, mkdir, mknod, symlink.
 #include <sys/stat.h>
 
+#include "metad/namespace/depth.h"
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/mirror_state.h"
 #include "metad/namespace/names.h"
@@ -28,19 +29,6 @@ Errc check_type(const wire::MakeT& op) {
             return op.target.find('\0') == std::string::npos ? Errc::ok : Errc::inval;
         default: return Errc::inval;
     }
-}
-
-// Each commit updates the sums of all ancestors, so runaway recursion must stop. A logged mkdir
-// cannot be refused; clients send the 65th nested one directly.
-bool is_too_deep(OpContext& ctx, InodeId parent) {
-    constexpr uint32_t kDepthMax = 4096;
-    if (ctx.logged) return false;
-    for (uint32_t depth = 0; depth < kDepthMax; ++depth) {
-        const auto dir = parent == kRootInode ? std::nullopt : ctx.t.inodes.load(parent);
-        if (!dir) return false;
-        parent = dir->parent;
-    }
-    return ctx.t.directives.format() >= 2;
 }
 
 Reply answer_existing(OpContext& ctx, const wire::MakeT& op, const DentryRow& dentry) {
@@ -112,7 +100,10 @@ static Reply make(OpContext& ctx, const wire::MakeT& op) {
     if (Errc e = may_add(ctx.caller, parent); e != Errc::ok) return reply_error(e);
     if (ctx.caller.ids && (S_ISCHR(op.mode) || S_ISBLK(op.mode))) return reply_error(Errc::perm);
     if (S_ISDIR(op.mode) && parent.nlink >= kMaxLinks) return reply_error(Errc::mlink);
-    if (S_ISDIR(op.mode) && is_too_deep(ctx, parent.ino)) return reply_error(Errc::nametoolong);
+    // A logged mkdir cannot be refused; clients send the 65th nested one directly.
+    if (S_ISDIR(op.mode) && !ctx.logged) {
+        if (Errc e = check_depth_of_new(ctx.t, parent.ino); e != Errc::ok) return reply_error(e);
+    }
     if (Errc e = check_quota(ctx, parent.ino, {.files = 1}); e != Errc::ok) return reply_error(e);
 
     const InodeRow row = add_named(ctx, op, parent);

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "common/wire/footprint.h"
+#include "metad/namespace/depth.h"
 #include "metad/namespace/names.h"
 #include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/permission.h"
@@ -109,6 +110,11 @@ Errc check_tree(OpContext& ctx, Move& m) {
     return Errc::ok;
 }
 
+Errc check_depths(OpContext& ctx, const Move& m) {
+    if (Errc e = check_depth_of_move(ctx.t, m.inode, m.to_dir.ino); e != Errc::ok) return e;
+    return m.exchange ? check_depth_of_move(ctx.t, *m.target, m.from_dir.ino) : Errc::ok;
+}
+
 // An inode takes its sums along, unless they are charged to another of its names.
 Errc check_quotas(OpContext& ctx, const wire::RenameT& op, Move& m) {
     if (!ctx.t.rules.has_quotas()) return Errc::ok;
@@ -192,6 +198,7 @@ static Reply rename(OpContext& ctx, const wire::RenameT& op) {
     // POSIX: two names of one inode, nothing happens.
     if (m.to && m.to->ino == m.from.ino) return reply_attr(m.inode);
     if (Errc e = check_tree(ctx, m); e != Errc::ok) return reply_error(e);
+    if (Errc e = check_depths(ctx, m); e != Errc::ok) return reply_error(e);
     if (Errc e = check_quotas(ctx, op, m); e != Errc::ok) return reply_error(e);
     if (m.target && !m.exchange && !foreseen(ctx, m.target->ino)) return reply_error(Errc::recall);
     return m.exchange ? exchange(ctx, m) : move_name(ctx, op, m);
