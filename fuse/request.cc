@@ -42,6 +42,7 @@ void Request::error(const Status& status) {
     if (is_internal(status.code())) {
         LFS_LOG(error, "{}: internal error came to the edge: {}", name_, status.to_string());
     }
+    if (status.code() == Errc::stale) session_.stale_retries().failed(caller_.pid);
     fuse_reply_err(take(), to_errno(status.code()));
 }
 
@@ -96,6 +97,7 @@ void fill_info(Session& session, const client::Opened& opened, fuse_file_info* i
 // An open whose answer did not get there (the caller was interrupted) is released here: the
 // kernel will not do it.
 void Request::opened(const client::Opened& opened, fuse_file_info info) {
+    session_.stale_retries().finished(caller_.pid);
     fill_info(session_, opened, &info);
     if (fuse_reply_open(take(), &info) != 0) {
         session_.vfs().release(opened.handle, [](const Status&) {});
@@ -103,6 +105,7 @@ void Request::opened(const client::Opened& opened, fuse_file_info info) {
 }
 
 void Request::created(const client::Opened& opened, fuse_file_info info) {
+    session_.stale_retries().finished(caller_.pid);
     fill_info(session_, opened, &info);
     fuse_entry_param param = to_entry(opened.attr);
     // The kernel takes a link away from what it has made without a name.

@@ -187,6 +187,7 @@ void Session::serve(const Task& usable) {
         LFS_ASSERT(fcntl(device, F_SETFL, O_RDWR | O_NONBLOCK) == 0);
         loop_.watch(device, [this] { receive(); });
         unmount_timer_.repeat(kUnmountLook, [this] {
+            stale_retries_.tick();
             if (std::exchange(quiet_, true)) let_unmount();
         });
         receive();

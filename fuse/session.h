@@ -11,6 +11,8 @@
 // INIT reply (device.h; without FUSE_HANDLE_KILLPRIV_V2 the kernel asks for
 // security.capability before every write), and what it does not pass on is read from the raw
 // request.
+//
+// Session is large on purpose: it owns the parts that the handlers share.
 #pragma once
 
 #include <array>
@@ -23,7 +25,6 @@
 
 #include "client/vfs.h"
 #include "common/env/real_loop.h"
-#include "fuse/convert.h"
 #include "fuse/device.h"
 #include "fuse/expiry_trial.h"
 #include "fuse/guard.h"
@@ -32,6 +33,7 @@
 #include "fuse/notifier.h"
 #include "fuse/request.h"
 #include "fuse/second_tries.h"
+#include "fuse/stale_retries.h"
 #include "fuse/working_directories.h"
 
 namespace lumeofs::fusefs {
@@ -65,6 +67,7 @@ public:
         vfs_.kernel_counts(InodeId{number}, -static_cast<int64_t>(count));
     }
     SecondTries& second_tries() { return second_tries_; }
+    StaleRetries& stale_retries() { return stale_retries_; }
     // All null on a mount that cannot tell its kernel anything.
     Notifier* notifier() { return telling_ ? &telling_->notifier : nullptr; }
     MovedDirectories* moved_directories() { return telling_ ? &telling_->moved : nullptr; }
@@ -161,6 +164,7 @@ private:
     InitFlags init_flags_;
     KnownNodes known_nodes_;
     SecondTries second_tries_{loop_, known_nodes_};
+    StaleRetries stale_retries_{loop_, vfs_};
     std::unique_ptr<Guard> guard_;
     std::unique_ptr<Telling> telling_;
     std::atomic<bool> stopping_{false};

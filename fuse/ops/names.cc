@@ -98,9 +98,10 @@ void lookup(fuse_req_t req, fuse_ino_t parent, const char* name) {
         if (s.expiry_trial() && s.expiry_trial()->answer(*r, place.name)) return;
         if (answer_old_name(*r, place)) return;
         s.after_first_try(r, place, [=, &s] {
-            s.vfs().lookup(r->caller(), s.inode(parent), place.name, [=](const auto& attr) {
-                answer_look_up(*r, attr, place);
-            });
+            s.stale_retries().lookup(
+                r->caller(), s.inode(parent), place.name, [=](const auto& attr) {
+                    answer_look_up(*r, attr, place);
+                });
         });
     });
 }
