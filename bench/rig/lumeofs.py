@@ -45,6 +45,11 @@ class LumeoFS(System):
         last = 100 + len(self.rig.servers)
         run_cli(host, "node", "decommission", last, "--metads", self.metads, *key)
 
+    def metadata_memory(self) -> list[int]:
+        pids = [pid for pid, log in self.rig.log_paths.items() if log.stem.endswith("-metad")]
+        texts = (Path(f"/proc/{pid}/status").read_text() for pid in pids)
+        return [int(text.split("RssAnon:")[1].split()[0]) << 10 for text in texts]
+
     def incidents(self) -> dict[str, int]:
         return {
             "elections": self.count_in_logs("metad", "election won"),

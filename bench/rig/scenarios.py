@@ -7,6 +7,7 @@ from typing import NamedTuple, TypeVar
 from .figures import Figure
 from .large_files import LargeFiles
 from .settings import Hardware, Load
+from .sharing import Sharing
 from .small_files import SmallFiles
 from .system import System
 from .workload import Workload
@@ -46,6 +47,8 @@ SCENARIOS = {
     ),
     "tree": scenario(SmallFiles, SmallFiles.tree, rtt_ms=2),
     "round-trips": scenario(SmallFiles, SmallFiles.round_trips, rtt_ms=20, files=15),
+    "sharing": scenario(Sharing, Sharing.sharing, clients=2, seconds=1.5),
+    "many-readers": scenario(Sharing, Sharing.many_readers, clients=11, files=500),
 }
 
 
@@ -55,5 +58,7 @@ def check_settings(name: str, hardware: Hardware, load: Load) -> None:
         raise ValueError(f"{name} needs at least 1 MiB per stream; increase --mib")
     if name == "sick-disk" and (load.mib < 2 * load.files or not hardware.disk_ms):
         raise ValueError("sick-disk needs a positive --disk-ms and at least 2 MiB per file")
+    if name in ("sharing", "many-readers") and hardware.clients < 2:
+        raise ValueError(f"{name} needs at least 2 --clients")
     if name == "round-trips" and not hardware.rtt_ms:
         raise ValueError("round-trips needs a positive --rtt-ms")

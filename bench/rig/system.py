@@ -44,6 +44,10 @@ class System(ABC):
         """Starts to copy the replicas of the last server to the others."""
         raise RuntimeError("this scenario needs --system lumeofs")
 
+    def metadata_memory(self) -> list[int]:
+        """The resident anonymous memory of each metadata server, in bytes."""
+        raise RuntimeError("this scenario needs --system lumeofs")
+
     def incidents(self) -> dict[str, int]:
         """Counts of log messages that a healthy cluster does not write."""
         return {}
