@@ -230,10 +230,11 @@ void Mount::flush_all(const Task& done) {
 void Mount::on_recall(const wire::RecallT& recall) {
     using Kind = wire::RecallKind;
     if (recall.of_directory && planted_bug("client.directory_recall_unheard")) return;
-    if (recall.of_directory) return directories_.give_back(InodeId{recall.ino});
+    if (recall.of_directory) return directories_.on_recall(recall);
     if (recall.kind == Kind::locks || recall.kind == Kind::break_locks)
         return locks.on_recall(recall);
-    if (recall.kind != Kind::moved && recall.kind != Kind::removed) return pages.on_recall(recall);
+    if (recall.kind != Kind::moved && recall.kind != Kind::removed)
+        return appends.on_recall(recall);
     if (!options_.follow) return;
     wire::RecallAckT ack;
     ack.recall = recall.number;
@@ -285,6 +286,7 @@ void Mount::start(StatusDone done) {
         pages.tick();
         directories_.tick();
         locks.tick();
+        appends.tick();
         kernel().tick();
         meta_.views.drop_unused();
         inodes_.untold().forget_threads(options_.is_dying);

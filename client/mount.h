@@ -15,11 +15,12 @@
 #include <vector>
 
 #include "client/base/op_tracker.h"
+#include "client/ops/append_calls.h"
 #include "client/ops/copier.h"
+#include "client/ops/directory_prefetch.h"
 #include "client/ops/holes.h"
 #include "client/ops/lock_fence.h"
 #include "client/ops/names.h"
-#include "client/ops/open_files.h"
 #include "client/ops/salvage.h"
 #include "client/ops/space.h"
 #include "client/ops/view_files.h"
@@ -94,6 +95,8 @@ public:
     Copier copier;
     Space space;
     Holes holes;
+    AppendCalls appends{loop_, inodes_, pages, options_};
+    DirectoryPrefetch prefetch{known_names_, inodes_, files, reader};
     Salvage salvage{loop_, recovery_paths_, inodes_, changes, files, writer};
     LockFence lock_fence{options_, meta_, inodes_, known_names_.log(), leases_, pages, locks};
 };

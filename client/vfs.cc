@@ -41,6 +41,7 @@ void list(Mount& mount, Caller caller, HandleId handle, Page page, Done<DirPage>
     if (!dir || !dir->is_dir()) return done(Errc::badf);
     const char* name = page.plus ? "readdirplus" : "readdir";
     done = mount.tracker.track<DirPage>(caller, name, dir->ino, std::move(done));
+    done = mount.prefetch.listing(dir->ino, std::move(done));
     const Task read = [&mount, caller, dir, page, done = std::move(done)] {
         mount.names.readdir(caller, dir, page.cookie, page.max_bytes, page.plus, done);
     };
@@ -81,6 +82,7 @@ void open_checked(
     };
     (flags & OpenMode::kAccess) == 0 ? open()
                                      : mount.files.after_late_close(caller, std::move(open));
+    if ((flags & (OpenMode::kAccess | OpenMode::kDirect)) == 0) mount.prefetch.opened(ino);
 }
 
 wire::MakeT make_of(InodeId parent, std::string name, uint32_t mode) {
@@ -372,12 +374,14 @@ void Vfs::write(Caller caller,
     if (!file || file->is_dir() || !file->writer) return done(Errc::badf);
     // The kernel may name a bystander, who only closes or syncs the file.
     if (way == Way::of_page) caller = {.op = caller.op};
-    done = mount_->tracker.track<uint64_t>(caller, "write", file->ino, std::move(done));
     const bool opened_so = (file->flags & OpenMode::kAppend) != 0;
     const bool as_opened = append == Append::as_opened || planted_bug("client.append_as_opened");
     // Now, as it may wait for longer than those writes are known; and again when it is taken in.
     if (way == Way::of_page) data = Pages::under_passing(*file->inode, offset, std::move(data));
     const WriteJob job{offset, std::move(data), way, as_opened ? opened_so : append == Append::yes};
+    if (job.at_end)
+        done = mount_->appends.begin(file->ino, caller.pid, way, job.data.size(), std::move(done));
+    done = mount_->tracker.track<uint64_t>(caller, "write", file->ino, std::move(done));
     if (sync != Sync::none) {
         done = [=, this, done = std::move(done)](Result<uint64_t> written) {
             if (!written.is_ok()) return done(std::move(written));
@@ -387,6 +391,9 @@ void Vfs::write(Caller caller,
             sync_file(*mount_, caller, file, sync == Sync::data, std::move(synced));
         };
     }
+    if (job.at_end && way == Way::past_pages && mount_->appends.must_wait_for_pages(*file->inode))
+        return file->inode->pages.gone.push_back(
+            [=, this] { mount_->writer.write(caller, file, job, done); });
     if (way != Way::through_pages) return mount_->writer.write(caller, file, job, std::move(done));
     auto ended = [=, this](const Result<uint64_t>& written) {
         done(written);

@@ -154,6 +154,25 @@ bool changes_data(pid_t pid) {
     return std::ranges::count(kCalls, call_of(pid).number) > 0;
 }
 
+client::ThreadState thread_state(pid_t pid) {
+    constexpr long kWrites[] = {SYS_write, SYS_writev, SYS_pwrite64, SYS_pwritev, SYS_pwritev2};
+    client::ThreadState state;
+    // /proc/PID/io would sum up all threads of the process.
+    std::ifstream io = about(pid, ("task/" + std::to_string(pid) + "/io").c_str());
+    std::string field;
+    for (uint64_t value = 0; io >> field >> value;) {
+        if (field == "syscw:") state.writes_finished = value;
+    }
+    std::ifstream call = about(pid, "syscall");
+    if (long number = 0; call.peek() == 'r') {
+        state.may_be_writing = true;
+    } else if (call >> number) {
+        state.may_be_writing = std::ranges::count(kWrites, number) > 0;
+    }
+    about(pid, "schedstat") >> state.processor_time;
+    return state;
+}
+
 bool is_renaming(pid_t pid) {
     const long call = call_of(pid).number;
 #ifdef SYS_rename

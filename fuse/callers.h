@@ -8,6 +8,8 @@
 #include <set>
 #include <string>
 
+#include "client/base/types.h"
+
 namespace lumeofs::fusefs {
 
 // "" if it cannot be known: the program is gone, or in a PID namespace that is not ours.
@@ -29,6 +31,7 @@ bool is_renaming(pid_t pid);  // likewise
 bool passes_through(pid_t pid);
 bool lacks_fsetid(pid_t pid);            // the capability; false if it cannot be known
 bool has_group(pid_t pid, gid_t group);  // among its supplementary ones
+client::ThreadState thread_state(pid_t pid);
 
 // The directories of a mount in which programs stand. Their attributes are not asked for.
 struct InUse {

@@ -238,6 +238,13 @@ struct DirectoryNews {
     std::function<void()> followed;  // that mount waits a moment for it
 };
 
+// Evidence of whether a thread is still inside a write call (client/ops/append_calls.h).
+struct ThreadState {
+    std::optional<uint64_t> writes_finished;
+    std::optional<bool> may_be_writing;  // it is running, or blocked in a write call
+    Nanos processor_time = 0;
+};
+
 // ClientOptions is large on purpose: it has a field for each choice of a mount.
 struct ClientOptions {
     std::vector<std::string> metads;  // "host:port", all of them; the first good one leads on
@@ -253,7 +260,8 @@ struct ClientOptions {
     uint64_t dirty_limit = kClientDirtyBytesMax;
     uint64_t cache_limit = uint64_t{128} << 20;  // read-ahead blocks of all files together
     std::function<Deferred()> deferred = [] { return Deferred{}; };
-    bool soft = false;  // give up with Errc::timedout after `timeo`
+    bool confirms_lock_files = false;  // they are not deferred (client/names/lock_files.h)
+    bool soft = false;                 // give up with Errc::timedout after `timeo`
     Nanos timeo = 60 * kSecond;
     // A signal ends a waiting operation (Errc::intr) only when it has waited this long: programs do
     // not expect EINTR of files for every SIGALRM or SIGCHLD, but they must be killable. A change
@@ -266,7 +274,8 @@ struct ClientOptions {
     std::function<bool(int32_t pid, InodeId ino)> has_open;
     // Does he wait for a lock of his process, not of an open file? Unset: yes.
     std::function<bool(int32_t pid)> waits_as_process;
-    std::function<void(DirectoryNews)> follow;  // unset: this client is not told
+    std::function<ThreadState(int32_t pid)> thread_state;  // unset: no write call is split
+    std::function<void(DirectoryNews)> follow;             // unset: this client is not told
     std::function<std::vector<uint64_t>(size_t most)> directories;  // that the kernel has
     std::function<Atime(bool directory)> atime = [](bool) { return Atime::never; };
     Nanos link_silence = kLinkSilence;  // then the link to a chunkd is closed

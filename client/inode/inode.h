@@ -191,6 +191,7 @@ struct Listing {
     std::deque<DirEntry> entries;  // of the last request, not asked for yet
     bool at_end = false;           // nothing follows them
     uint64_t next_cookie = 0;      // that the first of them follows
+    uint64_t end_cookie = 0;       // the highest when the listing began; 0: no bound
     bool kept = true;              // their attributes may be kept
 };
 

@@ -21,7 +21,7 @@ void KeptListings::keep(const wire::MetaReplyT& page, uint64_t cookie) {
     std::vector<DirEntry>& entries = kept.names.entries;
     if (kept.version < page.attr->version) {
         size_ -= entries.size();
-        kept = {page.attr->version, {InodeId{page.attr->parent}, {}, false}};
+        kept = {page.attr->version, {InodeId{page.attr->parent}, {}, false, page.changes}};
     }
     const uint64_t last = entries.empty() ? 0 : entries.back().cookie;
     if (kept.version != page.attr->version || cookie != last) return;
@@ -42,7 +42,8 @@ std::optional<ListedNames> KeptListings::behind(const Attr& dir, uint64_t cookie
     const auto first = std::ranges::upper_bound(all.entries, cookie, {}, &DirEntry::cookie);
     const auto end = first + std::min(all.entries.end() - first, kNamesAtOnce);
     if (first == end && !all.at_end) return std::nullopt;
-    return ListedNames{all.parent, {first, end}, all.at_end && end == all.entries.end()};
+    return ListedNames{
+        all.parent, {first, end}, all.at_end && end == all.entries.end(), all.last_cookie};
 }
 
 void KeptListings::clear() {

@@ -21,6 +21,7 @@ struct ListedNames {
     InodeId parent;
     std::vector<DirEntry> entries;
     bool at_end = false;
+    uint64_t last_cookie = 0;  // the highest that the directory has assigned; 0: unknown
 };
 
 class KeptListings {

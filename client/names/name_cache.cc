@@ -228,7 +228,8 @@ bool NameCache::learn_survey(const wire::MetaReplyT& page,
     if (first) set_cover(dir, dir);
     learn_listing(page, epoch, dir, true);
     const std::set<uint64_t> alone(page.alone.begin(), page.alone.end());
-    inodes_.at(dir).seen_elsewhere = !alone.contains(dir.value);
+    bool& seen_elsewhere = inodes_.at(dir).seen_elsewhere;
+    seen_elsewhere = (seen_elsewhere && !first) || !alone.contains(dir.value);
     inodes_.at(dir).complete |= page.at_end;
     for (const auto& entry : page.entries) {
         const InodeId ino{entry->ino};

@@ -77,6 +77,7 @@ public:
     // A page of a listing that came with the write lease. False: the directory is not written.
     bool learn_survey(const wire::MetaReplyT& page, uint64_t epoch, InodeId dir, bool first);
     void stop_writing(InodeId dir);
+    void show_elsewhere(InodeId dir) { inodes_.at(dir).seen_elsewhere = true; }  // it is written
     // For a change from memory. Requires: all these inodes are known.
     void add_made(const Attr& attr, InodeId parent);
     std::unique_ptr<wire::AttrT> wire_attr(InodeId ino) const;

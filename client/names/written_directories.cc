@@ -3,6 +3,8 @@
 
 #include <utility>
 
+#include "common/base/planted_bug.h"
+
 namespace lumeofs::client {
 namespace {
 
@@ -11,6 +13,9 @@ constexpr Nanos kKeptUnused = 5 * kSecond;
 constexpr Nanos kKeptAmongMany = 250 * kMillisecond;
 constexpr size_t kMany = 16 * 1024;
 constexpr Nanos kAskAgain = kSecond;
+// The first change recalls the readers that caused a refusal, so a busy writer retries once early.
+constexpr uint32_t kChangesUntilRetry = 8;
+constexpr Nanos kKeptAgainstReaders = 100 * kMillisecond;
 constexpr uint32_t kSurveyBytes = 64 * 1024;  // some 280 names
 constexpr uint32_t kSurveyPagesMax = 256;
 
@@ -18,7 +23,9 @@ constexpr uint32_t kSurveyPagesMax = 256;
 
 bool WrittenDirectories::take(InodeId dir, Task then) {
     Directory& directory = directories_[dir];
-    if (directory.state > State::held || loop_.now() < directory.refused_until) return false;
+    if (directory.state > State::held) return false;
+    if (loop_.now() < directory.refused_until && ++directory.changes_refused != kChangesUntilRetry)
+        return false;
     directory.waiting.push_back(std::move(then));
     if (directory.asking) return true;
     directory.cookie = directory.pages = 0;
@@ -58,6 +65,8 @@ void WrittenDirectories::on_page(InodeId dir,
                          !directory.void_grant && directory.state <= State::held;
     if (granted) directory.state = State::held;
     if (granted && names_.cache().learn_survey(page, epoch, dir, first)) {
+        directory.refused_until = 0;
+        directory.changes_refused = 0;
         names_.keep_listing(answer, directory.cookie);
         directory.surveyed = page.at_end || ++directory.pages == kSurveyPagesMax;
         if (!page.entries.empty()) directory.cookie = page.entries.back()->cookie;
@@ -81,6 +90,25 @@ void WrittenDirectories::made(InodeId dir, InodeId parent) {
 void WrittenDirectories::removed(InodeId dir) { close(dir, true); }
 
 // --- giving back
+
+void WrittenDirectories::on_recall(const wire::RecallT& recall) {
+    const InodeId dir{recall.ino};
+    const Directory& directory = directories_[dir];
+    const bool busy = directory.state == State::held && names_.cache().is_written(dir) &&
+                      loop_.now() - directory.used < kKeptAgainstReaders;
+    if (recall.kind != wire::RecallKind::flush || !busy) return give_back(dir);
+    // The reader's kernel must hear of a rename or removal, which only the leader can announce.
+    if (!planted_bug("client.flushed_directory_alone")) names_.cache().show_elsewhere(dir);
+    wire::RecallAckT ack;
+    ack.ino = recall.ino;
+    ack.recall = recall.number;
+    NameLog& log = names_.log();
+    const uint64_t position = planted_bug("client.log_not_flushed") ? 0 : log.position_of(dir);
+    log.when_answered(position, [this, ack, lost = sessions_lost_](const Status&) {
+        if (lost == sessions_lost_) meta_.tell(ack);
+    });
+    log.hurry(position);
+}
 
 // Also one that we do not know of: the answer with its grant may have been lost.
 void WrittenDirectories::give_back(InodeId dir) {

@@ -4,12 +4,13 @@
 //
 //   none      a change wants it, and the leader grants it with a page of the listing   -> held
 //             the directory is made in the log                                         -> held
-//   held      recall, attach, or nothing was changed there for a while                 -> closing
+//   held      revoke, attach, or nothing was changed there for a while                 -> closing
 //   closing   the leader has all that the log says of it: GiveBack is sent             -> leaving
 //   leaving   that is answered                                                         -> none
 //
 // The listing is a *survey*: the cache learns the names, and which files are ours alone. Each
 // further change there asks for one more page. After a refusal nobody asks for a moment.
+// A flush recall leaves a busy directory held, and gives an idle one back so that others can cache.
 // single-thread: the loop.
 #pragma once
 
@@ -34,6 +35,7 @@ public:
     // False below a long chain of logged directories: only the leader can enforce the depth limit.
     bool may_log_mkdir(InodeId parent) const { return directories_.at(parent).nesting < 64; }
 
+    void on_recall(const wire::RecallT& recall);
     void give_back(InodeId dir);
     void give_all_back();
     void tick();
@@ -47,6 +49,7 @@ private:
         State state = State::none;
         Nanos used = 0;
         Nanos refused_until = 0;
+        uint32_t changes_refused = 0;  // since it was last held
         bool asking = false;
         bool void_grant = false;  // it was given back while we asked [27]
         bool surveyed = false;

@@ -98,7 +98,7 @@ void Changes::go_on(const ChangePtr& change) {
         (change->op.AsLink() || (rename && (rename->flags & wire::kRenameNoReplace) == 0));
     const std::vector<InodeId> dirs = directories_of(change->op);
     for (InodeId dir : dirs) names_.kernel().names_change(dir);
-    if (may_log(change->caller) && change->caller.waits()) {
+    if (!change->is_lock && may_log(change->caller) && change->caller.waits()) {
         const auto is_ours = [&cache](InodeId dir) { return cache.writes(dir); };
         while (change->asked < dirs.size()) {
             const InodeId dir = dirs[change->asked++];

@@ -10,6 +10,7 @@
 
 #include "client/coherence/flusher.h"
 #include "client/coherence/lost_locks.h"
+#include "client/names/lock_files.h"
 #include "client/names/log_plan.h"
 #include "client/names/view_changes.h"
 #include "client/names/written_directories.h"
@@ -41,6 +42,8 @@ public:
         if (names_view(change->op))
             return change_view(meta_, names_, caller, change->op, change->done);
         change->losses = names_.log().losses();
+        change->is_lock = options_.confirms_lock_files &&
+                          lock_files_.is_lock(change->op, caller.pid, meta_.cluster_now());
         go_on(change);
     }
 
@@ -60,6 +63,7 @@ private:
         uint64_t losses = 0;  // of the log, when it began
         size_t asked = 0;     // for so many of its directories
         bool data_sent = false;
+        bool is_lock = false;
     };
     using ChangePtr = std::shared_ptr<Change>;
 
@@ -81,6 +85,7 @@ private:
     Flusher& flusher_;
     const LostLocks& lost_locks_;
     const ClientOptions& options_;
+    LockFiles lock_files_;
     Nanos removing_until_ = 0;  // cluster time
 };
 

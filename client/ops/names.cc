@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "client/rpc/convert.h"
+#include "common/base/planted_bug.h"
 
 namespace lumeofs::client {
 namespace {
@@ -36,6 +37,22 @@ void fill_page(Listing& listing, bool plus, uint64_t max_bytes, DirPage* page) {
     }
     page->at_end = from.empty() && listing.at_end;
     listing.next_cookie = page->entries.empty() ? 0 : page->entries.back().cookie;
+}
+
+// Entries created after the listing began are left out, so that it ends (N12).
+void refill(Listing& listing, ListedNames names) {
+    if (listing.end_cookie == 0 && names.last_cookie != 0 && !planted_bug("client.listing_endless"))
+        listing.end_cookie = names.last_cookie + kDotCookies;
+    listing.at_end = names.at_end;
+    listing.entries.clear();
+    for (DirEntry& entry : names.entries) {
+        entry.cookie += kDotCookies;
+        if (listing.end_cookie != 0 && entry.cookie > listing.end_cookie) {
+            listing.at_end = true;
+            break;
+        }
+        listing.entries.push_back(std::move(entry));
+    }
 }
 
 DirEntry dot(InodeId ino, const char* name, uint64_t cookie) {
@@ -264,15 +281,18 @@ void Names::readdir(const Caller& caller,
     Listing& listing = *dir->listing;
     DirPage page;
     if (cookie < 1) page.entries.push_back(dot(dir->ino, ".", 1));
+    if (cookie == 0 || cookie > listing.end_cookie) listing.end_cookie = 0;
     const bool follows = cookie >= kDotCookies && listing.next_cookie == cookie;
     if (follows && listing.entries.empty() && listing.at_end) {
         // Said once: who asks again wants to know what was added since.
         listing.at_end = false;
+        listing.end_cookie = 0;
         page.at_end = true;
         return done(std::move(page));
     }
     auto answer = [=, this](bool fresh, DirPage& filled) {
         fill_page(*dir->listing, plus, max_bytes, &filled);
+        if (filled.entries.empty()) dir->listing->end_cookie = 0;
         for (DirEntry& entry : filled.entries) {
             std::optional<Attr>& attr = entry.attr;
             if (!fresh) attr = plus ? attributes_.known(caller, entry.ino) : std::nullopt;
@@ -290,12 +310,7 @@ void Names::readdir(const Caller& caller,
     auto take = [=, this](ListedNames names, bool fresh) mutable {
         if (cookie < kDotCookies)  // of the mount's root nothing outside is shown
             page.entries.push_back(dot(dir->ino == root_ ? root_ : names.parent, "..", 2));
-        dir->listing->at_end = names.at_end;
-        dir->listing->entries.clear();
-        for (DirEntry& entry : names.entries) {
-            entry.cookie += kDotCookies;
-            dir->listing->entries.push_back(std::move(entry));
-        }
+        refill(*dir->listing, std::move(names));
         answer(fresh, page);
     };
     if (std::optional<ListedNames> names = known_.listed(caller, op)) {
@@ -310,7 +325,7 @@ void Names::readdir(const Caller& caller,
 }
 
 ListedNames Names::names_of(const wire::MetaReplyT& page, InodeId dir) const {
-    ListedNames names{page.attr ? InodeId{page.attr->parent} : dir, {}, page.at_end};
+    ListedNames names{page.attr ? InodeId{page.attr->parent} : dir, {}, page.at_end, page.changes};
     for (const auto& from : page.entries) {
         DirEntry entry{from->name, InodeId{from->ino}, from->type, from->cookie, {}};
         const InodePtr inode = inodes_.find(entry.ino);

@@ -22,6 +22,7 @@ public:
     void need_layout(const Caller& caller, const InodePtr& inode, DataRange range, StatusDone done);
     // Leases count again, or have ended: goes on with the reads that wait for that.
     void resume();
+    void prefetch(const InodePtr& inode, uint64_t from, uint64_t to);
 
 private:
     struct Read;   // one read, over all its attempts
@@ -36,7 +37,6 @@ private:
                      ReadCache* cache,  // may be null
                      const std::map<uint32_t, ChunkPtr>& chunks,
                      Done<ReadData> done);
-    void prefetch(const InodePtr& inode, uint64_t from, uint64_t to);
 
     MetaClient& meta_;
     ChunkClient& chunks_;

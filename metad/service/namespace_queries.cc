@@ -19,6 +19,8 @@ struct NamespaceService::Asked {
     wire::QueryT query;
     Responder responder;
     Trace trace;
+    std::set<InodeId> flushed = {};  // directories whose writers have sent their logs for it
+    bool overtaken = false;          // its name changed during a wait, and could do so for ever
 };
 
 void NamespaceService::handle_query(const RpcPeer& peer, const RpcRequest& request) {
@@ -75,16 +77,18 @@ void NamespaceService::query(const std::shared_ptr<Asked>& asked) {
     if (asked->query.view != wire::kLiveView)
         return send(*asked, leader_.state.query(asked->query));
     const InodeId target = asked->trace.ino = target_of(asked->query);
-    if (revoke_covers(asked, target)) return;
-    if (!target || !leader_.leases.written_by_other(session, target)) {
+    if (waits_for_logs(asked, target)) return;
+    if (!target || asked->flushed.contains(target) ||
+        !leader_.leases.written_by_other(session, target)) {
         return answer_query(*asked, nullptr);
     }
     leader_.requests->mark(asked->trace, &TimeParts::queue);
     auto go_on = leader_.guarded([this, asked, target](const wire::AttrT* shown) {
         leader_.requests->mark(asked->trace, &TimeParts::recall);
         if (target_of(asked->query) != target) {
+            asked->overtaken = true;
             query(asked);
-        } else if (!is_refused(*asked) && !revoke_covers(asked, target)) {
+        } else if (!is_refused(*asked) && !waits_for_logs(asked, target)) {
             answer_query(*asked, shown);
         }
     });
@@ -127,7 +131,7 @@ bool NamespaceService::is_refused(const Asked& asked) {
 }
 
 // True: the query starts over when another session has sent its log.
-bool NamespaceService::revoke_covers(const std::shared_ptr<Asked>& asked, InodeId target) {
+bool NamespaceService::waits_for_logs(const std::shared_ptr<Asked>& asked, InodeId target) {
     const InodeId subject = wire::subject_of(asked->query.op);
     if (!subject) return false;
     std::vector<InodeId> inodes{subject};
@@ -135,8 +139,12 @@ bool NamespaceService::revoke_covers(const std::shared_ptr<Asked>& asked, InodeI
         const auto dir = lookup->name == ".." ? leader_.state.inode(subject) : std::nullopt;
         if (dir || target) inodes.push_back(dir ? InodeId{dir->parent} : target);
     }
-    return sessions_.directories().revoke_covers(
-        SessionId{asked->query.session}, inodes, [this, asked] { query(asked); });
+    const SessionId session{asked->query.session};
+    const Task again = [this, asked] { query(asked); };
+    const auto* list = asked->query.op.AsReadDir();
+    if (asked->overtaken || asked->query.op.AsGetLayout() || (list && list->write))
+        return sessions_.directories().revoke_covers(session, inodes, again);
+    return sessions_.directories().flush_covers(session, inodes, &asked->flushed, again);
 }
 
 // Lays over the attributes that the holder of the write lease has changed and not committed yet.
@@ -209,15 +217,30 @@ void NamespaceService::add_room(InodeId ino, wire::StatFsInfoT* info) const {
     }
 }
 
+// False: another session may change the inode in its log, so it must not be cached (N11).
+bool NamespaceService::keep_uncovered(LiveSession& session,
+                                      InodeId ino,
+                                      uint32_t mode,
+                                      wire::MetaReplyT* reply) {
+    if (sessions_.directories().is_covered(session.id, ino) &&
+        !planted_bug("metad.covered_is_cached")) {
+        if (S_ISDIR(mode)) DirectoryNews::shown(session, ino);
+        return false;
+    }
+    keep(session, ino, mode, reply);
+    return true;
+}
+
 // A file that has a name here is nobody's alone in another directory.
 void NamespaceService::answer_listing(LiveSession& session,
                                       const wire::ReadDirT& op,
                                       wire::MetaReplyT* reply) {
-    keep(session, InodeId{op.ino}, S_IFDIR, reply);
+    const bool covered = !keep_uncovered(session, InodeId{op.ino}, S_IFDIR, reply);
     for (const auto& entry : reply->entries) {
         const InodeId ino{entry->ino};
         if (leader_.leases.written_by_other(session.id, ino)) entry->attr.reset();
-        if (entry->attr) keep(session, ino, entry->attr->mode, reply);
+        if (!entry->attr) continue;
+        if (!covered || S_ISDIR(entry->attr->mode)) keep(session, ino, entry->attr->mode, reply);
     }
     if (op.write) sessions_.directories().find_alone(session, reply);
 }
@@ -228,13 +251,13 @@ void NamespaceService::keep_answer(const wire::QueryT& query, wire::MetaReplyT* 
     const bool found = reply->errc == 0;
     if (const auto* op = query.op.AsLookup()) {
         if (found || reply->errc == static_cast<uint16_t>(Errc::noent)) {
-            keep(*session, InodeId{op->parent}, S_IFDIR, reply);
+            keep_uncovered(*session, InodeId{op->parent}, S_IFDIR, reply);
         }
         if (found && reply->attr) {
-            keep(*session, InodeId{reply->attr->ino}, reply->attr->mode, reply);
+            keep_uncovered(*session, InodeId{reply->attr->ino}, reply->attr->mode, reply);
         }
     } else if (const auto* get = query.op.AsGetAttr()) {
-        if (found) keep(*session, InodeId{get->ino}, reply->attr->mode, reply);
+        if (found) keep_uncovered(*session, InodeId{get->ino}, reply->attr->mode, reply);
     } else if (const auto* list = query.op.AsReadDir(); list && found && reply->attr) {
         answer_listing(*session, *list, reply);
     }

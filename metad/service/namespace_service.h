@@ -66,7 +66,7 @@ private:
 
     // namespace_queries.cc
     void query(const std::shared_ptr<Asked>& asked);
-    bool revoke_covers(const std::shared_ptr<Asked>& asked, InodeId target);
+    bool waits_for_logs(const std::shared_ptr<Asked>& asked, InodeId target);
     bool is_refused(const Asked& asked);
     bool is_for_mirror(const std::shared_ptr<Asked>& asked);
     // `shown`: attributes of its target that are not committed, good for this answer; or null.
@@ -74,6 +74,7 @@ private:
     void send(const Asked& asked, wire::MetaReplyT reply);
     void add_room(InodeId ino, wire::StatFsInfoT* info) const;
     static void lay_over(const wire::AttrT& shown, wire::AttrT* attr);
+    bool keep_uncovered(LiveSession& session, InodeId ino, uint32_t mode, wire::MetaReplyT* reply);
     void answer_listing(LiveSession& session, const wire::ReadDirT& op, wire::MetaReplyT* reply);
     void keep_answer(const wire::QueryT& query, wire::MetaReplyT* reply);
     InodeId target_of(const wire::QueryT& query);

@@ -25,6 +25,7 @@ Reply read_dir(const Moment& at, const wire::CallerT& caller, const wire::ReadDi
     const auto limit = static_cast<uint32_t>(bytes_max / fixed + 1);
     Reply reply = reply_attr(dir);  // its parent is what ".." shows
     reply.at_end = true;
+    reply.changes = dir.last_cookie;
     size_t bytes = 0;
     const std::vector<DentryTable::Entry> page = at.page(dir, op.cookie, limit, op.plus);
     if (page.size() == limit) reply.at_end = false;

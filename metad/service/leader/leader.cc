@@ -66,7 +66,8 @@ void Leader::send_recall(const PendingRecall& recall) {
     message.last_grant = holder->grants;
     message.look = recall.look;
     message.of_directory =
-        recall.what == RecallWhat::revoke && state.directory_of(recall.ino) == recall.ino;
+        (recall.what == RecallWhat::revoke || recall.what == RecallWhat::flush) &&
+        state.directory_of(recall.ino) == recall.ino;
     holder->peer->push(static_cast<uint16_t>(Method::recall), wire::encode<wire::Recall>(message));
 }
 

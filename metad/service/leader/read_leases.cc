@@ -76,8 +76,10 @@ void ReadLeases::keep_only(SessionId session, const std::set<InodeId>& inodes, N
 
 bool ReadLeases::is_calm(SessionId session, InodeId ino, Nanos now) const {
     const auto it = inodes_.find(ino);
-    return it == inodes_.end() || (it->second.blocks == 0 && now >= it->second.contended_until &&
-                                   only_reader(it->second.readers, session));
+    return it == inodes_.end() ||
+           (it->second.blocks == 0 &&
+            (now >= it->second.contended_until || it->second.changed_by == session) &&
+            only_reader(it->second.readers, session));
 }
 
 bool ReadLeases::has(SessionId session, InodeId ino) const {

@@ -17,6 +17,8 @@ namespace {
 constexpr Nanos kPauseLeast = 2 * kSecond;
 constexpr Nanos kPauseMost = 64 * kSecond;
 constexpr size_t kPausesMax = 64 * 1024;  // then all are forgotten
+// Beyond this, readers lose more by not caching than the writer gains.
+constexpr uint32_t kFlushesPerSecondMax = 128;
 
 }  // namespace
 
@@ -44,6 +46,32 @@ bool DirectoryLeases::revoke_covers(SessionId session,
         return true;
     }
     return false;
+}
+
+bool DirectoryLeases::flush_covers(SessionId session,
+                                   const std::vector<InodeId>& inodes,
+                                   std::set<InodeId>* flushed,
+                                   Task again) {
+    for (InodeId ino : inodes) {
+        const InodeId directory = cover(session, ino);
+        if (!directory || !flushed->insert(directory).second) continue;
+        if (!admits_flush(directory)) return revoke_covers(session, {ino}, std::move(again));
+        leader_.leases.claim(session,
+                             directory,
+                             Claim::flush,
+                             leader_.loop.now(),
+                             leader_.guarded(std::move(again)));
+        return true;
+    }
+    return false;
+}
+
+bool DirectoryLeases::admits_flush(InodeId directory) {
+    if (const Nanos now = leader_.loop.now(); now - flushes_since_ >= kSecond) {
+        flushes_.clear();
+        flushes_since_ = now;
+    }
+    return ++flushes_[directory] <= kFlushesPerSecondMax && !planted_bug("metad.query_revokes");
 }
 
 void DirectoryLeases::pause(InodeId directory) {

@@ -8,9 +8,11 @@
 //   N1  While a session has the lease, no other one has a read lease of the directory, nor anything
 //       of a file that is the holder's alone.
 //   N5  A batch touches only what its session has leased, and so it waits for no recall.
+//   N11 Another session's query is answered after the holder has committed all that it had logged
+//       when the query arrived. The answer grants no read lease on anything covered.
 //
-// Whoever else wants anything of these revokes the lease first: he sees all that was answered (I7).
-// Then it is not given for a while, and for longer each time that this recurs [39].
+// The holder keeps its lease through such a flush. Changes, opens and too frequent queries revoke
+// it. Then it is not given for a while, and for longer each time that this recurs [39].
 // None is given below a quota: the leader counts each name there.
 // single-thread: the metad loop.
 #pragma once
@@ -32,6 +34,12 @@ public:
     // False: none of these is covered. True: a lease is being revoked, and `again` is called after
     // that; there may be another one by then.
     bool revoke_covers(SessionId session, const std::vector<InodeId>& inodes, Task again);
+    // The same for a query, which needs only a flush. `flushed` collects the directories that it
+    // has waited for; they are skipped when it calls again.
+    bool flush_covers(SessionId session,
+                      const std::vector<InodeId>& inodes,
+                      std::set<InodeId>* flushed,
+                      Task again);
 
     // For a page of a listing, before read leases are given with it. True: he has the lease.
     bool grant(SessionId session, const wire::AttrT& directory, bool first_page);
@@ -55,6 +63,7 @@ private:
 
     InodeId cover(SessionId session, InodeId ino) const;  // the directory; 0: none
     void pause(InodeId directory);
+    bool admits_flush(InodeId directory);
     bool is_leased(SessionId session,
                    const wire::LoggedOpT& op,
                    const std::set<InodeId>& made) const;
@@ -63,6 +72,8 @@ private:
     Leader& leader_;
     const Gates& gates_;
     std::map<InodeId, Pause> pauses_;
+    std::map<InodeId, uint32_t> flushes_;  // in the current second
+    Nanos flushes_since_ = 0;
 };
 
 }  // namespace lumeofs::metad

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+// AppendCalls: keeps the write lease from the first request of an append call to its last.
+//
+//   N14  No other client's data lands between the parts of one append call.
+//
+// The kernel splits a call after 256 pages or segments, and does not say that more follows. It
+// locks the inode, so a file has one call at a time. A recall that arrives after a request that may
+// have been split is delayed until that call has ended: its thread has finished a write since, is
+// blocked elsewhere, or has used too much processor time to be between two requests. The thread is
+// inspected only while a recall waits. Time limits protect the other clients.
+// single-thread: the loop.
+#pragma once
+
+#include <map>
+#include <vector>
+
+#include "client/coherence/pages.h"
+
+namespace lumeofs::client {
+
+class AppendCalls {
+public:
+    AppendCalls(OwnLoop& loop, Inodes& inodes, Pages& pages, const ClientOptions& options)
+        : loop_(loop), inodes_(inodes), pages_(pages), options_(options) {}
+
+    // An append request has arrived. It must be answered through the result.
+    Done<uint64_t> begin(InodeId ino, int32_t thread, Way way, uint64_t size, Done<uint64_t> done);
+    // A recall may be waiting for the kernel's pages to go; no call may start before it is obeyed.
+    bool must_wait_for_pages(const Inode& inode) const;
+    void on_recall(const wire::RecallT& recall);  // passes it on to Pages
+    void tick();
+
+private:
+    struct Call {
+        int32_t thread = 0;
+        int unanswered = 0;
+        bool may_continue = false;
+        Nanos answered_at = 0;
+        std::vector<wire::RecallT> recalls;
+        Nanos recalled_at = 0;
+        ThreadState seen;  // at the first recall, or the latest request since
+        bool polling = false;
+    };
+
+    bool may_be_running(InodeId ino, const Call& call) const;
+    bool has_ended(const Call& call, const ThreadState& now) const;
+    void poll(InodeId ino);
+    void pass_recalls_on(Call& call);
+
+    OwnLoop& loop_;
+    Inodes& inodes_;
+    Pages& pages_;
+    const ClientOptions& options_;
+    std::map<InodeId, Call> calls_;
+};
+
+}  // namespace lumeofs::client
