@@ -74,6 +74,22 @@ void sync_file(
     });
 }
 
+void write_admitted(Mount& mount,
+                    const Caller& caller,
+                    const HandlePtr& file,
+                    const WriteJob& job,
+                    Done<uint64_t> done) {
+    if (job.way != Way::through_pages)
+        return mount.writer.write(caller, file, job, std::move(done));
+    auto ended = [=, &mount](const Result<uint64_t>& written) {
+        done(written);
+        mount.pages.end_write(*file->inode, {job.offset, job.data.size()});
+    };
+    mount.pages.begin_write(file->inode, [=, &mount](const Status& status) {
+        status.is_ok() ? mount.writer.write(caller, file, job, ended) : ended(status);
+    });
+}
+
 void open_checked(
     Mount& mount, const Caller& caller, InodeId ino, uint32_t flags, Done<Opened> done) {
     if (ViewNumbers::is_view(ino)) return mount.view_files.open(caller, ino, flags, done);
@@ -379,8 +395,7 @@ void Vfs::write(Caller caller,
     // Now, as it may wait for longer than those writes are known; and again when it is taken in.
     if (way == Way::of_page) data = Pages::under_passing(*file->inode, offset, std::move(data));
     const WriteJob job{offset, std::move(data), way, as_opened ? opened_so : append == Append::yes};
-    if (job.at_end)
-        done = mount_->appends.begin(file->ino, caller.pid, way, job.data.size(), std::move(done));
+    if (job.at_end) done = mount_->appends.begin(file->ino, way, job.data.size(), std::move(done));
     done = mount_->tracker.track<uint64_t>(caller, "write", file->ino, std::move(done));
     if (sync != Sync::none) {
         done = [=, this, done = std::move(done)](Result<uint64_t> written) {
@@ -391,16 +406,9 @@ void Vfs::write(Caller caller,
             sync_file(*mount_, caller, file, sync == Sync::data, std::move(synced));
         };
     }
-    if (job.at_end && way == Way::past_pages && mount_->appends.must_wait_for_pages(*file->inode))
-        return file->inode->pages.gone.push_back(
-            [=, this] { mount_->writer.write(caller, file, job, done); });
-    if (way != Way::through_pages) return mount_->writer.write(caller, file, job, std::move(done));
-    auto ended = [=, this](const Result<uint64_t>& written) {
-        done(written);
-        mount_->pages.end_write(*file->inode, {offset, job.data.size()});
-    };
-    mount_->pages.begin_write(file->inode, [=, this](const Status& status) {
-        status.is_ok() ? mount_->writer.write(caller, file, job, ended) : ended(status);
+    if (!job.at_end) return write_admitted(*mount_, caller, file, job, std::move(done));
+    mount_->appends.admit(file->inode, caller.pid, way, [=, this, done = std::move(done)] {
+        write_admitted(*mount_, caller, file, job, done);
     });
 }
 

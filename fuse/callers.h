@@ -29,9 +29,9 @@ bool changes_data(pid_t pid);
 bool is_renaming(pid_t pid);  // likewise
 // Does it wait in a call that keeps no directory, unlike chdir or opendir? Likewise.
 bool passes_through(pid_t pid);
-bool lacks_fsetid(pid_t pid);            // the capability; false if it cannot be known
-bool has_group(pid_t pid, gid_t group);  // among its supplementary ones
-client::ThreadState thread_state(pid_t pid);
+bool lacks_fsetid(pid_t pid);                 // the capability; false if it cannot be known
+bool has_group(pid_t pid, gid_t group);       // among its supplementary ones
+client::ThreadState thread_state(pid_t pid);  // it may block: see thread_inspector.h
 
 // The directories of a mount in which programs stand. Their attributes are not asked for.
 struct InUse {

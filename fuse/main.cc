@@ -27,11 +27,11 @@
 #include "common/env/local_address.h"
 #include "common/rpc/detour.h"
 #include "common/rpc/nng_transport.h"
-#include "fuse/callers.h"
 #include "fuse/kernel_mount.h"
 #include "fuse/mount_options.h"
 #include "fuse/reach.h"
 #include "fuse/session.h"
+#include "fuse/thread_inspector.h"
 
 namespace lumeofs::fusefs {
 namespace {
@@ -257,7 +257,6 @@ client::ClientOptions options_of_this_host(const MountOptions& options) {
     ours.is_dying = is_dying;
     ours.belongs_to = belongs_to;
     ours.waits_as_process = waits_as_process;
-    ours.thread_state = thread_state;
     ours.confirms_lock_files = true;
     return ours;
 }
@@ -274,7 +273,6 @@ int run(MountOptions options) {
         auth::choose_key_file(options.key_file, options.client.metads, {Role::client, Role::admin}),
         {Role::client, Role::admin});
     if (!keys) return fail(keys.status());
-
     const uint64_t seed = system_random();
     RealLoop loop;
     DetourTransport transport(
@@ -285,6 +283,8 @@ int run(MountOptions options) {
     client_options.has_open = [&](pid_t pid, InodeId ino) {
         return has_open(pid, device, ino.value);
     };
+    ThreadInspector inspector(loop);
+    client_options.inspect_thread = std::ref(inspector);
     MountFlags flags(options);
     client_options.atime = [&flags](bool directory) { return atime_rule(flags.now(), directory); };
     client_options.deferred = [&] { return deferred_by(flags.now(), options); };

@@ -39,7 +39,6 @@ void StaleRetries::lookup(const client::Caller& caller,
             const bool gone = pin.code() == Errc::stale || pin.code() == Errc::noent;
             if (gone && attempt < kPinAttemptsMax)
                 return lookup(caller, parent, name, done, attempt + 1);
-            if (pin.code() == Errc::io) return done(pin.status());  // it is reported only once
             if (pin) {
                 Retry& retry = retries_[caller.pid];
                 retry.until = loop_.now() + kRetryTime;
@@ -49,7 +48,8 @@ void StaleRetries::lookup(const client::Caller& caller,
             uncached.attr_time = uncached.name_time = 0;
             done(uncached);
         };
-        vfs_.open(caller, attr->ino, client::OpenMode::kDirect, opened);
+        vfs_.open(
+            caller, attr->ino, client::OpenMode::kDirect | client::OpenMode::kInternal, opened);
     });
 }
 

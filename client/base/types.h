@@ -176,6 +176,8 @@ struct OpenMode {
     static constexpr uint32_t kDirect = 040000;
     static constexpr uint32_t kNoAtime = 01000000;
     static constexpr uint32_t kNameless = 020000000;  // of O_TMPFILE
+    // The mount's own open, which leaves a late write-back error for a program to get.
+    static constexpr uint32_t kInternal = 1U << 30;
 };
 // Files opened so are read and written past the kernel's pages; see Opened.
 inline bool opens_direct(uint32_t flags) {
@@ -274,8 +276,9 @@ struct ClientOptions {
     std::function<bool(int32_t pid, InodeId ino)> has_open;
     // Does he wait for a lock of his process, not of an open file? Unset: yes.
     std::function<bool(int32_t pid)> waits_as_process;
-    std::function<ThreadState(int32_t pid)> thread_state;  // unset: no write call is split
-    std::function<void(DirectoryNews)> follow;             // unset: this client is not told
+    // Unset: no write call is split.
+    std::function<void(int32_t pid, std::function<void(ThreadState)>)> inspect_thread;
+    std::function<void(DirectoryNews)> follow;  // unset: this client is not told
     std::function<std::vector<uint64_t>(size_t most)> directories;  // that the kernel has
     std::function<Atime(bool directory)> atime = [](bool) { return Atime::never; };
     Nanos link_silence = kLinkSilence;  // then the link to a chunkd is closed

@@ -377,7 +377,7 @@ void Flusher::send_inline(const InodePtr& inode, uint64_t covered) {
     const bool release = inode->lease.winding() && !inode->exclusive;
     Commit commit = begin_commit(*inode, covered, release);
     commit.inline_change = std::exchange(held.inline_change, {});
-    held.looks_complete |= !inode->unwritten.jobs.empty();
+    held.looks_complete = true;
     const auto bytes = held.inline_data.begin();
     wire::WriteInlineT op;
     op.ino = inode->ino.value;

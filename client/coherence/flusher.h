@@ -48,6 +48,8 @@ public:
     // Sends a small file with its name, and keeps the lease. True: all its changes are committed,
     // or stand in the name log.
     bool send_ahead(const InodePtr& inode);
+    // Sets InodeFlags::kIncomplete until the next commit. `done` is told whether it succeeded.
+    void mark_incomplete(const InodePtr& inode, const std::function<void(bool)>& done);
     bool has_failed_lately() const { return loop_.now() < failed_until_; }
     // The data has changed, without bytes of ours: its time goes with the next commit.
     void touch(Inode& inode);

@@ -84,7 +84,7 @@ struct Held {
     bool tail_failed = false;
     uint64_t written_end = 0;  // how far bytes are on the chunkds, or the size was set
 
-    // A flush or resize under this lease has left it non-empty and without InodeFlags::kIncomplete.
+    // The committed file is, or is about to be, non-empty and without InodeFlags::kIncomplete.
     bool looks_complete = false;
     bool mtime_committed = false;  // under this lease
 

@@ -42,6 +42,7 @@ void Inode::adopt_grant(const wire::MetaReplyT& reply, bool shared) {
     held->adopt_layout(reply);
     held->learn_quota(reply);
     if (was_partial) held->size = std::max(held->size, held->attr.size);
+    held->looks_complete = held->attr.size > 0 && !planted_bug("client.reopened_close_early");
     if (again) return;
     held->written_end = held->attr.size;
     if (held->is_inline) held->inline_data.assign(reply.data.begin(), reply.data.end());

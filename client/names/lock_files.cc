@@ -27,7 +27,8 @@ std::optional<std::pair<InodeId, std::string>> exclusive_name(const wire::Mutati
 }
 
 bool has_lock_word(const std::string& name) {
-    constexpr std::array<std::string_view, 5> kWords{"lock", "lockfile", "lockdir", "lck", "pid"};
+    constexpr std::array<std::string_view, 6> kWords{
+        "lock", "lockfile", "lockdir", "lck", "claim", "pid"};
     std::string word;
     for (const char c : name + ".") {
         const auto lower = static_cast<char>(c | 0x20);
@@ -42,17 +43,25 @@ bool has_lock_word(const std::string& name) {
 
 }  // namespace
 
-bool LockFiles::is_lock(const wire::MutationOpUnion& op, int32_t thread, Nanos now) {
+bool LockFiles::is_lock(const wire::MutationOpUnion& op, const Caller& caller, Nanos now) {
     auto name = exclusive_name(op);
     if (!name || planted_bug("client.lock_file_logged")) return false;
     if (has_lock_word(name->second)) return true;
     if (by_thread_.size() >= kSeriesMax) by_thread_.clear();
-    Series& series = by_thread_[thread];
-    if (now - std::exchange(series.last, now) > kSeriesGap) series.names.clear();
-    if (std::ranges::count(series.names, *name) > 0) return true;
-    series.names.push_back(std::move(*name));
+    if (by_directory_.size() >= kSeriesMax) by_directory_.clear();
+    const bool of_thread = continues(by_thread_[caller.pid], *name, now);
+    const bool of_directory = continues(by_directory_[{name->first, caller.uid}], *name, now);
+    return !of_thread && !of_directory;
+}
+
+bool LockFiles::continues(Series& series,
+                          const std::pair<InodeId, std::string>& name,
+                          Nanos now) const {
+    if (now - std::exchange(series.last, now) > kSeriesGap + waited_) series.names.clear();
+    if (std::ranges::count(series.names, name) > 0) return false;
+    series.names.push_back(name);
     if (series.names.size() > kSeriesRemembered) series.names.pop_front();
-    return series.names.size() <= kSeriesConfirmed;
+    return series.names.size() > kSeriesConfirmed;
 }
 
 }  // namespace lumeofs::client

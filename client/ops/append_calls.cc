@@ -10,6 +10,7 @@ namespace {
 
 constexpr uint64_t kSplitBytesMin = 256;  // segments of one byte
 constexpr Nanos kCallPoll = kMillisecond;
+constexpr Nanos kInspectionTimeout = 200 * kMillisecond;
 constexpr Nanos kProcessorBetweenParts = 20 * kMillisecond;
 constexpr Nanos kGapBetweenParts = kSecond;
 constexpr Nanos kRecallDelayMax = 10 * kSecond;
@@ -20,20 +21,13 @@ static_assert(kRecallDelayMax < kSessionTimeout);
 
 }  // namespace
 
-Done<uint64_t> AppendCalls::begin(
-    InodeId ino, int32_t thread, Way way, uint64_t size, Done<uint64_t> done) {
+Done<uint64_t> AppendCalls::begin(InodeId ino, Way way, uint64_t size, Done<uint64_t> done) {
     // Writes through the page cache are also split at partial pages.
     const bool may_continue = size >= kSplitBytesMin || way == Way::through_pages;
-    if (!options_.thread_state || (!may_continue && !calls_.contains(ino))) return done;
+    if (!options_.inspect_thread || (!may_continue && !calls_.contains(ino))) return done;
     Call& call = calls_[ino];
     ++call.unanswered;
-    if (!call.recalls.empty()) {
-        const ThreadState now = options_.thread_state(thread);
-        if (thread != call.thread || !call.may_continue || has_ended(call, now))
-            pass_recalls_on(call);
-        call.seen = now;
-    }
-    call.thread = thread;
+    ++call.requests;
     return [this, &call, may_continue, done = std::move(done)](const Result<uint64_t>& written) {
         --call.unanswered;
         call.may_continue = may_continue && written.is_ok();
@@ -42,8 +36,33 @@ Done<uint64_t> AppendCalls::begin(
     };
 }
 
-bool AppendCalls::must_wait_for_pages(const Inode& inode) const {
-    return !inode.pages.gone.empty() && inode.has_pages_alone() && calls_.contains(inode.ino);
+void AppendCalls::admit(const InodePtr& inode, int32_t thread, Way way, const Task& write) {
+    const auto found = calls_.find(inode->ino);
+    if (found == calls_.end()) return write();
+    Call& call = found->second;
+    // A recall may be waiting for the kernel's pages to go. A write through them may lock one.
+    const Task after_pages = [inode, way, write] {
+        const bool sweeps = !inode->pages.gone.empty() && inode->has_pages_alone();
+        sweeps&& way == Way::past_pages ? inode->pages.gone.push_back(write) : write();
+    };
+    if (std::exchange(call.thread, thread) != thread || !call.may_continue) pass_recalls_on(call);
+    if (call.recalls.empty()) return after_pages();
+    inspect(thread, [this, ino = inode->ino, after_pages](const std::optional<ThreadState>& now) {
+        Call& delayed = calls_[ino];
+        if (now && has_ended(delayed, *now)) pass_recalls_on(delayed);
+        delayed.seen = now;
+        after_pages();
+    });
+}
+
+void AppendCalls::inspect(int32_t thread, const Inspected& done) {
+    const Inspected first = once(done);
+    const TimerId timeout = loop_.after(kInspectionTimeout, [first] { first(std::nullopt); });
+    options_.inspect_thread(thread, [=, this, alive = std::weak_ptr(alive_)](ThreadState state) {
+        if (alive.expired()) return;
+        loop_.cancel(timeout);
+        first(state);
+    });
 }
 
 void AppendCalls::on_recall(const wire::RecallT& recall) {
@@ -55,7 +74,7 @@ void AppendCalls::on_recall(const wire::RecallT& recall) {
     Call& call = found->second;
     if (call.recalls.empty()) {
         call.recalled_at = loop_.now();
-        call.seen = options_.thread_state(call.thread);
+        call.seen.reset();
     }
     call.recalls.push_back(recall);
     if (!call.polling) poll(ino);
@@ -69,22 +88,29 @@ bool AppendCalls::may_be_running(InodeId ino, const Call& call) const {
 }
 
 bool AppendCalls::has_ended(const Call& call, const ThreadState& now) const {
-    if (now.writes_finished != call.seen.writes_finished || now.may_be_writing == false)
-        return true;
-    const Nanos delay_max = now.writes_finished ? kRecallDelayMax : kBlindRecallDelayMax;
-    if (loop_.now() - call.recalled_at >= delay_max) return true;
+    const ThreadState before = call.seen.value_or(now);
+    if (now.writes_finished != before.writes_finished || now.may_be_writing == false) return true;
+    if (!now.writes_finished && loop_.now() - call.recalled_at >= kBlindRecallDelayMax) return true;
     if (call.unanswered > 0) return false;
     if (!now.may_be_writing.has_value())
         return loop_.now() - call.answered_at >= kBlindGapBetweenParts;
-    return now.processor_time - call.seen.processor_time >= kProcessorBetweenParts;
+    return now.processor_time - before.processor_time >= kProcessorBetweenParts;
 }
 
 void AppendCalls::poll(InodeId ino) {
     Call& call = calls_.at(ino);
     call.polling = !call.recalls.empty() && may_be_running(ino, call) &&
-                   !has_ended(call, options_.thread_state(call.thread));
+                   loop_.now() - call.recalled_at < kRecallDelayMax;
     if (!call.polling) return pass_recalls_on(call);
-    loop_.after(kCallPoll, [this, ino] { poll(ino); });
+    const uint64_t requests = call.requests;
+    inspect(call.thread, [this, ino, &call, requests](const std::optional<ThreadState>& now) {
+        // A state from before the latest request may belong to an earlier call.
+        if (now && requests == call.requests) {
+            if (has_ended(call, *now)) pass_recalls_on(call);
+            if (!call.seen) call.seen = now;
+        }
+        loop_.after(kCallPoll, [this, ino] { poll(ino); });
+    });
 }
 
 void AppendCalls::pass_recalls_on(Call& call) {

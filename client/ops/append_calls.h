@@ -24,9 +24,9 @@ public:
         : loop_(loop), inodes_(inodes), pages_(pages), options_(options) {}
 
     // An append request has arrived. It must be answered through the result.
-    Done<uint64_t> begin(InodeId ino, int32_t thread, Way way, uint64_t size, Done<uint64_t> done);
-    // A recall may be waiting for the kernel's pages to go; no call may start before it is obeyed.
-    bool must_wait_for_pages(const Inode& inode) const;
+    Done<uint64_t> begin(InodeId ino, Way way, uint64_t size, Done<uint64_t> done);
+    // `write` runs once the recalls that may precede the request have been obeyed.
+    void admit(const InodePtr& inode, int32_t thread, Way way, const Task& write);
     void on_recall(const wire::RecallT& recall);  // passes it on to Pages
     void tick();
 
@@ -38,12 +38,16 @@ private:
         Nanos answered_at = 0;
         std::vector<wire::RecallT> recalls;
         Nanos recalled_at = 0;
-        ThreadState seen;  // at the first recall, or the latest request since
+        std::optional<ThreadState> seen;  // after the recall and the latest request
+        uint64_t requests = 0;
         bool polling = false;
     };
 
     bool may_be_running(InodeId ino, const Call& call) const;
     bool has_ended(const Call& call, const ThreadState& now) const;
+    // nullopt: there was no answer in time.
+    using Inspected = std::function<void(const std::optional<ThreadState>&)>;
+    void inspect(int32_t thread, const Inspected& done);
     void poll(InodeId ino);
     void pass_recalls_on(Call& call);
 
@@ -52,6 +56,7 @@ private:
     Pages& pages_;
     const ClientOptions& options_;
     std::map<InodeId, Call> calls_;
+    const std::shared_ptr<char> alive_ = std::make_shared<char>();
 };
 
 }  // namespace lumeofs::client

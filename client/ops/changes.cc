@@ -27,6 +27,16 @@ Attr newborn(const Attr& parent, const wire::MakeT& op, const wire::LoggedOpT& l
 
 }  // namespace
 
+void Changes::detect_lock(Change& change) {
+    const Nanos began = meta_.cluster_now();
+    change.is_lock = lock_files_.is_lock(change.op, change.caller, began);
+    if (!change.is_lock) return;
+    change.done = [this, began, done = std::move(change.done)](MetaAnswer answer) {
+        lock_files_.confirmed(std::min(meta_.cluster_now() - began, kRpcTimeout));
+        done(std::move(answer));
+    };
+}
+
 // A name that is replaced never shows less than was written before (N9) [69 an empty file takes
 // the name].
 void Changes::send_data(const ChangePtr& change) {

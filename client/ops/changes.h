@@ -42,8 +42,7 @@ public:
         if (names_view(change->op))
             return change_view(meta_, names_, caller, change->op, change->done);
         change->losses = names_.log().losses();
-        change->is_lock = options_.confirms_lock_files &&
-                          lock_files_.is_lock(change->op, caller.pid, meta_.cluster_now());
+        if (options_.confirms_lock_files) detect_lock(*change);
         go_on(change);
     }
 
@@ -67,6 +66,7 @@ private:
     };
     using ChangePtr = std::shared_ptr<Change>;
 
+    void detect_lock(Change& change);
     void send_data(const ChangePtr& change);
     void after_data(const ChangePtr& change,
                     InodeId dir,

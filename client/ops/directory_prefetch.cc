@@ -63,14 +63,15 @@ void DirectoryPrefetch::opened(InodeId ino) {
 void DirectoryPrefetch::fetch(InodeId ino) {
     const std::optional<Attr> attr = names_.attr(ino);
     if (!attr || attr->size > kPrefetchedBytesMax || inodes_.find(ino)) return;
-    if (inodes_.untold().any_data()) return;  // an open would consume a program's error
-    files_.open({}, ino, OpenMode::kDirect, [this, ino](const Result<Opened>& file) {
-        if (!file) return;
-        const InodePtr inode = inodes_.find(ino);
-        if (inode && inode->lease.held() && !inode->lease.writes() && !inode->held->small())
-            reader_.prefetch(inode, 0, std::min(inode->held->size, kPrefetchedBytesMax));
-        files_.release(file->handle);
-    });
+    files_.open(
+        {}, ino, OpenMode::kDirect | OpenMode::kInternal, [this, ino](const Result<Opened>& file) {
+            if (!file) return;
+            const InodePtr inode = inodes_.find(ino);
+            if (inode && !inode->opens.cacheable) credit_ = 0;  // this leader shares no read leases
+            if (inode && inode->lease.held() && !inode->lease.writes() && !inode->held->small())
+                reader_.prefetch(inode, 0, std::min(inode->held->size, kPrefetchedBytesMax));
+            files_.release(file->handle);
+        });
 }
 
 }  // namespace lumeofs::client

@@ -50,8 +50,10 @@ OpenFiles::OpenFiles(Loop& loop,
 void OpenFiles::open(const Caller& caller, InodeId ino, uint32_t flags, Done<Opened> done) {
     if (inodes_.wait_for_cut(ino, [=, this] { open(caller, ino, flags, done); })) return;
     UntoldLosses& untold = inodes_.untold();
-    if (Status lost = untold.tell_data(ino, UntoldLosses::Use::open); !lost.is_ok())
-        return done(lost);
+    if ((flags & OpenMode::kInternal) == 0) {
+        if (Status lost = untold.tell_data(ino, UntoldLosses::Use::open); !lost.is_ok())
+            return done(lost);
+    }
     if ((flags & OpenMode::kTruncate) != 0) untold.forget_data(ino);
     const InodePtr inode = inodes_.obtain(ino);
     ++inode->opens.pending;
@@ -232,7 +234,12 @@ void OpenFiles::create(const Caller& caller,
         // Our own requests about this very inode may be under way, or have been carried out once
         // more since (they are repeated like this one), and have ended the lease that the answer
         // brings: then the file is opened by the book.
-        if (in_doubt) return open(caller, ino, rest, done);
+        if (in_doubt) {
+            return open(caller, ino, rest, [=, this](Result<Opened> opened) {
+                const bool removed = existed && opened.code() == Errc::stale;
+                removed ? create(caller, parent, name, mode, flags, done) : done(std::move(opened));
+            });
+        }
         const InodePtr inode = inodes_.obtain(ino);
         inode->unwritten.goes_with_names = answer.logged;
         inode->opens.registered = true;

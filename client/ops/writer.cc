@@ -116,8 +116,11 @@ void Writer::close(const HandlePtr& file, bool may_defer, StatusDone done) {
     if (inode->lost || !inode->dirty()) return done(untold_error(*file));
     // After a crash, nothing would show that the committed part is not the whole file (R3).
     const bool hides_rest = inode->held && inode->held->looks_complete;
-    if (may_defer && !hides_rest && meta_.responsive() && leases_.may_write_now(*inode) &&
-        meta_.roomy() && !flusher_.has_failed_lately()) {
+    if (may_defer && (!hides_rest || inode->opens.reopened) && meta_.responsive() &&
+        leases_.may_write_now(*inode) && meta_.roomy() && !flusher_.has_failed_lately()) {
+        // A log that is opened for each line waits once per write-back.
+        if (hides_rest)
+            return flusher_.mark_incomplete(inode, [=, this](bool ok) { close(file, ok, done); });
         inode->unwritten.closed_early = true;
         return done(untold_error(*file));
     }

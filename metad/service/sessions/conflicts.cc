@@ -3,6 +3,7 @@
 
 #include <sys/stat.h>
 
+#include <algorithm>
 #include <utility>
 
 #include "common/base/inode_flags.h"
@@ -27,12 +28,26 @@ bool changed_since(const wire::AttrT& attr, const wire::LoggedOpT& logged) {
     return sets_attributes && FileTime(attr.mtime) != FileTime::of(attr.ctime_ns);
 }
 
-bool would_lose_data(const wire::AttrT& source, const wire::AttrT& target) {
-    return (source.flags & InodeFlags::kIncomplete) != 0 && S_ISREG(target.mode) &&
-           target.size > 0 && (target.flags & InodeFlags::kIncomplete) == 0;
+bool would_lose_data(const Leader& leader, const wire::AttrT& source, const wire::AttrT& target) {
+    return may_be_incomplete(leader, source) && S_ISREG(target.mode) && target.size > 0 &&
+           (target.flags & InodeFlags::kIncomplete) == 0;
 }
 
 }  // namespace
+
+// No leader knows the files of a session that went silent together with the previous leader. While
+// it is dormant, the empty files of the hour before are suspect.
+bool may_be_incomplete(const Leader& leader, const wire::AttrT& file) {
+    if ((file.flags & InodeFlags::kIncomplete) != 0) return true;
+    const Nanos elected = leader.loop.wall_now() - (leader.loop.now() - leader.since);
+    if (!S_ISREG(file.mode) || file.size > 0 || file.ctime_ns > elected ||
+        planted_bug("metad.unknown_writer_trusted"))
+        return false;
+    return std::ranges::any_of(leader.directives(), [&](const DirectiveRow& row) {
+        const Nanos age = row.since - file.ctime_ns;
+        return row.kind == Directive::dormant && age > 0 && age < 60 * kMinute;
+    });
+}
 
 Status check_replay(Leader& leader, SessionId session, const wire::LoggedOpT& logged) {
     const wire::MutationOpUnion& op = logged.op;
@@ -77,10 +92,10 @@ Status check_replacement(Leader& leader, SessionId session, const wire::Mutation
     const auto is_own = [&](uint64_t ino) {
         return leader.leases.held(session, InodeId{ino}) == Lease::write;
     };
-    if (is_own((source->flags & InodeFlags::kIncomplete) != 0 ? source->ino : target->ino))
-        return {};
+    if (is_own(may_be_incomplete(leader, *source) ? source->ino : target->ino)) return {};
     const bool exchanges = (rename->flags & wire::kRenameExchange) != 0;
-    if (!would_lose_data(*source, *target) && !(exchanges && would_lose_data(*target, *source)))
+    if (!would_lose_data(leader, *source, *target) &&
+        !(exchanges && would_lose_data(leader, *target, *source)))
         return {};
     Status refusal(Errc::io,
                    "the file is incomplete because its writer stopped responding; "

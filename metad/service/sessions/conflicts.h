@@ -17,6 +17,8 @@ namespace lumeofs::metad {
 // R2. Requires: other leases are recalled.
 Status check_replay(Leader& leader, SessionId session, const wire::LoggedOpT& logged);
 
+bool may_be_incomplete(const Leader& leader, const wire::AttrT& file);
+
 // R3. Requires: other leases are recalled, so a responsive writer has committed everything.
 Status check_replacement(Leader& leader, SessionId session, const wire::MutationOpUnion& op);
 

@@ -5,9 +5,9 @@
 
 #include <algorithm>
 
-#include "common/base/inode_flags.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/footprint.h"
+#include "metad/service/sessions/conflicts.h"
 #include "metad/service/sessions/directory_news.h"
 #include "metad/service/sessions/export_guard.h"
 
@@ -18,7 +18,7 @@ constexpr Nanos kPauseLeast = 2 * kSecond;
 constexpr Nanos kPauseMost = 64 * kSecond;
 constexpr size_t kPausesMax = 64 * 1024;  // then all are forgotten
 // Beyond this, readers lose more by not caching than the writer gains.
-constexpr uint32_t kFlushesPerSecondMax = 128;
+constexpr Nanos kFlushWaitPerSecondMax = kSecond / 2;
 
 }  // namespace
 
@@ -55,23 +55,30 @@ bool DirectoryLeases::flush_covers(SessionId session,
     for (InodeId ino : inodes) {
         const InodeId directory = cover(session, ino);
         if (!directory || !flushed->insert(directory).second) continue;
-        if (!admits_flush(directory)) return revoke_covers(session, {ino}, std::move(again));
-        leader_.leases.claim(session,
-                             directory,
-                             Claim::flush,
-                             leader_.loop.now(),
-                             leader_.guarded(std::move(again)));
+        if (flush_waits_[directory] > kFlushWaitPerSecondMax ||
+            planted_bug("metad.query_revokes")) {
+            flush_waits_.erase(directory);
+            pauses_.erase(directory);  // mere readers cause only the shortest pause
+            return revoke_covers(session, {ino}, std::move(again));
+        }
+        const Nanos now = leader_.loop.now();
+        const Task obeyed = [this, directory, now, again = std::move(again)] {
+            count_flush(directory, now);
+            again();
+        };
+        leader_.leases.claim(session, directory, Claim::flush, now, leader_.guarded(obeyed));
         return true;
     }
     return false;
 }
 
-bool DirectoryLeases::admits_flush(InodeId directory) {
-    if (const Nanos now = leader_.loop.now(); now - flushes_since_ >= kSecond) {
-        flushes_.clear();
-        flushes_since_ = now;
+void DirectoryLeases::count_flush(InodeId directory, Nanos began) {
+    const Nanos now = leader_.loop.now();
+    if (now - flush_waits_since_ >= kSecond) {
+        flush_waits_.clear();
+        flush_waits_since_ = now;
     }
-    return ++flushes_[directory] <= kFlushesPerSecondMax && !planted_bug("metad.query_revokes");
+    flush_waits_[directory] += now - began;
 }
 
 void DirectoryLeases::pause(InodeId directory) {
@@ -117,7 +124,7 @@ void DirectoryLeases::find_alone(const LiveSession& session, wire::MetaReplyT* p
     for (const auto& entry : page->entries) {
         const InodeId ino{entry->ino};
         if (!entry->attr || S_ISDIR(entry->attr->mode)) continue;
-        if ((entry->attr->flags & InodeFlags::kIncomplete) != 0) continue;  // see conflicts.h
+        if (may_be_incomplete(leader_, *entry->attr)) continue;
         const bool one_name =
             entry->attr->nlink == 1 && leader_.state.directory_of(ino) == directory;
         if (!one_name && !planted_bug("metad.links_are_alone")) continue;

@@ -63,7 +63,7 @@ private:
 
     InodeId cover(SessionId session, InodeId ino) const;  // the directory; 0: none
     void pause(InodeId directory);
-    bool admits_flush(InodeId directory);
+    void count_flush(InodeId directory, Nanos began);
     bool is_leased(SessionId session,
                    const wire::LoggedOpT& op,
                    const std::set<InodeId>& made) const;
@@ -72,8 +72,8 @@ private:
     Leader& leader_;
     const Gates& gates_;
     std::map<InodeId, Pause> pauses_;
-    std::map<InodeId, uint32_t> flushes_;  // in the current second
-    Nanos flushes_since_ = 0;
+    std::map<InodeId, Nanos> flush_waits_;  // of queries, in the current second
+    Nanos flush_waits_since_ = 0;
 };
 
 }  // namespace lumeofs::metad

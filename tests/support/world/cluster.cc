@@ -277,6 +277,7 @@ void Cluster::start_client(Process& process) {
     // One mount in four has dirsync, and one in four sync_close.
     const uint64_t manner = Prng(seed_ + process.id).next();
     options.deferred = [manner] { return client::Deferred{manner % 4 != 0, manner / 4 % 4 != 0}; };
+    options.confirms_lock_files = manner / 16 % 4 == 0;
     process.lost = {};
     process.vfs = std::make_unique<client::Vfs>(
         *process.loop, *process.transport, Prng(random_.next()), options);

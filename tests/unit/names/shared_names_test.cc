@@ -59,13 +59,14 @@ TEST_CASE_FIXTURE(TwoClients, "readers cache an idle directory, and a busy write
     CHECK(reader.find(dir, "done").is_ok());
 }
 
-TEST_CASE_FIXTURE(TwoClients, "a storm of queries ends the writer's lease") {
+TEST_CASE_FIXTURE(TwoClients, "queries that mostly wait for flushes end the writer's lease") {
     add_file();
-    int answered = 0;
-    for (int i = 0; i < 300; ++i)
-        reader.vfs->lookup(
-            {}, dir, "0", [&](const Result<Attr>& attr) { answered += attr ? 1 : 0; });
-    REQUIRE(reader.turn([&] { return answered == 300; }));
+    cluster.traffic.meta.delay_max_us = 20'000;
+    while (files < 200 && writer_has_lease()) {
+        add_file();
+        REQUIRE(reader.find(dir, "missing").code() == Errc::noent);
+    }
+    CHECK(files > 10);
     CHECK_FALSE(writer_has_lease());
 }
 
@@ -122,7 +123,7 @@ TEST_CASE_FIXTURE(TwoClients, "a client that is cut off does not share a lock fi
     std::string name = "mutex";
     SUBCASE("by its name") { name = "index.lock"; }
     SUBCASE("after a pause") { cluster.run_for(2 * kSecond); }
-    SUBCASE("of another thread") { away.caller.pid = 7; }
+    SUBCASE("of another user") { away.caller = {.uid = 7, .pid = 7}; }
     SUBCASE("taken again") {
         made(jobs, name);
         REQUIRE(away.status([&](auto done) { away.vfs->rmdir({}, jobs, name, done); }).is_ok());
@@ -139,7 +140,10 @@ TEST_CASE_FIXTURE(TwoClients, "a client that is cut off does not share a lock fi
 TEST_CASE_FIXTURE(TwoClients, "an append call that the kernel splits stays in one piece (N14)") {
     ThreadState thread{0, true, 0};
     ClientOptions options;
-    options.thread_state = [&thread](int32_t) { return thread; };
+    bool inspectable = true;
+    options.inspect_thread = [&](int32_t, const auto& done) {
+        if (inspectable) done(thread);
+    };
     TestClient logger(cluster, 3, options);
     logger.start();
     const InodeId log = add_file();
@@ -162,6 +166,10 @@ TEST_CASE_FIXTURE(TwoClients, "an append call that the kernel splits stays in on
         end_call = [&] { thread.processor_time = kSecond; };
     }
     SUBCASE("the thread cannot be inspected") { thread = {}; }
+    SUBCASE("the inspection hangs") {
+        inspectable = false;
+        delay_max = 2 * kSecond;
+    }
     SUBCASE("the thread hangs") { delay_max = 2 * kSecond; }
 
     REQUIRE(logger.write(own, 0, part).is_ok());
@@ -202,6 +210,48 @@ TEST_CASE_FIXTURE(TwoClients, "files that are read in listing order are prefetch
         for (size_t i = 0; i < 10; ++i) read(i * 7 % 30);
         CHECK(cluster.traffic.chunk_reads - before == 10);
     }
+}
+
+TEST_CASE_FIXTURE(TwoClients, "a reopened file replaces a good one only if it is complete (R3)") {
+    uint64_t size = 100;
+    int appends = 1;
+    bool crashes = true;
+    SUBCASE("once") {}
+    SUBCASE("repeatedly") { appends = 5; }
+    SUBCASE("repeatedly, in a chunk") { size = 9'000, appends = 5; }
+    SUBCASE("by a writer that lives") { appends = 5, crashes = false; }
+    REQUIRE(writer.file(dir, "good", 50).is_ok());
+    const InodeId file = *writer.file(dir, "new", size);
+    cluster.run_for(kSecond);
+    for (int i = 0; i < appends; ++i) {
+        const HandleId handle = writer.open(file, 1 | OpenMode::kAppend)->handle;
+        REQUIRE(writer.write(handle, size++, {1}).is_ok());
+        const Nanos before = cluster.now();
+        REQUIRE(writer.flush(handle).is_ok());
+        if (i >= 2) CHECK(cluster.now() == before);  // without a message
+        if (i + 1 == appends && crashes) writer.cut_off();
+        writer.vfs->release(handle, [](const Status&) {});
+    }
+    const bool complete = appends == 1 || !crashes;
+    CHECK(reader.rename(dir, "new", dir, "good").code() == (complete ? Errc::ok : Errc::io));
+    CHECK(reader.find(dir, "good")->size == (complete ? size : 50));
+}
+
+TEST_CASE_FIXTURE(TwoClients, "an empty file stays suspect if its writer died with the leader") {
+    REQUIRE(writer.file(dir, "good", 50).is_ok());
+    const Opened file = *writer.create_in(dir, "new");
+    REQUIRE(writer.sync_all().is_ok());
+    REQUIRE(writer.write(file.handle, 0, {1}).is_ok());
+    writer.cut_off();
+    REQUIRE(writer.close(file.handle).is_ok());
+    cluster.kill_metad(0);
+    cluster.start_metad(0);
+    cluster.run_for(kSessionTimeout + 10 * kSecond);
+    REQUIRE(reader.rename(dir, "new", dir, "good").code() == Errc::io);
+    SetAttrs touch;
+    touch.mtime_now = true;
+    REQUIRE(reader.set(file.attr.ino, touch).is_ok());
+    CHECK(reader.rename(dir, "new", dir, "good").is_ok());
 }
 
 TEST_CASE_FIXTURE(TwoClients, "a rename cannot build a tree that is deeper than mkdir allows") {
