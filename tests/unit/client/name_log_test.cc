@@ -464,7 +464,7 @@ TEST_CASE("a file whose data is lost does not replace another one") {
     SUBCASE("at the leader") { logged = false; }
     const Opened file = *one.create_in(dir, "new");
     REQUIRE(one.sync(dir).is_ok());
-    if (!logged) REQUIRE(other.find(dir, "good").is_ok());
+    if (!logged) REQUIRE(other.mkdir(dir, "revokes the lease").is_ok());
     REQUIRE(one.write(file.handle, 0, pattern(1, 100)).is_ok());
     REQUIRE(one.close(file.handle).is_ok());
     one.cut_off();
