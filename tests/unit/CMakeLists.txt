@@ -81,6 +81,7 @@ lumeo_planted(outage metad.declared_beside_writer metad.silent_is_ended metad.re
     client.tail_not_kept client.reclaim_unchecked client.nothing_salvaged
     client.lost_lock_guards_nothing metad.lock_taken_unrecorded metad.abandoned_tail_stays)
 lumeo_unit(overload overload MESSAGES LINKS lumeo_client_fixture)
+lumeo_planted(overload chunkd.removals_unheard)
 lumeo_unit(space space MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(space metad.nospc_before_trash metad.trash_follows_clock)
 lumeo_unit(leases leases MESSAGES LINKS lumeo_client_fixture)
