@@ -36,7 +36,7 @@ constexpr PlantedBug kPlanted[] = {
     {"metad.grants_begin_anew", 10, 0, "sessions-live,pause-leader,kill,-all"},
     {"client.blames_first_asked", 0, 0, "one-chunkd-away,-all"},
     {"metad.cut_off_keeps_chunks", 0, 0, "one-chunkd-away,-all"},
-    {"restore.ignores_successors", 0, 1, "restore,-all"},
+    {"restore.ignores_trash", 0, 1, "restore,-all"},
     // Locks and pages.
     {"client.release_drops_next_lock", 0, 3, "only-lockers,-all"},
     {"client.release_keeps_locks", 0, 1, "only-lockers,-all"},
