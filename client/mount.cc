@@ -15,6 +15,18 @@ constexpr Nanos kStopPoll = 5 * kMillisecond;
 constexpr size_t kDirectoriesTold = 65'536;  // to a new leader
 constexpr size_t kFilesSaid = 20;            // lines of the log when a stop gives up
 
+void declare_lent(const KernelView& kernel, Declared* all) {
+    for (InodeId ino : kernel.lent()) {
+        wire::OpenRecordT& record = all->opens.emplace_back();
+        record.ino = ino.value;
+        record.lent = !planted_bug("client.lent_not_declared");
+    }
+}
+
+OpTracker::Options tracker_options(const ClientOptions& options) {
+    return {options.interrupt_patience, options.soft ? options.timeo : 0, options.is_dying};
+}
+
 }  // namespace
 
 Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
@@ -53,8 +65,7 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
                [this](InodeId ino) { return locks.has_any(ino); }}),
       atimes_(loop, meta_, known_names_, inodes_, options_),
       tick_timer_(loop),
-      tracker(loop,
-              {options_.interrupt_patience, options_.soft ? options_.timeo : 0, options_.is_dying}),
+      tracker(loop, tracker_options(options_)),
       lost_locks(options_, inodes_),
       changes(meta_, known_names_, directories_, inodes_, flusher_, lost_locks, options_),
       locks(loop_, meta_, lost_locks, options_),
@@ -103,11 +114,7 @@ MetaEvents Mount::meta_events() {
         all.locks_serial = locks.declare(all.opens);
         lock_fence.declare(all.opens);
         directories_.declare(&all.opens);
-        for (InodeId ino : kernel().lent()) {
-            wire::OpenRecordT& record = all.opens.emplace_back();
-            record.ino = ino.value;
-            record.lent = !planted_bug("client.lent_not_declared");
-        }
+        declare_lent(kernel(), &all);
         return all;
     };
     on.on_lease_gone = [this](InodeId ino) {

@@ -293,7 +293,7 @@ TEST_CASE_FIXTURE(Outage,
 TEST_CASE_FIXTURE(Outage, "a file can be rotated while its own mount is writing it") {
     REQUIRE(away.file(dir, "log.1", 100).is_ok());
     const Opened file = unsynced("log", 9'000);
-    REQUIRE(other.find(dir, "log.1").is_ok());
+    REQUIRE(other.mkdir(dir, "revokes the lease").is_ok());
     std::optional<Errc> outcome;
     away.vfs->rename(
         {}, dir, "log", dir, "log.1", 0, [&](const Status& status) { outcome = status.code(); });
