@@ -7,10 +7,23 @@
 
 #include "common/base/inode_flags.h"
 #include "common/base/log.h"
+#include "metad/service/leader/leader.h"
 #include "tests/sim/workload.h"
 
 namespace lumeofs::sim {
 namespace {
+
+// When the newest dormant session became dormant; 0 if there is none.
+Nanos latest_dormancy(Cluster& cluster) {
+    metad::MetadServer* server = cluster.leader();
+    metad::Leader* leader = server != nullptr ? server->service().leader() : nullptr;
+    if (leader == nullptr) return 0;
+    Nanos latest = 0;
+    for (const metad::DirectiveRow& row : leader->directives()) {
+        if (row.kind == metad::Directive::dormant) latest = std::max(latest, row.since);
+    }
+    return latest;
+}
 
 constexpr uint64_t kPrivateMax = uint64_t{3} << 20;
 const char* const kNames[] = {"a", "b", "c", "d", "e"};
@@ -226,12 +239,14 @@ void Actor::rename_name(const std::string& name) {
         settle_names();
         done();
     };
-    // Only a file whose writer was interrupted may be refused (R3).
-    const Step refused = [this, name] {
+    // R3 refuses only a marked file, or an empty one that a dormant session may have been writing.
+    const Step refused = [this, name, earlier = latest_dormancy(cluster_)] {
         doubt_.reset();
+        const Nanos dormancy = std::max(earlier, latest_dormancy(cluster_));
         vfs().lookup(
-            {.check = true}, home_, name, want<client::Attr>([this](const client::Attr& attr) {
-                if ((attr.flags & InodeFlags::kIncomplete) == 0)
+            {.check = true}, home_, name, want<client::Attr>([=, this](const client::Attr& attr) {
+                const bool is_suspect = attr.size == 0 && attr.ctime_ns < dormancy;
+                if ((attr.flags & InodeFlags::kIncomplete) == 0 && !is_suspect)
                     cluster_.fail(state() + ": unexpected error: io");
                 done();
             }));
