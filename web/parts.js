@@ -6,7 +6,7 @@ import { capital, clock, progress, span } from "./words.js";
 
 const TONES = {
   good: "healthy online ok live leader done holds",
-  warn: "degraded warning suspect silent short paused waits",
+  warn: "degraded warning suspect silent dormant short paused waits",
   bad: "damaged critical offline failed missing lost stuck fenced broken",
   info: "info maintenance decommissioning running learner candidate",
 };

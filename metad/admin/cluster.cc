@@ -342,12 +342,13 @@ void list_sessions(Office& at, const ApiRequest& request, const ApiDone& done) {
         const auto& [id, live] = *it;
         const auto row = leader.state.session(id);
         if (!row) continue;
+        const char* state = leader.leases.is_dormant(id) ? "dormant" : "live";
         const wire::CredentialT* key = leader.cluster->state.credential(row->credential);
         items.push_back({{"id", id.to_string()},
                          {"host", row->host},
                          {"mount", row->mount},
                          {"key", key ? Json(key->name) : Json()},
-                         {"state", live.ending ? "fenced" : "live"},
+                         {"state", live.ending ? "fenced" : state},
                          {"connected", live.peer != nullptr},
                          {"last_heard_ms", (now - live.last_renewed) / kMillisecond},
                          {"session", id.value},

@@ -172,17 +172,19 @@ void ask_about_garbage(Office& at, const ApiRequest& request, const ApiDone& don
     for (const Daemon& daemon : at.daemons()) {
         if (!daemon.is_metad) addresses.push_back(daemon.address);
     }
-    at.here.asker.ask_all(addresses,
-                          request,
-                          kRpcTimeout,
-                          at.leader.guarded([=, &at](const std::vector<ApiAnswer>& answers) {
-                              Json out = garbage_json(at, answers);
-                              if (request.arguments["now"].flag()) {
-                                  out.set("message",
-                                          "the data of deleted files is permanently erased");
-                              }
-                              done({request.is_order() ? 202 : 200, out});
-                          }));
+    at.here.asker.ask_all(
+        addresses,
+        request,
+        kRpcTimeout,
+        at.leader.guarded([=, &at](const std::vector<ApiAnswer>& answers) {
+            Json out = garbage_json(at, answers);
+            if (request.arguments["now"].flag()) {
+                out.set("message",
+                        "deleted data is permanently erased, except deletions that have not "
+                        "reached the chunk servers yet; see `lumeofs gc status`");
+            }
+            done({request.is_order() ? 202 : 200, out});
+        }));
 }
 
 // One node after the other writes a checkpoint and cuts its log.

@@ -163,6 +163,15 @@ TEST_CASE_FIXTURE(Outage,
     CHECK_FALSE(reported());
 }
 
+TEST_CASE_FIXTURE(Outage, "the list of clients shows a silent one as dormant") {
+    partition();
+    wait_out();
+    const Json listed = cluster.admin({"GET", "/sessions"}).json["items"];
+    std::multiset<std::string> states;
+    for (const Json& session : listed.items()) states.insert(session["state"].text());
+    CHECK(states == std::multiset<std::string>{"dormant", "live"});
+}
+
 TEST_CASE_FIXTURE(Outage, "a replay does not remove or replace what another client has written") {
     for (const char* name : {"removed", "replaced"}) REQUIRE(away.file(dir, name, 10).is_ok());
     REQUIRE(away.sync_all().is_ok());
