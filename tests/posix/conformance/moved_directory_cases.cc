@@ -202,8 +202,9 @@ void add_moved_directory_cases(Cases& cases) {
                      {.name = "two_mounts/getcwd_follows_on_a_busy_mount",
                       .run = getcwd_follows_on_a_busy_mount,
                       .alone = true},
-                     {"two_mounts/renames_race", renames_race},
-                     {"two_mounts/exchanges_race", exchanges_race},
+                     // The clean-up needs the kernel's rename lock, which another race would hold.
+                     {.name = "two_mounts/renames_race", .run = renames_race, .alone = true},
+                     {.name = "two_mounts/exchanges_race", .run = exchanges_race, .alone = true},
                  });
 }
 
