@@ -7,6 +7,7 @@
 #include <deque>
 #include <map>
 #include <utility>
+#include <cstddef>
 
 namespace lumeofs {
 
@@ -14,8 +15,8 @@ template <typename Item>
 class FairQueue {
 public:
     bool empty() const { return size_ == 0; }
-    size_t size() const { return size_; }
-    size_t size_of(uint64_t owner) const {
+    std::size_t size() const { return size_; }
+    std::size_t size_of(uint64_t owner) const {
         const auto found = queues_.find(owner);
         return found == queues_.end() ? 0 : found->second.size();
     }
@@ -42,7 +43,7 @@ public:
 private:
     std::map<uint64_t, std::deque<Item>> queues_;
     uint64_t last_ = 0;
-    size_t size_ = 0;
+    std::size_t size_ = 0;
 };
 
 }  // namespace lumeofs

@@ -192,7 +192,7 @@ TEST_CASE_FIXTURE(TwoClients, "files that are read in listing order are prefetch
     REQUIRE(reader.list(dir).size() == files);
     const auto read = [&](size_t i) {
         const HandleId handle = reader.open(inodes[i], 0)->handle;
-        const Bytes data = *reader.read(handle, 0, 9'000);
+        Bytes data = *reader.read(handle, 0, 9'000);
         REQUIRE(reader.close(handle).is_ok());
         return data;
     };
