@@ -168,7 +168,7 @@ TEST_CASE_FIXTURE(Outage, "the list of clients shows a silent one as dormant") {
     wait_out();
     const Json listed = cluster.admin({"GET", "/sessions"}).json["items"];
     std::multiset<std::string> states;
-    for (const Json& session : listed.items()) states.insert(session["state"].text());
+    for (const Json& one : listed.items()) states.insert(one["state"].text());
     CHECK(states == std::multiset<std::string>{"dormant", "live"});
 }
 
