@@ -3,11 +3,11 @@
 // The items of one owner keep their order. single-thread.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <map>
 #include <utility>
-#include <cstddef>
 
 namespace lumeofs {
 

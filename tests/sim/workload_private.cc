@@ -8,6 +8,7 @@
 #include "common/base/inode_flags.h"
 #include "common/base/log.h"
 #include "metad/service/leader/leader.h"
+#include "metad/service/metad_service.h"
 #include "tests/sim/workload.h"
 
 namespace lumeofs::sim {
