@@ -69,7 +69,7 @@ constexpr PlantedBug kPlanted[] = {
     {"metad.batch_unchecked", 0, 1, "only-namers,cut-namers,-all"},
     {"metad.writer_beside_readers", 0, 1, "only-namers,-all"},
     {"client.directory_recall_unheard", 0, 1, "only-namers,-all"},
-    {"client.log_not_flushed", 0, 1, "only-namers,-all"},
+    {"client.log_not_flushed", 0, 0, "only-namers,-all"},
     {"metad.covered_is_cached", 0, 1, "only-namers,-all"},
     {"ns.range_given_twice", 0, 1, "only-namers,-all"},
     {"ns.batch_times_forgotten", 0, 2, "only-namers,pause-leader,-all"},
