@@ -4,7 +4,8 @@ add_executable(lumeo_sim sim_main.cc planted.cc run.cc trouble.cc trouble_kinds.
     trouble_orders.cc checkers.cc promises.cc restore.cc workload_private.cc
     workload.cc workload_shared.cc workload_log.cc workload_clones.cc modes.cc private_file.cc history.cc
     kernel.cc lease_watch.cc lock_book.cc lockers.cc name_kernel.cc name_history.cc namers.cc nester.cc
-    program.cc keepers.cc keepers_snapshots.cc depositor.cc stripers.cc volumes.cc)
+    program.cc keepers.cc keepers_snapshots.cc depositor.cc stripers.cc appender.cc pollers.cc
+    volumes.cc)
 set_target_properties(lumeo_sim PROPERTIES UNITY_BUILD ${LUMEO_ROOMS_AT_ONCE})
 target_link_libraries(lumeo_sim PRIVATE lumeo_simcluster)
 set(sim $<TARGET_FILE:lumeo_sim>)
@@ -19,7 +20,7 @@ lumeo_test(sim_outages sim COMMAND ${sim} --seeds 5 --faults outages)
 lumeo_test(sim_restores sim COMMAND ${sim} --seeds 1 --faults restore,snapshots,clones,coding)
 lumeo_test(sim_clones sim COMMAND ${sim} --seeds 6 --faults clones)
 lumeo_test(sim_keys sim COMMAND ${sim} --seeds 8 --faults keys)
-lumeo_test(sim_stripers sim COMMAND ${sim} --seeds 3 --faults stripers)
+lumeo_test(sim_stripers sim COMMAND ${sim} --seeds 6 --faults only-sharers,appenders,pollers)
 lumeo_test(sim_volumes sim COMMAND ${sim} --seeds 8 --faults volumes)
 lumeo_test(sim_deterministic sim COMMAND ${sim} --first 21 --seeds 2 --twice)
 lumeo_test(sim_recorded sim LONG COMMAND tests/sim/replay)

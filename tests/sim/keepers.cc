@@ -272,24 +272,34 @@ void Keepers::tick() {
         if (!process.loop || process.starts != host.start) host.programs.clear();
         if (host.programs.empty() && process.loop && process.started) {
             host.start = process.starts;
-            const auto add = [&](bool wanted, auto make) {
-                if (wanted) host.programs.push_back(make(cluster_, i, Prng(random_.next()), kept_));
-            };
-            add(shared_.snapshots, make_diarist);
-            add(shared_.snapshots, make_snapshotter);
-            add(bool(shared_.isolate_client),
-                [this](auto&&... all) { return make_depositor(all..., shared_); });
-            add(shared_.quotas, [](auto&&... all) { return std::make_unique<Filler>(all...); });
-            add(shared_.trash, [](auto&&... all) { return std::make_unique<Trasher>(all...); });
-            add(shared_.stripers, [this](Cluster& cluster, size_t client, Prng random, Kept&) {
-                return make_striper(cluster, client, random, stripes_);
-            });
+            start_programs(i);
         }
         for (const auto& program : host.programs) {
             if (finishing_) program->finish();
         }
     }
     watch_quota();
+}
+
+void Keepers::start_programs(size_t client) {
+    const auto add = [&](bool wanted, auto make, auto& book) {
+        if (wanted)
+            hosts_[client].programs.push_back(make(cluster_, client, Prng(random_.next()), book));
+    };
+    if (client < kClients) {
+        add(shared_.snapshots, make_diarist, kept_);
+        add(shared_.snapshots, make_snapshotter, kept_);
+        const auto depositor = [this](auto&&... all) { return make_depositor(all..., shared_); };
+        add(bool(shared_.isolate_client), depositor, kept_);
+        const auto filler = [](auto&&... all) { return std::make_unique<Filler>(all...); };
+        add(shared_.quotas, filler, kept_);
+        const auto trasher = [](auto&&... all) { return std::make_unique<Trasher>(all...); };
+        add(shared_.trash, trasher, kept_);
+    }
+    add(shared_.stripers, make_striper, stripes_);
+    add(shared_.appenders, make_appender, kept_);
+    add(shared_.pollers, make_spooler, spools_);
+    add(shared_.pollers, make_poller, spools_);
 }
 
 void Keepers::watch_quota() {

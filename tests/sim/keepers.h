@@ -17,7 +17,7 @@
 #include <memory>
 #include <vector>
 
-#include "tests/sim/program.h"
+#include "tests/sim/pollers.h"
 #include "tests/sim/stripers.h"
 #include "tests/sim/workload.h"
 
@@ -71,6 +71,8 @@ std::unique_ptr<Program> make_snapshotter(Cluster& cluster, size_t client, Prng 
 std::unique_ptr<Program> make_depositor(
     Cluster& cluster, size_t client, Prng random, Kept& kept, const Shared& shared);
 
+std::unique_ptr<Program> make_appender(Cluster& cluster, size_t client, Prng random, Kept& kept);
+
 class Keepers {
 public:
     Keepers(Cluster& cluster, const Shared& shared, uint64_t seed)
@@ -85,6 +87,7 @@ private:
         uint64_t start = 0;
         std::vector<std::unique_ptr<Program>> programs;
     };
+    void start_programs(size_t client);
     void watch_quota();
 
     Cluster& cluster_;
@@ -92,8 +95,9 @@ private:
     Prng random_;
     Kept kept_;
     StripeBook stripes_;
+    SpoolBook spools_;
     bool finishing_ = false;
-    std::array<Host, kClients> hosts_;
+    std::vector<Host> hosts_ = std::vector<Host>(cluster_.clients());
 };
 
 }  // namespace lumeofs::sim

@@ -29,6 +29,7 @@ constexpr int kActorsPerClient = 2;
 
 // Actors and lockers work on the first two.
 size_t clients(uint64_t seed, const Wishes& wishes) {
+    if (wishes.forces("only-sharers")) return kClients + 1;
     return wishes.forces("only-namers") ? kClients + seed % 3 : kClients;
 }
 

@@ -107,6 +107,9 @@ private:
     void quotas();
     void trash();
     void stripers();
+    void appenders();
+    void pollers();
+    void only_sharers();
     void only_keepers();
     void lockers();
     void only_lockers();

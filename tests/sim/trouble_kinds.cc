@@ -18,6 +18,9 @@ std::vector<Trouble::Row> Trouble::with_programs(std::vector<Row> faults) {
         {"quotas", 6, true, &Trouble::quotas, 0},
         {"trash", 6, true, &Trouble::trash, 0},
         {"stripers", 4, true, &Trouble::stripers, 0},
+        {"appenders", 8, true, &Trouble::appenders, 0},
+        {"pollers", 8, true, &Trouble::pollers, 0},
+        {"only-sharers", kAlone, true, &Trouble::only_sharers, 0},  // on three clients
         {"only-keepers", kAlone, true, &Trouble::only_keepers, 0},
         {"volumes", kAlone, true, nullptr, 0},  // a run of its own: volumes.h
         {"lockers", 4, true, &Trouble::lockers, 0},
@@ -265,6 +268,12 @@ void Trouble::snapshots() { shared_.snapshots = has_room(); }
 void Trouble::quotas() { shared_.quotas = has_room(); }
 void Trouble::trash() { shared_.trash = has_room(); }
 void Trouble::stripers() { shared_.stripers = has_room(); }
+void Trouble::appenders() { shared_.appenders = has_room(); }
+void Trouble::pollers() { shared_.pollers = has_room(); }
+void Trouble::only_sharers() {
+    stripers();
+    shared_.actors_rest = true;
+}
 void Trouble::only_keepers() {
     shared_.snapshots = shared_.quotas = shared_.trash = has_room();
     shared_.actors_rest = true;

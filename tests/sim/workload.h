@@ -60,7 +60,8 @@ struct Shared {
     Nanos pause_max = 30 * kMillisecond;  // between two operations, mostly
     bool behind_hole = false;
     bool lockers = false, namers = false, actors_rest = false;
-    bool snapshots = false, quotas = false, trash = false, stripers = false;  // keepers.h
+    bool snapshots = false, quotas = false, trash = false;  // keepers.h
+    bool stripers = false, appenders = false, pollers = false;
     std::function<void(size_t client)> kill_client;     // in a moment; may be unset
     std::function<void(size_t client)> cut_client;      // at once; likewise
     std::function<void(size_t client)> isolate_client;  // from all servers; set: depositors run

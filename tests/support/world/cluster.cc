@@ -278,6 +278,10 @@ void Cluster::start_client(Process& process) {
     const uint64_t manner = Prng(seed_ + process.id).next();
     options.deferred = [manner] { return client::Deferred{manner % 4 != 0, manner / 4 % 4 != 0}; };
     options.confirms_lock_files = manner / 16 % 4 == 0;
+    options.inspect_thread = [&process](int32_t thread, const auto& done) {
+        done(process.threads[thread]);
+    };
+    process.threads.clear();
     process.lost = {};
     process.vfs = std::make_unique<client::Vfs>(
         *process.loop, *process.transport, Prng(random_.next()), options);

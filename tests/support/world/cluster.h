@@ -85,6 +85,7 @@ struct Process {
         uint64_t writes = 0;
     } lost;
     uint64_t starts = 0;
+    std::map<int32_t, client::ThreadState> threads;  // clients: of the programs that say it
     Nanos started_at = 0, crashed_at = 0;
 };
 
