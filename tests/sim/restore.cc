@@ -9,6 +9,7 @@
 
 #include "common/base/log.h"
 #include "metad/namespace/state_machine.h"
+#include "tests/support/world/space_bound.h"
 
 namespace lumeofs::sim {
 namespace {
@@ -216,7 +217,9 @@ private:
                    cluster_.leader()->state().cluster().generation > 0;
         }));
         const std::vector<std::string> broken = cluster_.leader()->state().check_invariants();
-        return broken.empty() ? Status() : Status(Errc::corrupt, broken.front());
+        if (!broken.empty()) return Status(Errc::corrupt, broken.front());
+        const std::string excess = excess_space(cluster_, cluster_.leader()->state());
+        return excess.empty() ? Status() : Status(Errc::nospc, excess);
     }
 
     Status compare(const std::string& root, const Files& before) {
