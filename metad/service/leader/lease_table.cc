@@ -109,6 +109,16 @@ void LeaseTable::grant(SessionId session, InodeId ino, Lease mode, ChunkSpan spa
     by_session_[session].insert(ino);
 }
 
+void LeaseTable::set_inherited(SessionId session, InodeId ino, uint64_t mtime) {
+    find_holder(session, ino)->inherited_mtime = mtime;
+}
+
+bool LeaseTable::is_author(SessionId session, const wire::AttrT& file) const {
+    const InodeId ino{file.ino};
+    return held(session, ino) == Lease::write &&
+           inodes_.at(ino).holders.at(session).inherited_mtime != file.mtime;
+}
+
 ChunkSpan LeaseTable::widened(SessionId session,
                               InodeId ino,
                               ChunkSpan span,

@@ -101,6 +101,10 @@ public:
                    ChunkSpan span = {}) const;
     // Requires grantable(). A lease never gets weaker or smaller: the request may be a late repeat.
     void grant(SessionId session, InodeId ino, Lease mode, ChunkSpan span = {});
+    // The file was incomplete, with this mtime, when the session got the lease that it holds.
+    void set_inherited(SessionId session, InodeId ino, uint64_t mtime);
+    // The session holds the write lease, and has written to the file if it was incomplete then.
+    bool is_author(SessionId session, const wire::AttrT& file) const;
     // Extends `span` up to chunk `limit`, or to the next chunk that another session holds or wants.
     ChunkSpan widened(SessionId session, InodeId ino, ChunkSpan span, uint32_t limit) const;
     // The session holds the write lease that this mutation of `ino` needs.
@@ -176,6 +180,7 @@ private:
     struct Holder {
         ChunkSpan span;
         PendingRecall recall = {};  // number 0 = none
+        uint64_t inherited_mtime = 0;
     };
     struct Inode {
         std::map<SessionId, bool> openers;  // value: writer

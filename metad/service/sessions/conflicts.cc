@@ -36,7 +36,7 @@ bool would_lose_data(const Leader& leader, const wire::AttrT& source, const wire
 }  // namespace
 
 // No leader knows the files of a session that went silent together with the previous leader. While
-// it is dormant, the empty files of the hour before are suspect.
+// it is dormant, all earlier empty files are suspect.
 bool may_be_incomplete(const Leader& leader, const wire::AttrT& file) {
     if ((file.flags & InodeFlags::kIncomplete) != 0) return true;
     const Nanos elected = leader.loop.wall_now() - (leader.loop.now() - leader.since);
@@ -44,8 +44,7 @@ bool may_be_incomplete(const Leader& leader, const wire::AttrT& file) {
         planted_bug("metad.unknown_writer_trusted"))
         return false;
     return std::ranges::any_of(leader.directives(), [&](const DirectiveRow& row) {
-        const Nanos age = row.since - file.ctime_ns;
-        return row.kind == Directive::dormant && age > 0 && age < 60 * kMinute;
+        return row.kind == Directive::dormant && row.since > file.ctime_ns;
     });
 }
 
@@ -89,10 +88,8 @@ Status check_replacement(Leader& leader, SessionId session, const wire::Mutation
     const auto source = target ? find(rename->parent, rename->name) : std::nullopt;
     if (!source || !target) return {};
     // The writer itself has committed all that it wrote before the rename (N9).
-    const auto is_own = [&](uint64_t ino) {
-        return leader.leases.held(session, InodeId{ino}) == Lease::write;
-    };
-    if (is_own(may_be_incomplete(leader, *source) ? source->ino : target->ino)) return {};
+    if (leader.leases.is_author(session, may_be_incomplete(leader, *source) ? *source : *target))
+        return {};
     const bool exchanges = (rename->flags & wire::kRenameExchange) != 0;
     if (!would_lose_data(leader, *source, *target) &&
         !(exchanges && would_lose_data(leader, *target, *source)))

@@ -13,6 +13,7 @@
 
 #include "common/base/inode_flags.h"
 #include "common/base/planted_bug.h"
+#include "metad/service/sessions/conflicts.h"
 #include "metad/service/sessions/export_guard.h"
 #include "metad/service/sessions/session_service.h"
 
@@ -38,6 +39,15 @@ ChunkSpan required_span(const std::optional<wire::AttrT>& attr, ChunkSpan wanted
     const uint32_t end = ChunkSpan::index_of(attr->size);
     if (wanted.last < end || planted_bug("metad.span_without_end")) return wanted;
     return {std::min(wanted.first, end), ChunkSpan::kEnd};
+}
+
+// A new write lease does not make its holder the author of an incomplete file (R3).
+void grant_lease(
+    Leader& leader, SessionId id, const wire::AttrT& file, Lease mode, ChunkSpan span) {
+    const InodeId ino{file.ino};
+    const bool begins = mode == Lease::write && leader.leases.held(id, ino) != Lease::write;
+    leader.leases.grant(id, ino, mode, span);
+    if (begins && may_be_incomplete(leader, file)) leader.leases.set_inherited(id, ino, file.mtime);
 }
 
 void describe_lease(Leader& leader, LiveSession& session, InodeId ino, wire::MetaReplyT* reply) {
@@ -122,7 +132,7 @@ void SessionService::complete_open(
                : leases.only_opener(session.id, ino) && leases.grantable(session.id, ino);
     if (free && !barred && !leader_.state.tail_uncut(ino) && data_settled(ino) &&
         !leases.stranger_may_hold(ino))
-        leases.grant(session.id, ino, mode);
+        grant_lease(leader_, session.id, *reply->attr, mode, {});
     // The lock lease of a closed file would delay other sessions if its holder died.
     if (!shares) reply->lock_lease = locks_.opened(session, ino);
     reply->cacheable =
@@ -161,7 +171,7 @@ void SessionService::acquire(SessionId id, const wire::AcquireLeaseT& op, const 
         const uint32_t last_full = std::max(ChunkSpan::index_of(attr->size), 1U) - 1;
         const ChunkSpan span = leases.widened(id, ino, required_span(attr, wanted), last_full);
         if (op.transient || shares || leases.only_opener(id, ino))
-            leases.grant(id, ino, mode, span);
+            grant_lease(leader_, id, *attr, mode, span);
         wire::MetaReplyT reply;
         reply.attr = std::make_unique<wire::AttrT>(*attr);
         describe_lease(leader_, *session, ino, &reply);

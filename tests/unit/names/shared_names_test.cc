@@ -241,12 +241,16 @@ TEST_CASE_FIXTURE(TwoClients, "an empty file stays suspect if its writer died wi
     REQUIRE(writer.file(dir, "good", 50).is_ok());
     const Opened file = *writer.create_in(dir, "new");
     REQUIRE(writer.sync_all().is_ok());
+    Nanos waited = kSessionTimeout + 10 * kSecond;
+    SUBCASE("a new file") {}
+    SUBCASE("an old file, at once") { cluster.run_for(3 * kMinute), waited = 0; }
+    SUBCASE("an old file, once the session is dormant") { cluster.run_for(61 * kMinute); }
     REQUIRE(writer.write(file.handle, 0, {1}).is_ok());
     writer.cut_off();
     REQUIRE(writer.close(file.handle).is_ok());
     cluster.kill_metad(0);
     cluster.start_metad(0);
-    cluster.run_for(kSessionTimeout + 10 * kSecond);
+    cluster.run_for(waited);
     REQUIRE(reader.rename(dir, "new", dir, "good").code() == Errc::io);
     SetAttrs touch;
     touch.mtime_now = true;

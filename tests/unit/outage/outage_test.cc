@@ -265,8 +265,9 @@ TEST_CASE_FIXTURE(Outage, "closes and new names wait once a renewal is overdue")
 TEST_CASE_FIXTURE(Outage, "an incomplete file does not replace a good one") {
     REQUIRE(away.file(dir, "good", 100).is_ok());
     const Opened file = unsynced("new", 9'000);
-    bool restarts = false, waits = false;
+    bool restarts = false, waits = false, opens = false;
     SUBCASE("at once") {}
+    SUBCASE("while the other client has it open for writing") { waits = opens = true; }
     SUBCASE("later") { waits = true; }
     SUBCASE("under a new leader") { restarts = true; }
     SUBCASE("partly committed") {
@@ -278,6 +279,7 @@ TEST_CASE_FIXTURE(Outage, "an incomplete file does not replace a good one") {
     REQUIRE(away.close(file.handle).is_ok());
     if (restarts) restart_leader();
     if (waits) wait_out();
+    if (opens) REQUIRE(other.fsync(other.open(file.attr.ino)->handle).is_ok());
     REQUIRE(other.rename(dir, "new", dir, "good").code() == Errc::io);
     CHECK(holds("d/good", data_of_size(100)));
     SetAttrs touch;
