@@ -258,8 +258,8 @@ void ClientRequests::handle(const std::shared_ptr<ClientRead>& read) {
         case ReadStep::settle: {
             const auto lead = replica_.primaryship();
             if (settling_.size() >= kWaitingMax) return answer(read->answer, Errc::busy);
-            // A copy-on-write asks: its writer gets ENOSPC instead of waiting.
-            if (!read->session && lead->room().is_stuck()) return answer(read->answer, Errc::nospc);
+            // The wait would last until somebody frees space.
+            if (lead->room().is_stuck()) return answer(read->answer, Errc::nospc);
             if (lead->age() >= kRecoveryPatience && !planted_bug("chunkd.frozen_unsettled"))
                 lead->recovery().stop_waiting();
             settling_.add(read->deadline, again(read));

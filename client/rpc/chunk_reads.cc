@@ -264,10 +264,10 @@ void ChunkClient::on_read(const ReadPtr& read,
         return finish_read(read, padded(std::move(payload), read->length));
     }
     const Errc code = status.code();
-    if (code == Errc::inval || code == Errc::acces || code == Errc::perm || code == Errc::nodata) {
-        const bool lost = code == Errc::nodata;
-        return finish_read(read, lost ? every_copy_lost(read->chunk->grant.chunk) : status);
-    }
+    if (code == Errc::nodata) return finish_read(read, every_copy_lost(read->chunk->grant.chunk));
+    // nospc: a write to this range of a snapshot cannot be decided on a full cluster.
+    if (code == Errc::inval || code == Errc::acces || code == Errc::perm || code == Errc::nospc)
+        return finish_read(read, status);
     // A chunkd with an old time or key refuses a new one, too: then another is asked.
     if (code == Errc::no_capability && !std::exchange(read->is_renewed, true)) {
         read->slow.stop();

@@ -99,3 +99,18 @@ TEST_CASE("a member without room for the writes in doubt does not keep programs 
     CHECK(c.write(kX, 0, fill('e', kPiece)) == Errc::ok);
     CHECK(c.read(c.metad.rows[kX].members.front(), kX, 0, 100).bytes == fill('e', 100));
 }
+
+TEST_CASE("a snapshot read of a write that has no room on a member fails instead of waiting") {
+    Full c;
+    for (uint64_t node : {12, 13}) c.fill_disk(node);
+    while (c.write(kX, 0, fill('d', kPiece)) == Errc::ok) {
+    }
+    const auto read_snapshot = [&] { return c.read(11, kX, 0, 100, nullptr, true); };
+    SUBCASE("under the same primary") {}
+    SUBCASE("while the primary reconciles") { c.metad.change_members(kX, {11, 12, 13}); }
+    c.run_for(3 * kSecond);
+    CHECK(read_snapshot().errc == Errc::nospc);
+    for (uint64_t node : {12, 13}) c.disks[node]->set_capacity(uint64_t{64} << 30);
+    c.run_for(3 * kSecond);
+    CHECK(read_snapshot().bytes == fill('d', 100));
+}
