@@ -234,7 +234,10 @@ void OpenFiles::create(const Caller& caller,
         // Our own requests about this very inode may be under way, or have been carried out once
         // more since (they are repeated like this one), and have ended the lease that the answer
         // brings: then the file is opened by the book.
-        if (in_doubt) {
+        // So is a file that others have open: only an Open tells its writer of the sharing (F5).
+        const bool shared =
+            existed && answer.reply.lease == wire::LeaseMode::none && !answer.reply.sole_opener;
+        if (in_doubt || shared) {
             return open(caller, ino, rest, [=, this](Result<Opened> opened) {
                 const bool removed = existed && opened.code() == Errc::stale;
                 removed ? create(caller, parent, name, mode, flags, done) : done(std::move(opened));

@@ -264,7 +264,9 @@ TEST_CASE("partial leases survive a change of leader") {
 TEST_CASE("a database's writes to a shared file are committed at once, until the sharing ends") {
     Hosts t;
     const HandleId guard = t.a.create("guard")->handle, data = t.a.open(t.ino)->handle;
-    const HandleId other = t.b.open(t.ino)->handle;
+    HandleId other = 0;
+    SUBCASE("the other host opens it") { other = t.b.open(t.ino)->handle; }
+    SUBCASE("the other host loses a race to create it") { other = t.b.create("f")->handle; }
     REQUIRE(t.a.wait<Lock>([&](auto done) {
                    t.a.vfs->lock({}, guard, {1, LockType::write}, LockWish::once, done);
                })
