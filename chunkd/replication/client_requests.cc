@@ -258,10 +258,12 @@ void ClientRequests::handle(const std::shared_ptr<ClientRead>& read) {
         case ReadStep::settle: {
             const auto lead = replica_.primaryship();
             if (settling_.size() >= kWaitingMax) return answer(read->answer, Errc::busy);
-            // The wait would last until somebody frees space.
-            if (lead->room().is_stuck()) return answer(read->answer, Errc::nospc);
             if (lead->age() >= kRecoveryPatience && !planted_bug("chunkd.frozen_unsettled"))
                 lead->recovery().stop_waiting();
+            // The wait would last until somebody frees space. A client's decided range is served
+            // once the recovery is overdue.
+            if (lead->room().is_stuck() && (!read->session || facts(*read).undecided))
+                return answer(read->answer, Errc::nospc);
             settling_.add(read->deadline, again(read));
             return host_.wake(copy_.chunk());
         }

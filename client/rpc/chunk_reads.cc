@@ -365,6 +365,7 @@ void ChunkClient::ask_extents(InodeId ino,
                  return done(std::move(ranges));
              }
              if (status.code() == Errc::nodata) return done(every_copy_lost(chunk->grant.chunk));
+             if (status.code() == Errc::nospc) return done(status);
              // Only the primary may tell of undecided writes.
              if (reply.redirect != 0 && !redirected) {
                  return ask_extents(ino, chunk, reply.redirect, true, what, std::move(done));
