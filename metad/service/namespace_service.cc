@@ -342,6 +342,7 @@ void NamespaceService::propose(const RunningPtr& run) {
         unblock(run);
         return finish(run, error_reply(conflict.code(), conflict.text()));
     }
+    if (!run->replays) keep_suspicion(leader_, run->targets);
     run->replays ? propose_batch(run) : propose_single(run);
 }
 

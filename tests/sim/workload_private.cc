@@ -14,11 +14,13 @@
 namespace lumeofs::sim {
 namespace {
 
-// When the newest dormant session became dormant; 0 if there is none.
+// Empty files from before this time may have a writer that the leader does not know; 0: none.
 Nanos latest_dormancy(Cluster& cluster) {
     metad::MetadServer* server = cluster.leader();
     metad::Leader* leader = server != nullptr ? server->service().leader() : nullptr;
-    if (leader == nullptr) return 0;
+    if (leader == nullptr || leader->leases.expects_strangers()) return INT64_MAX;
+    // A missing client may have returned while a refusal was on its way.
+    if (leader->loop.now() - leader->since < kSessionTimeout + 10 * kSecond) return INT64_MAX;
     Nanos latest = 0;
     for (const metad::DirectiveRow& row : leader->directives()) {
         if (row.kind == metad::Directive::dormant) latest = std::max(latest, row.since);
@@ -240,7 +242,7 @@ void Actor::rename_name(const std::string& name) {
         settle_names();
         done();
     };
-    // R3 refuses only a marked file, or an empty one that a dormant session may have been writing.
+    // R3 refuses only a marked file, or an empty one that a missing client may have been writing.
     const Step refused = [this, name, earlier = latest_dormancy(cluster_)] {
         doubt_.reset();
         const Nanos dormancy = std::max(earlier, latest_dormancy(cluster_));

@@ -74,9 +74,11 @@ void Leader::send_recall(const PendingRecall& recall) {
 void Leader::take(InodeId ino, std::function<void()> done) {
     wire::ApplyTakeT command;
     command.inodes.push_back(ino.value);
-    // The holder is unknown, so every empty file from before this leadership is suspect.
+    // The holder is unknown. The mark lasts, so only a file from shortly before this leadership
+    // gets it; older ones are suspect while that holder is missing (may_be_incomplete).
     const auto attr = state.inode(ino);
-    if (format() >= 2 && attr) command.incomplete.push_back(ino.value);
+    if (format() >= 2 && attr && cluster_time() - attr->ctime_ns < 2 * kMinute)
+        command.incomplete.push_back(ino.value);
     wire::CommandOpUnion op;
     op.Set(std::move(command));
     propose(std::move(op),

@@ -36,16 +36,33 @@ bool would_lose_data(const Leader& leader, const wire::AttrT& source, const wire
 }  // namespace
 
 // No leader knows the files of a session that went silent together with the previous leader. While
-// it is dormant, all earlier empty files are suspect.
+// it is missing or dormant, all earlier empty files are suspect.
 bool may_be_incomplete(const Leader& leader, const wire::AttrT& file) {
     if ((file.flags & InodeFlags::kIncomplete) != 0) return true;
     const Nanos elected = leader.loop.wall_now() - (leader.loop.now() - leader.since);
     if (!S_ISREG(file.mode) || file.size > 0 || file.ctime_ns > elected ||
         planted_bug("metad.unknown_writer_trusted"))
         return false;
+    if (leader.leases.expects_strangers() && leader.format() >= 2) return true;
     return std::ranges::any_of(leader.directives(), [&](const DirectiveRow& row) {
-        return row.kind == Directive::dormant && row.since > file.ctime_ns;
+        return row.kind == Directive::dormant && row.amount != Dormancy::kAsleepMarked &&
+               row.since > file.ctime_ns;
     });
+}
+
+void keep_suspicion(Leader& leader, const std::vector<InodeId>& inodes) {
+    const auto is_dormancy = [](const DirectiveRow& row) { return row.kind == Directive::dormant; };
+    if (!leader.leases.expects_strangers() &&
+        std::ranges::none_of(leader.directives(), is_dormancy))
+        return;
+    std::vector<InodeId> suspect;
+    for (const InodeId ino : inodes) {
+        const auto attr = leader.state.inode(ino);
+        if (attr && (attr->flags & InodeFlags::kIncomplete) == 0 &&
+            may_be_incomplete(leader, *attr))
+            suspect.push_back(ino);
+    }
+    mark_incomplete(leader, suspect);
 }
 
 Status check_replay(Leader& leader, SessionId session, const wire::LoggedOpT& logged) {

@@ -17,10 +17,19 @@ namespace lumeofs::metad {
 // R2. Requires: other leases are recalled.
 Status check_replay(Leader& leader, SessionId session, const wire::LoggedOpT& logged);
 
+// The phase of a session, as the amount of its directive `dormant`.
+struct Dormancy {
+    static constexpr uint64_t kAwake = 0, kAsleep = 1, kWaking = 2;
+    static constexpr uint64_t kAsleepMarked = 3;  // the leader knew its files, and has marked them
+};
+
 bool may_be_incomplete(const Leader& leader, const wire::AttrT& file);
 
 // R3. Requires: other leases are recalled, so a responsive writer has committed everything.
 Status check_replacement(Leader& leader, SessionId session, const wire::MutationOpUnion& op);
+
+// Flags those of `inodes` that are only suspect. A change of their ctime would end the suspicion.
+void keep_suspicion(Leader& leader, const std::vector<InodeId>& inodes);
 
 // Flags the empty files among `inodes`, whose writer does not respond.
 void mark_incomplete(Leader& leader, const std::vector<InodeId>& inodes);

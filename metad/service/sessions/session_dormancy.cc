@@ -28,8 +28,6 @@
 namespace lumeofs::metad {
 namespace {
 
-// Phases, as the amount of the directive.
-constexpr uint64_t kAwake = 0, kAsleep = 1, kWaking = 2;
 constexpr Nanos kResumableFor = kDay;
 constexpr uint32_t kGrowersSearched = 4'000;
 constexpr size_t kLostLocksPerReply = 16'384;
@@ -43,7 +41,8 @@ const DirectiveRow* SessionService::dormancy(SessionId id) const {
 
 bool SessionService::is_asleep(SessionId id) const {
     const DirectiveRow* row = dormancy(id);
-    return row != nullptr && row->amount == kAsleep;
+    return row != nullptr &&
+           (row->amount == Dormancy::kAsleep || row->amount == Dormancy::kAsleepMarked);
 }
 
 void SessionService::record_dormancy(SessionId id, uint64_t phase) {
@@ -51,7 +50,7 @@ void SessionService::record_dormancy(SessionId id, uint64_t phase) {
     leader_.direct(
         {.kind = Directive::dormant, .node = NodeId{id.value}, .amount = phase},
         [this, id](const Status&) { proposed_.erase(id); },
-        phase == kAwake);
+        phase == Dormancy::kAwake);
 }
 
 Status SessionService::why_inactive(SessionId id) const {
@@ -87,12 +86,13 @@ void SessionService::on_silent(SessionId id) {
     if (session->lapse != Lapse::committed) return lapse(id);
     const auto row = leader_.state.session(id);
     if (!row || proposed_.contains(id) || !fence_in_force(row->fence_number)) return;
+    const bool is_unknown = !session->known || session->outage.locks_unknown;
     if (!is_asleep(id)) {
         mark_incomplete(leader_, written_by(id));
-        return record_dormancy(id, kAsleep);
+        return record_dormancy(id, is_unknown ? Dormancy::kAsleep : Dormancy::kAsleepMarked);
     }
     LFS_LOG(warn, "session {} does not respond and is fenced; it can resume for a day", id.value);
-    if (!session->known || session->outage.locks_unknown) return park(id);
+    if (is_unknown) return park(id);
     session->news.wanted = false;
     leader_.leases.set_dormant(id, true);
     leader_.readers.drop_session(id);
@@ -160,7 +160,7 @@ Status SessionService::resume(LiveSession& session,
         return Status(Errc::unavailable, "the session is being ended");
     }
     if (is_asleep(id)) {
-        record_dormancy(id, kWaking);
+        record_dormancy(id, Dormancy::kWaking);
         return Status(Errc::unavailable, "the session is being resumed");
     }
     for (const wire::OpenRecordT& open : session.declared) {
@@ -252,7 +252,7 @@ void SessionService::watch_dormant() {
             obsolete.push_back(id);
         }
     }
-    for (const SessionId id : obsolete) record_dormancy(id, kAwake);
+    for (const SessionId id : obsolete) record_dormancy(id, Dormancy::kAwake);
     if (asleep.empty()) return;
     const auto [since, oldest] = std::ranges::min(asleep);
     const bool crowded =

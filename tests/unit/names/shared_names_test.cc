@@ -242,7 +242,9 @@ TEST_CASE_FIXTURE(TwoClients, "an empty file stays suspect if its writer died wi
     const Opened file = *writer.create_in(dir, "new");
     REQUIRE(writer.sync_all().is_ok());
     Nanos waited = kSessionTimeout + 10 * kSecond;
+    bool chmods = false;
     SUBCASE("a new file") {}
+    SUBCASE("after a chmod") { chmods = true; }
     SUBCASE("an old file, at once") { cluster.run_for(3 * kMinute), waited = 0; }
     SUBCASE("an old file, once the session is dormant") { cluster.run_for(61 * kMinute); }
     REQUIRE(writer.write(file.handle, 0, {1}).is_ok());
@@ -251,11 +253,34 @@ TEST_CASE_FIXTURE(TwoClients, "an empty file stays suspect if its writer died wi
     cluster.kill_metad(0);
     cluster.start_metad(0);
     cluster.run_for(waited);
+    if (chmods) {
+        SetAttrs mode;
+        mode.mode = 0600;
+        REQUIRE(reader.set(file.attr.ino, mode).is_ok());
+    }
     REQUIRE(reader.rename(dir, "new", dir, "good").code() == Errc::io);
     SetAttrs touch;
     touch.mtime_now = true;
     REQUIRE(reader.set(file.attr.ino, touch).is_ok());
     CHECK(reader.rename(dir, "new", dir, "good").is_ok());
+}
+
+TEST_CASE_FIXTURE(TwoClients, "an old empty file is not suspect because of an unrelated outage") {
+    REQUIRE(writer.file(dir, "good", 50).is_ok());
+    const InodeId empty = *writer.file(dir, "empty");
+    REQUIRE(writer.sync_all().is_ok());
+    cluster.run_for(3 * kMinute);
+    bool during_election = false;
+    SUBCASE("of a client that the leader knew") {}
+    SUBCASE("of a client that has returned to a new leader") { during_election = true; }
+    if (during_election) writer.cut_off();
+    cluster.kill_metad(0);
+    cluster.start_metad(0);
+    cluster.run_for(10 * kSecond);
+    REQUIRE(reader.getattr(empty).is_ok());
+    during_election ? writer.join_again() : writer.cut_off();
+    cluster.run_for(kSessionTimeout + 10 * kSecond);
+    CHECK(reader.rename(dir, "empty", dir, "good").is_ok());
 }
 
 TEST_CASE_FIXTURE(TwoClients, "a rename cannot build a tree that is deeper than mkdir allows") {
