@@ -10,7 +10,7 @@
 #include "common/base/quantities.h"
 #include "common/base/words.h"
 #include "common/config/addresses.h"
-#include "common/config/json_config.h"
+#include "common/config/read_setting.h"
 
 namespace lumeofs::chunkd {
 namespace {
@@ -73,20 +73,18 @@ Result<ChunkdConfig> read(JsonConfig json) {
         kMillisecond;
     config.heartbeat_interval = std::min(config.heartbeat_interval, kBeat);
     config.zone = json.text("zone", "");
-    config.reserve_percent =
-        static_cast<uint32_t>(json.number("reserve_percent", 5, 0, 50, "percent"));
-    config.gc_keep_percent = static_cast<uint32_t>(
-        json.number("gc_keep_percent", config.gc_keep_percent, 0, 50, "percent"));
+    const auto number = [&](const SettingSpec& spec) {
+        return read_setting(json, spec, &config.given_settings);
+    };
+    config.reserve_percent = static_cast<uint32_t>(number(setting::kReservePercent));
+    config.gc_keep_percent = static_cast<uint32_t>(number(setting::kGcKeepPercent));
     config.wal_max_size = json.number(
         "wal_max_size", config.wal_max_size, uint64_t{64} << 20, uint64_t{1} << 40, "bytes");
     config.max_concurrent_writes =
         static_cast<uint32_t>(json.number("max_concurrent_writes", 100, 1, 100'000));
     config.read_cache_size =
         json.number("read_cache_size", config.read_cache_size, 0, uint64_t{1} << 40, "bytes");
-    // Release dbbb53f allowed up to 100,000. Such values stay valid and select the highest rate.
-    const uint64_t scrub_rate =
-        json.number("scrub_rate_mbps", config.scrub_rate_mbps, 0, 100'000, "megabytes per second");
-    config.scrub_rate_mbps = static_cast<uint32_t>(std::min<uint64_t>(scrub_rate, 1'000));
+    config.scrub_rate_mbps = usable_scrub_rate(number(setting::kScrubRate));
     JsonConfig log = json.section("log");
     parse_log_level(log.choice("level", "info", {"trace", "debug", "info", "warn", "error", "off"}),
                     &config.log.level);
@@ -115,6 +113,10 @@ Result<ChunkdConfig> load_chunkd_config(FileSystem& fs, const std::string& path)
 Result<ChunkdConfig> parse_chunkd_config(const std::string& text, const std::string& file_name) {
     LFS_ASSIGN(auto json, JsonConfig::parse(text, file_name));
     return read(std::move(json));
+}
+
+uint32_t usable_scrub_rate(uint64_t configured_mbps) {
+    return static_cast<uint32_t>(std::min<uint64_t>(configured_mbps, 1'000));
 }
 
 }  // namespace lumeofs::chunkd

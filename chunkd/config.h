@@ -12,6 +12,7 @@
 #include "common/base/limits.h"
 #include "common/base/log.h"
 #include "common/base/result.h"
+#include "common/base/settings.h"
 #include "common/config/auth_config.h"
 #include "common/env/file_system.h"
 #include "common/env/http_companion.h"
@@ -39,7 +40,8 @@ struct ChunkdConfig {
     Nanos gc_delay = 86'400 * kSecond;  // removed chunks stay in the trash this long [18]
     AuthConfig auth;
     LogOptions log;
-    std::string remark;  // for the log, about what the file says
+    SettingValues given_settings;  // the cluster-wide keys that the file names
+    std::string remark;            // for the log, about what the file says
 
     // For tests and the simulator: sizes of the store's files, 0 = the store's defaults.
     uint64_t wal_segment_size = 0;
@@ -54,5 +56,6 @@ struct ChunkdConfig {
 
 Result<ChunkdConfig> load_chunkd_config(FileSystem& fs, const std::string& path);
 Result<ChunkdConfig> parse_chunkd_config(const std::string& text, const std::string& file_name);
+uint32_t usable_scrub_rate(uint64_t configured_mbps);
 
 }  // namespace lumeofs::chunkd

@@ -9,7 +9,7 @@
 #include "common/auth/key_file.h"
 #include "common/base/network.h"
 #include "common/base/words.h"
-#include "common/config/json_config.h"
+#include "common/config/read_setting.h"
 #include "common/wire/id_map.h"
 
 namespace lumeofs::metad {
@@ -77,6 +77,30 @@ bool is_vip(const std::string& vip, const std::string& own) {
            vip != "0.0.0.0" && is_loopback(vip + ":0") == is_loopback(own + ":0");
 }
 
+void read_settings(JsonConfig& json, MetadConfig* config) {
+    const auto number = [&](const SettingSpec& spec) {
+        return read_setting(json, spec, &config->given_settings);
+    };
+    config->election_timeout = static_cast<Nanos>(number(setting::kElectionTimeout)) * kMillisecond;
+    config->heartbeat_interval =
+        static_cast<Nanos>(number(setting::kHeartbeatInterval)) * kMillisecond;
+    // Leases follow from the election timeout (server.cc); this is the one that they cannot mend
+    // [36].
+    if (config->heartbeat_interval * 4 > config->election_timeout) {
+        json.refuse("heartbeat_interval", "at most a quarter of election_timeout");
+    }
+    config->raft_log_max_size = number(setting::kRaftLogMaxSize);
+    config->default_replicas = static_cast<uint32_t>(number(setting::kDefaultReplicas));
+    config->min_write_replicas = static_cast<uint32_t>(number(setting::kMinWriteReplicas));
+    if (config->min_write_replicas > config->default_replicas) {
+        json.refuse("min_write_replicas", "at most default_replicas");
+    }
+    config->grow_replicas = json.flag("grow_replicas", false);
+    config->trash = static_cast<Nanos>(number(setting::kTrashDays)) * kDay;
+    config->node_timeout = static_cast<Nanos>(number(setting::kNodeTimeout)) * kMillisecond;
+    config->recovery_rate_mbps = number(setting::kRecoveryRate);
+}
+
 Result<MetadConfig> read(JsonConfig json) {
     MetadConfig config;
     config.node_id = json.required_node("node_id");
@@ -106,33 +130,7 @@ Result<MetadConfig> read(JsonConfig json) {
     config.peers_file = json.text("peers_file", "");
     if (json.has("peers_file") && !config.peers_file.starts_with('/'))
         json.refuse("peers_file", "an absolute path");
-    config.election_timeout =
-        static_cast<Nanos>(json.number("election_timeout", 1000, 200, 6000, "milliseconds")) *
-        kMillisecond;
-    config.heartbeat_interval =
-        static_cast<Nanos>(json.number("heartbeat_interval", 150, 20, 1000, "milliseconds")) *
-        kMillisecond;
-    // Leases follow from the election timeout (server.cc); this is the one that they cannot mend
-    // [36].
-    if (config.heartbeat_interval * 4 > config.election_timeout) {
-        json.refuse("heartbeat_interval", "at most a quarter of election_timeout");
-    }
-    config.raft_log_max_size = json.number(
-        "raft_log_max_size", config.raft_log_max_size, 1 << 20, uint64_t{1} << 40, "bytes");
-    config.default_replicas =
-        static_cast<uint32_t>(json.number("default_replicas", 3, 1, kMaxReplicas));
-    config.min_write_replicas =
-        static_cast<uint32_t>(json.number("min_write_replicas", 2, 1, kMaxReplicas));
-    if (config.min_write_replicas > config.default_replicas) {
-        json.refuse("min_write_replicas", "at most default_replicas");
-    }
-    config.grow_replicas = json.flag("grow_replicas", false);
-    config.trash = static_cast<Nanos>(json.number("trash_days", 0, 0, 3'650, "days")) * kDay;
-    config.node_timeout =
-        static_cast<Nanos>(json.number("node_timeout", 30'000, 5'000, 86'400'000, "milliseconds")) *
-        kMillisecond;
-    config.recovery_rate_mbps = json.number(
-        "recovery_rate_mbps", config.recovery_rate_mbps, 0, 1'000'000, "megabytes per second");
+    read_settings(json, &config);
     // Accepted for configurations of release dbbb53f, where it had no effect either.
     json.number("slow_request_ms", 500, 1, 3'600'000, "milliseconds");
     JsonConfig log = json.section("log");
@@ -185,6 +183,29 @@ std::string peers_file_text(const std::vector<PeerConfig>& peers) {
 Result<MetadConfig> parse_metad_config(const std::string& text, const std::string& file_name) {
     LFS_ASSIGN(auto json, JsonConfig::parse(text, file_name));
     return read(std::move(json));
+}
+
+SettingValues settings_in(const MetadConfig& config) {
+    const auto count = [](Nanos time, Nanos unit) { return static_cast<uint64_t>(time / unit); };
+    return {{setting::kDefaultReplicas.key, config.default_replicas},
+            {setting::kMinWriteReplicas.key, config.min_write_replicas},
+            {setting::kNodeTimeout.key, count(config.node_timeout, kMillisecond)},
+            {setting::kRecoveryRate.key, config.recovery_rate_mbps},
+            {setting::kTrashDays.key, count(config.trash, kDay)},
+            {setting::kElectionTimeout.key, count(config.election_timeout, kMillisecond)},
+            {setting::kHeartbeatInterval.key, count(config.heartbeat_interval, kMillisecond)},
+            {setting::kRaftLogMaxSize.key, config.raft_log_max_size}};
+}
+
+void override_at_start(const SettingValues& stored, MetadConfig* config) {
+    for (const auto& [key, value] : stored) {
+        const auto time = [count = value] { return static_cast<Nanos>(count) * kMillisecond; };
+        if (key == setting::kElectionTimeout.key) config->election_timeout = time();
+        if (key == setting::kHeartbeatInterval.key) config->heartbeat_interval = time();
+        if (key == setting::kRaftLogMaxSize.key) config->raft_log_max_size = value;
+    }
+    // One of the two may come from this file, which the leader has not seen.
+    config->heartbeat_interval = std::min(config->heartbeat_interval, config->election_timeout / 4);
 }
 
 }  // namespace lumeofs::metad

@@ -11,6 +11,7 @@
 #include "common/base/limits.h"
 #include "common/base/log.h"
 #include "common/base/result.h"
+#include "common/base/settings.h"
 #include "common/config/auth_config.h"
 #include "common/env/file_system.h"
 #include "common/env/http_companion.h"
@@ -45,7 +46,8 @@ struct MetadConfig {
     AuthConfig auth;
     ExportRules exports;
     LogOptions log;
-    std::string remark;  // about the files, for the log
+    SettingValues given_settings;  // the cluster-wide keys that the file names
+    std::string remark;            // about the files, for the log
 
     std::string listen_address() const { return address + ":" + std::to_string(port); }
 };
@@ -53,5 +55,10 @@ struct MetadConfig {
 Result<MetadConfig> load_metad_config(FileSystem& fs, const std::string& path);
 std::string peers_file_text(const std::vector<PeerConfig>& peers);
 Result<MetadConfig> parse_metad_config(const std::string& text, const std::string& file_name);
+
+// The values of the cluster-wide keys.
+SettingValues settings_in(const MetadConfig& config);
+// Lets `stored`, from `lumeofs config set`, override the keys that are read only at the start.
+void override_at_start(const SettingValues& stored, MetadConfig* config);
 
 }  // namespace lumeofs::metad

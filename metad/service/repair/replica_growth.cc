@@ -12,26 +12,36 @@ constexpr uint32_t kGrownPerPage = 200;
 }
 
 void ReplicaGrowth::go_on() {
-    const ServiceSettings& goal = leader_.settings;
+    if (is_proposing_ || !leader_.state.is_bootstrapped()) return;
     const ClusterRow now = leader_.state.cluster();
-    const bool is_grown = now.min_write_replicas > 1;
-    if (!goal.grow_replicas || is_grown || is_proposing_ || !leader_.state.is_bootstrapped())
-        return;
-    const auto online = std::ranges::count_if(leader_.nodes, [this](const auto& node) {
-        return leader_.nodes.heard(node.first) && !leader_.is_drained(node.first);
-    });
-    const uint32_t possible = std::min(static_cast<uint32_t>(online), goal.default_replicas);
-    if (possible > now.default_replicas) return raise(possible, now.min_write_replicas);
-    if (passed_for_ < now.default_replicas) return raise_page();
-    if (possible == goal.default_replicas && goal.min_write_replicas > now.min_write_replicas &&
-        !has_chunk_below(goal.min_write_replicas)) {
-        raise(now.default_replicas, goal.min_write_replicas);
+    const ReplicaGoal goal = replica_goal(leader_.directives(), now, leader_.settings);
+    if (!goal.is_pursued) return;
+    const auto online =
+        static_cast<uint32_t>(std::ranges::count_if(leader_.nodes, [this](const auto& node) {
+            return leader_.nodes.heard(node.first) && !leader_.is_drained(node.first);
+        }));
+    const uint32_t usual = std::min(goal.usual, std::max(online, now.default_replicas));
+    const uint32_t least = std::min(goal.least, now.min_write_replicas);
+    if (usual != now.default_replicas || least != now.min_write_replicas)
+        return change(usual, least);
+
+    // A cluster that grows by itself requires more for a write only when it is complete.
+    const uint32_t needed = goal.is_least_stored ? goal.least : goal.usual;
+    const uint32_t next_least = usual >= needed ? goal.least : least;
+    if (usual != usual_ || next_least != floor_) {
+        usual_ = usual;
+        floor_ = next_least;
+        has_passed_ = false;
+        cursor_ = {};
     }
+    if (has_passed_ || !adjust_page()) return;
+    // The pass stays open until the rise, for chunks that a policy allocates with fewer replicas.
+    has_passed_ = floor_ == least;
+    if (!has_passed_ && online >= needed && !has_chunk_below(floor_)) change(usual, floor_);
 }
 
-void ReplicaGrowth::raise(uint32_t replicas, uint32_t least) {
+void ReplicaGrowth::change(uint32_t replicas, uint32_t least) {
     const ClusterRow now = leader_.state.cluster();
-    LFS_ASSERT(replicas >= now.default_replicas && least >= now.min_write_replicas);
     LFS_LOG(info, "chunks are to have {} copies, and a write needs {}", replicas, least);
     wire::ApplyBootstrapT command;
     command.cluster_id_high = now.cluster_id_high;
@@ -39,31 +49,32 @@ void ReplicaGrowth::raise(uint32_t replicas, uint32_t least) {
     command.generation = static_cast<uint32_t>(now.generation);
     command.default_replicas = replicas;
     command.min_write_replicas = least;
-    cursor_ = {};
     is_proposing_ = true;
     propose(leader_, command, [this](bool) { is_proposing_ = false; });
 }
 
-// A page is left when nothing of it is to be changed. A chunk that only a snapshot or a clone
-// keeps has no owner, and so no policy.
-void ReplicaGrowth::raise_page() {
-    const uint32_t usual = leader_.state.cluster().default_replicas;
+// True at the end of the table. A page is left when nothing of it is to be changed. A chunk that
+// only a snapshot or a clone keeps has no owner, so its policy is unknown and it loses no replica.
+bool ReplicaGrowth::adjust_page() {
     const auto rows = leader_.state.chunks(cursor_, kGrownPerPage);
     wire::ApplyWantedT command;
     for (const ChunkRow& row : rows) {
-        if (row.is_coded() || row.wanted >= usual) continue;
+        if (row.is_coded() || row.wanted == usual_) continue;
         const bool is_owned = leader_.state.inode(row.last_owner).has_value();
-        const uint32_t wanted = is_owned ? leader_.state.policy_of(row.last_owner).replicas : usual;
-        if (wanted <= row.wanted) continue;
+        const uint32_t wanted =
+            is_owned ? std::max(leader_.state.policy_of(row.last_owner).replicas, floor_)
+                     : std::max(row.wanted, usual_);
+        if (wanted == row.wanted) continue;
         command.chunks.push_back(row.id.value);
         command.wanted.push_back(wanted);
     }
     if (!command.chunks.empty()) {
         is_proposing_ = true;
-        return propose(leader_, std::move(command), [this](bool) { is_proposing_ = false; });
+        propose(leader_, std::move(command), [this](bool) { is_proposing_ = false; });
+        return false;
     }
-    cursor_ = rows.size() < kGrownPerPage ? ChunkId{} : rows.back().id;
-    if (!cursor_) passed_for_ = usual;
+    if (!rows.empty()) cursor_ = rows.back().id;
+    return rows.size() < kGrownPerPage;
 }
 
 bool ReplicaGrowth::has_chunk_below(uint32_t members) const {

@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-// ReplicaGrowth: with `grow_replicas` a cluster is founded with one copy of each chunk, and comes
-// to its configured numbers as chunkds come. Each leader goes on from the state:
-//   1. default_replicas rises to the number of chunkds that are online. New chunks want so many.
-//   2. A pass over the chunk table makes the older chunks want as many. Repair fills them.
+// ReplicaGrowth: brings a group to its goal for default_replicas and min_write_replicas. The goal
+// comes from `lumeofs config set`, or from the files of a cluster that was founded with one replica
+// (`grow_replicas`). Each leader goes on from the state:
+//   1. Either number falls at once. default_replicas rises as far as chunkds are online.
+//   2. A pass over the chunk table makes the older chunks want the new number. Repair adds
+//      replicas, and the mover removes surplus ones.
 //   3. min_write_replicas rises last, when no chunk has fewer members: so no write waits for it.
 //
-// Invariant: neither number falls. A cluster that loses chunkds is degraded, and not smaller.
+// Invariant: only a setting lowers a number. A cluster that loses chunkds is degraded, not smaller.
 // single-thread: the metad loop.
 #pragma once
 
@@ -18,15 +20,18 @@ public:
     explicit ReplicaGrowth(Leader& leader) : leader_(leader) {}
 
     void go_on();  // often
+    // Every chunk is to want at least so many replicas, whatever its policy says.
+    uint32_t floor() const { return floor_; }
 
 private:
-    void raise(uint32_t replicas, uint32_t least);
-    void raise_page();
+    void change(uint32_t replicas, uint32_t least);
+    bool adjust_page();
     bool has_chunk_below(uint32_t members) const;
 
     Leader& leader_;
     bool is_proposing_ = false;
-    uint32_t passed_for_ = 1;  // all chunks want so many, or what their policy says
+    uint32_t usual_ = 0, floor_ = 0;  // the numbers of the current pass
+    bool has_passed_ = false;
     ChunkId cursor_;
 };
 

@@ -1,0 +1,55 @@
+// SPDX-License-Identifier: Apache-2.0
+// `lumeofs config`: the settings of the whole cluster.
+#include <unistd.h>
+
+#include "cli/ops/ops.h"
+
+namespace lumeofs::cli {
+
+int show_config(Call& call) {
+    const ApiAnswer all = call.ask("GET /cluster/config");
+    const std::string key = call["setting"].text();
+    if (all.is_ok() && !key.empty()) {
+        const Json one = all.json[key];
+        if (one.is_null())
+            return call.complain(
+                api_error(404, "not_found", "there is no setting " + key, "lumeofs config get"));
+        // Scripts read the bare value.
+        if (!one["note"].is_null() && !call.as_json() && isatty(STDERR_FILENO) == 1)
+            fmt::print(stderr, "lumeofs: {}\n", printable(one["note"].text()));
+        return call.tell({200, one},
+                         [](const Json& found) { return found["value"].text() + "\n"; });
+    }
+    return call.tell(all, [](const Json& config) {
+        Rows rows = {{"KEY", "VALUE", "FROM"}};
+        std::string notes;
+        for (const std::string& name : config.keys()) {
+            rows.push_back({name, config[name]["value"].text(), config[name]["from"].text()});
+            if (!config[name]["note"].is_null())
+                notes += format("{}: {}\n", name, printable(config[name]["note"].text()));
+        }
+        return table_text(rows) + (notes.empty() ? "" : "\n" + notes);
+    });
+}
+
+namespace {
+
+int change_config(Call& call, std::string_view route) {
+    const ApiAnswer answer = call.ask(route);
+    // A leader of release 3cbf8ef does not have the route.
+    if (answer.status == 404 && answer.error_text().starts_with("this daemon has no")) {
+        return call.complain(api_error(409,
+                                       "conflict",
+                                       "the leader's release has no cluster-wide settings: upgrade "
+                                       "the cluster to format 2 first",
+                                       "lumeofs upgrade status"));
+    }
+    return call.tell(answer, message_text);
+}
+
+}  // namespace
+
+int set_config(Call& call) { return change_config(call, "PUT /cluster/config/* value"); }
+int unset_config(Call& call) { return change_config(call, "DELETE /cluster/config/*"); }
+
+}  // namespace lumeofs::cli
