@@ -15,6 +15,7 @@
 namespace lumeofs::cli {
 namespace {
 
+constexpr uint64_t kClientsInTop = 10;
 constexpr const char* kParts[] = {"queue_ms", "recall_ms", "disk_ms", "peers_ms"};
 
 ApiAnswer ask_mount(const std::string& path) {
@@ -43,6 +44,15 @@ std::vector<Json> greatest_first(std::vector<Json> items,
         items, std::greater(), [key](const Json& one) { return one[key].real(); });
     items.resize(std::min(items.size(), most));
     return items;
+}
+
+// Of all volumes, the busiest first. A leader of release 3cbf8ef has only a list of sessions.
+Json ask_clients(Call& call, uint64_t limit) {
+    const ApiAnswer all = call.ask(ApiRequest{"GET", "/clients", {{"limit", limit}}});
+    if (all.status != 404) return all.json;
+    return api_list(
+               greatest_first(call.ask("GET /sessions").json["items"].items(), "ops_per_s", limit))
+        .json;
 }
 
 // The operations between two looks, the costliest first: rates, and times of one.
@@ -95,6 +105,18 @@ Json sum_between(const Json& before, const Json& after) {
             {"waits_for", after["waits_for"]}};
 }
 
+// File data bypasses the metads, so their line shows the throughput that the clients report.
+void add_client_throughput(Call& call, bool is_first, Json* sum) {
+    const Json clients = ask_clients(call, 1);
+    sum->merge(
+        {{"read_mbps", clients["read_mbps"].real()}, {"write_mbps", clients["write_mbps"].real()}});
+    if (const uint64_t old = clients["unmeasured"].number(); old > 0 && is_first) {
+        fmt::print(stderr,
+                   "lumeofs: MB/s leaves out {} of release 3cbf8ef or older\n",
+                   count_text(old, "client"));
+    }
+}
+
 uint64_t looks_wanted(const Call& call) {
     return call["count"].is_null() ? UINT64_MAX : call["count"].number();
 }
@@ -105,7 +127,9 @@ std::string top_text(const Json& all) {
                       "USED=used_percent CHUNKS=chunks") +
            "\n" +
            table_text(all["clients"],
-                      "CLIENT=host MOUNT=mount OPS/S=ops_per_s OPEN=open_files OWES=owes") +
+                      "CLIENT=host MOUNT=mount VOLUME=volume RELEASE=release READ=read_mbps "
+                      "WRITE=write_mbps FILE-OPS/S=file_ops_per_s OPS/S=ops_per_s OPEN=open_files "
+                      "OWES=owes") +
            "\n" +
            table_text(all["operations"],
                       "OPERATION=name OPS/S=per_second MEAN=mean_ms P99=p99_ms ERRORS=errors");
@@ -132,12 +156,10 @@ int top(Call& call) {
         const ApiAnswer after = take_look(call);
         ApiAnswer all = after;
         if (after.is_ok()) {
-            all.json = {
-                {"nodes",
-                 greatest_first(call.ask("GET /nodes").json["items"].items(), key->second)},
-                {"clients",
-                 greatest_first(call.ask("GET /sessions").json["items"].items(), "ops_per_s", 10)},
-                {"operations", operations_between(before.json, after.json)}};
+            all.json = {{"nodes",
+                         greatest_first(call.ask("GET /nodes").json["items"].items(), key->second)},
+                        {"clients", ask_clients(call, kClientsInTop)["items"].items()},
+                        {"operations", operations_between(before.json, after.json)}};
             before = after;
         }
         if (looks_wanted(call) > 1) begin_screen();
@@ -162,7 +184,8 @@ int show_stats(Call& call) {
         look_again_later(kSecond);
         const ApiAnswer after = take_look(call);
         if (!after.is_ok()) return call.complain(after);
-        const Json sum = sum_between(std::exchange(before, after).json, after.json);
+        Json sum = sum_between(std::exchange(before, after).json, after.json);
+        if (!after.json["ns_stats"].is_null()) add_client_throughput(call, i == 0, &sum);
         const auto figure = [&sum](const char* key, int places) {
             return format("{:.{}f}", sum[key].real(), places);
         };

@@ -112,6 +112,20 @@ std::string format_text(const Json& cluster) {
         time_text(static_cast<Nanos>(cluster["rises_in_seconds"].number()) * kSecond));
 }
 
+std::string other_clients_text(const Json& cluster) {
+    std::string text;
+    if (const size_t count = cluster["other_clients"].items().size(); count > 0) {
+        text = format("\n{} on another release than the leader; to upgrade one, mount it again:\n",
+                      count_text(count, "client")) +
+               table_text(cluster["other_clients"],
+                          "CLIENT=host MOUNT=mount VOLUME=volume RUNS=release SESSION=id");
+    }
+    for (const Json& volume : cluster["silent_volumes"].items())
+        text +=
+            format("the clients of volume {} are unknown: it does not respond\n", volume.text());
+    return text;
+}
+
 // By order: one that was merely stopped has that state, too.
 bool is_in_maintenance(Call& call, const Json& node) {
     const ApiAnswer now = call.ask(ApiRequest{"GET", "/nodes/" + node["id"].text()});
@@ -140,7 +154,8 @@ int show_upgrade(Call& call) {
                           "NODE=id RUNS=release FORMATS=formats INSTALLED=installed.release "
                           "RESTART=restart_needed TROUBLE=trouble") +
                "\n" + format_text(cluster) +
-               (std::ranges::any_of(nodes, is_due) ? "next: lumeofs upgrade\n" : "");
+               (std::ranges::any_of(nodes, is_due) ? "next: lumeofs upgrade\n" : "") +
+               other_clients_text(cluster);
     });
 }
 

@@ -5,6 +5,7 @@
 #include "common/base/quantities.h"
 #include "common/base/release.h"
 #include "common/base/words.h"
+#include "metad/admin/clients.h"
 #include "metad/admin/legacy_fields.h"
 #include "metad/admin/node_names.h"
 #include "metad/admin/paths.h"
@@ -202,35 +203,6 @@ void cluster_health(Here& here, const ApiRequest& request, const ApiDone& done) 
     report_without_leader(here, facts, tell);
 }
 
-void cluster_config(Office& at, const ApiRequest&, const ApiDone& done) {
-    Json out;
-    const auto add = [&out](std::string_view key, const Json& value, const std::string& from) {
-        out.set(key, {{"value", value}, {"from", from}, {"live", false}});
-    };
-    const ClusterRow cluster = at.leader.state.cluster();
-    const char* origin = at.leader.settings.grow_replicas
-                             ? "the number of chunk servers that have joined"
-                             : "the cluster's initial configuration";
-    const auto& settings = at.leader.settings;
-    const auto add_fixed = [&](std::string_view key, uint32_t value, uint32_t configured) {
-        add(key, value, origin);
-        if (settings.grow_replicas ? configured < value : configured != value)
-            out.set(key, out[key].set("configured", configured));
-    };
-    add_fixed("default_replicas", cluster.default_replicas, settings.default_replicas);
-    add_fixed("min_write_replicas", cluster.min_write_replicas, settings.min_write_replicas);
-    for (const std::string& key : at.here.config.keys()) {
-        add(key, at.here.config[key], "the configuration of " + metad_name(at.here.self()));
-    }
-    add("node_lease_ms",
-        at.leader.settings.node_lease / kMillisecond,
-        "election_timeout; how long writes wait for a failed chunk server");
-    add("client_lease_ms",
-        at.leader.settings.client_lease / kMillisecond,
-        "election_timeout; how long changes wait for a failed client");
-    done({200, out});
-}
-
 void own_health(Here& here, const ApiRequest&, const ApiDone& done) {
     const bool led = static_cast<bool>(here.consensus.leader());
     const bool serving = led && !here.state.has_directive(Directive::outdated, {});
@@ -258,6 +230,8 @@ void own_status(Here& here, const ApiRequest&, const ApiDone& done) {
                       {"backup", own_backups(here)},
                       {"apart_in_generation", is_apart ? here.state.cluster().generation : Json()},
                       {"config", here.config},
+                      {"settings", own_settings(here)},
+                      {"request_p99_ms", as_ms(here.service.requests().lately().quantile(0.99))},
                       {"is_open", here.is_open},
                       {"key_generation", keys ? Json(keys->current().generation) : Json()},
                       {"problem_ages_seconds", ages}})});
@@ -347,6 +321,7 @@ void list_sessions(Office& at, const ApiRequest& request, const ApiDone& done) {
         items.push_back({{"id", id.to_string()},
                          {"host", row->host},
                          {"mount", row->mount},
+                         {"address", live.peer ? Json(live.peer->address()) : Json()},
                          {"key", key ? Json(key->name) : Json()},
                          {"state", live.ending ? "fenced" : state},
                          {"connected", live.peer != nullptr},
@@ -356,6 +331,7 @@ void list_sessions(Office& at, const ApiRequest& request, const ApiDone& done) {
                          {"open_files", leader.leases.opened_by(id).size()},
                          {"ops_per_s", static_cast<uint64_t>(live.operations.per_second(now))},
                          {"owes", owed.contains(id) ? Json(paths.called(owed[id])) : Json()}});
+        items.back().merge(traffic_json(live.traffic, now));
     }
     done(api_list(items));
 }

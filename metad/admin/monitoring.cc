@@ -74,6 +74,25 @@ Json writes_json(const WriteFigures& writes) {
              std::vector<Json>(writes.latencies.begin(), writes.latencies.end())}};
 }
 
+// `stats` is the chunkd's answer to GET /stats.
+void add_disk_stats(const ChunkdFacts& node, const Json& stats, std::vector<Json>* items) {
+    std::map<std::string, Json> measured;
+    for (const Json& disk : stats["disks"].items()) measured[disk["path"].text()] = disk;
+    for (const wire::DiskInfoT& disk : node.disks) {
+        const char* state = disk.failed ? "failed" : disk.slow ? "slow" : "ok";
+        Json item = {{"node_id", chunkd_name(node.id)},
+                     {"host", host_of(node.address)},
+                     {"path", disk.path},
+                     {"state", node.online() ? state : "unknown"},
+                     {"total_bytes", disk.total_bytes},
+                     {"free_bytes", disk.free_bytes},
+                     {"chunks", disk.chunks}};
+        for (const char* key : {"reads", "writes", "p50_ms", "p99_ms"})
+            item.set(key, measured[disk.path][key]);
+        items->push_back(item);
+    }
+}
+
 }  // namespace
 
 void metrics(Here& here, const ApiRequest&, const ApiDone& done) {
@@ -124,7 +143,32 @@ void stats(Here& here, const ApiRequest& request, const ApiDone& done) {
 
 void stats_series(Here& here, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const uint64_t after, request.after());
-    done(api_list(here.series.after(after)));
+    if (const Json node = request.arguments["node"]; !node.is_null()) {
+        if (!parse_node_name(node.text()))
+            return done(api_error(400, "bad_request", "node must be a name such as datanode-1"));
+        return done(api_list(here.series.of_server(node.text(), after)));
+    }
+    // Followers copy whole points, and always say from when.
+    const bool is_whole = !request.arguments["after"].is_null();
+    done(api_list(is_whole ? here.series.after(after) : here.series.of_cluster(after)));
+}
+
+// A chunkd that does not answer in time is listed as its last heartbeat described it.
+void disk_stats(Office& at, const ApiRequest&, const ApiDone& done) {
+    at.report([&at, done](const Report& report) {
+        std::vector<std::string> addresses;
+        for (const ChunkdFacts& node : report.facts.chunkds) {
+            if (node.online()) addresses.push_back(node.address);
+        }
+        const auto answered = [done, nodes = report.facts.chunkds](const auto& answers) {
+            std::vector<Json> items;
+            size_t next = 0;
+            for (const ChunkdFacts& node : nodes)
+                add_disk_stats(node, node.online() ? answers[next++].json : Json(), &items);
+            done(api_list(items));
+        };
+        at.here.asker.ask_all(addresses, {"GET", "/stats"}, kSecond, answered);
+    });
 }
 
 void slow_requests(Office& at, const ApiRequest&, const ApiDone& done) {

@@ -22,8 +22,9 @@ public:
 
     struct Reading {
         Nanos now = 0, wall = 0;
-        Histogram requests;                    // all since the start
-        double read_mbps = 0, write_mbps = 0;  // of all disks of the chunkds
+        Histogram requests;                        // all since the start
+        double read_mbps = 0, write_mbps = 0;      // of all disks of the chunkds
+        std::map<std::string, Json> servers = {};  // their answers to GET /status, by name
     };
     // In each beat of a leader. A point is made when a step is over.
     void measure(const Reading& reading);
@@ -33,6 +34,9 @@ public:
     uint64_t newest_ms() const { return points_.empty() ? 0 : points_.back()["clock_ms"].number(); }
     // The newest point is always among them: by it a follower learns of a clock that was set back.
     std::vector<Json> after(uint64_t clock_ms) const;
+    // The same without the figures of single servers, or with only those of the named one.
+    std::vector<Json> of_cluster(uint64_t clock_ms) const;
+    std::vector<Json> of_server(const std::string& name, uint64_t clock_ms) const;
 
 private:
     std::optional<Reading> begun_;  // the step that runs

@@ -3,6 +3,7 @@
 
 #include "common/base/release.h"
 #include "common/base/words.h"
+#include "metad/admin/clients.h"
 #include "metad/admin/routes.h"
 
 namespace lumeofs::metad {
@@ -50,6 +51,16 @@ Json restart_trouble(uint64_t format, const Json& said) {
                        static_cast<uint32_t>(installed["oldest_format"].number()),
                        static_cast<uint32_t>(installed["newest_format"].number())};
     return Json::unless_empty(next.check_format(format).text());
+}
+
+// Those whose release is known, and is not the leader's.
+Json other_clients_json(const AllClients& all) {
+    std::vector<Json> clients;
+    for (const Json& one : all.items) {
+        if (!one["release"].is_null() && one["release"].text() != own_release().name)
+            clients.push_back(one);
+    }
+    return {{"other_clients", clients}, {"silent_volumes", all.silent_volumes}};
 }
 
 void raise_format(Office& at, const ApiDone& done) {
@@ -113,8 +124,18 @@ void Office::watch_format() {
     raise_format(*this, [](const ApiAnswer&) {});
 }
 
+// Servers and clients are asked at the same time, since either may take seconds to answer.
 void upgrade_status(Office& at, const ApiRequest&, const ApiDone& done) {
-    ask_releases(at, [&at, done](const std::vector<Daemon>& daemons, const Releases& nodes) {
+    const auto first = std::make_shared<Json>();
+    const auto add = [first, done](const Json& part) {
+        if (first->is_null()) {
+            *first = part;
+        } else {
+            done({200, Json(part).merge(*first)});
+        }
+    };
+    gather_clients(at, [add](const AllClients& all) { add(other_clients_json(all)); });
+    ask_releases(at, [&at, add](const std::vector<Daemon>& daemons, const Releases& nodes) {
         const uint64_t format = at.leader.format();
         std::vector<Json> items;
         for (size_t i = 0; i < nodes.size(); ++i) {
@@ -127,14 +148,12 @@ void upgrade_status(Office& at, const ApiRequest&, const ApiDone& done) {
         const FormatOutlook outlook = judge_format(format, nodes);
         const auto left = at.format_clock.left(at.leader.loop.now());
         const bool rises = outlook.newest > format && outlook.hindrance.empty();
-        done(
-            {200,
-             {{"format", format},
-              {"newest_format", outlook.newest},
-              {"hindrance", Json::unless_empty(outlook.hindrance)},
-              {"rises_in_seconds", rises ? Json(left.value_or(kFormatPatience) / kSecond) : Json()},
-              {"leader_id", metad_name(at.here.self())},
-              {"nodes", items}}});
+        add({{"format", format},
+             {"newest_format", outlook.newest},
+             {"hindrance", Json::unless_empty(outlook.hindrance)},
+             {"rises_in_seconds", rises ? Json(left.value_or(kFormatPatience) / kSecond) : Json()},
+             {"leader_id", metad_name(at.here.self())},
+             {"nodes", items}});
     });
 }
 

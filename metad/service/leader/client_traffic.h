@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+// ClientTraffic: the release and the load that a client reports with each renewal of its session.
+// Plain value; thread-compatible.
+#pragma once
+
+#include <string>
+
+#include "common/base/rate.h"
+#include "common/wire/messages.h"
+
+namespace lumeofs::metad {
+
+struct ClientTraffic {
+    struct Counter {
+        uint64_t total = 0;  // since the mount started
+        Rate rate;
+    };
+
+    bool has_reported = false;  // to this leader
+    std::string release;        // empty: 3cbf8ef or older, which sends no counters either
+    Counter read, written, operations;
+
+    void note(const wire::RenewT& renewal, Nanos now) {
+        constexpr size_t kReleaseMax = 64;
+        // The first totals cover an unknown time, so they only set the baseline.
+        const auto advance = [this, now](Counter& counter, uint64_t total) {
+            if (has_reported && total > counter.total) counter.rate.add(total - counter.total, now);
+            counter.total = total;
+        };
+        advance(read, renewal.bytes_read);
+        advance(written, renewal.bytes_written);
+        advance(operations, renewal.operations);
+        release = renewal.release.substr(0, kReleaseMax);
+        has_reported = true;
+    }
+};
+
+}  // namespace lumeofs::metad
