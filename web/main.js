@@ -2,17 +2,20 @@
 // The frame of all pages: addresses, the verdict on the cluster, and the way in with a token.
 // An address is #/PAGE[/SUBJECT][?QUERY]. A page is a function from the cluster to elements.
 import { hasToken, redraw, setToken, watch } from "./api.js";
+import { backups } from "./backups.js";
 import { cluster } from "./cluster.js";
 import { data } from "./data.js";
+import { disks } from "./disks.js";
 import { h, patch } from "./dom.js";
 import { nodes } from "./nodes.js";
 import { now } from "./now.js";
 import { command, note, problemTone, prose, state, toneOf } from "./parts.js";
 import { paintPlots } from "./plots.js";
+import { snapshots } from "./snapshots.js";
 import { clients, events, raft, slow } from "./tables.js";
 import { capital, clock, service, share, size } from "./words.js";
 
-const PAGES = { now, nodes, data, clients, raft, slow, events };
+const PAGES = { now, nodes, disks, data, snapshots, backups, clients, raft, slow, events };
 
 function route() {
   const [, page, subject, query] = location.hash.match(/^#?\/?([^/?]*)\/?([^?]*)\??(.*)/s);

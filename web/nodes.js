@@ -5,6 +5,7 @@ import { h } from "./dom.js";
 import {
   answer, fields, fill, nodeLink, note, problem, section, state, step, table, task, time, toneOf,
 } from "./parts.js";
+import { plots } from "./plots.js";
 import { count, figure, millis, size, span, whole } from "./words.js";
 
 const isUp = (node) => node.running ?? node.state === "online";
@@ -102,6 +103,7 @@ function oneNode(node, status) {
         ["Until", node.until_at && time(node.until_at)],
         ["Progress", node.migration && task(node.migration)],
         ["Commands", steps(node)])))),
+    plots(node),
     isChunkd && section("Disks", table(node.disks, {
       Path: (disk) => h("span.path", disk.path),
       State: (disk) => state(isUp(node) ? disk.state : "unknown"),

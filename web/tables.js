@@ -3,25 +3,44 @@
 import { ask, askPages } from "./api.js";
 import { h } from "./dom.js";
 import { answer, choices, nodeLink, prose, section, state, table, tile, time } from "./parts.js";
-import { millis, size, span, whole } from "./words.js";
+import { figure, millis, size, span, whole } from "./words.js";
 
 const path = (text) => text && h("span.path", text);
 const ago = (ms) => (ms == null ? null : `${span(ms / 1000)} ago`);
 
-export function clients() {
-  const sessions = ({ items }) => table(
-    [...items].sort((a, b) => (b.owes != null) - (a.owes != null)),
-    {
+const CLIENTS_SHOWN = 200;
+
+// The leader ranks them: those that block others, then the busiest.
+function clientTable({ items, count, silent_volumes }, status) {
+  const rate = (key, text) => (one) => (one[key] == null ? null : text(one[key]));
+  const release = (one) =>
+    (!one.release || one.release === status.cluster?.release ? one.release : state(one.release, "warn"));
+  return [
+    table(items, {
       Host: (one) => h("b.text", one.host),
-      Mount: (one) => path(one.mount),
-      State: (one) => (one.connected ? state(one.state) : state("not connected", "warn")),
-      Key: (one) => one.key && h("span.text", one.key),
-      "#Open files": (one) => whole(one.open_files),
+      Mount: (one) => [path(one.mount),
+        h("div.small.text", status.volumes > 1 && one.volume && `volume ${one.volume}, `,
+          `session ${one.id}`, one.key && `, key ${one.key}`)],
+      State: (one) => [
+        one.connected ? state(one.state) : state("not connected", "warn"),
+        one.last_heard_ms > 3000 && h("div.small", `seen ${ago(one.last_heard_ms)}`),
+        one.owes && h("div.small", "blocks others on", path(one.owes))],
+      Release: release,
+      "#Read MB/s": rate("read_mbps", figure),
+      "#Write MB/s": rate("write_mbps", figure),
+      "#File ops/s": rate("file_ops_per_s", whole),
       "#Requests/s": (one) => whole(one.ops_per_s),
-      "#Last seen": (one) => ago(one.last_heard_ms),
-      "Blocks others on": (one) => path(one.owes),
-      "#Session": (one) => one.id,
-    }, "No clients are connected.");
+      "#Open files": (one) => whole(one.open_files),
+    }, "No clients are connected."),
+    count > items.length && h("p.more", `And ${whole(count - items.length)} less busy ones.`),
+    silent_volumes?.length > 0 &&
+      h("p.more", `Missing: the clients of ${silent_volumes.join(", ")}, which did not respond.`),
+  ];
+}
+
+export function clients({ status }) {
+  let all = ask(`/clients?limit=${CLIENTS_SHOWN}`);
+  if (all.error?.code === "not_found") all = askPages("/sessions?limit=200"); // an older leader
   const locks = ({ items, count }) => [
     table(items, {
       File: (one) => path(one.file),
@@ -34,7 +53,8 @@ export function clients() {
     count > items.length && h("p.more", `And ${whole(count - items.length)} more.`),
   ];
   return [
-    section("Clients", answer(askPages("/sessions?limit=200"), sessions)),
+    section(["Clients", h("span.aside", "averages of 10 s; requests go to the metadata leader")],
+      answer(all, (value) => clientTable(value, status))),
     section("Locks", answer(ask("/locks"), locks)),
   ];
 }
