@@ -65,7 +65,8 @@ Status ChunkdServer::start() {
                                                  first_->metad(),
                                                  env_.http,
                                                  config_.auth.is_open,
-                                                 [this](uint32_t group) { return driver(group); }});
+                                                 [this](uint32_t group) { return driver(group); },
+                                                 [this] { return settings_.account(); }});
     first_->metad().start();
     return Status();
 }
@@ -258,6 +259,10 @@ bool ChunkdServer::beaten(uint32_t group, const wire::HeartbeatReplyT& reply) {
     }
     if (group != 0) return true;
     if (reply.format >= 2) store_->allow_holes();
+    if (settings_.follow(reply.settings, &config_)) {
+        store_->set_shares(config_.reserve_percent, config_.gc_keep_percent);
+        if (upkeep_) upkeep_->set_scrub_rate(config_.scrub_rate_mbps * kMegabyte);
+    }
     if (planted_bug("volumes.one_lease_for_all"))
         for_each_tenant([&reply](Tenant& one) { one.metad().renew_lease(reply); });
     admission_->hear(reply.keys.get(), *server_);

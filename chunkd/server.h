@@ -18,7 +18,7 @@
 #include <string>
 #include <vector>
 
-#include "chunkd/config.h"
+#include "chunkd/live_settings.h"
 #include "chunkd/metads_file.h"
 #include "chunkd/replication/context.h"
 #include "common/base/prng.h"
@@ -105,6 +105,7 @@ private:
 
     ChunkdEnv env_;
     ChunkdConfig config_;
+    LiveSettings settings_{config_};
     MetadsFile metads_file_{env_.fs, config_.metads_file};
     Prng prng_;
     RequestStats requests_;

@@ -6,6 +6,7 @@
 
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
+#include "common/base/release.h"
 
 namespace lumeofs::client {
 namespace {
@@ -20,6 +21,14 @@ void declare_lent(const KernelView& kernel, Declared* all) {
         wire::OpenRecordT& record = all->opens.emplace_back();
         record.ino = ino.value;
         record.lent = !planted_bug("client.lent_not_declared");
+    }
+}
+
+void report_load(const RequestStats& stats, wire::RenewT* renewal) {
+    renewal->release = own_release().name;
+    for (const auto& [name, one] : stats.operations()) {
+        renewal->operations += one.times.ever().count;
+        (name == "write" ? renewal->bytes_written : renewal->bytes_read) += one.bytes;
     }
 }
 
@@ -125,6 +134,7 @@ MetaEvents Mount::meta_events() {
     };
     on.on_locks_lost = [this](const auto& inodes) { lock_fence.on_locks_lost(inodes); };
     on.on_lapsed = [this] { leases_.on_lapsed(); };
+    on.report_load = [this](wire::RenewT* renewal) { report_load(tracker.stats(), renewal); };
     on.may_change = [this](int32_t pid) { return lost_locks.check(pid); };
     on.on_attached = [this] {
         quotas_.on_attached();

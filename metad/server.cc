@@ -193,7 +193,11 @@ Status MetadServer::start() {
     LFS_TRY(first_->open_state());
     LFS_TRY(check_key());
     LFS_TRY(check_first_start());
+    const SettingValues configured = settings_in(config_);
+    override_at_start(stored_settings(state().directives()), &config_);
     LFS_TRY(first_->open());
+    use_local_settings(first_->admin().here(),
+                       {config_.given_settings, configured, settings_in(config_)});
     volumes_ = std::make_unique<Volumes>(
         shelter, *lanes_, *first_, std::bind_front(&MetadServer::door, this));
     first_->admin().here().volumes = volumes_.get();

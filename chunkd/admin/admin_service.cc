@@ -79,6 +79,7 @@ void status(Here& here, const ApiRequest&, const ApiDone& done) {
           process_json(here.name, here.loop, here.http)
               .merge({{"role", "chunkd"},
                       {"is_open", here.is_open},
+                      {"settings", here.settings()},
                       {"chunks", store.chunk_count()},
                       {"bad_blocks", bad.size()},
                       {"first_bad_blocks", first_bad},

@@ -23,6 +23,7 @@ struct Here {
     const HttpCompanion* http = nullptr;
     bool is_open = false;  // others can reach it without a key
     std::function<replication::Driver*(uint32_t group)> driver_of = {};
+    std::function<Json()> settings = [] { return Json(); };
     // Null until it has registered, and when it stops.
     replication::Driver* driver = nullptr;
     Upkeep* upkeep = nullptr;

@@ -91,6 +91,13 @@ void Upkeep::verify_all(uint64_t bytes_per_second) {
     round_.bytes_per_second = bytes_per_second;
 }
 
+void Upkeep::set_scrub_rate(uint64_t bytes_per_second) {
+    if (std::exchange(options_.scrub_bytes_per_second, bytes_per_second) != 0) return;
+    for (size_t disk = 0; disk < scrubs_.size(); ++disk) {
+        if (!scrubs_[disk].is_reading && !scrubs_[disk].is_in_round) scrub_after(disk, 0);
+    }
+}
+
 uint64_t Upkeep::scrub_rate(size_t disk) const {
     return scrubs_[disk].is_in_round ? round_.bytes_per_second : options_.scrub_bytes_per_second;
 }

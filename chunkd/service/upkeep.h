@@ -39,7 +39,8 @@ public:
     void mend(const store::BadBlock& bad);  // in a later task
     uint64_t damaged_copies() const { return index_.damaged(); }
 
-    void verify_all(uint64_t bytes_per_second);  // of a round that runs it changes the rate
+    void set_scrub_rate(uint64_t bytes_per_second);  // of the background scrub
+    void verify_all(uint64_t bytes_per_second);      // of a round that runs it changes the rate
     const Round& round() const { return round_; }
 
     // All that is in the trash now goes at once.
@@ -69,7 +70,7 @@ private:
     store::ChunkStore& store_;
     replication::Driver& driver_;
     Prng prng_;
-    const Options options_;
+    Options options_;
     Round round_;
     Nanos emptied_at_ = 0;
     uint64_t purged_ = 0;

@@ -128,6 +128,10 @@ public:
     bool await_durable(ChunkId chunk, Done done);
     bool is_purging() const;
     void allow_holes() { options_.punches_holes = true; }
+    void set_shares(uint32_t reserve_percent, uint32_t garbage_percent) {
+        options_.reserve_percent = reserve_percent;
+        options_.garbage_percent = garbage_percent;
+    }
 
     // --- repair and catch-up --------------------------------------------------------------------
     // Whole blocks read elsewhere when `as_of` was the newest record applied there. A block that a

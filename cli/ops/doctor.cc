@@ -103,21 +103,6 @@ void look_at_releases(Visit& visit) {
                "lumeofs upgrade");
 }
 
-void look_at_fixed_settings(Call& call, Visit& visit) {
-    const Json config = call.admin().ask_leader({"GET", "/cluster/config"}, 0).json;
-    for (const std::string& key : config.keys()) {
-        if (config[key]["configured"].is_null()) continue;
-        visit.find("advice",
-                   format("{} is {} in the leader's configuration, but the cluster uses {}",
-                          key,
-                          config[key]["configured"].text(),
-                          config[key]["value"].text()),
-                   "This setting has no effect on an established cluster.",
-                   "restore the old value; a policy changes the number of replicas",
-                   "lumeofs policy set / replica:N");
-    }
-}
-
 void look_at_vip(Call& call, Visit& visit) {
     const std::string leader =
         call.admin().ask_leader({"GET", "/raft/leader"}, 0).json["leader_id"].text();
@@ -172,7 +157,6 @@ int doctor(Call& call) {
     try_links(call, visit);
     look_at_disks(visit);
     look_at_releases(visit);
-    look_at_fixed_settings(call, visit);
     look_at_vip(call, visit);
     const Json found = {{"nodes", visit.nodes},
                         {"links", visit.links},

@@ -13,7 +13,9 @@ using Run = int(Call&);
 
 // status.cc: what is wrong
 Run show_status, explain, show_events, mute, list_clients, evict_client, list_locks, break_locks,
-    show_config, call_api;
+    call_api;
+// settings.cc: cluster-wide settings
+Run show_config, set_config, unset_config;
 // doctor.cc: what could go wrong
 Run doctor;
 // nodes.cc: the life of a node

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What is wrong: status, explain, events, mute, clients; and the settings and the API as they are.
+// What is wrong: status, explain, events, mute, clients; and the API as it is.
 #include <unistd.h>
 
 #include "cli/ops/ops.h"
@@ -224,7 +224,7 @@ int list_clients(Call& call) {
     return call.tell(
         "GET /sessions",
         as_table("SESSION=id HOST=host MOUNT=mount KEY=key STATE=state CONNECTED=connected "
-                 "OPEN=open_files OPS/S=ops_per_s SILENT=last_heard_ms OWES=owes"));
+                 "OPEN=open_files OPS/S=ops_per_s SILENT=last_heard_ms OWES=owes RELEASE=release"));
 }
 
 int evict_client(Call& call) { return call.tell("DELETE /sessions/*", record_text); }
@@ -266,24 +266,6 @@ int tell_locks(Call& call, const char* route) {
 
 int list_locks(Call& call) { return tell_locks(call, "GET /locks limit"); }
 int break_locks(Call& call) { return tell_locks(call, "DELETE /locks host"); }
-
-int show_config(Call& call) {
-    const ApiAnswer all = call.ask("GET /cluster/config");
-    const std::string key = call["setting"].text();
-    if (all.is_ok() && !key.empty()) {
-        if (all.json[key].is_null())
-            return call.complain(
-                api_error(404, "not_found", "there is no setting " + key, "lumeofs config get"));
-        return call.tell({200, all.json[key]},
-                         [](const Json& one) { return one["value"].text() + "\n"; });
-    }
-    return call.tell(all, [](const Json& config) {
-        Rows rows = {{"KEY", "VALUE", "FROM"}};
-        for (const std::string& name : config.keys())
-            rows.push_back({name, config[name]["value"].text(), config[name]["from"].text()});
-        return table_text(rows);
-    });
-}
 
 int call_api(Call& call) {
     ApiRequest request = call.request("");

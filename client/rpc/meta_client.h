@@ -78,6 +78,7 @@ struct MetaEvents {
     std::function<bool(InodeId, StatusDone then)> wait_for_log;
     std::function<void(wire::AttrT*)> lay_log_over;
     std::function<void(const wire::MetaReplyT&)> on_quota;
+    std::function<void(wire::RenewT*)> report_load;
 };
 
 enum class Change {

@@ -351,6 +351,7 @@ void MetaClient::renew_now() {
 void MetaClient::renew() {
     if (leader_link() == nullptr) return;
     wire::RenewT op;
+    events_.report_load(&op);
     op.nodes_version = nodes_version_;
     if (options_.keys) op.keys = options_.keys->held();
     wire::SessionOpUnion request;

@@ -69,6 +69,7 @@ public:
             }
             set_log_level(again->log.level);
             if (changed) changed(*again);
+            LFS_LOG(info, "reloaded the log level and any exports; other keys need a restart");
         };
         run_daemon(loop, {reload, std::move(stop)});
     }

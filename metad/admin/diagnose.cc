@@ -486,7 +486,7 @@ void look_at_daemon(const std::string& name,
     }
     for (const std::string& key : own["config"].keys()) {
         const std::string here = own["config"][key].text(), there = leader["config"][key].text();
-        if (here == there) continue;
+        if (here == there || leader["settings"][key]["is_set"].flag()) continue;
         found.push_back({"CONFIG_DIFFERS",
                          name,
                          format("{} has {} {}, the leader {}", name, key, here, there)});
@@ -557,6 +557,7 @@ std::vector<Problem> diagnose(const Facts& facts) {
     look_at_places(facts, found);
     look_at_clients(facts, found);
     diagnose_mirror(facts, found);
+    diagnose_settings(facts, found);
     const auto leader = facts.seen.find(metad_name(facts.group.leader));
     for (const auto& [name, seen] : facts.seen) {
         if (seen.fresh)

@@ -10,6 +10,7 @@
 #include "common/base/log.h"
 #include "common/env/http_companion.h"
 #include "metad/admin/series.h"
+#include "metad/admin/settings.h"
 #include "metad/service/metad_service.h"
 
 namespace lumeofs::backup {
@@ -60,6 +61,7 @@ struct Here {
     std::map<std::string, Nanos> problems_since = {};
     Nanos leader_known_at = loop.now();
     Series series = {};
+    LocalSettings settings = {};  // of group 0
     backup::Keeper* backups = nullptr;
     OwnVolumes* volumes = nullptr;  // of group 0
 

@@ -43,6 +43,7 @@ void Office::measure() {
         if (!seen.fresh) continue;
         reading.read_mbps += seen.status["read_mbps"].real();
         reading.write_mbps += seen.status["write_mbps"].real();
+        reading.servers[name] = seen.status;
     }
     here.series.measure(reading);
 }

@@ -20,7 +20,9 @@ using AskLeader = void(Office&, const ApiRequest&, const ApiDone&);
 
 // cluster.cc: the cluster in one look
 AskHere cluster_health, own_health, own_status, list_events;
-AskLeader cluster_status, cluster_config, mute, list_sessions, evict_session;
+AskLeader cluster_status, mute, list_sessions, evict_session;
+// settings.cc: cluster-wide settings; clients.cc: the clients of all volumes
+AskLeader cluster_config, change_setting, list_all_clients;
 // locks.cc: the locks of programs
 AskLeader list_locks, break_locks;
 // nodes.cc: the life of a node
@@ -50,6 +52,7 @@ void add_mirror_metrics(Office& at, Metrics& out);
 AskLeader upgrade_status, finish_upgrade;
 // backups.cc: copies of the metadata
 AskHere show_or_write_backup, open_backup_stream, read_backup_stream;
+AskHere list_backup_files;  // backup_list.cc
 AskLeader set_backup_schedule, list_newer, accept_newer, show_or_free_unknown;
 Json own_backups(const Here& here);
 Nanos last_backup(const Here& here);
@@ -70,7 +73,7 @@ Json share_of(const Leader& leader);
 void pass_to_all_volumes(Office& at, const ApiRequest& request);
 // monitoring.cc: figures
 AskHere metrics, stats, stats_series;
-AskLeader slow_requests, scrape_targets;
+AskLeader slow_requests, disk_stats, scrape_targets;
 
 struct Route {
     std::string_view text;  // method, path, and the arguments that it takes
@@ -82,11 +85,14 @@ inline constexpr Route kRoutes[] = {
     {"GET /cluster/status", Right::glance, cluster_status},
     {"GET /cluster/health strict", Right::view, cluster_health},
     {"GET /cluster/config", Right::view, cluster_config},
+    {"PUT /cluster/config/* value", Right::admin, change_setting},
+    {"DELETE /cluster/config/*", Right::admin, change_setting},
     {"GET /health", Right::view, own_health},
     {"GET /status", Right::view, own_status},
     {"POST /mutes/* node for", Right::operate, mute},
     {"DELETE /mutes/* node", Right::operate, mute},
     {"GET /events limit own", Right::view, list_events},
+    {"GET /clients limit", Right::view, list_all_clients},
     {"GET /sessions limit after", Right::view, list_sessions},
     {"DELETE /sessions/*", Right::admin, evict_session},
     {"GET /locks path inode limit", Right::view, list_locks},
@@ -175,6 +181,7 @@ inline constexpr Route kRoutes[] = {
     {"GET /upgrade", Right::view, upgrade_status},
     {"POST /upgrade/finish", Right::admin, finish_upgrade},
 
+    {"GET /backups limit own", Right::view, list_backup_files},
     {"GET /backup", Right::view, show_or_write_backup},
     {"POST /backup to", Right::admin, show_or_write_backup},
     {"PUT /backup/schedule to daily keep keep_full log log_every",
@@ -204,7 +211,8 @@ inline constexpr Route kRoutes[] = {
 
     {"GET /metrics", Right::view, metrics},
     {"GET /stats own", Right::view, stats},
-    {"GET /stats/series after", Right::view, stats_series},
+    {"GET /stats/series after node", Right::view, stats_series},
+    {"GET /stats/disks", Right::view, disk_stats},
     {"GET /stats/slow-requests", Right::view, slow_requests},
     {"GET /prometheus/targets", Right::view, scrape_targets},
 };

@@ -33,6 +33,20 @@ Json Keeper::status() const {
             {"trouble", Json::unless_empty(trouble_)}};
 }
 
+std::vector<Stored> Keeper::full_backups() const {
+    std::vector<Stored> all = listed_;
+    if (last_ && std::ranges::count(all, last_->path, &Stored::path) == 0) all.push_back(*last_);
+    return all;
+}
+
+void Keeper::note_listed(const std::vector<Stored>& files) {
+    listed_.clear();
+    for (const Stored& one : files) {
+        if (one.trouble.is_ok() && one.head.kind == Kind::full && one.head.node == metad_.self)
+            listed_.push_back(one);
+    }
+}
+
 std::optional<LogIndex> Keeper::copied() const {
     if (!schedule_ || schedule_->log_every == 0) return std::nullopt;
     if (!has_looked_) return LogIndex{};  // the folder may need any entry
@@ -109,6 +123,7 @@ void Keeper::look_into_folder() {
     aside(list, [this, files](const Status& status) {
         if (!status.is_ok()) return end(status);
         has_looked_ = true;
+        note_listed(*files);
         metad::StateMachine& state = metad_.state;
         for (const Stored& one : *files) {
             const Head& head = one.head;
@@ -165,14 +180,18 @@ void Keeper::write_piece() {
 
 void Keeper::finish() {
     const auto stored = std::make_shared<std::optional<Stored>>();
-    const auto work = [&fs = fs_, file = job_->file, retention = job_->retention, stored] {
+    const auto files = std::make_shared<Result<std::vector<Stored>>>(Errc::noent);
+    const auto work = [&fs = fs_, file = job_->file, retention = job_->retention, stored, files] {
         Result<Stored> done = file->finish();
         if (!done) return done.status();
         *stored = *done;
-        return retention && done->head.kind == Kind::full ? prune(fs, *done, *retention, true)
-                                                          : Status();
+        if (!retention || done->head.kind != Kind::full) return Status();
+        Status pruned = prune(fs, *done, *retention, true);
+        *files = list_folder(fs, parent_dir(done->path));
+        return pruned;
     };
-    aside(work, [this, stored](const Status& status) {
+    aside(work, [this, stored, files](const Status& status) {
+        if (*files) note_listed(**files);
         if (*stored && job_->retention) note_scheduled(**stored);
         if (*stored && job_->kind == Kind::full) {
             last_ = *stored;

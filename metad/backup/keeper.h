@@ -25,6 +25,8 @@ public:
     void tick();                              // every beat
     Status write_to(const std::string& dir);  // begins a full one; busy: another is under way
     Json status() const;
+    // Its own in the folder of the schedule, as of its last look there, and the last ordered one.
+    std::vector<Stored> full_backups() const;
     bool is_in_folder() const { return aside_ != nullptr; }  // then its destructor waits
     Nanos last_success() const { return last_ ? last_->head.taken_at : 0; }
     // The log is to keep the entries behind this one.
@@ -54,6 +56,7 @@ private:
     void follow_schedule(const ConsensusStatus& raft);
     bool can_go_on() const;  // the log has all that is behind chain_
     void note_scheduled(const Stored& file);
+    void note_listed(const std::vector<Stored>& files);
     void look_into_folder();
     void begin(Job job);
     void open_source();
@@ -71,6 +74,7 @@ private:
     bool is_outdated_ = false;
     bool has_looked_ = false;
     std::optional<Stored> last_;  // full backup, of either kind of job
+    std::vector<Stored> listed_;  // the full ones in the folder of the schedule
     Nanos scheduled_at_ = 0;      // the last full one in the folder of the schedule
     std::optional<Head> chain_;   // the next log goes on from this file
     std::optional<Job> job_;

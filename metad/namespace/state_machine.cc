@@ -101,7 +101,10 @@ Result<std::vector<Bytes>> StateMachine::apply(LogIndex first, const std::vector
         replies.push_back(metad::apply(*tables_, LogIndex{first.value + i}, commands[i]));
     }
     uncommitted_ += commands.size();
-    if (uncommitted_ >= options_.commands_per_commit) commit();
+    // A start reads the settings before it replays the log, so a crash must not take them back.
+    const bool may_have_set = tables_->state.nodes_version >= first.value &&
+                              tables_->directives.has(wire::DirectiveKind::setting, {});
+    if (uncommitted_ >= options_.commands_per_commit || may_have_set) commit();
     if (db_->failed()) return db_->error();
     return replies;
 }

@@ -24,6 +24,11 @@ void Pace::set_speed(Speed speed) {
     for (auto& [id, node] : nodes_) node.free_at = 0;
 }
 
+void Pace::set_rate(uint64_t bytes_per_second) {
+    if (std::exchange(rate_, bytes_per_second) == bytes_per_second) return;
+    for (auto& [id, node] : nodes_) node.free_at = 0;
+}
+
 void Pace::note_disks(NodeId id, Nanos p99, Nanos now) {
     Node& node = nodes_[id];
     if (now - node.free_at > kMinute) node.p99_at_rest = p99;

@@ -68,6 +68,7 @@ public:
     Pace& operator=(const Pace&) = delete;
 
     void set_speed(Speed speed);
+    void set_rate(uint64_t bytes_per_second);
     void note_disks(NodeId node, Nanos p99, Nanos now);
     void share_with(NodeId node, size_t other_metads) { nodes_[node].metads = other_metads + 1; }
     bool uses(NodeId node, Nanos now) const;  // any volume led by this metad
@@ -94,7 +95,7 @@ private:
     Nanos charge(NodeId node, uint64_t bytes, Nanos now);
     void end(std::map<ChunkId, Copy>::iterator copy, double unsent_share);
 
-    const uint64_t rate_;
+    uint64_t rate_;
     const size_t at_once_;
     Speed speed_ = Speed::normal;
     const std::shared_ptr<CopyBudget> budget_;

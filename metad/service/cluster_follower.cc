@@ -14,12 +14,12 @@ constexpr Nanos kDetachedFor = 10 * kSecond;
 bool is_followed(const DirectiveRow& row) {
     return row.kind == Directive::maintenance || row.kind == Directive::decommission ||
            row.kind == Directive::removed || row.kind == Directive::speed ||
-           row.kind == Directive::format;
+           row.kind == Directive::format || row.kind == Directive::setting;
 }
 
 const DirectiveRow* row_like(const std::vector<DirectiveRow>& all, const DirectiveRow& sought) {
     const auto found = std::ranges::find_if(all, [&sought](const DirectiveRow& row) {
-        return row.kind == sought.kind && row.node == sought.node;
+        return row.kind == sought.kind && row.node == sought.node && row.word == sought.word;
     });
     return found == all.end() ? nullptr : &*found;
 }

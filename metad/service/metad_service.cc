@@ -64,7 +64,8 @@ struct MetadService::Leadership {
           follower(*leader),
           quick(loop),
           slow(loop) {
-        quick.repeat(kQuickTick, [this] {
+        quick.repeat(kQuickTick, [this, settings] {
+            apply_settings(*leader, settings);
             configs.tick();
             sessions.tick();
             old.tick();

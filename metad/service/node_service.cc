@@ -330,6 +330,7 @@ void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
     reply.keys = leader_.passes.give(peer->hello(), op.keys.get());
     reply.format = static_cast<uint32_t>(leader_.format());
     reply.copies = leader_.pace.uses(node->node, now);
+    if (leader_.settings.group == 0) reply.settings = chunkd_settings_text(leader_.directives());
     reply.straight_clients = !leader_.settings.exports->empty();
     configs_.acknowledged(node->node, op.acked_removals);
     node->note_heard(op.heard_removals);

@@ -38,6 +38,7 @@ Leader::Leader(Loop& loop_in,
       readers(term, [this](const PendingRecall& recall) { send_recall(recall); }),
       pace(settings.recovery_rate, settings.joins_per_node, cluster->copy_budget),
       requests(std::make_shared<RequestStats>(loop)) {
+    apply_settings(*this, settings_in);
     for (const SessionRow& row : state.sessions()) {
         LiveSession& live = sessions.enroll(row.id);
         live.credential = row.credential;

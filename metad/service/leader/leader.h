@@ -22,7 +22,7 @@
 #include "common/env/request_stats.h"
 #include "metad/namespace/state_machine.h"
 #include "metad/placement/allocator.h"
-#include "metad/placement/pace.h"
+#include "metad/service/leader/cluster_settings.h"
 #include "metad/service/leader/complaints.h"
 #include "metad/service/leader/lease_table.h"
 #include "metad/service/leader/node_registry.h"
@@ -67,7 +67,7 @@ public:
     Loop& loop;
     Consensus& consensus;
     StateMachine& state;
-    const ServiceSettings settings;
+    ServiceSettings settings;                    // changed only by apply_settings()
     const std::shared_ptr<ClusterView> cluster;  // credentials and the map are asked there
     Prng prng;
     const Nanos since;  // when this leadership began

@@ -12,6 +12,7 @@
 #include "common/base/rate.h"
 #include "common/rpc/peer.h"
 #include "common/wire/messages.h"
+#include "metad/service/leader/client_traffic.h"
 
 namespace lumeofs::metad {
 
@@ -39,6 +40,7 @@ struct LiveSession {
     uint64_t grants = 0;        // number of the last grant: first_number(term) and up [27]
     uint64_t locks_serial = 0;  // of its last declaration of locks
     Rate operations;
+    ClientTraffic traffic;
     bool evicted = false;  // by a person: not renewed, and ended when its leases are over
     uint64_t credential = 0;
     uint16_t key_generation = 0;              // that it has on disk; 0: it has not said

@@ -85,7 +85,7 @@ void Planner::read_page() {
         fewest_of_this_pass_ = std::min<size_t>(fewest_of_this_pass_, row.copies_wanted());
         const std::optional<Policy> policy = policy_of(row);
         if (!policy) continue;
-        const uint32_t wanted = policy->replicas;
+        const uint32_t wanted = std::max(policy->replicas, growth_.floor());
         if (row.wanted != wanted) {
             command.chunks.push_back(row.id.value);
             command.wanted.push_back(wanted);

@@ -403,6 +403,7 @@ void SessionService::renew(LiveSession& session, const wire::RenewT& op, const A
     }
     reply.keys = leader_.passes.give(session.peer->hello(), op.keys.get());
     if (op.keys) session.key_generation = op.keys->generation;
+    session.traffic.note(op, leader_.loop.now());
     answer(reply);
 }
 

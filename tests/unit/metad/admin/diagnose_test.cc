@@ -111,6 +111,18 @@ const std::map<std::string_view, void (*)(Facts&)> kCauses = {
      [](Facts& f) {
          said(f).set("config", {{"a", 2}});
      }},
+    {"CONFIG_IGNORED",
+     [](Facts& f) {
+         said(f).set("settings", Json::parse(R"({"default_replicas":{"target":3,"file":2}})"));
+     }},
+    {"CONFIG_OVERRIDDEN",
+     [](Facts& f) {
+         said(f).set("settings", Json::parse(R"({"trash_days":{"file":2,"is_set":true}})"));
+     }},
+    {"CONFIG_PENDING",
+     [](Facts& f) {
+         said(f).set("settings", Json::parse(R"({"election_timeout":{"value":1,"target":2}})"));
+     }},
     {"MIRROR_SPLIT", [](Facts& f) { f.mirror.emplace().is_split = true; }},
     {"MIRROR_STOPPED", [](Facts& f) { f.mirror.emplace().trouble = "the line is down"; }},
     {"MIRROR_LATE", [](Facts& f) { f.mirror.emplace().lag = 2 * kMinute; }},
