@@ -85,7 +85,7 @@ Reply carry_out(Tables& t, uint64_t index, const wire::ApplyMutationT& command) 
     Reply reply = dispatch(ctx, mutation);
     check_promises(ctx, reply);
     follow_soft_limits(t);
-    if (reply.attr) reply.quota = quota_room(t, InodeId{reply.attr->ino});
+    if (reply.attr) add_quota_rooms(t, InodeId{reply.attr->ino}, &reply);
     return reply;
 }
 

@@ -55,7 +55,12 @@ constexpr Rule kRules[] = {
      "SELECT ino, flags FROM inode WHERE (flags&512<>0)<>(ino IN (SELECT ino FROM rule))"
      " OR (flags&1024<>0)<>(ino IN (SELECT root FROM snapshot WHERE length(name)>0))"},
     {"rule of {}, which is no inode",
-     "SELECT ino, 0 FROM rule WHERE ino NOT IN (SELECT ino FROM inode)"},
+     "SELECT ino, 0 FROM rule WHERE ino>=0 AND ino NOT IN (SELECT ino FROM inode)"},
+    {"I22: account {} of an owner has a quota, but no count has begun",
+     "SELECT ino, 0 FROM rule WHERE ino<0 AND NOT EXISTS (SELECT 1 FROM tree WHERE ino=1<<63)"},
+    {"I22: account {} of an owner is stored before format 2",
+     "SELECT ino, 0 FROM tree WHERE ino<0 AND NOT EXISTS"
+     " (SELECT 1 FROM directive WHERE kind=11 AND amount>=2)"},
     {"snapshot {} of {}, which is no directory with a name",
      "SELECT id, root FROM snapshot WHERE length(name)>0 AND root NOT IN"
      " (SELECT ino FROM inode WHERE (mode>>12)=4 AND nlink>0)"},
@@ -208,21 +213,27 @@ void check_tree(Db& db, std::vector<std::string>* broken) {
 }
 
 // The sums of each directory are those of its children, and the children themselves.
+// The usage of each owner is that of its named inodes, as far as the count has got.
 void check_sums(Db& db, std::vector<std::string>* broken) {
     std::map<InodeId, Sums> stored, counted;
     Statement sums(db, "SELECT * FROM tree"), inodes(db, "SELECT * FROM inode");
     for (Statement::Cursor row = sums.start(); row.next();)
         stored[row.id<InodeId>(0)] = {row.u64(1), row.u64(2), row.u64(3)};
+    const uint64_t counted_below = std::exchange(stored[kBeforeOwners], {}).files;
     for (Statement::Cursor cursor = inodes.start(); cursor.next();) {
         const InodeRow row = InodeTable::read(cursor, 0);
         const std::optional<InodeId> account = TreeTable::account_of(row);
         const Sums inside = row.is_dir() ? stored[row.ino] : Sums();
         if (account) counted[*account] = counted[*account] + TreeTable::own(row) + inside;
+        if (row.nlink == 0 || row.ino.value >= counted_below) continue;
+        for (const InodeId owner : Owner::accounts(row.uid, row.gid))
+            counted[owner] = counted[owner] + TreeTable::own(row);
     }
     for (const auto& [dir, unused] : counted) stored[dir];
     for (const auto& [dir, has] : stored) {
-        if (has != counted[dir] && broken->size() < kSentencesMax)
-            broken->push_back(fmt::format("I22: the sums of {} are not its count", dir.value));
+        if (has == counted[dir] || broken->size() >= kSentencesMax) continue;
+        const std::string name = Owner::is_account(dir) ? Owner::of(dir).text() : dir.to_string();
+        broken->push_back(fmt::format("I22: the sums of {} are not its count", name));
     }
 }
 

@@ -3,12 +3,38 @@
 
 #include <algorithm>
 
+#include "common/base/name_rules.h"
+
 namespace lumeofs::metad {
 namespace {
 
-uint64_t room_in(const RuleRow& rule, const Quota& quota, uint64_t used, Nanos now) {
-    const uint64_t limit = rule.limit(quota, now);
-    return limit - std::min(used, limit);
+bool is_acknowledged(OpContext& ctx) {
+    return ctx.logged || (ctx.caller.recovers && ctx.t.directives.format() >= 2);
+}
+
+bool quota_refuses(OpContext& ctx, const RuleRow& rule, const Sums& more) {
+    if (!rule.has_quota()) return false;
+    const Sums used = ctx.t.tree.below(rule.ino);
+    const auto passes = [&](const Quota& quota, uint64_t has, uint64_t wants) {
+        const uint64_t room = rule.room(quota, has, ctx.now_ns);
+        if (!quota.is_set() || static_cast<int64_t>(wants) <= 0 || wants <= room) return false;
+        ctx.t.quota_watch.refused(rule.ino, {ctx.now_ns, &quota == &rule.bytes, room});
+        return true;
+    };
+    return passes(rule.bytes, used.bytes, more.bytes) ||
+           passes(rule.inodes, used.inodes(), more.inodes());
+}
+
+// A client of release 3cbf8ef knows one room for each file, and shares it between the files with
+// the same key. So each combination of accounts gets its own key.
+wire::QuotaRoom merged_room(const std::vector<wire::QuotaRoom>& rooms) {
+    constexpr uint64_t kOddFactor = 0x9e3779b97f4a7c15;
+    uint64_t key = 0, bytes = Quota::kNoLimit;
+    for (const wire::QuotaRoom& room : rooms) {
+        key = key * kOddFactor + room.root();
+        bytes = std::min(bytes, room.bytes());
+    }
+    return {key, bytes, rooms.front().as_of()};
 }
 
 constexpr uint32_t kLinksSearched = 256;
@@ -26,25 +52,47 @@ bool has_further_quota(Tables& t, InodeId dir, InodeId other) {
 }  // namespace
 
 Errc check_quota(OpContext& ctx, InodeId dir, const Sums& more, InodeId from) {
-    if (!ctx.t.rules.has_quotas() || ctx.logged) return Errc::ok;
+    if (!ctx.t.rules.has_quotas() || is_acknowledged(ctx)) return Errc::ok;
     const std::vector<RuleRow> common = ctx.t.rules.quotas_over(from);
     for (const RuleRow& rule : ctx.t.rules.quotas_over(dir)) {
         if (std::ranges::count(common, rule.ino, &RuleRow::ino) != 0) break;
-        const Sums used = ctx.t.tree.below(rule.ino);
-        const auto passes = [&](const Quota& quota, uint64_t has, uint64_t wants) {
-            const bool grows = static_cast<int64_t>(wants) > 0;
-            return quota.is_set() && grows && wants > room_in(rule, quota, has, ctx.now_ns);
-        };
-        if (passes(rule.bytes, used.bytes, more.bytes) ||
-            passes(rule.inodes, used.inodes(), more.inodes()))
-            return Errc::dquot;
+        if (quota_refuses(ctx, rule, more)) return Errc::dquot;
     }
     return Errc::ok;
 }
 
 Errc check_growth(OpContext& ctx, const InodeRow& file, uint64_t size) {
     if (size <= file.size || file.nlink == 0) return Errc::ok;
-    return check_quota(ctx, file.parent, {0, 0, size - file.size});
+    const Sums more{0, 0, size - file.size};
+    if (Errc e = check_quota(ctx, file.parent, more); e != Errc::ok) return e;
+    return check_owners(ctx, file, more);
+}
+
+Errc check_owners(OpContext& ctx, const InodeRow& row, const Sums& more) {
+    if (!ctx.t.rules.has_owner_quotas() || is_acknowledged(ctx)) return Errc::ok;
+    for (const InodeId owner : Owner::accounts(row.uid, row.gid)) {
+        if (quota_refuses(ctx, ctx.t.rules.load(owner), more)) return Errc::dquot;
+    }
+    return Errc::ok;
+}
+
+Errc check_owners_of_new(OpContext& ctx, const InodeRow& parent) {
+    if (!ctx.t.rules.has_owner_quotas()) return Errc::ok;
+    const Birth birth{{}, 0, 0, ctx.caller.uid, ctx.caller.gid};
+    return check_owners(ctx, born_in(parent, birth, ctx.now_ns), {.files = 1});
+}
+
+Errc check_new_owners(OpContext& ctx, const InodeRow& before, const InodeRow& after) {
+    if (!ctx.t.rules.has_owner_quotas() || ctx.caller.uid == 0 || after.nlink == 0 ||
+        is_acknowledged(ctx))
+        return Errc::ok;
+    const auto old = Owner::accounts(before.uid, before.gid);
+    for (const InodeId owner : Owner::accounts(after.uid, after.gid)) {
+        if (std::ranges::count(old, owner) == 0 &&
+            quota_refuses(ctx, ctx.t.rules.load(owner), TreeTable::own(after)))
+            return Errc::dquot;
+    }
+    return Errc::ok;
 }
 
 Errc check_link(OpContext& ctx, const InodeRow& file, InodeId dir) {
@@ -86,19 +134,36 @@ void keep_charge_in_quota(Tables& t, InodeRow& file) {
     }
 }
 
-// A file without a name is held against the quota of its directory, though it is not charged.
-std::unique_ptr<wire::QuotaRoom> quota_room(Tables& t, InodeId ino) {
-    const std::optional<InodeRow> row = t.rules.has_quotas() ? t.inodes.load(ino) : std::nullopt;
-    if (!row) return nullptr;
-    InodeId root;
-    uint64_t room = Quota::kNoLimit;
-    for (const RuleRow& rule : t.rules.quotas_over(row->is_dir() ? ino : row->parent)) {
-        if (!rule.bytes.is_set()) continue;
-        if (!root) root = rule.ino;
-        const uint64_t used = t.tree.below(rule.ino).bytes;
-        room = std::min(room, room_in(rule, rule.bytes, used, t.state.now_ns));
+std::vector<RuleRow> quotas_of(Tables& t, const InodeRow& row) {
+    std::vector<RuleRow> found = t.rules.quotas_over(row.is_dir() ? row.ino : row.parent);
+    if (!t.rules.has_owner_quotas()) return found;
+    for (const InodeId owner : Owner::accounts(row.uid, row.gid)) {
+        if (const RuleRow rule = t.rules.load(owner); rule.has_quota()) found.push_back(rule);
     }
-    return root ? std::make_unique<wire::QuotaRoom>(root.value, room, t.state.applied) : nullptr;
+    return found;
+}
+
+// A file without a name is held against its quotas, though it is not charged. The quotas of its
+// directories are one room, under the number of the nearest.
+void add_quota_rooms(Tables& t, InodeId ino, Reply* reply) {
+    reply->quota.reset();
+    reply->rooms.clear();
+    reply->owner_quotas = t.rules.has_owner_quotas();
+    if (!t.rules.has_quotas() && !reply->owner_quotas) return;
+    const std::optional<InodeRow> row = t.inodes.load(ino);
+    if (!row) return;
+    std::vector<wire::QuotaRoom> rooms;
+    for (const RuleRow& rule : quotas_of(t, *row)) {
+        if (!rule.bytes.is_set()) continue;
+        const uint64_t room = rule.room(rule.bytes, t.tree.below(rule.ino).bytes, t.state.now_ns);
+        if (rooms.empty() || Owner::is_account(rule.ino)) {
+            rooms.emplace_back(rule.ino.value, room, t.state.applied);
+        } else if (room < rooms.front().bytes()) {
+            rooms.front() = {rooms.front().root(), room, t.state.applied};
+        }
+    }
+    if (!rooms.empty()) reply->quota = std::make_unique<wire::QuotaRoom>(merged_room(rooms));
+    if (reply->owner_quotas) reply->rooms = std::move(rooms);
 }
 
 void follow_soft_limits(Tables& t, RuleRow& rule) {
@@ -113,11 +178,16 @@ void follow_soft_limits(Tables& t, RuleRow& rule) {
 }
 
 void follow_soft_limits(Tables& t) {
-    for (InodeId dir : t.tree.take_charged()) {
-        for (const RuleRow& before : t.rules.quotas_over(dir)) {
-            RuleRow rule = before;
-            follow_soft_limits(t, rule);
-            if (rule != before) t.rules.save(rule);
+    const auto follow = [&t](const RuleRow& before) {
+        RuleRow rule = before;
+        follow_soft_limits(t, rule);
+        if (rule != before) t.rules.save(rule);
+    };
+    for (InodeId account : t.tree.take_charged()) {
+        if (!Owner::is_account(account)) {
+            for (const RuleRow& rule : t.rules.quotas_over(account)) follow(rule);
+        } else if (t.rules.has_owner_quotas()) {
+            follow(t.rules.load(account));
         }
     }
 }

@@ -3,6 +3,14 @@
 //
 // Names are checked here, so no quota of inodes is ever passed. No directory below a quota is
 // leased, so nothing of a name log is refused. Bytes that were written are never refused here.
+//
+//   I22  The usage of a user or group equals the inodes that it owns and that have a name, and the
+//        lengths of the regular files among them. During the first count this holds for the inodes
+//        that the count has passed. Only root's chown takes an owner past an inode limit.
+//        No quota refuses what a client has acknowledged: a commit, a logged operation, or a copy
+//        in a recovery directory.
+//
+// The quota of an owner covers the whole volume, so no directory is leased while there is one.
 // single-thread: the metad loop.
 #pragma once
 
@@ -14,7 +22,12 @@ namespace lumeofs::metad {
 
 // Errc::dquot if `more` does not fit below `dir`. Quotas that are also over `from` do not count.
 Errc check_quota(OpContext& ctx, InodeId dir, const Sums& more, InodeId from = {});
-Errc check_growth(OpContext& ctx, const InodeRow& file, uint64_t size);
+Errc check_growth(OpContext& ctx, const InodeRow& file, uint64_t size);  // all its quotas
+// Errc::dquot if `more` does not fit into the quotas of the inode's user and group.
+Errc check_owners(OpContext& ctx, const InodeRow& row, const Sums& more);
+Errc check_owners_of_new(OpContext& ctx, const InodeRow& parent);  // of the caller's new inode
+// Root may give an inode to an owner whose quota is full, as on local file systems.
+Errc check_new_owners(OpContext& ctx, const InodeRow& before, const InodeRow& after);
 // From format 2 on, a file with several links is charged to the link below the most quotas.
 // Checks a further link in `dir`. Errc::xdev: it would have links below unrelated quotas.
 Errc check_link(OpContext& ctx, const InodeRow& file, InodeId dir);
@@ -23,8 +36,10 @@ Errc check_link(OpContext& ctx, const InodeRow& file, InodeId dir);
 Errc check_links_below(OpContext& ctx, const InodeRow& tree, InodeId dir);
 bool takes_charge(Tables& t, const InodeRow& file, InodeId dir);
 void keep_charge_in_quota(Tables& t, InodeRow& file);  // after it has lost the charged link
-// Null: no quota of bytes is over it.
-std::unique_ptr<wire::QuotaRoom> quota_room(Tables& t, InodeId ino);
+// Those of its directories, the nearest first, and then those of its user and group.
+std::vector<RuleRow> quotas_of(Tables& t, const InodeRow& row);
+// Sets `quota`, `owner_quotas` and `rooms`.
+void add_quota_rooms(Tables& t, InodeId ino, Reply* reply);
 // After each command: the grace of a soft limit begins when it is passed, and ends when it is not.
 void follow_soft_limits(Tables& t);
 void follow_soft_limits(Tables& t, RuleRow& rule);

@@ -20,6 +20,7 @@
 #include "common/wire/bounds.h"
 #include "common/wire/holdings.h"
 #include "common/wire/messages.h"
+#include "metad/namespace/quota_status.h"
 #include "metad/namespace/tables/rows.h"
 
 namespace lumeofs::wire {
@@ -153,7 +154,16 @@ public:
     std::optional<Nanos> trash_time_of(InodeId dir);             // by a rule there or above
     std::vector<RuleRow> quotas_over(InodeId dir);               // the nearest first
     std::vector<RuleRow> quotas(InodeId after, uint32_t limit);  // ascending
-    std::unique_ptr<wire::QuotaRoom> quota_room(InodeId ino);    // null: no quota of bytes
+    void add_quota_rooms(InodeId ino, wire::MetaReplyT* reply);
+    bool has_owner_quotas();
+    Accounting accounting();
+    // Those with usage or a quota, ascending; kBeforeOwners begins. Some may have neither any more.
+    std::vector<InodeId> owner_accounts(InodeId after, uint32_t limit, bool only_limited);
+    QuotaStatus quota_status(InodeId account, Nanos now);
+    // Also those that have just refused a request. Each call scans one more page of all quotas.
+    std::vector<QuotaStatus> full_quotas(Nanos now);
+    // A client is about to refuse this growth of a file unless its quotas have room for it.
+    void note_growth(InodeId ino, uint64_t bytes, Nanos now);
     std::vector<SnapshotRow> snapshots(uint64_t after, uint32_t limit, InodeId root = {});
     size_t snapshot_count();
     uint64_t old_rows();  // of the history; reads all of them

@@ -50,9 +50,6 @@ std::vector<RuleRow> TreeReads::quotas_over(InodeId dir) { return tables().rules
 std::vector<RuleRow> TreeReads::quotas(InodeId after, uint32_t limit) {
     return tables().rules.page_of_quotas(after, limit);
 }
-std::unique_ptr<wire::QuotaRoom> TreeReads::quota_room(InodeId ino) {
-    return metad::quota_room(tables(), ino);
-}
 
 std::vector<SnapshotRow> TreeReads::snapshots(uint64_t after, uint32_t limit, InodeId root) {
     SnapshotTable& table = tables().snapshots;

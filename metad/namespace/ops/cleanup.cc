@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Long clean-ups in steps of bounded size [40]: hidden ranges of maps, xattrs of dead inodes,
 // growers of ended sessions, the trash, the rows of removed snapshots; and unlinked inodes
-// that nobody has open any more.
+// that nobody has open any more. The first count of the usage of owners advances here too.
 #include <algorithm>
 
 #include "metad/namespace/file_data.h"
@@ -78,11 +78,20 @@ void clean_history(OpContext& ctx) {
     }
 }
 
+// Each owner may need a row for its usage, and one for a soft limit that it passes.
+bool count_owners(OpContext& ctx) {
+    if (ctx.t.tree.accounting() != Accounting::counting ||
+        room(ctx) < 2 * (TreeTable::kOwnersPerCount + 2))
+        return false;
+    ctx.t.tree.count_owners();
+    return true;
+}
+
 }  // namespace
 
 bool has_cleanup(Tables& t, const wire::ApplyCleanupT& op, Nanos now) {
     return t.cleanup.first() || t.sessions.next_ending({}) || !t.snapshots.removed().empty() ||
-           next_to_purge(t, op, now);
+           t.tree.accounting() == Accounting::counting || next_to_purge(t, op, now);
 }
 
 Reply cleanup(OpContext& ctx, const wire::ApplyCleanupT& op) {
@@ -99,8 +108,9 @@ Reply cleanup(OpContext& ctx, const wire::ApplyCleanupT& op) {
     }
     clean_history(ctx);
     clean_trash(ctx, op);
+    const bool counted = count_owners(ctx);
     Reply reply;
-    reply.more = ctx.rows_used() > 0 && has_cleanup(ctx.t, op, ctx.now_ns);
+    reply.more = (ctx.rows_used() > 0 || counted) && has_cleanup(ctx.t, op, ctx.now_ns);
     return reply;
 }
 

@@ -35,6 +35,8 @@ static Reply link(OpContext& ctx, const wire::LinkT& op) {
     const Errc fits = first_name ? check_quota(ctx, parent.ino, TreeTable::own(*row))
                                  : check_link(ctx, *row, parent.ino);
     if (fits != Errc::ok) return reply_error(fits);
+    if (first_name && check_owners(ctx, *row, TreeTable::own(*row)) != Errc::ok)
+        return reply_error(Errc::dquot);
 
     touch_dir(parent, ctx.now_ns);
     add_name(ctx, *row, parent, op.new_name);

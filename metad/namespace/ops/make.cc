@@ -105,6 +105,7 @@ static Reply make(OpContext& ctx, const wire::MakeT& op) {
         if (Errc e = check_depth_of_new(ctx.t, parent.ino); e != Errc::ok) return reply_error(e);
     }
     if (Errc e = check_quota(ctx, parent.ino, {.files = 1}); e != Errc::ok) return reply_error(e);
+    if (Errc e = check_owners_of_new(ctx, parent); e != Errc::ok) return reply_error(e);
 
     const InodeRow row = add_named(ctx, op, parent);
     touch_dir(parent, ctx.now_ns);

@@ -117,6 +117,8 @@ Errc check_depths(OpContext& ctx, const Move& m) {
 
 // An inode takes its sums along, unless they are charged to another of its names.
 Errc check_quotas(OpContext& ctx, const wire::RenameT& op, Move& m) {
+    const bool whiteout = (op.flags & wire::kRenameWhiteout) != 0;
+    if (whiteout && check_owners_of_new(ctx, m.from_dir) != Errc::ok) return Errc::dquot;
     if (!ctx.t.rules.has_quotas()) return Errc::ok;
     const InodeId from = m.from_dir.ino, to = m.new_dir().ino;
     const auto check_links = [&](const InodeRow& row, InodeId dir) {
@@ -131,7 +133,6 @@ Errc check_quotas(OpContext& ctx, const wire::RenameT& op, Move& m) {
     if (Errc e = check_quota(ctx, to, moved + -gone, from); e != Errc::ok) return e;
     if (m.exchange)
         return check_quota(ctx, from, ctx.t.tree.with_all_below(*m.target) + -moved, to);
-    const bool whiteout = (op.flags & wire::kRenameWhiteout) != 0;
     return check_quota(ctx, from, {.files = whiteout ? 1u : 0u});
 }
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "common/base/rule_values.h"
 #include "common/base/words.h"
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/names.h"
@@ -96,6 +97,73 @@ Result<std::string> quota_text(const Quota& quota) {
     return (quota.soft != 0 ? amount_text(quota.soft) + ":" : "") + amount_text(quota.hard);
 }
 
+std::string sums_text(const Sums& sums) {
+    return fmt::format("files={} dirs={} bytes={}", sums.files, sums.dirs, sums.bytes);
+}
+
+// An attribute `lumeofs.quota.user.ID.FIELD` or `lumeofs.quota.group.ID.FIELD`.
+struct OwnerField {
+    Owner owner;
+    std::string_view field;
+};
+
+std::optional<OwnerField> parse_owner_field(std::string_view name) {
+    for (const Owner::Kind kind : {Owner::Kind::user, Owner::Kind::group}) {
+        const std::string prefix = fmt::format("{}{}.", kQuotaPrefix, Owner{kind}.kind_text());
+        const size_t dot = name.find('.', prefix.size());
+        if (!name.starts_with(prefix) || dot == std::string_view::npos) continue;
+        const auto id = parse_number(name.substr(prefix.size(), dot - prefix.size()));
+        if (id && *id <= UINT32_MAX)
+            return OwnerField{{kind, static_cast<uint32_t>(*id)}, name.substr(dot + 1)};
+    }
+    return std::nullopt;
+}
+
+// Before format 2 these names are unknown, as they are to the previous release.
+bool is_about_owners(Tables& t, const InodeRow& row, std::string_view name) {
+    return row.ino == kRootInode && (name == kAccountingName || parse_owner_field(name)) &&
+           t.directives.format() >= 2;
+}
+
+Status change_owner_quota(RuleRow& rule,
+                          std::string_view field,
+                          std::optional<std::string_view> text) {
+    if (field == "bytes") return set_quota(rule.bytes, text);
+    if (field == "inodes") return set_quota(rule.inodes, text);
+    if (field == "grace") return set_span(rule.grace, text);
+    return Status(field == "usage" ? Errc::perm : Errc::opnotsupp);
+}
+
+// The first step of the count is taken at once, and completes it for a small volume.
+Status set_owner_rule(Tables& t, std::string_view name, std::optional<std::string_view> text) {
+    const std::optional<OwnerField> named = parse_owner_field(name);
+    if (!named && text != "on") return Status(Errc::inval, "accounting can only be set to 'on'");
+    const RuleRow before = named ? t.rules.load(named->owner.account()) : RuleRow();
+    RuleRow rule = before;
+    if (named) LFS_TRY(change_owner_quota(rule, named->field, text));
+    if (!text && rule == before) return Status(Errc::nodata);
+    // Mirrors, restores and repairs write as root.
+    if (named && named->owner.id == 0)
+        return Status(Errc::inval, "user 0 and group 0 (root) cannot have a quota");
+
+    if (t.tree.accounting() == Accounting::off) t.tree.count_owners();
+    follow_soft_limits(t, rule);
+    if (named) t.rules.save(rule);
+    return Status();
+}
+
+Result<std::string> owner_rule_text(Tables& t, std::string_view name) {
+    const std::optional<OwnerField> named = parse_owner_field(name);
+    if (!named) return std::string(accounting_text(t.tree.accounting()));
+    const RuleRow rule = t.rules.load(named->owner.account());
+    if (named->field == "bytes") return quota_text(rule.bytes);
+    if (named->field == "inodes") return quota_text(rule.inodes);
+    if (named->field == "grace" && rule.grace) return span_text(*rule.grace);
+    if (named->field == "usage" && t.tree.accounting() == Accounting::on)
+        return sums_text(t.tree.below(rule.ino));
+    return named->field == "grace" || named->field == "usage" ? Errc::nodata : Errc::opnotsupp;
+}
+
 // As many as an xattr has room for.
 std::string chunks_text(Tables& t, const InodeRow& row) {
     constexpr uint32_t kListed = 400;
@@ -120,6 +188,7 @@ std::string chunks_text(Tables& t, const InodeRow& row) {
 }
 
 Result<std::string> rule_text(Tables& t, const InodeRow& row, std::string_view name) {
+    if (is_about_owners(t, row, name)) return owner_rule_text(t, name);
     const RuleRow rule = row.has(InodeFlags::kRule) ? t.rules.load(row.ino) : RuleRow();
     const auto of_directory = [&row](Result<std::string> text) {
         return row.is_dir() ? std::move(text) : Result<std::string>(Errc::notdir);
@@ -135,9 +204,7 @@ Result<std::string> rule_text(Tables& t, const InodeRow& row, std::string_view n
     if (name == kChunksName)
         return row.is_dir() ? Result<std::string>(Errc::isdir) : chunks_text(t, row);
     if (name != kDirstatName) return Errc::opnotsupp;
-    const Sums sums = t.tree.below(row.ino);
-    return of_directory(
-        fmt::format("files={} dirs={} bytes={}", sums.files, sums.dirs, sums.bytes));
+    return of_directory(sums_text(t.tree.below(row.ino)));
 }
 
 }  // namespace
@@ -155,6 +222,10 @@ Reply set_rule(OpContext& ctx, InodeRow row, std::string_view name, std::optiona
     std::optional<std::string_view> text;
     if (value) text = as_text(*value).substr(0, kValueBytesMax);
     if (text && text->ends_with('\n')) text->remove_suffix(1);
+    if (is_about_owners(ctx.t, row, name)) {
+        const Status set = set_owner_rule(ctx.t, name, text);
+        return set.is_ok() ? reply_attr(row) : reply_error(set);
+    }
     const RuleRow before = ctx.t.rules.load(row.ino);
     RuleRow rule = before;
     if (Status set = change_rule(ctx.t, row, rule, name, text); !set.is_ok())

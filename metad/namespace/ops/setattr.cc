@@ -84,6 +84,15 @@ Errc check_size(OpContext& ctx, const wire::SetAttrT& op, const InodeRow& row) {
     return cuts(row, op.size) ? can_cut(ctx.t, row, op.size) : Errc::ok;
 }
 
+Errc check_chown_quotas(OpContext& ctx, const wire::SetAttrT& op, const InodeRow& row) {
+    if (!has(op, Bits::uid | Bits::gid)) return Errc::ok;
+    InodeRow after = row;
+    if (has(op, Bits::uid)) after.uid = op.uid;
+    if (has(op, Bits::gid)) after.gid = op.gid;
+    if (has(op, Bits::size)) after.size = op.size;
+    return check_new_owners(ctx, row, after);
+}
+
 void drop_set_id(const wire::CallerT& caller, InodeRow& row) {
     if (caller.uid == 0 || row.is_dir()) return;
     row.mode = without_set_id(row.mode, in_group(caller, row.gid));
@@ -183,6 +192,7 @@ static Reply setattr(OpContext& ctx, const wire::SetAttrT& op) {
     if (Errc e = check_owner_changes(ctx.caller, op, row); e != Errc::ok) return reply_error(e);
     if (Errc e = check_times(ctx.caller, op, row); e != Errc::ok) return reply_error(e);
     if (Errc e = check_size(ctx, op, row); e != Errc::ok) return reply_error(e);
+    if (Errc e = check_chown_quotas(ctx, op, row); e != Errc::ok) return reply_error(e);
 
     if (has(op, Bits::size)) resize(ctx, row, op);
     set_plain(ctx, op, row);

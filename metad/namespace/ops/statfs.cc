@@ -12,7 +12,7 @@ Reply stat_fs(Tables& t, InodeId ino) {
     reply.statfs = std::make_unique<wire::StatFsInfoT>();
     reply.statfs->files = t.state.totals.inodes;
     reply.statfs->chunks = t.state.totals.chunks;
-    reply.quota = quota_room(t, ino);
+    add_quota_rooms(t, ino, &reply);
     const InodeRow row = t.inodes.load(ino).value_or(InodeRow());
     wire::StatFsInfoT& info = *reply.statfs;
     for (const RuleRow& rule : t.rules.quotas_over(row.is_dir() ? ino : row.parent)) {

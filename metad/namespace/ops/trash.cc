@@ -28,6 +28,7 @@ Errc restore_entry(OpContext& ctx, const wire::RestoredT& op, InodeRow* row) {
     if ((found->is_dir() ? dir.nlink : found->nlink) >= kMaxLinks) return Errc::mlink;
     const Sums more = found->nlink == 0 ? TreeTable::own(*found) : Sums();
     if (Errc e = check_quota(ctx, dir.ino, more); e != Errc::ok) return e;
+    if (Errc e = check_owners(ctx, *found, more); e != Errc::ok) return e;
     if (found->nlink != 0 && check_link(ctx, *found, dir.ino) == Errc::dquot) return Errc::dquot;
 
     if (!planted_bug("ns.restored_is_purged")) ctx.t.trash.remove(entry->entry);

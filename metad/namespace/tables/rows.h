@@ -234,6 +234,7 @@ struct Quota {
 };
 
 // The settings of one inode. They hold for all below it that has none of its own; quotas add up.
+// The quota of a user or group is such a row too (owner.h).
 struct RuleRow {
     static constexpr Nanos kUsualGrace = 7 * kDay;
     InodeId ino;
@@ -245,6 +246,9 @@ struct RuleRow {
     bool has_quota() const { return bytes.is_set() || inodes.is_set(); }
     uint64_t limit(const Quota& quota, Nanos now) const {
         return quota.limit(grace.value_or(kUsualGrace), now);
+    }
+    uint64_t room(const Quota& quota, uint64_t used, Nanos now) const {
+        return used < limit(quota, now) ? limit(quota, now) - used : 0;
     }
     bool operator==(const RuleRow&) const = default;
 };

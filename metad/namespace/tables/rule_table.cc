@@ -41,13 +41,15 @@ RuleTable::RuleTable(Db& db, InodeTable& inodes)
       exist_(db,
              "SELECT EXISTS(SELECT 1 FROM rule INDEXED BY rule_policy WHERE replicas>=0),"
              " EXISTS(SELECT 1 FROM rule INDEXED BY rule_trash WHERE trash>=0),"
-             " EXISTS(SELECT 1 FROM " LFS_QUOTAS ")") {
+             " EXISTS(SELECT 1 FROM " LFS_QUOTAS
+             " AND ino>0),"
+             " EXISTS(SELECT 1 FROM " LFS_QUOTAS " AND ino<0)") {
     look_for_any();
 }
 
 void RuleTable::look_for_any() {
     Statement::Cursor row = exist_.start();
-    if (row.next()) any_ = {row.flag(0), row.flag(1), row.flag(2)};
+    if (row.next()) any_ = {row.flag(0), row.flag(1), row.flag(2), row.flag(3)};
 }
 
 RuleRow RuleTable::load(InodeId ino) {

@@ -28,12 +28,14 @@ public:
 
     RuleRow load(InodeId ino);      // one that says nothing, if there is none
     void save(const RuleRow& row);  // one that says nothing is removed
+    // Those of owners (owner.h) precede those of directories, which follow 0.
     std::vector<RuleRow> page_of_quotas(InodeId after, uint32_t limit);
 
     bool has_policies() const { return any_.policy; }
     // That any policy asks for; shards count as in ChunkRow::copies_wanted().
     size_t fewest_copies();
-    bool has_quotas() const { return any_.quota; }
+    bool has_quotas() const { return any_.quota; }  // of directories
+    bool has_owner_quotas() const { return any_.owner_quota; }
     std::optional<Policy> policy_of(InodeId ino);
     std::optional<Nanos> trash_of(InodeId dir);
     // Those of the directory and of all above it, the nearest first.
@@ -45,7 +47,7 @@ private:
         InodeId policy, trash, quota;
     };
     struct Any {
-        bool policy = false, trash = false, quota = false;
+        bool policy = false, trash = false, quota = false, owner_quota = false;
     };
     Nearest nearest(InodeId ino);
     void look_for_any();

@@ -15,6 +15,7 @@
 #include "metad/namespace/tables/history.h"
 #include "metad/namespace/tables/inode_range_table.h"
 #include "metad/namespace/tables/moment.h"
+#include "metad/namespace/tables/quota_watch.h"
 #include "metad/namespace/tables/rule_table.h"
 #include "metad/namespace/tables/session_table.h"
 #include "metad/namespace/tables/trash_table.h"
@@ -169,6 +170,7 @@ struct Tables {
     State state;
     std::vector<std::string> complaints;  // since the start, not too many
     std::set<ChunkId> truncated;          // see FileReads::take_truncated()
+    QuotaWatch quota_watch;
     StateTable state_row;
     SnapshotTable snapshots;
     History history;

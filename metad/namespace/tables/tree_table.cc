@@ -4,13 +4,22 @@
 #include "common/base/planted_bug.h"
 
 namespace lumeofs::metad {
+namespace {
+
+constexpr uint64_t kAllCounted = INT64_MAX;
+
+}  // namespace
 
 TreeTable::TreeTable(Db& db, InodeTable& inodes)
     : db_(db),
       inodes_(inodes),
       select_(db, "SELECT files, dirs, bytes FROM tree WHERE ino=?1"),
       replace_(db, "INSERT OR REPLACE INTO tree VALUES(?1,?2,?3,?4)"),
-      delete_(db, "DELETE FROM tree WHERE ino=?1") {}
+      delete_(db, "DELETE FROM tree WHERE ino=?1"),
+      uncounted_(db, "SELECT * FROM inode WHERE ino>=?1 ORDER BY ino"),
+      owners_(db, "SELECT ino FROM tree WHERE ino>?1 AND ino<0 ORDER BY ino LIMIT ?2") {
+    counted_below_ = stored(kBeforeOwners).files;
+}
 
 Sums TreeTable::own(const InodeRow& row) {
     return row.is_dir() ? Sums{0, 1, 0} : Sums{1, 0, row.is_regular() ? row.size : 0};
@@ -40,6 +49,7 @@ Sums TreeTable::with_all_below(const InodeRow& row) {
 
 // A directory that moves takes its stored sums along. Changes noted below it go up the new way.
 void TreeTable::charge(const InodeRow* before, const InodeRow* after) {
+    if ((before ? before : after)->ino.value < counted_below_) charge_owners(before, after);
     const std::optional<InodeId> from = before ? account_of(*before) : std::nullopt;
     const std::optional<InodeId> to = after ? account_of(*after) : std::nullopt;
     if (from == to && (!from || own(*before) == own(*after))) return;
@@ -56,6 +66,51 @@ void TreeTable::charge(const InodeRow* before, const InodeRow* after) {
     }
 }
 
+void TreeTable::charge_owners(const InodeRow* before, const InodeRow* after) {
+    if (before && before->nlink == 0) before = nullptr;
+    if (after && after->nlink == 0) after = nullptr;
+    if (before && after && before->uid == after->uid && before->gid == after->gid &&
+        own(*before) == own(*after))
+        return;
+    if (before) {
+        for (InodeId owner : Owner::accounts(before->uid, before->gid)) add(owner, -own(*before));
+    }
+    if (after) {
+        for (InodeId owner : Owner::accounts(after->uid, after->gid)) add(owner, own(*after));
+    }
+}
+
+Accounting TreeTable::accounting() const {
+    if (counted_below_ == 0) return Accounting::off;
+    return counted_below_ == kAllCounted ? Accounting::on : Accounting::counting;
+}
+
+void TreeTable::count_owners() {
+    Statement::Cursor cursor = uncounted_.start(std::exchange(counted_below_, kAllCounted));
+    std::set<InodeId> seen;
+    for (uint32_t inodes = 0; cursor.next(); ++inodes) {
+        const InodeRow row = InodeTable::read(cursor, 0);
+        if (inodes == kInodesPerCount || seen.size() >= kOwnersPerCount) {
+            counted_below_ = row.ino.value;
+            break;
+        }
+        charge_owners(nullptr, &row);
+        for (InodeId owner : Owner::accounts(row.uid, row.gid)) seen.insert(owner);
+    }
+    unwritten_[kBeforeOwners] = {.files = counted_below_};
+}
+
+std::set<InodeId> TreeTable::owners(InodeId after, uint32_t limit) {
+    carry_up();
+    std::set<InodeId> found;
+    for (Statement::Cursor row = owners_.start(after, limit); row.next();)
+        found.insert(row.id<InodeId>(0));
+    for (auto next = unwritten_.upper_bound(after); next != unwritten_.end() && limit > 0;
+         ++next, --limit)
+        found.insert(next->first);
+    return found;
+}
+
 void TreeTable::add(InodeId dir, const Sums& more) {
     Sums& noted = to_carry_[dir];
     noted = noted + more;
@@ -69,7 +124,7 @@ void TreeTable::carry_up() {
         if (more == Sums()) continue;
         const Sums now = stored(dir) + more;
         unwritten_[dir] = now;
-        if (dir == kRootInode || dir == kTrashAccount) continue;
+        if (dir == kRootInode || dir == kTrashAccount || Owner::is_account(dir)) continue;
         if (const std::optional<InodeRow> row = inodes_.load_any(dir)) {
             Sums& above = to_carry_[row->parent];
             above = above + more;

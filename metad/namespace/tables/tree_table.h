@@ -4,6 +4,10 @@
 // An inode is charged to its `parent` while it has a name, and to kTrashAccount while only the
 // trash has it. A change is noted at that one directory. It is carried up when somebody asks, and
 // written with the transaction: so a create costs no row of any directory above. No row: zeros.
+//
+// The table also has the usage of each user and group (owner.h). An inode is charged to both while
+// it has a name, provided that the count has passed its number. The count advances in bounded
+// steps and is stored with the sums, so each inode is charged once, whatever changes meanwhile.
 // single-thread: the metad loop.
 #pragma once
 
@@ -13,6 +17,7 @@
 #include <utility>
 
 #include "metad/namespace/tables/inode_table.h"
+#include "metad/namespace/tables/owner.h"
 
 namespace lumeofs::metad {
 
@@ -22,21 +27,30 @@ class TreeTable {
 public:
     static constexpr const char* kCreate =
         "CREATE TABLE tree(ino INTEGER PRIMARY KEY, files INTEGER, dirs INTEGER, bytes INTEGER)";
+    // One step of the count reads this many inodes, and stops early at this many owners.
+    static constexpr uint32_t kInodesPerCount = 1'000;
+    static constexpr uint32_t kOwnersPerCount = 200;
     TreeTable(Db& db, InodeTable& inodes);
 
-    Sums below(InodeId dir);
+    Sums below(InodeId dir);  // or of an owner's account
     Sums with_all_below(const InodeRow& row);
     static Sums own(const InodeRow& row);
     static std::optional<InodeId> account_of(const InodeRow& row);
 
     // Before a row changes; null: it is not there yet, or any more.
     void charge(const InodeRow* before, const InodeRow* after);
-    // The directories that were charged since the last call.
+    // The directories and owners that were charged since the last call.
     std::set<InodeId> take_charged() { return std::exchange(charged_, {}); }
     void write();
     void count_all();  // for a database that had no sums
 
+    Accounting accounting() const;
+    void count_owners();  // the first or next step; requires: format 2, and accounting is not on
+    // The next `limit` accounts of owners, and possibly further ones or some without usage.
+    std::set<InodeId> owners(InodeId after, uint32_t limit);
+
 private:
+    void charge_owners(const InodeRow* before, const InodeRow* after);
     void add(InodeId dir, const Sums& more);
     void carry_up();
     Sums stored(InodeId dir);
@@ -46,10 +60,13 @@ private:
     Statement select_;
     Statement replace_;
     Statement delete_;
+    Statement uncounted_;
+    Statement owners_;
     // A directory is mostly younger than its parent. In this order the changes meet on their way.
     std::map<InodeId, Sums, std::greater<>> to_carry_;
     std::map<InodeId, Sums> unwritten_;
     std::set<InodeId> charged_;
+    uint64_t counted_below_ = 0;  // inode number; stored as `files` of kBeforeOwners
 };
 
 }  // namespace lumeofs::metad
