@@ -6,59 +6,79 @@
 namespace lumeofs::client {
 namespace {
 
-uint64_t growth_below(InodeId root, const Inode& inode) {
+uint64_t uncommitted_growth(const Inode& inode) {
     const Held* held = inode.held.get();
-    if (!held || held->quota_root != root || !inode.dirty()) return 0;
+    if (!held || held->quota_accounts.empty() || !inode.dirty()) return 0;
     return held->size - std::min(held->size, held->attr.size);
+}
+
+uint64_t growth_charged_to(InodeId account, const Inode& inode) {
+    const uint64_t growth = uncommitted_growth(inode);
+    return growth != 0 && std::ranges::count(inode.held->quota_accounts, account) != 0 ? growth : 0;
 }
 
 }  // namespace
 
-// A file may have come below the quota by a link or a restore, under a lease from before.
+// Under a lease from before, a file may have come below a quota by a link or a restore, or have
+// got another owner.
 void Quotas::learn(const wire::MetaReplyT& reply) {
-    const wire::QuotaRoom& room = *reply.quota;
     const InodePtr inode = reply.attr ? inodes_.find(InodeId{reply.attr->ino}) : nullptr;
-    if (inode && inode->held && !inode->held->quota_root) inode->held->learn_quota(reply);
-    wire::QuotaRoom& known = rooms_[InodeId{room.root()}];
-    if (room.as_of() >= known.as_of()) known = room;
+    if (Held* held = inode ? inode->held.get() : nullptr) {
+        const bool may_be_chown = reply.owner_quotas && reply.attr->version >= held->attr.version;
+        if (held->quota_accounts.empty() || may_be_chown) held->learn_quota(reply);
+    }
+    const auto learn_room = [this](const wire::QuotaRoom& room) {
+        wire::QuotaRoom& known = rooms_[InodeId{room.root()}];
+        if (room.as_of() >= known.as_of()) known = room;
+    };
+    if (!reply.owner_quotas) learn_room(*reply.quota);
+    for (const wire::QuotaRoom& room : reply.rooms) learn_room(room);
 }
 
 void Quotas::on_attached() {
     for (auto& [root, room] : rooms_) room = {room.root(), room.bytes(), 0};
 }
 
-uint64_t Quotas::uncommitted(InodeId root) const {
+uint64_t Quotas::uncommitted(InodeId account) const {
     uint64_t sum = 0;
-    for (const auto& [ino, inode] : inodes_.all()) sum += growth_below(root, *inode);
+    for (const auto& [ino, inode] : inodes_.all()) sum += growth_charged_to(account, *inode);
     return sum;
 }
 
 // A write far behind the end grows the file by more than the bound. It needs a fresh answer.
 Quotas::Verdict Quotas::judge(const Inode& inode, uint64_t size, bool asked) const {
     const Held& held = *inode.held;
-    if (!held.quota_root || size <= held.size) return Verdict::fits;
-    const uint64_t room = rooms_.at(held.quota_root).bytes(), growth = size - held.size;
-    const uint64_t all = uncommitted(held.quota_root) + growth;
-    const bool bounded = all <= kUncommittedMax || (asked && growth > kUncommittedMax / 2) ||
-                         planted_bug("client.room_without_commit");
-    if (all <= room && bounded) return Verdict::fits;
-    return asked && growth > room ? Verdict::refused : Verdict::ask;
+    Verdict verdict = Verdict::fits;
+    if (size <= held.size) return verdict;
+    const uint64_t growth = size - held.size;
+    for (const InodeId account : held.quota_accounts) {
+        const uint64_t room = rooms_.at(account).bytes(), all = uncommitted(account) + growth;
+        if (asked && growth > room) return Verdict::refused;
+        const bool bounded = all <= kUncommittedMax || (asked && growth > kUncommittedMax / 2) ||
+                             planted_bug("client.room_without_commit");
+        if (all > room || !bounded) verdict = Verdict::ask;
+    }
+    return verdict;
 }
 
-void Quotas::ask(const InodePtr& inode, const Task& then) {
-    const InodeId root = inode->held->quota_root;
+void Quotas::ask(const InodePtr& inode, uint64_t size, const Task& then) {
+    const std::vector<InodeId> accounts = inode->held->quota_accounts;
+    const uint64_t growth = size - inode->held->size;
     const auto left = std::make_shared<size_t>(1);
     const StatusDone flushed = [=, this](const Status&) {
         if (--*left > 0) return;
         wire::StatFsT op;
         op.ino = inode->ino.value;
+        op.growth = growth;
         meta_.query({}, op, [=](const MetaAnswer& answer) {
             if (inode->held && answer.status.is_ok()) inode->held->learn_quota(answer.reply);
             then();
         });
     };
-    for (const auto& [ino, other] : Inodes::Table(inodes_.all())) {
-        if (growth_below(root, *other) == 0) continue;
+    for (const auto& entry : Inodes::Table(inodes_.all())) {
+        const InodePtr& other = entry.second;
+        const auto grows = [&](InodeId account) { return growth_charged_to(account, *other) != 0; };
+        if (std::ranges::none_of(accounts, grows)) continue;
         ++*left;
         flusher_.flush(other, flushed);
     }
@@ -66,9 +86,8 @@ void Quotas::ask(const InodePtr& inode, const Task& then) {
 }
 
 void Quotas::commit_if_due(const InodePtr& inode) {
-    const InodeId root = inode->held ? inode->held->quota_root : InodeId{};
-    if (root && growth_below(root, *inode) >= kUncommittedMax / 2 &&
-        inode->unwritten.jobs.empty() && !planted_bug("client.room_without_commit"))
+    if (uncommitted_growth(*inode) >= kUncommittedMax / 2 && inode->unwritten.jobs.empty() &&
+        !planted_bug("client.room_without_commit"))
         flusher_.flush(inode, [](const Status&) {});
 }
 

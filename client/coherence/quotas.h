@@ -4,7 +4,10 @@
 // The leader tells the room with each write lease and each commit. Growth that is not committed is
 // taken off it, and is never more than kUncommittedMax. A write that does not fit has all that
 // committed, asks anew, and is refused only then. So one mount passes no quota, and several pass it
-// by kUncommittedMax each (I22) [81 two writers, one room]. single-thread: the loop.
+// by kUncommittedMax each (I22) [81 two writers, one room].
+//
+// A file has up to three accounts, each with its own room: the nearest directory with a quota, its
+// user and its group. single-thread: the loop.
 #pragma once
 
 #include <map>
@@ -20,23 +23,23 @@ public:
     Quotas(MetaClient& meta, Inodes& inodes, Flusher& flusher)
         : meta_(meta), inodes_(inodes), flusher_(flusher) {}
 
-    void learn(const wire::MetaReplyT& reply);  // requires: it has a quota
+    void learn(const wire::MetaReplyT& reply);  // requires: `quota` or `owner_quotas`
     void on_attached();                         // another leader may count its log anew
 
     enum class Verdict : uint8_t { fits, ask, refused };
     // The file is to be `size` long. `asked`: just now. Requires: its write lease.
     Verdict judge(const Inode& inode, uint64_t size, bool asked) const;
-    void ask(const InodePtr& inode, const Task& then);
+    void ask(const InodePtr& inode, uint64_t size, const Task& then);
     // After a write. A commit that begins in time lets a writer stream.
     void commit_if_due(const InodePtr& inode);
 
 private:
-    uint64_t uncommitted(InodeId root) const;
+    uint64_t uncommitted(InodeId account) const;
 
     MetaClient& meta_;
     Inodes& inodes_;
     Flusher& flusher_;
-    std::map<InodeId, wire::QuotaRoom> rooms_;  // by their roots
+    std::map<InodeId, wire::QuotaRoom> rooms_;  // by account
 };
 
 }  // namespace lumeofs::client
