@@ -1,13 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-// Trees: sums, policies, quotas, snapshots, the trash.
+// Trees: sums, policies, snapshots, the trash.
 #include "cli/ops/ops.h"
 
 namespace lumeofs::cli {
 namespace {
-
-constexpr std::string_view kQuotaColumns =
-    "PATH=path BYTES=used_bytes SOFT=soft_bytes HARD=limit_bytes INODES=used_inodes "
-    "SOFT=soft_inodes HARD=limit_inodes STATE=state";
 
 // With the path, and with what was typed under other names than the route has.
 ApiRequest about_path(Call& call, std::string_view route, const Json& more = {}) {
@@ -40,10 +36,6 @@ std::string policy_text(const Json& answer) {
     return text;
 }
 
-std::string quota_text(const Json& quota) {
-    return table_text(std::vector<Json>(1, quota), kQuotaColumns);
-}
-
 // All parts of a long order, added up.
 ApiAnswer work_through(Call& call, ApiRequest request) {
     Json all = {{"done", 0}, {"left_out", 0}, {"why", Json()}};
@@ -73,15 +65,6 @@ int show_sums(Call& call) {
 int show_policy(Call& call) { return tell_about_path(call, "GET /policy", policy_text); }
 int set_policy(Call& call) { return tell_about_path(call, "PUT /policy policy", policy_text); }
 int remove_policy(Call& call) { return tell_about_path(call, "DELETE /policy", policy_text); }
-
-int list_quotas(Call& call) {
-    return tell_about_path(call, "GET /quotas", as_table(kQuotaColumns));
-}
-int set_quota(Call& call) {
-    const Json limits = {{"limit_bytes", call["bytes"]}, {"limit_inodes", call["inodes"]}};
-    return tell_about_path(call, "PUT /quotas grace", quota_text, limits);
-}
-int remove_quota(Call& call) { return tell_about_path(call, "DELETE /quotas", quota_text); }
 
 int list_snapshots(Call& call) {
     return tell_about_path(

@@ -6,6 +6,7 @@
 #include "common/base/rule_values.h"
 #include "common/base/words.h"
 #include "metad/admin/paths.h"
+#include "metad/admin/quota_states.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/tree_orders.h"
 #include "metad/service/repair/planner.h"
@@ -14,7 +15,7 @@ namespace lumeofs::metad {
 namespace {
 
 // An xattr `lumeofs.*` and its new value; null: it is removed.
-using Settings = std::vector<std::pair<std::string_view, Json>>;
+using Settings = std::vector<std::pair<std::string, Json>>;
 
 // One after the other. To remove what is not set is no error.
 void set_rules(Office& at,
@@ -66,29 +67,35 @@ Json policy_json(Office& at, InodeId ino, const std::string& path) {
             {"waiting", waiting}};
 }
 
-std::string quota_state(const RuleRow& rule, const Sums& used, Nanos now) {
-    if (used.bytes >= rule.limit(rule.bytes, now) || used.inodes() >= rule.limit(rule.inodes, now))
-        return "full";
-    Nanos since = INT64_MAX;
-    for (const Quota& quota : {rule.bytes, rule.inodes}) {
-        if (quota.since != 0) since = std::min(since, quota.since);
+// `prefix`: of the xattrs that hold the limits.
+Result<Settings> quota_settings(const ApiRequest& request, std::string_view prefix) {
+    Settings settings;
+    for (const auto& [field, key] :
+         {std::pair{"grace", "grace"}, {"inodes", "limit_inodes"}, {"bytes", "limit_bytes"}}) {
+        if (request.method == "DELETE" || !request.arguments[key].is_null())
+            settings.emplace_back(std::string(prefix) + field, request.arguments[key]);
     }
-    if (since == INT64_MAX) return "ok";
-    return "soft, " + time_text(since + rule.grace.value_or(RuleRow::kUsualGrace) - now) + " left";
+    if (!settings.empty()) return settings;
+    return Status(Errc::inval, "give a byte limit, an inode limit or a grace period");
 }
 
-Json quota_json(Office& at, const RuleRow& rule, const std::string& path) {
-    const auto unless_zero = [](uint64_t limit) { return limit == 0 ? Json() : Json(limit); };
-    const Sums used = at.leader.state.sums_below(rule.ino);
-    return {{"path", path},
-            {"used_bytes", used.bytes},
-            {"soft_bytes", unless_zero(rule.bytes.soft)},
-            {"limit_bytes", unless_zero(rule.bytes.hard)},
-            {"used_inodes", used.inodes()},
-            {"soft_inodes", unless_zero(rule.inodes.soft)},
-            {"limit_inodes", unless_zero(rule.inodes.hard)},
-            {"grace_seconds", rule.grace.value_or(RuleRow::kUsualGrace) / kSecond},
-            {"state", quota_state(rule, used, at.leader.cluster_time())}};
+// The accounts of the arguments `uid` and `gid`.
+Result<std::vector<InodeId>> named_owners(const ApiRequest& request) {
+    std::vector<InodeId> accounts;
+    for (const Owner::Kind kind : {Owner::Kind::user, Owner::Kind::group}) {
+        const char* key = kind == Owner::Kind::user ? "uid" : "gid";
+        if (request.arguments[key].is_null()) continue;
+        LFS_ASSIGN(const uint64_t id, request.number(key, 0, 0, UINT32_MAX - 1));
+        accounts.push_back(Owner{kind, static_cast<uint32_t>(id)}.account());
+    }
+    return accounts;
+}
+
+ApiAnswer owners_need_format() {
+    return api_error(409,
+                     "conflict",
+                     "quotas and usage of users and groups need cluster format 2",
+                     "lumeofs upgrade finish");
 }
 
 Json snapshot_json(const SnapshotRow& row, const std::string& path) {
@@ -147,8 +154,9 @@ void show_sums(Office& at, const ApiRequest& request, const ApiDone& done) {
 
 void show_or_set_policy(Office& at, const ApiRequest& request, const ApiDone& done) {
     Settings settings;
-    if (request.method == "PUT") settings = {{kPolicyName, request.arguments["policy"].text()}};
-    if (request.method == "DELETE") settings = {{kPolicyName, Json()}};
+    if (request.method == "PUT")
+        settings = {{std::string(kPolicyName), request.arguments["policy"].text()}};
+    if (request.method == "DELETE") settings = {{std::string(kPolicyName), Json()}};
     with_path(at, request, done, [=, &at](InodeId ino, const std::string& path) {
         set_rules(at, ino, path, settings, done, [=, &at] {
             done({200, policy_json(at, ino, path)});
@@ -169,27 +177,71 @@ void list_quotas(Office& at, const ApiRequest& request, const ApiDone& done) {
         std::vector<Json> items;
         for (const RuleRow& rule : rules) {
             if (state.inode(rule.ino))
-                items.push_back(quota_json(at, rule, paths.called(rule.ino)));
+                items.push_back(
+                    quota_json(at.leader, rule.ino, {{"path", paths.called(rule.ino)}}));
         }
         done(api_list(items, !ino && rules.size() == limit ? rules.back().ino.value : 0));
     });
 }
 
 void set_quota(Office& at, const ApiRequest& request, const ApiDone& done) {
-    Settings settings;
-    for (const auto& [name, key] : {std::pair{kQuotaGraceName, "grace"},
-                                    {kQuotaInodesName, "limit_inodes"},
-                                    {kQuotaBytesName, "limit_bytes"}}) {
-        if (request.method == "DELETE" || !request.arguments[key].is_null())
-            settings.emplace_back(name, request.arguments[key]);
-    }
-    if (settings.empty())
-        return done(
-            api_error(Status(Errc::inval, "give a byte limit, an inode limit or a grace period")));
+    LFS_OR_ANSWER(const Settings settings, quota_settings(request, kQuotaPrefix));
     with_path(at, request, done, [=, &at](InodeId ino, const std::string& path) {
         set_rules(at, ino, path, settings, done, [=, &at] {
-            done({200, quota_json(at, at.leader.state.rule(ino), path)});
+            done({200, quota_json(at.leader, ino, {{"path", path}})});
         });
+    });
+}
+
+// With a path: the user and the group of that inode.
+void list_owner_quotas(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const uint64_t limit, request.limit());
+    LFS_OR_ANSWER(const uint64_t after, request.after());
+    LFS_OR_ANSWER(const std::vector<InodeId> named, named_owners(request));
+    const bool only_limited = request.arguments["limited"].flag();
+    for_all_or_one(at, request, done, [=, &at](InodeId ino, const std::string&) {
+        StateMachine& state = at.leader.state;
+        std::vector<InodeId> accounts = named;
+        if (const auto attr = ino ? state.inode(ino) : std::nullopt)
+            std::ranges::copy(Owner::accounts(attr->uid, attr->gid), std::back_inserter(accounts));
+        const bool lists_all = accounts.empty();
+        if (lists_all) {
+            accounts = state.owner_accounts(
+                InodeId{kBeforeOwners.value + after}, static_cast<uint32_t>(limit), only_limited);
+        }
+        std::vector<Json> items;
+        for (const InodeId account : accounts) {
+            const bool is_known = lists_all ? state.sums_below(account) != Sums()
+                                            : state.accounting() != Accounting::off;
+            if (state.rule(account).has_quota() || (is_known && !only_limited))
+                items.push_back(owner_quota_json(at.leader, account));
+        }
+        const bool has_more = lists_all && accounts.size() == limit;
+        ApiAnswer list =
+            api_list(items, has_more ? accounts.back().value - kBeforeOwners.value : 0);
+        list.json.set("accounting", accounting_text(state.accounting()));
+        done(list);
+    });
+}
+
+void set_owner_quota(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const std::vector<InodeId> named, named_owners(request));
+    if (named.size() != 1)
+        return done(api_error(Status(Errc::inval, "give either one user or one group")));
+    const Owner owner = Owner::of(named.front());
+    const std::string prefix = fmt::format("{}{}.{}.", kQuotaPrefix, owner.kind_text(), owner.id);
+    LFS_OR_ANSWER(const Settings settings, quota_settings(request, prefix));
+    if (at.leader.format() < 2) return done(owners_need_format());
+    set_rules(at, kRootInode, owner.text(), settings, done, [=, &at] {
+        done({200, owner_quota_json(at.leader, owner.account())});
+    });
+}
+
+void start_owner_count(Office& at, const ApiRequest& /*request*/, const ApiDone& done) {
+    if (at.leader.format() < 2) return done(owners_need_format());
+    const Settings settings = {{std::string(kAccountingName), "on"}};
+    set_rules(at, kRootInode, "/", settings, done, [=, &at] {
+        done({200, {{"accounting", accounting_text(at.leader.state.accounting())}}});
     });
 }
 
@@ -197,7 +249,7 @@ void show_or_set_trash_time(Office& at, const ApiRequest& request, const ApiDone
     Settings settings;
     const Json keep = request.arguments["keep"];
     if (request.is_order())
-        settings = {{kTrashName, keep.text() == "inherit" ? Json() : keep.text()}};
+        settings = {{std::string(kTrashName), keep.text() == "inherit" ? Json() : keep.text()}};
     with_path(at, request, done, [=, &at](InodeId ino, const std::string& path) {
         set_rules(at, ino, path, settings, done, [=, &at] {
             const Nanos kept =
