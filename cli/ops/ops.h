@@ -31,9 +31,10 @@ Run show_recovery, start_recovery, set_speed, show_rebalance, start_rebalance, s
 // chunks.cc: chunks and files
 Run list_chunks, show_chunk, repair_chunk, show_file, verify;
 // trees.cc: sums, rules, snapshots, the trash
-Run show_sums, show_policy, set_policy, remove_policy, list_quotas, set_quota, remove_quota,
-    list_snapshots, create_snapshot, delete_snapshot, rename_snapshot, list_trash, keep_trash,
-    restore_trash, purge_trash;
+Run show_sums, show_policy, set_policy, remove_policy, list_snapshots, create_snapshot,
+    delete_snapshot, rename_snapshot, list_trash, keep_trash, restore_trash, purge_trash;
+// quotas.cc: limits and usage
+Run list_quotas, set_quota, remove_quota, report_usage;
 // backups.cc: copies of the metadata
 Run show_backups, fetch_backup, schedule_backups, list_backups, show_backup, restore_backup,
     extract_backup, list_newer, free_unknown, check_backup_target;

@@ -70,6 +70,7 @@ struct Caller {
     bool (*has_group)(int32_t pid, uint32_t gid) = nullptr;  // beside `gid`; it is slow
     bool (*lacks_fsetid)(int32_t pid) = nullptr;             // the root of a container may
     bool is_squashed = false;  // his kernel has checked for another one than he is now
+    bool recovers = false;     // it saves acknowledged data, which no quota refuses
 
     bool waits() const { return is_waited_for(fate); }
 

@@ -67,7 +67,8 @@ struct Held {
     bool is_inline = false;
     Layout layout;
     ReadCache cache;
-    InodeId quota_root;  // the nearest directory with a quota of bytes (quotas.h); 0: none
+    std::vector<InodeId> quota_accounts;  // whose byte quotas limit the file (quotas.h)
+    bool owner_quotas = false;            // the volume has quotas of users or groups
 
     // With our changes.
     uint64_t size = 0;
@@ -103,7 +104,15 @@ struct Held {
     // The reply shows the layout from chunk 0 on, as far as it is there.
     void adopt_layout(const wire::MetaReplyT& reply);
     void learn_quota(const wire::MetaReplyT& reply) {
-        quota_root = InodeId{reply.quota ? reply.quota->root() : 0};
+        owner_quotas = reply.owner_quotas;
+        quota_accounts.clear();
+        for (const wire::QuotaRoom& room : reply.rooms) quota_accounts.emplace_back(room.root());
+        if (!owner_quotas && reply.quota) quota_accounts.emplace_back(reply.quota->root());
+    }
+    // The change moves the file between quotas, so the leader decides it, by the committed size.
+    bool changes_quota(const SetAttrs& attrs) const {
+        return owner_quotas && (attrs.uid.value_or(attr.uid) != attr.uid ||
+                                attrs.gid.value_or(attr.gid) != attr.gid);
     }
     // Chunks have gone: another client has cut the file, or we have.
     void forget_chunks() {

@@ -110,7 +110,7 @@ void NameLog::report_conflict(const Status& failure, std::string_view consequenc
 
 void NameLog::divert() {
     const Entry& entry = entries_.front();
-    const Caller owner{.uid = entry.op.caller->uid, .gid = entry.op.caller->gid};
+    const Caller owner{.uid = entry.op.caller->uid, .gid = entry.op.caller->gid, .recovers = true};
     replay_.events.divert(
         owner, entry.origin, [this, batch = sending_](const Result<Location>& to) {
             if (batch != sending_) return;  // the session has ended

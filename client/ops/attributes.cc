@@ -21,7 +21,7 @@ bool must_follow_data(const Inode& inode, const SetAttrs& attrs) {
     if (!inode.dirty()) return false;
     const Held* held = inode.held.get();
     return held == nullptr || !held->attr_known || held->gathered != SetAttrs{} || attrs.mtime ||
-           !is_plain(held->attr, attrs);
+           !is_plain(held->attr, attrs) || held->changes_quota(attrs);
 }
 
 }  // namespace
@@ -148,7 +148,7 @@ bool Attributes::may_gather(const Caller& caller, const Inode& inode, const SetA
     if (!ours || !is_written || caller.check || !inode.held->attr_known) return false;
     const bool only_times = !attrs.mode && !attrs.uid && !attrs.gid;
     if (!only_times && (inode.held->attr.size > 0 || inode.unwritten.committing)) return false;
-    return is_plain(inode.held->attr, attrs);
+    return is_plain(inode.held->attr, attrs) && !inode.held->changes_quota(attrs);
 }
 
 void Attributes::gather(const InodePtr& inode, const SetAttrs& attrs) {

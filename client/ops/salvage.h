@@ -55,7 +55,7 @@ private:
         Nanos dirty_since = 0;
         std::vector<UnappliedChange> changes = {};  // only a report has them
 
-        Caller owner() const { return {.uid = attr.uid, .gid = attr.gid}; }
+        Caller owner() const { return {.uid = attr.uid, .gid = attr.gid, .recovers = true}; }
     };
 
     void report(const NameLog::Entry& entry);

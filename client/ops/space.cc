@@ -183,7 +183,7 @@ void Space::check_quota(const JobPtr& job, bool asked) {
         case Quotas::Verdict::ask: break;
     }
     const StatusDone next = then(job, [=, this] { check_quota(job, true); });
-    quotas_.ask(job->inode, [next] { next(Status()); });
+    quotas_.ask(job->inode, job->end, [next] { next(Status()); });
 }
 
 void Space::reserve(const JobPtr& job) {

@@ -75,12 +75,14 @@ void Writer::admit(const Caller& caller,
     if (Status may = lost_locks_.check(caller.pid, file->id); !may.is_ok()) return done(may);
     const uint32_t forbids = offset == held.size ? InodeFlags::kImmutable : InodeFlags::kProtected;
     if ((held.attr.flags & forbids) != 0) return done(Errc::perm);
-    const Quotas::Verdict verdict = quotas_.judge(*inode, offset + size, job.quota_asked);
+    const Quotas::Verdict verdict = caller.recovers
+                                        ? Quotas::Verdict::fits
+                                        : quotas_.judge(*inode, offset + size, job.quota_asked);
     if (verdict == Quotas::Verdict::refused) return done(Errc::dquot);
     if (verdict == Quotas::Verdict::ask) {
         WriteJob again = job;
         again.quota_asked = true;
-        return quotas_.ask(inode, [=, this] { write(caller, file, again, done); });
+        return quotas_.ask(inode, offset + size, [=, this] { write(caller, file, again, done); });
     }
     has_begun(caller.fate);
     inode->unwritten.note_writer(job.way == Way::of_page ? 0 : caller.pid);

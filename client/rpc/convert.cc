@@ -46,6 +46,7 @@ std::unique_ptr<wire::CallerT> to_wire(const Caller& caller) {
     out->groups = caller.groups;
     out->check = caller.check;
     out->umask = caller.umask;
+    out->recovers = caller.recovers;
     return out;
 }
 

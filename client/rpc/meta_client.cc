@@ -259,7 +259,7 @@ void MetaClient::on_reply(uint64_t id, uint64_t try_number, RpcReply reply) {
         return again_later(id);
     }
     learn(answer.reply);
-    if (answer.reply.quota) events_.on_quota(answer.reply);
+    if (answer.reply.quota || answer.reply.owner_quotas) events_.on_quota(answer.reply);
     if (!request.query || request.query->view == wire::kLiveView) {
         events_.lay_log_over(answer.reply.attr.get());
         for (const auto& entry : answer.reply.entries) events_.lay_log_over(entry->attr.get());

@@ -67,6 +67,7 @@ bool ApiRequest::is_about_one_volume() const {
     }
     for (const char* start : {"/sessions",
                               "/chunks",
+                              "/owner-quotas",
                               "/snapshots",
                               "/trash",
                               "/rebalance",

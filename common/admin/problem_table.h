@@ -212,6 +212,14 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "The chunk servers or the metadata disks ran low on space within the last day.",
      "The oldest files in the trash were deleted before their retention time had passed.",
      "Add space, or shorten the retention with `lumeofs trash time`."},
+    {"QUOTA_FULL",
+     Severity::warning,
+     Concern::advice,
+     "A directory, user or group has reached its quota, or the quota has refused a request in the "
+     "last 10 minutes.",
+     "Creating or growing files under this quota fails with EDQUOT.",
+     "`lumeofs quota list PATH` shows the quotas that apply to a file. Delete files, or raise the "
+     "limit with `lumeofs quota set`."},
     {"SPACE_LOW",
      Severity::warning,
      Concern::advice,

@@ -8,8 +8,13 @@
 
 namespace lumeofs {
 
+bool is_quota_limit(std::string_view name) {
+    return name.starts_with(kQuotaPrefix) &&
+           (name.ends_with(".bytes") || name.ends_with(".inodes"));
+}
+
 Result<std::string> canonical_rule_value(std::string_view name, std::string_view value) {
-    if (name == kQuotaBytesName || name == kQuotaInodesName) {
+    if (is_quota_limit(name)) {
         const size_t colon = value.find(':');
         LFS_ASSIGN(const uint64_t first, parse_size(value.substr(0, colon)));
         if (colon == value.npos) return std::to_string(first);
@@ -21,7 +26,8 @@ Result<std::string> canonical_rule_value(std::string_view name, std::string_view
         value = trim(value);
         if (value.find(",cold=") == value.npos) return std::string(value);
         prefix = value.substr(0, value.find('=') + 1);
-    } else if (name != kQuotaGraceName && name != kTrashName) {
+    } else if (name != kTrashName &&
+               !(name.starts_with(kQuotaPrefix) && name.ends_with(".grace"))) {
         return std::string(value);
     }
     LFS_ASSIGN(const Nanos span, parse_duration(value.substr(prefix.size())));

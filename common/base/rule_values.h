@@ -10,6 +10,11 @@
 
 namespace lumeofs {
 
+inline constexpr std::string_view kQuotaPrefix = "lumeofs.quota.";
+
+// The attribute is the byte or inode limit of a directory, a user or a group.
+bool is_quota_limit(std::string_view name);
+
 // Ranges are checked when the entry is applied. Values of other attributes are returned unchanged.
 Result<std::string> canonical_rule_value(std::string_view name, std::string_view value);
 

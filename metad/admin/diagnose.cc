@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "common/base/words.h"
+#include "metad/admin/quota_states.h"
 #include "metad/admin/volume_trouble.h"
 #include "metad/service/repair/planner.h"
 
@@ -558,6 +559,7 @@ std::vector<Problem> diagnose(const Facts& facts) {
     look_at_clients(facts, found);
     diagnose_mirror(facts, found);
     diagnose_settings(facts, found);
+    diagnose_quotas(facts, found);
     const auto leader = facts.seen.find(metad_name(facts.group.leader));
     for (const auto& [name, seen] : facts.seen) {
         if (seen.fresh)

@@ -114,6 +114,18 @@ struct MirrorFacts {
     Nanos cut_stall = 0;
 };
 
+struct FullQuotas {
+    struct One {
+        std::string subject;  // a path, "user 1000" or "group 100"
+        std::string operand;  // that stands for it in `lumeofs quota set`
+        std::string usage;
+        bool of_bytes = false;
+        bool is_full = false;  // else it had too little room for a recent request
+    };
+    size_t count = 0;
+    std::vector<One> first = {};
+};
+
 // Facts is large on purpose: it has a field for each thing that can be wrong.
 struct Facts {
     uint32_t wanted = 3, least = 2;  // copies
@@ -147,6 +159,7 @@ struct Facts {
     std::optional<MirrorFacts> mirror;
     std::vector<StuckClient> stuck_clients;
     std::vector<std::string> recovery_directories;  // that contain files
+    FullQuotas full_quotas;
 
     const ChunkdFacts* chunkd(NodeId id) const {
         for (const ChunkdFacts& one : chunkds) {

@@ -5,6 +5,7 @@
 
 #include "common/base/words.h"
 #include "metad/admin/paths.h"
+#include "metad/admin/quota_states.h"
 #include "metad/service/chunks/copy_checks.h"
 #include "metad/service/old_metadata.h"
 #include "metad/service/repair/mover.h"
@@ -280,6 +281,7 @@ Facts gather(const LeaderParts& at,
     if (const DirectiveRow* fence = leader.directive(Directive::write_fence))
         facts.fenced_for = std::max<Nanos>(0, leader.loop.wall_now() - fence->since);
     facts.mirror = mirror_facts(at);
+    facts.full_quotas = gather_full_quotas(at.leader);
     facts.clients_attach = at.sessions.recovering();
     facts.stuck_clients = stuck_clients(leader, paths);
     for (InodeId dir : recovery_directories_with_files(at.leader)) {

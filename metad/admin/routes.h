@@ -37,6 +37,7 @@ AskLeader list_chunks, show_chunk, repair_chunk, show_file;
 // trees.cc: sums, rules and snapshots
 AskLeader show_sums, show_or_set_policy, list_quotas, set_quota, show_or_set_trash_time,
     list_snapshots, make_snapshot, remove_snapshot, rename_snapshot;
+AskLeader list_owner_quotas, set_owner_quota, start_owner_count;
 // trash.cc: removed files
 AskLeader list_trash, restore_trash, purge_trash;
 // upkeep.cc: work on the whole cluster
@@ -147,6 +148,10 @@ inline constexpr Route kRoutes[] = {
     {"GET /quotas path limit after", Right::view, list_quotas},
     {"PUT /quotas path limit_bytes limit_inodes grace", Right::admin, set_quota},
     {"DELETE /quotas path", Right::admin, set_quota},
+    {"GET /owner-quotas uid gid path limited limit after", Right::view, list_owner_quotas},
+    {"PUT /owner-quotas uid gid limit_bytes limit_inodes grace", Right::admin, set_owner_quota},
+    {"DELETE /owner-quotas uid gid", Right::admin, set_owner_quota},
+    {"POST /owner-quotas/count", Right::admin, start_owner_count},
     {"GET /snapshots path limit after", Right::view, list_snapshots},
     {"POST /snapshots path name", Right::operate, make_snapshot},
     {"DELETE /snapshots path name", Right::admin, remove_snapshot},

@@ -189,8 +189,11 @@ void NamespaceService::answer_query(const Asked& asked, const wire::AttrT* shown
         reply = leader_.state.query(query);
     }
     if (shown && reply.attr) lay_over(*shown, reply.attr.get());
-    if (const auto* op = query.op.AsStatFs(); op && reply.statfs)
+    if (const auto* op = query.op.AsStatFs(); op && reply.statfs) {
         add_room(InodeId{op->ino}, reply.statfs.get());
+        if (op->growth != 0)
+            leader_.state.note_growth(InodeId{op->ino}, op->growth, leader_.cluster_time());
+    }
     keep_answer(query, &reply);
     send(asked, std::move(reply));
 }

@@ -15,12 +15,18 @@ constexpr uint64_t kStride = uint64_t{16} << 20;  // a byte at the end of each
 constexpr Nanos kTrashTime = 6 * kSecond;
 
 // Each client has a directory below the quota, and one beside it from which files are moved in.
+// With `of_group` the quota is a group's, and a file is given to that group before it moves.
 class Filler : public Keeper {
 public:
-    Filler(Cluster& cluster, size_t client, Prng random, Kept& kept)
-        : Keeper(cluster, client, random, kept, "filler") {}
+    Filler(Cluster& cluster, size_t client, Prng random, Kept& kept, bool of_group)
+        : Keeper(cluster, client, random, kept, "filler"), of_group_(of_group) {}
 
 private:
+    static constexpr metad::Owner kGroup{metad::Owner::Kind::group, 7'000};
+    client::Caller member() const {
+        return of_group_ ? client::Caller{.uid = 7'001, .gid = kGroup.id} : client::Caller();
+    }
+
     void round() override {
         close(file_);
         if (!inside_) return set_up();
@@ -36,12 +42,12 @@ private:
             file_ = file->handle;
             grow(file->attr.size, random_.between(1, 30));
         };
-        vfs_.create({}, inside_, name, 0644, kReadWrite, then("create", opened, Errc::dquot));
+        vfs_.create(member(), inside_, name, 0644, kReadWrite, then("create", opened, Errc::dquot));
     }
 
     void set_up() {
         const auto make_own = [this](InodeId dir) {
-            kept_.quota = dir;
+            kept_.quota = of_group_ ? kGroup.account() : dir;
             make_directory(dir, std::to_string(client_), [this](InodeId inside) {
                 make_directory(
                     kRootInode, fmt::format("beside{}", client_), [=, this](InodeId outside) {
@@ -53,8 +59,12 @@ private:
         // Both directories are there before the other client can fill it.
         make_directory(kRootInode, "limited", [=, this](InodeId dir) {
             make_directory(dir, std::to_string(1 - client_), [=, this](InodeId) {
-                set_rule(dir, kQuotaBytesName, std::to_string(kQuotaBytes), [=, this] {
-                    set_rule(dir, kQuotaInodesName, std::to_string(kQuotaInodes), [=] {
+                const InodeId at = of_group_ ? kRootInode : dir;
+                const std::string prefix = of_group_
+                                               ? fmt::format("lumeofs.quota.group.{}.", kGroup.id)
+                                               : "lumeofs.quota.";
+                set_rule(at, prefix + "bytes", std::to_string(kQuotaBytes), [=, this] {
+                    set_rule(at, prefix + "inodes", std::to_string(kQuotaInodes), [=] {
                         make_own(dir);
                     });
                 });
@@ -68,12 +78,21 @@ private:
             status.is_ok() ? grow(kStride, random_.between(1, 30))
                            : soon(kSecond, [this] { begin(); });
         };
-        const auto written = [=, this](const auto&) {
+        const auto move = [=, this](const auto& before) {
+            if (!before) return moved(before.status());
             vfs_.rename({}, outside_, "new", inside_, name, 0, then("rename", moved, Errc::dquot));
         };
         open_or_create(outside_, "new", [=, this](const Opened& file) {
             file_ = file.handle;
-            vfs_.write({}, file_, kStride - 1, one_byte(), then("write", written));
+            const auto written = [=, this](const Result<uint64_t>& bytes) {
+                if (!bytes || !of_group_) return move(bytes);
+                client::SetAttrs chgrp;
+                chgrp.gid = kGroup.id;
+                vfs_.setattr(member(), file.attr.ino, 0, chgrp, then("chgrp", move, Errc::dquot));
+            };
+            // An earlier round may have ended between the chgrp and the rename.
+            const Errc allowed = file.attr.gid == kGroup.id ? Errc::dquot : Errc::ok;
+            vfs_.write({}, file_, kStride - 1, one_byte(), then("write", written, allowed));
         });
     }
 
@@ -88,6 +107,7 @@ private:
     }
     static Buffer one_byte() { return Buffer::copy_of(as_view("x")); }
 
+    const bool of_group_;
     InodeId inside_, outside_;
     client::HandleId file_ = 0;
 };
@@ -291,7 +311,9 @@ void Keepers::start_programs(size_t client) {
         add(shared_.snapshots, make_snapshotter, kept_);
         const auto depositor = [this](auto&&... all) { return make_depositor(all..., shared_); };
         add(bool(shared_.isolate_client), depositor, kept_);
-        const auto filler = [](auto&&... all) { return std::make_unique<Filler>(all...); };
+        const auto filler = [this](auto&&... all) {
+            return std::make_unique<Filler>(all..., shared_.owner_quotas);
+        };
         add(shared_.quotas, filler, kept_);
         const auto trasher = [](auto&&... all) { return std::make_unique<Trasher>(all...); };
         add(shared_.trash, trasher, kept_);
@@ -305,6 +327,10 @@ void Keepers::start_programs(size_t client) {
 void Keepers::watch_quota() {
     metad::MetadServer* leader = kept_.quota ? cluster_.leader() : nullptr;
     if (leader == nullptr) return;
+    // No quota refuses a recovered copy, and it keeps its group.
+    for (const char* name : {"lost+found-0", "lost+found-7001"}) {
+        if (shared_.owner_quotas && leader->state().resolve(kRootInode, name)) return;
+    }
     const metad::Sums used = leader->state().sums_below(kept_.quota);
     const uint64_t most = kQuotaBytes + (kClients - 1) * client::Quotas::kUncommittedMax;
     if (used.inodes() > kQuotaInodes || used.bytes > most)

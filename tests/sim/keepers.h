@@ -42,7 +42,7 @@ struct Kept {
     std::array<Diary, kClients> diaries;
     std::vector<std::shared_ptr<Snapshot>> snapshots;
     std::array<uint64_t, kClients> last_deposit = {};  // the newest name in each inbox
-    InodeId quota;                                     // the directory, once both limits are set
+    InodeId quota;                                     // its account, once both limits are set
 };
 
 // Common steps.

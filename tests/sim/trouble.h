@@ -105,6 +105,7 @@ private:
     void clones();
     void snapshots();
     void quotas();
+    void owner_quotas();
     void trash();
     void stripers();
     void appenders();

@@ -16,6 +16,7 @@ std::vector<Trouble::Row> Trouble::with_programs(std::vector<Row> faults) {
         {"clones", 3, true, &Trouble::clones, 0},
         {"snapshots", 4, true, &Trouble::snapshots, 0},
         {"quotas", 6, true, &Trouble::quotas, 0},
+        {"owner-quotas", kAlone, true, &Trouble::owner_quotas, 0},
         {"trash", 6, true, &Trouble::trash, 0},
         {"stripers", 4, true, &Trouble::stripers, 0},
         {"appenders", 8, true, &Trouble::appenders, 0},
@@ -266,6 +267,7 @@ void Trouble::clones() { shared_.clones = random_.between(3, 20); }
 
 void Trouble::snapshots() { shared_.snapshots = has_room(); }
 void Trouble::quotas() { shared_.quotas = has_room(); }
+void Trouble::owner_quotas() { shared_.quotas = shared_.owner_quotas = has_room(); }
 void Trouble::trash() { shared_.trash = has_room(); }
 void Trouble::stripers() { shared_.stripers = has_room(); }
 void Trouble::appenders() { shared_.appenders = has_room(); }

@@ -32,6 +32,7 @@ namespace lumeofs::sim {
 inline constexpr uint32_t kReadWrite = 2;  // of open
 
 // State that the actors of all clients share.
+// Shared is large on purpose: it has a switch for each kind of program.
 struct Shared {
     History history;
     Modes modes;
@@ -61,6 +62,7 @@ struct Shared {
     bool behind_hole = false;
     bool lockers = false, namers = false, actors_rest = false;
     bool snapshots = false, quotas = false, trash = false;  // keepers.h
+    bool owner_quotas = false;  // the fillers run into a group's quota instead of a directory's
     bool stripers = false, appenders = false, pollers = false;
     std::function<void(size_t client)> kill_client;     // in a moment; may be unset
     std::function<void(size_t client)> cut_client;      // at once; likewise

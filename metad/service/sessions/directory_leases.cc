@@ -107,7 +107,8 @@ bool DirectoryLeases::grant(SessionId session, const wire::AttrT& directory, boo
             !leases.grantable(session, ino) || !calm)
             return false;
         const bool counted =
-            !leader_.state.quotas_over(ino).empty() && !planted_bug("metad.log_below_quota");
+            (leader_.state.has_owner_quotas() || !leader_.state.quotas_over(ino).empty()) &&
+            !planted_bug("metad.log_below_quota");
         if (counted || gates_.bars_lease(session, ino)) return false;
         leases.grant(session, ino, Lease::write);
     }

@@ -13,7 +13,7 @@
 //
 // The holder keeps its lease through such a flush. Changes, opens and too frequent queries revoke
 // it. Then it is not given for a while, and for longer each time that this recurs [39].
-// None is given below a quota: the leader counts each name there.
+// None is given below a quota, or while an owner has one: the leader counts each name.
 // single-thread: the metad loop.
 #pragma once
 

@@ -189,7 +189,7 @@ void SessionService::fill_layout(SessionId id,
                                  wire::MetaReplyT* reply) {
     wire::MetaReplyT layout = leader_.state.layout(ino, 0, kLayoutWithOpen, id, writable);
     if (layout.errc != 0) return;  // no regular file: nothing to lay out
-    if (writable) reply->quota = leader_.state.quota_room(ino);
+    if (writable) leader_.state.add_quota_rooms(ino, reply);
     reply->grants = std::move(layout.grants);
     reply->data = std::move(layout.data);
     // Whether these are all chunks of the file: the rest is asked for by GetLayout.

@@ -5,8 +5,8 @@
 
 #include <algorithm>
 
-#include "common/base/inode_flags.h"
 #include "common/base/planted_bug.h"
+#include "common/base/rule_values.h"
 #include "common/wire/footprint.h"
 
 namespace lumeofs::metad {
@@ -25,8 +25,6 @@ bool holds_all(const wire::MutationOpUnion& op) {
            (op.AsMirrorStep() && op.AsMirrorStep()->at_rest);
 }
 
-bool is_limit(std::string_view name) { return name == kQuotaBytesName || name == kQuotaInodesName; }
-
 }  // namespace
 
 // Any user may move a tree across the border of a quota. The other changes are root's: one that
@@ -44,7 +42,8 @@ std::vector<InodeId> Gates::tops_of(const wire::MutationT& mutation) const {
     if (holds_all(op)) return {kRootInode};
     if (mutation.caller && mutation.caller->uid != 0) return {};
     if (const auto* make = op.AsMakeSnapshot()) return {InodeId{make->dir}};
-    if (const auto* set = op.AsSetXattr(); set && is_limit(set->name)) return {InodeId{set->ino}};
+    if (const auto* set = op.AsSetXattr(); set && is_quota_limit(set->name))
+        return {InodeId{set->ino}};
     return {};
 }
 

@@ -128,6 +128,20 @@ public:
         REQUIRE(sites_[0].step(order) == Errc::ok);
     }
 
+    // Each site makes its files in a group of its own, and counts the usage of owners.
+    void count_owners() {
+        for (ModelSite& site : sites_) {
+            wire::ApplyDirectiveT raise;
+            raise.kind = wire::DirectiveKind::format;
+            raise.amount = 2;
+            REQUIRE(site.command(raise).errc == 0);
+            const uint64_t session = std::exchange(site.as, 0);
+            REQUIRE(site.set(kRoot, kAccountingName, "on").errc == 0);
+            site.as = session;
+            site.caller.gid = static_cast<uint32_t>(site.name);
+        }
+    }
+
     // "": all is well.
     std::string run(int steps) {
         for (int step = 1; step <= steps && wrong_.empty(); ++step) {
@@ -269,6 +283,13 @@ TEST_CASE("mirror model: the site that follows shows one cut, whatever happens")
         MESSAGE(std::string(wire::EnumNameMirrorVerb(verb)), ": ", taken[verb]);
         CHECK(taken[verb] > 0);
     }
+}
+
+TEST_CASE("mirror model: the usage of owners is exact at both sites (I22)") {
+    TwoSites sites(1);
+    sites.count_owners();
+    CHECK(sites.run(800) == "");
+    CHECK(sites.taken[MirrorVerb::stage] > 0);
 }
 
 TEST_CASE("mirror: a site that is put back to before a planned change is deposed") {

@@ -69,6 +69,10 @@ const std::map<std::string_view, void (*)(Facts&)> kCauses = {
     {"MAINTENANCE", [](Facts& f) { f.chunkds[0].state = wire::NodeState::maintenance; }},
     {"NODE_FULL", [](Facts& f) { f.chunkds[0].full = true; }},
     {"TRASH_PURGED", [](Facts& f) { f.purged_early = 3; }},
+    {"QUOTA_FULL",
+     [](Facts& f) {
+         f.full_quotas = {1, {{"user 7", "--user 7", "2 of 2 inodes used"}}};
+     }},
     {"SPACE_LOW", [](Facts& f) { f.chunkds[0].used_bytes *= 4; }},
     {"DISK_FAILED", [](Facts& f) { f.chunkds[0].disks.emplace_back().failed = true; }},
     {"DRAINING",
