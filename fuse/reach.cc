@@ -11,6 +11,7 @@
 #include <memory>
 
 #include "common/base/words.h"
+#include "common/env/host_lookup.h"
 
 namespace lumeofs::fusefs {
 namespace {
@@ -40,7 +41,7 @@ std::string why_not(const std::string& address) {
     addrinfo wanted = {};
     wanted.ai_socktype = SOCK_STREAM;
     addrinfo* found = nullptr;
-    const int rc = getaddrinfo(host.c_str(), port_of(address).c_str(), &wanted, &found);
+    const int rc = getaddrinfo(bare_host(host).c_str(), port_of(address).c_str(), &wanted, &found);
     if (rc == EAI_NONAME || rc == EAI_NODATA) return "unknown host " + host;
     if (rc != 0) return "host " + host + " is not found: " + gai_strerror(rc);
     const std::unique_ptr<addrinfo, decltype(&freeaddrinfo)> owner(found, freeaddrinfo);

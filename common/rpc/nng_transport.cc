@@ -1,107 +1,42 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/rpc/nng_transport.h"
 
-#include <arpa/inet.h>
 #include <fmt/format.h>
-#include <nng/nng.h>
 
-#include <algorithm>
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/base/words.h"
 #include "common/rpc/conversation.h"
-#include "common/rpc/nng_link.h"
+#include "common/rpc/nng_address.h"
+#include "common/rpc/nng_dial.h"
+#include "common/rpc/resolver.h"
 
 namespace lumeofs {
-
-// Frees diallers that have done their work. Not at once: nng_stream_dialer_free() waits
-// for callbacks of the dialler that may still be queued for NNG's four task threads, one
-// of which may be ours.
-struct NngTransport::Diallers {
-    std::vector<nng_stream_dialer*> used;
-
-    void free_all() {
-        for (nng_stream_dialer* dialler : std::exchange(used, {})) nng_stream_dialer_free(dialler);
-    }
-    ~Diallers() { free_all(); }
-};
-
 namespace {
 
 constexpr Nanos kAcceptPause = 100 * kMillisecond;  // after a failed accept (no descriptors left)
 
-std::string url_of(const std::string& address) { return "tcp://" + address; }
-
-Status nng_status(int rv, const std::string& what) {
-    const Errc code = rv == NNG_ETIMEDOUT    ? Errc::timeout
-                      : rv == NNG_EADDRINUSE ? Errc::exist
-                      : rv == NNG_EADDRINVAL ? Errc::inval
-                      : rv == NNG_EINVAL     ? Errc::inval
-                      : rv == NNG_EPERM      ? Errc::acces
-                      : rv == NNG_ENOFILES   ? Errc::mfile
-                                             : Errc::disconnected;
-    return Status(code, what + ": " + nng_strerror(rv));
-}
-
-std::string address_text(const nng_sockaddr& address) {
-    char text[INET6_ADDRSTRLEN] = "?";
-    if (address.s_family == NNG_AF_INET) {
-        inet_ntop(AF_INET, &address.s_in.sa_addr, text, sizeof text);
-        return fmt::format("{}:{}", text, ntohs(address.s_in.sa_port));
-    }
-    if (address.s_family == NNG_AF_INET6) {
-        inet_ntop(AF_INET6, &address.s_in6.sa_addr, text, sizeof text);
-        return fmt::format("[{}]:{}", text, ntohs(address.s_in6.sa_port));
-    }
-    return text;
-}
-
-class Dial final : public NngClosable, public std::enable_shared_from_this<Dial> {
-public:
-    Dial(std::shared_ptr<NngHub> hub,
-         nng_stream_dialer* dialler,
-         std::function<void(nng_stream_dialer*)> release,
-         NngHandshake handshake)
-        : hub_(std::move(hub)),
-          dialler_(dialler),
-          release_(std::move(release)),
-          handshake_(std::move(handshake)),
-          hub_id_(hub_->next_id()),
-          aio_(hub_,
-               [this](int rv, size_t, NngStreamPtr stream) { ended(rv, std::move(stream)); }) {}
-    ~Dial() override {
-        hub_->remove(hub_id_);
-        release_(dialler_);
-    }
-
-    void start() {
-        hub_->add(hub_id_, weak_from_this());
-        aio_.begin(shared_from_this(),
-                   std::max<Nanos>(handshake_.deadline - hub_->loop.now(), kMillisecond));
-        nng_stream_dialer_dial(dialler_, aio_.get());
-    }
-    void shut() override {
-        handshake_.finished = nullptr;
-        nng_stream_dialer_close(dialler_);
-    }
-
-private:
-    void ended(int rv, NngStreamPtr stream) {
-        if (!handshake_.finished) return;  // shut
-        if (rv != 0) {
-            auto finished = std::exchange(handshake_.finished, nullptr);
-            return finished(nng_status(rv, "cannot connect to " + handshake_.peer_address));
-        }
-        NngConnection::start(hub_, std::move(stream), std::move(handshake_));
-    }
-
-    std::shared_ptr<NngHub> hub_;
-    nng_stream_dialer* const dialler_;
-    std::function<void(nng_stream_dialer*)> release_;
-    NngHandshake handshake_;
-    const uint64_t hub_id_;
-    NngAio aio_;
+struct ListeningSocket {
+    nng_stream_listener* listener;
+    std::string address;  // with the real port
 };
+
+Result<ListeningSocket> listen_numeric(const std::string& host, const std::string& port) {
+    nng_stream_listener* listener = nullptr;
+    int rv = nng_stream_listener_alloc(&listener, nng_url_of(host, port).c_str());
+    if (const std::string mapped = nng_mapped_fallback(rv, host); !mapped.empty())
+        rv = nng_stream_listener_alloc(&listener, nng_url_of(mapped, port).c_str());
+    if (rv != 0) return nng_status(rv, fmt::format("bad address {}:{}", host, port));
+    nng_stream_listener_set_bool(listener, NNG_OPT_TCP_NODELAY, true);
+    nng_stream_listener_set_bool(listener, NNG_OPT_TCP_KEEPALIVE, true);
+    nng_sockaddr bound{};
+    rv = nng_stream_listener_listen(listener);
+    if (rv == 0) rv = nng_stream_listener_get_addr(listener, NNG_OPT_LOCADDR, &bound);
+    if (rv == 0) return ListeningSocket{listener, nng_address_text(bound)};
+    nng_stream_listener_free(listener);
+    return nng_status(rv, fmt::format("cannot listen on {}:{}", host, port));
+}
 
 class Acceptor final : public NngClosable, public std::enable_shared_from_this<Acceptor> {
 public:
@@ -157,7 +92,7 @@ private:
         handshake.number = hub_->next_id();
         handshake.deadline = hub_->loop.now() + handshake_timeout_;
         if (nng_stream_get_addr(stream.get(), NNG_OPT_REMADDR, &address) == 0) {
-            handshake.peer_address = address_text(address);
+            handshake.peer_address = nng_address_text(address);
         }
         auto check = [weak = weak_from_this()](const Hello& peer) {
             auto self = weak.lock();
@@ -194,14 +129,20 @@ private:
 
 class NngListener final : public Listener {
 public:
-    NngListener(std::shared_ptr<Acceptor> acceptor, std::string address)
-        : acceptor_(std::move(acceptor)), address_(std::move(address)) {}
-    ~NngListener() override { acceptor_->shut(); }
+    ~NngListener() override {
+        for (const auto& acceptor : acceptors_) acceptor->shut();
+    }
     const std::string& address() const override { return address_; }
 
+    void add(std::shared_ptr<Acceptor> acceptor, const std::string& bound) {
+        if (acceptors_.empty()) address_ = bound;
+        acceptor->start();
+        acceptors_.push_back(std::move(acceptor));
+    }
+
 private:
-    std::shared_ptr<Acceptor> acceptor_;
-    const std::string address_;
+    std::vector<std::shared_ptr<Acceptor>> acceptors_;
+    std::string address_;  // of the first
 };
 
 }  // namespace
@@ -210,11 +151,15 @@ NngTransport::NngTransport(Loop& loop, Nanos handshake_timeout, bool loop_reads)
     : loop_(loop),
       handshake_timeout_(handshake_timeout),
       hub_(std::make_shared<NngHub>(loop)),
-      used_(std::make_shared<Diallers>()) {
+      used_(std::make_shared<UsedDiallers>()),
+      resolver_(std::make_unique<Resolver>(loop)) {
     hub_->loop_reads = loop_reads;
 }
 
-NngTransport::~NngTransport() { hub_->shut_and_wait(); }
+NngTransport::~NngTransport() {
+    resolver_.reset();
+    hub_->shut_and_wait();
+}
 
 void NngTransport::connect(const std::string& address,
                            const Hello& hello,
@@ -265,11 +210,6 @@ void NngTransport::dial(const std::string& address,
                         Nanos deadline,
                         Done done) {
     used_->free_all();
-    nng_stream_dialer* dialler = nullptr;
-    if (int rv = nng_stream_dialer_alloc(&dialler, url_of(address).c_str()); rv != 0)
-        return fail_later(std::move(done), nng_status(rv, "bad address " + address));
-    nng_stream_dialer_set_bool(dialler, NNG_OPT_TCP_NODELAY, true);
-    nng_stream_dialer_set_bool(dialler, NNG_OPT_TCP_KEEPALIVE, true);
     NngHandshake handshake;
     handshake.dialler = true;
     handshake.number = hub_->next_id();
@@ -277,38 +217,41 @@ void NngTransport::dial(const std::string& address,
     handshake.deadline = deadline;
     handshake.peer_address = address;
     handshake.finished = std::move(done);
-    auto release = [used = used_](nng_stream_dialer* old) { used->used.push_back(old); };
-    std::make_shared<Dial>(hub_, dialler, release, std::move(handshake))->start();
+    auto attempt = std::make_shared<NngDial>(hub_, used_, std::move(handshake));
+    const std::string host = host_of(address);
+    if (host.empty() || is_numeric_host(host)) return attempt->start(Hosts{host});
+    resolver_->resolve(host, deadline, std::bind_front(&NngDial::start, attempt));
 }
 
+Result<Hosts> NngTransport::addresses_to_listen_on(const std::string& host) const {
+    if (is_wildcard_host(host) || is_numeric_host(host)) return Hosts{host};
+    if (host == own_host_) return own_addresses_;
+    return look_up_host(host);
+}
+
+// A name may have addresses that this host cannot use. A port that is taken is always an error.
 Result<std::unique_ptr<Listener>> NngTransport::listen(
     const std::string& address,
     std::function<Hello()> hello,
     std::function<Status(const Hello&)> check,
     std::function<void(std::shared_ptr<Link>)> on_link) {
-    nng_stream_listener* listener = nullptr;
-    if (int rv = nng_stream_listener_alloc(&listener, url_of(address).c_str()); rv != 0) {
-        return nng_status(rv, "bad address " + address);
+    LFS_ASSIGN(const Hosts hosts, addresses_to_listen_on(host_of(address)));
+    auto all = std::make_unique<NngListener>();
+    Status failure;
+    for (const std::string& host : hosts) {
+        const std::string port = port_of(all->address().empty() ? address : all->address());
+        const Result<ListeningSocket> one = listen_numeric(host, port);
+        if (one.code() == Errc::exist) return one.status();
+        if (!one) {
+            failure = one.status();
+            continue;
+        }
+        all->add(std::make_shared<Acceptor>(
+                     hub_, one->listener, hello, keys_, handshake_timeout_, check, on_link),
+                 one->address);
     }
-    nng_stream_listener_set_bool(listener, NNG_OPT_TCP_NODELAY, true);
-    nng_stream_listener_set_bool(listener, NNG_OPT_TCP_KEEPALIVE, true);
-    nng_sockaddr bound{};
-    int rv = nng_stream_listener_listen(listener);
-    if (rv == 0) rv = nng_stream_listener_get_addr(listener, NNG_OPT_LOCADDR, &bound);
-    if (rv != 0) {
-        nng_stream_listener_free(listener);
-        return nng_status(rv, "cannot listen on " + address);
-    }
-    auto acceptor = std::make_shared<Acceptor>(hub_,
-                                               listener,
-                                               std::move(hello),
-                                               keys_,
-                                               handshake_timeout_,
-                                               std::move(check),
-                                               std::move(on_link));
-    acceptor->start();
-    return std::unique_ptr<Listener>(
-        std::make_unique<NngListener>(std::move(acceptor), address_text(bound)));
+    if (all->address().empty()) return failure;
+    return std::unique_ptr<Listener>(std::move(all));
 }
 
 void NngTransport::hold_sends(bool hold) {

@@ -11,6 +11,9 @@
 // loop, since nng_stream_dialer_free() waits for callbacks that need NNG's task threads. A process
 // must not fork after the first call (daemonise before).
 //
+// NNG never sees a host name: it would try only its first address, and a silent DNS server would
+// block the threads that all connections need. See resolver.h and nng_dial.h.
+//
 // Destroy on the loop, or after the loop has stopped; links that are left end without an event. The
 // loop must outlive it; listeners and links may outlive it.
 // single-thread: the loop.
@@ -22,14 +25,15 @@
 #include <vector>
 
 #include "common/auth/keys.h"
+#include "common/env/host_lookup.h"
 #include "common/env/transport.h"
 #include "common/rpc/tunnel.h"
-
-struct nng_stream_dialer;
 
 namespace lumeofs {
 
 class NngHub;
+class Resolver;
+struct UsedDiallers;
 
 class NngTransport final : public Transport, private Tunnels {
 public:
@@ -47,6 +51,11 @@ public:
 
     // Before the first connection. Without keys all is in clear.
     void use_keys(std::shared_ptr<auth::Keys> keys) { keys_ = std::move(keys); }
+    // listen() uses these addresses for the name `host`, instead of looking it up.
+    void use_own_addresses(std::string host, Hosts addresses) {
+        own_host_ = std::move(host);
+        own_addresses_ = std::move(addresses);
+    }
 
     void connect(const std::string& address,
                  const Hello& hello,
@@ -61,8 +70,6 @@ public:
     Tunnels* tunnels() override { return keys_ ? this : nullptr; }
 
 private:
-    struct Diallers;
-
     void connect_relay(const std::string& address, Nanos deadline, Done done) override;
     void connect_through(std::shared_ptr<Link> pipe,
                          const std::string& address,
@@ -74,12 +81,16 @@ private:
               Nanos deadline,
               Done done);
     void fail_later(Done done, const Status& why);
+    Result<Hosts> addresses_to_listen_on(const std::string& host) const;
 
     Loop& loop_;
     const Nanos handshake_timeout_;
     std::shared_ptr<auth::Keys> keys_;
     std::shared_ptr<NngHub> hub_;
-    std::shared_ptr<Diallers> used_;  // diallers whose attempt is over, to be freed
+    std::shared_ptr<UsedDiallers> used_;
+    std::unique_ptr<Resolver> resolver_;
+    std::string own_host_;
+    Hosts own_addresses_;
 };
 
 }  // namespace lumeofs

@@ -10,6 +10,7 @@
 
 #include "common/base/words.h"
 #include "common/env/daemon.h"
+#include "common/env/host_lookup.h"
 #include "common/env/legacy_data.h"
 #include "metad/backup/schedule.h"
 #include "metad/consensus/storage.h"
@@ -86,11 +87,11 @@ Status write_raft(FileSystem& fs, const Image& image) {
 
 enum class Found { running, stopped, no_answer };
 
-Found look_for_metad(const std::string& address) {
+Found look_at(const std::string& host, const std::string& port) {
     addrinfo wanted{};
     wanted.ai_socktype = SOCK_STREAM;
     addrinfo* found = nullptr;
-    if (getaddrinfo(host_of(address).c_str(), port_of(address).c_str(), &wanted, &found) != 0)
+    if (getaddrinfo(bare_host(host).c_str(), port.c_str(), &wanted, &found) != 0)
         return Found::no_answer;
     const int line = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
     const timeval patience{2, 0};
@@ -100,6 +101,18 @@ Found look_for_metad(const std::string& address) {
     close(line);
     freeaddrinfo(found);
     return answers ? Found::running : refuses ? Found::stopped : Found::no_answer;
+}
+
+// The metad may listen on only some addresses of its name.
+Found look_for_metad(const std::string& address) {
+    const Result<Hosts> hosts = look_up_host(host_of(address));
+    Found found = Found::no_answer;
+    for (const std::string& host : hosts ? *hosts : Hosts()) {
+        const Found there = look_at(host, port_of(address));
+        if (there == Found::running) return there;
+        if (there == Found::stopped) found = there;
+    }
+    return found;
 }
 
 }  // namespace

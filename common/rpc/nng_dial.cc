@@ -1,0 +1,108 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "common/rpc/nng_dial.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/base/words.h"
+#include "common/rpc/nng_address.h"
+
+namespace lumeofs {
+namespace {
+
+constexpr Nanos kNextAddressAfter = 250 * kMillisecond;
+
+}  // namespace
+
+void UsedDiallers::free_all() {
+    for (nng_stream_dialer* dialler : std::exchange(used, {})) nng_stream_dialer_free(dialler);
+}
+
+NngDial::NngDial(std::shared_ptr<NngHub> hub,
+                 std::shared_ptr<UsedDiallers> used,
+                 NngHandshake handshake)
+    : hub_(std::move(hub)),
+      used_(std::move(used)),
+      hub_id_(hub_->next_id()),
+      handshake_(std::move(handshake)) {}
+
+NngDial::~NngDial() {
+    hub_->remove(hub_id_);
+    for (const Attempt& attempt : attempts_) used_->used.push_back(attempt.dialler);
+}
+
+void NngDial::start(Result<Hosts> addresses) {
+    hub_->add(hub_id_, weak_from_this());
+    if (addresses) {
+        addresses_ = std::move(*addresses);
+    } else {
+        failure_ = addresses.status().with_context("cannot connect to " + handshake_.peer_address);
+    }
+    try_next();
+}
+
+void NngDial::shut() {
+    is_over_ = true;
+    for (const Attempt& attempt : attempts_) {
+        if (attempt.aio->busy()) nng_stream_dialer_close(attempt.dialler);
+    }
+}
+
+void NngDial::try_next() {
+    bool has_begun = false;
+    while (!has_begun && next_ < addresses_.size()) has_begun = begin(next_++);
+    if (open_ == 0) return fail();
+    if (next_ == addresses_.size()) return;
+    // A short deadline is shared, so that every address gets a turn.
+    const auto turns = static_cast<Nanos>(addresses_.size() - next_ + 1);
+    const Nanos share = (handshake_.deadline - hub_->loop.now()) / turns;
+    hub_->loop.after(std::clamp<Nanos>(share, 0, kNextAddressAfter),
+                     [weak = weak_from_this(), due = next_] {
+                         const auto self = weak.lock();
+                         if (self && !self->is_over_ && self->next_ == due) self->try_next();
+                     });
+}
+
+bool NngDial::begin(size_t index) {
+    const std::string url = nng_url_of(addresses_[index], port_of(handshake_.peer_address));
+    nng_stream_dialer* dialler = nullptr;
+    if (const int rv = nng_stream_dialer_alloc(&dialler, url.c_str()); rv != 0) {
+        if (index == 0) failure_ = nng_status(rv, "bad address " + handshake_.peer_address);
+        return false;
+    }
+    nng_stream_dialer_set_bool(dialler, NNG_OPT_TCP_NODELAY, true);
+    nng_stream_dialer_set_bool(dialler, NNG_OPT_TCP_KEEPALIVE, true);
+    auto on_end = [this, index](int rv, size_t, NngStreamPtr stream) {
+        ended(index, rv, std::move(stream));
+    };
+    attempts_.push_back({dialler, std::make_unique<NngAio>(hub_, on_end)});
+    ++open_;
+    NngAio& aio = *attempts_.back().aio;
+    aio.begin(shared_from_this(),
+              std::max<Nanos>(handshake_.deadline - hub_->loop.now(), kMillisecond));
+    nng_stream_dialer_dial(dialler, aio.get());
+    return true;
+}
+
+void NngDial::ended(size_t index, int rv, NngStreamPtr stream) {
+    --open_;
+    if (is_over_) return;
+    if (rv == 0) {
+        shut();
+        return NngConnection::start(hub_, std::move(stream), std::move(handshake_));
+    }
+    if (std::string mapped = nng_mapped_fallback(rv, addresses_[index]); !mapped.empty()) {
+        addresses_[index] = std::move(mapped);
+        if (begin(index)) return;
+    }
+    if (index == 0) failure_ = nng_status(rv, "cannot connect to " + handshake_.peer_address);
+    try_next();
+}
+
+void NngDial::fail() {
+    hub_->loop.post([self = shared_from_this()] {
+        if (!std::exchange(self->is_over_, true)) self->handshake_.finished(self->failure_);
+    });
+}
+
+}  // namespace lumeofs

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+// NngDial: one outgoing connection to a host that may have several addresses.
+//
+// The addresses are tried in order, as in RFC 8305: the next attempt begins when one fails or has
+// been silent for a moment, and the first TCP connection that succeeds gets the handshake.
+// single-thread: the loop.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "common/env/host_lookup.h"
+#include "common/rpc/nng_link.h"
+
+struct nng_stream_dialer;
+
+namespace lumeofs {
+
+// Diallers that have done their work. They are freed later: nng_stream_dialer_free() waits for
+// callbacks that may still be queued for NNG's four task threads, one of which may be ours.
+struct UsedDiallers {
+    ~UsedDiallers() { free_all(); }
+    void free_all();
+
+    std::vector<nng_stream_dialer*> used;
+};
+
+class NngDial final : public NngClosable, public std::enable_shared_from_this<NngDial> {
+public:
+    NngDial(std::shared_ptr<NngHub> hub,
+            std::shared_ptr<UsedDiallers> used,
+            NngHandshake handshake);
+    ~NngDial() override;
+    NngDial(const NngDial&) = delete;
+    NngDial& operator=(const NngDial&) = delete;
+
+    // Takes the peer's numeric addresses. The handshake's `finished` comes from a later task.
+    void start(Result<Hosts> addresses);
+    void shut() override;
+
+private:
+    struct Attempt {
+        nng_stream_dialer* dialler;
+        std::unique_ptr<NngAio> aio;
+    };
+
+    void try_next();
+    bool begin(size_t index);
+    void ended(size_t index, int rv, NngStreamPtr stream);
+    void fail();
+
+    const std::shared_ptr<NngHub> hub_;
+    const std::shared_ptr<UsedDiallers> used_;
+    const uint64_t hub_id_;
+    NngHandshake handshake_;
+    Hosts addresses_;
+    std::vector<Attempt> attempts_;
+    size_t next_ = 0;  // in addresses_
+    size_t open_ = 0;  // attempts
+    Status failure_;   // of the first address; the system sorts those without a route last
+    bool is_over_ = false;
+};
+
+}  // namespace lumeofs
