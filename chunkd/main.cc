@@ -8,6 +8,7 @@
 #include "common/coding/code.h"
 #include "common/config/daemon_program.h"
 #include "common/env/legacy_data.h"
+#include "common/env/own_addresses.h"
 #include "common/env/service_manager.h"
 #include "common/env/startup_files.h"
 #include "common/rpc/detour.h"
@@ -19,6 +20,11 @@ using namespace lumeofs;
 static Result<chunkd::ChunkdConfig> load_usable_config(FileSystem& fs, const std::string& path) {
     LFS_TRY(coding::check_backend());
     return chunkd::load_chunkd_config(fs, path);
+}
+
+static Result<Hosts> await_network(const chunkd::ChunkdConfig& config) {
+    LFS_TRY(check_advertised(config.address, config.masters));
+    return await_own_addresses(config.address, config.masters);
 }
 
 int main(int argc, char** argv) {
@@ -33,15 +39,19 @@ int main(int argc, char** argv) {
         login.key_file, {Role::chunkd}, program.config().node_id);
     if (!keys) return program.fail(login.explained(keys.status(), "lumeofs join TOKEN"));
     if (*keys) (*keys)->optional = login.optional;
+    const Result<Hosts> own = await_network(program.config());
+    if (!own) return own.code() == Errc::intr ? kExitOk : program.fail(own.status());
     RealLoop loop;
-    DetourTransport transport(
-        loop, std::make_unique<NngTransport>(loop, *keys), Prng(system_random()));
+    auto wires = std::make_unique<NngTransport>(loop, *keys);
+    wires->use_own_addresses(program.config().address, *own);
+    DetourTransport transport(loop, std::move(wires), Prng(system_random()));
     auto fail = [&](const Status& why) {
         program.fail(why);
         loop.stop();
     };
     if (!program.config().remark.empty()) LFS_LOG(warn, "{}", program.config().remark);
     HttpCompanion http(loop);
+    http.hosts = *own;
     chunkd::ChunkdEnv env{loop, files, transport, system_random(), fail, &http, *keys};
     auto server = std::make_unique<chunkd::ChunkdServer>(env, program.config());
     Status started;

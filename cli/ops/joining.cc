@@ -13,9 +13,11 @@
 #include "cli/ops/ops.h"
 #include "cli/process.h"
 #include "common/auth/key_file.h"
+#include "common/base/network.h"
 #include "common/base/words.h"
 #include "common/config/addresses.h"
 #include "common/config/json_config.h"
+#include "common/env/host_lookup.h"
 #include "common/wire/frame.h"
 
 namespace lumeofs::cli {
@@ -251,7 +253,15 @@ Result<std::string> address_of(Call& call, const std::string& peer) {
     if (call["address"].is_null()) return own_address(peer);
     Result<std::string> host = parse_host(call["address"].text());
     if (!host) return host.status().with_context("--address takes a host without a port");
-    return host;
+    // Debian gives the host's own name the address 127.0.1.1.
+    const auto is_local = [](const std::string& one) { return is_loopback(one + ":0"); };
+    const Result<Hosts> resolved = look_up_host(*host);
+    if (is_local(*host) || !resolved || !std::ranges::all_of(*resolved, is_local)) return host;
+    return wrong_setup(
+        format("{} resolves to {} on this host, which other hosts cannot reach: correct "
+               "/etc/hosts, or give --address IP",
+               *host,
+               resolved->front()));
 }
 
 std::string config_file_of(Role daemon, const std::string& etc) {

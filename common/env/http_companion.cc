@@ -68,15 +68,17 @@ HttpCompanion::~HttpCompanion() {
 
 // 0, or errno. Loopback comes last: `host` may cover it, or be one of several on this machine.
 int HttpCompanion::open_sockets(const std::string& host, uint16_t port) {
-    const int own = listen_on(host, port);
-    if (own < 0) return -own;
-    const int shared = vip.empty() ? 0 : listen_on(vip, port, true);
-    if (shared < 0) {
-        close(own);
-        return -shared;
+    std::vector<std::string> all = hosts.empty() ? std::vector{host} : hosts;
+    all.erase(std::remove(all.begin() + 1, all.end(), "127.0.0.1"), all.end());
+    if (!vip.empty()) all.push_back(vip);
+    for (const std::string& one : all) {
+        const int opened = listen_on(one, port, !vip.empty() && one == vip);
+        if (opened < 0) {
+            for (int socket : std::exchange(sockets_, {})) close(socket);
+            return -opened;
+        }
+        sockets_.push_back(opened);
     }
-    sockets_ = {own};
-    if (!vip.empty()) sockets_.push_back(shared);
     if (const int local = listen_on("127.0.0.1", port); local >= 0) sockets_.push_back(local);
     address_ = host + ":" + std::to_string(port);
     return 0;

@@ -30,6 +30,7 @@ public:
     std::function<std::string()> key = [] { return std::string(); };
     std::vector<std::string> tls_files;  // certificate and key; none: in clear
     std::string vip;                     // it listens there too, whenever this host has it
+    std::vector<std::string> hosts;      // the daemon's IP addresses; none: that of `daemon`
 
     // `role`: "metad" or "chunkd"; `daemon`: HOST:PORT of its RPC. Listens on that host and on
     // 127.0.0.1. Errc::config says why it cannot.
