@@ -305,6 +305,7 @@ void RaftDriver::on_tick(bool beat) {
     storage_->log->prepare_spare(4u << 20);  // 80 MiB/s: ahead of what one node commits
     changes_.introduce(links_);
     changes_.answer_readmissions();
+    changes_.record_addresses(links_, options_.address);
     if (group_.has_log() && now >= calls_until_) links_.close_strangers(group_);
     others_.learn_entries(raft_.status());  // a deposed leader has forgotten how far they were
     others_.save(now);
@@ -352,7 +353,12 @@ void RaftDriver::follow(raft::Membership now) {
     group_.expect_responses(leadership_ != nullptr);
     if (!running_) return;
     for (const raft::Member& member : group_.members()) {
-        if (member.id != options_.node) links_.open(member.id, member.address);
+        if (member.id != options_.node)
+            links_.open(member.id, AddressSource::membership, member.address);
+    }
+    for (const raft::Member& peer : options_.peers) {
+        if (peer.id != options_.node && group_.find(peer.id) != nullptr)
+            links_.open(peer.id, AddressSource::configuration, peer.address);
     }
     if (leadership_) leadership_->ask_all();
 }
@@ -410,7 +416,7 @@ void RaftDriver::call(const std::vector<raft::Member>& metads) {
     if (!running_ || planted_bug("volumes.calls_nobody")) return;
     calls_until_ = env_.loop.now() + 2 * kStraightPatience;
     for (const raft::Member& one : metads) {
-        if (one.id != options_.node) links_.open(one.id, one.address);
+        if (one.id != options_.node) links_.open(one.id, AddressSource::configuration, one.address);
     }
     links_.introduce();
 }
@@ -528,8 +534,8 @@ Status RaftDriver::become_another() {
 
 void RaftDriver::heard(const Sender& sender) {
     const bool other_disk = group_.introduced(sender);
-    links_.heard(sender);
     const raft::Member* member = group_.find(sender.node);
+    links_.heard(sender, member != nullptr && member->disk != sender.disk);
     // Without a leader we may be the one that is wrong about it.
     if (other_disk && leader() && member != nullptr && group_.came_back_empty(*member) &&
         member->role == raft::MemberRole::voter) {

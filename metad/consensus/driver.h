@@ -39,7 +39,7 @@ struct DriverOptions {
     NodeId node;
     std::string address;              // of this node, as the others reach it ("host:port")
     std::vector<raft::Member> peers;  // id and address of each first member, this node among them,
-                                      // by id; used only while there is no log (founding.h)
+                                      // by id (founding.h); with a log only a hint for dialling
     uint64_t seed = 0;                // from the system's random source, different for every start
     Nanos tick = kRaftTick;
     uint32_t election_ticks = static_cast<uint32_t>(kElectionTimeoutMin / kRaftTick);

@@ -86,6 +86,21 @@ void MemberChanges::care_for_learners() {
     }
 }
 
+void MemberChanges::record_addresses(const PeerLinks& links, const std::string& own_address) {
+    if (!raft_.leads()) return;
+    for (const raft::Member& member : group_.membership().members) {
+        const bool is_self = member.id == group_.own().node;
+        if (!is_self && !group_.answers(member)) continue;
+        const std::string& address = is_self ? own_address : group_.heard(member.id)->address;
+        if (address == member.address || !is_dialable(address)) continue;
+        if (!is_self && !links.reaches(member.id, address)) continue;
+        const raft::Member moved{member.id, member.role, address, member.disk};
+        if (raft_.step(raft::MembershipProposed{Kind::move, moved})->code == Errc::ok)
+            LFS_LOG(info, "metad {} has moved to {}", moved.id.value, moved.address);
+        return;
+    }
+}
+
 // --- by people ----------------------------------------------------------------------------------
 
 Errc MemberChanges::propose(const raft::MembershipProposed& change, ProposeDone done) {

@@ -45,6 +45,8 @@ public:
     Status know_cluster(const Sender& sender);
     // Every learner but a standby is on its way to be a voter.
     void care_for_learners();
+    // A leader puts new addresses into the log: its own, and those at which it reaches the others.
+    void record_addresses(const PeerLinks& links, const std::string& own_address);
 
     void change(const raft::MembershipProposed& change, std::function<void(Status)> done);
     // See GroupOrder. take_in() waits a moment for the disk that `node` has now; the rest goes by

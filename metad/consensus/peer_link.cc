@@ -6,6 +6,8 @@
 #include <algorithm>
 
 #include "common/base/log.h"
+#include "common/base/words.h"
+#include "common/env/host_lookup.h"
 #include "common/wire/method.h"
 #include "metad/raft/membership.h"
 
@@ -19,6 +21,8 @@ constexpr Nanos kRetryMax = 250 * kMillisecond;
 constexpr Nanos kStrangerKept = 30 * kSecond;
 
 }  // namespace
+
+bool is_dialable(const std::string& address) { return !is_wildcard_host(host_of(address)); }
 
 PeerLink::PeerLink(const Env& env, Prng prng, NodeId peer, const std::string& address)
     : env_(env),
@@ -42,7 +46,7 @@ PeerLink::PeerLink(const Env& env, Prng prng, NodeId peer, const std::string& ad
                           LFS_LOG(info, "metad {} lost: {}", peer_.value, why.to_string());
                           env_.unreachable(peer_);
                       },
-                  .on_failure = {},
+                  .on_failure = [this](const Status&) { use_next_address(); },
                   .on_request = {},
                   .on_push = {}}) {
     connector_.start();
@@ -50,10 +54,33 @@ PeerLink::PeerLink(const Env& env, Prng prng, NodeId peer, const std::string& ad
 
 PeerLink::~PeerLink() = default;
 
-void PeerLink::set_address(const std::string& address) {
-    if (address == connector_.address()) return;
+void PeerLink::learn(AddressSource source, const std::string& address) {
+    std::string& known = addresses_[static_cast<size_t>(source)];
+    if (known == address || (source != AddressSource::membership && !is_dialable(address))) return;
+    known = address;
+    if (source == AddressSource::configuration || address == connector_.address()) return;
     connector_.set_address(address);
     connector_.reconnect();
+}
+
+bool PeerLink::leads_to_peer() const {
+    return connector_.is_up() && connector_.peer()->hello().node == peer_;
+}
+
+bool PeerLink::reaches(const std::string& address) const {
+    return leads_to_peer() && connector_.address() == address;
+}
+
+// Requires: no connection, or one that is closed next.
+void PeerLink::use_next_address() {
+    std::vector<std::string> all;
+    for (const std::string& address : addresses_) {
+        if (!address.empty() && std::ranges::count(all, address) == 0) all.push_back(address);
+    }
+    if (all.empty()) return;
+    const auto current = std::ranges::find(all, connector_.address());
+    const bool wraps = current == all.end() || current + 1 == all.end();
+    connector_.set_address(wraps ? all.front() : current[1]);
 }
 
 bool PeerLink::may_wait() const {
@@ -103,9 +130,10 @@ void PeerLink::watch() {
     const Nanos now = env_.loop.now();
     if (!connector_.is_up() || now - renewed_at_ < env_.silence) return;
     const bool silent = unanswered_since_ != 0 && now - unanswered_since_ >= env_.silence;
-    if (!silent && !peer_waits_) return;
+    if (!silent && !peer_waits_ && leads_to_peer()) return;
     LFS_LOG(info, "metad {} does not hear or answer: connecting again", peer_.value);
     renewed_at_ = now;
+    use_next_address();
     connector_.reconnect();
 }
 
@@ -153,9 +181,11 @@ Status PeerLinks::check(const Hello& from, const Sender& sender, NodeId to) cons
     return Status();
 }
 
-void PeerLinks::heard(const Sender& sender) {
-    if (PeerLink* link = find(sender.node)) return link->heard(sender.in_vain);
-    if (!sender.address.empty()) open(sender.node, sender.address);
+void PeerLinks::heard(const Sender& sender, bool is_replacement) {
+    PeerLink* const link = find(sender.node);
+    if (link != nullptr) link->heard(sender.in_vain);
+    if (!sender.address.empty() && (link == nullptr || !is_replacement))
+        open(sender.node, AddressSource::peer, sender.address);
 }
 
 void PeerLinks::refused(NodeId node, const Status& why) {
@@ -163,10 +193,17 @@ void PeerLinks::refused(NodeId node, const Status& why) {
     LFS_LOG(warn, "Raft message of metad {} dropped: {}", node.value, why.to_string());
 }
 
-void PeerLinks::open(NodeId node, const std::string& address) {
-    if (PeerLink* link = find(node)) return link->set_address(address);
-    links_[node] = std::make_unique<PeerLink>(
-        env_, prng_.fork(fmt::format("link {}", node.value)), node, address);
+void PeerLinks::open(NodeId node, AddressSource source, const std::string& address) {
+    if (!links_.contains(node)) {
+        links_[node] = std::make_unique<PeerLink>(
+            env_, prng_.fork(fmt::format("link {}", node.value)), node, address);
+    }
+    find(node)->learn(source, address);
+}
+
+bool PeerLinks::reaches(NodeId node, const std::string& address) const {
+    const PeerLink* const link = find(node);
+    return link != nullptr && link->reaches(address);
 }
 
 void PeerLinks::close_strangers(Group& group) {

@@ -10,10 +10,15 @@
 // peer may hear us all the while, and its own connection be the dead one: each frame says whether
 // we wait for an answer in vain, and whoever hears that makes his link anew, too.
 //
+// Servers change their addresses, even all at once, and the log can record that only after an
+// election. A link therefore knows an address from each AddressSource, and tries the next one when
+// a connection fails, falls silent or leads to another metad.
+//
 // PeerLinks: the links to all of them.
 // single-thread: the loop.
 #pragma once
 
+#include <array>
 #include <functional>
 #include <map>
 #include <memory>
@@ -27,6 +32,11 @@
 #include "metad/consensus/raft_codec.h"
 
 namespace lumeofs::consensus {
+
+enum class AddressSource : uint8_t { membership, configuration, peer };
+
+// Others can be sent to this HOST:PORT.
+bool is_dialable(const std::string& address);
 
 class PeerLink {
 public:
@@ -55,14 +65,19 @@ public:
     bool waits() const { return !queue_.empty(); }
     void call_piece(const SnapshotPieceHead& head, Buffer bytes, Nanos timeout, RpcDone done);
 
-    void set_address(const std::string& address);
+    // News from the membership or the peer is tried at once. A configuration may be outdated.
+    void learn(AddressSource source, const std::string& address);
+    bool reaches(const std::string& address) const;
     uint64_t frames_sent() const { return frames_sent_; }
 
 private:
     void send(const std::vector<raft::Message>& messages);
+    bool leads_to_peer() const;
+    void use_next_address();
 
     Env env_;
     NodeId peer_;
+    std::array<std::string, 3> addresses_;  // by AddressSource; "": none
     std::vector<raft::Message> queue_;
     uint64_t frames_sent_ = 0;
     Nanos unanswered_since_ = 0;  // the first frame since the peer was heard; 0 = none
@@ -78,14 +93,17 @@ public:
 
     // The frame is from the metad that it names, and for this one.
     Status check(const Hello& from, const Sender& sender, NodeId to) const;
-    void heard(const Sender& sender);
+    // `is_replacement`: it has another disk than the member of that name, who may still be running.
+    void heard(const Sender& sender, bool is_replacement);
     // A refused peer stands in the log once, not with every heartbeat.
     void refused(NodeId node, const Status& why);
     void accepted(NodeId node) { refused_.erase(node); }
     Sender own_sender(NodeId to) const { return env_.sender(to); }
 
-    // A link that is there is led to the address.
-    void open(NodeId node, const std::string& address);
+    // A link that is there learns the address.
+    void open(NodeId node, AddressSource source, const std::string& address);
+    // This metad is connected to `node` at this address.
+    bool reaches(NodeId node, const std::string& address) const;
     void close_all() { links_.clear(); }
     // Nodes that left the group are kept for a while, so that they hear that they were removed.
     void close_strangers(Group& group);

@@ -138,6 +138,12 @@ Result<Membership> change_membership(const Membership& now, const MembershipProp
             found->disk = change.member.disk;
             found->address = change.member.address;
             break;
+        case Kind::move:
+            if (!known || found->disk != change.member.disk) {
+                return Status(Errc::inval, "this node is not a member with this disk");
+            }
+            found->address = change.member.address;
+            break;
     }
     if (next.voters().empty()) return Status(Errc::inval, "the last voter must stay");
     return next;

@@ -176,7 +176,8 @@ struct Proposed {
 struct MembershipProposed {
     // replace: the member lost its disk. The old server leaves and the new one, with the disk and
     // the address given, is a learner: for the quorums that is the removal of one voter.
-    enum class Kind : uint8_t { add_voter, add_learner, promote, remove, replace };
+    // move: the same server has another address. No quorum changes.
+    enum class Kind : uint8_t { add_voter, add_learner, promote, remove, replace, move };
     Kind kind = Kind::add_voter;
     Member member;  // promote, remove: only the id counts
 };

@@ -147,6 +147,7 @@ public:
         std::unique_ptr<consensus::RaftDriver> driver;
         std::unique_ptr<RpcServer> server;
         consensus::DriverOptions options;
+        std::optional<std::string> listens_on;  // if not on the address that it announces
         std::vector<Status> failures;
         std::vector<bool> leadership;
         int starts = 0;
@@ -209,7 +210,7 @@ public:
             if (!lost) n.driver->on_push(peer.hello(), push);
         };
         n.server = std::make_unique<RpcServer>(loop, *n.transport, std::move(events));
-        LFS_TRY(n.server->listen(address(id), hello));
+        LFS_TRY(n.server->listen(n.listens_on.value_or(n.options.address), hello));
         n.driver->start();
         return Status();
     }
