@@ -76,6 +76,16 @@ void Asker::dial(const std::string& address) {
     transport_.connect(address, hello, loop_.now() + kDialPatience, std::move(dialled));
 }
 
+void Asker::probe(const std::string& address, std::function<void(bool)> done) {
+    Hello hello;
+    hello.role = Role::admin;
+    auto dialled = [done, alive = std::weak_ptr(alive_)](Result<std::shared_ptr<Link>> link) {
+        if (!alive.expired())
+            done(link.code() != Errc::timeout && link.code() != Errc::disconnected);
+    };
+    transport_.connect(address, hello, loop_.now() + kDialPatience, std::move(dialled));
+}
+
 void Asker::send(const std::string& address,
                  const Bytes& body,
                  Nanos patience,

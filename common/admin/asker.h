@@ -26,6 +26,8 @@ public:
                  const ApiRequest& request,
                  Nanos patience,
                  AllDone done);
+    // Tells whether `address` answers a new connection. A firewall may spare those that exist.
+    void probe(const std::string& address, std::function<void(bool)> done);
 
 private:
     struct Line {

@@ -7,6 +7,7 @@
 #include "common/base/planted_bug.h"
 #include "common/wire/write_name.h"
 #include "metad/service/chunks/member_room.h"
+#include "metad/service/chunks/unreachable_primary.h"
 #include "metad/service/leader/cluster_space.h"
 
 namespace lumeofs::metad {
@@ -312,7 +313,10 @@ void ConfigService::answer_report(const Report& report) {
     const bool about_primary = report.report.node == primary.value;
     if (lacks_space_for_repair(leader_, *row) && !request_space(leader_))
         return report.done(Status(Errc::nospc, "no chunkd has space to replace a missing replica"));
-    if (!about_primary || leader_.nodes.usable(primary)) {
+    if (about_primary && is_of_connection(report.report.errc))
+        leader_.complaints.note_client(primary);
+    const bool stays = leader_.nodes.usable(primary) && !without_unreachable_primary(leader_, *row);
+    if (!about_primary || stays) {
         // It is well as far as we know: told so after a while, the client tries again.
         // If we do not hear it either, another try would only outlast its lease.
         if (about_primary && (leader_.loop.now() - report.since < kReportPatience ||
@@ -330,7 +334,9 @@ void ConfigService::answer_report(const Report& report) {
 
 // False: a change is on its way, the primary's lease runs still, or nobody is left.
 bool ConfigService::promote(const ChunkRow& row, std::function<void(const Status&)> done) {
-    auto change_to_make = changing_.contains(row.id) ? std::nullopt : promotion(row);
+    if (changing_.contains(row.id)) return false;
+    auto change_to_make = promotion(row);
+    if (!change_to_make) change_to_make = without_unreachable_primary(leader_, row);
     if (!change_to_make) return false;
     ++changing_[row.id];
     change({std::move(*change_to_make)}, [this, chunk = row.id, done](const auto& grants) {

@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 // Complaints: between which chunkds connections fail, while metad hears both ends. One of the two
 // is cut off, and neither knows which. It is the one that fails with more others. The leader's
-// memory: a new leader hears all complaints again. single-thread: the metad loop.
+// memory: a new leader hears all complaints again.
+//
+// Clients complain too. A chunkd is *unreachable* if it sends heartbeats, but neither they nor the
+// leader can connect to it (metad/admin/address_watch.h). single-thread: the metad loop.
 #pragma once
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -20,6 +24,7 @@ public:
 
     void note(NodeId one, NodeId other, Nanos now);
     void forget(NodeId node) {  // it has restarted
+        unreachable_.erase(node);
         std::erase_if(last_, [node](const auto& one) {
             return one.first.first == node || one.first.second == node;
         });
@@ -31,13 +36,23 @@ public:
         const size_t failing = about(node, now);
         return failing >= 2 && 2 * failing > others;
     }
+    // `one` should not expect to reach `other`.
     bool between(NodeId one, NodeId other, Nanos now) const {
+        if (is_unreachable(other)) return true;
         const auto complaint = last_.find(std::minmax(one, other));
         return complaint != last_.end() && now - complaint->second <= kRemembered;
     }
     std::vector<std::pair<NodeId, NodeId>> pairs(Nanos now) const;
 
+    void note_client(NodeId node) { by_clients_.insert(node); }
+    // Those that clients have complained about since the last call.
+    std::set<NodeId> take_by_clients() { return std::exchange(by_clients_, {}); }
+    void note_unreachable(NodeId node) { unreachable_.insert(node); }
+    void note_reached(NodeId node) { unreachable_.erase(node); }
+    bool is_unreachable(NodeId node) const { return unreachable_.contains(node); }
+
 private:
+    std::set<NodeId> by_clients_, unreachable_;
     std::map<std::pair<NodeId, NodeId>, Nanos> last_;  // the smaller number first
 };
 

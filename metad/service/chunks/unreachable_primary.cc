@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/service/chunks/unreachable_primary.h"
+
+#include <algorithm>
+
+#include "metad/service/chunks/config_service.h"
+
+namespace lumeofs::metad {
+
+std::optional<wire::ConfigChangeT> without_unreachable_primary(const Leader& leader,
+                                                               const ChunkRow& row) {
+    if (!leader.complaints.is_unreachable(row.members[0]) || leader.nodes.is_lost(row))
+        return std::nullopt;
+    wire::ConfigChangeT change = change_of(row);
+    change.members.erase(change.members.begin());
+    const auto serves = [&leader](uint64_t node) {
+        return leader.nodes.heard(NodeId{node}) && !leader.complaints.is_unreachable(NodeId{node});
+    };
+    const int64_t least = std::max(1u, leader.state.cluster().min_write_replicas);
+    if (std::ranges::count_if(change.members, serves) < least) return std::nullopt;
+    std::stable_partition(change.members.begin(), change.members.end(), serves);
+    return change;
+}
+
+}  // namespace lumeofs::metad
