@@ -15,6 +15,7 @@
 #include "common/auth/key_file.h"
 #include "common/config/json_config.h"
 #include "common/config/relaxed_json.h"
+#include "common/env/own_addresses.h"
 
 namespace lumeofs::cli {
 namespace {
@@ -24,6 +25,8 @@ constexpr std::string_view kOurMark = "# Written by `lumeofs vip config`";
 
 struct VipPlan {
     std::string vip, length;
+    uint8_t last_byte = 0;
+    uint64_t http_port = 0;
     std::string config_file;
     Json config;
     std::string own, interface;
@@ -32,14 +35,18 @@ struct VipPlan {
 
 Status bad_vip(const std::string& text) { return Status(Errc::config, text); }
 
-Result<std::string> ipv4_of(const std::string& host) {
-    addrinfo wanted = {}, *found = nullptr;
-    wanted.ai_family = AF_INET;
-    if (getaddrinfo(host.c_str(), nullptr, &wanted, &found) != 0)
-        return bad_vip("a virtual address needs metads with IPv4 addresses; " + host + " has none");
-    std::string text = inet_ntoa(reinterpret_cast<sockaddr_in*>(found->ai_addr)->sin_addr);
-    freeaddrinfo(found);
-    return text;
+std::string check_script() { return parent_dir(own_directory()) + "/share/lumeofs/vip/check"; }
+
+bool is_ipv6_text(const std::string& address) { return address.find(':') != std::string::npos; }
+
+// The first of a metad's addresses that can carry VRRP for this VIP.
+Result<std::string> vrrp_address(const std::string& host, const Hosts& all, const VipPlan& plan) {
+    for (const std::string& address : all) {
+        if (is_ipv6_text(address) == is_ipv6_text(plan.vip)) return bare_host(address);
+    }
+    return bad_vip(format("this virtual address needs metads with {} addresses; {} has none",
+                          is_ipv6_text(plan.vip) ? "IPv6" : "IPv4",
+                          host));
 }
 
 Result<std::string> interface_of(const std::string& address) {
@@ -47,8 +54,16 @@ Result<std::string> interface_of(const std::string& address) {
     ifaddrs* all = nullptr;
     getifaddrs(&all);
     for (const ifaddrs* one = all; one; one = one->ifa_next) {
-        const auto* has = reinterpret_cast<const sockaddr_in*>(one->ifa_addr);
-        if (has && has->sin_family == AF_INET && address == inet_ntoa(has->sin_addr))
+        char text[NI_MAXHOST];
+        if (one->ifa_addr &&
+            getnameinfo(one->ifa_addr,
+                        sizeof(sockaddr_in6),
+                        text,
+                        NI_MAXHOST,
+                        nullptr,
+                        0,
+                        NI_NUMERICHOST) == 0 &&
+            address == text)
             name = one->ifa_name;
     }
     freeifaddrs(all);
@@ -56,17 +71,82 @@ Result<std::string> interface_of(const std::string& address) {
     return name.substr(0, name.find(':'));
 }
 
-Result<VipPlan> plan_vip(Call& call) {
-    VipPlan plan;
-    const std::string given = call["vip"].text();
-    plan.vip = given.substr(0, given.find('/'));
-    plan.length = given.substr(std::min(given.size(), plan.vip.size() + 1));
-    in_addr parsed;
-    if (inet_pton(AF_INET, plan.vip.c_str(), &parsed) != 1 ||
-        parse_number(plan.length).value_or(0) - 1 >= 32) {
+Status parse_vip(const std::string& given, VipPlan* plan) {
+    const size_t slash = std::min(given.find('/'), given.size());
+    const std::string host = bare_host(given.substr(0, slash));
+    plan->length = given.substr(std::min(given.size(), slash + 1));
+    const int family = is_ipv6_text(host) ? AF_INET6 : AF_INET;
+    const size_t size = family == AF_INET6 ? sizeof(in6_addr) : sizeof(in_addr);
+    uint8_t bytes[sizeof(in6_addr)];
+    if (inet_pton(family, host.c_str(), bytes) != 1 ||
+        parse_number(plan->length).value_or(0) - 1 >= 8 * size) {
         return bad_vip("--vip takes an address with a prefix length, such as 10.1.2.140/24; not '" +
                        given + "'");
     }
+    char text[INET6_ADDRSTRLEN];
+    plan->vip = inet_ntop(family, bytes, text, sizeof text);
+    plan->last_byte = bytes[size - 1];
+    return ok_status();
+}
+
+// Without "http_port" a metad takes the next free port. keepalived asks on 127.0.0.1, where another
+// program can have the same one.
+Status find_http_port(Call& call, const std::string& metad, VipPlan* plan) {
+    constexpr int kChecks = 3;
+    const ApiAnswer status = call.admin().ask(metad, {"GET", "/status"});
+    if (!status.is_ok()) return Status(Errc::unavailable, status.error_text());
+    const uint64_t used =
+        parse_number(lumeofs::port_of(status.json["http_address"].text())).value_or(0);
+    plan->http_port = parse_number(plan->config["http_port"].text()).value_or(used);
+    if (plan->http_port == 0) return bad_vip("this host's metad serves no HTTP: restart it");
+    if (plan->http_port != used) return ok_status();  // from its next start on
+    for (int i = 0; i < kChecks; ++i) {
+        const Result<int> ended =
+            run_program({{check_script(), "alive", std::to_string(used)}, ""}, kMinute);
+        if (!ended) return ended.status();
+        if (*ended == 0) return ok_status();
+    }
+    return bad_vip(
+        format("keepalived checks the metad at 127.0.0.1:{}, where it does not answer. "
+               "If another program uses that port, set \"http_port\" in {}",
+               used,
+               plan->config_file));
+}
+
+Status find_metads(Call& call, VipPlan* plan) {
+    const ApiAnswer group = call.ask("GET /raft/members");
+    if (!group.is_ok()) return Status(Errc::unavailable, group.error_text());
+    std::vector<std::string> members;
+    for (const Json& member : group.json["members"].items())
+        members.push_back(member["address"].text());
+    const std::string configured = plan->config["address"].text();
+    const Result<Hosts> own = find_own_addresses(configured, members);
+    if (!own) return bad_vip(format("{}: {}", plan->config_file, own.status().text()));
+    LFS_ASSIGN(plan->own, vrrp_address(configured, *own, *plan));
+    LFS_ASSIGN(plan->interface, interface_of(plan->own));
+    std::string own_metad;
+    for (const std::string& member : members) {
+        const std::string host = host_of(member);
+        const Result<Hosts> all = host == configured ? own : look_up_host(host);
+        if (!all) return bad_vip(std::string(all.status().text()));
+        LFS_ASSIGN(const std::string address, vrrp_address(host, *all, *plan));
+        if (address == plan->vip)
+            return bad_vip(address + " is a metadata server's own address: choose an unused one");
+        if (address == plan->own) own_metad = member;
+        plan->metads.push_back(address);
+    }
+    std::ranges::sort(plan->metads);
+    if (std::ranges::count(plan->metads, plan->own) != 1) {
+        return bad_vip(format("one metad of the cluster must have the address {}; they have {}",
+                              plan->own,
+                              fmt::join(plan->metads, ", ")));
+    }
+    return find_http_port(call, own_metad, plan);
+}
+
+Result<VipPlan> plan_vip(Call& call) {
+    VipPlan plan;
+    LFS_TRY(parse_vip(call["vip"].text(), &plan));
     plan.config_file = (call["etc"].is_null() ? std::string(auth::kKeyDirectory)
                                               : absolute_path(call["etc"].text())) +
                        "/metad.json";
@@ -78,22 +158,7 @@ Result<VipPlan> plan_vip(Call& call) {
     if (plan.config["http_port"].text() == "0")
         return bad_vip("keepalived finds the leader over HTTP: remove \"http_port\": 0 from " +
                        plan.config_file);
-    LFS_ASSIGN(plan.own, ipv4_of(plan.config["address"].text()));
-    LFS_ASSIGN(plan.interface, interface_of(plan.own));
-    const ApiAnswer group = call.ask("GET /raft/members");
-    if (!group.is_ok()) return Status(Errc::unavailable, group.error_text());
-    for (const Json& member : group.json["members"].items()) {
-        LFS_ASSIGN(const std::string host, ipv4_of(host_of(member["address"].text())));
-        if (host == plan.vip)
-            return bad_vip(host + " is a metadata server's own address: choose an unused one");
-        plan.metads.push_back(host);
-    }
-    std::ranges::sort(plan.metads);
-    if (std::ranges::count(plan.metads, plan.own) != 1) {
-        return bad_vip(format("one metad of the cluster must have the address {}; they have {}",
-                              plan.own,
-                              fmt::join(plan.metads, ", ")));
-    }
+    LFS_TRY(find_metads(call, &plan));
     return plan;
 }
 
@@ -101,8 +166,6 @@ std::string keepalived_text(const VipPlan& plan) {
     std::string peers;
     for (const std::string& metad : plan.metads)
         peers += metad == plan.own ? "" : "        " + metad + "\n";
-    const Json port = plan.config["http_port"];
-    const uint64_t last_byte = *parse_number(plan.vip.substr(plan.vip.rfind('.') + 1));
     return format(
         R"({mark}. Run it again on each metad when the metads change.
 global_defs {{
@@ -142,10 +205,10 @@ vrrp_instance lumeofs {{
 }}
 )",
         fmt::arg("mark", kOurMark),
-        fmt::arg("check", parent_dir(own_directory()) + "/share/lumeofs/vip/check"),
-        fmt::arg("port", port.is_null() ? "9000" : port.text()),
+        fmt::arg("check", check_script()),
+        fmt::arg("port", plan.http_port),
         fmt::arg("interface", plan.interface),
-        fmt::arg("router", last_byte == 0 ? 255 : last_byte),
+        fmt::arg("router", plan.last_byte == 0 ? 255 : int{plan.last_byte}),
         fmt::arg("priority",
                  101 + (std::ranges::find(plan.metads, plan.own) - plan.metads.begin())),
         fmt::arg("own", plan.own),
@@ -176,10 +239,11 @@ Result<std::string> install_vip(VipPlan plan) {
     LFS_TRY(make_directories(parent_dir(kKeepalivedFile)));
     if (!write_whole_file(kKeepalivedFile, keepalived_text(plan)))
         return Status(Errc::io, format("cannot write {}: run as root", kKeepalivedFile));
-    if (!rewrite_config(plan.config_file, plan.config.set("vip_address", plan.vip)))
+    plan.config.set("vip_address", plan.vip).set("http_port", plan.http_port);
+    if (!rewrite_config(plan.config_file, plan.config))
         return Status(Errc::io, "cannot write " + plan.config_file);
     return format(
-        "wrote {}, and {} has \"vip_address\"\n"
+        "wrote {}, and {} has \"vip_address\" and \"http_port\"\n"
         "next: systemctl restart keepalived\n"
         "after doing this on all metadata servers: lumeofs upgrade --all",
         kKeepalivedFile,
@@ -189,8 +253,11 @@ Result<std::string> install_vip(VipPlan plan) {
 Result<std::string> configure_vip(Call& call) {
     LFS_ASSIGN(const VipPlan plan, plan_vip(call));
     if (call["install"].flag()) return install_vip(plan);
-    return format(
-        "{}# {} needs \"vip_address\": \"{}\"", keepalived_text(plan), plan.config_file, plan.vip);
+    return format("{}# {} needs \"vip_address\": \"{}\", \"http_port\": {}",
+                  keepalived_text(plan),
+                  plan.config_file,
+                  plan.vip,
+                  plan.http_port);
 }
 
 }  // namespace
