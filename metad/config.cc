@@ -10,6 +10,7 @@
 #include "common/base/network.h"
 #include "common/base/words.h"
 #include "common/config/read_setting.h"
+#include "common/env/host_lookup.h"
 #include "common/wire/id_map.h"
 
 namespace lumeofs::metad {
@@ -73,8 +74,17 @@ ExportRules read_exports(JsonConfig& json) {
 
 // On loopback a metad asks for no key: a virtual address must not open it to others.
 bool is_vip(const std::string& vip, const std::string& own) {
-    return Network::parse(vip) && vip.find_first_of(":/") == std::string::npos && vip != own &&
-           vip != "0.0.0.0" && is_loopback(vip + ":0") == is_loopback(own + ":0");
+    return Network::parse(vip) && vip.find('/') == std::string::npos && vip != bare_host(own) &&
+           !is_wildcard_host(vip) && is_loopback(vip + ":0") == is_loopback(own + ":0");
+}
+
+void read_vip(JsonConfig& json, MetadConfig* config) {
+    const std::string vip = bare_host(json.text("vip_address", "none"));
+    if (is_vip(vip, config->address))
+        config->vip_address = vip.find(':') == std::string::npos ? vip : "[" + vip + "]";
+    else if (vip != "none")
+        json.refuse("vip_address",
+                    "an IP address that no host uses as its own, such as 10.1.2.140");
 }
 
 void read_settings(JsonConfig& json, MetadConfig* config) {
@@ -107,11 +117,7 @@ Result<MetadConfig> read(JsonConfig json) {
     // An empty address listens on all interfaces.
     const bool is_wildcard = json.text("address", config.address).empty();
     config.address = is_wildcard ? "" : json.host("address", config.address);
-    if (const std::string vip = json.text("vip_address", "none"); is_vip(vip, config.address))
-        config.vip_address = vip;
-    else if (vip != "none")
-        json.refuse("vip_address",
-                    "an IPv4 address that no host uses as its own, such as 10.1.2.140");
+    read_vip(json, &config);
     config.port = static_cast<uint16_t>(json.number("port", config.port, 1, 65535));
     if (config.port == 9000)
         json.refuse("port", "a different port, such as 9100: 9000 is for HTTP");

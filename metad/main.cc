@@ -8,6 +8,7 @@
 #include "common/auth/key_file.h"
 #include "common/config/daemon_program.h"
 #include "common/env/legacy_data.h"
+#include "common/env/own_addresses.h"
 #include "common/env/service_manager.h"
 #include "common/env/side_threads.h"
 #include "common/rpc/detour.h"
@@ -34,6 +35,12 @@ Status start_with_room(const std::function<Status()>& start) {
         status = start();
     }
     return status;
+}
+
+Result<Hosts> await_network(const metad::MetadConfig& config) {
+    std::vector<std::string> metads;
+    for (const metad::PeerConfig& peer : config.peers) metads.push_back(peer.address);
+    return await_own_addresses(config.address, metads);
 }
 
 // A backup directory may hang, and a clean stop would wait for it. `then` hears whether it does.
@@ -76,11 +83,15 @@ int main(int argc, char** argv) {
     const auto keys = auth::open_keyring<auth::ClusterKeys>(login.key_file, {Role::metad});
     if (!keys) return program.fail(login.explained(keys.status(), "lumeofs init"));
     if (*keys) (*keys)->optional = login.optional;
+    const Result<Hosts> own = await_network(program.config());
+    if (!own) return kExitOk;  // a signal has ended the wait
     RealLoop loop;
-    DetourTransport transport(
-        loop, std::make_unique<NngTransport>(loop, *keys), Prng(system_random()));
+    auto wires = std::make_unique<NngTransport>(loop, *keys);
+    wires->use_own_addresses(program.config().address, *own);
+    DetourTransport transport(loop, std::move(wires), Prng(system_random()));
     SideThreads side(loop);
     HttpCompanion http(loop);
+    http.hosts = *own;
     Status failure;
     auto fail = [&](const Status& why) {
         failure = why;

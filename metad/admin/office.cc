@@ -31,6 +31,7 @@ void Office::tick() {
         watch_format();
         volumes.tick();
     }
+    addresses_.tick();
     review.tick();
     if (!may_hear_more()) census_.ask(false);
 }

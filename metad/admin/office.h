@@ -8,6 +8,7 @@
 // single-thread: the metad loop.
 #pragma once
 
+#include "metad/admin/address_watch.h"
 #include "metad/admin/chunk_census.h"
 #include "metad/admin/diagnose.h"
 #include "metad/admin/here.h"
@@ -71,6 +72,7 @@ private:
     void follow(std::vector<Problem>& problems);
 
     ChunkCensus census_;
+    AddressWatch addresses_{here.asker, leader};
     std::vector<std::function<void(const Report&)>> waiting_;
     std::optional<Report> last_;
     std::map<std::string, Seen> seen_;

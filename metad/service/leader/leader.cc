@@ -312,13 +312,14 @@ std::vector<Candidate> Leader::candidates() const {
         // maintenance.
         const Nanos heard = std::max(node.last_beat, listens_since);
         const bool restarts = !node.is_usable(now) && now - heard < settings.node_timeout;
+        const bool is_shunned = node.slow || complaints.is_unreachable(row.id);
         result.push_back({row.id,
                           row.zone,
                           node.total_bytes,
                           node.free_bytes,
                           node.is_usable(now) && !leaving && !cut_off && !diskless,
                           restarts && !leaving && may_have_room,
-                          !node.peer || !nodes.heard(row.id) || node.slow,
+                          !node.peer || !nodes.heard(row.id) || is_shunned,
                           host_of(row.address)});
     }
     return result;
