@@ -30,7 +30,7 @@ struct StartupFiles::Disk {
     std::string dir;
     std::atomic<State> state = State::starting;
     std::mutex locks_mutex;
-    const std::shared_ptr<Locks> locks = std::make_shared<Locks>();
+    std::shared_ptr<Locks> locks = std::make_shared<Locks>();
     const std::unique_ptr<IoWorkers> workers = make_blocking_io_threads();
     const std::unique_ptr<IoWorkers> slow_workers = make_blocking_io_threads();
 };
@@ -103,7 +103,12 @@ StartupFiles::~StartupFiles() = default;
 void StartupFiles::end_startup() {
     for (const auto& disk : disks_) {
         Disk::State expected = Disk::State::starting;
-        disk->state.compare_exchange_strong(expected, Disk::State::running);
+        if (!disk->state.compare_exchange_strong(expected, Disk::State::running)) continue;
+        // From now on only their users hold the locks, so that a removed disk can be unmounted.
+        const std::lock_guard guard(disk->locks_mutex);
+        disk->locks.reset();
+        for (const auto* workers : {&disk->workers, &disk->slow_workers})
+            (*workers)->limit_waits(kLimit, nullptr);
     }
 }
 
@@ -134,6 +139,7 @@ Result<std::unique_ptr<FileLock>> StartupFiles::lock(const std::string& path) {
     const auto disk = disk_of(path);
     if (!held || !disk || disk->is_running()) return held;
     const std::lock_guard guard(disk->locks_mutex);
+    if (!disk->locks) return held;
     disk->locks->push_back(std::move(*held));
     // The disk queue keeps the lock for its own hung calls.
     struct Shared final : FileLock {

@@ -3,7 +3,7 @@
 //
 // Until end_startup(), each call below one of the given directories runs on a thread. If it does
 // not return within the limit, it fails with Errc::io, and so does every later call below that
-// directory. Locks below the directories are held until this object is destroyed and no call
+// directory. Locks below such a directory are held until this object is destroyed and no call
 // hangs, so that nobody opens a disk while a write can still land. Thread-safe.
 #pragma once
 
