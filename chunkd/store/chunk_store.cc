@@ -7,6 +7,7 @@
 
 #include "chunkd/store/disk.h"
 #include "chunkd/store/identity.h"
+#include "chunkd/store/move_gate.h"
 #include "common/base/log.h"
 
 namespace lumeofs::store {
@@ -35,7 +36,7 @@ Status check_options(const StoreOptions& options) {
 }  // namespace
 
 ChunkStore::ChunkStore(FileSystem& fs, Loop& loop, StoreOptions options)
-    : fs_(fs), loop_(loop), options_(std::move(options)) {}
+    : fs_(fs), loop_(loop), options_(std::move(options)), gate_(std::make_unique<MoveGate>(loop)) {}
 
 ChunkStore::~ChunkStore() = default;
 
@@ -47,7 +48,7 @@ Result<std::unique_ptr<ChunkStore>> ChunkStore::open(FileSystem& fs,
     LFS_ASSIGN(auto claimed, claim_disks(fs, store->options_));
     for (ClaimedDisk& item : claimed) {
         const auto number = static_cast<uint32_t>(store->disks_.size());
-        store->disks_.push_back(std::make_unique<Disk>(
+        store->disks_.push_back(std::make_shared<Disk>(
             fs, loop, store->options_, number, std::move(item), store->stats_));
     }
     store->due_.resize(claimed.size());
@@ -82,14 +83,14 @@ Status ChunkStore::open_disks() {
 
 Disk* ChunkStore::find(ChunkId chunk) const {
     for (const auto& disk : disks_) {
-        if (disk->health().ok() && disk->chunks().has({0, chunk})) return disk.get();
+        if (disk->health().ok() && disk->chunks().shows({0, chunk})) return disk.get();
     }
     return nullptr;
 }
 
 bool ChunkStore::lost(ChunkId chunk) const {
     return std::any_of(disks_.begin(), disks_.end(), [chunk](const auto& disk) {
-        return !disk->health().ok() && disk->chunks().has({0, chunk});
+        return !disk->health().ok() && disk->chunks().shows({0, chunk});
     });
 }
 
@@ -106,8 +107,7 @@ void ChunkStore::drop_doubles() {
         for (const ChunkListing& one : all) {
             auto [it, first] = newest.emplace(one.chunk, one);
             if (first) continue;
-            const bool newer = std::tie(it->second.epoch, it->second.applied, it->second.length) <
-                               std::tie(one.epoch, one.applied, one.length);
+            const bool newer = one.is_newer_than(it->second);
             older.push_back(newer ? it->second : one);
             if (newer) it->second = one;
         }
@@ -142,6 +142,7 @@ Status ChunkStore::write(WriteRecord record,
                          Payload payload,
                          Done done,
                          std::vector<uint32_t>* bad_blocks) {
+    done = gate_->acknowledgement(record.chunk, std::move(done));
     if (Disk* disk = find(record.chunk)) {
         return disk->write(std::move(record), std::move(payload), std::move(done), bad_blocks);
     }
@@ -152,16 +153,17 @@ Status ChunkStore::write(WriteRecord record,
 // Disks with space, best first. They take turns in proportion to their free space, and one with
 // active streams lets others go ahead. A clone stays with its origin, whose blocks it can share.
 std::vector<Disk*> ChunkStore::disks_for_new(ChunkId origin) const {
-    std::vector<std::pair<std::tuple<bool, bool, bool, bool, double>, Disk*>> ranked;
+    std::vector<std::pair<std::tuple<bool, bool, bool, bool, bool, double>, Disk*>> ranked;
     for (size_t i = 0; i < disks_.size(); ++i) {
         Disk* disk = disks_[i].get();
         const uint64_t free = disk->space().info().free_bytes;
         if (free == 0) continue;
         const DiskLoad load = disk->load();
         const auto busy = double(disk->streams());
-        const bool has_origin = origin && disk->chunks().has({0, origin});
+        const bool has_origin = origin && disk->chunks().shows({0, origin});
         ranked.push_back({{load.stalled,
                            free < kChunkSize,
+                           disk->draining && !has_origin,
                            !has_origin,
                            load.slow,
                            free < kChunkSize ? -double(free) : busy - due_[i]},
@@ -179,11 +181,16 @@ Status ChunkStore::create(const WriteRecord& record, const Done& done) {
     if (!usable()) return Status(Errc::io, "no usable disk");
     Status result(Errc::nospc, "no disk has space for a new chunk");
     for (Disk* disk : disks_for_new(record.origin)) {
+        if (disk->chunks().has({0, record.chunk})) {
+            result = Status(Errc::busy, "an earlier copy of the chunk is being discarded");
+            continue;
+        }
         result = disk->write(record, {}, done, nullptr);
         if (result.code() == Errc::io || result.code() == Errc::nospc) continue;
         const double free = double(space().free_bytes) + 1;
         for (size_t i = 0; i < disks_.size(); ++i) {
-            const double share = double(disks_[i]->space().info().free_bytes) / free;
+            const uint64_t own = disks_[i]->draining ? 0 : disks_[i]->space().info().free_bytes;
+            const double share = std::min(double(own) / free, 1.0);
             due_[i] =
                 std::clamp(due_[i] + share - (disks_[i].get() == disk ? 1 : 0), -kDueMax, kDueMax);
         }
@@ -193,6 +200,7 @@ Status ChunkStore::create(const WriteRecord& record, const Done& done) {
 }
 
 bool ChunkStore::prepare(const Access& access, const Task& retry) {
+    if (!gate_->admits(access, retry)) return false;
     if (Disk* disk = find(access.chunk)) return disk->prepare(access, retry);
     if (access.use != Access::Use::write) return true;
     const std::vector<Disk*> disks = disks_for_new(access.origin);
@@ -211,8 +219,9 @@ void ChunkStore::note_pause(Nanos pause) {
 
 bool ChunkStore::await_durable(ChunkId chunk, Done done) {
     Disk* disk = find(chunk);
-    if (disk == nullptr || disk->log().is_durable(chunk)) return false;
-    disk->log().wait(std::move(done));
+    if (disk == nullptr || (disk->log().is_durable(chunk) && !gate_->is_deferring(chunk)))
+        return false;
+    disk->log().wait(gate_->acknowledgement(chunk, std::move(done)));
     return true;
 }
 
@@ -224,7 +233,7 @@ void ChunkStore::note_commit(ChunkId chunk, const WriteName& commit_point) {
 
 Status ChunkStore::remove(ChunkId chunk, Done done) {
     LFS_ASSIGN(Disk * disk, usable_disk_of(chunk));
-    return disk->remove(chunk, std::move(done));
+    return disk->remove(chunk, gate_->acknowledgement(chunk, std::move(done)));
 }
 
 Result<uint32_t> ChunkStore::purge_trash(Nanos before, uint32_t max, Done done) {
@@ -286,7 +295,8 @@ bool ChunkStore::is_checkpointing() const {
 Status ChunkStore::rewrite_blocks(
     ChunkId chunk, const BlockData& blocks, const WriteName& as_of, uint64_t length, Done done) {
     LFS_ASSIGN(Disk * disk, usable_disk_of(chunk));
-    return disk->rewrite(chunk, blocks, as_of, length, std::move(done));
+    return disk->rewrite(
+        chunk, blocks, as_of, length, gate_->acknowledgement(chunk, std::move(done)));
 }
 
 void ChunkStore::track_writes(ChunkId chunk, bool on) {
@@ -421,13 +431,21 @@ std::vector<DiskInfo> ChunkStore::disks() const {
 
 DiskSpaceInfo ChunkStore::space() const {
     DiskSpaceInfo sum;
+    const bool any_stays = std::ranges::any_of(
+        disks_, [](const auto& disk) { return disk->health().ok() && !disk->draining; });
+    uint64_t moving = 0;
     for (const auto& disk : disks_) {
         const DiskSpaceInfo one = disk->space().info();
+        sum.used_bytes += one.used_bytes;
+        if (disk->draining && any_stays) {
+            moving += one.used_bytes;
+            continue;
+        }
         sum.total_bytes += one.total_bytes;
         sum.free_bytes += one.free_bytes;
         sum.reserved_bytes += one.reserved_bytes;
-        sum.used_bytes += one.used_bytes;
     }
+    sum.free_bytes -= std::min(sum.free_bytes, moving);
     return sum;
 }
 
@@ -437,9 +455,9 @@ bool ChunkStore::usable() const {
 }
 
 void ChunkStore::save_beside(const std::string& path, View bytes) {
-    for (size_t i = 0; i < disks_.size() && i < options_.dirs.size(); ++i) {
-        if (parent_dir(options_.dirs[i]) == parent_dir(path))
-            disks_[i]->files().save_hint(path, Bytes(bytes.begin(), bytes.end()));
+    for (const auto& disk : disks_) {
+        if (parent_dir(disk->health().dir()) == parent_dir(path))
+            disk->files().save_hint(path, Bytes(bytes.begin(), bytes.end()));
     }
 }
 

@@ -33,6 +33,7 @@
 namespace lumeofs::store {
 
 class Disk;
+class MoveGate;
 
 // StoreOptions is large on purpose: one flat list of all that can be set, without behaviour.
 struct StoreOptions {
@@ -193,9 +194,9 @@ public:
     std::vector<TrashEntry> trash(uint32_t max) const;
 
     // --- disks ----------------------------------------------------------------------------------
-    std::vector<DiskInfo> disks() const;
-    DiskSpaceInfo space() const;  // of all usable disks
-    bool usable() const;          // at least one disk is ok
+    std::vector<DiskInfo> disks() const;  // by number, including the removed ones
+    DiskSpaceInfo space() const;          // of all usable disks, as it will be after draining
+    bool usable() const;                  // at least one disk is ok
     // Queues the replacement of a small file beside a disk's directory. Errors are ignored.
     void save_beside(const std::string& path, View bytes);
     StoreStats stats() const;
@@ -226,6 +227,8 @@ public:
     bool is_checkpointing() const;
 
 private:
+    friend class DiskSet;
+    friend class Mover;
     friend struct Remains;
     friend struct Sharing;
 
@@ -241,8 +244,9 @@ private:
     FileSystem& fs_;
     Loop& loop_;
     StoreOptions options_;
-    StoreStats stats_;  // of all disks
-    std::vector<std::unique_ptr<Disk>> disks_;
+    StoreStats stats_;                          // of all disks
+    std::vector<std::shared_ptr<Disk>> disks_;  // by number; shared only with moves
+    const std::unique_ptr<MoveGate> gate_;
     std::vector<double> due_;  // by disk: its share of the new chunks, less those that it got
     uint32_t scrub_disk_ = 0;
 };

@@ -149,7 +149,7 @@ std::vector<ChunkId> ChunkTable::relatives(ChunkId id, const Lineage& lineage, u
             const auto& [its_family, its_branch, other] = *at;
             if (its_family != key || its_branch != branch) return;
             const Entry* entry = find({0, other});
-            if (other == id || entry == nullptr) continue;
+            if (other == id || entry == nullptr || hidden_.contains(other)) continue;
             if (std::ranges::count(found, other) == 0) found.push_back(other);
             const bool is_filling = entry->chunk && entry->chunk->tracking;
             if (!is_filling && entry->summary().length >= end) ++complete;
@@ -160,9 +160,14 @@ std::vector<ChunkId> ChunkTable::relatives(ChunkId id, const Lineage& lineage, u
         walk(std::make_reverse_iterator(at), families_.rend(), key, branch);
         walk(at, families_.end(), key, branch);
     };
+    if (const auto suggested = suggested_.find(id); suggested != suggested_.end()) {
+        std::ranges::copy_if(suggested->second, std::back_inserter(found), [this](ChunkId other) {
+            return shows({0, other});
+        });
+    }
     add_nearest(family, lineage.branch);
     add_nearest(family, 0);
-    if (family != id && has({0, family})) found.push_back(family);
+    if (family != id && shows({0, family})) found.push_back(family);
     if (const auto group = groups_.find(id); group != groups_.end())
         add_nearest(group->second, kGroupBranch);
     return found;
@@ -209,12 +214,36 @@ void ChunkTable::trim(uint64_t carried) {
     cached_bytes_ = bytes + images_.size() * kBlock;
 }
 
+// --- moves between disks -------------------------------------------------------------------------
+
+bool ChunkTable::shows(const ChunkKey& key) const {
+    const Entry* entry = find(key);
+    if (entry == nullptr) return false;
+    return key.trash == 0 ? !hidden_.contains(key.id) : entry->summary().epoch != Epoch{};
+}
+
+void ChunkTable::set_hidden(ChunkId id, bool hidden) {
+    hidden_.erase(id);
+    if (hidden && has({0, id})) hidden_.insert(id);
+}
+
+void ChunkTable::hide_unfinished() {
+    for (const auto& [key, entry] : living_) {
+        if (entry.summary().epoch == Epoch{}) hidden_.insert(key.id);
+    }
+}
+
+void ChunkTable::suggest_relatives(ChunkId id, std::vector<ChunkId> others) {
+    suggested_.erase(id);
+    if (!others.empty()) suggested_.emplace(id, std::move(others));
+}
+
 // --- trash ---------------------------------------------------------------------------------------
 
 std::vector<uint64_t> ChunkTable::numbers_in_trash(ChunkId id) const {
     std::vector<uint64_t> numbers;
     for (const auto& [key, entry] : trash_) {
-        if (key.id == id) numbers.push_back(key.trash);
+        if (key.id == id && shows(key)) numbers.push_back(key.trash);
     }
     return numbers;
 }
@@ -294,6 +323,7 @@ void ChunkTable::forget(const ChunkKey& key) {
         const Lineage lineage = entry->summary().lineage;
         families_.erase({lineage.family, 0, key.id});
         families_.erase({lineage.family, lineage.branch, key.id});
+        hidden_.erase(key.id);
         if (const auto group = groups_.extract(key.id))
             families_.erase({group.mapped(), kGroupBranch, key.id});
     }
@@ -304,8 +334,10 @@ void ChunkTable::forget(const ChunkKey& key) {
 // --- all of them ---------------------------------------------------------------------------------
 
 void ChunkTable::list(ChunkId after, uint32_t max, std::vector<ChunkListing>& out) const {
-    for (auto it = living_.upper_bound({0, after}); it != living_.end() && max > 0; ++it, --max) {
+    for (auto it = living_.upper_bound({0, after}); it != living_.end() && max > 0; ++it) {
         const ChunkId id = it->first.id;
+        if (hidden_.contains(id)) continue;
+        --max;
         const Summary now = it->second.summary();
         out.push_back(
             {id, now.epoch, now.applied, now.length, health_.disk(), doubt(id), now.lineage});
@@ -314,7 +346,7 @@ void ChunkTable::list(ChunkId after, uint32_t max, std::vector<ChunkListing>& ou
 
 void ChunkTable::list_in_doubt(std::vector<ChunkId>& out) const {
     for (const auto& [key, entry] : living_) {
-        if (entry.summary().in_doubt) out.push_back(key.id);
+        if (entry.summary().in_doubt && !hidden_.contains(key.id)) out.push_back(key.id);
     }
 }
 
@@ -339,8 +371,10 @@ std::vector<ChunkKey> ChunkTable::keys() const {
 std::map<ChunkKey, Summary> ChunkTable::summaries(const ChunkKey& after, size_t max) const {
     std::map<ChunkKey, Summary> out;
     for (const Entries* entries : {&living_, &trash_}) {
-        for (auto it = entries->upper_bound(after); it != entries->end() && out.size() < max; ++it)
-            out.emplace(it->first, it->second.summary());
+        for (auto it = entries->upper_bound(after); it != entries->end() && out.size() < max;
+             ++it) {
+            if (shows(it->first)) out.emplace(it->first, it->second.summary());
+        }
     }
     return out;
 }

@@ -19,6 +19,7 @@
 
 namespace lumeofs::store {
 
+// ChunkTable is large on purpose: all of its methods work on the same two maps of entries.
 class ChunkTable {
 public:
     ChunkTable(Health& health, IndexLog& index, uint64_t cache_bytes)
@@ -47,6 +48,15 @@ public:
     void keep_images(const Chunk& chunk, const Run& run, uint64_t batch);
     void note_logged(uint64_t batch) { logged_ = batch; }  // later images are only in memory
 
+    // --- moves between disks (chunk_move.h) -----------------------------------------------------
+    // A hidden chunk is left out of all lists and counts. It is arriving here, or has left.
+    bool shows(const ChunkKey& key) const;  // false also for an unfinished copy in the trash
+    void set_hidden(ChunkId id, bool hidden);
+    const std::set<ChunkId>& hidden() const { return hidden_; }
+    void hide_unfinished();  // at startup
+    // relatives() of `id` includes these, until the next call.
+    void suggest_relatives(ChunkId id, std::vector<ChunkId> others);
+
     // --- trash ----------------------------------------------------------------------------------
     uint64_t next_trash() const { return next_trash_; }
     std::vector<uint64_t> numbers_in_trash(ChunkId id) const;     // looks at all that are there
@@ -59,7 +69,7 @@ public:
     void forget(const ChunkKey& key);  // as if it had never been here
 
     // --- all of them ----------------------------------------------------------------------------
-    uint64_t living() const { return living_.size(); }
+    uint64_t living() const { return living_.size() - hidden_.size(); }
     uint64_t in_trash() const { return trash_.size(); }
     void list(ChunkId after, uint32_t max, std::vector<ChunkListing>& out) const;
     void list_in_doubt(std::vector<ChunkId>& out) const;
@@ -122,6 +132,8 @@ private:
     // (family, branch, chunk) of living chunks. Each is also listed under branch 0.
     std::set<std::tuple<ChunkId, uint64_t, ChunkId>> families_;
     std::map<ChunkId, ChunkId> groups_;  // by chunk; also in families_, as a special branch
+    std::set<ChunkId> hidden_;           // of living_
+    std::map<ChunkId, std::vector<ChunkId>> suggested_;
     uint64_t next_trash_ = 1;
     std::set<ChunkKey> dirty_;  // differ from the index
     std::vector<Gone> gone_;

@@ -145,14 +145,40 @@ Result<bool> Disk::recover() {
 }
 
 Status Disk::start(bool lost_data) {
-    Identity& identity = claimed_.identity;
     if (lost_data) LFS_TRY(note_loss());
     LFS_TRY(queue().drain());
+    LFS_TRY(make_files());
+    begin_service();
+    return ok_status();
+}
+
+Result<bool> Disk::recover_on_worker() {
+    on_worker_ = true;
+    LFS_ASSIGN(const bool lost_data, recover());
+    if (!lost_data) LFS_TRY(make_files());
+    if (!health_.ok()) return health_.error();
+    return lost_data;
+}
+
+Status Disk::start_recovered(bool lost_data) {
+    on_worker_ = false;
+    if (lost_data) return start(true);
+    begin_service();
+    return ok_status();
+}
+
+Status Disk::make_files() {
+    Identity& identity = claimed_.identity;
     if (!std::exchange(identity.ready, true)) LFS_TRY(write_identity(fs_, identity));
     LFS_TRY(index_writer_.fill_ballast());
     const Status ready = wal_.make_ready(0, GroupCommit::kReserve + 2);
     if (ready.code() != Errc::nospc) LFS_TRY(ready);  // a full disk can still be read
     space_.warn_if_small();
+    chunks_.hide_unfinished();
+    return ok_status();
+}
+
+void Disk::begin_service() {
     log_.durable_batch();
     fs_.start();
     space_.start();
@@ -161,10 +187,16 @@ Status Disk::start(bool lost_data) {
     last_write_ = loop_.now();
     checkpoints_.consider();
     arm_background();
-    return ok_status();
+    discard_all(chunks_.hidden());
+}
+
+void Disk::close() {
+    health_.close();
+    queue().workers().limit_waits(0, claimed_.lock);
 }
 
 void Disk::stop(const Status& why) {
+    if (on_worker_) return;  // nothing runs yet
     checkpoints_.stop();
     background_timer_.stop();
     witness_timer_.stop();
@@ -172,7 +204,8 @@ void Disk::stop(const Status& why) {
     queue().stop(why);
     loop_.post([this, why] {
         reclaimer_.wake();
-        if (options_.on_disk_failed) options_.on_disk_failed(health_.disk(), why);
+        if (options_.on_disk_failed && !health_.is_closed())
+            options_.on_disk_failed(health_.disk(), why);
     });
 }
 
@@ -535,6 +568,9 @@ DiskInfo Disk::info() {
     info.reason = health_.reason();
     info.space = space_.info();
     info.file_system = space_.file_system_id();
+    info.missing = claimed_.missing;
+    info.draining = draining;
+    info.removed = health_.is_closed();
     info.chunks = chunks_.living();
     info.trash = chunks_.in_trash();
     info.counting = reclaimer_.is_counting();

@@ -26,6 +26,7 @@ namespace lumeofs::store {
 
 class Admission;
 
+// Disk is large on purpose: it owns and connects all parts of one data directory.
 class Disk {
 public:
     Disk(FileSystem& fs,
@@ -40,6 +41,10 @@ public:
     // recover() may run on a worker while the loop waits. True: synced data is missing.
     Result<bool> recover();
     Status start(bool lost_data);
+    // The same beside a running loop, which must not touch the disk between these two.
+    Result<bool> recover_on_worker();
+    Status start_recovered(bool lost_data);
+    void close();  // afterwards, destruction waits for no call
 
     // All of these as in ChunkStore.
     bool prepare(const Access& access, const Task& retry);
@@ -69,6 +74,15 @@ public:
                                         uint64_t length,
                                         bool reserved_too);
 
+    // Gives the hidden, complete copy of `source` everything besides its blocks, atomically, and
+    // shows it. The previous states of undecided blocks must be in memory (disk_moves.cc).
+    Status take_over(const Chunk& source, const std::vector<uint32_t>& bad, Done done);
+    // Removes a hidden chunk, without blocking. `done` when that is durable, or the disk fails.
+    void discard(ChunkId chunk, const Task& done);
+    void discard_all(std::set<ChunkId> chunks);
+
+    bool draining = false;  // new chunks avoid it
+
     ChunkTable& chunks() { return chunks_; }
     const Home& home() const { return home_; }
     std::map<uint32_t, ChunkId>& group_samples() { return group_samples_; }
@@ -87,6 +101,8 @@ public:
     void add_up(StoreStats& stats) const;  // what is counted now, not as it happens
 
 private:
+    Status make_files();
+    void begin_service();
     void stop(const Status& why);
     bool prepare_space(const Access& access, const Task& retry);
     uint64_t units_needed(const Access& access);
@@ -125,6 +141,7 @@ private:
 
     std::map<uint32_t, ChunkId> group_samples_;  // by unit, for Sharing::group()
     Nanos last_write_ = 0;
+    bool on_worker_ = false;
     Timer background_timer_;
     Timer witness_timer_;
 };

@@ -34,4 +34,12 @@ void Health::take_out(DiskState state, const Status& why) {
     taken_out_(why);
 }
 
+void Health::close() {
+    closed_ = true;
+    if (!ok()) return;
+    state_ = DiskState::failed;
+    reason_ = "it was removed";
+    taken_out_(error());
+}
+
 }  // namespace lumeofs::store

@@ -30,6 +30,8 @@ public:
     Status check(const Status& status);
     Status require(const Status& status);
     void take_out(DiskState state, const Status& why);
+    void close();  // as take_out(), on request
+    bool is_closed() const { return closed_; }
     void note_stalled(bool stalled);  // logs the start of a stall
     void note_full();
 
@@ -42,6 +44,7 @@ private:
     DiskState state_ = DiskState::ok;
     std::string reason_;
     bool stalled_ = false;
+    bool closed_ = false;
 };
 
 }  // namespace lumeofs::store

@@ -18,6 +18,7 @@ namespace lumeofs::store {
 namespace {
 
 constexpr uint64_t kSmallFileMax = 1 << 20;
+constexpr std::string_view kMissing = "disk missing";
 static_assert(kDiskRevision == kDiskRevisionAtStart,
               "a start would end the way back: see docs/UPGRADE.md");
 
@@ -190,9 +191,10 @@ Status check_owner(const Identity& identity, const StoreOptions& options) {
 
 Status missing(const std::string& dir, const std::string& uuid) {
     return Status(Errc::io,
-                  fmt::format("disk missing: {} does not contain disk {}. Mount it and restart. "
-                              "If it is permanently lost, replace or remove this directory in "
-                              "data_dir",
+                  fmt::format("{}: {} does not contain disk {}. Mount it. If it is "
+                              "permanently lost, use `lumeofs disk replace` or `lumeofs disk "
+                              "remove`",
+                              kMissing,
                               dir,
                               uuid));
 }
@@ -254,15 +256,17 @@ void tell_forgotten(const std::map<std::string, RecordedDisk>& record,
 Status write_records(FileSystem& fs,
                      const StoreOptions& options,
                      const std::vector<ClaimedDisk>& claimed) {
-    std::string text;
+    std::vector<DiskInfo> disks;
     std::vector<std::string> paths;
     for (const ClaimedDisk& item : claimed) {
-        text += fmt::format("disk {} {}\n", item.identity.uuid_text(), item.identity.dir);
+        DiskInfo& disk = disks.emplace_back();
+        disk.uuid = item.identity.uuid_text();
+        disk.dir = item.identity.dir;
         if (item.failure.is_ok()) paths.push_back(item.identity.dir + "/disks");
     }
     if (!options.record_path.empty()) paths.push_back(options.record_path);
     if (paths.empty()) return ok_status();  // no disk works, and each says why
-    text = with_sum(std::move(text));
+    const std::string text = disk_record_text(disks);
     Status result(Errc::io, "cannot write the node's disk list to any directory");
     for (const std::string& path : paths) {
         auto old = read_file(fs, path, kSmallFileMax);
@@ -280,6 +284,14 @@ Status write_records(FileSystem& fs,
 }  // namespace
 
 std::string Identity::uuid_text() const { return hex128(uuid_high, uuid_low); }
+
+std::string disk_record_text(const std::vector<DiskInfo>& disks) {
+    std::string text;
+    for (const DiskInfo& disk : disks) {
+        if (!disk.removed) text += fmt::format("disk {} {}\n", disk.uuid, disk.dir);
+    }
+    return with_sum(std::move(text));
+}
 
 Status write_identity(FileSystem& fs, const Identity& identity) {
     return replace_file(fs, identity.dir + "/identity", as_view(identity_text(identity)));
@@ -355,6 +367,7 @@ Result<ClaimedDisk> broken_disk(const std::string& dir,
         ClaimedDisk broken;
         broken.identity.dir = dir;
         broken.failure = why;
+        broken.missing = why.text().starts_with(kMissing);
         if (disk.dir == dir &&
             parse_hex128(uuid, &broken.identity.uuid_high, &broken.identity.uuid_low)) {
             return broken;
@@ -372,6 +385,15 @@ std::vector<std::string> mounted_dirs(FileSystem& fs, const std::vector<std::str
         if (check_mounted(fs, dir, record).is_ok()) mounted.push_back(dir);
     }
     return mounted;
+}
+
+Result<ClaimedDisk> claim_disk(FileSystem& fs,
+                               const StoreOptions& options,
+                               const std::string& dir) {
+    Prng random(options.seed);
+    LFS_ASSIGN(ClaimedDisk disk, claim_dir(fs, options, dir, {}, random));
+    LFS_TRY(prepare_dir(fs, disk.identity));
+    return disk;
 }
 
 Result<std::vector<ClaimedDisk>> claim_disks(FileSystem& fs, const StoreOptions& options) {

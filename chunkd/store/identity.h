@@ -42,12 +42,16 @@ struct Identity {
 struct ClaimedDisk {
     Identity identity;
     std::shared_ptr<FileLock> lock;
-    Status failure;  // it does not work, but the node has had it
+    Status failure;        // it does not work, but the node has had it
+    bool missing = false;  // because it is not mounted
 };
 
 // Locks and checks all directories of `options`, initialises those that are new, and brings the
 // records of the node's disks up to date. Errors as ChunkStore::open.
 Result<std::vector<ClaimedDisk>> claim_disks(FileSystem& fs, const StoreOptions& options);
+// The same for one directory beside the disks in use, without the records. May run on a worker.
+Result<ClaimedDisk> claim_disk(FileSystem& fs, const StoreOptions& options, const std::string& dir);
+std::string disk_record_text(const std::vector<DiskInfo>& disks);  // of DIR/disks
 Status write_identity(FileSystem& fs, const Identity& identity);
 // Raises the revision before any later write, so that an older release refuses the disk.
 void allow_families(QueuedFiles& files, Identity& identity);

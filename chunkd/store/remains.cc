@@ -13,7 +13,7 @@ std::vector<StoredAt> Remains::locate(ChunkStore& store, ChunkId chunk) {
     for (uint32_t disk = 0; disk < store.disks_.size(); ++disk) {
         const ChunkTable& table = store.disks_[disk]->chunks();
         if (!store.disks_[disk]->health().ok()) continue;
-        if (table.has({0, chunk})) copies.push_back({disk, 0, chunk});
+        if (table.shows({0, chunk})) copies.push_back({disk, 0, chunk});
         for (const uint64_t trash : table.numbers_in_trash(chunk))
             copies.push_back({disk, trash, chunk});
     }
@@ -56,7 +56,7 @@ Result<Remains> Remains::find(ChunkStore& store, ChunkId chunk) {
 Result<BlockData> Remains::read(
     ChunkStore& store, ChunkId chunk, uint64_t trash, uint64_t offset, uint64_t length) {
     for (const auto& disk : store.disks_) {
-        if (disk->health().ok() && disk->chunks().has({trash, chunk}))
+        if (disk->health().ok() && disk->chunks().shows({trash, chunk}))
             return disk->read(chunk, offset, length, ReadView::newest, nullptr, trash);
     }
     return Status(Errc::not_found, "chunk " + chunk.to_string() + " has just gone");
@@ -98,7 +98,9 @@ std::vector<ChunkId> Remains::undelete(ChunkStore& store, const std::vector<Stor
         const size_t first = restored.size();
         for (const StoredAt& at : copies) {
             const ChunkKey key{at.trash, at.chunk};
-            if (at.disk != number || store.has(at.chunk) || !table.load(key)) continue;
+            if (at.disk != number || store.has(at.chunk) || table.has({0, at.chunk}) ||
+                !table.shows(key) || !table.load(key))
+                continue;
             disk.reclaimer().uncount(key);
             table.take_from_trash(key);
             restored.push_back(at.chunk);

@@ -9,17 +9,17 @@ namespace {
 constexpr size_t kSamplesPerGroup = 4;
 constexpr size_t kGroupSamplesMax = size_t{1} << 18;  // per disk
 
-std::vector<uint32_t> loaded_units(Disk* disk, ChunkId id) {
-    std::vector<uint32_t> units;
-    const Chunk* chunk = disk != nullptr ? disk->chunks().in_memory({0, id}) : nullptr;
-    if (chunk == nullptr) return units;
-    for (const auto& page : chunk->pages) {
-        if (page) std::ranges::remove_copy(page->units(), std::back_inserter(units), kNoUnit);
-    }
-    return units;
-}
-
 }  // namespace
+
+std::vector<uint32_t> Sharing::units(Disk& disk, const ChunkKey& key) {
+    std::vector<uint32_t> found;
+    const Chunk* chunk = disk.chunks().in_memory(key);
+    if (chunk == nullptr) return found;
+    for (const auto& page : chunk->pages) {
+        if (page) std::ranges::remove_copy(page->units(), std::back_inserter(found), kNoUnit);
+    }
+    return found;
+}
 
 ChunkId Sharing::any_relative(const ChunkStore& store, ChunkId chunk, const Lineage& lineage) {
     std::vector<ChunkId> most;
@@ -64,25 +64,29 @@ std::vector<uint64_t> Sharing::locations(const ChunkStore& store,
 
 double Sharing::share(const ChunkStore& store, ChunkId chunk, uint32_t owners) {
     Disk* disk = store.find(chunk);
-    const std::vector<uint32_t> units = loaded_units(disk, chunk);
+    if (disk == nullptr) return 1;
+    const std::vector<uint32_t> own = units(*disk, {0, chunk});
     double sum = 0;
-    for (const uint32_t unit : units)
+    for (const uint32_t unit : own)
         sum += std::min(1.0, double(owners) / disk->home().live_owners(unit));
-    return units.empty() ? 1 : sum / double(units.size());
+    return own.empty() ? 1 : sum / double(own.size());
 }
 
 ChunkId Sharing::group(ChunkStore& store, ChunkId chunk) {
     Disk* disk = store.find(chunk);
-    if (disk == nullptr) return {};
-    std::map<uint32_t, ChunkId>& samples = disk->group_samples();
+    return disk == nullptr ? ChunkId{} : group(*disk, {0, chunk});
+}
+
+ChunkId Sharing::group(Disk& disk, const ChunkKey& key) {
+    std::map<uint32_t, ChunkId>& samples = disk.group_samples();
     std::vector<uint32_t> shared;
     std::vector<ChunkId> hits;
-    for (const uint32_t unit : loaded_units(disk, chunk)) {
+    for (const uint32_t unit : units(disk, key)) {
         if (const auto hit = samples.find(unit); hit != samples.end()) hits.push_back(hit->second);
-        if (disk->home().is_shared(unit)) shared.push_back(unit);
+        if (disk.home().is_shared(unit)) shared.push_back(unit);
     }
     if (hits.empty() && shared.empty()) return {};
-    const ChunkId found = hits.empty() ? chunk : std::ranges::min(hits);
+    const ChunkId found = hits.empty() ? key.id : std::ranges::min(hits);
     if (hits.size() >= kSamplesPerGroup || shared.empty()) return found;
     if (samples.size() >= kGroupSamplesMax) samples.clear();
     for (size_t i = 0; i < kSamplesPerGroup; ++i)

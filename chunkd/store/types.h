@@ -11,6 +11,7 @@
 #include <optional>
 #include <span>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "common/base/bytes.h"
@@ -234,6 +235,9 @@ struct DiskInfo {
     bool slow = false;
     bool counting = false;     // space.free_bytes does not include all deleted chunks yet
     uint64_t file_system = 0;  // DiskSpace::file_system
+    bool missing = false;      // it has failed because it was not mounted at startup
+    bool draining = false;
+    bool removed = false;  // only its number is left, so that the other disks keep theirs
 };
 
 // The work of a disk in one direction. The time of writes is that of a batch with its sync.
@@ -255,6 +259,12 @@ struct ChunkListing {
     uint32_t disk = 0;
     Doubt doubt = Doubt::none;
     Lineage lineage = {};
+
+    // Decides between two copies of a chunk on one node.
+    bool is_newer_than(const ChunkListing& other) const {
+        return std::tie(other.epoch, other.applied, other.length) <
+               std::tie(epoch, applied, length);
+    }
 };
 
 struct TrashEntry {
