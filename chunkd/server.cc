@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "chunkd/admin/admin_service.h"
+#include "chunkd/service/disk_manager.h"
 #include "chunkd/service/standings.h"
 #include "chunkd/service/tenants.h"
 #include "common/auth/roles.h"
@@ -55,6 +56,7 @@ Status ChunkdServer::start() {
     LFS_TRY(open_disks());
     first_ = make_tenant(0, env_.loop, env_.transport);
     if (store_) first_->use(*store_);
+    if (store_) LFS_TRY(manage_disks());
     LFS_TRY(listen());
     if (env_.http) LFS_TRY(start_http());
     admin_ = std::make_unique<AdminService>(env_.loop,
@@ -108,7 +110,26 @@ Status ChunkdServer::open_store() {
         if (upkeep_) upkeep_->mend(bad);
     };
     LFS_ASSIGN(store_, store::ChunkStore::open(env_.fs, env_.loop, std::move(options)));
-    if (first_) first_->use(*store_);
+    if (!first_) return Status();
+    first_->use(*store_);
+    return manage_disks();
+}
+
+Status ChunkdServer::manage_disks() {
+    LFS_ASSIGN(DisksFile file, DisksFile::read(env_.fs, config_.disks_file, config_.node_id));
+    const Task disks_changed = [this] {
+        standings_->set_dirs(identity_->dirs());
+        if (upkeep_) upkeep_->scrub_new_disks();
+    };
+    disks_ = std::make_unique<DiskManager>(
+        DiskManager::Parts{env_.loop,
+                           env_.fs,
+                           *store_,
+                           *identity_,
+                           Prng(env_.seed).fork("disks"),
+                           disks_changed,
+                           [this] { for_each_tenant(&Tenant::restart); }},
+        std::move(file));
     return Status();
 }
 
@@ -263,6 +284,7 @@ bool ChunkdServer::beaten(uint32_t group, const wire::HeartbeatReplyT& reply) {
         store_->set_shares(config_.reserve_percent, config_.gc_keep_percent);
         if (upkeep_) upkeep_->set_scrub_rate(config_.scrub_rate_mbps * kMegabyte);
     }
+    if (reply.format >= 2 && disks_) disks_->allow_changes();
     if (planted_bug("volumes.one_lease_for_all"))
         for_each_tenant([&reply](Tenant& one) { one.metad().renew_lease(reply); });
     admission_->hear(reply.keys.get(), *server_);
@@ -301,7 +323,7 @@ void ChunkdServer::begin_upkeep() {
                         config_.scrub_pause,
                         [this] { for_each_tenant(&Tenant::report_holdings); },
                         repair});
-    admin_->begin_serving(*driver(), *upkeep_);
+    admin_->begin_serving(*driver(), *upkeep_, *disks_);
 }
 
 // --- the end -------------------------------------------------------------------------------------
@@ -310,6 +332,7 @@ void ChunkdServer::stop_serving() {
     stopped_ = true;
     if (admin_) admin_->end_serving();
     upkeep_.reset();
+    disks_.reset();
     for_each_tenant(&Tenant::stop_serving);
 }
 

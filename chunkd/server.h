@@ -43,6 +43,7 @@ namespace lumeofs::chunkd {
 
 class AdminService;
 class Admission;
+class DiskManager;
 class NodeIdentity;
 class Standings;
 class Tenant;
@@ -86,6 +87,7 @@ public:
 private:
     std::vector<std::string> store_dirs() const;
     Status open_store();
+    Status manage_disks();
     RpcServerEvents door();
     Status listen();
     Status start_http();
@@ -121,6 +123,7 @@ private:
     std::unique_ptr<Tenants> others_;
     std::unique_ptr<RpcServer> server_;
     std::unique_ptr<Upkeep> upkeep_;
+    std::unique_ptr<DiskManager> disks_;
     std::unique_ptr<AdminService> admin_;
     std::shared_ptr<char> alive_ = std::make_shared<char>();
 };

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "chunkd/admin/admin_service.h"
 
+#include "chunkd/admin/disk_routes.h"
 #include "chunkd/admin/inventory.h"
 #include "chunkd/admin/verify_copy.h"
 #include "chunkd/replication/configuration.h"
 #include "chunkd/replication/restore_hints.h"
 #include "chunkd/replication/shard_store.h"
-#include "chunkd/store/remains.h"
 #include "common/admin/figures.h"
 #include "common/admin/process_routes.h"
 #include "common/base/log.h"
@@ -36,7 +36,8 @@ std::pair<double, double> mbps_of(Here& here) {
 }
 
 void health(Here& here, const ApiRequest&, const ApiDone& done) {
-    const auto disks = disks_of(here);
+    auto disks = disks_of(here);
+    std::erase_if(disks, [](const store::DiskInfo& disk) { return disk.removed; });
     const auto good = std::ranges::count(disks, store::DiskState::ok, &store::DiskInfo::state);
     const bool serving = here.metad.lease_valid();
     done({serving ? 200 : 503,
@@ -56,6 +57,7 @@ void status(Here& here, const ApiRequest&, const ApiDone& done) {
     std::vector<Json> disks;
     std::string stalling;
     for (const store::DiskInfo& disk : store.disks()) {
+        if (disk.removed) continue;
         if (disk.slow) stalling += (stalling.empty() ? "" : ", ") + disk.dir;
         const bool good = disk.state == store::DiskState::ok;
         disks.push_back(
@@ -98,9 +100,11 @@ void status(Here& here, const ApiRequest&, const ApiDone& done) {
 void stats(Here& here, const ApiRequest&, const ApiDone& done) {
     const store::ChunkStore& store = here.driver->store();
     std::vector<Json> disks;
+    size_t number = 0;
     for (const store::DiskInfo& disk : store.disks()) {
-        const store::DiskIo& reads = store.reads(disks.size());
-        const store::DiskIo& writes = store.writes(disks.size());
+        const store::DiskIo& reads = store.reads(number);
+        const store::DiskIo& writes = store.writes(number++);
+        if (disk.removed) continue;
         Histogram lately = reads.times.lately(here.loop.now());
         lately.add(writes.times.lately(here.loop.now()));
         disks.push_back({{"path", disk.dir},
@@ -143,6 +147,7 @@ void metrics(Here& here, const ApiRequest&, const ApiDone& done) {
                 store.stats().bad_blocks_seen);
     const auto disks = store.disks();
     for (size_t i = 0; i < disks.size(); ++i) {
+        if (disks[i].removed) continue;
         const store::DiskSpaceInfo& space = disks[i].space;
         out.gauge("disk_usage_percent",
                   "Percentage of the space available to chunks that is in use",
@@ -194,7 +199,8 @@ void verify(Here& here, const ApiRequest& request, const ApiDone& done) {
     task.bytes_per_second = round.byte_rate.per_second(here.loop.now());
     task.started = round.started;
     for (const store::DiskInfo& disk : store.disks()) {
-        if (disk.state != store::DiskState::ok) task.why = disk.dir + " has failed and is skipped";
+        if (disk.state != store::DiskState::ok && !disk.removed)
+            task.why = disk.dir + " has failed and is skipped";
     }
     const uint64_t repaired = here.driver->statistics().repaired_blocks - round.repaired_before;
     done({request.is_order() ? 202 : 200,
@@ -329,6 +335,14 @@ constexpr Route kRoutes[] = {
     {"POST /chunks/*/verify length", Right::operate, verify_copy},
     {"POST /verify/all rate_mbps", Right::operate, verify},
     {"GET /verify/status", Right::view, verify},
+    {"GET /disks", Right::view, list_disks},
+    {"POST /disks path anyway", Right::admin, add_disk},
+    {"DELETE /disks path lost", Right::admin, remove_disk},
+    {"POST /disks/replace path with anyway", Right::admin, replace_disk},
+    {"POST /disks/drain path", Right::operate, drain_disk},
+    {"DELETE /disks/drain path", Right::operate, drain_disk},
+    {"POST /disks/balance", Right::operate, balance_disks},
+    {"DELETE /disks/balance", Right::operate, balance_disks},
     {"POST /gc/run now", Right::admin, garbage},
     {"GET /gc/status", Right::view, garbage},
     {"GET /backup/remains/* trash offset length", Right::admin, remains},
@@ -369,15 +383,17 @@ AdminService::AdminService(Loop& loop, Transport& transport, Here here)
     add_process_routes(router_, here_.name, loop, transport);
 }
 
-void AdminService::begin_serving(replication::Driver& driver, Upkeep& upkeep) {
+void AdminService::begin_serving(replication::Driver& driver, Upkeep& upkeep, DiskManager& disks) {
     here_.driver = &driver;
     here_.upkeep = &upkeep;
+    here_.disks = &disks;
 }
 
 void AdminService::end_serving() {
     here_.loop.forget_tasks();
     here_.driver = nullptr;
     here_.upkeep = nullptr;
+    here_.disks = nullptr;
 }
 
 void when_prepared(Here& here,

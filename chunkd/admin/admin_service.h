@@ -14,6 +14,8 @@
 
 namespace lumeofs::chunkd {
 
+class DiskManager;
+
 // This chunkd as its handlers see it.
 struct Here {
     OwnLoop loop;
@@ -27,6 +29,7 @@ struct Here {
     // Null until it has registered, and when it stops.
     replication::Driver* driver = nullptr;
     Upkeep* upkeep = nullptr;
+    DiskManager* disks = nullptr;
 };
 
 // Runs `handler` after store::Remains::prepare(), unless the chunkd stops meanwhile.
@@ -41,7 +44,7 @@ public:
     AdminService(Loop& loop, Transport& transport, Here here);
 
     Router& router() { return router_; }
-    void begin_serving(replication::Driver& driver, Upkeep& upkeep);
+    void begin_serving(replication::Driver& driver, Upkeep& upkeep, DiskManager& disks);
     void end_serving();
 
 private:

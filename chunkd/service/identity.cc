@@ -10,6 +10,7 @@
 #include <utility>
 #include "common/base/checksum.h"
 #include "common/base/log.h"
+#include "common/base/words.h"
 
 namespace lumeofs::chunkd {
 
@@ -89,6 +90,61 @@ Result<std::unique_ptr<NodeIdentity>> NodeIdentity::open(FileSystem& fs,
     }
     LFS_TRY(identity->save());
     return identity;
+}
+
+std::unique_ptr<NodeIdentity> NodeIdentity::detached() const {
+    std::unique_ptr<NodeIdentity> copy(new NodeIdentity(fs_, node_));
+    copy->uuid_high = uuid_high;
+    copy->uuid_low = uuid_low;
+    copy->cluster_high = cluster_high;
+    copy->cluster_low = cluster_low;
+    copy->obeyed_ = obeyed_;
+    return copy;
+}
+
+Status NodeIdentity::check_owner(const std::string& dir) const {
+    for (const char* suffix : {"", kCopy}) {
+        NodeIdentity found(fs_, node_);
+        const std::string path = dir + "/chunkd.identity" + suffix;
+        const Result<NodeId> owner = found.parse(read_file(fs_, path, kFileMax));
+        if (owner.code() == Errc::config) return owner.status().with_context(path);
+        if (!owner) continue;
+        if (found.has_cluster() &&
+            (found.cluster_high != cluster_high || found.cluster_low != cluster_low))
+            return Status(Errc::config, dir + " belongs to another cluster: use an empty disk");
+        if (*owner != node_) {
+            return Status(
+                Errc::config,
+                fmt::format("{} belongs to {}: use an empty disk", dir, chunkd_name(*owner)));
+        }
+    }
+    return Status();
+}
+
+Status NodeIdentity::claim(const std::string& dir) {
+    LFS_TRY(lock(dir));
+    return save();
+}
+
+void NodeIdentity::take_in(NodeIdentity& detached) {
+    std::ranges::move(std::exchange(detached.paths_, {}), std::back_inserter(paths_));
+    std::ranges::move(std::exchange(detached.locks_, {}), std::back_inserter(locks_));
+}
+
+std::unique_ptr<FileLock> NodeIdentity::release(const std::string& dir) {
+    const auto path = std::ranges::find(paths_, dir + "/chunkd.identity");
+    if (path == paths_.end()) return nullptr;
+    const auto at = locks_.begin() + (path - paths_.begin());
+    std::unique_ptr<FileLock> held = std::move(*at);
+    locks_.erase(at);
+    paths_.erase(path);
+    return held;
+}
+
+std::vector<std::string> NodeIdentity::dirs() const {
+    std::vector<std::string> all;
+    std::ranges::transform(paths_, std::back_inserter(all), parent_dir);
+    return all;
 }
 
 Status NodeIdentity::join_cluster(uint64_t high, uint64_t low) {

@@ -50,6 +50,15 @@ public:
     void obey(const Standing& standing, Nanos now, const SaveLater& save);
     void save_obeyed(const SaveLater& save);
 
+    // For a directory that is added while running: a worker calls check_owner() and claim() on a
+    // detached copy, which the loop then takes in.
+    std::unique_ptr<NodeIdentity> detached() const;
+    Status check_owner(const std::string& dir) const;  // config: of another node or cluster
+    Status claim(const std::string& dir);
+    void take_in(NodeIdentity& detached);
+    std::unique_ptr<FileLock> release(const std::string& dir);  // null if it had none
+    std::vector<std::string> dirs() const;
+
     uint64_t uuid_high = 0;
     uint64_t uuid_low = 0;
     uint64_t cluster_high = 0;

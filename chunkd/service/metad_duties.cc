@@ -56,6 +56,7 @@ Nanos MetadDuties::cluster_time() const { return loop_.now() + cluster_offset_; 
 std::vector<std::unique_ptr<wire::DiskInfoT>> MetadDuties::disks() const {
     std::vector<std::unique_ptr<wire::DiskInfoT>> disks;
     for (const store::DiskInfo& disk : store_.disks()) {
+        if (disk.removed) continue;
         auto info = std::make_unique<wire::DiskInfoT>();
         info->path = disk.dir;
         info->uuid = disk.uuid;

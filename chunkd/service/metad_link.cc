@@ -131,10 +131,11 @@ void MetadLink::try_register() {
     wire::RegisterT message;
     events_.fill_register(&message);
     message.attempt = attempt_;
-    ask<wire::RegisterReply>(
-        node_request(std::move(message)),
-        loop_.now() + kRpcTimeout,
-        [this](Result<wire::RegisterReplyT> reply) { registered(std::move(reply)); });
+    ask<wire::RegisterReply>(node_request(std::move(message)),
+                             loop_.now() + kRpcTimeout,
+                             [this, attempt = attempt_](Result<wire::RegisterReplyT> reply) {
+                                 if (attempt == attempt_) registered(std::move(reply));
+                             });
 }
 
 void MetadLink::registered(Result<wire::RegisterReplyT> reply) {
@@ -232,7 +233,11 @@ void MetadLink::renew_lease(const wire::HeartbeatReplyT& reply) {
 }
 
 void MetadLink::register_anew() {
-    if (stopping_ || !registered_) return;
+    if (registered_) restart();
+}
+
+void MetadLink::restart() {
+    if (stopping_) return;
     timer_.stop();
     beating_ = false;
     lease_until_ = 0;

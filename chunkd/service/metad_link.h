@@ -66,6 +66,7 @@ public:
     std::string address() const;  // of a metad that is connected; "" if none is
     void beat_soon();
     void register_anew();  // as if the program had started again
+    void restart();        // the same, even if a registration is under way
     void learn_metads(const std::vector<std::unique_ptr<wire::NodeAddressT>>& nodes);
     std::vector<std::string> addresses() const;
     // One operation, repeated at whoever leads until `timeout`. `done` exactly once unless stopped.

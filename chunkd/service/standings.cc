@@ -46,6 +46,13 @@ void Standings::obey(uint32_t group, const Standing& standing) {
     timer_.start(delay, [this] { save(); });
 }
 
+void Standings::set_dirs(std::vector<std::string> dirs) {
+    dirs_ = std::move(dirs);
+    if (all_.empty()) return;
+    due_ = loop_.now();
+    save();
+}
+
 void Standings::save() {
     if (std::exchange(due_, INT64_MAX) == INT64_MAX) return;
     std::string text;

@@ -25,13 +25,14 @@ public:
     // That of a new leader is written soon, with those of the others that a fail-over brings.
     void obey(uint32_t group, const Standing& standing);
     void save();
+    void set_dirs(std::vector<std::string> dirs);  // and writes the file to them
 
 private:
     void read(const std::string& path);
 
     Loop& loop_;
     FileSystem& fs_;
-    const std::vector<std::string> dirs_;
+    std::vector<std::string> dirs_;
     const SaveLater save_;
     std::map<uint32_t, Standing> all_;
     Nanos due_ = INT64_MAX;

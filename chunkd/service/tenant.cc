@@ -109,6 +109,11 @@ void Tenant::disk_failed() {
     duties_->report_holdings();
 }
 
+void Tenant::restart() {
+    if (driver_) driver_->stop();
+    metad_.restart();
+}
+
 void Tenant::report_holdings() {
     if (driver_ && driver_->started()) duties_->report_holdings();
 }

@@ -44,6 +44,7 @@ public:
     void on_request(const Hello& peer, RpcRequest request);
     void on_push(const Hello& peer, const RpcPush& push);
     void disk_failed();
+    void restart();  // in place, with a new incarnation: the store has other chunks now
     void report_holdings();
 
     MetadLink& metad() { return metad_; }

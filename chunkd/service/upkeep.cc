@@ -23,12 +23,16 @@ Upkeep::Upkeep(
       mending_(loop),
       index_(loop, store, options.repair, options.copies_gone) {
     purging_.start(kSecond, [this] { purge(); });
-    for (size_t disk = 0, count = store.disks().size(); disk < count; ++disk) {
-        scrubs_.emplace_back(loop);
-        scrub_after(disk, options.scrub_pause / 24);
-    }
+    scrub_new_disks();
     watch_pauses();
     mending_.start(kSecond, [this] { mend_again(); });
+}
+
+void Upkeep::scrub_new_disks() {
+    for (size_t disk = scrubs_.size(), count = store_.disks().size(); disk < count; ++disk) {
+        scrubs_.emplace_back(loop_);
+        scrub_after(disk, options_.scrub_pause / 24);
+    }
 }
 
 // A host that swaps, or is suspended again and again, is as bad as a stalling disk.

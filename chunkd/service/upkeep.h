@@ -36,6 +36,7 @@ public:
            Prng prng,
            Options options);
 
+    void scrub_new_disks();
     void mend(const store::BadBlock& bad);  // in a later task
     uint64_t damaged_copies() const { return index_.damaged(); }
 

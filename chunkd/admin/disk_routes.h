@@ -1,0 +1,13 @@
+// SPDX-License-Identifier: Apache-2.0
+// The routes of `lumeofs disk`. Each answers with the disks of this chunkd and the progress of the
+// moves between them. single-thread: the chunkd loop.
+#pragma once
+
+#include "chunkd/admin/admin_service.h"
+
+namespace lumeofs::chunkd {
+
+using DiskRoute = void(Here&, const ApiRequest&, const ApiDone&);
+DiskRoute list_disks, add_disk, replace_disk, remove_disk, drain_disk, balance_disks;
+
+}  // namespace lumeofs::chunkd

@@ -1,0 +1,91 @@
+// SPDX-License-Identifier: Apache-2.0
+// DiskManager: carries out `lumeofs disk` on this chunkd, and takes up disks that are mounted late.
+//
+// Invariants: a disk gets chunks only after the disks file lists it, and a working disk leaves that
+// file only when it is empty or was declared lost. No disk is ever erased.
+//
+// Orders run one at a time, and may be repeated. A path names a data directory, its store, or the
+// mount point above a directory `lumeofs`. Files are touched only by workers.
+// single-thread: the chunkd loop.
+#pragma once
+
+#include <deque>
+#include <optional>
+
+#include "chunkd/service/disk_check.h"
+#include "chunkd/service/disks_file.h"
+#include "chunkd/store/disk_set.h"
+#include "chunkd/store/mover.h"
+
+namespace lumeofs::chunkd {
+
+struct ManagedDisk {
+    size_t number = 0;
+    std::string dir;  // the data directory
+    store::DiskInfo info;
+    std::string_view state;
+};
+
+class DiskManager {
+public:
+    struct Parts {
+        Loop& loop;
+        FileSystem& fs;
+        store::ChunkStore& store;
+        NodeIdentity& identity;
+        Prng prng;
+        Task disks_changed;
+        Task chunks_changed;  // see store::DiskSet
+    };
+    using Done = store::Done;
+
+    DiskManager(Parts parts, DisksFile file);
+    void allow_changes() { has_format_2_ = true; }
+
+    void add(const std::string& path, bool anyway, const Done& done);
+    void replace(const std::string& path, const std::string& with, bool anyway, const Done& done);
+    void remove(const std::string& path, bool lost, const Done& done);
+    void drain(const std::string& path, bool on, const Done& done);
+    void balance(bool on, const Done& done);
+
+    std::vector<ManagedDisk> disks() const;
+    Result<std::string> directory_of(const std::string& path) const;  // also of a new disk
+    store::MoveProgress progress() const;
+
+private:
+    using Order = std::function<void(const Done&)>;
+    struct Probe {
+        bool running = false;
+        Nanos not_before = 0;
+    };
+
+    void submit(Order order, const Done& done);
+    void enqueue(Order order, const Done& done);
+    void run_next();
+    void on_worker(std::function<Status()> call, const Done& done);
+    void save(const DisksFile& file, const Done& done);
+    void apply_file();
+    Result<ManagedDisk> find(const std::string& path) const;
+    Status check_can_drain(const ManagedDisk& disk, bool needs_space) const;
+    void add_now(DiskCandidate candidate, bool balances, const Done& done);
+    void open(const std::string& dir, const std::optional<DisksFile>& file, const Done& done);
+    void remove_now(const std::string& path, bool lost, const Done& done);
+    void detach(const ManagedDisk& disk, const Done& done);
+    void close_disk(const ManagedDisk& disk, const Task& done);
+    void watch();
+    void probe(const std::string& dir);
+
+    Parts parts_;
+    OwnLoop loop_;
+    DisksFile file_;
+    bool has_format_2_ = false;
+    std::deque<Task> orders_;  // the first one is running
+    std::string closing_;      // a data directory
+    std::map<std::string, Probe> probes_;
+    std::unique_ptr<IoWorkers> workers_;
+    store::DiskSet set_;
+    store::Mover mover_;
+    Timer watch_timer_{loop_};
+};
+
+}  // namespace lumeofs::chunkd
