@@ -6,6 +6,7 @@
 #include <algorithm>
 #include <set>
 
+#include "chunkd/service/disks_file.h"
 #include "common/auth/key_file.h"
 #include "common/base/quantities.h"
 #include "common/base/words.h"
@@ -66,6 +67,9 @@ Result<ChunkdConfig> read(JsonConfig json) {
     config.metads_file = json.text("metads_file", "");
     if (json.has("metads_file") && !config.metads_file.starts_with('/'))
         json.refuse("metads_file", "an absolute path");
+    config.disks_file = json.text("disks_file", "");
+    if (json.has("disks_file") && !config.disks_file.starts_with('/'))
+        json.refuse("disks_file", "an absolute path");
     // The beat that renews the node lease stays within kBeat; slower settings are accepted for
     // reports only [36].
     config.heartbeat_interval =
@@ -107,7 +111,11 @@ Result<ChunkdConfig> load_chunkd_config(FileSystem& fs, const std::string& path)
         if (const Result<bool> exists = fs.exists(dir); exists && !*exists)
             json.refuse("data_dir", R"(a list to name several disks: ["/disk1", "/disk2"])");
     }
-    return read(std::move(json));
+    LFS_ASSIGN(ChunkdConfig config, read(std::move(json)));
+    if (config.disks_file.empty()) config.disks_file = DisksFile::beside(path);
+    LFS_ASSIGN(const DisksFile disks, DisksFile::read(fs, config.disks_file, config.node_id));
+    disks.apply(&config.data_dirs, &config.remark);
+    return config;
 }
 
 Result<ChunkdConfig> parse_chunkd_config(const std::string& text, const std::string& file_name) {

@@ -27,6 +27,7 @@ struct ChunkdConfig {
     std::vector<std::string> data_dirs;  // each is one disk
     std::vector<std::string> masters;    // host:port of every metad
     std::string metads_file;             // "": none
+    std::string disks_file;              // service/disks_file.h; data_dirs includes its changes
     Nanos heartbeat_interval = kBeat;
     Nanos link_silence = kLinkSilence;  // not in the file
     std::string zone;

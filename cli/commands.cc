@@ -56,6 +56,17 @@ constexpr Command kCommands[] = {
      "NODE",
      readmit_node},
 
+    {"disk", "Add, drain, replace or remove the disks of a chunk server", "", list_disks},
+    {"disk list", "List disks and the moves between them", "[NODE] --wait", list_disks},
+    {"disk add", "Add a disk and move data to it", "NODE DISK --anyway --wait", add_disk},
+    {"disk drain", "Move a disk's data to the other disks", "NODE DISK --wait --stop", drain_disk},
+    {"disk remove", "Drain a disk and release it", "NODE DISK --lost --wait", remove_disk},
+    {"disk replace",
+     "Replace a failed disk at its path, or any disk with another",
+     "NODE DISK --with=DISK --anyway --wait",
+     replace_disk},
+    {"disk balance", "Fill the disks of a server evenly", "NODE --wait --stop", balance_disks},
+
     {"raft", "Manage the Raft group of metadata servers", "--volume=VOLUME", show_raft},
     {"raft status", "Show the Raft state of each metadata server", "--volume=VOLUME", show_raft},
     {"raft members",
@@ -392,6 +403,7 @@ constexpr Word kWords[] = {
     {"CODE", "Problem code shown by `lumeofs status`, such as NODE_DOWN"},
     {"FILE", "Path in the file system or in a mount, or inode number"},
     {"FOLDER", "Backup directory (default: that of the schedule)"},
+    {"DISK", "Mount point or data directory on the chunk server, such as /disk1"},
     {"KEEP", "Retention time such as 12h or 7d, 0 for no trash, or inherit"},
     {"SETTING", "Configuration key, such as default_replicas"},
     {"VALUE", "A number, with a unit where one applies: 4, 90s, 512MiB"},
@@ -492,7 +504,7 @@ constexpr Word kWords[] = {
     {"--since=TIME", "Restore everything deleted within this time, such as 30m or 2d"},
     {"--sort=BY", "Sort nodes by name, read, write, latency or used (default: name)"},
     {"--state=STATE", "Show only chunks in this state: ok, short, missing or lost"},
-    {"--stop", "Cancel the decommission"},
+    {"--stop", "Cancel the operation"},
     {"--textfile=FILE", "Write the metrics to this file, for node_exporter"},
     {"--to=DIR", "Target directory (default for `now` and `extract`: the current directory)"},
     {"--to=LIST", "Target metadata servers, leader first: master-4,master-5,master-6"},
@@ -508,6 +520,7 @@ constexpr Word kWords[] = {
     {"--volume=VOLUME", "Volume to act on (default: \"default\"; for a token: all volumes)"},
     {"--wait", "Wait for completion"},
     {"--watch", "Refresh every two seconds"},
+    {"--with=DISK", "Mount point of the new disk (default: the path of the old one)"},
 };
 
 }  // namespace

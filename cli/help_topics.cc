@@ -11,7 +11,7 @@ struct Topic {
 
 constexpr Topic kTopics[] = {
     {"Cluster health", " status explain doctor events mute "},
-    {"Setup and servers", " nodes node raft volume upgrade vip init join config dev "},
+    {"Setup and servers", " nodes node disk raft volume upgrade vip init join config dev "},
     {"Data maintenance", " recovery rebalance gc scrub chunks chunk verify "},
     {"Files and directories", " file upload download ls cat clone rm dirstat policy quota "},
     {"Data protection", " snapshot trash backup synceronly mirror "},
@@ -27,6 +27,9 @@ constexpr std::string_view kExamples[] = {
     "node maintenance datanode-2 --end",
     "node decommission datanode-2 --wait",
     "node remove datanode-2",
+    "disk add datanode-2 /disk3",
+    "disk remove datanode-2 /disk1 --wait",
+    "disk replace datanode-2 /disk2",
     "raft transfer master-2",
     "raft readmit master-3",
     "volume create projects",

@@ -58,9 +58,7 @@ Result<bool> wants_files_only(Call& call, const std::string& etc, Role role) {
         return false;
     if (!call["disks"].is_null() && !check_absent(config_file_of(Role::chunkd, etc)).is_ok()) {
         return wrong_setup(
-            format("this host has already joined. To add a disk: give its directory to the user "
-                   "lumeofs, add it to \"data_dir\" in {}, and restart lumeofs-chunkd",
-                   config_file_of(Role::chunkd, etc)));
+            "this host has already joined. To add a disk: lumeofs disk add NODE DISK");
     }
     LFS_TRY(refuse_host_options(call, file + " already exists"));
     return true;

@@ -20,6 +20,8 @@ Run show_config, set_config, unset_config;
 Run doctor;
 // nodes.cc: the life of a node
 Run list_nodes, show_node, can_stop, set_maintenance, decommission, remove_node, readmit_node;
+// disks.cc: the disks of a chunkd
+Run list_disks, add_disk, replace_disk, remove_disk, drain_disk, balance_disks;
 // group.cc: the metads
 Run show_raft, show_members, add_member, promote_member, remove_member, transfer_leadership,
     compact_log, readmit_member, recover_group, adopt_metadata;

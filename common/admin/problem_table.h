@@ -167,8 +167,8 @@ inline constexpr ProblemKind kProblemKinds[] = {
      Concern::service,
      "A write or sync failed, or the disk was not mounted at start-up.",
      "Its chunks are re-replicated from other servers.",
-     "Mount the old disk again, or list a new disk under a different path in data_dir. Then "
-     "restart the chunk server."},
+     "Mount the disk: one that was missing at start-up is taken up by itself. If it is broken, "
+     "mount a new one in its place and run `lumeofs disk replace NODE DISK`."},
     {"CHUNKS_SHORT",
      Severity::warning,
      Concern::service,

@@ -28,6 +28,8 @@ AskLeader list_locks, break_locks;
 // nodes.cc: the life of a node
 AskLeader list_nodes, show_node, set_maintenance, set_decommission, decommission_status,
     remove_node, readmit_node;
+// node_disks.cc: the disks of a chunkd
+AskLeader ask_about_disks;
 // group.cc: the metads
 AskHere group_status, who_leads, readmit_member, compact_log, recover_group;
 AskLeader list_members, add_member, promote_member, remove_member, transfer_leadership,
@@ -109,6 +111,14 @@ inline constexpr Route kRoutes[] = {
     {"GET /nodes/*/decommission-status", Right::view, decommission_status},
     {"DELETE /nodes/* lost chunks", Right::admin, remove_node},
     {"POST /nodes/*/readmit", Right::admin, readmit_node},
+    {"GET /nodes/*/disks", Right::view, ask_about_disks},
+    {"POST /nodes/*/disks path anyway", Right::admin, ask_about_disks},
+    {"DELETE /nodes/*/disks path lost", Right::admin, ask_about_disks},
+    {"POST /nodes/*/disks/replace path with anyway", Right::admin, ask_about_disks},
+    {"POST /nodes/*/disks/drain path", Right::operate, ask_about_disks},
+    {"DELETE /nodes/*/disks/drain path", Right::operate, ask_about_disks},
+    {"POST /nodes/*/disks/balance", Right::operate, ask_about_disks},
+    {"DELETE /nodes/*/disks/balance", Right::operate, ask_about_disks},
 
     {"GET /raft/status", Right::view, group_status},
     {"GET /raft/leader", Right::any, who_leads},
