@@ -248,7 +248,14 @@ ReadFacts ClientRequests::facts(const ClientRead& read) const {
 
 void ClientRequests::handle(const std::shared_ptr<ClientRead>& read) {
     if (copy_.has() && !copy_.confirmed()) replica_.confirmation().ask(host_.loop().now());
-    const Plan<ReadStep> plan = plan_read(own_facts(read->session), facts(*read));
+    const ReadFacts known = facts(*read);
+    const Plan<ReadStep> plan = plan_read(own_facts(read->session), known);
+    // A snapshot read would wait until somebody frees space.
+    if (read->settled && known.undecided &&
+        (plan.step == ReadStep::wait || plan.step == ReadStep::settle)) {
+        const auto primary = replica_.primaryship();
+        if (primary && primary->room().is_stuck()) return answer(read->answer, Errc::nospc);
+    }
     switch (plan.step) {
         case ReadStep::ask: return ask_metad(read);
         case ReadStep::redirect: return redirect(read->answer);
@@ -260,10 +267,8 @@ void ClientRequests::handle(const std::shared_ptr<ClientRead>& read) {
             if (settling_.size() >= kWaitingMax) return answer(read->answer, Errc::busy);
             if (lead->age() >= kRecoveryPatience && !planted_bug("chunkd.frozen_unsettled"))
                 lead->recovery().stop_waiting();
-            // The wait would last until somebody frees space. A client's decided range is served
-            // once the recovery is overdue.
-            if (lead->room().is_stuck() && (!read->session || facts(*read).undecided))
-                return answer(read->answer, Errc::nospc);
+            // A copy-on-write asks: its writer gets ENOSPC instead of waiting.
+            if (!read->session && lead->room().is_stuck()) return answer(read->answer, Errc::nospc);
             settling_.add(read->deadline, again(read));
             return host_.wake(copy_.chunk());
         }

@@ -106,8 +106,8 @@ TEST_CASE("a snapshot read of a write that has no room on a member fails instead
     while (c.write(kX, 0, fill('d', kPiece)) == Errc::ok) {
     }
     const auto read_snapshot = [&] { return c.read(11, kX, 0, 100, nullptr, true); };
-    SUBCASE("under the same primary") {}
-    SUBCASE("while the primary reconciles") { c.metad.change_members(kX, {11, 12, 13}); }
+    SUBCASE("in the same epoch") {}
+    SUBCASE("in a new epoch") { c.metad.change_members(kX, {11, 12, 13}); }
     c.run_for(3 * kSecond);
     CHECK(read_snapshot().errc == Errc::nospc);
     for (uint64_t node : {12, 13}) c.disks[node]->set_capacity(uint64_t{64} << 30);
