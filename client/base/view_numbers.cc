@@ -38,21 +38,34 @@ bool ViewNumbers::is_in_snapshot(InodeId number) const {
     return is_view(number) && wire::is_snapshot(find(number).value_or(Seen()).view);
 }
 
+void ViewNumbers::set_root(InodeId number) {
+    root_ = number;
+    is_snapshot_mount_ = is_in_snapshot(number);
+}
+
+InodeId ViewNumbers::shown(InodeId number) const {
+    return is_snapshot_mount_ && is_in_snapshot(number) ? find(number)->ino : number;
+}
+
 void ViewNumbers::rename(const Seen& asked, wire::MetaReplyT* reply) {
     const bool made_up = !wire::is_snapshot(asked.view) && asked.view != wire::kTrashedView;
     const auto seen = [&](uint64_t view, uint64_t ino) {
         const bool itself = view == asked.view && ino == asked.ino.value;
         return Seen{view, InodeId{ino}, made_up && !itself ? asked.ino : asked.via};
     };
+    // shown() must also know the inodes that are only listed.
+    const auto listed = [&](uint64_t view, uint64_t ino) {
+        return (is_snapshot_mount_ ? number(seen(view, ino)) : place_of(seen(view, ino))).value;
+    };
     const auto rename_attr = [&](wire::AttrT* attr) {
         if (!attr) return;
-        attr->parent = place_of(seen(attr->view, attr->parent)).value;
+        attr->parent = listed(attr->view, attr->parent);
         attr->ino = number(seen(attr->view, attr->ino)).value;
     };
     rename_attr(reply->attr.get());
     for (const auto& entry : reply->entries) {
         rename_attr(entry->attr.get());
-        entry->ino = place_of(seen(entry->view, entry->ino)).value;
+        entry->ino = listed(entry->view, entry->ino);
     }
 }
 
@@ -69,7 +82,7 @@ void ViewNumbers::drop_unused() {
            now - maybe_unused_.front().first > kKeptWithoutKernel) {
         const auto known = known_.find(maybe_unused_.front().second);
         maybe_unused_.pop_front();
-        if (known == known_.end() || known->second.in_kernel > 0) continue;
+        if (known == known_.end() || known->second.in_kernel > 0 || known->first == root_) continue;
         if (now - known->second.used > kKeptWithoutKernel) {
             known_.erase(known);
         } else {

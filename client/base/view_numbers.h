@@ -5,6 +5,7 @@
 // A number is a hash, so it is the same on each mount, and never that of the live file: `cp` would
 // refuse to copy a file onto itself [80 the same number in a snapshot]. A directory can be reached
 // through more than one `.snap`, and a kernel has it in one place only. So the way counts, too.
+// A mount whose root is in a snapshot has no live files, and shows programs the original numbers.
 // A number is dropped some time after the kernel has forgotten it. single-thread: the loop.
 #pragma once
 
@@ -37,6 +38,9 @@ public:
     InodeId number(const Seen& seen);
     std::optional<Seen> find(InodeId number) const;
     bool is_in_snapshot(InodeId number) const;
+    void set_root(InodeId number);  // of the mount; it is never dropped
+    bool is_snapshot_mount() const { return is_snapshot_mount_; }
+    InodeId shown(InodeId number) const;  // as st_ino
     // The inodes of the answer to a query about `asked` get their numbers.
     void rename(const Seen& asked, wire::MetaReplyT* reply);
 
@@ -55,6 +59,8 @@ private:
     const Loop& loop_;
     std::unordered_map<InodeId, Known> known_;
     std::deque<std::pair<Nanos, InodeId>> maybe_unused_;
+    InodeId root_;
+    bool is_snapshot_mount_ = false;
     bool has_kernel_ = false;  // nobody else says what he has forgotten
 };
 
