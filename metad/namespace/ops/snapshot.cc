@@ -5,6 +5,7 @@
 #include "metad/namespace/names.h"
 #include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/replies.h"
+#include "metad/namespace/scheduled_names.h"
 
 namespace lumeofs::metad {
 
@@ -35,14 +36,27 @@ Reply of_mirror() {
     return reply_error(Status(Errc::perm, "the mirror needs it: see `lumeofs mirror status`"));
 }
 
+bool is_reserved(OpContext& ctx, std::string_view name) {
+    return is_scheduled_name(name) && ctx.t.directives.format() >= 2;
+}
+
+Reply refuse_reserved() {
+    return reply_error(
+        Status(Errc::inval, "names of the form auto-INTERVAL-TIME are for schedules"));
+}
+
 Reply make_snapshot(OpContext& ctx, const wire::MakeSnapshotT& op) {
     InodeRow dir;
     if (Errc e = load_root(ctx, op.dir, &dir); e != Errc::ok) return reply_error(e);
-    if (Errc e = check_free(ctx, dir, op.name); e != Errc::ok) return reply_error(e);
+    if (is_reserved(ctx, op.name)) return refuse_reserved();
+    const bool is_scheduled = !ctx.session && op.name.starts_with(kScheduleMark) &&
+                              is_reserved(ctx, op.name.substr(kScheduleMark.size()));
+    const std::string name = op.name.substr(is_scheduled ? kScheduleMark.size() : 0);
+    if (Errc e = check_free(ctx, dir, name); e != Errc::ok) return reply_error(e);
     if (ctx.t.snapshots.of(dir.ino).size() >= kSnapshotsPerDirectory)
         return reply_error(Status(Errc::mlink, "a directory has 4096 snapshots at most"));
 
-    add_snapshot(ctx, dir, op.name);
+    add_snapshot(ctx, dir, name);
     Reply reply = reply_attr(dir);
     reply.changes = ctx.index;
     return reply;
@@ -65,6 +79,7 @@ Reply rename_snapshot(OpContext& ctx, const wire::RenameSnapshotT& op) {
     const std::optional<SnapshotRow> snapshot = ctx.t.snapshots.named(dir.ino, op.name);
     if (!snapshot) return reply_error(Errc::noent);
     if (is_mirror_cut(ctx.t, snapshot->id)) return of_mirror();
+    if (is_reserved(ctx, op.new_name)) return refuse_reserved();
     if (Errc e = check_free(ctx, dir, op.new_name); e != Errc::ok) return reply_error(e);
 
     ctx.t.snapshots.rename(snapshot->id, op.new_name);

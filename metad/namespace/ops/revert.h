@@ -1,0 +1,19 @@
+// SPDX-License-Identifier: Apache-2.0
+// The commands of a snapshot rollback (metad/admin/rollback_run.h).
+//
+// From format 2 on the leader may change names without a session, using the clients' operations.
+// Its Clone reverts a whole inode: `to` gets the data, extended attributes, owner, mode, flags and
+// times that `from` has in `snapshot`. Chunks are shared whatever the policies and byte quotas are.
+// A large inode takes several commands: while a reply has `more`, its `changes` is the next
+// `from_offset`. Only pieces that differ change, and the file is valid after each command.
+// single-thread: the metad loop.
+#pragma once
+
+#include "metad/namespace/ops/op.h"
+
+namespace lumeofs::metad {
+
+bool is_rollback_step(Tables& t, const wire::MutationT& mutation);
+Reply revert_inode(OpContext& ctx, const wire::CloneT& op);
+
+}  // namespace lumeofs::metad
