@@ -47,6 +47,10 @@ struct Scheduled : SnapshotCluster {
 };
 
 TEST_CASE_FIXTURE(Scheduled, "schedule: each period gets one snapshot, across leader kills") {
+    const auto present = [&] {
+        return cluster.servers().metad(0).loop->wall_now() / (20 * kSecond);
+    };
+    const int64_t first = present();
     REQUIRE(schedule("20s", "100").is_ok());
     REQUIRE(schedule("60 seconds", "2m").json["keep"].number() == 2);
     for (uint64_t round = 0; round < 8; ++round) {
@@ -60,9 +64,10 @@ TEST_CASE_FIXTURE(Scheduled, "schedule: each period gets one snapshot, across le
         CHECK(b.get("/top/file") == pattern(round, 9'000));
     }
     cluster.run_for(10 * kSecond);
-    const std::vector<int64_t> all = periods("auto-20s-", 20 * kSecond);
-    REQUIRE(all.size() >= 16);
-    for (size_t i = 1; i < all.size(); ++i) CHECK(all[i] == all[i - 1] + 1);
+    std::vector<int64_t> elapsed;
+    for (int64_t period = first; period <= present(); ++period) elapsed.push_back(period);
+    CHECK(fmt::format("{}", fmt::join(periods("auto-20s-", 20 * kSecond), " ")) ==
+          fmt::format("{}", fmt::join(elapsed, " ")));
     CHECK(periods("auto-1m-", kMinute).size() == 2);
     CHECK(!has_problem("SNAPSHOT_SCHEDULE"));
 }
