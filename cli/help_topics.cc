@@ -48,6 +48,8 @@ constexpr std::string_view kExamples[] = {
     "quota set /home/anna --bytes 90G:100G",
     "snapshot create /home monday",
     "snapshot delete /home monday",
+    "snapshot schedule /home --every 1h --keep 24",
+    "snapshot rollback /home monday",
     "trash time /home 7d",
     "trash restore /home/anna/notes.txt",
     "backup now --to /backup/lumeofs",

@@ -177,6 +177,7 @@ Result<std::string> root_of_mount(const HostMount& mount, const Arguments& typed
         return refuse_path(mount.point + ": " + std::strerror(errno));
     if (format("{}:{}", major(root.st_dev), minor(root.st_dev)) != mount.device)
         return refuse_path(mount.point + " is covered by another mount");
+    if (!mount_attribute(mount, kSnapshotMountAttribute).empty()) return refuse_root(mount);
     Call call(typed.given, typed.metads);
     LFS_TRY(call.read_key());
     if (opens_session(typed)) return root_in_session(mount, InodeId{root.st_ino}, call);

@@ -128,6 +128,8 @@ void Vfs::stop(Nanos patience, StatusDone done) {
 }
 
 InodeId Vfs::root() const { return mount_->names.root(); }
+bool Vfs::is_snapshot_mount() const { return mount_->meta().views.is_snapshot_mount(); }
+InodeId Vfs::shown_number(InodeId ino) const { return mount_->meta().views.shown(ino); }
 OpId Vfs::new_op() { return mount_->tracker.new_op(); }
 void Vfs::interrupt(OpId op) {
     mount_->tracker.interrupt(op);

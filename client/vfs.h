@@ -60,6 +60,9 @@ public:
     void stop(Nanos patience, StatusDone done);
 
     InodeId root() const;
+    // A mount of a snapshot shows programs the original inode numbers, and no other mount does.
+    bool is_snapshot_mount() const;
+    InodeId shown_number(InodeId ino) const;
     const wire::ExportT* exported() const;  // null: everything
     // Who he is under the export. Metad checks the rights of one who is squashed.
     Caller as_exported(Caller caller) const;

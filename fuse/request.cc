@@ -51,6 +51,7 @@ void Request::none() { fuse_reply_none(take()); }
 void Request::entry(const client::Attr& attr, const Place& place) {
     fuse_entry_param param = to_entry(attr);
     param.ino = session_.number(attr.ino);
+    param.attr.st_ino = session_.vfs().shown_number(attr.ino).value;
     if (KnownNodes::is_stand_in(place.parent)) param.entry_timeout = 0;  // no order finds it
     if (fuse_reply_entry(take(), &param) == 0) session_.named(attr, place);
 }
@@ -58,6 +59,7 @@ void Request::entry(const client::Attr& attr, const Place& place) {
 void Request::stand_in(const client::Attr& attr, const Place& place) {
     KnownNodes& known = session_.known_nodes();
     fuse_entry_param param = to_entry(attr);
+    param.attr.st_ino = session_.vfs().shown_number(attr.ino).value;
     param.attr_timeout = param.entry_timeout = 0;
     param.ino = known.add_stand_in(attr.ino, place).value;
     if (fuse_reply_entry(take(), &param) != 0) known.forget(InodeId{param.ino}, 1);
@@ -74,8 +76,10 @@ void Request::trial_entry(uint64_t node) {
 
 void Request::attr(const client::Attr& attr) {
     session_.known_nodes().seen(attr);
-    if (statx_) return bytes(statx_reply(attr));
-    const struct stat st = to_stat(attr);
+    client::Attr shown = attr;
+    shown.ino = session_.vfs().shown_number(attr.ino);
+    if (statx_) return bytes(statx_reply(shown));
+    const struct stat st = to_stat(shown);
     fuse_reply_attr(take(), &st, to_seconds(attr.attr_time));
 }
 

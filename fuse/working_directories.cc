@@ -43,7 +43,8 @@ auto WorkingDirectories::unless_ended(F callback) {
 }
 
 void WorkingDirectories::begin_round() {
-    if (rounds_due_ == 0) return next_directory();
+    // A snapshot never changes, and the numbers that /proc shows there are those of live inodes.
+    if (rounds_due_ == 0 || session_.vfs().is_snapshot_mount()) return next_directory();
     --rounds_due_;
     const auto found = std::make_shared<InUse>();
     const auto read = [found, device = device_, callers = std::exchange(callers_, {})] {

@@ -100,6 +100,7 @@ void Names::start(const std::string& subdir, StatusDone done) {
         if (!attr.is_ok()) return done(attr.status());
         if (!S_ISDIR(attr->mode)) return done(Status(Errc::notdir));
         root_ = attr->ino;
+        meta_.views.set_root(root_);
         if (root_ != kRootInode) known_.keep_places();
         done(ok_status());
     });

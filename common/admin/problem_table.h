@@ -324,6 +324,21 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "A restore from its directory would lose more changes. Clients are not affected.",
      "`lumeofs backup` shows each server. Check that its backup directory responds, and take a "
      "backup with `lumeofs backup now --to DIR`."},
+    {"SNAPSHOT_SCHEDULE",
+     Severity::warning,
+     Concern::advice,
+     "A schedule cannot take or delete a snapshot: its directory was removed or has 4096 "
+     "snapshots, the metadata disks are full, or a client does not respond.",
+     "Recent changes are in no snapshot. Existing snapshots are kept.",
+     "Fix the cause; the schedule is retried every minute. `lumeofs snapshot schedule` shows the "
+     "reason, and ends a schedule with --end."},
+    {"SNAPSHOT_ROLLBACK",
+     Severity::warning,
+     Concern::advice,
+     "The last rollback failed, or skipped files that clients changed while it ran.",
+     "The tree is partly rolled back. A before-rollback snapshot has its earlier state.",
+     "`lumeofs snapshot rollback` shows the details. Fix the cause and repeat the rollback, or "
+     "accept the tree as it is with --cancel."},
     {"HTTP_DOWN",
      Severity::warning,
      Concern::advice,

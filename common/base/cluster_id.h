@@ -11,6 +11,8 @@ namespace lumeofs {
 inline constexpr const char* kClusterAttribute = "system.lumeofs.cluster";
 // The group number of the mounted volume. Unlike the name, it never changes.
 inline constexpr const char* kVolumeAttribute = "system.lumeofs.volume";
+// Only a mount of a snapshot has it. Its inode numbers are also those of live files.
+inline constexpr const char* kSnapshotMountAttribute = "system.lumeofs.snapshot";
 
 // Of a message or row with the two halves.
 inline std::string cluster_id_text(const auto& of) {

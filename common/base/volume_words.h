@@ -16,6 +16,7 @@ inline std::string command_for_volume(const std::string& command, const std::str
                               "client",
                               "raft adopt",
                               "recovery status",
+                              "snapshot",
                               "synceronly",
                               "backup newer",
                               "token create",

@@ -202,6 +202,8 @@ void get_xattr(fuse_req_t req, fuse_ino_t ino, const char* name, size_t size) {
             const std::string id = cluster_id_text(s.vfs().parts().meta().hello());
             return sized_answer(size)(*r, Bytes(id.begin(), id.end()));
         }
+        if (name == kSnapshotMountAttribute && s.vfs().is_snapshot_mount())
+            return sized_answer(size)(*r, Bytes(1, '1'));
         if (name == kVolumeAttribute) {
             const std::string group = std::to_string(s.vfs().parts().meta().group());
             return sized_answer(size)(*r, Bytes(group.begin(), group.end()));

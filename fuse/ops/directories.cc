@@ -29,18 +29,19 @@ Bytes packed(fuse_req_t req, InodeId dir, const client::DirPage& page, size_t si
         const size_t room = size - used;
         size_t needed = 0;
         const auto next = static_cast<off_t>(entry.cookie);
+        const uint64_t shown = session_of(req).vfs().shown_number(entry.ino).value;
         fuse_entry_param param = {};  // ino 0: the kernel learns no attributes from this entry
         if (plus) {
             if (entry.attr && !known.is_elsewhere(*entry.attr, {dir, entry.name})) {
                 param = to_entry(*entry.attr);
             } else {
-                param.attr.st_ino = entry.ino.value;
                 param.attr.st_mode = static_cast<mode_t>(entry.type) << 12;
             }
+            param.attr.st_ino = shown;
             needed = fuse_add_direntry_plus(req, at, room, entry.name.c_str(), &param, next);
         } else {
             struct stat st = {};
-            st.st_ino = entry.ino.value;
+            st.st_ino = shown;
             st.st_mode = static_cast<mode_t>(entry.type) << 12;
             needed = fuse_add_direntry(req, at, room, entry.name.c_str(), &st, next);
         }

@@ -560,6 +560,7 @@ std::vector<Problem> diagnose(const Facts& facts) {
     diagnose_mirror(facts, found);
     diagnose_settings(facts, found);
     diagnose_quotas(facts, found);
+    diagnose_snapshots(facts, found);
     const auto leader = facts.seen.find(metad_name(facts.group.leader));
     for (const auto& [name, seen] : facts.seen) {
         if (seen.fresh)

@@ -29,6 +29,8 @@ struct Problem {
 std::vector<Problem> diagnose(const Facts& facts);
 void diagnose_mirror(const Facts& facts, std::vector<Problem>& found);  // mirrors.cc
 void diagnose_settings(const Facts& facts, std::vector<Problem>& found);
+// snapshot_routes.cc
+void diagnose_snapshots(const Facts& facts, std::vector<Problem>& found);
 // "damaged", "degraded" or "healthy", by the gravest problem that is not muted.
 std::string_view health_of(const std::vector<Problem>& problems);
 

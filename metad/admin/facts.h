@@ -126,6 +126,11 @@ struct FullQuotas {
     std::vector<One> first = {};
 };
 
+struct SnapshotTrouble {
+    bool is_rollback = false;  // else a schedule
+    std::string about, title, command;
+};
+
 // Facts is large on purpose: it has a field for each thing that can be wrong.
 struct Facts {
     uint32_t wanted = 3, least = 2;  // copies
@@ -157,6 +162,7 @@ struct Facts {
     bool clients_attach = false;
     std::optional<Nanos> fenced_for;  // no client writes
     std::optional<MirrorFacts> mirror;
+    std::vector<SnapshotTrouble> snapshots;
     std::vector<StuckClient> stuck_clients;
     std::vector<std::string> recovery_directories;  // that contain files
     FullQuotas full_quotas;

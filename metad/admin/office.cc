@@ -33,6 +33,8 @@ void Office::tick() {
     }
     addresses_.tick();
     review.tick();
+    rollbacks.tick();
+    schedules.tick();
     if (!may_hear_more()) census_.ask(false);
 }
 
@@ -132,6 +134,8 @@ void Office::counted(const ChunkCount& count) {
     Report report{gather_with_volumes(count), {}};
     find_stuck_moves(report.facts);
     report.facts.newer = gather_newer(review, leader.state);
+    rollbacks.add_trouble(&report.facts.snapshots);
+    schedules.add_trouble(&report.facts.snapshots);
     report.problems = diagnose(report.facts);
     // Group 0 tells of nodes, and of the metads of every volume.
     std::erase_if(report.problems, [this](const Problem& one) {

@@ -13,6 +13,7 @@
 #include "metad/admin/diagnose.h"
 #include "metad/admin/here.h"
 #include "metad/admin/review.h"
+#include "metad/admin/snapshot_schedules.h"
 #include "metad/admin/upgrade.h"
 #include "metad/admin/volume_desk.h"
 
@@ -36,6 +37,8 @@ public:
     const LeaderParts parts;
     Leader& leader;
     Review review{here, parts};
+    Rollbacks rollbacks{here, parts};
+    SnapshotSchedules schedules{parts, rollbacks};
     VolumeDesk volumes{here, leader};  // in group 0
     Progress optimizing{"optimize"};
     FormatClock format_clock;

@@ -40,6 +40,9 @@ AskLeader list_chunks, show_chunk, repair_chunk, show_file;
 AskLeader show_sums, show_or_set_policy, list_quotas, set_quota, show_or_set_trash_time,
     list_snapshots, make_snapshot, remove_snapshot, rename_snapshot;
 AskLeader list_owner_quotas, set_owner_quota, start_owner_count;
+// snapshot_routes.cc: schedules and rollback
+AskLeader list_snapshot_schedules, set_snapshot_schedule, end_snapshot_schedule, start_rollback,
+    show_or_cancel_rollback;
 // trash.cc: removed files
 AskLeader list_trash, restore_trash, purge_trash;
 // upkeep.cc: work on the whole cluster
@@ -166,6 +169,12 @@ inline constexpr Route kRoutes[] = {
     {"POST /snapshots path name", Right::operate, make_snapshot},
     {"DELETE /snapshots path name", Right::admin, remove_snapshot},
     {"POST /snapshots/rename path name to", Right::operate, rename_snapshot},
+    {"GET /snapshots/schedules path limit after", Right::view, list_snapshot_schedules},
+    {"PUT /snapshots/schedules path every keep", Right::admin, set_snapshot_schedule},
+    {"DELETE /snapshots/schedules path inode every", Right::admin, end_snapshot_schedule},
+    {"GET /snapshots/rollback", Right::view, show_or_cancel_rollback},
+    {"POST /snapshots/rollback path name", Right::admin, start_rollback},
+    {"DELETE /snapshots/rollback", Right::admin, show_or_cancel_rollback},
     {"GET /trash path limit after", Right::view, list_trash},
     {"DELETE /trash path after", Right::admin, purge_trash},
     {"POST /trash/restore path to since after", Right::admin, restore_trash},

@@ -11,6 +11,7 @@
 #include "common/wire/codec.h"
 #include "metad/namespace/format.h"
 #include "metad/namespace/ops/mutations.h"
+#include "metad/namespace/ops/revert.h"
 #include "metad/namespace/quotas.h"
 #include "metad/namespace/replies.h"
 
@@ -95,7 +96,8 @@ Reply apply_mutation(Tables& t, uint64_t index, const wire::ApplyMutationT& comm
     const wire::MutationT& mutation = *command.mutation;
     const SessionId session{mutation.session};
     const MutationRules* rules = mutation_rules(mutation.op);
-    const bool of_leader = !session && !mutation.batch && rules && rules->of_administrators;
+    const bool of_leader = !session && !mutation.batch && rules &&
+                           (rules->of_administrators || is_rollback_step(t, mutation));
     const uint32_t session_now = of_leader ? kSessionLive : t.sessions.state(session);
     if (session_now == kSessionFenced) return reply_error(Errc::fenced);
     if (session_now != kSessionLive) return reply_error(Errc::no_session);

@@ -34,6 +34,7 @@ struct NamespaceService::Running {
     int attempts = 0;
     Gates::GatePtr gate;
     OwnDone own;  // of a mutation without a session
+    std::function<Status()> own_check;
     Trace trace;
 };
 
@@ -132,10 +133,13 @@ void NamespaceService::handle_mutation(const RpcPeer& peer, const RpcRequest& re
     sessions_.when_recovered(leader_.guarded([this, run] { start(run); }));
 }
 
-void NamespaceService::carry_out(wire::MutationOpUnion op, OwnDone done) {
+void NamespaceService::carry_out(wire::MutationOpUnion op,
+                                 OwnDone done,
+                                 std::function<Status()> check) {
     auto run = std::make_shared<Running>();
     run->mutation.op = std::move(op);
     run->own = std::move(done);
+    run->own_check = check ? std::move(check) : [] { return Status(); };
     run->trace = leader_.requests->begin(wire::EnumNameMutationOp(run->mutation.op.type), {});
     sessions_.when_recovered(leader_.guarded([this, run] { start(run); }));
 }
@@ -308,7 +312,7 @@ void NamespaceService::recall_readers(const RunningPtr& run) {
 void NamespaceService::propose(const RunningPtr& run) {
     leader_.requests->mark(run->trace, &TimeParts::recall);
     if (const Status gone =
-            run->own ? Status() : check_asker(leader_, run->session, run->mutation.op);
+            run->own ? run->own_check() : check_asker(leader_, run->session, run->mutation.op);
         !gone.is_ok()) {
         unblock(run);
         return finish(run, error_reply(gone.code(), gone.text()));

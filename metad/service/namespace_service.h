@@ -39,7 +39,8 @@ public:
     void handle_query(const RpcPeer& peer, const RpcRequest& request);
     // For an administrator, without a session. If the leader changes it may be done or not.
     using OwnDone = std::function<void(const wire::MetaReplyT&)>;
-    void carry_out(wire::MutationOpUnion op, OwnDone done);
+    // `check` may refuse it just before the proposal, when its leases are recalled.
+    void carry_out(wire::MutationOpUnion op, OwnDone done, std::function<Status()> check = {});
 
 private:
     struct Running;  // one mutation on its way

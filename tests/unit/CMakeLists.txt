@@ -93,6 +93,8 @@ lumeo_planted(leases metad.writer_ignores_readers metad.holder_skips_recall meta
 lumeo_unit(erasure erasure MESSAGES LINKS lumeo_client_fixture)
 lumeo_unit(sharing sharing MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(sharing store.relatives_unshared metad.family_scatters chunkd.frozen_unsettled)
+lumeo_unit(snapshots snapshots MESSAGES LINKS lumeo_client_fixture)
+lumeo_planted(snapshots metad.rollback_overwrites)
 lumeo_unit(access access MESSAGES LINKS lumeo_client_fixture)
 target_sources(unit_access PRIVATE access/fixture.cc)
 lumeo_unit(fuse fuse MESSAGES LINKS lumeo_fuse)

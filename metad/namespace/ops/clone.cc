@@ -9,6 +9,7 @@
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/names.h"
 #include "metad/namespace/ops/mutations.h"
+#include "metad/namespace/ops/revert.h"
 #include "metad/namespace/permission.h"
 #include "metad/namespace/quotas.h"
 #include "metad/namespace/replies.h"
@@ -101,6 +102,7 @@ uint64_t share(OpContext& ctx, const wire::CloneT& op, const InodeRow& from, Ino
 }  // namespace
 
 static Reply clone(OpContext& ctx, const wire::CloneT& op) {
+    if (!ctx.session) return revert_inode(ctx, op);
     if (op.snapshot != 0 && !is_in_snapshot(ctx.t, InodeId{op.from}, op.snapshot))
         return reply_error(Errc::stale);
     InodeRow from, to;

@@ -9,6 +9,7 @@
 // A site that follows another has the fence set. Only the session of its mirror passes.
 #include "metad/namespace/mirror_state.h"
 #include "metad/namespace/ops/mutations.h"
+#include "metad/namespace/ops/revert.h"
 #include "metad/namespace/replies.h"
 
 namespace lumeofs::metad {
@@ -18,6 +19,7 @@ Errc check_write_fence(Tables& t, const wire::MutationT& mutation) {
     if (mutation.batch || mutation.op.AsMirrorStep() ||
         !t.directives.has(wire::DirectiveKind::write_fence, {}))
         return Errc::ok;
+    if (is_rollback_step(t, mutation)) return Errc::rofs;
     const wire::MirrorStateT mirror = load_mirror(t);
     const bool passes =
         mutation.session == 0 ? !mutation.op.AsRestore() : mutation.session == mirror.holder;

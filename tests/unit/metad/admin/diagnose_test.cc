@@ -127,6 +127,8 @@ const std::map<std::string_view, void (*)(Facts&)> kCauses = {
      [](Facts& f) {
          said(f).set("settings", Json::parse(R"({"election_timeout":{"value":1,"target":2}})"));
      }},
+    {"SNAPSHOT_SCHEDULE", [](Facts& f) { f.snapshots.emplace_back(); }},
+    {"SNAPSHOT_ROLLBACK", [](Facts& f) { f.snapshots.emplace_back().is_rollback = true; }},
     {"MIRROR_SPLIT", [](Facts& f) { f.mirror.emplace().is_split = true; }},
     {"MIRROR_STOPPED", [](Facts& f) { f.mirror.emplace().trouble = "the line is down"; }},
     {"MIRROR_LATE", [](Facts& f) { f.mirror.emplace().lag = 2 * kMinute; }},
