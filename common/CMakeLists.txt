@@ -20,6 +20,9 @@ lumeo_seldom_runs(lumeo_precompiled_for_doctest)  # g++ 14 rejects a header of a
 lumeo_room(auth common/auth LINKS lumeo_wire OpenSSL::SSL)
 lumeo_room(rpc common/rpc LINKS lumeo_auth ${NNG_LIBRARY})
 lumeo_room(config common/config LINKS lumeo_base lumeo_env)
+# CLI11 reports a wrong command line by an exception.
+set_source_files_properties(config/command_line.cc PROPERTIES COMPILE_OPTIONS -fexceptions
+    SKIP_UNITY_BUILD_INCLUSION ON)
 lumeo_room(admin common/admin LINKS lumeo_rpc)
 lumeo_room(backup common/backup LINKS lumeo_env ${ZSTD_LIBRARY})
 lumeo_room(prometheus common/prometheus LINKS lumeo_admin ${PROMETHEUS_LIBRARY})

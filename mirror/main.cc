@@ -5,11 +5,11 @@
 #include <unistd.h>
 
 #include <cstdio>
-#include <map>
 
 #include "common/base/log.h"
 #include "common/base/quantities.h"
 #include "common/base/volume_words.h"
+#include "common/config/command_line.h"
 #include "common/env/await.h"
 #include "common/env/daemon.h"
 #include "common/rpc/detour.h"
@@ -25,9 +25,19 @@ namespace {
 
 constexpr int kExitConfig = 78;
 constexpr Nanos kConnectPatience = 8 * kSecond;
-constexpr const char* kUsage =
-    "usage: lumeofs-mirror [--volume NAME] [--etc DIR] [--key FILE]\n"
-    "Mirrors a volume between two sites. Set it up with `lumeofs mirror create`.\n";
+
+CommandSyntax syntax() {
+    return {"lumeofs-mirror",
+            "Mirror a volume between two sites. Set it up with `lumeofs mirror create`.",
+            {{"--volume=NAME", "The volume (default: default)"},
+             {"--etc=DIR", "Directory of the settings (default: /etc/lumeofs)"},
+             {"--key=FILE", "Key file for this site, or none"},
+             // For `lumeofs mirror`.
+             {"--do=COMMAND"},
+             {"--metads=LIST"},
+             {"--every=TIME"}},
+            LUMEO_VERSION};
+}
 
 volatile sig_atomic_t is_to_end = 0;
 
@@ -116,21 +126,14 @@ Status run_command(Line& line, const Settings& settings, const std::string& comm
 }  // namespace
 
 int main(int argc, char** argv) {
+    const CommandLine given = read_command_line(syntax(), argc, argv);
+    if (given.exit_status >= 0) return given.exit_status;
     Settings settings;
-    std::string command, metads, every = "5m";
-    const std::map<std::string_view, std::string*> options = {{"--volume", &settings.volume},
-                                                              {"--etc", &settings.etc},
-                                                              {"--key", &settings.home_key_file},
-                                                              {"--do", &command},
-                                                              {"--metads", &metads},
-                                                              {"--every", &every}};
-    for (int i = 1; i < argc; i += 2) {
-        const std::string_view word = argv[i];
-        if (word == "--version") return fmt::print("lumeofs-mirror {}\n", LUMEO_VERSION), kExitOk;
-        if (word == "--help") return std::fputs(kUsage, stdout), kExitOk;
-        if (!options.contains(word) || i + 1 == argc) return std::fputs(kUsage, stderr), kExitUsage;
-        *options.at(word) = argv[i + 1];
-    }
+    settings.volume = given.value_or("--volume", settings.volume);
+    settings.etc = given.value_or("--etc", settings.etc);
+    settings.home_key_file = given.value_or("--key", settings.home_key_file);
+    const std::string command = given["--do"], metads = given["--metads"];
+    const std::string every = given.value_or("--every", "5m");
     const auto complain = [&settings](const Status& status, int exit_status) {
         fmt::print(
             stderr, "lumeofs-mirror: {}\n", sentence_for_volume(words_of(status), settings.volume));

@@ -8,6 +8,7 @@
 #include "common/admin/admin_client.h"
 #include "common/auth/key_file.h"
 #include "common/base/words.h"
+#include "common/config/command_line.h"
 #include "common/env/daemon.h"
 #include "common/env/legacy_data.h"
 #include "common/env/posix_file_system.h"
@@ -96,17 +97,17 @@ bool is_good(FileSystem& fs, const std::string& file) {
 }  // namespace
 
 int main(int argc, char** argv) {
+    const CommandLine given = read_command_line(
+        {"lumeofs-chunkd-verify",
+         "Verify every block of this host's chunk servers",
+         {{"-config=FILE", "Verify this server; may be repeated (default: all in /etc/lumeofs)"},
+          {"--checksum", "Verify checksums, which is always done"}},
+         LUMEO_VERSION},
+        argc,
+        argv);
+    if (given.exit_status >= 0) return given.exit_status;
     PosixFileSystem fs;
-    std::vector<std::string> files;
-    for (int i = 1; i < argc; ++i) {
-        const std::string_view word = argv[i];
-        if (word == "-config" && i + 1 < argc) {
-            files.emplace_back(argv[++i]);
-        } else if (word != "--checksum") {
-            std::fputs(kUsage, word == "--help" ? stdout : stderr);
-            return word == "--help" ? kExitOk : kExitUsage;
-        }
-    }
+    std::vector<std::string> files = given.all("-config");
     if (const auto names = fs.list(kConfigurations); names && files.empty()) {
         for (const std::string& name : *names) {
             const std::string file = fmt::format("{}/{}", kConfigurations, name);

@@ -2,7 +2,7 @@
 // DaemonProgram: the main() of every daemon from the command line to the exit status; in between
 // stands what the daemon is.
 //
-//     DaemonProgram program("lumeofs-chunkd", load_chunkd_config);
+//     DaemonProgram program("lumeofs-chunkd", load_chunkd_config, check_files);
 //     if (!program.begin(argc, argv)) return program.exit_status();
 //     …                                          // loop, transport, server
 //     program.run(loop, [&] { server.stop(); });  // until a signal, or the end of the loop
@@ -15,9 +15,11 @@
 #include <functional>
 #include <optional>
 #include <string>
+#include <type_traits>
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/config/command_line.h"
 #include "common/config/json_config.h"
 #include "common/env/daemon.h"
 #include "common/env/posix_file_system.h"
@@ -29,19 +31,35 @@ template <typename Config>
 class DaemonProgram {
 public:
     using Load = Result<Config> (*)(FileSystem&, const std::string& path);
-    DaemonProgram(const char* name, Load load) : name_(name), load_(load) {}
+    // Of the key and certificate files that a configuration names.
+    using CheckFiles = std::type_identity_t<Status (*)(const Config&)>;
+    DaemonProgram(const char* name, Load load, CheckFiles check_files)
+        : name_(name), load_(load), check_files_(check_files) {}
 
     // False: there is nothing to run, and exit_status() says how it went.
     bool begin(int argc, char** argv) {
-        DaemonArgs args = parse_daemon_args(name_, argc, argv);
-        exit_status_ = args.exit_status;
+        const CommandLine given = read_command_line(syntax(), argc, argv);
+        exit_status_ = given.exit_status;
         if (exit_status_ >= 0) return false;
-        file_ = std::move(args.config_file);
+        file_ = given["-config"];
+        if (given.has("-formats")) {
+            print_formats();
+            exit_status_ = kExitOk;
+            return false;
+        }
+        if (file_.empty()) {
+            std::fprintf(stderr, "usage: %s -config FILE.json [-check-config]\n", name_);
+            exit_status_ = kExitUsage;
+            return false;
+        }
         auto config = load_(fs_, file_);
-        exit_status_ = config.is_ok() ? kExitOk : fail(config.status());
-        if (config.is_ok() && args.check_only && !config->remark.empty())
+        const bool check_only = given.has("-check-config") || given.has("-check-files");
+        const Status usable =
+            config && given.has("-check-files") ? check_files_(*config) : config.status();
+        exit_status_ = usable.is_ok() ? kExitOk : fail(usable);
+        if (config.is_ok() && check_only && !config->remark.empty())
             std::fprintf(stderr, "warning: %s\n", config->remark.c_str());
-        if (!config.is_ok() || args.check_only) return false;
+        if (!config.is_ok() || check_only) return false;
         config_ = std::move(*config);
         init_log(config_->log);
         block_daemon_signals();
@@ -83,8 +101,19 @@ public:
     }
 
 private:
+    CommandSyntax syntax() const {
+        return {name_,
+                "A LumeoFS server. Its options may also have one dash: -config FILE",
+                {{"-config=FILE", "The JSON configuration"},
+                 {"-check-config", "Check the configuration, and exit"},
+                 {"-check-files", "Also check the key and certificate files, and exit"},
+                 {"-formats", "Print the release and its oldest and newest cluster formats"}},
+                own_release().name};
+    }
+
     const char* const name_;
     const Load load_;
+    const CheckFiles check_files_;
     PosixFileSystem fs_;
     std::string file_;
     std::optional<Config> config_;

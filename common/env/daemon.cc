@@ -29,42 +29,6 @@ sigset_t daemon_signals() {
 
 }  // namespace
 
-DaemonArgs parse_daemon_args(const char* program, int argc, char** argv) {
-    DaemonArgs args;
-    for (int i = 1; i < argc; ++i) {
-        const char* arg = argv[i];
-        const std::string_view option = std::strncmp(arg, "--", 2) == 0 ? arg + 1 : arg;
-        if (option == "-config" && i + 1 < argc) {
-            args.config_file = argv[++i];
-        } else if (option.starts_with("-config=")) {
-            args.config_file = option.substr(option.find('=') + 1);
-        } else if (option == "-check-config") {
-            args.check_only = true;
-        } else if (std::strcmp(arg, "--version") == 0) {
-            std::printf("%s %s\n", program, own_release().name.c_str());
-            args.exit_status = kExitOk;
-        } else if (std::strcmp(arg, "-formats") == 0) {
-            print_formats();
-            args.exit_status = kExitOk;
-        } else if (std::strcmp(arg, "--help") == 0 || std::strcmp(arg, "-h") == 0) {
-            std::printf("usage: %s -config FILE.json [-check-config]\n", program);
-            args.exit_status = kExitOk;
-        } else {
-            std::fprintf(stderr,
-                         "%s: unknown argument '%s'; usage: %s -config FILE.json [-check-config]\n",
-                         program,
-                         arg,
-                         program);
-            args.exit_status = kExitUsage;
-        }
-    }
-    if (args.exit_status < 0 && args.config_file.empty()) {
-        std::fprintf(stderr, "usage: %s -config FILE.json [-check-config]\n", program);
-        args.exit_status = kExitUsage;
-    }
-    return args;
-}
-
 void block_daemon_signals() {
     const sigset_t set = daemon_signals();
     pthread_sigmask(SIG_BLOCK, &set, nullptr);

@@ -9,6 +9,7 @@
 #include "common/base/quantities.h"
 #include "common/base/words.h"
 #include "common/config/addresses.h"
+#include "common/config/command_line.h"
 #include "common/env/daemon.h"
 #include "common/env/posix_file_system.h"
 #include "common/wire/mirror.h"
@@ -22,32 +23,19 @@ using namespace lumeofs::metad::tool;
 
 namespace {
 
-constexpr const char* kUsage = R"(usage: lumeofs-metad-tool COMMAND …
-  check SOURCE                      verify the metadata; exit with status 0 if it is intact
-  digest SOURCE                     print a checksum of all rows, to compare replicas
-  dump SOURCE [--path PATH]         list inode, mode, owner, group, size, mtime and path
-  extract SOURCE --path PATH --to DIR --metads HOST,… [--key FILE]
-                                    copy a file or directory tree to DIR
-  restore SOURCE --config FILE…     restore to the first server and set the others aside
-          [--lost]                  confirm that unreachable metadata servers are lost
-  set-aside DATA_DIR                move the metadata to DATA_DIR/before-restore
-          [--group N]               act on this volume instead of the cluster and `default`
-  force-single DATA_DIR             continue with this server alone; all others are lost
-BACKUP is a backup file or directory, and takes --until WHEN: '2027-01-31 14:02:00' (local),
+constexpr const char* kFooter =
+    R"(BACKUP is a backup file or directory, and takes --until WHEN: '2027-01-31 14:02:00' (local),
 2027-01-31T13:02:00Z, @SECONDS, or end. SOURCE is a BACKUP, or the data_dir of a stopped metad.
-A copy of the database is made in $TMPDIR (/var/tmp), or in the data_dir that is changed.
-)";
+A copy of the database is made in $TMPDIR (/var/tmp), or in the data_dir that is changed.)";
 constexpr std::string_view kConsent = "lose the rest";
 
 struct Given {
     std::string source;
-    std::multimap<std::string, std::string> options;
+    CommandLine options;
     std::optional<Nanos> until;
     bool lost = false;
 
-    std::string operator[](const char* name) const {
-        return options.contains(name) ? options.find(name)->second : "";
-    }
+    std::string operator[](const char* name) const { return options[name]; }
 };
 
 PosixFileSystem fs;
@@ -209,8 +197,7 @@ Status restore_volume(Image image, const std::vector<std::unique_ptr<HeldDataDir
 Status restore(const Given& given) {
     std::vector<MetadConfig> configs;
     std::vector<std::unique_ptr<HeldDataDir>> held;
-    for (const auto& [name, file] : given.options) {
-        if (name != "--config") continue;
+    for (const std::string& file : given.options.all("--config")) {
         if (const auto is_there = fs.exists(file); is_there && !*is_there)
             return Status(Errc::config,
                           "there is no " + file + ": restore or recreate it (BACKUP.md)");
@@ -263,7 +250,7 @@ Status restore(const Given& given) {
 Status set_aside(const Given& given) {
     LFS_ASSIGN(const auto held, hold_used(given.source));
     std::unique_ptr<HeldDataDir> part;
-    if (given.options.contains("--group")) {
+    if (given.options.has("--group")) {
         const uint64_t group = parse_number(given["--group"]).value_or(0);
         if (group == 0 || group > kLastGroup)
             return Status(Errc::inval,
@@ -303,32 +290,62 @@ Status force_single(const Given& given) {
 }
 
 struct Command {
-    std::string_view name, options;
+    CommandSyntax syntax;
     Status (*run)(const Given&);
 };
-constexpr Command kCommands[] = {
-    {"check", "--until ", check},
-    {"digest", "--until ", digest},
-    {"dump", "--until --path ", dump},
-    {"extract", "--until --path --to --metads --key ", extract},
-    {"restore", "--until --config ", restore},
-    {"set-aside", "--group ", set_aside},
-    {"force-single", "", force_single},
-};
 
-Status run(std::vector<std::string> words) {
-    const bool lost = words[0] == "restore" && std::erase(words, "--lost") != 0;
-    const auto* command = std::ranges::find(kCommands, words[0], &Command::name);
-    if (command == std::end(kCommands) || words.size() % 2 != 0)
-        return Status(Errc::inval, "see lumeofs-metad-tool --help");
-    Given given{words[1], {}, {}, lost};
-    for (size_t i = 2; i < words.size(); i += 2) {
-        if (!words[i].starts_with("--") ||
-            command->options.find(words[i] + " ") == std::string::npos)
-            return Status(Errc::inval, words[0] + " does not accept " + words[i]);
-        given.options.emplace(words[i], words[i + 1]);
-    }
-    if (given.options.contains("--until")) {
+std::vector<Command> commands() {
+    const CommandOption source{"SOURCE", "A backup, or the data_dir of a stopped metad"};
+    const CommandOption data_dir{"DATA_DIR", "The data_dir of a stopped metad"};
+    const CommandOption until{"--until=WHEN", "Replay the log of a backup up to this time, or end"};
+    const CommandOption path{"--path=PATH", "A path in the file system"};
+    return {
+        {{"check", "Verify the metadata; exit with status 0 if it is intact", {source, until}},
+         check},
+        {{"digest", "Print a checksum of all rows, to compare replicas", {source, until}}, digest},
+        {{"dump", "List inode, mode, owner, group, size, mtime and path", {source, until, path}},
+         dump},
+        {{"extract",
+          "Copy a file or directory tree to a local directory",
+          {source,
+           until,
+           path,
+           {"--to=DIR", "The target directory"},
+           {"--metads=LIST", "The metadata servers of the running cluster"},
+           {"--key=FILE", "Key file, or none"}}},
+         extract},
+        {{"restore",
+          "Restore to the first server and set the others aside",
+          {source,
+           until,
+           {"--config=FILE", "Configuration of a metadata server; may be repeated"},
+           {"--lost", "Confirm that unreachable metadata servers are lost"}}},
+         restore},
+        {{"set-aside",
+          "Move the metadata to DATA_DIR/before-restore",
+          {data_dir, {"--group=N", "Act on this volume instead of the cluster and `default`"}}},
+         set_aside},
+        {{"force-single", "Continue with this server alone; all others are lost", {data_dir}},
+         force_single},
+    };
+}
+
+CommandSyntax syntax() {
+    CommandSyntax all{"lumeofs-metad-tool",
+                      "Inspect or restore metadata without a running metad",
+                      {},
+                      LUMEO_VERSION,
+                      kFooter};
+    for (const Command& command : commands()) all.commands.push_back(command.syntax);
+    return all;
+}
+
+Status run(const CommandLine& line) {
+    const std::vector<Command> all = commands();
+    const auto command =
+        std::ranges::find(all, line.command, [](const Command& one) { return one.syntax.name; });
+    Given given{line.value_or("SOURCE", line["DATA_DIR"]), line, {}, line.has("--lost")};
+    if (given.options.has("--until")) {
         const std::string text = given["--until"];
         const Result<Nanos> until = text == "end" ? Result<Nanos>(kUntilEnd) : parse_date(text);
         if (!until)
@@ -342,17 +359,13 @@ Status run(std::vector<std::string> words) {
 }  // namespace
 
 int main(int argc, char** argv) {
-    const std::vector<std::string> words(argv + 1, argv + argc);
-    if (words.empty() || words.back() == "--help") {
-        std::fputs(kUsage, words.empty() ? stderr : stdout);
-        return words.empty() ? kExitUsage : kExitOk;
-    }
-    if (words[0] == "--version") return std::puts("lumeofs-metad-tool " LUMEO_VERSION), kExitOk;
+    const CommandLine line = read_command_line(syntax(), argc, argv);
+    if (line.exit_status >= 0) return line.exit_status;
     LogOptions log;
     log.level = LogLevel::error;
     log.program = "lumeofs-metad-tool";
     init_log(log);
-    const Status status = run(words);
+    const Status status = run(line);
     if (status.is_ok()) return kExitOk;
     std::fflush(stdout);
     fmt::print(stderr, "lumeofs-metad-tool: {}\n", status.text());
