@@ -19,4 +19,4 @@ target_sources(lumeo_http PRIVATE ${embedded})
 set_source_files_properties(${embedded} PROPERTIES COMPILE_OPTIONS -Wno-overlength-strings)
 
 add_executable(lumeofs-http main.cc)
-target_link_libraries(lumeofs-http PRIVATE lumeo_http)
+target_link_libraries(lumeofs-http PRIVATE lumeo_http lumeo_config)

@@ -33,10 +33,15 @@ std::string_view take_until(std::string_view& rest, char mark) {
     return part;
 }
 
-Result<std::string> unescaped(std::string_view text) {
+// Forms encode a space as +. Other values keep theirs: ec:4+2, 12:00+01:00.
+bool is_file_name(std::string_view key) {
+    return key == "path" || key == "to" || key == "name" || key == "export";
+}
+
+Result<std::string> unescaped(std::string_view text, bool plus_is_space = false) {
     std::string out;
     for (size_t i = 0; i < text.size(); ++i) {
-        auto byte = static_cast<uint8_t>(text[i]);
+        auto byte = static_cast<uint8_t>(plus_is_space && text[i] == '+' ? ' ' : text[i]);
         if (byte == '%') {
             const std::string_view hex = text.substr(i + 1, 2);
             if (hex.size() < 2 ||
@@ -67,8 +72,8 @@ std::optional<ApiAnswer> refusal_by_key(bool guarded, const Visitor& visitor) {
     if (!visitor.local && !visitor.is_sealed) {
         return api_error(403,
                          "forbidden",
-                         "other hosts need a token and TLS: configure \"tls\" with cert_file and "
-                         "key_file. Revoke any token that was sent unencrypted");
+                         "other hosts need a token and TLS: run `lumeofs certificate` on this "
+                         "server. Revoke any token that was sent unencrypted");
     }
     if (visitor.role) {
         if (right_of(*visitor.role) >= (guarded ? Right::admin : Right::view)) return std::nullopt;
@@ -80,6 +85,18 @@ std::optional<ApiAnswer> refusal_by_key(bool guarded, const Visitor& visitor) {
 }
 
 }  // namespace
+
+std::string take_authority(std::string* uri) {
+    for (const std::string_view scheme : {"http://", "https://"}) {
+        if (strncasecmp(uri->c_str(), scheme.data(), scheme.size()) != 0) continue;
+        const size_t end = std::min(uri->size(), uri->find_first_of("/?", scheme.size()));
+        std::string authority = uri->substr(scheme.size(), end - scheme.size());
+        uri->erase(0, end);
+        if (!uri->starts_with('/')) uri->insert(0, 1, '/');
+        return authority;
+    }
+    return "";
+}
 
 Result<ApiRequest> parse_request(std::string_view method, std::string_view uri) {
     if (uri.size() > kMaxArgumentBytes) return Status(Errc::toobig, "the URL is too long");
@@ -101,7 +118,7 @@ Result<ApiRequest> parse_request(std::string_view method, std::string_view uri) 
         std::string_view pair = take_until(uri, '&');
         const bool bare = pair.find('=') == std::string_view::npos;
         LFS_ASSIGN(const std::string key, unescaped(take_until(pair, '=')));
-        LFS_ASSIGN(const std::string value, unescaped(pair));
+        LFS_ASSIGN(const std::string value, unescaped(pair, is_file_name(key)));
         if (!key.empty()) request.arguments.set(key, bare ? "true" : value);
     }
     return request;
@@ -136,7 +153,8 @@ std::optional<ApiAnswer> refusal(const ApiRequest& request,
 }
 
 std::optional<ByteRange> parse_range(std::string_view header, uint64_t size) {
-    if (take_until(header, '=') != "bytes" || header.find('-') == std::string_view::npos)
+    const std::string unit(take_until(header, '='));
+    if (strcasecmp(unit.c_str(), "bytes") != 0 || header.find('-') == std::string_view::npos)
         return std::nullopt;
     const std::string_view from = take_until(header, '-');
     const auto first = parse_number(from), last = parse_number(header);

@@ -28,6 +28,8 @@ struct Visitor {
     std::optional<Role> role = {};  // of his token
 };
 
+// Reduces http://HOST/PATH to /PATH and returns HOST, which overrides the header; else "".
+std::string take_authority(std::string* uri);
 // The URI is decoded here, and only once. Short paths of manuals become those below /api/v1.
 // Errc::inval: a bad escape, a NUL, "." or "..". noent: nothing is served there.
 Result<ApiRequest> parse_request(std::string_view method, std::string_view uri);

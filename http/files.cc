@@ -4,9 +4,13 @@
 #include <fmt/format.h>
 #include <sys/stat.h>
 
+#include <algorithm>
+#include <ctime>
+
 #include "common/base/words.h"
 #include "common/env/daemon.h"
 #include "http/access.h"
+#include "http/conditions.h"
 
 namespace lumeofs::http {
 namespace {
@@ -22,6 +26,32 @@ ApiAnswer file_error(const std::string& path, const Status& status) {
 
 std::string etag_of(const client::Attr& attr) {
     return fmt::format("\"{:x}-{:x}-{:x}\"", attr.ino.value, attr.size, attr.ctime_ns);
+}
+
+// Only regular files have validators. Last-Modified must not be in the future.
+Validators validators_of(const Result<client::Attr>& attr) {
+    if (!attr || !S_ISREG(attr->mode)) return {attr.is_ok()};
+    return {
+        true, etag_of(*attr), std::clamp<int64_t>(attr->mtime.seconds(), 0, std::time(nullptr))};
+}
+
+Reply with_validators(Reply reply, const Validators& now) {
+    if (!now.etag.empty()) reply.headers["ETag"] = now.etag;
+    if (now.modified) reply.headers["Last-Modified"] = http_date(*now.modified);
+    reply.headers["Cache-Control"] = "no-cache";  // else browsers guess a lifetime from the date
+    return reply;
+}
+
+Reply failed_condition(const std::string& path) {
+    return api_error(412, "precondition_failed", path + " does not meet the request's conditions");
+}
+
+// For a listing or ?stat. A 304 has the length of the body that it leaves out.
+Reply conditional_read(Reply reply, const std::string& path, const Conditions& conditions) {
+    if (reply.status != 200) return reply;
+    const Conditions::Verdict verdict = conditions.evaluate({}, true);
+    if (verdict == Conditions::Verdict::not_modified) reply.status = 304;
+    return verdict == Conditions::Verdict::failed ? failed_condition(path) : reply;
 }
 
 // Holds its file open while the reply is sent.
@@ -65,27 +95,31 @@ Result<Reply> get(const Files::Use& use,
                   const ApiRequest& request,
                   const Header& header) {
     LFS_ASSIGN(const client::Attr found, use.fs->find(path));
-    if (S_ISDIR(found.mode)) return listing(*use.fs, found.ino, request);
+    const Conditions conditions(header);
+    if (S_ISDIR(found.mode)) {
+        LFS_ASSIGN(Reply names, listing(*use.fs, found.ino, request));
+        return conditional_read(std::move(names), path, conditions);
+    }
     if (!S_ISREG(found.mode))
         return Reply(api_error(409, "conflict", path + " is not a regular file"));
     LFS_ASSIGN(const client::Opened opened, use.fs->open(found.ino));
     const std::shared_ptr<Download> file(new Download{use, opened.handle});
     const uint64_t size = opened.attr.size;
-    const std::string etag = etag_of(opened.attr);
-    const bool changed = !header("If-Range").empty() && header("If-Range") != etag;
-    const auto range = changed ? std::nullopt : parse_range(header("Range"), size);
+    const Validators now = validators_of(opened.attr);
+    const Conditions::Verdict verdict = conditions.evaluate(now, true);
+    if (verdict == Conditions::Verdict::failed) return failed_condition(path);
+    const bool is_sent = verdict == Conditions::Verdict::proceed;
+    const auto range = is_sent && conditions.permits_range(now) ? parse_range(header("Range"), size)
+                                                                : std::nullopt;
     if (range && range->length == 0) {
         Reply beyond(api_error(416, "bad_range", fmt::format("{} has {} bytes", path, size)));
         beyond.headers["Content-Range"] = fmt::format("bytes */{}", size);
         return beyond;
     }
     const ByteRange sent = range.value_or(ByteRange{0, size});
-    Reply reply(header("If-None-Match") == etag ? 304
-                : range                         ? 206
-                                                : 200,
-                "application/octet-stream",
-                "");
-    reply.headers.insert({{"ETag", etag}, {"Accept-Ranges", "bytes"}});
+    const int status = range ? 206 : 200;
+    Reply reply = with_validators({is_sent ? status : 304, "application/octet-stream", ""}, now);
+    reply.headers["Accept-Ranges"] = "bytes";
     if (range)
         reply.headers["Content-Range"] =
             fmt::format("bytes {}-{}/{}", sent.first, sent.first + sent.length - 1, size);
@@ -94,6 +128,21 @@ Result<Reply> get(const Files::Use& use,
         return file->read(sent.first + at, into.first(std::min(into.size(), sent.length - at)));
     };
     return reply;
+}
+
+// The conditions apply to what GET would return, or to a dangling link itself.
+Result<Reply> remove_if(client::RemoteFs& fs,
+                        const std::string& path,
+                        const Conditions& conditions) {
+    if (!conditions.is_empty()) {
+        Result<client::Attr> found = fs.find(path);
+        if (found.code() == Errc::noent) found = fs.find_link(path);
+        LFS_TRY(found);
+        if (conditions.evaluate(validators_of(found), false) != Conditions::Verdict::proceed)
+            return failed_condition(path);
+    }
+    LFS_TRY(fs.remove(path));
+    return Reply(204, "text/plain", "");
 }
 
 // GET and DELETE.
@@ -109,11 +158,11 @@ private:
 
 class Upload final : public Exchange {
 public:
-    Upload(Files& files, std::string volume, std::string path, bool may_replace)
+    Upload(Files& files, std::string volume, std::string path, Conditions conditions)
         : files_(files),
           volume_(std::move(volume)),
           path_(std::move(path)),
-          may_replace_(may_replace) {}
+          conditions_(std::move(conditions)) {}
     ~Upload() override {
         if (handle_ != 0) use_.fs->close(handle_);
         if (!hidden_.empty()) ignore(use_.fs->remove(hidden_), "its name says what it is");
@@ -121,7 +170,7 @@ public:
 
     std::optional<Reply> begin() override {
         status_ = create();
-        return status_.is_ok() ? std::nullopt : std::optional<Reply>(file_error(path_, status_));
+        return status_.is_ok() ? std::nullopt : std::optional<Reply>(refusal());
     }
     // After an error the rest is read all the same: only then can a reply be sent.
     bool take(View body) override {
@@ -137,20 +186,28 @@ public:
     }
     Reply finish() override {
         if (status_.is_ok()) status_ = put_in_place();
-        if (!status_.is_ok()) return file_error(path_, status_);
-        Reply reply(existed_ ? 204 : 201, "text/plain", "");
-        if (const auto attr = use_.fs->find(path_)) reply.headers["ETag"] = etag_of(*attr);
-        return reply;
+        if (!status_.is_ok()) return refusal();
+        return with_validators({existed_ ? 204 : 201, "text/plain", ""}, stored_);
     }
 
 private:
+    Reply refusal() const {
+        return status_.code() == Errc::canceled ? failed_condition(path_)
+                                                : file_error(path_, status_);
+    }
+    // Errc::canceled: a condition is false.
+    Status check_conditions(const Result<client::Attr>& old) {
+        if (!old && old.code() != Errc::noent) return old.status();
+        existed_ = old.is_ok();
+        if (old && conditions_.forbids_replacing()) return Status(Errc::exist);
+        const Conditions::Verdict verdict = conditions_.evaluate(validators_of(old), false);
+        return verdict == Conditions::Verdict::proceed ? ok_status() : Status(Errc::canceled);
+    }
     Status create() {
         LFS_ASSIGN(use_, files_.use(volume_));
         const auto old = use_.fs->find(path_);
-        if (!old && old.code() != Errc::noent) return old.status();
-        existed_ = old.is_ok();
         if (path_.ends_with('/') || (old && S_ISDIR(old->mode))) return Status(Errc::isdir);
-        if (old && !may_replace_) return Status(Errc::exist);
+        LFS_TRY(check_conditions(old));
         const std::string directory = path_.substr(0, path_.rfind('/'));
         LFS_ASSIGN(const client::Attr above, use_.fs->find(directory));
         // The hidden file could be neither renamed nor removed.
@@ -171,15 +228,19 @@ private:
     Status put_in_place() {
         if (filled_ > 0) LFS_TRY(write_piece());
         LFS_TRY(use_.fs->close_written(std::exchange(handle_, 0)));
-        LFS_TRY(use_.fs->rename(hidden_, path_, may_replace_));
+        const auto only_change = files_.hold_changes(volume_, path_);
+        LFS_TRY(check_conditions(use_.fs->find(path_)));
+        LFS_TRY(use_.fs->rename(hidden_, path_, !conditions_.forbids_replacing()));
         hidden_.clear();
+        stored_ = validators_of(use_.fs->find(path_));
         return ok_status();
     }
 
     Files& files_;
     const std::string volume_;
     const std::string path_;
-    const bool may_replace_;
+    const Conditions conditions_;
+    Validators stored_;
     Files::Use use_;
     std::string hidden_;
     client::HandleId handle_ = 0;
@@ -212,31 +273,40 @@ Result<Files::Use> Files::use(const std::string& volume) {
     return use;
 }
 
+// By the last name, since a path has several spellings. Another file's wait seldom delays this one.
+std::unique_lock<std::mutex> Files::hold_changes(const std::string& volume,
+                                                 const std::string& path) {
+    const std::string name =
+        (volume == kDefaultVolume ? "" : volume) + path.substr(path.rfind('/'));
+    return std::unique_lock(changes_[std::hash<std::string>()(name) % changes_.size()]);
+}
+
 std::unique_ptr<Exchange> Files::exchange(const ApiRequest& request,
                                           const std::string& uri,
                                           const Header& header) {
     const std::string path = request.path.substr(std::string_view("/files").size());
     const std::string volume = request.arguments["volume"].text();
-    // A condition that is passed over in silence would replace or delete what it was to keep.
-    const bool conditional = !header("Content-Range").empty() || !header("If-Match").empty();
-    if (request.method == "PUT" && !conditional) {
-        return std::make_unique<Upload>(*this, volume, path, header("If-None-Match") != "*");
-    }
+    if (request.method == "PUT" && header("Content-Range").empty())
+        return std::make_unique<Upload>(*this, volume, path, Conditions(header));
     const auto answer = [=, this]() -> Result<Reply> {
-        if (conditional)
+        if (request.method == "PUT")
             return Reply(
-                api_error(501, "not_available", "Content-Range and If-Match are not supported"));
-        if (request.is_order() && request.method != "DELETE")
-            return Reply(api_error(405, "wrong_method", "files support only GET, PUT and DELETE"));
+                api_error(400, "bad_request", "PUT replaces a whole file: omit Content-Range"));
+        if (request.is_order() && request.method != "DELETE") {
+            Reply wrong(api_error(405, "wrong_method", "files support only GET, PUT and DELETE"));
+            wrong.headers["Allow"] = "GET, HEAD, PUT, DELETE";
+            return wrong;
+        }
         if (!request.is_order() && request.arguments["stat"].flag()) {
             Json about = {{"path", path}, {"after", request.arguments["after"]}};
             if (!volume.empty()) about.set("volume", volume);
-            return forward_.ask({"GET", "/file", about}, uri);
+            return conditional_read(
+                forward_.ask({"GET", "/file", about}, uri), path, Conditions(header));
         }
         LFS_ASSIGN(const Use client, use(volume));
         if (!request.is_order()) return get(client, path, request, header);
-        LFS_TRY(client.fs->remove(path));
-        return Reply(204, "text/plain", "");
+        const auto only_change = hold_changes(volume, path);
+        return remove_if(*client.fs, path, Conditions(header));
     };
     return std::make_unique<Bodiless>([=] {
         Result<Reply> reply = answer();

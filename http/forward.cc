@@ -42,6 +42,19 @@ private:
     std::string body_;
 };
 
+// The router of every release ends its message with "takes GET or POST".
+Reply with_allowed_methods(const ApiAnswer& refusal) {
+    const std::string text = refusal.error_text();
+    const std::string methods = text.substr(std::min(text.size(), text.rfind(" takes ")));
+    Reply reply(refusal);
+    std::string& allowed = reply.headers["Allow"];
+    for (const std::string_view method : {"GET", "POST", "PUT", "DELETE"}) {
+        if (methods.find(method) == std::string::npos) continue;
+        allowed.append(allowed.empty() ? "" : ", ").append(method == "GET" ? "GET, HEAD" : method);
+    }
+    return reply;
+}
+
 }  // namespace
 
 std::unique_ptr<Exchange> Forward::exchange(ApiRequest request,
@@ -59,8 +72,10 @@ ApiAnswer Forward::check(const std::string& token, const std::string& address) {
 }
 
 Reply Forward::ask(const ApiRequest& given, const std::string& uri) {
-    if (given.path == "/openapi.json" && !given.is_order())
-        return {200, "application/json", kOpenApi};
+    if (given.path == "/openapi.json") {
+        if (!given.is_order()) return {200, "application/json", kOpenApi};
+        return with_allowed_methods(api_error(405, "wrong_method", "this page takes GET"));
+    }
     const auto place = take_place(places_);
     if (!place) return api_error(429, "busy", "too many concurrent requests");
     ApiRequest request{given.method, given.path, {}, given.caller};
@@ -68,6 +83,7 @@ Reply Forward::ask(const ApiRequest& given, const std::string& uri) {
         if (name != "redirect") request.arguments.set(name, given.arguments[name]);
     }
     const ApiAnswer own = admin_.ask(admin_.metads()[0], request);
+    if (own.status == 405) return with_allowed_methods(own);
     if (request.path == "/metrics" && own.is_ok()) {
         return {200, "text/plain; version=0.0.4", exposition(own.json["items"].items())};
     }
@@ -77,7 +93,7 @@ Reply Forward::ask(const ApiRequest& given, const std::string& uri) {
         const std::string there =
             admin_.ask_leader({"GET", "/raft/leader"}, kSecond).json["http_address"].text();
         Reply moved(307, "text/plain", "");
-        moved.headers["Location"] = "http://" + there + uri;
+        moved.headers["Location"] = (is_sealed ? "https://" : "http://") + there + uri;
         if (!there.empty()) return moved;
     }
     Json leader;
@@ -87,7 +103,7 @@ Reply Forward::ask(const ApiRequest& given, const std::string& uri) {
         const ApiAnswer again = admin_.ask(admin_.metads()[0], request);
         if (again.error_code().empty()) return again;
     }
-    Reply reply(answer);
+    Reply reply = answer.status == 405 ? with_allowed_methods(answer) : Reply(answer);
     if (!leader.is_null()) reply.headers["X-Lumeofs-Leader"] = leader["leader_id"].text();
     return reply;
 }

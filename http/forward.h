@@ -5,6 +5,8 @@
 // thread-safe.
 #pragma once
 
+#include <atomic>
+
 #include "common/admin/admin_client.h"
 #include "http/exchange.h"
 
@@ -16,6 +18,7 @@ public:
         : key(own_key), admin_({daemon}, key, is_chunkd) {}
 
     const std::optional<auth::Token> key;  // none: the daemon has no keys
+    std::atomic<bool> is_sealed = false;   // this daemon serves HTTPS, so others presumably do
     // The "role" and the "name" of a visitor's token.
     ApiAnswer check(const std::string& token, const std::string& address);
 

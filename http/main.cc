@@ -10,21 +10,29 @@
 
 #include <poll.h>
 #include <cstring>
-#include <fstream>
 
 #include "common/auth/key_file.h"
 #include "common/base/log.h"
+#include "common/base/network.h"
 #include "common/base/words.h"
+#include "common/config/command_line.h"
 #include "common/env/daemon.h"
+#include "http/certificate_watch.h"
 #include "http/server.h"
 
 using namespace lumeofs;
 
 namespace {
 
-std::string text_of(const char* path) {
-    std::ifstream file(path);
-    return {std::istreambuf_iterator<char>(file), {}};
+CommandSyntax syntax() {
+    return {"lumeofs-http",
+            "The HTTP server that lumeofs-metad and lumeofs-chunkd start: see http_port",
+            {{"ROLE", "metad or chunkd"},
+             {"DAEMON", "HOST:PORT of its RPC"},
+             {"SOCKETS", "Number of listening sockets, from descriptor 3"},
+             {"[CERTIFICATE]", "PEM file"},
+             {"[KEY]", "PEM file"}},
+            LUMEO_VERSION};
 }
 
 bool is_on_loopback(int socket) {
@@ -34,11 +42,26 @@ bool is_on_loopback(int socket) {
            own.sin_family == AF_INET && own.sin_addr.s_addr == htonl(INADDR_LOOPBACK);
 }
 
+// The first socket has the daemon's address, the last may be on loopback.
+bool serve_all(http::Server& server, int sockets, const std::optional<auth::Certificate>& tls) {
+    for (int i = 1; i <= sockets; ++i) {
+        const bool is_sealed = tls && (i == 1 || !is_on_loopback(STDERR_FILENO + i));
+        if (server.serve(STDERR_FILENO + i, is_sealed ? &*tls : nullptr)) continue;
+        if (is_sealed) LFS_LOG(error, "the certificate is not used: GnuTLS rejects it or its key");
+        return false;
+    }
+    server.forward.is_sealed = tls.has_value();
+    return true;
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
-    const auto sockets = argc == 4 || argc == 6 ? parse_number(argv[3]) : std::nullopt;
-    if (!sockets) {
+    const CommandLine given = read_command_line(syntax(), argc, argv);
+    if (given.exit_status >= 0) return given.exit_status;
+    const auto sockets = static_cast<int>(parse_number(given["SOCKETS"]).value_or(0));
+    const bool is_configured = given.has("KEY");
+    if (sockets <= 0 || given.has("CERTIFICATE") != is_configured) {
         std::fputs("lumeofs-http is started by lumeofs-metad and lumeofs-chunkd: see http_port\n",
                    stderr);
         return kExitUsage;
@@ -51,28 +74,29 @@ int main(int argc, char** argv) {
     mallopt(M_ARENA_MAX, 2);  // else each thread keeps memory of its own
     init_log({LogLevel::error, "", false, "lumeofs-http"});
 
-    const std::string daemon = argv[2];
-    const bool is_metad = std::string_view(argv[1]) == "metad";
+    const std::string daemon = given["DAEMON"];
+    const bool is_metad = given["ROLE"] == "metad";
     char read[256] = "";
     if (!std::fgets(read, sizeof read, stdin)) return kExitFailure;
     const std::string line(read, std::strcspn(read, "\n"));
     const Result<auth::Token> key = auth::parse_token(line);
     if (!key && !line.empty()) return kExitFailure;
-    if (key || argc == 6) auth::forbid_cores();
+    if (key || is_configured) auth::forbid_cores();
     http::Forward forward(daemon, key ? std::optional(*key) : std::nullopt, !is_metad);
     http::Files files(daemon, forward);
     http::Server server{forward, is_metad ? &files : nullptr, {host_name(), host_of(daemon)}};
-    const auto tls =
-        argc == 6 ? http::Server::Tls{text_of(argv[4]), text_of(argv[5])} : http::Server::Tls();
-    // The first socket has the daemon's address, the last may be on loopback.
-    for (int i = 1; i <= static_cast<int>(*sockets); ++i) {
-        const bool is_sealed = argc == 6 && (i == 1 || !is_on_loopback(STDERR_FILENO + i));
-        if (server.serve(STDERR_FILENO + i, is_sealed ? &tls : nullptr)) continue;
-        if (argc == 6)
-            std::fputs("lumeofs-http: tls needs a certificate and its key, as PEM\n", stderr);
+    const std::string usual = key && !is_loopback(daemon) ? auth::kHostCertificateFile : "";
+    http::CertificateWatch watch(
+        given.value_or("CERTIFICATE", usual), given.value_or("KEY", usual), is_configured);
+    if (!watch.has_changed() && is_configured) return kExitFailure;
+    // Without HTTPS, other hosts are refused, but this one is still served.
+    if (!serve_all(server, sockets, watch.current()) &&
+        (is_configured || !serve_all(server, sockets, std::nullopt)))
         _exit(kExitFailure);
-    }
     pollfd daemon_ends = {STDIN_FILENO, POLLIN, 0};
-    while (poll(&daemon_ends, 1, 1'000) <= 0) server.stragglers.a_second_has_passed();
+    while (poll(&daemon_ends, 1, 1'000) <= 0) {
+        server.a_second_has_passed();
+        if (watch.has_changed()) serve_all(server, sockets, watch.current());
+    }
     _exit(kExitOk);  // at once: the next start of the daemon wants the port
 }

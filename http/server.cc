@@ -3,10 +3,12 @@
 
 #include <microhttpd.h>
 #include <netdb.h>
+#include <unistd.h>
 
 #include "common/auth/token.h"
 #include "common/wire/frame.h"
 #include "http/access.h"
+#include "http/conditions.h"
 #include "http/dashboard.h"
 #include "http/local_user.h"
 
@@ -110,13 +112,30 @@ MHD_Result send_reply(MHD_Connection* connection, Reply reply) {
     return queued;
 }
 
+// Several lines of one field form a list. An empty If-Match is a list that matches nothing.
+std::string field_of(MHD_Connection* connection, const char* name) {
+    using Search = std::pair<const char*, std::optional<std::string>>;
+    Search search{name, std::nullopt};
+    const auto add = [](void* own, MHD_ValueKind, const char* key, const char* value) {
+        auto& [wanted, list] = *static_cast<Search*>(own);
+        if (strcasecmp(key, wanted) == 0) list = (list ? *list + ", " : "") + (value ? value : "");
+        return MHD_YES;
+    };
+    MHD_get_connection_values(connection, MHD_HEADER_KIND, add, &search);
+    if (search.second == "" && std::string_view(name) == "If-Match") return ",";
+    return search.second.value_or("");
+}
+
 std::optional<Reply> begin_visit(Server& server,
                                  MHD_Connection* connection,
                                  const char* method,
                                  Visit& visit) {
-    const Header header = [connection](const char* name) -> std::string {
-        const char* value = MHD_lookup_connection_value(connection, MHD_HEADER_KIND, name);
-        return value == nullptr ? "" : value;
+    const std::string authority = take_authority(&visit.uri);
+    const bool is_get = std::string_view(method) == "GET";
+    const Header header = [connection, authority, is_get](const char* name) -> std::string {
+        if (!authority.empty() && std::string_view(name) == "Host") return authority;
+        if (!is_get && std::string_view(name) == "Range") return "";
+        return field_of(connection, name);
     };
     if (server.files != nullptr) {  // of a metad
         if (auto file = dashboard_file(method, visit.uri)) return file;
@@ -134,6 +153,10 @@ std::optional<Reply> begin_visit(Server& server,
         if (unknown) return *unknown;
     }
     if (const auto refused = refusal(*request, visitor, server.own_names)) return *refused;
+    // Only files have validators.
+    if (!is_about_files(*request) &&
+        Conditions(header).evaluate({}, !request->is_order()) == Conditions::Verdict::failed)
+        return api_error(412, "precondition_failed", "this route has no ETag to match");
     if (is_about_files(*request)) server.stragglers.forget(socket_of(connection));
     visit.exchange = server.files != nullptr && is_about_files(*request)
                          ? server.files->exchange(*request, visit.uri, header)
@@ -184,13 +207,19 @@ void on_connection(void* server,
 
 }  // namespace
 
-bool Server::serve(int socket, const Tls* tls) {
-    const auto text = [tls](MHD_OPTION option, const std::string Tls::*pem) {
-        return tls ? MHD_OptionItem{option, 0, const_cast<char*>((tls->*pem).c_str())}
-                   : MHD_OptionItem{MHD_OPTION_END, 0, nullptr};
+bool Server::serve(int socket, const auth::Certificate* tls) {
+    const auto old = std::ranges::find(listeners, socket, &Listener::socket);
+    const bool replaces = old != listeners.end();
+    if (replaces && !old->tls && tls == nullptr) return true;
+    // libmicrohttpd closes the descriptor if it rejects the certificate.
+    listeners.push_back({socket, dup(socket), tls ? std::optional(*tls) : std::nullopt});
+    Listener& own = listeners.back();
+    const auto text = [&own](MHD_OPTION option, std::string auth::Certificate::*pem) {
+        return own.tls ? MHD_OptionItem{option, 0, ((*own.tls).*pem).data()}
+                       : MHD_OptionItem{MHD_OPTION_END, 0, nullptr};
     };
     const MHD_OptionItem options[] = {
-        {MHD_OPTION_LISTEN_SOCKET, socket, nullptr},
+        {MHD_OPTION_LISTEN_SOCKET, own.copy, nullptr},
         {MHD_OPTION_CONNECTION_LIMIT, 256, nullptr},
         {MHD_OPTION_PER_IP_CONNECTION_LIMIT, 32, nullptr},
         {MHD_OPTION_CONNECTION_MEMORY_LIMIT, 64 * 1024, nullptr},
@@ -198,21 +227,36 @@ bool Server::serve(int socket, const Tls* tls) {
         {MHD_OPTION_URI_LOG_CALLBACK, reinterpret_cast<intptr_t>(on_uri), nullptr},
         {MHD_OPTION_NOTIFY_COMPLETED, reinterpret_cast<intptr_t>(on_end), this},
         {MHD_OPTION_NOTIFY_CONNECTION, reinterpret_cast<intptr_t>(on_connection), this},
-        text(MHD_OPTION_HTTPS_MEM_CERT, &Tls::certificate),
-        text(MHD_OPTION_HTTPS_MEM_KEY, &Tls::key),
+        text(MHD_OPTION_HTTPS_MEM_CERT, &auth::Certificate::certificate),
+        text(MHD_OPTION_HTTPS_MEM_KEY, &auth::Certificate::key),
         {MHD_OPTION_END, 0, nullptr},
     };
     const unsigned flags = MHD_USE_POLL_INTERNAL_THREAD | MHD_USE_THREAD_PER_CONNECTION |
                            MHD_USE_ITC | (tls ? MHD_USE_TLS : 0);
-    return MHD_start_daemon(flags,
-                            0,
-                            nullptr,
-                            nullptr,
-                            on_request,
-                            this,
-                            MHD_OPTION_ARRAY,
-                            options,
-                            MHD_OPTION_END) != nullptr;
+    own.daemon = MHD_start_daemon(
+        flags, 0, nullptr, nullptr, on_request, this, MHD_OPTION_ARRAY, options, MHD_OPTION_END);
+    if (own.daemon == nullptr) {
+        listeners.pop_back();
+        return false;
+    }
+    if (replaces) {
+        MHD_quiesce_daemon(old->daemon);
+        old->socket = -1;
+    }
+    return true;
+}
+
+void Server::a_second_has_passed() {
+    stragglers.a_second_has_passed();
+    listeners.remove_if([](const Listener& one) {
+        if (one.socket >= 0) return false;
+        if (MHD_get_daemon_info(one.daemon, MHD_DAEMON_INFO_CURRENT_CONNECTIONS)->num_connections !=
+            0)
+            return false;
+        MHD_stop_daemon(one.daemon);
+        close(one.copy);
+        return true;
+    });
 }
 
 }  // namespace lumeofs::http
