@@ -68,19 +68,22 @@ bool can_mount(const MountOptions& options) { return geteuid() == 0 && !options.
 Result<int> mount_kernel(const MountOptions& options) {
     const int device = open("/dev/fuse", O_RDWR | O_CLOEXEC);
     if (device < 0) return refused(options, "open /dev/fuse to mount");
-    const std::string data =
+    std::string data =
         fmt::format("fd={},rootmode=40000,user_id={},group_id={},default_permissions{}",
                     device,
                     getuid(),
                     getgid(),
                     options.allow_other || options.allow_root ? ",allow_other" : "");
+    for (const std::string& context : options.contexts) data += "," + context;
     const int done = ::mount(options.source.c_str(),
                              options.mount_point.c_str(),
                              kType,
                              options.mount_flags,
                              data.c_str());
     if (done == 0) return device;
-    const Status status = refused(options, "mount on");
+    const bool blames_context = errno == EINVAL && !options.contexts.empty();
+    Status status = refused(options, "mount on");
+    if (blames_context) status = status.with_context("SELinux is disabled, or rejects the context");
     close(device);
     return status;
 }

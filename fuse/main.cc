@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 #include <poll.h>
 #include <signal.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -87,7 +88,11 @@ void leave_terminal(LogOptions log) {
     if (null > 2) close(null);
 }
 
+// With `bg`, mount(8) has returned before the cluster responded.
+bool g_is_detached = false;
+
 int fail(const Status& status) {
+    if (g_is_detached) LFS_LOG(error, "{}", status.text());
     std::fprintf(stderr, "lumeofs-fuse: %s\n", std::string(status.text()).c_str());
     tell_parent(kExitFailed);
     return kExitFailed;
@@ -156,6 +161,32 @@ void say_waiting(const MountOptions& options, std::chrono::milliseconds waited) 
     LFS_LOG(warn, "{}", line);
 }
 
+void detach_if_wanted(const MountOptions& options) {
+    if (!options.waits_in_background || g_parent < 0) return;
+    std::fprintf(
+        stderr,
+        "lumeofs-fuse: the cluster at %s does not respond: process %d mounts it when it does\n",
+        options.source.c_str(),
+        getpid());
+    setsid();
+    tell_parent(0);
+    leave_terminal(options.log);
+    g_is_detached = true;
+}
+
+// After repeated `mount -a`, several processes wait for one mount point. They take turns by a lock
+// on the covered directory; since any user can hold that, the wait is bounded.
+Status mount_once(Session& session, const MountOptions& options, int covered) {
+    if (!options.waits_in_background) return session.mount();
+    for (int i = 0; i < 100 && flock(covered, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK; ++i)
+        poll(nullptr, 0, 50);
+    Status status = g_is_detached && is_mounted(options)
+                        ? Status(Errc::exist, options.mount_point + " was mounted meanwhile")
+                        : session.mount();
+    close(covered);
+    return status;
+}
+
 // A metad may hear of a new key a moment late.
 Status look_for_refusal(RealLoop& loop, client::Vfs& vfs, int* looks) {
     constexpr int kLooksMax = 10;
@@ -207,6 +238,7 @@ Status start_client(RealLoop& loop,
         LFS_TRY(let_in);
         if (waited < next_line) continue;
         lock.unlock();
+        detach_if_wanted(options);
         say_waiting(options, waited);
         lock.lock();
         next_line = std::min(next_line * 4, next_line + std::chrono::minutes(1));
@@ -239,6 +271,22 @@ Status stop_client(RealLoop& loop, client::Vfs& vfs, Nanos patience) {
     return await<Status>(loop, [&](auto done) { vfs.stop(patience, done); });
 }
 
+// With `bg`, the timeout of `soft` ends only one attempt.
+Status connect_client(RealLoop& loop,
+                      std::unique_ptr<client::Vfs>& vfs,
+                      const std::function<void()>& create,
+                      const MountOptions& options,
+                      const sigset_t& signals) {
+    for (;;) {
+        loop.run_and_wait(create);
+        Status started = start_client(loop, *vfs, options, signals);
+        if (started.code() != Errc::timedout || !options.waits_in_background) return started;
+        detach_if_wanted(options);
+        ignore(stop_client(loop, *vfs, kFailedPatience), "nothing was written");
+        loop.run_and_wait([&] { vfs.reset(); });
+    }
+}
+
 sigset_t take_signals() {
     sigset_t signals;
     sigemptyset(&signals);
@@ -261,7 +309,7 @@ client::ClientOptions options_of_this_host(const MountOptions& options) {
     return ours;
 }
 
-int run(MountOptions options) {
+int run(MountOptions options, int covered) {
     init_log(options.log);
     // As for every file system, mount(8) says nothing when all goes well.
     if (!options.foreground && options.log.file.empty() && options.log.level == LogLevel::info)
@@ -273,10 +321,9 @@ int run(MountOptions options) {
         auth::choose_key_file(options.key_file, options.client.metads, {Role::client, Role::admin}),
         {Role::client, Role::admin});
     if (!keys) return fail(keys.status());
-    const uint64_t seed = system_random();
     RealLoop loop;
     DetourTransport transport(
-        loop, std::make_unique<NngTransport>(loop, *keys), Prng(seed).fork("ways"));
+        loop, std::make_unique<NngTransport>(loop, *keys), Prng(system_random()));
     client::ClientOptions client_options = options_of_this_host(options);
     client_options.keys = *keys;
     std::atomic<dev_t> device = 0;
@@ -297,12 +344,13 @@ int run(MountOptions options) {
         return mounted ? mounted->known_nodes().directories(most) : std::vector<uint64_t>();
     };
     std::unique_ptr<client::Vfs> vfs;
-    loop.run_and_wait(
-        [&] { vfs = std::make_unique<client::Vfs>(loop, transport, Prng(seed), client_options); });
-    Status started = start_client(loop, *vfs, options, signals);
+    const auto create = [&] {
+        vfs = std::make_unique<client::Vfs>(loop, transport, Prng(system_random()), client_options);
+    };
+    Status started = connect_client(loop, vfs, create, options, signals);
     if (started.is_ok()) follow_export(loop, *vfs, &options);
     Session session(loop, *vfs, options);
-    started = started.is_ok() ? session.mount() : explained(started, options);
+    started = started.is_ok() ? mount_once(session, options, covered) : explained(started, options);
     if (!started.is_ok()) {
         const Status stopped = stop_client(loop, *vfs, kFailedPatience);
         if (!stopped.is_ok())
@@ -369,5 +417,7 @@ int main(int argc, char** argv) {
                             options->source + " is already mounted on " + options->mount_point));
     }
     if (!options->foreground && !go_to_background()) return kExitFailed;
-    return run(*options);
+    const int flags = O_RDONLY | O_DIRECTORY | O_CLOEXEC;
+    return run(*options,
+               options->waits_in_background ? open(options->mount_point.c_str(), flags) : -1);
 }

@@ -8,6 +8,7 @@
 
 #include "common/base/quantities.h"
 #include "common/config/addresses.h"
+#include "common/config/command_line.h"
 
 namespace lumeofs::fusefs {
 namespace {
@@ -77,7 +78,8 @@ bool meaningless(const std::string& name) {
         "loud",  "_netdev",    "auto",     "noauto",     "user", "nouser",   "users",
         "owner", "group",      "defaults", "nofail",     "intr", "nonempty", "default_permissions"};
     // mount(8) repeats what the kernel says of a mount when it is mounted anew.
-    static const std::set<std::string> prefixes = {"x-", "comment=", "user_id=", "group_id="};
+    static const std::set<std::string> prefixes = {
+        "x-", "comment=", "user_id=", "group_id=", "seclabel"};
     return names.contains(name) ||
            std::any_of(prefixes.begin(), prefixes.end(), [&](const std::string& prefix) {
                return name.rfind(prefix, 0) == 0;
@@ -97,6 +99,12 @@ constexpr Word kWords[] = {
     {"hard",
      "wait for the cluster indefinitely (the default)",
      [](MountOptions& to) { to.client.soft = false; }},
+    {"bg",
+     "if the cluster does not respond, return and keep trying in the background",
+     [](MountOptions& to) { to.waits_in_background = true; }},
+    {"fg",
+     "return only when the file system is mounted (the default)",
+     [](MountOptions& to) { to.waits_in_background = false; }},
     {"allow_other", "allow access by other users", [](MountOptions& to) { to.allow_other = true; }},
     {"allow_root", "allow access by root", [](MountOptions& to) { to.allow_root = true; }},
     {"auto_unmount",
@@ -195,7 +203,7 @@ auto find_row(const Rows& rows, const std::string& name) {
 }
 
 void note_said(const std::string& option, MountOptions* options) {
-    if (option == "remount" || option == "sloppy") return;
+    if (option == "remount" || option == "sloppy" || option == "bg" || option == "fg") return;
     const std::string name = option.substr(0, option.find('='));
     options->said[name == "hard" ? "soft" : name == "noacl" ? "acl" : name] = option;
 }
@@ -210,6 +218,11 @@ Status apply_option(const std::string& option, MountOptions* options) {
     const size_t equals = option.find('=');
     const std::string name = option.substr(0, equals);
     const std::string value = equals == std::string::npos ? "" : option.substr(equals + 1);
+    if (name == "context" || name == "fscontext" || name == "defcontext" || name == "rootcontext") {
+        if (value.empty()) return wrong("option " + option + ": an SELinux context is expected");
+        options->contexts.push_back(name + "=\"" + value + "\"");  // it may contain commas
+        return ok_status();
+    }
     if (name == "kernel_cache_ms") {
         const std::string now = value == "0" ? "kernel_cache=0" : "kernel_cache=1";
         LFS_LOG(warn, "{} is deprecated and is treated as {}", option, now);
@@ -292,34 +305,27 @@ std::string mount_options_help() {
 Result<MountOptions> parse_mount_options(const std::vector<std::string>& args) {
     MountOptions options;
     options.log.program = "lumeofs-fuse";
-    std::vector<std::string> places;
-    for (size_t i = 0; i < args.size(); ++i) {
-        const std::string& arg = args[i];
-        if (arg == "-h" || arg == "--help") {
-            options.help = true;
-        } else if (arg == "-V" || arg == "--version") {
-            options.version = true;
-        } else if (arg == "-f") {
-            options.foreground = true;
-        } else if (arg == "-o") {
-            if (i + 1 == args.size()) return wrong("-o requires a list of options");
-            for (const std::string& option : split_options(args[++i])) {
-                LFS_TRY(apply_option(option, &options));
-            }
-        } else if (arg.size() > 1 && arg[0] == '-') {
-            return wrong("unknown argument '" + arg + "'");
-        } else {
-            places.push_back(arg);
-        }
+    const CommandLine given = parse_command_line(
+        {"lumeofs-fuse",
+         "",
+         {{"[SOURCE]"}, {"[DIR]"}, {"-o=OPTIONS"}, {"-f"}, {"-h,--help"}, {"-V,--version"}}},
+        args);
+    if (given.exit_status >= 0) return wrong(given.text);
+    options.help = given.has("-h,--help");
+    options.version = given.has("-V,--version");
+    options.foreground = given.has("-f");
+    for (const std::string& list : given.all("-o")) {
+        for (const std::string& option : split_options(list))
+            LFS_TRY(apply_option(option, &options));
     }
     if (options.help || options.version) return options;
-    if (places.size() != 2) {
+    if (!given.has("DIR")) {
         return wrong(
             "a source and a directory are expected: lumeofs-fuse HOST[,HOST…][:[@VOLUME]/PATH] "
             "DIR");
     }
-    options.source = places[0];
-    options.mount_point = places[1];
+    options.source = given["SOURCE"];
+    options.mount_point = given["DIR"];
     const std::string subdir = std::exchange(options.client.subdir, "");  // of -o
     LFS_TRY(parse_source(options.source, &options.client));
     const auto plain = [](const std::string& path) {

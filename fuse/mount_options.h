@@ -39,6 +39,8 @@ struct MountOptions {
     bool remount = false;  // only change the named flags of the mount that is there
     bool sloppy = false;
     bool foreground = false;
+    bool waits_in_background = false;   // bg
+    std::vector<std::string> contexts;  // of SELinux, as the kernel takes them: context="…"
     bool help = false;
     bool version = false;
     LogOptions log;

@@ -46,6 +46,7 @@ std::string escaped(const std::string& text) {
 // The options that fusermount3 takes; the client looks after the other flags of atime.
 std::string for_libfuse(const MountOptions& options) {
     std::string text = "fsname=" + escaped(options.source) + ",subtype=lumeofs,default_permissions";
+    for (const std::string& context : options.contexts) text += "," + escaped(context);
     auto add = [&text](bool on, const char* name) {
         if (on) text += std::string(",") + name;
     };

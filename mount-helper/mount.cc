@@ -1,8 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // mount.fuse.lumeofs: what mount(8) runs for `mount -t fuse.lumeofs SOURCE DIR -o OPTIONS` and for
 // fstab lines. Translates the helper's command line and becomes lumeofs-fuse, which stands beside
-// it, in ../bin or in LUMEO_BINDIR. Runs as root: nothing of the environment is looked at but PATH
-// for children.
+// it, in ../bin or in LUMEO_BINDIR. Runs as root: of the environment, it reads only
+// SYSTEMD_EXEC_PID.
+#include <fcntl.h>
+#include <linux/nsfs.h>
+#include <sched.h>
+#include <sys/ioctl.h>
+#include <sys/stat.h>
 #include <unistd.h>
 #include <cerrno>
 #include <climits>
@@ -10,6 +15,7 @@
 #include <cstdlib>
 #include <cstring>
 #include <string>
+#include <utility>
 #include <vector>
 
 namespace {
@@ -26,33 +32,61 @@ std::string beside_us(const char* place) {
     return std::string(path) + place;
 }
 
+using FileIdentity = std::pair<dev_t, ino_t>;
+
+// Of the descriptor itself if `path` is empty. Zeros if there is no such file.
+FileIdentity identity_of(const char* path, int descriptor = AT_FDCWD) {
+    struct stat file = {};
+    if (fstatat(descriptor, path, &file, AT_EMPTY_PATH) != 0) return {};
+    return {file.st_dev, file.st_ino};
+}
+
+// lumeofs-fuse runs in the namespace, with its libraries, and renews its key there. So that must
+// show this host's system and not a container's. Returns the obstacle, or "".
+std::string enter_namespace(const std::string& name, const std::string& program) {
+    const bool is_pid = name.find_first_not_of("0123456789") == std::string::npos;
+    const std::string path = is_pid ? "/proc/" + name + "/ns/mnt" : name;
+    const int space = open(path.c_str(), O_RDONLY | O_CLOEXEC);
+    if (space < 0) return strerror(errno);
+    const FileIdentity owner = identity_of("", ioctl(space, NS_GET_USERNS));
+    const bool is_ours = owner == identity_of("/proc/self/ns/user");
+    const auto system = [&program] {
+        return std::vector{identity_of("/"),
+                           identity_of("/etc"),
+                           identity_of("/proc/self/exe"),
+                           identity_of(program.c_str())};
+    };
+    const std::vector<FileIdentity> before = system();
+    if (setns(space, CLONE_NEWNS) != 0) return strerror(errno);
+    if (is_ours && system() == before) return "";
+    return "it is a container's. Mount on the host and bind that, or run mount in the container";
+}
+
+// systemd fails a unit whose mount(8) returns without a mount, and kills its processes.
+bool is_run_by_systemd() {
+    const char* pid = std::getenv("SYSTEMD_EXEC_PID");
+    return pid != nullptr && pid == std::to_string(getppid());
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
-    std::vector<std::string> places;
     // mount(8) keeps its defaults to itself. At a remount it names the other flags that stay.
     std::string options = "rw,dev,suid,exec,async,atime,diratime,symfollow,nolazytime";
+    std::vector<std::string> places;
+    std::string mount_namespace;
     bool fake = false;
-    for (int i = 1; i < argc; ++i) {
-        const std::string arg = argv[i];
-        if ((arg == "-o" || arg == "-t" || arg == "-N") && i + 1 < argc) {
-            const std::string value = argv[++i];
-            if (arg == "-o") options += "," + value;
-        } else if (arg.size() > 1 && arg[0] == '-') {
-            for (char flag : arg.substr(1)) {
-                if (flag == 'f') fake = true;
-                if (flag == 'r') options += ",ro";
-                if (flag == 's') options = "sloppy," + options;
-                if (std::strchr("fnrsvw", flag) == nullptr) {
-                    std::fprintf(
-                        stderr, "mount.fuse.lumeofs: unknown argument '%s'\n", arg.c_str());
-                    return 1;
-                }
-            }
-        } else {
-            places.push_back(arg);
-        }
+    for (int flag = 0; (flag = getopt(argc, argv, "-fnrsvwo:t:N:")) != -1;) {
+        if (flag == '?') return 1;  // getopt has said why
+        if (flag == 1) places.emplace_back(optarg);
+        if (flag == 'f') fake = true;
+        if (flag == 'r') options += ",ro";
+        if (flag == 's') options = "sloppy," + options;
+        if (flag == 'o') options += std::string(",") + optarg;
+        if (flag == 'N') mount_namespace = optarg;
     }
+    places.insert(places.end(), argv + optind, argv + argc);
+    if (is_run_by_systemd()) options += ",fg";
     if (places.size() != 2) {
         std::fprintf(stderr, "usage: mount.fuse.lumeofs SOURCE DIR [-o OPTIONS]\n");
         return 1;
@@ -62,6 +96,14 @@ int main(int argc, char** argv) {
     for (const char* place : {"/../bin/lumeofs-fuse", "/lumeofs-fuse"}) {
         const std::string near = beside_us(place);
         if (!near.empty() && access(near.c_str(), X_OK) == 0) program = near;
+    }
+    const std::string obstacle =
+        mount_namespace.empty() ? "" : enter_namespace(mount_namespace, program);
+    if (!obstacle.empty()) {
+        std::fprintf(stderr,
+                     "mount.fuse.lumeofs: cannot mount in the namespace of -N: %s\n",
+                     obstacle.c_str());
+        return 32;
     }
     std::vector<std::string> words = {program, places[0], places[1], "-o", options};
     std::vector<char*> pointers;

@@ -34,19 +34,15 @@ struct Order {
 };
 
 // DIR [-flnrv] [-N NAMESPACE] [-t TYPE]
-Order read_order(const std::vector<std::string>& words) {
+Order read_order(int argc, char** argv) {
     Order order;
-    for (size_t i = 0; i < words.size(); ++i) {
-        const std::string& word = words[i];
-        if ((word == "-N" || word == "-t") && i + 1 < words.size()) {
-            if (word == "-N") order.mount_namespace = words[i + 1];
-            ++i;
-        } else if (word.starts_with('-')) {
-            order.at_once |= word.find_first_of("fl") != std::string::npos;
-        } else {
-            order.directory = word;
-        }
+    opterr = 0;  // umount(8) gets the same words, and judges them
+    for (int flag = 0; (flag = getopt(argc, argv, "-flnrvN:t:")) != -1;) {
+        if (flag == 1) order.directory = optarg;
+        if (flag == 'N') order.mount_namespace = optarg;
+        if (flag == 'f' || flag == 'l') order.at_once = true;
     }
+    if (optind < argc) order.directory = argv[optind];
     return order;
 }
 
@@ -135,7 +131,7 @@ int unmount(std::vector<std::string> words) {
 
 int main(int argc, char** argv) {
     const std::vector<std::string> words(argv + 1, argv + argc);
-    const Order order = read_order(words);
+    const Order order = read_order(argc, argv);
     if (order.directory.empty()) {
         std::fprintf(stderr, "usage: umount.fuse.lumeofs DIR [-flnrv] [-N NAMESPACE] [-t TYPE]\n");
         return 1;

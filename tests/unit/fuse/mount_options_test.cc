@@ -57,6 +57,14 @@ TEST_CASE("numbers have bounds, and what is unknown is named") {
     CHECK(says(refusal("h1", "nonsense=1"), "unknown mount option 'nonsense=1'"));
 }
 
+TEST_CASE("an SELinux context keeps its commas") {
+    const auto parsed = parse("h1", "context=\"u:r:t:s0:c1,c2\",seclabel,rootcontext=u:r:t:s0");
+    REQUIRE(parsed.is_ok());
+    CHECK(parsed->contexts ==
+          std::vector<std::string>{"context=\"u:r:t:s0:c1,c2\"", "rootcontext=\"u:r:t:s0\""});
+    CHECK(says(refusal("h1", "context="), "an SELinux context is expected"));
+}
+
 TEST_CASE("the flags of mount(8), of which the last one counts") {
     auto flags = [](const std::string& options) { return parse("h1", options)->mount_flags; };
     CHECK(flags("") == (MS_NODEV | MS_NOSUID));
