@@ -15,6 +15,7 @@
 #include "cli/file_tree.h"
 #include "cli/format.h"
 #include "cli/mount_table.h"
+#include "cli/ops/ops.h"
 #include "cli/process.h"
 #include "cli/transfer.h"
 #include "client/remote/remote_fs.h"
@@ -43,6 +44,14 @@ bool defaults_to_working_directory(const Arguments& typed) {
     const auto is_omitted = [&typed](const char* key) { return typed.given[key].is_null(); };
     return (typed.command->run == list_directory || typed.command->run == upload) &&
            std::ranges::all_of(std::array{"remote", "metads", "dir", "volume"}, is_omitted);
+}
+
+// Without a path, these list a whole volume.
+bool lists_volume(const Arguments& typed) {
+    const auto is_omitted = [&typed](const char* key) { return typed.given[key].is_null(); };
+    const auto runs = {list_trash, list_quotas, list_snapshots};
+    return std::ranges::count(runs, typed.command->run) != 0 &&
+           std::ranges::all_of(std::array{"remote", "metads", "dir"}, is_omitted);
 }
 
 // The arguments that are paths in the live file system.
@@ -244,9 +253,17 @@ Result<std::string> as_host_path(const std::vector<HostMount>& table,
 
 Result<Arguments> resolve_host_paths(const Arguments& typed) {
     const std::vector<std::string> keys = path_arguments(typed);
-    if (keys.empty()) return typed;
+    if (keys.empty() && !lists_volume(typed)) return typed;
     const Result<std::string> mountinfo = read_whole_file("/proc/self/mountinfo");
     const std::vector<HostMount> table = parse_mount_table(mountinfo ? *mountinfo : "");
+    if (keys.empty()) {
+        std::error_code error;
+        const HostPath directory = std::filesystem::current_path(error);
+        const HostMount* here = error ? nullptr : lumeofs_mount_at(table, directory);
+        if (here == nullptr) return typed;
+        return typed.given["volume"].is_null() ? directed_to(*here, typed)
+                                               : with_cluster_of(*here, typed);
+    }
     Arguments out = typed;
     const HostMount* chosen = nullptr;
     for (const std::string& key : keys) {

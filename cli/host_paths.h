@@ -11,7 +11,8 @@
 
 namespace lumeofs::cli {
 
-// Contacts neither a mount nor a cluster unless a path lies in a mount.
+// Contacts neither a mount nor a cluster unless a path, or the working directory that
+// stands for one, lies in a mount.
 // The original of a translated argument KEY is kept as "typed_KEY".
 Result<Arguments> resolve_host_paths(const Arguments& typed);
 
