@@ -17,6 +17,7 @@
 #include "cli/ops/joining.h"
 #include "cli/ops/ops.h"
 #include "cli/process.h"
+#include "common/auth/certificate.h"
 #include "common/auth/key_file.h"
 #include "common/base/network.h"
 #include "common/base/words.h"
@@ -30,6 +31,7 @@ namespace {
 const std::string kEtc(auth::kKeyDirectory);
 const std::string kUnfinished = kEtc + "/unfinished";  // it names the role of the token
 constexpr uint16_t kChunkdPort = 10101;
+constexpr uint16_t kMetadPortsTried = 16;
 constexpr Nanos kSetupPatience = 60 * kSecond;
 constexpr Nanos kSilentPatience = 8 * kSecond;
 
@@ -48,6 +50,38 @@ NodeId configured_node(Role role) {
 
 std::string configured_name(Role role) {
     return (role == Role::metad ? metad_name : chunkd_name)(configured_node(role));
+}
+
+// node_exporter also listens on 9100. An error is reported later, for the usual port.
+uint16_t choose_metad_port(const std::string& address, bool keeps_configuration) {
+    const Json config = configuration_of(Role::metad);
+    if (keeps_configuration && config.is_object()) {
+        return config["port"].is_null() ? usual_port(Role::metad)
+                                        : static_cast<uint16_t>(config["port"].number());
+    }
+    for (uint16_t port = kMetadPort; port < kMetadPort + kMetadPortsTried; ++port) {
+        if (check_can_listen(address, port).is_ok()) return port;
+    }
+    return kMetadPort;
+}
+
+// The sandbox of the packaged unit hides these directories or makes them read-only.
+Status check_outside_sandbox(const std::string& dir) {
+    std::error_code error;
+    const std::string real = std::filesystem::weakly_canonical(dir, error);
+    const std::string changes = "/etc/systemd/system/lumeofs-chunkd.service.d";
+    for (const std::string top :
+         {"/home", "/root", "/run/user", "/usr", "/boot", "/efi", "/etc", "/tmp", "/var/tmp"}) {
+        if (!real.starts_with(top + "/") || !check_absent(changes).is_ok() ||
+            !has_unit(Role::chunkd))
+            continue;
+        return wrong_setup(
+            format("the service lumeofs-chunkd cannot write under {}: mount {} elsewhere, such as "
+                   "under /srv",
+                   top,
+                   dir.substr(0, dir.rfind('/'))));
+    }
+    return ok_status();
 }
 
 Result<auth::Token> token_of(const Json& made) {
@@ -93,6 +127,7 @@ private:
     Status bring_up_chunkd();
     Status give_mount_key();
 
+    std::string metad_address() const { return format("{}:{}", address_, metad_port_); }
     bool replaces() const { return !call_["replace"].is_null(); }
     bool runs_chunkd() const {
         return role_ == Role::chunkd ||
@@ -102,6 +137,7 @@ private:
     Call& call_;
     const Role role_;  // of the token
     std::string address_;
+    uint16_t metad_port_ = kMetadPort;
     std::optional<AdminClient> admin_;  // with a metad
 };
 
@@ -130,7 +166,7 @@ Status HostSetup::plan_daemon(Role role) const {
     }
     // It may run already, also one that has come back empty.
     if (has_key_of(role)) return ok_status();
-    LFS_TRY(check_can_listen(address_, usual_port(role)));
+    LFS_TRY(check_can_listen(address_, role == Role::metad ? metad_port_ : kChunkdPort));
     const std::vector<std::string> dirs = data_dirs(role);
     const bool is_named = role == Role::chunkd && !call_["disks"].is_null();
     if (dirs.empty()) return wrong_setup("--disks takes directories: /disk1,/disk2");
@@ -139,6 +175,7 @@ Status HostSetup::plan_daemon(Role role) const {
         if (is_named && !std::filesystem::is_directory(dir.substr(0, dir.rfind('/') + 1), absent))
             return wrong_setup(dir.substr(0, dir.rfind('/')) +
                                " is not a directory: mount that disk");
+        if (is_named) LFS_TRY(check_outside_sandbox(dir));
         if (std::ranges::count(dirs, dir) > 1)
             return wrong_setup("--disks lists the same disk twice");
         if (!std::filesystem::is_empty(dir, absent) && !absent)
@@ -164,7 +201,7 @@ Status HostSetup::plan_metad(const Json& offer) {
                 return wrong_setup(name + " is running at " + at +
                                    ": only a lost metadata server can be replaced");
             is_found = true;
-        } else if (at == format("{}:{}", address_, kMetadPort)) {
+        } else if (at == metad_address() || at == format("{}:{}", address_, kMetadPort)) {
             return wrong_setup(
                 format("{} is at {}. If its disk is lost, add --replace {}", name, at, name));
         }
@@ -189,6 +226,7 @@ Status HostSetup::plan(const Json& offer, const std::string& peer) {
     if (!runs_chunkd() && !call_["disks"].is_null())
         return wrong_setup(
             "--disks applies to a chunk server, but this host will run only a metadata server");
+    if (role_ == Role::metad) metad_port_ = choose_metad_port(address_, goes_on || replaces());
     if (role_ == Role::metad && !offer.is_null()) LFS_TRY(plan_metad(offer));
     if (role_ == Role::metad) LFS_TRY(plan_daemon(Role::metad));
     // A host with a chunkd may get a metad later.
@@ -220,9 +258,17 @@ Status HostSetup::write(const Enrolment& daemon) const {
         std::remove(peers.c_str());  // of an earlier metad
         config.set("peers_file", peers);
     }
+    if (is_metad && metad_port_ != kMetadPort) {
+        config.set("port", metad_port_);
+        std::vector<Json> peers = config["peers"].items();
+        for (Json& peer : peers) {
+            if (peer["node_id"].number() == node.value) peer.set("port", metad_port_);
+        }
+        if (!peers.empty()) config.set("peers", peers);
+    }
     if (is_metad && daemon.metads.is_null()) config.set("grow_replicas", true);
     std::vector<std::string> metads = daemon.addresses();
-    if (is_metad) metads.push_back(format("{}:{}", address_, kMetadPort));
+    if (is_metad) metads.push_back(metad_address());
     note_metads(kEtc, metads);
     return write_daemon_files(daemon, kEtc, config);
 }
@@ -254,7 +300,7 @@ Status HostSetup::check_reached(const HostDaemon& daemon) {
                   format("the leader cannot reach {} ({}): open ports {} and {} of this host",
                          address,
                          link["why"].text(),
-                         kMetadPort,
+                         metad_port_,
                          kChunkdPort));
 }
 
@@ -338,13 +384,21 @@ Result<Json> HostSetup::report(bool is_first) {
     std::string text;
     for (const Role role : {Role::metad, Role::chunkd}) {
         if (role == Role::metad ? role_ != role : !runs_chunkd()) continue;
-        text += format("{} is running at {}", configured_name(role), address_);
+        const bool is_moved = role == Role::metad && metad_port_ != kMetadPort;
+        text += format(
+            "{} is running at {}", configured_name(role), is_moved ? metad_address() : address_);
         text +=
             has_unit(role)
                 ? "\n"
                 : format(", but not under systemd. After a reboot, run: lumeofs-{} -config {}\n",
                          role_name(role),
                          config_file_of(role, kEtc));
+    }
+    if (metad_port_ != kMetadPort && !replaces()) {
+        text +=
+            format("Another program, such as node_exporter, uses port {}: open port {} instead.\n",
+                   kMetadPort,
+                   metad_port_);
     }
     if (!admin_) {
         return Json{{"message",
@@ -363,13 +417,13 @@ Result<Json> HostSetup::report(bool is_first) {
         if (member["role"].text() != "learner")
             voters.push_back(at.ends_with(format(":{}", kMetadPort)) ? host_of(at) : at);
     }
-    const std::string http = admin_->ask(format("{}:{}", address_, kMetadPort), {"GET", "/status"})
-                                 .json["http_address"]
-                                 .text();
+    const std::string http =
+        admin_->ask(metad_address(), {"GET", "/status"}).json["http_address"].text();
+    const char* scheme = check_absent(auth::kHostCertificateFile).is_ok() ? "http://" : "https://";
     Json out = {
         {"mount",
          format("mount -t fuse.lumeofs {}:/ /mnt -o _netdev,allow_other", fmt::join(voters, ","))},
-        {"dashboard", http.empty() ? Json() : Json("http://" + http + "/")}};
+        {"dashboard", http.empty() ? Json() : Json(scheme + http + "/")}};
     text += voters.size() == 1
                 ? "Not fault-tolerant until 3 hosts have joined.\n"
                 : format("The cluster has {} voting metadata servers.\n", voters.size());
@@ -383,8 +437,9 @@ Result<Json> HostSetup::report(bool is_first) {
             out["join"].text());
     }
     if (!http.empty()) {
-        text += format("\nDashboard (from this host; for remote access see SECURITY.md):\n    {}\n",
-                       out["dashboard"].text());
+        text += format(
+            "\nDashboard (from this host; for other hosts, run lumeofs certificate):\n    {}\n",
+            out["dashboard"].text());
     }
     return out.set("message", text + "\nTo mount:\n    " + out["mount"].text());
 }
