@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Daemon: what the main() of every daemon does besides its own wiring: the command line
-// (-config FILE, -check-config, --version), signals, the exit status.
+// Daemon: what the main() of every daemon does besides its own wiring: signals, the exit status.
 // single-thread: main.
 #pragma once
 
@@ -15,15 +14,6 @@ namespace lumeofs {
 inline constexpr int kExitOk = 0;
 inline constexpr int kExitFailure = 1;
 inline constexpr int kExitUsage = 64;  // EX_USAGE
-
-struct DaemonArgs {
-    std::string config_file;
-    bool check_only = false;
-    int exit_status = -1;  // >= 0: there is nothing to run (help, version, wrong arguments)
-};
-
-// Prints usage, version or the error itself.
-DaemonArgs parse_daemon_args(const char* program, int argc, char** argv);
 
 struct DaemonSignals {
     std::function<void()> reload;  // SIGHUP, on the loop
