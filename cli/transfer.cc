@@ -289,6 +289,7 @@ Status open_session(Call& call, RemoteFs& fs) {
     options.metads = call.admin().metads();
     options.mount_path = "lumeofs";
     options.volume = call["volume"].text();
+    if (!call["local"].is_null()) options.clone_min = 1;  // an upload replaces data in one step
     // Only a caller whose rights need no check is answered from memory: the clone of a tree.
     options.deferred = [] { return client::Deferred{true, true}; };
     return fs.connect(options);

@@ -1,82 +1,274 @@
 // SPDX-License-Identifier: Apache-2.0
 // RemoteFs::upload(). The data is staged in an unnamed file, which a failure or a kill discards.
+//
+// The staged file then gets the attributes of an existing target and is renamed over it. If that
+// would lose a hard link or an attribute, the target shares the staged chunks instead. That can
+// take several steps, so a clone of the old contents is kept to undo them.
+// If nothing can be staged, the target is rewritten in place, and a local copy undoes an error.
+#include <fmt/format.h>
 #include <sys/stat.h>
+#include <unistd.h>
+
+#include <cstdlib>
+#include <sstream>
 
 #include "client/remote/inside.h"
+#include "common/base/inode_flags.h"
 
 namespace lumeofs::client {
+
+class RemoteFs::Upload {
+public:
+    Upload(RemoteFs& fs, std::string path) : fs_(fs), in_(*fs.inside_), path_(std::move(path)) {}
+    Upload(const Upload&) = delete;
+    Upload& operator=(const Upload&) = delete;
+    ~Upload() {
+        for (const HandleId handle : handles_) fs_.close(handle);
+    }
+
+    Status run(uint32_t mode, uint64_t size, const std::function<Status(HandleId)>& fill) {
+        const Result<Attr> old = fs_.find(path_);
+        if (!old && old.code() != Errc::noent) return old.status();
+        if (old && !S_ISREG(old->mode))
+            return Status(S_ISDIR(old->mode) ? Errc::isdir : Errc::exist);
+        if (old) LFS_TRY(follow_links());
+        std::string name;
+        split(path_, &directory_, &name);
+        LFS_ASSIGN(parent_, fs_.find(directory_));
+        if (old) return replace(*old, size, fill);
+        LFS_ASSIGN(const Opened staged, create_unnamed(parent_.ino, mode));
+        LFS_TRY(fill(staged.handle));
+        LFS_TRY(sync(staged));
+        return in_.call<Result<Attr>>(&Vfs::link, staged.attr.ino, parent_.ino, name).status();
+    }
+
+private:
+    static constexpr int kLinksMax = 40;
+    static constexpr size_t kPieceBytes = size_t{1} << 20;
+    static constexpr uint32_t kWrite = 1, kReadWrite = 2;
+
+    Status follow_links() {
+        for (int i = 0; i < kLinksMax; ++i) {
+            LFS_ASSIGN(const Attr entry, fs_.find_link(path_));
+            if (!S_ISLNK(entry.mode)) return ok_status();
+            LFS_ASSIGN(const std::string target, fs_.read_link(entry.ino));
+            path_ = (target.starts_with('/') ? "" : path_.substr(0, path_.rfind('/') + 1)) + target;
+        }
+        return Status(Errc::loop);
+    }
+
+    Result<Opened> keep_open(Result<Opened> opened) {
+        if (opened) handles_.push_back(opened->handle);
+        return opened;
+    }
+
+    // Scratch space needs no permission on the directory: naming the file is checked separately.
+    Result<Opened> create_unnamed(InodeId directory, uint32_t mode, bool is_scratch = false) {
+        Caller caller = in_.caller;
+        caller.check = !is_scratch;
+        return keep_open(await<Result<Opened>>(in_.loop, [&](auto done) {
+            in_.vfs->create(caller, directory, "", mode, kReadWrite | OpenMode::kNameless, done);
+        }));
+    }
+
+    Status sync(const Opened& file) { return in_.call<Status>(&Vfs::fsync, file.handle, false); }
+
+    Result<uint64_t> size_of(const Opened& file) {
+        LFS_ASSIGN(const Attr now,
+                   in_.call<Result<Attr>>(&Vfs::getattr, file.attr.ino, file.handle));
+        return now.size;
+    }
+
+    Status resize(const Opened& file, uint64_t size) {
+        SetAttrs change;
+        change.size = size;
+        return in_.call<Result<Attr>>(&Vfs::setattr, file.attr.ino, file.handle, change).status();
+    }
+
+    std::string policy_of(InodeId file) {
+        const Result<Bytes> policy = fs_.get_xattr(file, std::string(kPolicyName));
+        return policy ? std::string(as_text(*policy)) : "";
+    }
+
+    // Beside the target, or in the nearest directory above that has room and may be written.
+    Result<std::optional<Opened>> stage_for(const Attr& old, uint64_t size) {
+        stage_ = parent_.ino;
+        for (std::string path = directory_;;) {
+            LFS_ASSIGN(const StatFs room, in_.call<Result<StatFs>>(&Vfs::statfs, stage_));
+            const uint64_t free = room.free_bytes + room.trash_bytes;
+            // If not even one version fits, the writes report why.
+            if (size <= free || size > free + old.size) {
+                const Result<Opened> staged = create_unnamed(stage_, 0600, true);
+                if (staged) return std::optional(*staged);
+                if (staged.code() != Errc::acces && staged.code() != Errc::perm)
+                    return staged.status();
+            }
+            const Result<Attr> above = fs_.find(path += "/..");
+            if (!above || above->ino == stage_) return std::optional<Opened>();
+            stage_ = above->ino;
+        }
+    }
+
+    Status replace(const Attr& old, uint64_t size, const std::function<Status(HandleId)>& fill) {
+        LFS_ASSIGN(const Opened target,
+                   keep_open(in_.call<Result<Opened>>(&Vfs::open, old.ino, kWrite)));
+        LFS_ASSIGN(const std::optional<Opened> place, stage_for(old, size));
+        if (!place) return rewrite_in_place(target, fill);
+        const Opened& staged = *place;
+        // Only files of one policy can share chunks, and only root can set one.
+        const std::string policy = policy_of(old.ino);
+        const bool has_own_policy = (old.flags & InodeFlags::kRule) != 0;
+        has_same_policy_ = !has_own_policy && policy == policy_of(staged.attr.ino);
+        if (!has_same_policy_) {
+            has_same_policy_ =
+                fs_.set_xattr(staged.attr.ino, std::string(kPolicyName), as_view(policy)).is_ok();
+        }
+        LFS_TRY(fill(staged.handle));
+        LFS_TRY(sync(staged));
+        LFS_ASSIGN(const Attr now, in_.call<Result<Attr>>(&Vfs::getattr, old.ino, target.handle));
+        const std::string hidden =
+            fmt::format("{}/.lumeofs-upload-{:016x}", directory_, system_random());
+        const bool can_rename = stage_ == parent_.ino && has_same_policy_ && now.nlink <= 1 &&
+                                (parent_.flags & InodeFlags::kProtected) == 0 &&
+                                copy_attributes(now, staged.attr).is_ok() &&
+                                fs_.link(staged.attr.ino, hidden).is_ok();
+        if (!can_rename) return overwrite(target, staged);
+        Status renamed = fs_.rename(hidden, path_, true);
+        if (!renamed.is_ok()) ignore(fs_.remove(hidden), "the first error is reported");
+        return renamed;
+    }
+
+    // As after a write, capabilities are gone, and so are set-ID bits unless root has written.
+    Status copy_attributes(const Attr& old, const Attr& staged) {
+        SetAttrs owner;
+        if (old.uid != staged.uid) owner.uid = old.uid;
+        if (old.gid != staged.gid) owner.gid = old.gid;
+        LFS_TRY(fs_.set_attributes(staged.ino, owner));
+        if ((staged.flags & InodeFlags::kAcl) != 0)
+            LFS_TRY(fs_.remove_xattr(staged.ino, std::string(kAclName)));
+        LFS_ASSIGN(const Bytes listed, fs_.list_xattrs(old.ino));
+        std::istringstream names{std::string(as_text(listed))};
+        for (std::string name; std::getline(names, name, '\0');) {
+            if (name == kCapabilityName) continue;
+            LFS_ASSIGN(const Bytes value, fs_.get_xattr(old.ino, name));
+            LFS_TRY(fs_.set_xattr(staged.ino, name, value));
+        }
+        SetAttrs rest;
+        rest.mode = old.mode & (in_.caller.uid == 0 ? 07777U : 01777U);
+        if (((old.flags ^ staged.flags) & InodeFlags::kOfChattr) != 0)
+            rest.flags = old.flags & InodeFlags::kOfChattr;
+        return fs_.set_attributes(staged.ino, rest).status();
+    }
+
+    // The size is reduced last. A source that is padded to the old size is shared up to its end.
+    Status copy_contents(const Opened& from, const Opened& to, bool can_share) {
+        LFS_ASSIGN(const uint64_t size, size_of(from));
+        LFS_ASSIGN(const uint64_t old_size, size_of(to));
+        const uint64_t end = can_share && size > kInlineMax ? std::max(size, old_size) : size;
+        if (end > size) LFS_TRY(resize(from, end));
+        for (uint64_t at = 0; at < end;) {
+            LFS_ASSIGN(const uint64_t step,
+                       in_.call<Result<uint64_t>>(
+                           &Vfs::copy_file_range, from.handle, at, to.handle, at, end - at));
+            if (step == 0) return Status(Errc::io, "the staged file is short");
+            at += step;
+        }
+        LFS_TRY(sync(to));
+        if (size < old_size || size == 0) LFS_TRY(resize(to, size));
+        return sync(to);
+    }
+
+    Result<Opened> save_contents(InodeId file) {
+        LFS_ASSIGN(const Opened old, keep_open(fs_.open(file)));
+        Result<Opened> saved = create_unnamed(parent_.ino, 0600, true);
+        if (!saved) saved = create_unnamed(stage_, 0600, true);
+        if (saved) LFS_TRY(copy_contents(old, *saved, false));
+        return saved;
+    }
+
+    // A file that cannot be read, or is damaged, is still replaced.
+    Status overwrite(const Opened& target, const Opened& staged) {
+        const Result<Opened> saved = save_contents(target.attr.ino);
+        Status copied = copy_contents(staged, target, has_same_policy_);
+        if (copied.is_ok()) return copied;
+        const bool can_share = saved && policy_of(saved->attr.ino) == policy_of(target.attr.ino);
+        if (!saved || !copy_contents(*saved, target, can_share).is_ok())
+            return copied.with_context("it may be partly overwritten: upload it again");
+        restore_time(target);
+        return copied;
+    }
+
+    void restore_time(const Opened& target) {
+        SetAttrs times;
+        times.mtime = target.attr.mtime;
+        ignore(fs_.set_attributes(target.attr.ino, times), "only the owner may set it");
+    }
+
+    Status save_locally(InodeId file, int local) {
+        LFS_ASSIGN(const Opened old, keep_open(fs_.open(file)));
+        for (uint64_t at = 0;;) {
+            LFS_ASSIGN(const ReadData data, fs_.read(old.handle, at, kPieceBytes));
+            if (data.size == 0) return ok_status();
+            for (const Buffer& part : data.parts) {
+                if (::write(local, part.data(), part.size()) != static_cast<ssize_t>(part.size()))
+                    return Status(Errc::nospc);
+            }
+            at += data.size;
+        }
+    }
+
+    Status write_from(int local, HandleId handle) {
+        for (uint64_t at = 0;;) {
+            Buffer piece = Buffer::allocate(kPieceBytes);
+            const ssize_t count =
+                pread(local, piece.mutable_data(), kPieceBytes, static_cast<off_t>(at));
+            if (count <= 0) return count == 0 ? ok_status() : Status(Errc::io);
+            LFS_TRY(fs_.write(handle, at, piece.slice(0, static_cast<size_t>(count))));
+            at += static_cast<uint64_t>(count);
+        }
+    }
+
+    Status rewrite(const Opened& target, const std::function<Status(HandleId)>& fill) {
+        LFS_TRY(resize(target, 0));
+        const Status filled = fill(target.handle), synced = sync(target);
+        return filled.is_ok() ? synced : filled;
+    }
+
+    // The local copy has a name, so that it survives a kill.
+    Status rewrite_in_place(const Opened& target, const std::function<Status(HandleId)>& fill) {
+        const char* temporary = std::getenv("TMPDIR");
+        std::string copy =
+            fmt::format("{}/lumeofs-upload-XXXXXX", temporary ? temporary : "/var/tmp");
+        const int local = mkstemp(copy.data());
+        Status status = local < 0 ? Status(Errc::acces) : save_locally(target.attr.ino, local);
+        bool is_needed = false;
+        if (!status.is_ok()) {
+            status = status.with_context("cannot save the old version as " + copy);
+        } else if (status = rewrite(target, fill); !status.is_ok()) {
+            is_needed =
+                !rewrite(target, [&](HandleId to) { return write_from(local, to); }).is_ok();
+            if (!is_needed) restore_time(target);
+        }
+        if (local >= 0) ::close(local);
+        if (local >= 0 && !is_needed) unlink(copy.c_str());
+        return is_needed ? status.with_context("it is incomplete; the old version is " + copy)
+                         : status;
+    }
+
+    RemoteFs& fs_;
+    Inside& in_;
+    std::string path_, directory_;
+    Attr parent_;
+    std::vector<HandleId> handles_;
+    InodeId stage_;  // the directory of the staged file
+    bool has_same_policy_ = true;
+};
 
 Status RemoteFs::upload(const std::string& path,
                         uint32_t mode,
                         uint64_t size,
                         const std::function<Status(HandleId)>& fill) {
-    std::string parent, name;
-    split(path, &parent, &name);
-    LFS_ASSIGN(const Attr above, find(parent));
-    const Result<Attr> old = find(path);
-    if (!old && old.code() != Errc::noent) return old.status();
-    if (old && !S_ISREG(old->mode)) return Status(S_ISDIR(old->mode) ? Errc::isdir : Errc::exist);
-    Inside& in = *inside_;
-    bool only_one_fits = false;
-    if (old) {
-        LFS_ASSIGN(const Opened writable, (await<Result<Opened>>(in.loop, [&](auto done) {
-                       in.vfs->open(in.caller, old->ino, 1, done);
-                   })));
-        close(writable.handle);
-        const auto room = await<Result<StatFs>>(
-            in.loop, [&](auto done) { in.vfs->statfs(in.caller, above.ino, done); });
-        only_one_fits = room && size > room->free_bytes && size <= room->free_bytes + old->size;
-    }
-    const auto staged = await<Result<Opened>>(in.loop, [&](auto done) {
-        in.vfs->create(in.caller, above.ino, "", mode, 2 | OpenMode::kNameless, done);
-    });
-    if (old && (only_one_fits || staged.code() == Errc::acces || staged.code() == Errc::perm)) {
-        if (staged) close(staged->handle);
-        LFS_ASSIGN(const HandleId handle, create(path, mode));
-        const Status filled = fill(handle), synced = close_written(handle);
-        if (filled.is_ok() && synced.is_ok()) return ok_status();
-        return (filled.is_ok() ? synced : filled)
-            .with_context("left incomplete by an upload in place");
-    }
-    if (!staged) return staged.status();
-    const auto publish = [&]() -> Status {
-        LFS_TRY(fill(staged->handle));
-        LFS_TRY(await<Status>(
-            in.loop, [&](auto done) { in.vfs->fsync(in.caller, staged->handle, false, done); }));
-        if (old) return overwrite(*old, *staged);
-        return to_status(await<Result<Attr>>(in.loop, [&](auto done) {
-            in.vfs->link(in.caller, staged->attr.ino, above.ino, name, done);
-        }));
-    };
-    Status status = publish();
-    close(staged->handle);
-    return status;
-}
-
-// Setting the size first passes the quota check, and lets the target share all staged chunks.
-Status RemoteFs::overwrite(const Attr& target, const Opened& staged) {
-    Inside& in = *inside_;
-    LFS_ASSIGN(const Attr source, (await<Result<Attr>>(in.loop, [&](auto done) {
-                   in.vfs->getattr(in.caller, staged.attr.ino, staged.handle, done);
-               })));
-    LFS_ASSIGN(const Opened to, (await<Result<Opened>>(in.loop, [&](auto done) {
-                   in.vfs->open(in.caller, target.ino, 1, done);
-               })));
-    SetAttrs resize;
-    resize.size = source.size;
-    Status status = to_status(await<Result<Attr>>(in.loop, [&](auto done) {
-        in.vfs->setattr(in.caller, target.ino, to.handle, resize, done);
-    }));
-    for (uint64_t at = 0; status.is_ok() && at < source.size;) {
-        const auto step = await<Result<uint64_t>>(in.loop, [&](auto done) {
-            in.vfs->copy_file_range(
-                in.caller, staged.handle, at, to.handle, at, source.size - at, done);
-        });
-        status = step && *step == 0 ? Status(Errc::io, "the staged file is short") : step.status();
-        if (step) at += *step;
-    }
-    const Status synced = close_written(to.handle);
-    return status.is_ok() ? synced : status;
+    return Upload(*this, path).run(mode, size, fill);
 }
 
 }  // namespace lumeofs::client
