@@ -38,9 +38,8 @@ public:
     Status remove(const std::string& path);  // a file, or an empty directory
     // Made or emptied, for writing.
     Result<HandleId> create(const std::string& path, uint32_t mode);
-    // Stores what `fill` writes. `path` changes only after all of it is durable, and an existing
-    // file keeps its inode. It is rewritten in place if the directory is not writable, or if
-    // `size` bytes fit only without the old contents.
+    // Stores what `fill` writes, about `size` bytes. `path` changes only after all of it is
+    // durable. An existing file keeps its owner, attributes and other names.
     Status upload(const std::string& path,
                   uint32_t mode,
                   uint64_t size,
@@ -81,7 +80,7 @@ public:
 private:
     struct Inside;
     class TreeClone;
-    Status overwrite(const Attr& target, const Opened& staged);
+    class Upload;
     std::unique_ptr<Inside> inside_;
 };
 
