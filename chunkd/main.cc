@@ -4,6 +4,7 @@
 
 #include "chunkd/config.h"
 #include "chunkd/server.h"
+#include "common/auth/certificate.h"
 #include "common/auth/key_file.h"
 #include "common/coding/code.h"
 #include "common/config/daemon_program.h"
@@ -28,7 +29,9 @@ static Result<Hosts> await_network(const chunkd::ChunkdConfig& config) {
 }
 
 int main(int argc, char** argv) {
-    DaemonProgram program("lumeofs-chunkd", load_usable_config);
+    DaemonProgram program("lumeofs-chunkd", load_usable_config, [](const auto& config) {
+        return auth::check_daemon_files(Role::chunkd, config.auth.key_file, config.auth.tls_files);
+    });
     if (!program.begin(argc, argv)) return program.exit_status();
     StartupFiles files(program.fs(), program.config().data_dirs);
     const Status supported = refuse_legacy_data(files, program.config().data_dirs);

@@ -15,7 +15,7 @@ constexpr Topic kTopics[] = {
     {"Data maintenance", " recovery rebalance gc scrub chunks chunk verify "},
     {"Files and directories", " file upload download ls cat clone rm dirstat policy quota "},
     {"Data protection", " snapshot trash backup synceronly mirror "},
-    {"Clients and access", " sessions client token key audit sync "},
+    {"Clients and access", " sessions client token key certificate audit sync "},
     {"Monitoring and API", " top stats profile slow metrics api "},
 };
 

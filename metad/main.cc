@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <memory>
 
+#include "common/auth/certificate.h"
 #include "common/auth/key_file.h"
 #include "common/config/daemon_program.h"
 #include "common/env/legacy_data.h"
@@ -72,7 +73,9 @@ void stop_server(RealLoop& loop, metad::MetadServer& server, const std::function
 }  // namespace
 
 int main(int argc, char** argv) {
-    DaemonProgram program("lumeofs-metad", metad::load_metad_config);
+    DaemonProgram program("lumeofs-metad", metad::load_metad_config, [](const auto& config) {
+        return auth::check_daemon_files(Role::metad, config.auth.key_file, config.auth.tls_files);
+    });
     if (!program.begin(argc, argv)) return program.exit_status();
     if (!program.config().remark.empty()) LFS_LOG(warn, "{}", program.config().remark);
     const Status supported = refuse_legacy_data(program.fs(), {program.config().data_dir});

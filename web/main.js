@@ -62,7 +62,7 @@ function refused({ code, message }) {
     const port = location.port || 80;
     return h("div.card.door", h("h1", "Access denied"),
       h("p", prose(wantsToken
-        ? "Authentication is on, so other hosts need a token and TLS: see `tls` in SECURITY.md."
+        ? "Authentication is on, so other hosts need a token and TLS: run `lumeofs certificate` on the server."
         : `${capital(message)}.`)),
       h("p", `Or use an SSH tunnel and open localhost:${port}:`),
       command(`ssh -L ${port}:localhost:${port} ${location.hostname}`));

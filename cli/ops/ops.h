@@ -53,6 +53,8 @@ Run list_mirrors, show_mirror, create_mirror, switch_mirror, promote_mirror, lis
 // keys.cc: who may come in
 Run print_token, create_token, list_tokens, revoke_token, show_keys, rotate_key, renew_key,
     retire_keys, show_audit;
+// certificate.cc: HTTPS
+Run give_certificate;
 // joining.cc: the first key of a host
 Run init_cluster, join_cluster;
 // mounts.cc: the mounts of this host
