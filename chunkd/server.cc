@@ -262,6 +262,7 @@ bool ChunkdServer::registered(uint32_t group, const wire::RegisterReplyT& reply)
     }
     if (!store_->usable()) return fail(Status(Errc::io, "no usable disk is left")), false;
     if (group != 0) return true;
+    if (disks_) disks_->note_registered();
     admission_->hear(reply.keys.get(), *server_);
     learn(reply.nodes, reply.volumes.get());
     return true;

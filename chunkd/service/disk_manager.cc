@@ -31,8 +31,13 @@ DiskManager::DiskManager(Parts parts, DisksFile file)
     : parts_(std::move(parts)),
       loop_(parts_.loop),
       file_(std::move(file)),
-      set_(parts_.store, parts_.chunks_changed),
+      set_(parts_.store,
+           [this] {
+               mover_.set_paused(true);
+               parts_.chunks_changed();
+           }),
       mover_(parts_.store, parts_.chunks_changed) {
+    mover_.set_paused(true);
     apply_file();
     mover_.set_balancing(file_.balancing);
 }

@@ -41,6 +41,9 @@ public:
 
     DiskManager(Parts parts, DisksFile file);
     void allow_changes() { has_format_2_ = true; }
+    // Moves wait for a registration, which names the disks that were rolled back. Before it, they
+    // would take outdated chunks out of doubt, and advance the log that reveals the rollback.
+    void note_registered() { mover_.set_paused(false); }
 
     void add(const std::string& path, bool anyway, const Done& done);
     void replace(const std::string& path, const std::string& with, bool anyway, const Done& done);

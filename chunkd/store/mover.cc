@@ -66,7 +66,7 @@ public:
     MoveProgress progress() const;
 
     const Disks& disks;
-    bool balancing = false;
+    bool balancing = false, paused = false;
 
 private:
     struct Lane {
@@ -121,7 +121,7 @@ void Mover::Sweeps::restart() {
 }
 
 void Mover::Sweeps::pump() {
-    if (is_scanning_ || pause_.running() || (!source_ && !begin_sweep())) return;
+    if (is_scanning_ || pause_.running() || (!source_ && (paused || !begin_sweep()))) return;
     for (int count = 0; is_sweep_wanted() && !plan_->is_finished(); ++count) {
         if (lanes_.size() >= kLanesMax || bytes_in_transit(nullptr) >= kChunkSize) return;
         if (count == kGroupsPerTask) return pause_.start(kMillisecond, [this] { pump(); });
@@ -170,7 +170,7 @@ bool Mover::Sweeps::begin_sweep() {
 }
 
 bool Mover::Sweeps::is_sweep_wanted() const {
-    if (!source_->health().ok()) return false;
+    if (paused || !source_->health().ok()) return false;
     if (drains_) return source_->draining;
     return balancing && std::ranges::none_of(disks, [](const auto& disk) {
                return disk->draining && disk->health().ok() && disk->chunks().living() > 0;
@@ -310,6 +310,12 @@ bool Mover::is_empty(size_t disk) const {
 
 void Mover::set_balancing(bool balancing) {
     if (std::exchange(sweeps_->balancing, balancing) || balancing) sweeps_->restart();
+}
+
+void Mover::set_paused(bool paused) {
+    if (!std::exchange(sweeps_->paused, paused) || paused) return;
+    const auto is_draining = [](const auto& disk) { return disk->draining; };
+    if (sweeps_->balancing || std::ranges::any_of(sweeps_->disks, is_draining)) sweeps_->restart();
 }
 
 bool Mover::is_balancing() const { return sweeps_->balancing; }

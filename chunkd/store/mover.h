@@ -32,6 +32,7 @@ public:
     // It ends by itself. A stop lets the groups in transit arrive.
     void set_balancing(bool balancing);
     bool is_balancing() const;
+    void set_paused(bool paused);  // only the groups in transit go on
     MoveProgress progress() const;
 
 private:
