@@ -7,6 +7,14 @@
 #include "chunkd/store/disk.h"
 
 namespace lumeofs::store {
+namespace {
+
+// Of shards, which have no writes, a whole one has the higher epoch.
+bool is_later_copy(const ChunkMeta& one, const ChunkMeta& other) {
+    return std::pair(one.applied, one.epoch) > std::pair(other.applied, other.epoch);
+}
+
+}  // namespace
 
 std::vector<StoredAt> Remains::locate(ChunkStore& store, ChunkId chunk) {
     std::vector<StoredAt> copies;
@@ -40,12 +48,10 @@ Result<Remains> Remains::find(ChunkStore& store, ChunkId chunk) {
     std::optional<Remains> best;
     if (const auto living = store.meta(chunk); living && store.doubt(chunk) == Doubt::none)
         best = Remains{0, *living};
-    // Of shards, which have no writes, a whole one has the higher epoch.
-    const auto rank = [](const ChunkMeta& meta) { return std::pair(meta.applied, meta.epoch); };
     for (const auto& disk : store.disks_) {
         for (const uint64_t number : disk->chunks().numbers_in_trash(chunk)) {
             const Result<Chunk*> removed = disk->chunks().load({number, chunk});
-            if (removed && (!best || rank((*removed)->meta) > rank(best->meta)))
+            if (removed && (!best || is_later_copy((*removed)->meta, best->meta)))
                 best = Remains{number, (*removed)->meta};
         }
     }
@@ -55,10 +61,17 @@ Result<Remains> Remains::find(ChunkStore& store, ChunkId chunk) {
 
 Result<BlockData> Remains::read(
     ChunkStore& store, ChunkId chunk, uint64_t trash, uint64_t offset, uint64_t length) {
+    // Each disk numbers its own trash, so a copy that a move left there may have this number too.
+    Disk* best = nullptr;
+    ChunkMeta best_meta;
     for (const auto& disk : store.disks_) {
-        if (disk->health().ok() && disk->chunks().shows({trash, chunk}))
-            return disk->read(chunk, offset, length, ReadView::newest, nullptr, trash);
+        if (!disk->health().ok() || !disk->chunks().shows({trash, chunk})) continue;
+        const Result<Chunk*> copy = disk->chunks().load({trash, chunk});
+        if (!copy || (best != nullptr && !is_later_copy((*copy)->meta, best_meta))) continue;
+        best = disk.get();
+        best_meta = (*copy)->meta;
     }
+    if (best != nullptr) return best->read(chunk, offset, length, ReadView::newest, nullptr, trash);
     return Status(Errc::not_found, "chunk " + chunk.to_string() + " has just gone");
 }
 
