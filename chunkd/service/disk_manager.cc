@@ -189,9 +189,14 @@ void DiskManager::add_now(DiskCandidate candidate, bool balances, const Done& do
         if (!disk.info.removed && dir.starts_with(disk.dir + "/"))
             return done(Status(Errc::inval, dir + " lies inside the data directory " + disk.dir));
     }
-    const Task open_it = [this, dir, balances, done] {
+    // A disk that failed during its drain or removal goes on with that.
+    const bool drains = candidate.expected == Contents::used && file_.draining.contains(dir);
+    const bool leaves = drains && file_.removing.contains(dir);
+    const Task open_it = [this, dir, balances, drains, leaves, done] {
         DisksFile file = file_;
         file.note_added(dir);
+        if (drains) file.draining.insert(dir);
+        if (leaves) file.removing.insert(dir);
         file.balancing = file.balancing || balances;
         open(dir, file, on_success(done, [this, balances, done] {
                  if (balances) mover_.set_balancing(true);
