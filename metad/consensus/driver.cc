@@ -517,6 +517,11 @@ Status RaftDriver::check_life(const Sender& sender) {
     if (known == nullptr) return Status();
     if (known->life != sender.start.life) others_.learn_entries(raft_.status());
     if (!went_back(sender.start, *known)) return Status();
+    // It may have been restored at another address, where only metads that remember less reach it.
+    // The link stays with a member that is still heard.
+    const bool is_silent = group_.heard(sender.node, kIntroductionHolds) == nullptr;
+    if (is_silent && group_.find(sender.node) != nullptr && !sender.address.empty())
+        links_.open(sender.node, AddressSource::peer, sender.address);
     links_.introduce_to(sender.node);  // tells it
     return Status(Errc::fenced, "its disk was rolled back");
 }
