@@ -23,15 +23,19 @@ static Result<chunkd::ChunkdConfig> load_usable_config(FileSystem& fs, const std
     return chunkd::load_chunkd_config(fs, path);
 }
 
+// For -check-files. A reload must not look names up, so load_usable_config() cannot do this.
+static Status check_can_start(const chunkd::ChunkdConfig& config) {
+    LFS_TRY(check_advertised(config.address, config.masters));
+    return auth::check_daemon_files(Role::chunkd, config.auth.key_file, config.auth.tls_files);
+}
+
 static Result<Hosts> await_network(const chunkd::ChunkdConfig& config) {
     LFS_TRY(check_advertised(config.address, config.masters));
     return await_own_addresses(config.address, config.masters);
 }
 
 int main(int argc, char** argv) {
-    DaemonProgram program("lumeofs-chunkd", load_usable_config, [](const auto& config) {
-        return auth::check_daemon_files(Role::chunkd, config.auth.key_file, config.auth.tls_files);
-    });
+    DaemonProgram program("lumeofs-chunkd", load_usable_config, check_can_start);
     if (!program.begin(argc, argv)) return program.exit_status();
     StartupFiles files(program.fs(), program.config().data_dirs);
     const Status supported = refuse_legacy_data(files, program.config().data_dirs);
