@@ -124,7 +124,7 @@ Result<Json> issue_for_host(Call& call) {
                auth::issue_certificate(authority, names, static_cast<int>(days)));
     if (prints) return Json{{"message", trim(made.certificate + made.key)}};
     if (!write_whole_file(kAuthorityFile, authority.certificate) ||
-        chmod(kAuthorityFile, 0644) != 0)
+        lchmod(kAuthorityFile, 0644) != 0)
         return refuse_certificate(format("cannot write {}: run as root", kAuthorityFile));
     LFS_TRY(install_certificate(made.certificate + made.key));
     return Json{{"file", auth::kHostCertificateFile},

@@ -272,7 +272,7 @@ Status write_daemon_files(const Enrolment& daemon, const std::string& etc, Json 
         const std::string file = config_file_of(daemon.role, etc);
         config.set("auth", {{"mode", "key"}, {"key_file", key_file}});
         // The daemon is another user, whom a umask must not keep out.
-        if (!write_whole_file(file, config.indented() + "\n") || chmod(file.c_str(), 0644) != 0)
+        if (!write_whole_file(file, config.indented() + "\n") || lchmod(file.c_str(), 0644) != 0)
             return Status(Errc::io, "cannot write " + file);
     }
     LFS_TRY(auth::write_key_file(key_file, daemon.keys));

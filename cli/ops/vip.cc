@@ -225,8 +225,8 @@ bool rewrite_config(const std::string& file, const Json& config) {
     }
     struct stat before;
     return stat(file.c_str(), &before) == 0 && write_whole_file(file, config.indented() + "\n") &&
-           chown(file.c_str(), before.st_uid, before.st_gid) == 0 &&
-           chmod(file.c_str(), before.st_mode) == 0;
+           lchown(file.c_str(), before.st_uid, before.st_gid) == 0 &&
+           lchmod(file.c_str(), before.st_mode) == 0;
 }
 
 Result<std::string> install_vip(VipPlan plan) {
