@@ -46,8 +46,16 @@ Result<Nanos> snapshot_interval(const ApiRequest& request) {
 Result<uint64_t> snapshots_to_keep(const ApiRequest& request, Nanos every) {
     const std::string text = request.arguments["keep"].text();
     std::optional<uint64_t> keep = parse_number(text);
-    if (const Result<Nanos> span = parse_duration(text); !keep && span)
+    if (const Result<Nanos> span = parse_duration(text); !keep && span) {
+        // "6m" may be meant as months, and would delete all but the newest snapshot at once.
+        if (*span < every) {
+            return Status(Errc::inval,
+                          fmt::format("keep '{}' is shorter than the interval: give a number of "
+                                      "snapshots, or days such as 180d (m means minutes)",
+                                      text));
+        }
         keep = static_cast<uint64_t>(*span / every + (*span % every != 0 ? 1 : 0));
+    }
     if (keep && *keep >= 1 && *keep <= SnapshotSchedule::kKeepMax) return *keep;
     return Status(Errc::inval,
                   fmt::format("keep must be a number of snapshots from 1 to {}, or a time such as "
