@@ -44,12 +44,15 @@ void InodeRevert::replace_inline(View data) {
 }
 
 // A chunk follows the policy of its owner, so one that only snapshots had needs a new owner.
+// So does one whose owner has moved to a policy with fewer replicas.
 void InodeRevert::adopt_chunk(const MapRow& piece) {
     const std::optional<ChunkRow> chunk = t_.chunks.load(piece.chunk);
     if (!chunk) return;
     const std::optional<InodeRow> owner = t_.inodes.load(chunk->owner);
     const auto used = owner ? live_map(t_, *owner, chunk->index) : std::nullopt;
-    if (used && used->chunk == chunk->id) return;
+    if (used && used->chunk == chunk->id &&
+        policy_of(t_, chunk->owner).replicas >= policy_of(t_, piece.ino).replicas)
+        return;
     ChunkRow adopted = *chunk;
     adopted.owner = piece.ino;
     adopted.index = piece.index;
