@@ -243,10 +243,10 @@ std::optional<Errc> LockService::judge(const File& file, Round& round, Request& 
 
 // All who wait do so here: a client gives up its lock lease for that.
 bool LockService::closes_circle(const Request& newest, int64_t* steps) const {
-    using Owner = std::pair<SessionId, uint64_t>;
+    using LockOwner = std::pair<SessionId, uint64_t>;
     using Wait = std::pair<const File*, const Lock*>;
     const int64_t last_step = *steps + kCircleSteps;
-    std::map<Owner, std::vector<Wait>> waiting;
+    std::map<LockOwner, std::vector<Wait>> waiting;
     std::vector<Wait> reached;
     for (InodeId ino : asked_) {
         const auto file = files_.find(ino);
