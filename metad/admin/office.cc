@@ -4,6 +4,7 @@
 #include "common/base/words.h"
 #include "metad/admin/gather.h"
 #include "metad/admin/volume_trouble.h"
+#include "metad/service/old_metadata.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -33,8 +34,11 @@ void Office::tick() {
     }
     addresses_.tick();
     review.tick();
-    rollbacks.tick();
-    schedules.tick();
+    // Outdated or just restored metadata must not replace or expire a good snapshot.
+    if (!parts.old.stops_clients()) {
+        rollbacks.tick();
+        schedules.tick();
+    }
     if (!may_hear_more()) census_.ask(false);
 }
 
