@@ -114,14 +114,20 @@ int move_volume(Call& call) {
 }
 
 int leave_volumes(Call& call) {
-    const ApiAnswer left = call.ask("DELETE /volume-hosts/*");
-    if (!left.is_ok() || !call["wait"].flag()) return call.tell(left, message_text);
-    for (const Json& name : left.json["volumes"].items()) {
-        const ApiAnswer moved =
-            await_volume(call, call.ask(ApiRequest{"GET", "/volumes/" + name.text()}));
-        if (!moved.is_ok()) return call.complain(moved);
+    // A volume looks settled until it is given a new host, which needs one that responds.
+    constexpr int kRounds = 30;
+    for (int round = 0;; ++round) {
+        const ApiAnswer left = call.ask("DELETE /volume-hosts/*");
+        const std::vector<Json> names = left.json["volumes"].items();
+        if (!left.is_ok() || !call["wait"].flag() || names.empty() || round == kRounds)
+            return call.tell(left, message_text);
+        if (round > 0) look_again_later(kSecond);
+        for (const Json& name : names) {
+            const ApiAnswer moved =
+                await_volume(call, call.ask(ApiRequest{"GET", "/volumes/" + name.text()}));
+            if (!moved.is_ok()) return call.complain(moved);
+        }
     }
-    return call.tell(call.ask("DELETE /volume-hosts/*"), message_text);
 }
 
 int join_volumes(Call& call) { return call.tell("PUT /volume-hosts/*", message_text); }
