@@ -213,7 +213,7 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "The oldest files in the trash were deleted before their retention time had passed.",
      "Add space, or shorten the retention with `lumeofs trash time`."},
     {"QUOTA_FULL",
-     Severity::warning,
+     Severity::info,
      Concern::advice,
      "A directory, user or group has reached its quota, or the quota has refused a request in the "
      "last 10 minutes.",
