@@ -291,7 +291,7 @@ TEST_CASE("the others go on without a disk that is missing, and its directory is
         CHECK(missing.state == DiskState::failed);
         CHECK(missing.uuid == uuid);
         CHECK(missing.reason.find("/two does not contain disk") != std::string::npos);
-        CHECK(missing.reason.find("data_dir") != std::string::npos);
+        CHECK(missing.reason.find("lumeofs disk replace") != std::string::npos);
         CHECK(f.store->chunk_count() == on_one + start);
         REQUIRE(f.create(ChunkId{10 + start}).is_ok());
         f.loop.run_for(10 * kSecond);
