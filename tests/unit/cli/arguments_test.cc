@@ -49,11 +49,11 @@ TEST_CASE("every example in the help is a valid use of its command") {
 }
 
 TEST_CASE("an unknown subcommand is named, with the valid ones") {
-    const Arguments parsed = parse_arguments({"snapshot", "rollback", "/home", "s1"});
+    const Arguments parsed = parse_arguments({"snapshot", "revert", "/home", "s1"});
     CHECK(parsed.exit_status == 64);
     CHECK(parsed.text ==
-          "lumeofs: unknown command 'rollback'; try list, create, delete, rename (see lumeofs "
-          "snapshot --help)\n");
+          "lumeofs: unknown command 'revert'; try list, create, delete, rename, schedule, "
+          "rollback (see lumeofs snapshot --help)\n");
     CHECK(parse_arguments({"dev", "begin"})
               .text.starts_with("lumeofs: unknown command 'begin'; try up, "));
 }
