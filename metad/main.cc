@@ -14,7 +14,6 @@
 #include "common/env/side_threads.h"
 #include "common/rpc/detour.h"
 #include "common/rpc/nng_transport.h"
-#include "metad/config.h"
 #include "metad/namespace/sqlite/db.h"
 #include "metad/replica.h"
 #include "metad/server.h"

@@ -52,7 +52,7 @@ Status check_candidate(FileSystem& fs, const NodeIdentity& identity, const DiskC
     LFS_TRY(identity.check_owner(disk.dir));
     if (!is_used && !disk.anyway)
         LFS_TRY(check_own_file_system(fs, disk, exists ? disk.dir : parent));
-    const Status made = fs.make_dirs(disk.dir + "/store");
+    Status made = fs.make_dirs(disk.dir + "/store");
     if (made.code() != Errc::rofs) return made;
     return Status(Errc::conflict,
                   disk.dir +

@@ -97,7 +97,7 @@ Status DisksFile::write(FileSystem& fs) const {
         for (const std::string& dir : this->*list) text += fmt::format("{} {}\n", name, dir);
     }
     if (balancing) text += "balancing\n";
-    const Status status =
+    Status status =
         path.empty() ? Status(Errc::noent, "no file") : replace_file(fs, path, as_view(text));
     if (status.is_ok()) return status;
     return Status(Errc::config,

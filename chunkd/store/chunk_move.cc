@@ -115,7 +115,7 @@ Status ChunkMove::create(const Chunk& source) {
     record.chunk = id_;
     record.kind = RecordKind::create;
     record.lineage = source.meta.lineage;
-    const Status status = to.write(std::move(record), {}, {}, nullptr);
+    Status status = to.write(std::move(record), {}, {}, nullptr);
     to.chunks().set_hidden(id_, true);
     created_ = true;
     if (status.is_ok()) parts_.loop.post(retry());

@@ -83,10 +83,10 @@ void DiskSet::recovered() {
 }
 
 void DiskSet::finish(const Status& status) {
-    const Status result = status;  // it may belong to the job
-    const Done done = std::move(opening_->done);
+    // The status may belong to the job.
+    const Task answer = [done = std::move(opening_->done), status] { done(status); };
     opening_.reset();
-    done(result);
+    answer();
 }
 
 // By the rule of a start (ChunkStore::drop_doubles), but the older copies go in the background.

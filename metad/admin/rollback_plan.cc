@@ -24,7 +24,7 @@ RollbackStep flags_step(InodeId ino, uint32_t flags) {
     op.ino = ino.value;
     op.valid = static_cast<uint32_t>(wire::SetAttrBits::flags);
     op.flags = flags & InodeFlags::kOfChattr;
-    return rollback_step(std::move(op), ino);
+    return rollback_step(op, ino);
 }
 
 }  // namespace
@@ -94,7 +94,7 @@ RollbackStep RollbackPlan::revert(const RollbackEntry& entry) const {
     op.to = entry.live.value;
     op.from_offset = entry.offset;
     const auto attr = live.attr(entry.live);
-    return rollback_step(std::move(op), attr && S_ISDIR(attr->mode) ? InodeId{} : entry.live);
+    return rollback_step(op, attr && S_ISDIR(attr->mode) ? InodeId{} : entry.live);
 }
 
 // Only root can use the new inode until it is reverted.

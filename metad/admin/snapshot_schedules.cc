@@ -124,7 +124,7 @@ void SnapshotSchedules::add_trouble(std::vector<SnapshotTrouble>* found) const {
         const std::string path = paths.called(schedule.dir), interval = schedule.interval();
         found->push_back(
             {false,
-             path + " " + interval,
+             fmt::format("{} {}", path, interval),
              fmt::format("the {} snapshot schedule of {} fails: {}", interval, path, why),
              fmt::format(
                  "lumeofs snapshot schedule {} --every {} --end",

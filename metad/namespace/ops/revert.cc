@@ -5,6 +5,8 @@
 
 #include <algorithm>
 
+#include "common/base/name_rules.h"
+#include "common/wire/bounds.h"
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/replies.h"
 

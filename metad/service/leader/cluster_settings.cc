@@ -13,9 +13,9 @@ namespace lumeofs::metad {
 std::optional<StoredSetting> stored_setting(const std::vector<DirectiveRow>& directives,
                                             const SettingSpec& spec) {
     // The rows ascend by kind.
-    const auto rows =
-        std::ranges::equal_range(directives, Directive::setting, {}, &DirectiveRow::kind);
-    for (const DirectiveRow& row : rows) {
+    auto at = std::ranges::lower_bound(directives, Directive::setting, {}, &DirectiveRow::kind);
+    for (; at != directives.end() && at->kind == Directive::setting; ++at) {
+        const DirectiveRow& row = *at;
         if (row.word != spec.key) continue;
         return StoredSetting{std::clamp(row.amount & ~kSettingFromFile, spec.low, spec.high),
                              (row.amount & kSettingFromFile) != 0};

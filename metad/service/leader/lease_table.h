@@ -67,6 +67,7 @@ struct PendingRecall {
 // Raises the size and the times of `attr` to those that a writer of some chunks has shown.
 void merge_shown(const wire::AttrT& shown, wire::AttrT* attr);
 
+// LeaseTable is large on purpose: opens, leases and claims decide about each other.
 class LeaseTable {
 public:
     struct Outside {
