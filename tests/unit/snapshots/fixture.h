@@ -35,7 +35,7 @@ struct PathClient : Namer {
     Status put(const std::string& path, const Bytes& data, uint64_t offset = 0) {
         const Result<Attr> old = at(path);
         LFS_ASSIGN(const Opened opened, old ? open(old->ino) : create_in(parent(path), last(path)));
-        const Status written = write(opened.handle, offset, data).status();
+        Status written = write(opened.handle, offset, data).status();
         LFS_TRY(close(opened.handle));
         return written;
     }
@@ -116,7 +116,8 @@ struct PathClient : Namer {
             const Attr attr = at(top + path).value();
             all[path] = describe(attr) + " as " + first_names.emplace(attr.ino, path).first->second;
             if (!S_ISDIR(attr.mode)) continue;
-            for (const std::string& name : entries(attr.ino)) left.push_back(path + "/" + name);
+            for (const std::string& name : entries(attr.ino))
+                left.push_back(fmt::format("{}/{}", path, name));
         }
         return all;
     }

@@ -231,7 +231,7 @@ public:
         for (auto& [id, n] : nodes_) {
             if (only != 0 && id != only) continue;
             n->server->for_each_peer(
-                [&n](RpcPeer& peer) { n->dead.insert(peer.shared_from_this()); });
+                [&dead = n->dead](RpcPeer& peer) { dead.insert(peer.shared_from_this()); });
         }
     }
     // The disk is lost; start() puts in an empty one.

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Metads that keep their disks and change their addresses.
 #include <doctest/doctest.h>
+#include <fmt/format.h>
 
 #include "tests/unit/metad/consensus/fake_cluster.h"
 
