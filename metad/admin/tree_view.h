@@ -6,6 +6,7 @@
 #include <optional>
 #include <string>
 
+#include "common/base/bytes.h"
 #include "common/wire/views.h"
 #include "metad/namespace/state_reads.h"
 

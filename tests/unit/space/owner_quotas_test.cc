@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Quotas of users and groups as mounts and administrators meet them, in a whole cluster (I22).
+#include "metad/namespace/state_machine.h"
 #include "metad/server.h"
 #include "tests/support/world/cluster.h"
 #include "tests/unit/client/namer.h"
@@ -45,7 +46,7 @@ struct OwnedCluster {
             [&](auto done) { mount.vfs->resolve_path({}, kRootInode, path, false, done); });
         REQUIRE_MESSAGE(attr.is_ok(), path);
         const HandleId handle = mount.open(attr->ino, 0)->handle;
-        const Bytes bytes = *mount.read(handle, 0, attr->size + 1);
+        Bytes bytes = *mount.read(handle, 0, attr->size + 1);
         REQUIRE(mount.close(handle).is_ok());
         return bytes;
     }
