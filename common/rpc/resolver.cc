@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/rpc/resolver.h"
 
+#include <pthread.h>
+
 #include <algorithm>
 #include <mutex>
-#include <thread>
+#include <tuple>
 #include <utility>
 
 #include "common/base/log.h"
@@ -12,6 +14,20 @@ namespace lumeofs {
 namespace {
 
 constexpr size_t kNamesBeforePruning = 1'024;
+
+// False if the process is at its limit of threads or memory, where std::thread would terminate it.
+bool start_lookup_thread(Task work) {
+    auto owned = std::make_unique<Task>(std::move(work));
+    const auto run = [](void* task) -> void* {
+        (*std::unique_ptr<Task>(static_cast<Task*>(task)))();
+        return nullptr;
+    };
+    pthread_t thread = {};
+    if (pthread_create(&thread, nullptr, run, owned.get()) != 0) return false;
+    std::ignore = owned.release();
+    pthread_detach(thread);
+    return true;
+}
 
 }  // namespace
 
@@ -50,14 +66,16 @@ void Resolver::resolve(const std::string& name, Nanos deadline, Done done) {
 void Resolver::begin_lookup(const std::string& name, Entry& entry) {
     entry.is_running = true;
     entry.began_at = loop_.now();
-    std::thread([this, name, look_up = look_up_, box = mailbox_, alive = std::weak_ptr(alive_)] {
+    Task work = [this, name, look_up = look_up_, box = mailbox_, alive = std::weak_ptr(alive_)] {
         const Result<Hosts> answer = look_up(name);
         const std::lock_guard lock(box->mutex);
         if (box->loop == nullptr) return;
         box->loop->after(0, [this, name, answer, alive] {
             if (!alive.expired()) lookup_ended(name, answer);
         });
-    }).detach();
+    };
+    if (!start_lookup_thread(std::move(work)))
+        lookup_ended(name, Status(Errc::disconnected, "cannot start a thread to resolve " + name));
 }
 
 void Resolver::lookup_ended(const std::string& name, const Result<Hosts>& answer) {

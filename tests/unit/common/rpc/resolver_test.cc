@@ -3,6 +3,7 @@
 #include "common/rpc/resolver.h"
 
 #include <doctest/doctest.h>
+#include <pthread.h>
 
 #include <atomic>
 
@@ -106,6 +107,24 @@ TEST_CASE("a name that never had an address gives the error of its lookup") {
     names.service->fails = true;
     names.service->released.add();
     CHECK(names.resolve("held").status().to_string() == "inval: unknown host held");
+}
+
+TEST_CASE("a lookup for which no thread can start fails, and the last answer still counts") {
+    Resolving names;
+    REQUIRE(names.resolve("known").is_ok());
+    names.let_answer_age();
+    pthread_attr_t usual = {}, impossible = {};
+    REQUIRE(pthread_getattr_default_np(&usual) == 0);
+    REQUIRE(pthread_attr_init(&impossible) == 0);
+    REQUIRE(pthread_attr_setstacksize(&impossible, SIZE_MAX / 4 + 1) == 0);
+    REQUIRE(pthread_setattr_default_np(&impossible) == 0);
+    CHECK(names.resolve("new").code() == Errc::disconnected);
+    CHECK(names.resolve("known").is_ok());
+    REQUIRE(pthread_setattr_default_np(&usual) == 0);
+    pthread_attr_destroy(&usual);
+    pthread_attr_destroy(&impossible);
+    names.let_answer_age();
+    CHECK(names.resolve("new").is_ok());
 }
 
 }  // namespace
