@@ -31,6 +31,13 @@ ServiceSettings settings_of(const MetadConfig& config, const MetadEnv& env) {
     return settings;
 }
 
+// `config set` accepts nothing below the default, and `config unset` returns to the files.
+Nanos lowest_election_timeout(const MetadConfig& config) {
+    const auto file = config.given_settings.find(setting::kElectionTimeout.key);
+    if (file == config.given_settings.end()) return kElectionTimeoutMin;
+    return std::min(kElectionTimeoutMin, static_cast<Nanos>(file->second) * kMillisecond);
+}
+
 Json shared_keys(const MetadConfig& config) {
     Json keys = {{"election_timeout", config.election_timeout / kMillisecond},
                  {"trash_days", config.trash / kDay},
@@ -140,6 +147,7 @@ Status Replica::open_raft() {
     options.election_ticks = ticks(config_.election_timeout);
     options.heartbeat_ticks = ticks(config_.heartbeat_interval);
     options.start_pause_ticks = options.election_ticks;
+    options.others_election_ticks = ticks(lowest_election_timeout(config_));
     options.log_bytes_max = config_.raft_log_max_size;
     if (place_.group != 0) {
         options.log_bytes_max /= kVolumesShare;

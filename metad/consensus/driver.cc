@@ -94,6 +94,7 @@ RaftDriver::RaftDriver(const Env& env,
               options.hello,
               [this](NodeId to) { return own_sender(to); },
               [this] { return others_.members(group_.membership()); },
+              [this] { return links_.moved(group_); },
               [this](NodeId peer) { unreachable(peer); },
               std::max(kElectionTimeoutMin, options.tick * options.election_ticks)},
              options.node,
@@ -310,7 +311,7 @@ void RaftDriver::on_tick(bool beat) {
     others_.learn_entries(raft_.status());  // a deposed leader has forgotten how far they were
     others_.save(now);
     if (options_.neighbours && !beat) return;  // what follows may send: with the heartbeats, then
-    if (raft_.leads() && now - passed_on_at_ >= kPassOnEvery) {
+    if (now - passed_on_at_ >= kPassOnEvery && (raft_.leads() || !links_.moved(group_).empty())) {
         passed_on_at_ = now;
         links_.introduce();
     }
@@ -404,9 +405,12 @@ void RaftDriver::read_barrier(ReadDone done) {
 // quorum has heard a round that was sent no longer ago than this, and a voter refuses its vote for
 // an election timeout after it has heard a leader, or has started [26]. The quarter that is left
 // out pays for clocks of different speed and for ticks that come early by one. Changes that this
-// leader has answered itself are applied; others need not be seen.
+// leader has answered itself are applied; others need not be seen. The timeout is the voter's, and
+// differs from this metad's while a change of the setting is rolled out.
 bool RaftDriver::read_lease_holds() const {
-    const Nanos timeout = options_.tick * options_.election_ticks;
+    uint32_t ticks = std::min(options_.election_ticks, options_.others_election_ticks);
+    if (planted_bug("consensus.own_timeout_trusted")) ticks = options_.election_ticks;
+    const Nanos timeout = options_.tick * ticks;
     return ready_ && quorum_contact() >= 0 && env_.loop.now() < quorum_contact() + timeout * 3 / 4;
 }
 

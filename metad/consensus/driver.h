@@ -45,6 +45,8 @@ struct DriverOptions {
     uint32_t election_ticks = static_cast<uint32_t>(kElectionTimeoutMin / kRaftTick);
     uint32_t heartbeat_ticks = static_cast<uint32_t>(kRaftHeartbeat / kRaftTick);
     uint32_t start_pause_ticks = static_cast<uint32_t>(kElectionTimeoutMin / kRaftTick);
+    // The lowest election_ticks with which another metad may run, unless this one's is lower.
+    uint32_t others_election_ticks = static_cast<uint32_t>(kElectionTimeoutMin / kRaftTick);
     uint64_t log_bytes_max = uint64_t{256} << 20;  // beyond: checkpoint and cut (raft_log_max_size)
     uint64_t log_bytes_kept = uint64_t{32} << 20;  // newest entries that a cut leaves for laggards
     uint64_t segment_bytes = kRaftSegmentBytes;

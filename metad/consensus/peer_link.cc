@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "common/base/log.h"
+#include "common/base/planted_bug.h"
 #include "common/base/words.h"
 #include "common/env/host_lookup.h"
 #include "common/wire/method.h"
@@ -58,7 +59,8 @@ void PeerLink::learn(AddressSource source, const std::string& address) {
     std::string& known = addresses_[static_cast<size_t>(source)];
     if (known == address || (source != AddressSource::membership && !is_dialable(address))) return;
     known = address;
-    if (source == AddressSource::configuration || address == connector_.address()) return;
+    const bool is_current = source == AddressSource::membership || source == AddressSource::peer;
+    if (!is_current || address == connector_.address()) return;
     connector_.set_address(address);
     connector_.reconnect();
 }
@@ -139,7 +141,10 @@ void PeerLink::watch() {
 
 void PeerLink::send(const std::vector<raft::Message>& messages) {
     Sender own = env_.sender(peer_);
-    if (messages.empty()) own.others = env_.others();
+    if (messages.empty()) {
+        own.others = env_.others();
+        own.moved = env_.moved();
+    }
     own.in_vain = unanswered_since_ != 0 && env_.loop.now() - unanswered_since_ >= env_.silence / 2;
     EncodedFrame frame = encode_batch(own, peer_, messages);
     ++frames_sent_;
@@ -186,6 +191,10 @@ void PeerLinks::heard(const Sender& sender, bool is_replacement) {
     if (link != nullptr) link->heard(sender.in_vain);
     if (!sender.address.empty() && (link == nullptr || !is_replacement))
         open(sender.node, AddressSource::peer, sender.address);
+    if (is_replacement || planted_bug("consensus.moves_not_passed_on")) return;
+    for (const auto& [node, address] : sender.moved) {
+        if (PeerLink* const other = find(node)) other->learn(AddressSource::third_party, address);
+    }
 }
 
 void PeerLinks::refused(NodeId node, const Status& why) {
@@ -204,6 +213,17 @@ void PeerLinks::open(NodeId node, AddressSource source, const std::string& addre
 bool PeerLinks::reaches(NodeId node, const std::string& address) const {
     const PeerLink* const link = find(node);
     return link != nullptr && link->reaches(address);
+}
+
+Addresses PeerLinks::moved(const Group& group) const {
+    Addresses found;
+    for (const raft::Member& member : group.membership().members) {
+        const Introduction* const said = group.heard(member.id);
+        if (said != nullptr && said->disk == member.disk && said->address != member.address &&
+            reaches(member.id, said->address))
+            found[member.id] = said->address;
+    }
+    return found;
 }
 
 void PeerLinks::close_strangers(Group& group) {

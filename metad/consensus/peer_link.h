@@ -12,7 +12,8 @@
 //
 // Servers change their addresses, even all at once, and the log can record that only after an
 // election. A link therefore knows an address from each AddressSource, and tries the next one when
-// a connection fails, falls silent or leads to another metad.
+// a connection fails, falls silent or leads to another metad. Two metads that have both moved may
+// lack each other's address, so a metad that reaches both passes the addresses on.
 //
 // PeerLinks: the links to all of them.
 // single-thread: the loop.
@@ -33,7 +34,7 @@
 
 namespace lumeofs::consensus {
 
-enum class AddressSource : uint8_t { membership, configuration, peer };
+enum class AddressSource : uint8_t { membership, configuration, peer, third_party };
 
 // Others can be sent to this HOST:PORT.
 bool is_dialable(const std::string& address);
@@ -46,6 +47,7 @@ public:
         std::function<Hello()> hello;
         std::function<Sender(NodeId to)> sender;
         std::function<Witnesses()> others;        // what introductions say of them
+        std::function<Addresses()> moved;         // likewise
         std::function<void(NodeId)> unreachable;  // what was in flight may be lost
         Nanos silence = 0;  // of so long: the link is dead; heartbeats are answered long before
     };
@@ -65,7 +67,7 @@ public:
     bool waits() const { return !queue_.empty(); }
     void call_piece(const SnapshotPieceHead& head, Buffer bytes, Nanos timeout, RpcDone done);
 
-    // News from the membership or the peer is tried at once. A configuration may be outdated.
+    // News from the membership or the peer is tried at once. Other sources may be outdated.
     void learn(AddressSource source, const std::string& address);
     bool reaches(const std::string& address) const;
     uint64_t frames_sent() const { return frames_sent_; }
@@ -77,7 +79,7 @@ private:
 
     Env env_;
     NodeId peer_;
-    std::array<std::string, 3> addresses_;  // by AddressSource; "": none
+    std::array<std::string, 4> addresses_;  // by AddressSource; "": none
     std::vector<raft::Message> queue_;
     uint64_t frames_sent_ = 0;
     Nanos unanswered_since_ = 0;  // the first frame since the peer was heard; 0 = none
@@ -104,6 +106,8 @@ public:
     void open(NodeId node, AddressSource source, const std::string& address);
     // This metad is connected to `node` at this address.
     bool reaches(NodeId node, const std::string& address) const;
+    // The members that it reaches at the address they announce, if the log has another one.
+    Addresses moved(const Group& group) const;
     void close_all() { links_.clear(); }
     // Nodes that left the group are kept for a while, so that they hear that they were removed.
     void close_strangers(Group& group);

@@ -47,6 +47,27 @@ flatbuffers::Offset<flatbuffers::Vector<const wire::RaftWitness*>> pack(
     return builder.CreateVectorOfStructs(packed);
 }
 
+flatbuffers::Offset<flatbuffers::Vector<flatbuffers::Offset<wire::RaftMoved>>> pack(
+    flatbuffers::FlatBufferBuilder& builder, const Addresses& moved) {
+    if (moved.empty()) return {};
+    std::vector<flatbuffers::Offset<wire::RaftMoved>> packed;
+    for (const auto& [node, address] : moved)
+        packed.push_back(wire::CreateRaftMoved(builder, node.value, builder.CreateString(address)));
+    return builder.CreateVector(packed);
+}
+
+Result<Addresses> unpack_moved(const wire::RaftBatch& in) {
+    Addresses moved;
+    if (in.moved() == nullptr) return moved;
+    if (in.moved()->size() > raft::kMaxMembers) return garbled("too many members");
+    for (const wire::RaftMoved* one : *in.moved()) {
+        if (one->address() == nullptr || one->address()->size() > raft::kMaxAddressBytes)
+            return garbled("address is missing or too long");
+        moved[NodeId{one->node()}] = one->address()->str();
+    }
+    return moved;
+}
+
 flatbuffers::Offset<wire::RaftMessage> pack(flatbuffers::FlatBufferBuilder& builder,
                                             const raft::Message& message) {
     flatbuffers::Offset<flatbuffers::Vector<const wire::RaftEntryHead*>> entries;
@@ -168,6 +189,7 @@ EncodedFrame encode_batch(const Sender& sender,
     const auto list = builder.CreateVector(offsets);
     const auto address = builder.CreateString(sender.address);
     const auto others = pack(builder, sender.others);
+    const auto moved = pack(builder, sender.moved);
     const wire::RaftSender packed = pack(sender);
     const wire::RaftUuid to_disk = pack(messages.empty() ? Uuid{} : messages.front().to_disk);
     const wire::RaftUuid life = pack(sender.start.life);
@@ -196,6 +218,7 @@ EncodedFrame encode_batch(const Sender& sender,
     out.add_member(sender.member);
     out.add_detached(sender.detached);
     out.add_others(others);
+    out.add_moved(moved);
     out.add_to(to.value);
     out.add_checksum(checksum(frame.payload.view()));
     out.add_messages(list);
@@ -232,6 +255,7 @@ Result<DecodedBatch> decode_batch(View body, View payload) {
                 unpack(unpack(other->disk()), &other->life(), &other->place());
         }
     }
+    LFS_ASSIGN(batch.sender.moved, unpack_moved(*in));
     if (in->checksum() != checksum(payload)) return garbled("entries fail their checksum");
     if (in->messages() == nullptr) return batch;
     if (in->messages()->size() > kMaxMessagesPerFrame)

@@ -4,6 +4,7 @@
 // become a raft::Message: bytes that do not fit give Errc::corrupt. Pure functions; thread-safe.
 #pragma once
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -20,6 +21,8 @@ struct Finding {
     uint64_t digest = 0;
     bool operator==(const Finding&) const = default;
 };
+
+using Addresses = std::map<NodeId, std::string>;
 
 struct Sender {
     Uuid cluster;
@@ -39,6 +42,7 @@ struct Sender {
     Finding right = {};         // what a majority found then, if it knows
     Witnesses others = {};      // in introductions: what it remembers of the members' disks
     bool detached = false;      // in a volume: it knows no leader of group 0
+    Addresses moved = {};       // in introductions: see PeerLinks::moved()
 };
 
 struct EncodedFrame {

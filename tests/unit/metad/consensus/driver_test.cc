@@ -417,6 +417,36 @@ TEST_CASE("a snapshot install is cut short at every disk operation and ends well
     }
 }
 
+TEST_CASE("a leader's lease ends before voters with a lower election timeout may replace it") {
+    FakeCluster cluster(3);
+    for (uint64_t id = 1; id <= 3; ++id) cluster.node(id).options.election_ticks *= 6;
+    cluster.start_all();
+    const uint64_t old = cluster.wait_for_leader(kMinute);
+    REQUIRE(old != 0);
+    const uint64_t first = other_than(old), second = other_than(old, first);
+    for (const uint64_t id : {first, second}) {
+        cluster.stop(id);
+        cluster.node(id).options.election_ticks /= 6;
+        REQUIRE(cluster.start(id).is_ok());
+        cluster.loop.run_for(2 * kSecond);
+    }
+    REQUIRE(cluster.barrier(old).is_ok());
+    cluster.node(old).deaf = true;
+    for (const uint64_t id : {first, second}) {
+        cluster.node(id).tamper = [old](RpcPush* push) {
+            if (decode_batch(push->body, push->payload.view())->sender.node.value == old)
+                push->method = 0;
+        };
+    }
+    const auto is_replaced = [&] {
+        return cluster.driver(first).is_ready_leader() || cluster.driver(second).is_ready_leader();
+    };
+    for (int i = 0; i < 80 && !is_replaced(); ++i) cluster.loop.run_for(kRaftTick);
+    REQUIRE(is_replaced());
+    REQUIRE(cluster.driver(old).is_ready_leader());
+    CHECK_FALSE(cluster.barrier(old, 10 * kSecond).is_ok());
+}
+
 TEST_CASE("a read barrier passes at once under the leader's lease, and never beyond it") {
     FakeCluster cluster(3);
     cluster.start_all();

@@ -3,10 +3,20 @@
 #include <doctest/doctest.h>
 #include <fmt/format.h>
 
+#include <cstdlib>
+
+#include "common/base/planted_bug.h"
 #include "tests/unit/metad/consensus/fake_cluster.h"
 
 namespace lumeofs::consensus {
 namespace {
+
+#if LUMEO_PLANTED_BUGS
+const bool kBugChosen = [] {
+    set_planted_bug(std::getenv("LUMEO_BUG"));
+    return true;
+}();
+#endif
 
 struct MovingCluster : consensus_test::FakeCluster {
     MovingCluster() : FakeCluster(3) {
@@ -84,6 +94,21 @@ TEST_CASE("an address that the leader cannot reach is not recorded") {
     cluster.loop.run_for(kSecond);
     CHECK(cluster.node(id).state->log.size() == 2);
     CHECK(cluster.driver(leading).status().members[id - 1].address == MovingCluster::address(id));
+}
+
+TEST_CASE("two metads move at once, and know only the address of the third") {
+    MovingCluster cluster;
+    for (uint64_t id = 1; id <= 3; ++id) cluster.stop(id);
+    cluster.move(2, "new2:1", {2});
+    cluster.move(3, "new3:1", {3});
+    REQUIRE(cluster.start(1).is_ok());
+    REQUIRE(cluster.start(2).is_ok());
+    cluster.loop.run_for(10 * kSecond);
+    // As the leader, metad 1 would record both addresses.
+    if (cluster.wait_for_leader() == 1) REQUIRE(cluster.order(1, GroupOrder::transfer, 2).is_ok());
+    REQUIRE(cluster.wait_for_leader() == 2);
+    REQUIRE(cluster.start(3).is_ok());
+    cluster.check_settled();
 }
 
 }  // namespace
