@@ -102,9 +102,8 @@ Result<std::vector<Bytes>> StateMachine::apply(LogIndex first, const std::vector
     }
     uncommitted_ += commands.size();
     // A start reads the settings before it replays the log, so a crash must not take them back.
-    const bool may_have_set = tables_->state.nodes_version >= first.value &&
-                              tables_->directives.has(wire::DirectiveKind::setting, {});
-    if (uncommitted_ >= options_.commands_per_commit || may_have_set) commit();
+    const bool settings_changed = tables_->directives.take_settings_changed();
+    if (uncommitted_ >= options_.commands_per_commit || settings_changed) commit();
     if (db_->failed()) return db_->error();
     return replies;
 }

@@ -12,6 +12,7 @@ constexpr Nanos kSteadyAfter = 30 * kSecond;  // one that comes and goes does no
 constexpr Nanos kDetachedFor = 10 * kSecond;
 
 bool is_followed(const DirectiveRow& row) {
+    if (LeaseLengths::is_record(row)) return false;
     return row.kind == Directive::maintenance || row.kind == Directive::decommission ||
            row.kind == Directive::removed || row.kind == Directive::speed ||
            row.kind == Directive::format || row.kind == Directive::setting;

@@ -70,6 +70,7 @@ struct MetadService::Leadership {
             sessions.tick();
             old.tick();
             if (leader->settings.group != 0) follower.tick();
+            if (may_plan()) leader->lease_lengths.tick();
             if (may_plan()) mirror.go_on();
             housekeeper.move();
             if (may_plan()) planner.go_on();

@@ -343,7 +343,7 @@ void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
         const bool told_fences = tell_fences(op.acked_fence, &reply);
         // Never renewed without having been told what it is out of [3], and whom it refuses [9].
         if (told_removals && told_fences) {
-            reply.lease_ns = static_cast<uint64_t>(leader_.settings.node_lease);
+            reply.lease_ns = static_cast<uint64_t>(leader_.lease_lengths.granted_to_nodes());
             node->lease_until = now + leader_.settings.node_lease;
         }
         give_orders(*node, &reply);

@@ -36,11 +36,13 @@ uint64_t DirectiveTable::amount(wire::DirectiveKind kind) {
 }
 
 void DirectiveTable::save(const DirectiveRow& row) {
+    settings_changed_ |= row.kind == wire::DirectiveKind::setting;
     replace_.run(
         static_cast<uint32_t>(row.kind), row.node, row.word, row.since, row.until, row.amount);
 }
 
 void DirectiveTable::remove(wire::DirectiveKind kind, NodeId node, const std::string& word) {
+    settings_changed_ |= kind == wire::DirectiveKind::setting;
     delete_.run(static_cast<uint32_t>(kind), node, word);
 }
 

@@ -3,6 +3,7 @@
 // single-thread: the metad loop.
 #pragma once
 
+#include <utility>
 #include <vector>
 
 #include "metad/namespace/sqlite/db.h"
@@ -22,6 +23,8 @@ public:
     uint64_t format() { return amount(wire::DirectiveKind::format); }  // of the cluster
     void save(const DirectiveRow& row);
     void remove(wire::DirectiveKind kind, NodeId node, const std::string& word = "");
+    // True if a setting was saved or removed since the last call.
+    bool take_settings_changed() { return std::exchange(settings_changed_, false); }
 
 private:
     Statement all_;
@@ -29,6 +32,7 @@ private:
     Statement amount_;
     Statement replace_;
     Statement delete_;
+    bool settings_changed_ = false;
 };
 
 }  // namespace lumeofs::metad

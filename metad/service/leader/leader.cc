@@ -39,6 +39,7 @@ Leader::Leader(Loop& loop_in,
       pace(settings.recovery_rate, settings.joins_per_node, cluster->copy_budget),
       requests(std::make_shared<RequestStats>(loop)) {
     apply_settings(*this, settings_in);
+    lease_lengths.inherit();
     for (const SessionRow& row : state.sessions()) {
         LiveSession& live = sessions.enroll(row.id);
         live.credential = row.credential;

@@ -24,7 +24,7 @@
 #include "metad/placement/allocator.h"
 #include "metad/service/leader/cluster_settings.h"
 #include "metad/service/leader/complaints.h"
-#include "metad/service/leader/lease_table.h"
+#include "metad/service/leader/lease_lengths.h"
 #include "metad/service/leader/node_registry.h"
 #include "metad/service/leader/passes.h"
 #include "metad/service/leader/read_leases.h"
@@ -42,6 +42,7 @@ struct ServiceSettings {
     // Offline for this long: repair moves its replicas elsewhere.
     Nanos node_timeout = 30 * kSecond;
     Nanos maintenance = 600 * kSecond;  // the same after a clean stop
+    // A leader waits so long for a lease to expire. It may grant shorter ones (lease_lengths.h).
     Nanos node_lease = kNodeLease;
     Nanos client_lease = kClientLease;
     uint32_t joins_per_node = 8;  // replicas that one node is being filled with at a time
@@ -67,7 +68,7 @@ public:
     Loop& loop;
     Consensus& consensus;
     StateMachine& state;
-    ServiceSettings settings;                    // changed only by apply_settings()
+    ServiceSettings settings;                    // changed by apply_settings() and lease_lengths
     const std::shared_ptr<ClusterView> cluster;  // credentials and the map are asked there
     Prng prng;
     const Nanos since;  // when this leadership began
@@ -84,6 +85,7 @@ public:
     SpacePressure pressure;
     Pace pace;
     Passes passes{*this};
+    LeaseLengths lease_lengths{*this};
     std::shared_ptr<RequestStats> requests;  // of all leaderships of this process
     uint64_t refused_writes = 0;             // by the write fence
     Task on_recall_from_absent = [] {};      // of a session that is not attached

@@ -371,7 +371,7 @@ void SessionService::end_attach(SessionId id,
     session->attached = session->known = true;
     wire::MetaReplyT reply;
     for (InodeId ino : lost) reply.lost.push_back(ino.value);
-    reply.lease_time_ns = static_cast<uint64_t>(leader_.settings.client_lease);
+    reply.lease_time_ns = static_cast<uint64_t>(leader_.lease_lengths.granted_to_clients());
     reply.cluster_time_ns = leader_.cluster_time();
     reply.roomy = leader_.is_roomy();
     session->writer = writer_name(*leader_.state.session(id));
@@ -393,7 +393,7 @@ void SessionService::renew(LiveSession& session, const wire::RenewT& op, const A
     wire::MetaReplyT reply;
     if (!session.overdue) {
         session.last_renewed = leader_.loop.now();
-        reply.lease_time_ns = static_cast<uint64_t>(leader_.settings.client_lease);
+        reply.lease_time_ns = static_cast<uint64_t>(leader_.lease_lengths.granted_to_clients());
     }
     reply.cluster_time_ns = leader_.cluster_time();
     reply.roomy = leader_.is_roomy();
