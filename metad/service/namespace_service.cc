@@ -125,6 +125,7 @@ void NamespaceService::handle_mutation(const RpcPeer& peer, const RpcRequest& re
             make->open_flags |= static_cast<uint32_t>(wire::OpenFlags::write);
     }
     if (leader_.format() < 2) strip_for_format_1(&run->mutation);
+    confine_quota_exemption(leader_, &run->mutation);
     const char* name =
         run->mutation.batch ? "Batch" : wire::EnumNameMutationOp(run->mutation.op.type);
     run->trace = leader_.requests->begin(name, run->session);

@@ -3,6 +3,9 @@
 
 #include <sys/stat.h>
 
+#include <algorithm>
+
+#include "common/wire/footprint.h"
 #include "common/wire/id_map.h"
 #include "common/wire/recovery.h"
 
@@ -18,6 +21,20 @@ bool is_own_name(const wire::CallerT& caller, const std::string& name) {
     return name == own ||
            (name.starts_with(own + "~") && name.size() <= own.size() + kSuffixMax &&
             name.find_first_not_of("0123456789", own.size() + 1) == std::string::npos);
+}
+
+InodeId root_of(Leader& leader, const wire::MutationT& mutation) {
+    const LiveSession* session = leader.sessions.active(SessionId{mutation.session});
+    return session && session->exported ? InodeId{session->exported->root} : kRootInode;
+}
+
+// By name, because the register may be full.
+bool is_in_recovery_directory(Leader& leader, InodeId root, InodeId ino) {
+    for (auto place = leader.state.place_of(leader.state.directory_of(ino)); place;
+         place = leader.state.place_of(place->parent)) {
+        if (place->parent == root) return place->name.starts_with(wire::kRecoveryPrefix);
+    }
+    return false;
 }
 
 // 0 if it is gone or has no files.
@@ -46,8 +63,7 @@ void register_recovery_directory(Leader& leader,
                                  const std::function<void(Status)>& done) {
     wire::MakeT& make = *mutation->op.AsMake();
     make.recovery = false;
-    const LiveSession* session = leader.sessions.active(SessionId{mutation->session});
-    const uint64_t root = session && session->exported ? session->exported->root : kRootInode.value;
+    const uint64_t root = root_of(leader, *mutation).value;
     if (!mutation->caller || make.parent != root || !is_own_name(*mutation->caller, make.name) ||
         make.mode != (S_IFDIR | wire::kRecoveryMode) || make.open_flags != 0)
         return done(Status(Errc::inval, "this is not a valid recovery directory"));
@@ -57,6 +73,25 @@ void register_recovery_directory(Leader& leader,
         !make_room_in_register(leader))
         return done({});
     leader.direct({.kind = Directive::recovery, .node = NodeId{root}, .word = make.name}, done);
+}
+
+void confine_quota_exemption(Leader& leader, wire::MutationT* mutation) {
+    if (!mutation->caller || !mutation->caller->recovers) return;
+    const InodeId root = root_of(leader, *mutation);
+    std::vector<InodeId> changed;
+    if (const wire::MakeT* make = mutation->op.AsMake()) {
+        if (make->parent == root.value && S_ISDIR(make->mode) &&
+            is_own_name(*mutation->caller, make->name))
+            return;
+        changed.emplace_back(make->parent);
+    } else {
+        const wire::Footprint print = wire::footprint_of(mutation->op);
+        changed = print.inodes;
+        for (const wire::Footprint::Name& name : print.names) changed.push_back(name.parent);
+    }
+    mutation->caller->recovers = !changed.empty() && std::ranges::all_of(changed, [&](InodeId ino) {
+        return is_in_recovery_directory(leader, root, ino);
+    });
 }
 
 std::vector<InodeId> recovery_directories_with_files(Leader& leader) {

@@ -17,6 +17,10 @@ void register_recovery_directory(Leader& leader,
                                  wire::MutationT* mutation,
                                  const std::function<void(Status)>& done);
 
+// Clears the caller's `recovers`, which exempts from quotas, unless the mutation stays inside the
+// recovery directories of its session's export.
+void confine_quota_exemption(Leader& leader, wire::MutationT* mutation);
+
 std::vector<InodeId> recovery_directories_with_files(Leader& leader);
 
 }  // namespace lumeofs::metad

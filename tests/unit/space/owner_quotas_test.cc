@@ -127,6 +127,19 @@ TEST_CASE_FIXTURE(OwnedCluster, "owner quota: the data of an ended session is sa
     CHECK(contents(root, "lost+found-1000/f") == Bytes(kStep, 1));
 }
 
+TEST_CASE_FIXTURE(OwnedCluster, "owner quota: a claim to save data counts only in lost+found") {
+    limit("uid", 1000, "limit_inodes", "1");
+    limit("uid", 1000, "limit_bytes", "64K");
+    const InodeId file = *anna.file(kRootInode, "f");
+    anna.caller.recovers = true;
+    CHECK(anna.file(kRootInode, "more").code() == Errc::dquot);
+    CHECK(anna.mkdir(kRootInode, "lost+found-7").code() == Errc::dquot);
+    CHECK(anna.truncate(file, 2 * kStep).code() == Errc::dquot);
+    const Result<Attr> own = anna.mkdir(kRootInode, "lost+found-1000");
+    REQUIRE(own.is_ok());
+    CHECK(anna.file(own->ino, "saved").is_ok());
+}
+
 TEST_CASE_FIXTURE(OwnedCluster, "owner quota: directory changes are logged unless there is one") {
     const auto is_logged = [this](const std::string& name) {
         cluster.run_for(3 * kSecond);
