@@ -101,29 +101,41 @@ void DiskManager::apply_file() {
 
 // --- one order at a time -------------------------------------------------------------------------
 
-void DiskManager::submit(Order order, const Done& done) {
+Status DiskManager::check_accepts(const Queue& queue) const {
     if (!has_format_2_) {
-        return done(Status(Errc::conflict,
-                           "changing disks online needs cluster format 2: run `lumeofs upgrade "
-                           "finish`"));
+        return Status(Errc::conflict,
+                      "changing disks online needs cluster format 2: run `lumeofs upgrade finish`");
     }
-    if (orders_.size() >= kDiskOrdersMax)
-        return done(Status(Errc::busy, "earlier disk commands still wait for a disk"));
-    enqueue(std::move(order), done);
+    if (queue.size() < kDiskOrdersMax) return ok_status();
+    return Status(Errc::busy, "earlier disk commands still wait for a disk");
 }
 
-void DiskManager::enqueue(Order order, const Done& done) {
-    orders_.emplace_back([this, order = std::move(order), done] {
-        order([this, done](const Status& status) {
-            orders_.pop_front();
-            if (!orders_.empty()) run_next();
+void DiskManager::submit(const Order& order, const Done& done) {
+    const Status accepted = check_accepts(orders_);
+    accepted.is_ok() ? enqueue(orders_, order, done) : done(accepted);
+}
+
+// It begins after the earlier orders, one of which may be closing that directory.
+void DiskManager::submit_opening(const std::string& dir, const Order& opening, const Done& done) {
+    const Order after_orders = [this, opening](const Done& ended) {
+        submit([](const Done& passed) { passed(ok_status()); },
+               on_success(ended, [opening, ended] { opening(ended); }));
+    };
+    Queue& queue = openings_[dir];
+    const Status accepted = check_accepts(queue);
+    accepted.is_ok() ? enqueue(queue, after_orders, done) : done(accepted);
+}
+
+void DiskManager::enqueue(Queue& queue, const Order& order, const Done& done) {
+    queue.emplace_back([this, &queue, order, done] {
+        order([this, &queue, done](const Status& status) {
+            queue.pop_front();
+            if (!queue.empty()) loop_.post(queue.front());
             done(status);
         });
     });
-    if (orders_.size() == 1) run_next();
+    if (queue.size() == 1) loop_.post(queue.front());
 }
-
-void DiskManager::run_next() { loop_.post(orders_.front()); }
 
 void DiskManager::on_worker(std::function<Status()> call, const Done& done) {
     if (!workers_) {
@@ -150,35 +162,36 @@ void DiskManager::save(const DisksFile& file, const Done& done) {
 // --- adding --------------------------------------------------------------------------------------
 
 void DiskManager::add(const std::string& path, bool anyway, const Done& done) {
-    const Order order = [=, this](const Done& ended) {
-        const Result<std::string> dir = directory_of(path);
-        if (!dir) return ended(dir.status());
+    const Result<std::string> dir = directory_of(path);
+    if (!dir) return done(dir.status());
+    const Order opening = [=, this](const Done& ended) {
         add_now({*dir, find(*dir) ? Contents::used : Contents::any, anyway}, true, ended);
     };
-    submit(order, done);
+    submit_opening(*dir, opening, done);
 }
 
 void DiskManager::replace(const std::string& path,
                           const std::string& with,
                           bool anyway,
                           const Done& done) {
-    const Order order = [=, this](const Done& ended) {
-        const Result<std::string> old_dir = directory_of(path);
-        const Result<std::string> dir = directory_of(with.empty() ? path : with);
-        if (!old_dir || !dir) return ended(old_dir ? dir.status() : old_dir.status());
+    const Result<std::string> old_dir = directory_of(path);
+    const Result<std::string> dir = directory_of(with.empty() ? path : with);
+    if (!old_dir || !dir) return done(old_dir ? dir.status() : old_dir.status());
+    const Order remove_old = [=, this](const Done& ended) { remove_now(*old_dir, false, ended); };
+    const Order opening = [=, this](const Done& ended) {
         const Result<ManagedDisk> old = find(*old_dir);
         if (!old && !file_.removed.contains(*old_dir)) return ended(old.status());
         if (*dir != *old_dir) {
             return add_now({*dir, find(*dir) ? Contents::used : Contents::any, anyway},
                            false,
-                           on_success(ended, [=, this] { remove_now(*old_dir, false, ended); }));
+                           on_success(ended, [=, this] { enqueue(orders_, remove_old, ended); }));
         }
         if (!old || !works(*old)) return add_now({*dir, Contents::empty, anyway}, true, ended);
         ended(Status(Errc::conflict,
                      *dir + " is working. Name its successor with --with, or first empty and "
                             "release it with `lumeofs disk remove`"));
     };
-    submit(order, done);
+    submit_opening(*dir, opening, done);
 }
 
 void DiskManager::add_now(DiskCandidate candidate, bool balances, const Done& done) {
@@ -192,55 +205,62 @@ void DiskManager::add_now(DiskCandidate candidate, bool balances, const Done& do
     // A disk that failed during its drain or removal goes on with that.
     const bool drains = candidate.expected == Contents::used && file_.draining.contains(dir);
     const bool leaves = drains && file_.removing.contains(dir);
-    const Task open_it = [this, dir, balances, drains, leaves, done] {
+    const Order record = [this, dir, balances, drains, leaves](const Done& ended) {
         DisksFile file = file_;
         file.note_added(dir);
         if (drains) file.draining.insert(dir);
         if (leaves) file.removing.insert(dir);
         file.balancing = file.balancing || balances;
-        open(dir, file, on_success(done, [this, balances, done] {
+        save(file, ended);
+    };
+    const Task open_it = [this, dir, balances, record, done] {
+        open(dir, record, on_success(done, [this, balances, done] {
                  if (balances) mover_.set_balancing(true);
                  done(ok_status());
              }));
     };
-    const std::shared_ptr<NodeIdentity> identity = parts_.identity.detached();
-    const auto check = [identity, candidate, file = file_, &fs = parts_.fs] {
-        LFS_TRY(check_candidate(fs, *identity, candidate));
-        return file.write(fs);  // fails before anything has changed
+    // If the disks file is not writable, this fails before anything has changed.
+    const Order make_way = [this, dir](const Done& ended) {
+        const Result<ManagedDisk> failed = find(dir);
+        failed ? detach(*failed, ended) : save(file_, ended);
     };
-    on_worker(check, on_success(done, [this, dir, open_it, done] {
-                  const Result<ManagedDisk> failed = find(dir);
-                  failed ? detach(*failed, on_success(done, open_it)) : open_it();
-              }));
+    const std::shared_ptr<NodeIdentity> identity = parts_.identity.detached();
+    on_worker(
+        [identity, candidate, &fs = parts_.fs] {
+            return check_candidate(fs, *identity, candidate);
+        },
+        on_success(done, [=, this] { enqueue(orders_, make_way, on_success(done, open_it)); }));
 }
 
-void DiskManager::open(const std::string& dir,
-                       const std::optional<DisksFile>& file,
-                       const Done& done) {
+// The disk is used only if the order `record` succeeds.
+void DiskManager::open(const std::string& dir, const Order& record, const Done& done) {
     // The store knows a configured directory by its spelling there.
     std::string store_dir = dir + "/store";
     for (const ManagedDisk& disk : disks()) {
         if (disk.dir == dir) store_dir = disk.info.dir;
     }
     const std::shared_ptr<NodeIdentity> identity = parts_.identity.detached();
-    const auto is_committed = std::make_shared<bool>(false);
-    const auto commit = [identity, is_committed, store_dir, file, &fs = parts_.fs]() -> Status {
+    const auto claim = [identity, store_dir]() -> Status {
         LFS_TRY(identity->check_owner(parent_dir(store_dir)));
-        LFS_TRY(identity->claim(parent_dir(store_dir)));
-        if (file) LFS_TRY(file->write(fs));
-        *is_committed = true;
-        return ok_status();
+        return identity->claim(parent_dir(store_dir));
     };
-    set_.open(store_dir, parts_.prng.next(), commit, [=, this](const Status& status) {
-        if (*is_committed) {
+    const Order attach = [=, this](const Done& ended) {
+        record([=, this](const Status& recorded) {
+            if (!recorded.is_ok()) {
+                set_.drop(store_dir);
+                return ended(recorded);
+            }
+            const Status started = set_.attach(store_dir);
             parts_.identity.take_in(*identity);
-            if (file) file_ = *file;
             apply_file();
             parts_.disks_changed();
-        }
-        if (status.is_ok()) LFS_LOG(info, "disk {} is in use", dir);
-        done(status);
-    });
+            if (started.is_ok()) LFS_LOG(info, "disk {} is in use", dir);
+            ended(started);
+        });
+    };
+    set_.open(store_dir, parts_.prng.next(), claim, on_success(done, [=, this] {
+                  enqueue(orders_, attach, done);
+              }));
 }
 
 // --- draining and removing -----------------------------------------------------------------------
@@ -380,7 +400,7 @@ void DiskManager::watch() {
         file.balancing = false;
         save(file, ended);
     };
-    enqueue(finish_work, [](const Status& status) {
+    enqueue(orders_, finish_work, [](const Status& status) {
         if (!status.is_ok()) LFS_LOG(warn, "{}", status.text());
     });
 }
@@ -392,9 +412,15 @@ void DiskManager::probe(const std::string& dir) {
         const Result<bool> is_mounted = holds_store(fs, dir);
         return is_mounted && *is_mounted ? ok_status() : Status(Errc::noent);
     };
-    const Order take_up = [this, dir](const Done& ended) {
+    const auto is_missing = [this, dir] {
         const Result<ManagedDisk> disk = find(dir);
-        disk && disk->info.missing ? open(dir, std::nullopt, ended) : ended(ok_status());
+        return disk && disk->info.missing;
+    };
+    const Order confirm = [is_missing](const Done& ended) {
+        ended(is_missing() ? ok_status() : Status(Errc::conflict, "it was removed meanwhile"));
+    };
+    const Order take_up = [=, this](const Done& ended) {
+        is_missing() ? open(dir, confirm, ended) : ended(ok_status());
     };
     const Done taken_up = [this, dir, &state](const Status& status) {
         state.running = false;
@@ -402,9 +428,9 @@ void DiskManager::probe(const std::string& dir) {
         state.not_before = loop_.now() + kOpenAgainAfter;
         LFS_LOG(error, "{} was mounted, but cannot be used: {}", dir, status.text());
     };
-    on_worker(look, [this, &state, take_up, taken_up](const Status& found) {
+    on_worker(look, [this, dir, &state, take_up, taken_up](const Status& found) {
         state.running = found.is_ok();
-        if (found.is_ok()) enqueue(take_up, taken_up);
+        if (found.is_ok()) enqueue(openings_[dir], take_up, taken_up);
     });
 }
 

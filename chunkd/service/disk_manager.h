@@ -4,13 +4,15 @@
 // Invariants: a disk gets chunks only after the disks file lists it, and a working disk leaves that
 // file only when it is empty or was declared lost. No disk is ever erased.
 //
-// Orders run one at a time, and may be repeated. A path names a data directory, its store, or the
-// mount point above a directory `lumeofs`. Files are touched only by workers.
+// Orders run one at a time, and may be repeated. Opening a disk can take minutes or hang, so it has
+// a queue per directory, and only the steps that change the disks file are orders.
+// A path names a data directory, its store, or the mount point above a directory `lumeofs`. Files
+// are touched only by workers.
 // single-thread: the chunkd loop.
 #pragma once
 
 #include <deque>
-#include <optional>
+#include <map>
 
 #include "chunkd/service/disk_check.h"
 #include "chunkd/service/disks_file.h"
@@ -57,21 +59,23 @@ public:
 
 private:
     using Order = std::function<void(const Done&)>;
+    using Queue = std::deque<Task>;  // the first one is running
     struct Probe {
         bool running = false;
         Nanos not_before = 0;
     };
 
-    void submit(Order order, const Done& done);
-    void enqueue(Order order, const Done& done);
-    void run_next();
+    Status check_accepts(const Queue& queue) const;
+    void submit(const Order& order, const Done& done);
+    void submit_opening(const std::string& dir, const Order& opening, const Done& done);
+    void enqueue(Queue& queue, const Order& order, const Done& done);
     void on_worker(std::function<Status()> call, const Done& done);
     void save(const DisksFile& file, const Done& done);
     void apply_file();
     Result<ManagedDisk> find(const std::string& path) const;
     Status check_can_drain(const ManagedDisk& disk, bool needs_space) const;
     void add_now(DiskCandidate candidate, bool balances, const Done& done);
-    void open(const std::string& dir, const std::optional<DisksFile>& file, const Done& done);
+    void open(const std::string& dir, const Order& record, const Done& done);
     void remove_now(const std::string& path, bool lost, const Done& done);
     void detach(const ManagedDisk& disk, const Done& done);
     void close_disk(const ManagedDisk& disk, const Task& done);
@@ -82,8 +86,9 @@ private:
     OwnLoop loop_;
     DisksFile file_;
     bool has_format_2_ = false;
-    std::deque<Task> orders_;  // the first one is running
-    std::string closing_;      // a data directory
+    Queue orders_;
+    std::map<std::string, Queue> openings_;  // by data directory
+    std::string closing_;                    // a data directory
     std::map<std::string, Probe> probes_;
     std::unique_ptr<IoWorkers> workers_;
     store::DiskSet set_;

@@ -9,6 +9,7 @@
 #include "chunkd/store/identity.h"
 #include "chunkd/store/move_gate.h"
 #include "common/base/log.h"
+#include "common/base/planted_bug.h"
 
 namespace lumeofs::store {
 namespace {
@@ -161,13 +162,14 @@ std::vector<Disk*> ChunkStore::disks_for_new(ChunkId origin) const {
         const DiskLoad load = disk->load();
         const auto busy = double(disk->streams());
         const bool has_origin = origin && disk->chunks().shows({0, origin});
-        ranked.push_back({{load.stalled,
-                           free < kChunkSize,
-                           disk->draining && !has_origin,
-                           !has_origin,
-                           load.slow,
-                           free < kChunkSize ? -double(free) : busy - due_[i]},
-                          disk});
+        ranked.push_back(
+            {{load.stalled,
+              free < kChunkSize,
+              disk->draining && !has_origin && !planted_bug("store.draining_gets_chunks"),
+              !has_origin,
+              load.slow,
+              free < kChunkSize ? -double(free) : busy - due_[i]},
+             disk});
     }
     std::ranges::stable_sort(ranked, {}, [](const auto& one) { return one.first; });
     std::vector<Disk*> disks;

@@ -5,18 +5,17 @@
 
 #include "chunkd/store/disk.h"
 #include "common/base/assert.h"
+#include "common/base/planted_bug.h"
 
 namespace lumeofs::store {
 
-struct DiskSet::Opening {
-    std::string dir;
+// Shared with the worker, which keeps it if it hangs.
+struct DiskSet::Job {
     StoreOptions options;
-    std::function<Status()> commit;
-    Done done;
+    std::function<Status()> prepare;
     Result<ClaimedDisk> claimed = Errc::canceled;
     std::shared_ptr<Disk> disk = {};
     Result<bool> lost_data = Errc::canceled;
-    std::unique_ptr<IoWorkers> workers = {};  // last: its jobs use the other fields
 };
 
 DiskSet::DiskSet(ChunkStore& store, Task chunks_changed)
@@ -26,67 +25,84 @@ DiskSet::~DiskSet() = default;
 
 void DiskSet::open(const std::string& dir,
                    uint64_t seed,
-                   std::function<Status()> commit,
+                   std::function<Status()> prepare,
                    Done done) {
-    LFS_ASSERT(!opening_);
-    opening_ = std::make_unique<Opening>(
-        Opening{dir, store_.options_, std::move(commit), std::move(done)});
-    opening_->options.seed = seed;
-    opening_->workers = store_.fs_.make_workers(store_.loop_, dir);
-    const auto claim = [&job = *opening_, &fs = store_.fs_] {
-        job.claimed = claim_disk(fs, job.options, job.dir);
+    LFS_ASSERT(!openings_.contains(dir));
+    const auto job = std::make_shared<Job>(Job{store_.options_, std::move(prepare)});
+    job->options.seed = seed;
+    Opening& opening = openings_[dir];
+    opening = {job, std::move(done), store_.fs_.make_workers(store_.loop_, dir)};
+    opening.workers->limit_waits(kSecond, nullptr);
+    const auto claim = [job, dir, &fs = store_.fs_] {
+        job->claimed = claim_disk(fs, job->options, dir);
         return false;
     };
-    opening_->workers->run(claim, [this] { loop_.post([this] { claimed(); }); });
+    opening.workers->run(claim, [this, dir] { loop_.post([this, dir] { claimed(dir); }); });
 }
 
-void DiskSet::claimed() {
-    Opening& job = *opening_;
-    if (!job.claimed) return finish(job.claimed.status());
+uint32_t DiskSet::number_for(const std::string& dir) const {
     const std::vector<DiskInfo> disks = store_.disks();
-    for (const DiskInfo& other : disks) {
-        if (other.dir == job.dir || other.removed ||
-            other.uuid != job.claimed->identity.uuid_text())
-            continue;
-        const std::string text = fmt::format("{} and {} are the same disk", other.dir, job.dir);
-        return finish(Status(Errc::config, text));
-    }
-    const auto number = std::ranges::find(disks, job.dir, &DiskInfo::dir) - disks.begin();
-    job.disk = std::make_shared<Disk>(store_.fs_,
-                                      store_.loop_,
-                                      store_.options_,
-                                      static_cast<uint32_t>(number),
-                                      std::move(*job.claimed),
-                                      store_.stats_);
-    const auto recover = [&job] {
-        job.lost_data = job.disk->recover_on_worker();
-        if (!job.lost_data) return false;
-        if (const Status status = job.commit(); !status.is_ok()) job.lost_data = status;
-        return false;
-    };
-    job.workers->run(recover, [this] { loop_.post([this] { recovered(); }); });
+    return static_cast<uint32_t>(std::ranges::find(disks, dir, &DiskInfo::dir) - disks.begin());
 }
 
-void DiskSet::recovered() {
-    if (!opening_->lost_data) return finish(opening_->lost_data.status());
-    const std::shared_ptr<Disk> disk = opening_->disk;
-    const size_t number = disk->health().disk();
-    store_.disks_.resize(std::max(store_.disks_.size(), number + 1));
+void DiskSet::claimed(const std::string& dir) {
+    Opening& opening = openings_.at(dir);
+    const std::shared_ptr<Job> job = opening.job;
+    if (!job->claimed) return opened(dir, job->claimed.status());
+    opening.uuid = job->claimed->identity.uuid_text();
+    std::string twin;
+    for (const DiskInfo& other : store_.disks()) {
+        if (other.dir != dir && !other.removed && other.uuid == opening.uuid) twin = other.dir;
+    }
+    for (const auto& [other_dir, other] : openings_) {
+        if (other_dir != dir && other.uuid == opening.uuid) twin = other_dir;
+    }
+    if (!twin.empty()) {
+        job->claimed = Errc::canceled;  // releases its lock
+        return opened(dir,
+                      Status(Errc::config, fmt::format("{} and {} are the same disk", twin, dir)));
+    }
+    job->disk = std::make_shared<Disk>(store_.fs_,
+                                       store_.loop_,
+                                       store_.options_,
+                                       number_for(dir),
+                                       std::move(*job->claimed),
+                                       store_.stats_);
+    const auto recover = [job] {
+        job->lost_data = job->disk->recover_on_worker();
+        if (!job->lost_data) return false;
+        if (const Status status = job->prepare(); !status.is_ok()) job->lost_data = status;
+        return false;
+    };
+    const Task recovered = [this, dir] { opened(dir, openings_.at(dir).job->lost_data.status()); };
+    opening.workers->run(recover, [this, recovered] { loop_.post(recovered); });
+}
+
+void DiskSet::opened(const std::string& dir, const Status& status) {
+    // The status may belong to the job.
+    const Task answer = [done = std::move(openings_.at(dir).done), status] { done(status); };
+    if (!status.is_ok()) drop(dir);
+    answer();
+}
+
+void DiskSet::drop(const std::string& dir) { openings_.erase(dir); }
+
+Status DiskSet::attach(const std::string& dir) {
+    const std::shared_ptr<Disk> disk = std::move(openings_.at(dir).job->disk);
+    const bool lost_data = *openings_.at(dir).job->lost_data;
+    drop(dir);
+    // Another disk may have been attached since this one was claimed.
+    const uint32_t number = number_for(dir);
+    disk->health().renumber(number);
+    store_.disks_.resize(std::max(store_.disks_.size(), size_t{number} + 1));
     store_.due_.resize(store_.disks_.size());
     store_.disks_[number] = disk;
-    const Status status = disk->health().require(disk->start_recovered(*opening_->lost_data));
+    Status status = disk->health().require(disk->start_recovered(lost_data));
     const bool has_chunks = status.is_ok() && disk->chunks().living() > 0;
     if (has_chunks) resolve_doubles(*disk);
     write_records();
     if (has_chunks) chunks_changed_();
-    finish(status);
-}
-
-void DiskSet::finish(const Status& status) {
-    // The status may belong to the job.
-    const Task answer = [done = std::move(opening_->done), status] { done(status); };
-    opening_.reset();
-    answer();
+    return status;
 }
 
 // By the rule of a start (ChunkStore::drop_doubles), but the older copies go in the background.
@@ -101,7 +117,9 @@ void DiskSet::resolve_doubles(Disk& arrived) {
             if (!table.shows({0, copy.chunk})) continue;
             std::vector<ChunkListing> present;
             table.list(ChunkId{copy.chunk.value - 1}, 1, present);
-            Disk* loser = copy.is_newer_than(present.front()) ? disk.get() : &arrived;
+            const bool wins =
+                copy.is_newer_than(present.front()) && !planted_bug("store.arriving_copy_loses");
+            Disk* loser = wins ? disk.get() : &arrived;
             loser->chunks().set_hidden(copy.chunk, true);
             older[loser].insert(copy.chunk);
         }

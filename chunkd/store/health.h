@@ -19,6 +19,7 @@ public:
         : disk_(disk), dir_(std::move(dir)), taken_out_(std::move(taken_out)) {}
 
     uint32_t disk() const { return disk_; }
+    void renumber(uint32_t disk) { disk_ = disk; }  // before it is in use
     const std::string& dir() const { return dir_; }
     bool ok() const { return state_ == DiskState::ok; }
     DiskState state() const { return state_; }
@@ -38,7 +39,7 @@ public:
     DiskIo reads, writes;
 
 private:
-    const uint32_t disk_;
+    uint32_t disk_;
     const std::string dir_;
     const std::function<void(const Status&)> taken_out_;
     DiskState state_ = DiskState::ok;

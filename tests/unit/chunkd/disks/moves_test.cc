@@ -3,14 +3,24 @@
 // failing disks, and no call blocks the loop.
 #include <doctest/doctest.h>
 
+#include <cstdlib>
+
 #include "chunkd/store/disk_set.h"
 #include "chunkd/store/geometry.h"
 #include "chunkd/store/mover.h"
 #include "chunkd/store/remains.h"
+#include "common/base/planted_bug.h"
 #include "tests/unit/chunkd/store/fixture.h"
 
 namespace lumeofs::store {
 namespace {
+
+#if LUMEO_PLANTED_BUGS
+const bool kBugChosen = [] {
+    set_planted_bug(std::getenv("LUMEO_BUG"));
+    return true;
+}();
+#endif
 
 constexpr uint64_t kMebibyte = 1 << 20;
 
@@ -30,7 +40,8 @@ struct TwoDisks : StoreFixture {
         set->open(dir, ++options.seed, ok_status, [&](const Status& status) { result = status; });
         REQUIRE(loop.run_until([&] { return result.has_value(); }));
         options.dirs = {"/one", "/two"};
-        return result.value_or(Status(Errc::timeout));
+        LFS_TRY(result.value_or(Status(Errc::timeout)));
+        return set->attach(dir);
     }
     void close(size_t number) {
         bool closed = false;
@@ -203,6 +214,23 @@ TEST_CASE("moves: a chunk under constant writes leaves a seeking disk without a 
     CHECK(*f.get(kB, 0, frozen.size()) == frozen);
 }
 
+TEST_CASE("moves: a chunk that changes faster than its target can write still moves") {
+    TwoDisks f;
+    Writer writer(f, pattern(8 * kMebibyte, 1));
+    f.fill(kA, writer.acknowledged);
+    REQUIRE(f.add("/two").is_ok());
+    f.loop.run_for(kSecond);
+    f.disk.model("/one").seek = 2 * kMillisecond;
+    f.disk.model("/two").bytes_per_second = 40 * kMebibyte;
+    for (int i = 0; i < 8; ++i) writer.write();
+    f.mover->set_draining(0, true);
+    for (int i = 0; i < 50 && f.info(0).chunks > 0; ++i) f.loop.run_for(100 * kMillisecond);
+    CHECK(f.info(0).chunks == 0);
+    writer.goes_on = false;
+    REQUIRE(f.loop.run_until([&] { return writer.pending.empty(); }));
+    writer.check();
+}
+
 TEST_CASE(
     "moves: a power cut at any moment leaves one copy, and none lacks an acknowledged write") {
     bool has_moved = false;
@@ -227,6 +255,54 @@ TEST_CASE(
         f.cut_power(cut);
         CHECK(f.store->chunk_count() == 1);
         writer.check();
+    }
+}
+
+TEST_CASE("moves: no write is acknowledged while a slow source still has the chunk") {
+    TwoDisks f;
+    Writer writer(f, pattern(100 * kBlock, 1));
+    f.fill(kA, writer.acknowledged);
+    REQUIRE(f.add("/two").is_ok());
+    f.loop.run_for(kSecond);
+    f.seek_slowly();
+    f.mover->set_draining(0, true);
+    REQUIRE(f.loop.run_until([&] { return f.store->list({}, 1).front().disk == 1; }));
+    f.disk.model("/one").hung = true;
+    writer.write();
+    f.loop.run_for(kSecond);
+    CHECK(writer.next_block == 1);
+    SUBCASE("the source catches up") {
+        f.disk.model("/one").hung = false;
+        f.loop.run_for(kSecond);
+        CHECK(writer.next_block > 1);
+        writer.goes_on = false;
+        REQUIRE(f.loop.run_until([&] { return writer.pending.empty(); }));
+    }
+    SUBCASE("only the source survives a power cut") {
+        f.options.dirs = {"/one"};
+        f.disk.model("/one").hung = false;
+        f.cut_power(1);
+    }
+    writer.check();
+}
+
+TEST_CASE("moves: a power cut costs no chunk while a slow target syncs the handover") {
+    for (uint64_t seed = 1; seed <= 4; ++seed) {
+        CAPTURE(seed);
+        TwoDisks f;
+        const Bytes bytes = pattern(100'000, 1);
+        f.fill(kA, bytes);
+        REQUIRE(f.add("/two").is_ok());
+        f.loop.run_for(kSecond);
+        f.seek_slowly();
+        f.mover->set_draining(0, true);
+        REQUIRE(f.loop.run_until([&] { return f.store->list({}, 1).front().disk == 1; }));
+        f.disk.model("/two").hung = true;
+        f.loop.run_for(kSecond);
+        f.disk.model("/two").hung = false;
+        f.cut_power(seed);
+        REQUIRE(f.store->has(kA));
+        CHECK(*f.get(kA, 0, bytes.size()) == bytes);
     }
 }
 
@@ -317,10 +393,13 @@ TEST_CASE("moves: balancing evens the disks out and ends; new chunks avoid a dra
     REQUIRE(f.loop.run_until([&] { return !f.mover->progress().is_active; }));
     CHECK(f.info(0).chunks == 10);
     CHECK(f.info(1).chunks == 10);
-    f.mover->set_draining(1, true);
-    for (uint64_t id = 21; id <= 24; ++id) {
-        REQUIRE(f.create(ChunkId{id}).is_ok());
-        CHECK(f.store->list(ChunkId{id - 1}, 1).front().disk == 0);
+    // The disks take turns, so a few chunks would go to one of them in any case.
+    for (uint64_t id = 21; id <= 100; ++id) {
+        const size_t draining = id <= 60 ? 1 : 0;
+        f.mover->set_draining(1 - draining, false);
+        f.mover->set_draining(draining, true);
+        f.fill(ChunkId{id}, pattern(kBlock, id));
+        CHECK(f.store->list(ChunkId{id - 1}, 1).front().disk == 1 - draining);
     }
 }
 
@@ -328,6 +407,9 @@ TEST_CASE("disk set: a disk that returns brings its chunks, and the newer of two
     TwoDisks f;
     f.fill(kA, pattern(5'000, 1));
     f.fill(kB, pattern(5'000, 2));
+    const ChunkId newer_on_returning{77};
+    f.epoch = Epoch{3};
+    f.fill(newer_on_returning, pattern(5'000, 4));
     REQUIRE(f.add("/two").is_ok());
     CHECK(f.add("/one").code() == Errc::busy);
     f.close(0);
@@ -335,13 +417,37 @@ TEST_CASE("disk set: a disk that returns brings its chunks, and the newer of two
     CHECK(f.store->chunk_count() == 0);
     f.epoch = Epoch{2};
     f.fill(kB, pattern(5'000, 3));
+    f.fill(newer_on_returning, pattern(5'000, 5));
     REQUIRE(f.add("/one").is_ok());
     CHECK(f.restarts == 2);
-    CHECK(f.store->chunk_count() == 2);
+    CHECK(f.store->chunk_count() == 3);
+    CHECK(*f.get(newer_on_returning, 0, 5'000) == pattern(5'000, 4));
     CHECK(*f.get(kA, 0, 5'000) == pattern(5'000, 1));
     CHECK(*f.get(kB, 0, 5'000) == pattern(5'000, 3));
     f.loop.run_for(kSecond);
     CHECK(f.info(0).trash == 1);
+    CHECK(f.info(1).trash == 1);
+}
+
+TEST_CASE("disk set: a disk that hangs while it is opened delays no other, and may come later") {
+    TwoDisks f;
+    f.fill(kA, pattern(5'000, 1));
+    f.disk.model("/slow").seek = 8 * kMillisecond;
+    std::optional<Status> slow;
+    f.set->open("/slow", 99, ok_status, [&](const Status& status) { slow = status; });
+    REQUIRE(f.loop.run_until([&] { return *f.disk.exists("/slow/identity"); }));
+    f.disk.model("/slow").hung = true;
+    REQUIRE(f.add("/two").is_ok());
+    f.drain();
+    CHECK_FALSE(slow.has_value());
+    f.disk.model("/slow").hung = false;
+    REQUIRE(f.loop.run_until([&] { return slow.has_value(); }));
+    REQUIRE(slow.value_or(Status(Errc::timeout)).is_ok());
+    REQUIRE(f.set->attach("/slow").is_ok());
+    f.mover->set_draining(1, true);
+    REQUIRE(f.loop.run_until([&] { return f.mover->is_empty(1); }));
+    CHECK(f.store->list({}, 1).front().disk == 2);
+    CHECK(*f.get(kA, 0, 5'000) == pattern(5'000, 1));
 }
 
 }  // namespace
