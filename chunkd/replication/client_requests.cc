@@ -216,12 +216,18 @@ void ClientRequests::forward(const std::shared_ptr<ClientWrite>& write) {
 
 // ------------------------------------------------------------------------------------------- reads
 
-// A clone may share the chunk of a snapshot. Its reads spread over all members, unless the last
-// writer crashed: only the primary knows whether that left a write on some of them.
+// A clone may share the chunk of a snapshot. Its reads spread over all members, unless a writer
+// may have crashed: only the primary knows whether that left a write on some of them.
 bool ClientRequests::must_settle(const ClientRead& read) const {
     if (planted_bug("chunkd.frozen_unsettled")) return read.settled && read.session;
     if (read.settled || read.grant.state != wire::ChunkState::sealed) return read.settled;
     if (!read.session || copy_.role() == Role::serving) return false;
+    // A replica that lacks a crashed client's first write does not know that writer.
+    if (host_.fence_count() > 0 && !planted_bug("chunkd.only_known_writers_count")) {
+        const auto lead = replica_.primaryship();
+        if (!lead) return !replica_.confirmation().matches_primary();
+        if (copy_.whole() && !replica_.is_given_up() && !lead->room().is_stuck()) return true;
+    }
     const auto writers = host_.store().session_writes(copy_.chunk());
     return writers && !writers->empty() && host_.session_fenced(writers->back().session);
 }
@@ -258,7 +264,12 @@ void ClientRequests::handle(const std::shared_ptr<ClientRead>& read) {
     }
     switch (plan.step) {
         case ReadStep::ask: return ask_metad(read);
-        case ReadStep::redirect: return redirect(read->answer);
+        case ReadStep::redirect:
+            if (!known.settled || read->settled || waiting_.size() >= kWaitingMax ||
+                std::exchange(read->has_compared, true))
+                return redirect(read->answer);
+            wait(read->deadline, again(read));
+            return replica_.confirmation().compare_with_primary();
         case ReadStep::wait:
             if (waiting_.size() >= kWaitingMax) return answer(read->answer, Errc::busy);
             return wait(read->deadline, again(read));

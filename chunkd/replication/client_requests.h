@@ -53,8 +53,9 @@ struct ClientRead {
     bool extents = false;  // ranges instead of bytes
     bool reserved_too = false;
     bool settled = false;
-    bool salted = false;  // stored checksums instead of bytes
-    WriteName reached;    // the asker knows that the chunk has got so far
+    bool has_compared = false;  // it has waited for Confirmation::compare_with_primary()
+    bool salted = false;        // stored checksums instead of bytes
+    WriteName reached;          // the asker knows that the chunk has got so far
     Nanos deadline = 0;
     ChunkAnswer answer;
     std::optional<Epoch> asked;

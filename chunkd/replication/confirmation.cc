@@ -2,6 +2,7 @@
 #include "chunkd/replication/confirmation.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "chunkd/replication/chunk_replica.h"
 #include "common/base/log.h"
@@ -37,18 +38,35 @@ void Confirmation::ask(Nanos now) {
     ++tries_;
     asking_ = true;
     not_before_ = now + kConfirmAgain;
+    compare(next, [this](bool is_equal) {
+        asking_ = false;
+        if (is_equal) replica_.confirmed();
+    });
+}
+
+void Confirmation::compare_with_primary() {
+    if (std::exchange(asking_primary_, true)) return;
+    compare(copy_.config().primary(), [this, fences = host_.fence_count()](bool is_equal) {
+        asking_primary_ = false;
+        if (is_equal) matched_fences_ = fences;
+        replica_.requests().run_waiting();
+    });
+}
+
+void Confirmation::compare(NodeId node, const std::function<void(bool is_equal)>& done) {
     wire::CompareBlocksT message;
     message.config = copy_.grant();
     message.incarnation = host_.incarnation().value;
     message.want_data = true;
     message.applied = to_wire_ptr(copy_.applied());
-    host_.outside().call_node(
-        next,
-        Method::compare_blocks,
-        wire::encode<wire::CompareBlocks>(message),
-        {},
-        kRpcTimeout,
-        replica_.guarded([this, next](const RpcReply& reply) { answered(next, reply); }));
+    host_.outside().call_node(node,
+                              Method::compare_blocks,
+                              wire::encode<wire::CompareBlocks>(message),
+                              {},
+                              kRpcTimeout,
+                              replica_.guarded([this, node, done](const RpcReply& reply) {
+                                  done(ends_alike(node, reply));
+                              }));
 }
 
 bool Confirmation::ask_if_held_back() {
@@ -58,17 +76,18 @@ bool Confirmation::ask_if_held_back() {
     return true;
 }
 
-void Confirmation::answered(NodeId node, const RpcReply& rpc) {
-    asking_ = false;
-    if (!rpc.status.is_ok()) return;
+bool Confirmation::ends_alike(NodeId node, const RpcReply& rpc) {
+    if (!rpc.status.is_ok()) return false;
     auto reply = wire::decode<wire::CompareReply>(rpc.body);
-    if (!reply.is_ok() || replica_.learn_from_peer(reply->config.get()) || reply->errc != 0) return;
-    if (from_wire(reply->applied.get()) == copy_.applied()) return replica_.confirmed();
+    if (!reply.is_ok() || replica_.learn_from_peer(reply->config.get()) || reply->errc != 0)
+        return false;
+    if (from_wire(reply->applied.get()) == copy_.applied()) return true;
     // One of us lacks a write that is on its way, or more.
     LFS_LOG(info,
             "chunk {}: the copy of node {} ends with another write",
             copy_.chunk().value,
             node.value);
+    return false;
 }
 
 void Confirmation::answer(const Configuration& config,

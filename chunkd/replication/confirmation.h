@@ -38,6 +38,10 @@ public:
     // Metad has answered. True if it was only asked whether we are a member. The others are asked
     // then, as ever: they know of writes that no commit has named yet.
     bool ask_if_held_back();
+    // A fenced session may have left a write on the primary that no member has heard of. False
+    // until the primary's copy has been seen to end like ours since the latest fence.
+    bool matches_primary() const { return matched_fences_ == host_.fence_count(); }
+    void compare_with_primary();  // then the waiting requests run again
     // Another member asks us.
     void answer(const Configuration& config, const PeerAnswer<wire::CompareReplyT>& answer) const;
 
@@ -53,13 +57,17 @@ public:
     bool measure();
 
 private:
-    void answered(NodeId node, const RpcReply& reply);
+    // `done` gets false if there is no answer, too.
+    void compare(NodeId node, const std::function<void(bool is_equal)>& done);
+    bool ends_alike(NodeId node, const RpcReply& rpc);
 
     ReplicaHost& host_;
     ChunkReplica& replica_;
     LocalCopy& copy_;
     bool asking_ = false;
     bool held_back_ = false;
+    bool asking_primary_ = false;
+    size_t matched_fences_ = 0;
     uint32_t tries_ = 0;
     Nanos not_before_ = 0;
     WriteName reached_;   // a whole copy ends there or later

@@ -101,6 +101,7 @@ public:
     //        only makes it ask.
     virtual bool believes_peers() const = 0;
     virtual bool session_fenced(SessionId session) const = 0;
+    virtual size_t fence_count() const = 0;  // never falls
     // The chunk was removed here by an order of this epoch or a later one: a late message of a
     // primary must not make it again.
     virtual bool was_removed(ChunkId chunk, Epoch epoch) const = 0;

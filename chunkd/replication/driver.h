@@ -113,6 +113,7 @@ public:
     bool has_format_2() const override { return format_ >= 2; }
     bool believes_peers() const override { return options_.believes_peers; }
     bool session_fenced(SessionId session) const override { return fenced_.contains(session); }
+    size_t fence_count() const override { return fenced_.size(); }
     bool was_removed(ChunkId chunk, Epoch epoch) const override {
         return table_.was_removed(chunk, epoch);
     }
