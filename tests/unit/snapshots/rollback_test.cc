@@ -1,10 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
 // Snapshot rollback, as two mounts see it.
+#include <cstdlib>
+
 #include "common/base/inode_flags.h"
+#include "common/base/planted_bug.h"
 #include "tests/unit/snapshots/fixture.h"
 
 namespace lumeofs::client_test {
 namespace {
+
+#if LUMEO_PLANTED_BUGS
+const bool kBugChosen = [] {
+    set_planted_bug(std::getenv("LUMEO_BUG"));
+    return true;
+}();
+#endif
 
 // Few names, so that they collide. Operations that the file system refuses do no harm.
 void change_randomly(PathClient& client, Prng& random, int count) {
@@ -213,8 +223,34 @@ TEST_CASE_FIXTURE(SnapshotCluster, "rollback: it stops without removing a file")
     CHECK(b.get("/top/199") == pattern(200, 100));
 }
 
+TEST_CASE_FIXTURE(SnapshotCluster, "rollback: it stops removing when a snapshot is deleted") {
+    constexpr size_t kDirectories = 30;
+    const auto directory = [](size_t i) { return fmt::format("/top/{:02}", i); };
+    for (size_t i = 0; i < kDirectories; ++i) {
+        REQUIRE(a.make_directory(directory(i)).is_ok());
+        REQUIRE(a.put(directory(i) + "/old", pattern(i, 10)).is_ok());
+    }
+    snapshot("then");
+    for (size_t i = 0; i < kDirectories; ++i) REQUIRE(a.put(directory(i) + "/new", {1}).is_ok());
+    begin_rollback("then");
+    await_changes(*this, 1);
+    std::string name = "then";
+    SUBCASE("the one that it restores") {}
+    SUBCASE("the one that undoes it") { name = ask("GET", "/rollback").json["saved_as"].text(); }
+    REQUIRE(ask("DELETE", "", {{"path", "/top"}, {"name", name}}).is_ok());
+    const Json result = rollback_result();
+    CHECK(result["state"].text() == "failed");
+    CHECK(result["why"].text() == "a snapshot that it needs was deleted");
+    for (size_t i = 0; i < kDirectories; ++i) REQUIRE(b.at(directory(i) + "/old").is_ok());
+    CHECK(b.at(directory(kDirectories - 1) + "/new").is_ok());
+}
+
 TEST_CASE_FIXTURE(SnapshotCluster, "rollback: a stop leaves no file half restored") {
     make_files(a, "/top", 0);
+    // This file needs several commands, so the stop comes in the middle of it.
+    for (uint64_t i = 0; i < 1'100; ++i)
+        REQUIRE(a.set_xattr(a.ino("/top/000"), fmt::format("user.{}", i), {1}).is_ok());
+    const Survey then = b.survey("/top");
     snapshot("then");
     for (const std::string& name : a.entries(a.ino("/top")))
         REQUIRE(a.remove("/top/" + name).is_ok());
@@ -232,8 +268,10 @@ TEST_CASE_FIXTURE(SnapshotCluster, "rollback: a stop leaves no file half restore
     }
     const std::vector<std::string> names = b.entries(b.ino("/top"));
     CHECK((names.size() >= 10 && names.size() < 200));
-    for (const std::string& name : names)
-        CHECK(b.get("/top/" + name) == b.get("/top/.snap/then/" + name));
+    CHECK(names.front() == "000");
+    for (const auto& [path, found] : b.survey("/top")) {
+        if (!path.empty()) CHECK_MESSAGE((found == then.at(path)), path);
+    }
     REQUIRE(cluster.admin({"DELETE", "/quotas", {{"path", "/top"}}}).is_ok());
     roll_back("then");
     CHECK(b.entries(b.ino("/top")).size() == 200);
@@ -244,8 +282,10 @@ TEST_CASE_FIXTURE(SnapshotCluster, "rollback: a new directory with snapshots is 
     REQUIRE(a.make_directory("/top/new").is_ok());
     snapshot("own", "/top/new");
     begin_rollback("then");
-    CHECK(rollback_result()["skipped_paths"].compact() ==
-          R"(["/top/new: has snapshots of its own"])");
+    const Json result = rollback_result();
+    CHECK(result["state"].text() == "incomplete");
+    CHECK(result["skipped_paths"].compact() == R"(["/top/new: has snapshots of its own"])");
+    CHECK(b.at("/top/new/.snap/own").is_ok());
 }
 
 TEST_CASE_FIXTURE(SnapshotCluster, "a mount of a snapshot shows the original inode numbers") {
