@@ -57,6 +57,11 @@ Json ask_clients(Call& call, uint64_t limit) {
 
 // The operations between two looks, the costliest first: rates, and times of one.
 std::vector<Json> operations_between(const Json& before, const Json& after) {
+    if (!before.is_null() && before["id"].text() != after["id"].text()) {
+        fmt::print(stderr,
+                   "lumeofs: the leader has changed, so this interval has no request rates\n");
+        return {};
+    }
     const double seconds =
         std::max(after["clock_ms"].real() - before["clock_ms"].real(), 1.0) / 1e3;
     std::map<std::string, Json> earlier;
@@ -122,6 +127,10 @@ uint64_t looks_wanted(const Call& call) {
 }
 
 std::string top_text(const Json& all) {
+    std::string missing;
+    for (const Json& volume : all["silent_volumes"].items())
+        missing +=
+            format("missing: the clients of {}, which did not respond\n", printable(volume.text()));
     return table_text(all["nodes"],
                       "NODE=id STATE=state READ=read_mbps WRITE=write_mbps DISK-P99=io_latency_ms "
                       "USED=used_percent CHUNKS=chunks") +
@@ -130,7 +139,7 @@ std::string top_text(const Json& all) {
                       "CLIENT=host MOUNT=mount VOLUME=volume RELEASE=release READ=read_mbps "
                       "WRITE=write_mbps FILE-OPS/S=file_ops_per_s OPS/S=ops_per_s OPEN=open_files "
                       "OWES=owes") +
-           "\n" +
+           missing + "\n" +
            table_text(all["operations"],
                       "OPERATION=name OPS/S=per_second MEAN=mean_ms P99=p99_ms ERRORS=errors");
 }
@@ -156,9 +165,11 @@ int top(Call& call) {
         const ApiAnswer after = take_look(call);
         ApiAnswer all = after;
         if (after.is_ok()) {
+            const Json clients = ask_clients(call, kClientsInTop);
             all.json = {{"nodes",
                          greatest_first(call.ask("GET /nodes").json["items"].items(), key->second)},
-                        {"clients", ask_clients(call, kClientsInTop)["items"].items()},
+                        {"clients", clients["items"].items()},
+                        {"silent_volumes", clients["silent_volumes"].items()},
                         {"operations", operations_between(before.json, after.json)}};
             before = after;
         }

@@ -138,7 +138,10 @@ void stats(Here& here, const ApiRequest& request, const ApiDone& done) {
     const Json volume = {{"name", "default"},
                          {"db_write_stats", writes_json(figures.syncs)},
                          {"cluster_write_stats", writes_json(figures.commits)}};
-    done({200, stats_json(here.service.requests()).set("ns_stats", std::vector<Json>(1, volume))});
+    done({200,
+          stats_json(here.service.requests())
+              .merge(
+                  {{"id", metad_name(here.self())}, {"ns_stats", std::vector<Json>(1, volume)}})});
 }
 
 void stats_series(Here& here, const ApiRequest& request, const ApiDone& done) {

@@ -25,6 +25,26 @@ TEST_CASE("a client's rates come from the growth of its totals under this leader
     CHECK(traffic_json(traffic, 120 * kSecond)["write_mbps"].real() == 0);
 }
 
+TEST_CASE("a steady client shows its true rate at any moment, also after a gap in its reports") {
+    constexpr Nanos kStart = 100 * kSecond + 900 * kMillisecond;
+    ClientTraffic traffic;
+    wire::RenewT renewal;
+    renewal.release = "9.9";
+    const auto rate_after = [&](Nanos seconds, uint64_t megabytes) {
+        renewal.bytes_read = megabytes * 1'000'000;
+        traffic.note(renewal, kStart + seconds * kSecond);
+        return traffic_json(traffic, kStart + seconds * kSecond + kSecond / 5)["read_mbps"].real();
+    };
+    CHECK(rate_after(0, 0) == 0);
+    for (const uint32_t seconds : {1u, 2u, 3u, 60u, 61u})
+        CHECK(rate_after(seconds, uint64_t{seconds} * 50) == 50);
+    CHECK(rate_after(62, 7) == 0);  // the total has started again
+    CHECK(rate_after(63, 27) == 20);
+    for (Nanos seconds = 64; seconds < 74; ++seconds) rate_after(seconds, 27);
+    CHECK(rate_after(74, 27) == 0);
+    CHECK(rate_after(75, 57) == 30);
+}
+
 TEST_CASE("a client that sends no release is an old one, whose rates are unknown") {
     ClientTraffic traffic;
     traffic.note(wire::RenewT(), kSecond);
