@@ -39,6 +39,7 @@ def conditional_reads():
     assert headers["Last-Modified"] == DATE
     for status, *fields in (
             (206, f"If-Match: {tag}", "Range: bytes=0-1"),
+            (206, "Range: bytes=-5"),
             (200, "If-Match: *"),
             (200, f'If-Match: "a,b", {tag}'),
             (200, 'If-Match: "other"', f"If-Match: {tag}"),

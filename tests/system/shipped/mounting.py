@@ -15,6 +15,13 @@ def fstab_type():
            findmnt -n -o FSTYPE,OPTIONS typed; umount typed""", r"\Afuse.lumeofs +ro,.*\n\Z")
 
 
+def flags_of_mount() -> None:
+    mount = f"mount -t lumeofs {SOURCE} flagged"
+    sh(f"mkdir flagged; {mount} -f")
+    sh("findmnt flagged", status=1)
+    sh(f"{mount} -n -s -o unheard; cat flagged/anna/f; umount flagged", "^mine$")
+
+
 def background():
     """The mounts are in the network of host 4, which a firewall cuts off."""
     apart = "nsenter --net=/run/netns/host4"
@@ -57,4 +64,4 @@ def selinux_context():
     assert context in said or "SELinux is disabled, or rejects" in said, said
 
 
-PARTS = (fstab_type, background, other_namespace, selinux_context)
+PARTS = (fstab_type, flags_of_mount, background, other_namespace, selinux_context)
