@@ -80,6 +80,11 @@ Status Conversation::filled(size_t count, std::vector<Frame>* frames) {
 Status Conversation::hear_first_bytes(std::vector<Frame>* frames) {
     const View first = View(heard_).first(heard_count_);
     const Status is_hello = check_hello_start(first);
+    if (!listening_ && as_text(first).starts_with("HTTP/")) {
+        return Status(
+            Errc::protocol,
+            "this is an HTTP port: use the server's RPC port, `port` in its configuration");
+    }
     if (!is_hello.is_ok() && !pass_) return is_hello;
     if (is_hello.is_ok() && first.size() < kMaxHelloBytes) return ok_status();
     heard_count_ = 0;

@@ -68,7 +68,7 @@ public:
 
     bool loop_reads = true;                       // see nng_descriptor.h
     Doorway doorway;                              // on the loop
-    std::map<std::string, std::string> refusals;  // of our key, by address, as they were logged
+    std::map<std::string, std::string> refusals;  // by address, as they were last logged
 
 private:
     friend class NngAio;

@@ -104,6 +104,12 @@ void NngConnection::on_arrived(int rv, size_t count) {
 void NngConnection::on_received(int rv, size_t count) {
     if (state_ == State::closing || state_ == State::closed) return;
     if (state_ == State::hello && rv == NNG_ETIMEDOUT) return failed(no_hello_in_time());
+    // lumeofs-http closes a connection whose first bytes are no request, without a reply.
+    if (rv == NNG_ECONNSHUT && handshake_.dialler && received_ == 0) {
+        return failed(Status(Errc::disconnected,
+                             "the peer closed the connection without a greeting; if this is an "
+                             "HTTP port, use the server's RPC port, `port` in its configuration"));
+    }
     if (rv != 0) return failed(broken(rv));
     received_ += count;
     const Status status = speaker_->filled(count, &arrived_);
@@ -281,10 +287,9 @@ void NngConnection::failed(const Status& why) {
     shut();
     if (!told && (in_hello || why.code() == Errc::protocol || why.code() == Errc::corrupt)) {
         if (handshake_.dialler) {
-            // A refusal of our key comes with each try.
+            // A lasting failure comes with each try.
             const std::string text = why.to_string();
-            if (why.code() != Errc::acces ||
-                std::exchange(hub_->refusals[handshake_.peer_address], text) != text)
+            if (std::exchange(hub_->refusals[handshake_.peer_address], text) != text)
                 hub_->complain("connection to " + handshake_.peer_address + ": " + text);
         } else {
             hub_->complain("connection from " + handshake_.peer_address +

@@ -80,6 +80,15 @@ auth::Pass ticket_of(Hello caller) {
     return cluster_keys()->ticket_for({kChunkd, 5, 1}, caller);
 }
 
+TEST_CASE("a dialler recognises an HTTP port, with a key and without") {
+    for (const auto& pass : {std::optional<auth::Pass>(), std::optional(pass_of(kClient))}) {
+        Party dialler{Conversation(kClient, pass)};
+        dialler.hear(as_view("HTTP/1.1 400 Bad Request\r\n\r\n"));
+        CHECK(dialler.status.code() == Errc::protocol);
+        CHECK(dialler.status.text().starts_with("this is an HTTP port"));
+    }
+}
+
 TEST_CASE("login: each role gets in, and the listener knows whose key it was") {
     for (Role role : kRoles) {
         const Hello caller = hello_of(role, role == Role::metad || role == Role::chunkd ? 3 : 0);

@@ -9,6 +9,7 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstring>
 #include <vector>
 
@@ -157,6 +158,19 @@ TEST_CASE("a wrong cluster is refused on both sides, with both names") {
     pair.client.on([&] { CHECK(pair.peer->hello().cluster_id_high == 77); });
     pair.end();
     CHECK(lines.has("wrong cluster: it is client 5 of cluster 000000000000004e"));
+}
+
+TEST_CASE("a dialler logs a lasting failure once, and again after a success") {
+    Pair pair(Kind::nng);
+    Lines lines;
+    pair.serve(echo());
+    for (int round = 0; round < 2; ++round) {
+        for (int i = 0; i < 3; ++i) CHECK(!pair.connect(hello_of(Role::client, 5, 78)).is_ok());
+        check_alive(pair);
+    }
+    pair.end();
+    const auto is_of_dialler = [](const auto& line) { return line.starts_with("connection to"); };
+    CHECK(std::ranges::count_if(lines.lines, is_of_dialler) == 2);
 }
 
 TEST_CASE("another revision and the server's own refusal reach the dialler") {
