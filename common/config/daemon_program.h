@@ -23,6 +23,7 @@
 #include "common/config/json_config.h"
 #include "common/env/daemon.h"
 #include "common/env/posix_file_system.h"
+#include "common/env/profiler.h"
 #include "common/env/restart.h"
 
 namespace lumeofs {
@@ -38,6 +39,7 @@ public:
 
     // False: there is nothing to run, and exit_status() says how it went.
     bool begin(int argc, char** argv) {
+        begin_heap_sampling();
         const CommandLine given = read_command_line(syntax(), argc, argv);
         exit_status_ = given.exit_status;
         if (exit_status_ >= 0) return false;

@@ -19,6 +19,15 @@ void* of_profiler(const char* name) {
     return library == nullptr ? nullptr : dlsym(library, name);
 }
 
+// Null unless tcmalloc runs with sampling, which it does for a value that starts with a number.
+MallocExtension* sampling_allocator() {
+    const auto instance = reinterpret_cast<MallocExtension* (*)()>(
+        dlsym(RTLD_DEFAULT, "_ZN15MallocExtension8instanceEv"));
+    const char* period = std::getenv("TCMALLOC_SAMPLE_PARAMETER");
+    const bool is_on = period != nullptr && std::strtoll(period, nullptr, 10) > 0;
+    return instance != nullptr && is_on ? instance() : nullptr;
+}
+
 }  // namespace
 
 Status begin_cpu_profile() {
@@ -46,16 +55,19 @@ std::string end_cpu_profile() {
 }
 
 // A sanitizer would ask the linker for the type of a class that only tcmalloc has.
+__attribute__((no_sanitize("vptr"))) void begin_heap_sampling() {
+    if (MallocExtension* allocator = sampling_allocator()) allocator->MarkThreadIdle();
+}
+
 __attribute__((no_sanitize("vptr"))) Result<std::string> heap_profile() {
-    const auto instance = reinterpret_cast<MallocExtension* (*)()>(
-        dlsym(RTLD_DEFAULT, "_ZN15MallocExtension8instanceEv"));
-    if (instance == nullptr || std::getenv("TCMALLOC_SAMPLE_PARAMETER") == nullptr) {
+    MallocExtension* allocator = sampling_allocator();
+    if (allocator == nullptr) {
         return Status(
             Errc::nosys,
             "heap sampling is off: start this daemon with TCMALLOC_SAMPLE_PARAMETER=524288");
     }
     std::string profile;
-    instance()->GetHeapSample(&profile);
+    allocator->GetHeapSample(&profile);
     return profile;
 }
 
