@@ -140,9 +140,9 @@ void take_in(Here& here, const GroupOrder& order, const ApiDone& done) {
     order_group(here, order, [=, &here](const ApiAnswer& answer) {
         // With a key that is retired it is not heard at all.
         const auto& keys = here.service.settings().keys;
-        if (answer.status == 400 && keys && keys->oldest().generation > 1) {
+        if (answer.error_code() == "conflict" && keys && keys->oldest().generation > 1) {
             return done(api_error(Status(
-                Errc::inval,
+                Errc::conflict,
                 answer.error_text() + ". If it is running, its cluster.key may predate a `lumeofs "
                                       "key rotate`: copy the key from another metadata server")));
         }

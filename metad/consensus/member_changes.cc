@@ -216,7 +216,7 @@ bool MemberChanges::readmitted(const Readmission& asked) {
             Status(Errc::unavailable, "the group cannot change its membership now: try again"));
     }
     return say(
-        Status(Errc::inval,
+        Status(Errc::conflict,
                fmt::format("metad {} is {}, and does not respond: start it, with an empty data_dir "
                            "if its disk is permanently lost, and run this again",
                            node.value,
@@ -228,7 +228,7 @@ bool MemberChanges::readmitted(const Readmission& asked) {
 void MemberChanges::recover(const GroupOrder& order, const Answer& done) {
     const NodeId node = order.node;
     const Identity& own = raft_.storage().identity;
-    const auto refuse = [&done](std::string_view why) { done(Status(Errc::inval, why)); };
+    const auto refuse = [&done](std::string_view why) { done(Status(Errc::conflict, why)); };
     if (node != own.node) return done(Status(Errc::not_leader, ""));
     if (!group_.has_log()) return refuse("this metad has no log itself");
     if (raft_.soft().leader) return refuse("there is a leader: nothing is lost");

@@ -85,10 +85,10 @@ TEST_CASE("two emptied metads do not begin a new cluster") {
         return answer->code();
     };
     CHECK(recover(1, 3) == Errc::not_leader);
-    CHECK(recover(1, 1) == Errc::inval);
+    CHECK(recover(1, 1) == Errc::conflict);
     CHECK(recover(3, 3) == Errc::ok);
     REQUIRE(cluster.wait_for_leader() == 3);
-    CHECK(recover(3, 3) == Errc::inval);
+    CHECK(recover(3, 3) == Errc::conflict);
     CHECK(all_vote(cluster.driver(3).status()));
     REQUIRE(cluster.propose(3, "y").is_ok());
     cluster.stop(3);
@@ -198,12 +198,12 @@ TEST_CASE("a metad that is not there, or has its disk, is not taken in") {
     const uint64_t leader = cluster.wait_for_leader();
     const uint64_t node = other_than(leader);
     CHECK(cluster.readmit(node, leader).code() == Errc::not_leader);
-    CHECK(cluster.readmit(leader, 9).code() == Errc::inval);
+    CHECK(cluster.readmit(leader, 9).code() == Errc::conflict);
     REQUIRE(cluster.readmit(leader, node).is_ok());
     CHECK(all_vote(cluster.driver(leader).status()));
     cluster.wipe(node);
     const auto early = cluster.readmit(leader, node);
-    CHECK(early.code() == Errc::inval);
+    CHECK(early.code() == Errc::conflict);
     CHECK(early.status().text().find("with an empty data_dir") != std::string_view::npos);
     // The command may come a little before the disk.
     auto answer = std::make_shared<Result<std::string>>(Errc::timeout);
