@@ -67,6 +67,9 @@ std::vector<std::unique_ptr<wire::DiskInfoT>> MetadDuties::disks() const {
         info->log = disk.log;
         info->slow = disk.slow;
         info->counting = disk.counting;
+        // The node's totals leave the other disks out.
+        if (!info->failed && !disk.draining) info->file_system = disk.file_system;
+        info->unallocated_bytes = disk.space.unallocated_bytes;
         disks.push_back(std::move(info));
     }
     return disks;

@@ -96,8 +96,9 @@ DiskSpaceInfo Space::info() {
     if (!health_.ok()) return info;
     info.total_bytes = file_system().total_bytes;
     info.reserved_bytes = reserve();
+    info.unallocated_bytes = growing_room();
     info.free_bytes =
-        growing_room() + (home_.free_units() + home_.reclaimable_units()) * kUnitBytes;
+        info.unallocated_bytes + (home_.free_units() + home_.reclaimable_units()) * kUnitBytes;
     info.used_bytes = (home_.used_units() - home_.garbage_units()) * kUnitBytes;
     return info;
 }

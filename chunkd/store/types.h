@@ -218,9 +218,10 @@ enum class DiskState : uint8_t {
 
 struct DiskSpaceInfo {
     uint64_t total_bytes = 0;
-    uint64_t free_bytes = 0;      // for new writes: with reclaimable space, without the reserve
-    uint64_t reserved_bytes = 0;  // for deletes, truncates, checkpoints and the log
-    uint64_t used_bytes = 0;      // home space held by live chunks
+    uint64_t free_bytes = 0;         // for new writes: with reclaimable space, without the reserve
+    uint64_t reserved_bytes = 0;     // for deletes, truncates, checkpoints and the log
+    uint64_t used_bytes = 0;         // home space held by live chunks
+    uint64_t unallocated_bytes = 0;  // of free_bytes: not yet taken from the file system
 };
 
 struct DiskInfo {

@@ -3,6 +3,7 @@
 
 #include "common/base/planted_bug.h"
 #include "metad/placement/capacity.h"
+#include "metad/service/leader/shared_disks.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -38,13 +39,23 @@ bool has_closing_orphans(Leader& leader) {
 ClusterSpace cluster_space(const Leader& leader, const Policy& policy, bool with_offline) {
     std::vector<uint64_t> totals, rooms;
     uint64_t used = 0;
-    for (const auto& [id, node] : leader.nodes) {
-        if (node.total_bytes == 0 || leader.directive(Directive::removed, id)) continue;
-        if (!with_offline && leader.state_of(id) == wire::NodeState::offline) continue;
-        used += node.used_bytes;
-        if (leader.directive(Directive::decommission, id)) continue;
-        totals.push_back(node.total_bytes);
-        if (node.free_bytes >= kChunkSize) rooms.push_back(node.free_bytes);
+    SharedDisks shared;
+    std::vector<std::pair<std::string, const LiveNode*>> counted;
+    for (const NodeRow& row : leader.node_rows()) {
+        const LiveNode* node = leader.nodes.find(row.id);
+        if (!node || node->total_bytes == 0 || leader.directive(Directive::removed, row.id))
+            continue;
+        if (!with_offline && leader.state_of(row.id) == wire::NodeState::offline) continue;
+        used += node->used_bytes;
+        if (leader.directive(Directive::decommission, row.id)) continue;
+        shared.add(row.address, node->disks);
+        counted.emplace_back(row.address, node);
+    }
+    for (const auto& [address, node] : counted) {
+        const NodeSpace own =
+            shared.share_of(address, node->disks, {node->total_bytes, node->free_bytes});
+        totals.push_back(own.total);
+        if (node->free_bytes >= kChunkSize) rooms.push_back(own.free);
     }
     const size_t least = std::min<size_t>(leader.state.cluster().min_write_replicas, totals.size());
     ClusterSpace space;

@@ -41,6 +41,13 @@ def test_a_user_owns_the_local_cluster(options):
            mount --bind dev/fuse /dev/fuse; {AS_USER} sh -e < as_user'""", "^nobody:nogroup$")
 
 
+def test_a_cluster_on_one_disk_counts_it_once_and_names_its_http_port() -> None:
+    sh(f"{UP.replace('--chunkds 1', '--chunkds 3')}; {WRITE_AND_READ}")
+    size, host = (shutil.disk_usage(path).total for path in ("cluster/mnt", "."))
+    assert size == pytest.approx(host / 3, rel=0.01)
+    sh("bin/lumeofs nodes --metads 127.0.0.1:19501", "is an HTTP port", 2)
+
+
 def test_writes_fit_the_buffer_with_large_pages():
     sh(f"cc -shared -fPIC {Path(__file__).parent}/large_pages.c -o large_pages.so")
     sh(f"LD_PRELOAD=$PWD/large_pages.so {UP}; {WRITE_AND_READ}")

@@ -1,0 +1,52 @@
+// SPDX-License-Identifier: Apache-2.0
+// SharedDisks: divides the space of a file system evenly among the data directories on it, so that
+// sums over chunkds count it once. File system IDs are compared only within one host address,
+// because cloned machines have equal ones. Pure.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "common/base/words.h"
+#include "common/wire/messages.h"
+
+namespace lumeofs::metad {
+
+struct NodeSpace {
+    uint64_t total = 0, free = 0;
+};
+
+class SharedDisks {
+public:
+    void add(std::string_view address, const std::vector<wire::DiskInfoT>& disks) {
+        for (const wire::DiskInfoT& disk : disks) {
+            if (disk.file_system != 0) ++directories_[{disk.file_system, host_of(address)}];
+        }
+    }
+
+    // Requires: all nodes of the sum were added.
+    NodeSpace share_of(std::string_view address,
+                       const std::vector<wire::DiskInfoT>& disks,
+                       NodeSpace reported) const {
+        for (const wire::DiskInfoT& disk : disks) {
+            const auto found = directories_.find({disk.file_system, host_of(address)});
+            if (found == directories_.end()) continue;
+            const auto of_others = [count = found->second](uint64_t all) {
+                return all - all / count;
+            };
+            reported.total -= std::min(reported.total, of_others(disk.total_bytes));
+            reported.free -= std::min(reported.free, of_others(disk.unallocated_bytes));
+        }
+        return reported;
+    }
+
+private:
+    std::map<std::pair<uint64_t, std::string>, uint64_t> directories_;
+};
+
+}  // namespace lumeofs::metad
