@@ -52,6 +52,15 @@ void health(Here& here, const ApiRequest&, const ApiDone& done) {
            {"disks", {{"ok", good}, {"failed", std::ssize(disks) - good}}}}});
 }
 
+uint64_t repaired_blocks(Here& here) {
+    uint64_t count = 0;
+    for (uint32_t group = 0; group <= kLastGroup; ++group) {
+        if (const replication::Driver* driver = here.driver_of(group))
+            count += driver->statistics().repaired_blocks;
+    }
+    return count;
+}
+
 void status(Here& here, const ApiRequest&, const ApiDone& done) {
     const store::ChunkStore& store = here.driver->store();
     std::vector<Json> disks;
@@ -92,6 +101,7 @@ void status(Here& here, const ApiRequest&, const ApiDone& done) {
                       {"reads", totals.reads},
                       {"writes", totals.writes},
                       {"corrupt_blocks", totals.bad_blocks_seen},
+                      {"repaired_blocks", repaired_blocks(here)},
                       {"log_bytes", totals.log_live_bytes},
                       {"copied_bytes", here.driver->statistics().filled_blocks * kBlockSize},
                       {"disks", disks}})});
@@ -302,6 +312,24 @@ void old_copies(Here& here, const ApiRequest& request, const ApiDone& done) {
     done({200, api_list(items, next).json.set("id", here.name)});
 }
 
+// For metad/admin/block_recount.h: the blocks with data or a reservation below `length`.
+void count_blocks(Here& here, const ApiRequest& request, const ApiDone& done) {
+    const ChunkId chunk{parse_number(request.subject).value_or(0)};
+    LFS_OR_ANSWER(const uint64_t length, request.number("length", kChunkSize, 1, kChunkSize));
+    store::ChunkStore& store = here.driver->store();
+    if (!store.has(chunk)) return done(api_error(404, "not_found", "there is no such replica"));
+    const store::Access access{
+        chunk, 0, length, store::Access::Use::tables, IoPriority::background};
+    const auto retry = [=, &here] {
+        if (here.driver != nullptr) count_blocks(here, request, done);
+    };
+    if (!here.driver->prepare(access, retry)) return;
+    LFS_OR_ANSWER(const auto extents, store.extents(chunk, 0, length, true));
+    uint64_t blocks = 0;
+    for (const store::Extent& one : extents) blocks += (one.length + kBlockSize - 1) / kBlockSize;
+    done({200, {{"blocks", blocks}}});
+}
+
 void await_checkpoint(Here& here, uint64_t was, const ApiDone& done) {
     const store::ChunkStore& store = here.driver->store();
     if (store.is_checkpointing()) {
@@ -349,6 +377,7 @@ constexpr Route kRoutes[] = {
     {"GET /backup/copies after below", Right::admin, old_copies},
     {"GET /backup/inventory group from at", Right::admin, list_inventory},
     {"POST /backup/undelete at", Right::admin, undelete_copies},
+    {"GET /login/blocks/* length", Right::admin, count_blocks},
     {"POST /wal/cleanup", Right::operate, clean_wal},
 };
 

@@ -100,7 +100,11 @@ void AdminService::tick() {
     if (audit_) ignore(audit_->follow(here_.state, loop_.wall_now()), "again with the next beat");
     if (!here_.consensus.leader()) return;
     const Nanos now = here_.leader_known_at = loop_.now();
-    if (Office* open = office()) return open->tick();
+    if (Office* open = office()) {
+        recount_.tick(*open);
+        if (open->last_report()) repair_events_.follow(here_, open->last_report()->facts);
+        return open->tick();
+    }
     if (now - copied_at_ < kSurveyEvery || here_.group() != 0) return;
     copied_at_ = now;
     if (here_.http != nullptr) copy_series(here_);  // else nobody can ask for the dashboard here

@@ -7,7 +7,9 @@
 #include "common/admin/router.h"
 #include "common/env/own_loop.h"
 #include "metad/admin/audit.h"
+#include "metad/admin/block_recount.h"
 #include "metad/admin/here.h"
+#include "metad/admin/repair_events.h"
 
 namespace lumeofs::metad {
 
@@ -43,6 +45,8 @@ private:
     Router router_;
     std::weak_ptr<Office> office_;
     std::optional<AuditFile> audit_;
+    BlockRecount recount_;
+    RepairEvents repair_events_;
     Timer ticker_;
     Nanos copied_at_ = 0;
 };

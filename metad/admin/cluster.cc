@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-// The cluster in one look: status, health, mutes, events, clients.
+// The cluster in one look: status, health, events, clients.
 #include "common/admin/judge_group.h"
 #include "common/admin/process_routes.h"
-#include "common/base/quantities.h"
 #include "common/base/release.h"
 #include "common/base/words.h"
 #include "metad/admin/clients.h"
@@ -11,6 +10,7 @@
 #include "metad/admin/paths.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/volume_trouble.h"
+#include "metad/service/leader/shared_disks.h"
 #include "metad/service/sessions/session_service.h"
 
 namespace lumeofs::metad {
@@ -59,12 +59,21 @@ Json health_json(const Report& report, Nanos wall) {
 Json capacity_json(const Facts& facts) {
     uint64_t total = 0, free = 0, used = 0;
     std::vector<uint64_t> sizes, rooms;
+    const auto counts = [](const ChunkdFacts& node) {
+        return node.online() && !node.decommissioning;
+    };
+    SharedDisks shared;
     for (const ChunkdFacts& node : facts.chunkds) {
-        if (!node.online() || node.decommissioning) continue;
-        sizes.push_back(node.used_bytes + node.free_bytes);
-        rooms.push_back(node.free_bytes);
-        total += node.total_bytes;
-        free += node.free_bytes;
+        if (counts(node)) shared.add(node.address, node.disks);
+    }
+    for (const ChunkdFacts& node : facts.chunkds) {
+        if (!counts(node)) continue;
+        const NodeSpace own =
+            shared.share_of(node.address, node.disks, {node.total_bytes, node.free_bytes});
+        sizes.push_back(node.used_bytes + own.free);
+        rooms.push_back(own.free);
+        total += own.total;
+        free += own.free;
         used += node.used_bytes;
     }
     return {{"total_bytes", total},
@@ -237,38 +246,6 @@ void own_status(Here& here, const ApiRequest&, const ApiDone& done) {
                       {"problem_ages_seconds", ages}})});
 }
 
-void mute(Office& at, const ApiRequest& request, const ApiDone& done) {
-    if (find_problem_kind(request.subject) == nullptr) {
-        return done(api_error(
-            404, "not_found", "unknown problem code " + request.subject, "lumeofs explain"));
-    }
-    DirectiveRow row{Directive::mute, {}, request.subject};
-    if (const Json named = request.arguments["node"]; !named.is_null()) {
-        LFS_OR_ANSWER(const NamedNode node, find_node(at.leader, named.text()));
-        row.node = node.id;
-    }
-    const Json given = request.arguments["for"];
-    const auto time = parse_duration(given.is_null() ? "4h" : given.text());
-    if (!time || *time > 7 * kDay) {
-        return done(api_error(400,
-                              "bad_request",
-                              "for must be a time such as 30m or 4h, up to 7d, not " +
-                                  given.compact() + cause_of(time.status())));
-    }
-    row.until = at.leader.loop.wall_now() + *time;
-    const bool ends = request.method == "DELETE";
-    for (const DirectiveRow& other : at.leader.directives()) {  // without a node: for all nodes
-        if (!ends || row.node || other.kind != row.kind || other.word != row.word || !other.node)
-            continue;
-        return at.direct(other, true, done, [=, &at] { mute(at, request, done); });
-    }
-    at.direct(row, ends, done, [=] {
-        done(
-            {200,
-             {{"code", row.word}, {"muted_until_at", ends ? Json() : Json(date_text(row.until))}}});
-    });
-}
-
 // Each metad knows the events of its own leaderships, so all are asked.
 void list_events(Here& here, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const uint64_t limit, request.limit());
@@ -317,20 +294,24 @@ void list_sessions(Office& at, const ApiRequest& request, const ApiDone& done) {
         const auto row = leader.state.session(id);
         if (!row) continue;
         const char* state = leader.leases.is_dormant(id) ? "dormant" : "live";
+        // The leader's own count includes the closed files that a client caches.
+        const bool is_reported = !live.traffic.release.empty();
         const wire::CredentialT* key = leader.cluster->state.credential(row->credential);
-        items.push_back({{"id", id.to_string()},
-                         {"host", row->host},
-                         {"mount", row->mount},
-                         {"address", live.peer ? Json(live.peer->address()) : Json()},
-                         {"key", key ? Json(key->name) : Json()},
-                         {"state", live.ending ? "fenced" : state},
-                         {"connected", live.peer != nullptr},
-                         {"last_heard_ms", (now - live.last_renewed) / kMillisecond},
-                         {"session", id.value},
-                         {"silent_ms", (now - live.last_renewed) / kMillisecond},
-                         {"open_files", leader.leases.opened_by(id).size()},
-                         {"ops_per_s", static_cast<uint64_t>(live.operations.per_second(now))},
-                         {"owes", owed.contains(id) ? Json(paths.called(owed[id])) : Json()}});
+        items.push_back(
+            {{"id", id.to_string()},
+             {"host", row->host},
+             {"mount", row->mount},
+             {"address", live.peer ? Json(live.peer->address()) : Json()},
+             {"key", key ? Json(key->name) : Json()},
+             {"state", live.ending ? "fenced" : state},
+             {"connected", live.peer != nullptr},
+             {"last_heard_ms", (now - live.last_renewed) / kMillisecond},
+             {"session", id.value},
+             {"silent_ms", (now - live.last_renewed) / kMillisecond},
+             {"open_files",
+              is_reported ? live.traffic.open_files : leader.leases.opened_by(id).size()},
+             {"ops_per_s", static_cast<uint64_t>(live.operations.per_second(now))},
+             {"owes", owed.contains(id) ? Json(paths.called(owed[id])) : Json()}});
         items.back().merge(traffic_json(live.traffic, now));
     }
     done(api_list(items));

@@ -5,6 +5,7 @@
 #include "metad/admin/node_names.h"
 #include "metad/admin/paths.h"
 #include "metad/admin/routes.h"
+#include "metad/service/old_metadata.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -47,7 +48,8 @@ Json record_of(const Facts& facts, const ConsensusStatus::Member& metad) {
     return out.merge(common_fields(facts, name, metad.address, why_not_stop(facts, metad)));
 }
 
-Json record_of(const Facts& facts, const ChunkdFacts& node, Nanos wall) {
+Json record_of(const Office& at, const Facts& facts, const ChunkdFacts& node) {
+    const Nanos wall = at.leader.loop.wall_now();
     std::vector<Json> disks;
     for (const auto& disk : node.disks) {
         disks.push_back({{"path", disk.path},
@@ -67,6 +69,11 @@ Json record_of(const Facts& facts, const ChunkdFacts& node, Nanos wall) {
                 {"last_heard_ms", node.silent / kMillisecond}};
     out.merge(common_fields(facts, name, node.address, why_not_stop(facts, node)));
     out.merge(legacy_chunkd_fields(facts, node));
+    if (at.parts.old.stops_service()) {
+        out.set("note",
+                "the state and usage of the chunk servers are unknown: they may be running, but "
+                "cannot register until METADATA_OLD is resolved; see `lumeofs status`");
+    }
     return out.merge(
         {{"zone", node.zone},
          {"running", node.online()},
@@ -99,7 +106,7 @@ void with_chunkd(Office& at,
 void tell_record(Office& at, NodeId id, const ApiDone& done) {
     with_chunkd(
         at, chunkd_name(id), done, [&at, done](const Facts& facts, const ChunkdFacts& node) {
-            done({200, record_of(facts, node, at.leader.loop.wall_now())});
+            done({200, record_of(at, facts, node)});
         });
 }
 
@@ -213,9 +220,8 @@ void list_nodes(Office& at, const ApiRequest& request, const ApiDone& done) {
         std::vector<Json> items;
         for (size_t i = after; i < metads + facts.chunkds.size(); ++i) {
             if (items.size() == limit) return done(api_list(items, i));
-            const Json one =
-                i < metads ? record_of(facts, facts.group.members[i])
-                           : record_of(facts, facts.chunkds[i - metads], at.leader.loop.wall_now());
+            const Json one = i < metads ? record_of(facts, facts.group.members[i])
+                                        : record_of(at, facts, facts.chunkds[i - metads]);
             if (!role.empty() && one["role"].text() != role) continue;
             if (state.empty() || one["state"].text() == state) items.push_back(one);
         }

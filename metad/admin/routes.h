@@ -20,7 +20,7 @@ using AskLeader = void(Office&, const ApiRequest&, const ApiDone&);
 
 // cluster.cc: the cluster in one look
 AskHere cluster_health, own_health, own_status, list_events;
-AskLeader cluster_status, mute, list_sessions, evict_session;
+AskLeader cluster_status, list_sessions, evict_session;
 // settings.cc: cluster-wide settings; clients.cc: the clients of all volumes
 AskLeader cluster_config, change_setting, list_all_clients;
 // locks.cc: the locks of programs
@@ -43,6 +43,8 @@ AskLeader list_owner_quotas, set_owner_quota, start_owner_count;
 // snapshot_routes.cc: schedules and rollback
 AskLeader list_snapshot_schedules, set_snapshot_schedule, end_snapshot_schedule, start_rollback,
     show_or_cancel_rollback;
+// mutes.cc: known problems
+AskLeader mute;
 // trash.cc: removed files
 AskLeader list_trash, restore_trash, purge_trash;
 // upkeep.cc: work on the whole cluster
@@ -165,7 +167,7 @@ inline constexpr Route kRoutes[] = {
     {"PUT /owner-quotas uid gid limit_bytes limit_inodes grace", Right::admin, set_owner_quota},
     {"DELETE /owner-quotas uid gid", Right::admin, set_owner_quota},
     {"POST /owner-quotas/count", Right::admin, start_owner_count},
-    {"GET /snapshots path limit after", Right::view, list_snapshots},
+    {"GET /snapshots path inherited limit after", Right::view, list_snapshots},
     {"POST /snapshots path name", Right::operate, make_snapshot},
     {"DELETE /snapshots path name", Right::admin, remove_snapshot},
     {"POST /snapshots/rename path name to", Right::operate, rename_snapshot},
@@ -177,7 +179,7 @@ inline constexpr Route kRoutes[] = {
     {"DELETE /snapshots/rollback", Right::admin, show_or_cancel_rollback},
     {"GET /trash path limit after", Right::view, list_trash},
     {"DELETE /trash path after", Right::admin, purge_trash},
-    {"POST /trash/restore path to since after", Right::admin, restore_trash},
+    {"POST /trash/restore path to since after prepare", Right::admin, restore_trash},
     {"GET /trash/time path", Right::view, show_or_set_trash_time},
     {"PUT /trash/time path keep", Right::admin, show_or_set_trash_time},
 

@@ -229,8 +229,12 @@ void answer_change(
     }
     at.report([=, &at](const Report& report) {
         Json out = describe_setting(at, report.facts, spec);
+        std::string unit(spec.unit);
+        const size_t noun = std::min(unit.find(' '), unit.size());
+        if (out["value"].number() == 1 && noun > 0 && unit[noun - 1] == 's')
+            unit.erase(noun - 1, 1);
         std::string message = fmt::format(
-            "{} is {}{}{}", spec.key, out["value"].text(), spec.unit.empty() ? "" : " ", spec.unit);
+            "{} is {}{}{}", spec.key, out["value"].text(), unit.empty() ? "" : " ", unit);
         if (!out["is_set"].flag()) message += ", from " + out["from"].text();
         if (!out["note"].is_null()) message += "; " + out["note"].text();
         message += consequence_of(at, spec, before, out["target"].number());

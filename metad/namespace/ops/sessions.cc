@@ -6,6 +6,7 @@
 // committed sizes is cut, then its rows go. Growers that do not fit into one command keep the
 // session in state `ending`, and ApplyCleanup goes on with them. A lapse is a fence of the
 // session's name at the chunkds only.
+#include "common/wire/write_name.h"
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/ops/op.h"
 #include "metad/namespace/replies.h"
@@ -64,8 +65,18 @@ Reply lapse(OpContext& ctx, const wire::ApplyLapseT& op) {
     return Reply();
 }
 
+static void recount(OpContext& ctx, const wire::Recount& op) {
+    std::optional<InodeRow> row = ctx.t.inodes.load(InodeId{op.ino()});
+    const std::optional<ChunkRow> chunk = ctx.t.chunks.load(ChunkId{op.chunk()});
+    if (!row || !row->is_regular() || !chunk || chunk->reached != from_wire(&op.reached())) return;
+    set_blocks(
+        ctx.t, *row, op.index(), chunk->id, std::min<uint32_t>(op.blocks(), kBlocksPerChunk));
+    ctx.t.inodes.update(*row);
+}
+
 Reply take(OpContext& ctx, const wire::ApplyTakeT& op) {
     if (op.inodes.size() > kMaxRowsPerCommand) return reply_error(Errc::toobig);
+    if (op.recounted) recount(ctx, *op.recounted);
     for (uint64_t ino : op.inodes) ctx.t.inodes.take(InodeId{ino}, ctx.index);
     for (const uint64_t ino : op.incomplete) {
         if (ctx.rows_used() + kRowsPerFreeMax > kMaxRowsPerCommand) break;

@@ -19,6 +19,7 @@ struct ClientTraffic {
     bool has_reported = false;  // to this leader
     std::string release;        // empty: 3cbf8ef or older, which sends no counters either
     Counter read, written, operations;
+    uint64_t open_files = 0;  // by programs
 
     void note(const wire::RenewT& renewal, Nanos now) {
         constexpr size_t kReleaseMax = 64;
@@ -30,6 +31,7 @@ struct ClientTraffic {
         advance(read, renewal.bytes_read);
         advance(written, renewal.bytes_written);
         advance(operations, renewal.operations);
+        open_files = renewal.open_files;
         release = renewal.release.substr(0, kReleaseMax);
         has_reported = true;
     }

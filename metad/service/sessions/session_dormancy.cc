@@ -88,7 +88,9 @@ void SessionService::on_silent(SessionId id) {
     if (!row || proposed_.contains(id) || !fence_in_force(row->fence_number)) return;
     const bool is_unknown = !session->known || session->outage.locks_unknown;
     if (!is_asleep(id)) {
-        mark_incomplete(leader_, written_by(id));
+        const std::vector<InodeId> written = written_by(id);
+        mark_incomplete(leader_, written);
+        for (const InodeId ino : written) interrupted_.emplace(SessionId{}, ino);
         return record_dormancy(id, is_unknown ? Dormancy::kAsleep : Dormancy::kAsleepMarked);
     }
     LFS_LOG(warn, "session {} does not respond and is fenced; it can resume for a day", id.value);

@@ -89,6 +89,8 @@ public:
     // this leader does not know.
     bool data_settled(InodeId ino) const;
     void when_data_settled(InodeId ino, std::function<void()> go);
+    // The files whose writer was fenced since the last call, possibly with uncommitted writes.
+    std::set<InodeId> take_interrupted();
 
 private:
     using Answer = std::function<void(const wire::MetaReplyT&)>;
@@ -178,6 +180,8 @@ private:
     std::deque<std::pair<InodeId, std::function<void()>>> data_waiting_;  // for data_settled()
     std::set<SessionId> proposed_;  // an entry about them is under way
     std::map<SessionId, LiveSession> parked_;
+    std::set<std::pair<SessionId, InodeId>>
+        interrupted_;  // with the session that must end first, or 0
 };
 
 }  // namespace lumeofs::metad

@@ -111,7 +111,9 @@ void SessionService::end(SessionId id, const std::string& reason) {
     if (!session) return;
     LFS_LOG(warn, "session {} is fenced: {}", id.value, reason);
     session->ending = true;
-    mark_incomplete(leader_, written_by(id));
+    const std::vector<InodeId> written = written_by(id);
+    mark_incomplete(leader_, written);
+    for (const InodeId ino : written) interrupted_.emplace(id, ino);
     wire::ApplyEndSessionT command;
     command.session = id.value;
     command.reason = reason;
@@ -247,6 +249,7 @@ void SessionService::take(SessionId id, std::vector<InodeId> inodes) {
         const auto row = leader_.state.session(id);
         if (!ok || !row) return;
         for (InodeId ino : inodes) {
+            interrupted_.emplace(SessionId{}, ino);
             LFS_LOG(warn,
                     "inode {} is taken from session {}, which does not respond",
                     ino.to_string(),
@@ -312,6 +315,16 @@ void SessionService::go_on_ending(SessionId id) {
     propose(id, std::move(op), [this, id](bool ok) {
         if (ok) finish_end(id);
     });
+}
+
+std::set<InodeId> SessionService::take_interrupted() {
+    std::set<InodeId> files;
+    std::erase_if(interrupted_, [&](const auto& one) {
+        if (leader_.sessions.contains(one.first)) return false;
+        files.insert(one.second);
+        return true;
+    });
+    return files;
 }
 
 void SessionService::finish_end(SessionId id) {
