@@ -1,9 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 // The trash: list, restore, purge. Each request does a bounded part, and says where to go on.
 //
+// With `prepare`, a restore changes nothing until it has put its first entry into `next`. A request
+// that is repeated after a lost reply then neither fails nor goes on to an earlier removal.
+//
 // `rm -r` removes a directory after all that was in it. So a tree is restored in the reverse order
 // of its removal, and every entry finds its directory. It is purged in the order of its removal.
 #include <sys/stat.h>
+
+#include <sstream>
 
 #include "common/base/quantities.h"
 #include "common/base/text.h"
@@ -97,6 +102,12 @@ struct Work : std::enable_shared_from_this<Work> {
         Json out = {{"done", count}, {"left_out", left_out}, {"why", Json::unless_empty(why)}};
         done({200, out.set("next", at_end ? Json() : Json(fmt::format("{}:{}", cursor, last)))});
     }
+    void answer_prepared(const TrashRow& first, uint64_t before, uint64_t since_entry) const {
+        const std::string next =
+            fmt::format("{}:{}:{}:{}", before, since_entry, first.entry, first.ino.value);
+        done({200, {{"done", 0}, {"left_out", left_out}, {"why", Json()}, {"next", next}}});
+    }
+    bool was_first_restored() const;
     void go_on(void (Work::*step)(), Nanos rest = 0) {
         if (at.leader.loop.now() > until) return answer(false);
         at.leader.loop.after(
@@ -116,6 +127,9 @@ struct Work : std::enable_shared_from_this<Work> {
     uint64_t cursor = 0;  // the last entry that was looked at
     uint64_t last = 0;    // that was restored
     uint64_t since = 0;   // 0: the last removal alone
+    bool prepares = false;
+    uint64_t first_entry = 0;  // of a prepared restore
+    InodeId first_inode;
     uint64_t count = 0, left_out = 0;
     std::string why;
     std::optional<ApiAnswer> otherwise;  // the answer if nothing can be restored
@@ -124,14 +138,25 @@ struct Work : std::enable_shared_from_this<Work> {
 Status Work::read_cursor(const ApiRequest& request) {
     const std::string given = request.arguments["after"].text();
     if (given.empty()) return Status();
-    const size_t colon = std::min(given.find(':'), given.size() - 1);
-    const auto entry = parse_number(given.substr(0, colon)),
-               restored = parse_number(given.substr(colon + 1));
-    if (!entry || !restored || *entry > kNewest)
+    std::vector<uint64_t> fields;
+    std::istringstream parts(given);
+    for (std::string part; std::getline(parts, part, ':');)
+        fields.push_back(parse_number(part).value_or(UINT64_MAX));
+    if ((fields.size() != 2 && fields.size() != 4) || std::ranges::max(fields) > kNewest)
         return Status(Errc::inval, "after must be the `next` value of the previous response");
-    cursor = *entry;
-    last = *restored;
+    fields.resize(4);
+    cursor = fields[0];
+    last = fields[1];
+    first_entry = fields[2];
+    first_inode = InodeId{fields[3]};
     return Status();
+}
+
+bool Work::was_first_restored() const {
+    if (first_entry == 0) return false;
+    const std::vector<TrashRow> entries = at.leader.state.trash_after(first_entry - 1, 1);
+    return (entries.empty() || entries[0].entry != first_entry) &&
+           at.leader.state.inode(first_inode).value_or(wire::AttrT()).nlink != 0;
 }
 
 // The entry at the path, and the directories above it that were removed. With `to` that one alone.
@@ -140,6 +165,7 @@ void Work::restore_way(std::vector<Step> way, const std::optional<Place>& to) {
     top = way.back().ino;
     const auto gone = std::ranges::find_if(way, [](const Step& step) { return bool(step.entry); });
     if (gone == way.end()) return restore_below();
+    if (prepares) return answer_prepared(way.back().entry.value_or(*gone->entry), cursor, last);
     const TrashRow entry = *std::exchange(gone->entry, std::nullopt);
     wire::RestoreT op;
     add_entry(&op, entry, to.value_or(Place{entry.parent, entry.name}));
@@ -173,6 +199,7 @@ void Work::restore_below() {
             ++left_out;
             continue;
         }
+        if (prepares) return answer_prepared(entry, entry.entry + 1, entry.entry);
         coming.insert(entry.ino);
         last = entry.entry;
         add_entry(&op, entry, {entry.parent, entry.name});
@@ -259,6 +286,12 @@ void restore_trash(Office& at, const ApiRequest& given, const ApiDone& done) {
         LFS_OR_ANSWER(const Nanos span, parse_duration(since.text()));
         work->since = static_cast<uint64_t>(std::max<Nanos>(at.leader.cluster_time() - span, 1));
     }
+    work->prepares = given.arguments["prepare"].flag() && work->last == 0 && work->first_entry == 0;
+    const bool is_repeat = work->was_first_restored();
+    if (is_repeat) {
+        work->count = 1;
+        work->cursor = work->last = work->first_entry;
+    }
     ApiRequest request = given;
     if (work->cursor != kNewest && !given.arguments["to"].is_null())
         request.arguments.set("path", given.arguments["to"]).set("to", Json());
@@ -281,7 +314,8 @@ void restore_trash(Office& at, const ApiRequest& given, const ApiDone& done) {
             older ? fmt::format("lumeofs trash restore {0} --to {0}.old", shell_word(work->path))
                   : "");
         if (older && !to) work->otherwise = in_use;
-        way.back().entry || (!to && !is_file) ? work->restore_way(way, to) : done(in_use);
+        way.back().entry || is_repeat || (!to && !is_file) ? work->restore_way(way, to)
+                                                           : done(in_use);
     });
 }
 

@@ -9,6 +9,7 @@
 #include "metad/admin/quota_states.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/tree_orders.h"
+#include "metad/admin/tree_view.h"
 #include "metad/service/repair/planner.h"
 
 namespace lumeofs::metad {
@@ -113,6 +114,55 @@ Json snapshot_json(const SnapshotRow& row, const std::string& path) {
 constexpr uint32_t kRowsForPaths = 20'000;
 void for_all_or_one(Office& at, const ApiRequest& request, const ApiDone& done, const Found& then) {
     request.arguments["path"].is_null() ? then({}, "") : with_path(at, request, done, then);
+}
+
+// The stored `holds` includes data that a rollback has brought back. It is subtracted in small
+// steps, up to a limit beyond which the figures stay upper bounds.
+struct SnapshotListing : std::enable_shared_from_this<SnapshotListing> {
+    static constexpr uint32_t kPiecesPerStep = 500;
+
+    void correct_holds(Leader& leader) {
+        for (uint32_t left = kPiecesPerStep; next < rows.size() && left > 0;) {
+            SnapshotRow& row = rows[next];
+            const auto shared = row.holds == 0 ? StateMachine::SharedHolds()
+                                               : leader.state.shared_holds(row.id, after, left);
+            row.holds -= std::min(row.holds, shared.bytes);
+            after = shared.pieces == left ? shared.last : 0;
+            if (after == 0) ++next;
+            left -= std::max(shared.pieces, 1U);
+        }
+        if (next == rows.size() || --steps_left == 0) return then(rows);
+        leader.loop.after(kMillisecond, leader.guarded([&leader, self = shared_from_this()] {
+            self->correct_holds(leader);
+        }));
+    }
+
+    std::vector<SnapshotRow> rows;
+    std::function<void(const std::vector<SnapshotRow>&)> then;
+    size_t next = 0;
+    uint64_t after = 0;
+    uint32_t steps_left = 200;
+};
+
+// Adds one page of those in the directory's .snap that belong to directories above it, with their
+// names there. Returns the start of the next page, or 0.
+uint64_t find_inherited(StateMachine& state,
+                        InodeId dir,
+                        uint64_t after,
+                        uint64_t limit,
+                        std::vector<SnapshotRow>* rows,
+                        std::vector<std::string>* entries) {
+    const wire::MetaReplyT page = TreeView(state, wire::kSnapshotsView).page(dir, after);
+    for (const auto& entry : page.entries) {
+        if (rows->size() == limit) return after;
+        after = entry->cookie;
+        for (const SnapshotRow& row : state.snapshots(entry->view - 1, 1)) {
+            if (row.root == dir) continue;
+            rows->push_back(row);
+            entries->push_back(entry->name);
+        }
+    }
+    return page.at_end || page.entries.empty() ? 0 : after;
 }
 
 // `op` gets the directory and the name.
@@ -266,12 +316,25 @@ void list_snapshots(Office& at, const ApiRequest& request, const ApiDone& done) 
     LFS_OR_ANSWER(const uint64_t limit, request.limit());
     LFS_OR_ANSWER(const uint64_t after, request.after());
     for_all_or_one(at, request, done, [=, &at](InodeId ino, const std::string&) {
-        const auto rows = at.leader.state.snapshots(after, static_cast<uint32_t>(limit), ino);
-        Paths paths(at.leader.state, kRowsForPaths);
-        std::vector<Json> items;
-        for (const SnapshotRow& row : rows)
-            items.push_back(snapshot_json(row, paths.called(row.root)));
-        done(api_list(items, rows.size() == limit ? rows.back().id : 0));
+        const auto listing = std::make_shared<SnapshotListing>();
+        std::vector<std::string> entries;
+        uint64_t next = 0;
+        if (request.arguments["inherited"].flag()) {
+            next = find_inherited(at.leader.state, ino, after, limit, &listing->rows, &entries);
+        } else {
+            listing->rows = at.leader.state.snapshots(after, static_cast<uint32_t>(limit), ino);
+            if (listing->rows.size() == limit) next = listing->rows.back().id;
+        }
+        listing->then = [=, &at](const std::vector<SnapshotRow>& rows) {
+            Paths paths(at.leader.state, kRowsForPaths);
+            std::vector<Json> items;
+            for (const SnapshotRow& row : rows)
+                items.push_back(snapshot_json(row, paths.called(row.root)));
+            for (size_t i = 0; i < entries.size(); ++i) items[i].set("entry", entries[i]);
+            done(api_list(items, next));
+        };
+        if (at.rollbacks.json()["state"].text() == "none") return listing->then(listing->rows);
+        listing->correct_holds(at.leader);
     });
 }
 

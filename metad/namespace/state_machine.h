@@ -78,6 +78,15 @@ public:
     // Bytes in SQLite's WAL since the last checkpoint: when to call checkpoint().
     uint64_t bytes_since_checkpoint() const;
 
+    // Among the next `limit` pieces kept for the snapshot: the bytes of SnapshotRow::holds that
+    // the chunk's owner also has, live or in a later snapshot.
+    struct SharedHolds {
+        uint64_t bytes = 0;
+        uint32_t pieces = 0;  // that were read
+        uint64_t last = 0;    // the next `after`
+    };
+    SharedHolds shared_holds(uint64_t snapshot, uint64_t after, uint32_t limit);
+
     // ---- checks
     // Over all rows of all tables in a defined order: equal on all nodes at the same applied index,
     // and independent of how commands were batched. Reads everything.

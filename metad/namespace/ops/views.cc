@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <chrono>
+#include <map>
 
 #include "common/base/words.h"
 #include "common/wire/footprint.h"
@@ -71,6 +72,33 @@ std::optional<SnapshotRow> snapshot_named(Tables& t, InodeId dir, std::string_vi
         if (row && is_in_snapshot(t, dir, row->id)) return row;
     }
     return std::nullopt;
+}
+
+bool has_same_rights(const InodeRow& a, const InodeRow& b) {
+    return a.mode == b.mode && a.uid == b.uid && a.gid == b.gid &&
+           (a.acl ? a.acl->bytes() : Bytes()) == (b.acl ? b.acl->bytes() : Bytes());
+}
+
+// DIR/.snap skips the directories between the snapshot's root and DIR, so no kernel checks their
+// old rights. One that is still above DIR and unchanged is exempt: the caller has passed it, or
+// came by a mount of a subdirectory.
+bool could_reach(Tables& t, wire::CallerT caller, InodeId dir, uint64_t snapshot) {
+    caller.check = true;
+    if (caller.uid == 0) return true;
+    std::map<InodeId, InodeRow> above_now;
+    for (auto row = t.inodes.load(dir); row && above_now.size() < kDirectoriesPassedMax &&
+                                        above_now.emplace(row->ino, *row).second;)
+        row = t.inodes.load(row->parent);
+    const InodeId root = t.snapshots.load(snapshot).value_or(SnapshotRow()).root;
+    const Moment then(t, snapshot);
+    std::optional<InodeRow> row = then.inode(dir);
+    for (uint32_t depth = 0; row && row->ino != root && depth < kDirectoriesPassedMax; ++depth) {
+        row = then.inode(row->parent);
+        if (!row || may(caller, *row, kMayExecute)) continue;
+        const auto now = above_now.find(row->ino);
+        if (now == above_now.end() || !has_same_rights(*row, now->second)) return false;
+    }
+    return true;
 }
 
 Shown shown_in(Tables& t, InodeId dir, const SnapshotRow& snapshot) {
@@ -210,6 +238,9 @@ Reply answer_made_up(Tables& t, const wire::QueryT& query) {
         const std::vector<Shown> all = candidates_for(t, query.view, row->ino, find->name);
         const auto found = std::ranges::find(all, find->name, &Shown::name);
         if (found == all.end()) return reply_error(Errc::noent);
+        if (query.view == wire::kSnapshotsView && query.caller &&
+            !could_reach(t, *query.caller, row->ino, found->cookie))
+            return reply_error(Errc::acces);
         *reply.attr = found->attr;
         reply.trash_entry = found->cookie;
     }
