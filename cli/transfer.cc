@@ -15,6 +15,7 @@
 #include "cli/tree_copy.h"
 #include "client/remote/remote_fs.h"
 #include "common/base/checksum.h"
+#include "common/base/inode_flags.h"
 #include "common/base/text.h"
 
 namespace lumeofs::cli {
@@ -282,6 +283,42 @@ std::string name_of_copy(const Call& call) {
     return last_part(call[call["typed_remote"].is_null() ? "remote" : "typed_remote"].text());
 }
 
+// The names are left out if the key may not list them.
+std::string snapshots_in_the_way(Call& call, const std::string& path) {
+    constexpr size_t kNamed = 5;
+    ApiRequest request = call.request("GET /snapshots");
+    request.arguments = {{"path", path}, {"limit", kNamed}};
+    const Json page = call.admin().ask_leader(request).json;
+    std::vector<std::string> names;
+    for (const Json& one : page["items"].items()) names.push_back("'" + one["name"].text() + "'");
+    if (!page["next"].is_null()) names.emplace_back("…");
+    return format("it has snapshots{}{}; delete them with `lumeofs snapshot delete`",
+                  names.empty() ? "" : ": ",
+                  fmt::join(names, ", "));
+}
+
+// The cause that the error code of a refused removal does not give; "" if there is none.
+std::string removal_obstacle(Call& call, RemoteFs& fs, const std::string& path, Errc code) {
+    if (code != Errc::perm && code != Errc::notempty) return "";
+    const auto victim = fs.find_link(path);
+    if (!victim) return "";
+    if (code == Errc::notempty)
+        return (victim->flags & InodeFlags::kSnapshots) != 0 ? snapshots_in_the_way(call, path)
+                                                             : "";
+    const size_t slash = path.rfind('/', path.find_last_not_of('/'));
+    const auto parent = fs.find(slash == std::string::npos ? "/" : path.substr(0, slash + 1));
+    if (!parent) return "";
+    for (const auto& [flags, subject] :
+         {std::pair(victim->flags, "it"), std::pair(parent->flags, "its directory")}) {
+        if ((flags & InodeFlags::kImmutable) != 0)
+            return format("{} is immutable; clear the flag with `chattr -i`", subject);
+        if ((flags & InodeFlags::kAppendOnly) != 0)
+            return format("{} is append-only; clear the flag with `chattr -a`", subject);
+    }
+    return (parent->mode & S_ISVTX) != 0 ? "only its owner can remove it from a sticky directory"
+                                         : "";
+}
+
 }  // namespace
 
 Status open_session(Call& call, RemoteFs& fs) {
@@ -398,7 +435,11 @@ int clone_file(Call& call) {
 
 int remove_file(Call& call) {
     return with_remote(call, [&call](RemoteFs& fs, const std::string& remote) -> Result<int> {
-        LFS_TRY(fs.remove(remote).with_context(remote));
+        const Status removed = fs.remove(remote);
+        if (const std::string why = removal_obstacle(call, fs, remote, removed.code());
+            !why.empty())
+            return Status(removed.code(), remote + ": " + why);
+        LFS_TRY(removed.with_context(remote));
         return call.tell({200, Json{{"path", remote}}}, [](const Json&) { return std::string(); });
     });
 }

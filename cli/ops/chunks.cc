@@ -8,18 +8,28 @@
 namespace lumeofs::cli {
 namespace {
 
-// Each gets "nodes": the primary first, and with its state one that is not online.
+// In the notation of a storage policy.
+std::string layout_text(const Json& chunk) {
+    const auto count_role = [copies = chunk["replicas"].items()](std::string_view role) {
+        return std::ranges::count(copies, role, [](const Json& one) { return one["role"].text(); });
+    };
+    if (count_role("data") == 0) return "replica:" + chunk["wanted"].text();
+    return format("ec:{}+{}", count_role("data"), count_role("parity"));
+}
+
+// Each gets "layout" and "nodes": the primary first, and with its state one that is not online.
 std::vector<Json> with_nodes(std::vector<Json> chunks, std::string_view key) {
     for (Json& chunk : chunks) {
         std::vector<std::string> nodes;
         for (const Json& copy : chunk["replicas"].items()) {
             const std::string note =
                 copy[copy["role"].text() == "joining" ? "role" : "state"].text();
-            const bool is_parity = key == "node" && copy["role"].text() == "parity";
+            const bool is_parity = copy["role"].text() == "parity";
             nodes.push_back(copy[key].text() + (is_parity ? "(parity)" : "") +
                             (note == "online" ? "" : "(" + note + ")"));
         }
         chunk.set("nodes", format("{}", fmt::join(nodes, " ")));
+        chunk.set("layout", layout_text(chunk));
     }
     return chunks;
 }
@@ -71,22 +81,20 @@ int repair_chunk(Call& call) {
 
 int show_file(Call& call) {
     return call.tell(ask_file(call), [](const Json& file) {
-        const std::string head =
-            format("{}: inode {}, mode {}, {} bytes ({} allocated), links {}{}{}\n",
-                   printable(file["file_name"].text()),
-                   file["inode"].text(),
-                   file["mode"].text(),
-                   file["file_size"].text(),
-                   size_text(file["allocated_bytes"].number()),
-                   file["nlink"].text(),
-                   file["inline"].flag() ? ", inline" : "",
-                   file["open"].flag() ? ", open" : "");
+        std::string head = format("{}: inode {}, mode {}, {} bytes ({} allocated), links {}{}{}\n",
+                                  printable(file["file_name"].text()),
+                                  file["inode"].text(),
+                                  file["mode"].text(),
+                                  file["file_size"].text(),
+                                  size_text(file["allocated_bytes"].number()),
+                                  file["nlink"].text(),
+                                  file["inline"].flag() ? ", inline" : "",
+                                  file["open"].flag() ? ", open" : "");
         const auto chunks = with_nodes(file["chunks"].items(), "node_id");
-        return chunks.empty()
-                   ? head
-                   : head + table_text(
-                                chunks,
-                                "INDEX=index CHUNK=chunk_id STATE=state LENGTH=size NODES=nodes");
+        if (chunks.empty()) return head;
+        return head + table_text(chunks,
+                                 "INDEX=index CHUNK=chunk_id STATE=state LENGTH=size "
+                                 "LAYOUT=layout NODES=nodes");
     });
 }
 

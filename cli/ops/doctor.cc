@@ -11,20 +11,21 @@ namespace lumeofs::cli {
 namespace {
 
 constexpr double kSlowSyncMs = 250;  // a quarter of the time after which metads elect
+constexpr std::string_view kAdvice = "advice";
 
 struct Visit {
     std::vector<Json> nodes;  // those that answer: their own status, and their address
     std::vector<Json> findings;
     size_t links = 0;
 
-    void find(const char* code,
+    void find(std::string_view code,
               const std::string& title,
               const char* impact,
               const char* help,
               const std::string& command = "") {
         const Json step = {{"text", help}, {"command", Json::unless_empty(command)}};
         findings.push_back({{"code", code},
-                            {"severity", "warning"},
+                            {"severity", code == kAdvice ? "info" : "warning"},
                             {"title", title},
                             {"impact", impact},
                             {"next", std::vector<Json>(1, step)}});
@@ -79,10 +80,9 @@ void look_at_disks(Visit& visit) {
     }
     for (const auto& [place, paths] : sharing) {
         if (paths.size() < 2) continue;
-        visit.find("advice",
+        visit.find(kAdvice,
                    format("on {} one file system holds {}", place.first, fmt::join(paths, ", ")),
-                   "Its space is counted more than once, and one disk failure affects all these "
-                   "directories.",
+                   "One disk failure affects all these directories.",
                    "put each data_dir on its own disk, unless this is a test cluster");
     }
 }
@@ -113,7 +113,7 @@ void look_at_vip(Call& call, Visit& visit) {
         const ApiAnswer there =
             call.admin().ask(format("{}:{}", vip, lumeofs::port_of(address)), {"GET", "/status"});
         if (there.json["id"].text() == leader) continue;
-        visit.find("advice",
+        visit.find("VIP_MISPLACED",
                    there.is_ok() ? format("the virtual address {} is at {}, but the leader is {}",
                                           vip,
                                           there.json["id"].text(),
@@ -173,7 +173,9 @@ int doctor(Call& call) {
                     : "this host cannot mount: cannot open /dev/fuse (try modprobe fuse)\n") +
                problems_text(all["problems"]);
     });
-    const auto expected = [](const Json& one) { return one["severity"].text() == "info"; };
+    const auto expected = [](const Json& one) {
+        return one["severity"].text() == "info" || !one["muted_until_at"].is_null();
+    };
     return std::ranges::all_of(visit.findings, expected) ? 0 : kExitTrouble;
 }
 

@@ -19,10 +19,20 @@ std::vector<std::string> addresses_of(const Json& nodes) {
 }
 
 int list_nodes(Call& call) {
-    return call.tell(
-        "GET /nodes",
-        as_table("NODE=id ADDRESS=address HTTP=http_address ZONE=zone STATE=state CHUNKS=chunks "
-                 "USED=used_bytes FREE=free_bytes MAY-STOP=safe_to_stop"));
+    return call.tell("GET /nodes", [](const Json& list) {
+        std::vector<Json> nodes = list["items"].items();
+        std::string note;
+        for (Json& node : nodes) {
+            if (node["note"].is_null()) continue;
+            note = format("\n{}\n", printable(node["note"].text()));
+            node.set("state", "unknown");
+            for (const char* key : {"chunks", "used_bytes", "free_bytes"}) node.set(key, Json());
+        }
+        return table_text(nodes,
+                          "NODE=id ADDRESS=address HTTP=http_address ZONE=zone STATE=state "
+                          "CHUNKS=chunks USED=used_bytes FREE=free_bytes MAY-STOP=safe_to_stop") +
+               note;
+    });
 }
 
 int show_node(Call& call) {

@@ -211,13 +211,21 @@ int show_events(Call& call) {
 }
 
 int mute(Call& call) {
-    return call.tell(call["end"].flag() ? "DELETE /mutes/* node" : "POST /mutes/* node for",
-                     [](const Json& muted) {
-                         const std::string until = muted["muted_until_at"].text();
-                         return muted["code"].text() + (until.empty()
-                                                            ? " is not muted\n"
-                                                            : " is muted until " + until + "\n");
-                     });
+    const bool ends = call["end"].flag();
+    const auto text = [ends](const Json& muted) {
+        const std::string code = muted["code"].text(), until = muted["muted_until_at"].text();
+        if (!ends) return format("{} is muted until {}\n", code, until);
+        if (!until.empty()) {
+            return format(
+                "{0} is still muted for all nodes, until {1}\n"
+                "   next: lumeofs mute {0} --end\n",
+                code,
+                until);
+        }
+        if (muted["ended"].is_null()) return code + " is not muted\n";  // an older leader
+        return code + (muted["ended"].number() > 0 ? " is no longer muted\n" : " was not muted\n");
+    };
+    return call.tell(ends ? "DELETE /mutes/* node" : "POST /mutes/* node for", text);
 }
 
 int list_clients(Call& call) {

@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Trees: sums, policies, snapshots, the trash.
+#include <algorithm>
+#include <sstream>
+
 #include "cli/ops/ops.h"
 
 namespace lumeofs::cli {
@@ -36,16 +39,74 @@ std::string policy_text(const Json& answer) {
     return text;
 }
 
+bool lists_snapshot(const ApiAnswer& list, const Json& name) {
+    return std::ranges::any_of(list.json["items"].items(), [&name](const Json& one) {
+        return one["name"].text() == name.text();
+    });
+}
+
+// An order that removes the snapshot name `old_name`, adds `new_name`, or both. After a lost reply
+// its own first attempt gets it refused. The lists before and after tell that case apart.
+int change_snapshots(Call& call,
+                     const ApiRequest& order,
+                     const Json& old_name,
+                     const Json& new_name) {
+    const ApiRequest query = about_path(call, "GET /snapshots", {{"limit", 1'000}});
+    const auto has_only = [](const ApiAnswer& list, const Json& present, const Json& absent) {
+        return list.is_ok() && (present.is_null() || lists_snapshot(list, present)) &&
+               (absent.is_null() || !lists_snapshot(list, absent));
+    };
+    const ApiAnswer before = call.ask(query);
+    if (before.error_code() == "no_leader") return call.complain(before);
+    ApiAnswer answer = call.ask(order);
+    if (answer.is_ok() || !answer.is_repeat || !before.is_ok())
+        return call.tell(answer, message_text);
+    if (!has_only(before, old_name, new_name)) {
+        // The first attempt cannot have succeeded either.
+        Json error = answer.json["error"];
+        const std::string text = answer.error_text();
+        error.set("message", text.substr(0, text.rfind(AdminClient::kRepeatRemark)));
+        return call.complain({answer.status, {{"error", error}}});
+    }
+    const ApiAnswer after = call.ask(query);
+    if (!has_only(after, new_name, old_name)) return call.complain(answer);
+    Json result = {{"message",
+                    format("snapshot '{}' of {} is {}",
+                           order.arguments["name"].text(),
+                           call["remote"].text(),
+                           old_name.is_null()   ? "taken"
+                           : new_name.is_null() ? "deleted"
+                                                : "renamed")}};
+    for (const Json& one : after.json["items"].items()) {
+        if (old_name.is_null() && one["name"].text() == new_name.text()) result.merge(one);
+    }
+    return call.tell({200, result}, message_text);
+}
+
+// The inherited snapshots are indented, so that no script takes them for the directory's own.
+std::string snapshots_text(const Json& list) {
+    std::string text =
+        table_text(list["items"],
+                   "NAME=name TAKEN=created_at FILES=files SIZE=bytes HOLDS=own_bytes PATH=path");
+    if (list["inherited"].items().empty()) return text;
+    text += "\nAlso in its .snap, from directories above:\n";
+    std::istringstream lines(
+        table_text(list["inherited"], "NAME=entry TAKEN=created_at PATH=path"));
+    for (std::string line; std::getline(lines, line);) text += format("  {}\n", line);
+    return text;
+}
+
 // All parts of a long order, added up.
 ApiAnswer work_through(Call& call, ApiRequest request) {
     Json all = {{"done", 0}, {"left_out", 0}, {"why", Json()}};
-    for (;;) {
+    for (bool is_repeat = false;;) {
         const ApiAnswer part = call.ask(request);
         if (!part.is_ok()) return part;
+        is_repeat |= part.is_repeat;
         for (const char* key : {"done", "left_out"})
             all.set(key, all[key].number() + part.json[key].number());
         if (!part.json["why"].is_null()) all.set("why", part.json["why"]);
-        if (part.json["next"].is_null()) return {200, all};
+        if (part.json["next"].is_null()) return {200, all, {}, is_repeat};
         request.arguments.set("after", part.json["next"]);
     }
 }
@@ -67,20 +128,28 @@ int set_policy(Call& call) { return tell_about_path(call, "PUT /policy policy", 
 int remove_policy(Call& call) { return tell_about_path(call, "DELETE /policy", policy_text); }
 
 int list_snapshots(Call& call) {
-    return tell_about_path(
-        call,
-        "GET /snapshots",
-        as_table("NAME=name TAKEN=created_at FILES=files SIZE=bytes HOLDS=own_bytes PATH=path"));
+    ApiAnswer list = call.ask(about_path(call, "GET /snapshots"));
+    if (list.is_ok() && !call["remote"].is_null()) {
+        const ApiAnswer above = call.ask(about_path(call, "GET /snapshots", {{"inherited", true}}));
+        // An older leader refuses the argument.
+        if (!above.is_ok() && above.status != 400) return call.complain(above);
+        list.json.set("inherited", above.json["items"]);
+    }
+    return call.tell(list, snapshots_text);
 }
 int create_snapshot(Call& call) {
-    return tell_about_path(call, "POST /snapshots", message_text, {{"name", call["snapshot"]}});
+    const Json name = call["snapshot"];
+    return change_snapshots(call, about_path(call, "POST /snapshots", {{"name", name}}), {}, name);
 }
 int delete_snapshot(Call& call) {
-    return tell_about_path(call, "DELETE /snapshots", message_text, {{"name", call["snapshot"]}});
+    const Json name = call["snapshot"];
+    return change_snapshots(
+        call, about_path(call, "DELETE /snapshots", {{"name", name}}), name, {});
 }
 int rename_snapshot(Call& call) {
     const Json names = {{"name", call["snapshot"]}, {"to", call["new_name"]}};
-    return tell_about_path(call, "POST /snapshots/rename", message_text, names);
+    return change_snapshots(
+        call, about_path(call, "POST /snapshots/rename", names), names["name"], names["to"]);
 }
 
 int list_trash(Call& call) {
@@ -103,9 +172,17 @@ int keep_trash(Call& call) {
 }
 
 int restore_trash(Call& call) {
-    const ApiAnswer answer = work_through(call, about_path(call, "POST /trash/restore to since"));
-    const auto text = [](const Json& all) {
-        std::string line = "restored: " + count_text(all["done"].number(), "item") + "\n";
+    constexpr std::string_view kRoute = "POST /trash/restore to since";
+    ApiAnswer answer = work_through(call, about_path(call, kRoute, {{"prepare", true}}));
+    if (answer.status == 400 &&
+        answer.error_text().find("no argument 'prepare'") != std::string::npos)
+        answer = work_through(call, about_path(call, kRoute));  // an older leader
+    const auto text = [&answer](const Json& all) {
+        std::string line = format("restored: {}{}\n",
+                                  answer.is_repeat ? "at least " : "",
+                                  count_text(all["done"].number(), "item"));
+        if (answer.is_repeat)
+            line += "   the request was interrupted; to see what is left: lumeofs trash list\n";
         if (all["left_out"].number() == 0) return line;
         return line + format("left in the trash: {} ({})\n   next: lumeofs trash list\n",
                              all["left_out"].number(),

@@ -16,6 +16,15 @@ namespace {
 
 constexpr Nanos kSeekAgain = 100 * kMillisecond;
 
+// The first attempt itself may be the reason for these refusals.
+ApiAnswer as_repeat(ApiAnswer answer) {
+    answer.is_repeat = true;
+    if (answer.status != 404 && answer.status != 409 && answer.status != 412) return answer;
+    const std::string text = answer.error_text() + AdminClient::kRepeatRemark;
+    answer.json.set("error", answer.json["error"].set("message", text));
+    return answer;
+}
+
 }  // namespace
 
 struct AdminClient::Found {
@@ -130,6 +139,7 @@ ApiAnswer AdminClient::ask_leader(const ApiRequest& request, Nanos patience, Jso
     if (metads_.empty()) return api_error(503, "no_leader", "no metadata server is known");
     RealLoop& loop = running_->loop;
     const Nanos deadline = loop.now() + patience;
+    bool is_repeat = false;
     for (Nanos pause = 0;; pause = kSeekAgain) {
         const Found found = await<Found>(loop, [&](auto done) {
             const auto search = std::make_shared<Search>();
@@ -144,7 +154,8 @@ ApiAnswer AdminClient::ask_leader(const ApiRequest& request, Nanos patience, Jso
             // Each order may be given twice: it says what is to be.
             const bool gone =
                 answer.error_code() == "no_leader" || answer.error_code() == "unreachable";
-            if (!gone || loop.now() > deadline) return answer;
+            if (!gone || loop.now() > deadline) return is_repeat ? as_repeat(answer) : answer;
+            is_repeat = request.is_order();
         } else if (!found.anybody && found.refusal) {
             return *found.refusal;
         } else if (!found.anybody || loop.now() + kSeekAgain > deadline) {

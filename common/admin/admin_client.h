@@ -16,6 +16,9 @@ namespace lumeofs {
 class AdminClient {
 public:
     static constexpr Nanos kElectionPatience = 4 * kSecond;
+    // Ends the refusal of an order that was sent more than once.
+    static constexpr const char* kRepeatRemark =
+        "; the request was interrupted and repeated, so the first attempt may have succeeded";
 
     // Without a key in clear. With `is_ticket` that opens the one address, which is a chunkd's.
     explicit AdminClient(std::vector<std::string> metads,

@@ -68,6 +68,8 @@ struct ApiAnswer {
     int status = 200;  // as in HTTP
     Json json = {};
     std::optional<std::string> raw = {};  // instead of JSON
+    bool is_repeat =
+        false;  // AdminClient sent the order again, and an earlier attempt may have run
 
     bool is_ok() const { return status < 300; }
     std::string error_code() const { return json["error"]["code"].text(); }

@@ -1,0 +1,198 @@
+// SPDX-License-Identifier: Apache-2.0
+// The text and exit status of commands, against a scripted metad on the loopback interface.
+#include <doctest/doctest.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include <cstdio>
+#include <optional>
+
+#include "cli/ops/ops.h"
+#include "common/admin/router.h"
+#include "common/env/real_loop.h"
+#include "common/rpc/nng_transport.h"
+#include "common/rpc/server.h"
+
+namespace lumeofs::cli {
+namespace {
+
+class ScriptedMetad {
+public:
+    ScriptedMetad() {
+        reply("GET /raft/leader", R"({"leader_id": "master-1"})");
+        RpcServerEvents events;
+        events.on_request = [this](RpcPeer& peer, const RpcRequest& request) {
+            router_.on_request(request, peer);
+        };
+        Hello hello;
+        hello.role = Role::metad;
+        loop_.run_and_wait([&] {
+            server_.emplace(loop_, transport_, events);
+            if (server_->listen("127.0.0.1:0", hello).is_ok()) address = server_->address();
+        });
+        REQUIRE(!address.empty());
+    }
+    ~ScriptedMetad() {
+        loop_.run_and_wait([this] { server_.reset(); });
+        loop_.stop();
+    }
+
+    void serve(std::string_view route, const std::function<ApiAnswer(const Json&)>& answer) {
+        const bool is_query = route.starts_with("GET") && !route.starts_with("GET /debug/");
+        router_.add(route,
+                    is_query ? Right::view : Right::admin,
+                    [answer](const ApiRequest& request, const ApiDone& done) {
+                        done(answer(request.arguments));
+                    });
+    }
+    void reply(std::string_view route, const std::string& json) {
+        serve(route, [json](const Json&) { return ApiAnswer{200, Json::parse(json)}; });
+    }
+
+    int run(Run& command, const Json& given = {}) {
+        std::fflush(stdout);
+        const int file = memfd_create("output", 0), saved_out = dup(1), saved_error = dup(2);
+        dup2(file, 1);
+        dup2(file, 2);
+        Call call(given, {address});
+        const int status = command(call);
+        dup2(saved_out, 1);
+        dup2(saved_error, 2);
+        output_.resize(4'096);
+        output_.resize(static_cast<size_t>(pread(file, output_.data(), output_.size(), 0)));
+        for (const int descriptor : {file, saved_out, saved_error}) close(descriptor);
+        return status;
+    }
+    bool printed(std::string_view part) const { return output_.find(part) != std::string::npos; }
+
+    std::string address;
+
+private:
+    RealLoop loop_;
+    NngTransport transport_{loop_};
+    Router router_{[](const ApiRequest&, const std::string&) { return [](const std::string&) {}; }};
+    std::optional<RpcServer> server_;
+    std::string output_;
+};
+
+}  // namespace
+
+TEST_CASE("output: file info names the layout of each chunk") {
+    ScriptedMetad metad;
+    metad.reply("GET /file path", R"({"chunks": [
+        {"wanted": 3, "replicas": [{"role": "primary"}, {"role": "secondary"}]},
+        {"wanted": 3, "replicas": [{"role": "data"}, {"role": "data"}, {"role": "parity",
+            "node_id": "datanode-3", "state": "online"}, {"role": "joining"}]}]})");
+    CHECK(metad.run(show_file, {{"file", "/f"}}) == 0);
+    CHECK(metad.printed(" replica:3 "));
+    CHECK(metad.printed(" ec:2+1 "));
+    CHECK(metad.printed("datanode-3(parity)"));
+}
+
+TEST_CASE("output: doctor fails for a problem, but not for advice or a muted problem") {
+    ScriptedMetad metad;
+    metad.reply("GET /nodes", R"({"items": [{"address": ")" + metad.address + R"("}]})");
+    metad.reply("GET /debug/link address", R"({"reached": true})");
+    metad.reply(
+        "GET /status",
+        R"({"disks": [{"path": "/a", "file_system": 1}, {"path": "/b", "file_system": 1}]})");
+    std::string problems;
+    int status = 0;
+    SUBCASE("advice") {}
+    SUBCASE("muted") { problems = R"({"severity": "warning", "muted_until_at": "tomorrow"})"; }
+    SUBCASE("a problem") {
+        problems = R"({"severity": "warning"})";
+        status = 1;
+    }
+    metad.reply("GET /cluster/health", R"({"problems": [)" + problems + "]}");
+    CHECK(metad.run(doctor) == status);
+    CHECK(metad.printed("one file system holds /a, /b"));
+}
+
+TEST_CASE("output: nodes shows no figures of a chunkd that the leader does not hear") {
+    ScriptedMetad metad;
+    metad.reply("GET /nodes",
+                R"({"items": [{"state": "suspect", "free_bytes": 0, "note": "the reason"}]})");
+    CHECK(metad.run(list_nodes) == 0);
+    CHECK(metad.printed("the reason"));
+    CHECK(!metad.printed("suspect"));
+    CHECK(!metad.printed("0 B"));
+}
+
+TEST_CASE("output: mute --end says whether it ended a mute") {
+    ScriptedMetad metad;
+    metad.reply("DELETE /mutes/A", R"({"code": "A", "ended": 1})");
+    metad.reply("DELETE /mutes/B", R"({"code": "B", "ended": 0})");
+    metad.run(mute, {{"*", "A"}, {"end", true}});
+    CHECK(metad.printed("A is no longer muted"));
+    metad.run(mute, {{"*", "B"}, {"end", true}});
+    CHECK(metad.printed("B was not muted"));
+}
+
+TEST_CASE("output: snapshot list adds the snapshots of directories above") {
+    ScriptedMetad metad;
+    metad.serve("GET /snapshots path inherited", [](const Json& given) {
+        return api_list({given["inherited"].flag() ? Json{{"entry", "above"}, {"path", "/"}}
+                                                   : Json{{"name", "own"}, {"path", "/d"}}});
+    });
+    CHECK(metad.run(list_snapshots, {{"remote", "/d"}}) == 0);
+    CHECK(metad.printed("\nown "));
+    CHECK(metad.printed("\n  above "));
+}
+
+TEST_CASE("output: a snapshot command whose reply is lost reports its real outcome") {
+    ScriptedMetad metad;
+    std::string name;  // of the only snapshot
+    int attempts = 0;
+    const auto change = [&](const std::string& from, const std::string& to, Errc refusal) {
+        const bool applies = name == from;
+        if (applies) name = to;
+        return ++attempts % 2 == 1 ? not_leader("") : api_error(Status(refusal));
+    };
+    metad.serve("GET /snapshots path limit", [&](const Json&) {
+        return api_list(std::vector<Json>(name.empty() ? 0 : 1, Json{{"name", name}}));
+    });
+    metad.serve("POST /snapshots path name",
+                [&](const Json&) { return change("", "a", Errc::exist); });
+    metad.serve("POST /snapshots/rename path name to",
+                [&](const Json&) { return change("a", "b", Errc::noent); });
+    metad.serve("DELETE /snapshots path name",
+                [&](const Json&) { return change("b", "", Errc::noent); });
+    const Json a = {{"remote", "/d"}, {"snapshot", "a"}}, b = Json(a).set("snapshot", "b");
+    CHECK(metad.run(create_snapshot, a) == 0);
+    CHECK(metad.printed("snapshot 'a' of /d is taken"));
+    CHECK(metad.run(create_snapshot, a) == 1);
+    CHECK(!metad.printed("may have succeeded"));
+    CHECK(metad.run(rename_snapshot, Json(a).set("new_name", "b")) == 0);
+    CHECK(metad.run(delete_snapshot, b) == 0);
+    CHECK(metad.run(delete_snapshot, b) == 1);
+}
+
+TEST_CASE("output: a restore from the trash survives a lost reply") {
+    ScriptedMetad metad;
+    int attempts = 0;
+    metad.serve("POST /trash/restore path after prepare", [&](const Json& given) {
+        if (given["prepare"].flag() && given["after"].is_null())
+            return ApiAnswer{200, {{"next", "9:0:5:7"}}};
+        if (++attempts == 1) return not_leader("");
+        return given["after"].is_null() ? api_error(Status(Errc::conflict))
+                                        : ApiAnswer{200, {{"done", 1}}};
+    });
+    CHECK(metad.run(restore_trash, {{"remote", "/f"}}) == 0);
+    CHECK(metad.printed("restored: at least 1 item"));
+}
+
+TEST_CASE("output: a refusal after a lost reply says that the first attempt may have succeeded") {
+    ScriptedMetad metad;
+    int attempts = 0;
+    // A leader of an older release, which cannot prepare a restore.
+    metad.serve("POST /trash/restore path", [&](const Json&) {
+        return ++attempts == 1 ? not_leader("") : api_error(Status(Errc::conflict, "/f exists"));
+    });
+    CHECK(metad.run(restore_trash, {{"remote", "/f"}}) == 1);
+    CHECK(metad.printed("first attempt may have succeeded"));
+    CHECK(metad.run(restore_trash, {{"remote", "/f"}}) == 1);
+    CHECK(metad.printed("/f exists\n"));
+}
+
+}  // namespace lumeofs::cli
