@@ -36,13 +36,23 @@ bool is_final(Errc code) {
 
 }  // namespace
 
-Status every_copy_lost(uint64_t chunk) {
-    LFS_LOG(error, "every replica of chunk {} is lost", chunk);
+bool ChunkClient::is_log_due(uint64_t chunk, Errc fault, uint64_t node) {
+    constexpr size_t kLinesPerMinute = 1'000;
+    if (logged_.empty() || loop_.now() - logged_since_ >= kMinute) {
+        logged_.clear();
+        logged_since_ = loop_.now();
+    }
+    return logged_.size() < kLinesPerMinute && logged_.emplace(chunk, fault, node).second;
+}
+
+Status ChunkClient::every_copy_lost(uint64_t chunk) {
+    if (is_log_due(chunk, Errc::nodata)) LFS_LOG(error, "every replica of chunk {} is lost", chunk);
     return Status(Errc::io, "every replica of chunk " + std::to_string(chunk) + " is lost");
 }
 
-Status every_copy_damaged(uint64_t chunk) {
-    LFS_LOG(error, "chunk {} has a block that is damaged in every replica", chunk);
+Status ChunkClient::every_copy_damaged(uint64_t chunk) {
+    if (is_log_due(chunk, Errc::io))
+        LFS_LOG(error, "chunk {} has a block that is damaged in every replica", chunk);
     return Status(Errc::io,
                   "a block of chunk " + std::to_string(chunk) + " is damaged in every replica");
 }
@@ -402,11 +412,13 @@ void ChunkClient::report(
     message.epoch = chunk->grant.epoch;
     message.node = node;
     message.errc = static_cast<uint16_t>(why);
-    LFS_LOG(info,
-            "chunkd {} failed for chunk {} ({}): asking metad",
-            node,
-            message.chunk,
-            errc_name(why));
+    if (is_log_due(message.chunk, why, node)) {
+        LFS_LOG(info,
+                "chunkd {} failed for chunk {} ({}): asking metad",
+                node,
+                message.chunk,
+                errc_name(why));
+    }
     events_.report(
         message,
         [this, chunk, alive = std::weak_ptr<char>(alive_)](Result<wire::ChunkGrantT> answer) {

@@ -16,7 +16,9 @@
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
+#include <tuple>
 #include <vector>
 
 #include "client/base/types.h"
@@ -43,11 +45,8 @@ using ChunkPtr = std::shared_ptr<ChunkRef>;
 // Takes members, epoch and marks of `newer` over, keeps what was granted to us. False if not newer.
 bool adopt_configuration(wire::ChunkGrantT& grant, const wire::ChunkGrantT& newer);
 
-// The error for programs when a chunkd says Errc::nodata: there was data, and no member has it.
-Status every_copy_lost(uint64_t chunk);
-// And when a block does not match its checksum on any member, for so long: they heal it from each
-// other.
-Status every_copy_damaged(uint64_t chunk);
+// A block that does not match its checksum on any member is an error only after so long: they heal
+// it from each other.
 inline constexpr Nanos kHealPatience = 10 * kSecond;
 
 struct ChunkEvents {
@@ -197,6 +196,12 @@ private:
     void renew(InodeId ino, const ChunkPtr& chunk, uint64_t end, bool writes, StatusDone next);
     void later(Nanos wait, Task task);
 
+    // The error for programs when a chunkd says Errc::nodata: there was data, and no member has it.
+    Status every_copy_lost(uint64_t chunk);
+    Status every_copy_damaged(uint64_t chunk);
+    // Programs retry, so each fault of a chunk is logged once a minute.
+    bool is_log_due(uint64_t chunk, Errc fault, uint64_t node = 0);
+
     Loop& loop_;
     Transport& transport_;
     Prng prng_;
@@ -216,6 +221,8 @@ private:
     uint64_t requests_sent_ = 0;
     uint64_t retries_ = 0;
     uint64_t corrupt_replies_ = 0;
+    std::set<std::tuple<uint64_t, Errc, uint64_t>> logged_;  // chunk, fault, node
+    Nanos logged_since_ = 0;
 };
 
 }  // namespace lumeofs::client
