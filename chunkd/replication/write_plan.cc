@@ -92,7 +92,9 @@ Plan<ReadStep> plan_read(const OwnFacts& own, const ReadFacts& read) {
     if (read.settled) {
         if (own.role == Role::member) return ReadStep::redirect;
         if (own.role == Role::serving && read.undecided) return ReadStep::settle;
-        if (own.role == Role::recovering && !read.is_overdue) return ReadStep::settle;
+        // The recovery of a lost chunk never decides.
+        if (own.role == Role::recovering && !read.is_overdue && !own.given_up)
+            return ReadStep::settle;
     }
     switch (own.role) {
         case Role::outside:
