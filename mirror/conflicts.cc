@@ -22,6 +22,7 @@ public:
     // Names are freed before they are given, and directories go when they are empty.
     std::vector<Item> weigh() {
         sort_out();
+        find_displaced();
         for (std::vector<Item>* some : {&removals_, &makes_, &moves_})
             std::erase_if(*some, [this](const Item& one) { return is_taken(one.ino, one.at); });
         for (const Item& item : removals_) {
@@ -58,7 +59,7 @@ private:
     }
     void note(Item item, const char* conflict) {
         item.conflict = conflict ? conflict : "";
-        if (!conflict && item.kind == Item::move) planned_[item.from] = {};
+        if (!conflict && item.kind == Item::move) planned_[item.now] = item.displaces;
         if (!conflict && item.kind != Item::edit)
             planned_[item.at] = item.kind == Item::remove ? InodeId{} : item.ino;
         items_.push_back(std::move(item));
@@ -82,11 +83,25 @@ private:
                       lost_.directories.contains(ino),
                       name};
             if (const auto old = old_names.extract(ino))
-                item.kind = Item::move, item.from = old.mapped();
+                item.kind = Item::move, item.now = item.from = old.mapped();
             (item.kind == Item::move ? moves_ : makes_).push_back(item);
         }
         for (const auto& [ino, name] : old_names)
             removals_.push_back({Item::remove, ino, lost_.directories.contains(ino), name});
+    }
+
+    // An earlier run may have stopped inside a cycle, and left an inode at the cycle's first name.
+    void find_displaced() {
+        std::map<Name, Name> came_from;
+        for (const Item& item : moves_) {
+            if (is_taken(item.ino, item.at)) came_from[item.at] = item.from;
+        }
+        for (Item& item : moves_) {
+            if (is_taken(item.ino, item.at)) continue;
+            Name name = item.from;
+            while (came_from.contains(name)) name = came_from.at(name);
+            if (name != item.from && at(name) == item.ino) item.now = name;
+        }
     }
 
     void remove(const Item& item) {
@@ -108,6 +123,30 @@ private:
         note(item, why);
     }
 
+    bool can_leave(const Item& move) const {
+        return at(move.now) == move.ino && !pinned_.contains(move.from);
+    }
+
+    // Moves that wait only for each other's names.
+    void exchange_cycles(const std::vector<Item>& open) {
+        std::map<Name, const Item*> leaving;
+        for (const Item& item : open) {
+            if (item.kind == Item::move && can_leave(item)) leaving[item.now] = &item;
+        }
+        while (!leaving.empty()) {
+            const Name first = leaving.begin()->first;
+            std::vector<Item> cycle;
+            for (auto next = leaving.extract(first); next; next = leaving.extract(cycle.back().at))
+                cycle.push_back(*next.mapped());
+            if (cycle.back().at != first) continue;
+            for (size_t i = 0; i < cycle.size(); ++i) {
+                cycle[i].now = first;
+                if (i + 1 < cycle.size()) cycle[i].displaces = cycle[i + 1].ino;
+                note(cycle[i], nullptr);
+            }
+        }
+    }
+
     // Moves and new directories: one may free a name for another, or make its place.
     void arrange() {
         std::vector<Item> open;
@@ -116,13 +155,13 @@ private:
         for (size_t left = open.size() + 1; open.size() < std::exchange(left, open.size());) {
             std::erase_if(open, [this](const Item& item) {
                 const bool moves = item.kind == Item::move;
-                if (moves && (at(item.from) != item.ino || pinned_.contains(item.from)))
-                    return false;
+                if (moves && !can_leave(item)) return false;
                 if (obstacle(item)) return false;
                 moves ? note(item, nullptr) : give_name(item);
                 return true;
             });
         }
+        exchange_cycles(open);
         for (const Item& item : open) {
             if (at(item.at) == item.ino) continue;
             const char* other = pinned_.contains(item.from) ? kPinned : "it has another name there";

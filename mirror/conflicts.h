@@ -38,6 +38,9 @@ struct Item {
     Name at = {};               // the name that goes or comes
     Name from = {};             // of a move
     std::string conflict = {};  // why it cannot be done; "": it can
+    // Moves that form a cycle are exchanges, each of which displaces the next inode of the cycle.
+    Name now = {};  // of a move: where the inode is at its turn. For the last one, that is `at`
+    InodeId displaces = {};
 };
 
 // Changes that the serving site has got already. They are not weighed again, whatever came since.

@@ -9,6 +9,8 @@ constexpr uint64_t kBytesUnderWay = 2 << 20;
 constexpr uint64_t kLeastBytesOfJob = 32 << 10;
 constexpr Nanos kPatience = 60 * kSecond;  // a cut may wait for a mount that stands still
 constexpr Nanos kPatienceIfDown = 10 * kSecond;
+// One metad may lag behind a new key. The others, and a second try, answer within this time.
+constexpr Nanos kPatienceIfRefused = kBeat + kBeat / 2;
 
 template <typename T>
 Result<T> naming(const Site& site, Result<T> result) {
@@ -95,11 +97,15 @@ void Line::pause(Nanos time) {
 }
 
 Status Line::wait_until_up(Site& site, Nanos patience) {
+    Nanos unrefused_at = loop.now();
     for (const Nanos until = loop.now() + patience;; pause(kRaftTick)) {
         Status status;
-        on_loop(
-            [&] { status = site.is_up() ? Status() : Status(Errc::timedout, site.why_down()); });
-        if (status.is_ok() || loop.now() >= until) return status;
+        on_loop([&] {
+            status = site.is_up() ? Status() : Status(Errc::timedout, site.why_down());
+            if (!site.refuses()) unrefused_at = loop.now();
+        });
+        if (status.is_ok() || loop.now() >= std::min(until, unrefused_at + kPatienceIfRefused))
+            return status;
     }
 }
 

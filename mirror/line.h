@@ -61,6 +61,7 @@ public:
     }
     void close(Site& site, client::HandleId handle);
 
+    // A lasting refusal ends the wait early.
     Status wait_until_up(Site& site, Nanos patience);
     void pause(Nanos time);
     // Errors name the site.

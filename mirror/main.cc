@@ -76,8 +76,16 @@ void leave(Line& line) {
     signal(SIGALRM, [](int) { _exit(kExitOk); });
     Rounds rounds(line, system_random() | 1, host_name());
     const std::string at_start = settings.as_on_disk();
-    while (!is_to_end && settings.as_on_disk() == at_start) rounds.make_one();
+    while (!is_to_end && !rounds.is_volume_gone() && settings.as_on_disk() == at_start)
+        rounds.make_one();
     leave(line);
+    if (rounds.is_volume_gone()) {
+        LFS_LOG(error,
+                "this site has no volume {0}: exiting. If it was deleted, run `systemctl disable "
+                "lumeofs-mirror@{0}`",
+                settings.volume);
+        _exit(kExitConfig);
+    }
     if (!is_to_end) begin_anew(argv, own_path().c_str());
     _exit(kExitOk);
 }

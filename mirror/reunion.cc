@@ -54,6 +54,8 @@ private:
     Result<InodeId> find(const Name& name);
     Result<InodeId> aside_directory(InodeId above, const std::string& name, bool makes);
     Status check_unchanged(InodeId ino);
+    Status check_has(const Name& name, InodeId ino);
+    Status move(const Item& item);
     Status change(const Item& item, InodeId* copy);
     Status put_back(const Name& name);
     Status take_if_alike(const Item& item, InodeId found);
@@ -152,6 +154,14 @@ Status Meeting::take_if_alike(const Item& item, InodeId found) {
 Status Meeting::find_alike() {
     const Taken& taken = ledger_.taken();
     for (const auto& [name, ino] : lost.added) {
+        const Item exchange{Item::move, ino, false, name};
+        if (lost.made.contains(ino) || !ledger_.was_begun(exchange) ||
+            taken.items.contains({ino, name}))
+            continue;
+        LFS_ASSIGN(const InodeId found, find(name));
+        if (found == ino) LFS_TRY(ledger_.note_taken(exchange, {}));
+    }
+    for (const auto& [name, ino] : lost.added) {
         const bool has_place = !lost.made.contains(name.dir) || taken.copies.contains(name.dir);
         if (!lost.made.contains(ino) || taken.copies.contains(ino) || !has_place) continue;
         LFS_ASSIGN(const InodeId found, find(name));
@@ -210,26 +220,36 @@ Status Meeting::check_unchanged(InodeId ino) {
     return is_same ? Status() : Status(Errc::conflict, "it was changed there just now");
 }
 
-Status Meeting::change(const Item& item, InodeId* copy) {
-    const InodeId dir = there(item.at.dir);
-    if (item.kind == Item::remove || item.kind == Item::move) {
-        const Name& old = item.kind == Item::move ? item.from : item.at;
-        LFS_ASSIGN(const Attr found, line_.call<Attr>(serving_, &Vfs::lookup, old.dir, old.name));
-        if (found.ino != item.ino) return Status(Errc::conflict, "it was replaced there just now");
+Status Meeting::check_has(const Name& name, InodeId ino) {
+    LFS_ASSIGN(const Attr found, line_.call<Attr>(serving_, &Vfs::lookup, name.dir, name.name));
+    return found.ino == ino ? Status() : Status(Errc::conflict, "it was replaced there just now");
+}
+
+Status Meeting::move(const Item& item) {
+    LFS_TRY(check_has(item.now, item.ino));
+    if (item.now == item.at) return {};
+    if (item.displaces) {
+        LFS_TRY(check_has(item.at, item.displaces));
+        LFS_TRY(ledger_.note_begun(item));
     }
+    const uint32_t flags = item.displaces ? RENAME_EXCHANGE : RENAME_NOREPLACE;
+    return line_.call(serving_,
+                      &Vfs::rename,
+                      item.now.dir,
+                      item.now.name,
+                      there(item.at.dir),
+                      item.at.name,
+                      flags);
+}
+
+Status Meeting::change(const Item& item, InodeId* copy) {
+    if (item.kind == Item::move) return move(item);
+    const InodeId dir = there(item.at.dir);
+    if (item.kind == Item::remove) LFS_TRY(check_has(item.at, item.ino));
     if (item.kind == Item::remove || item.kind == Item::edit) LFS_TRY(check_unchanged(item.ino));
     if (item.kind == Item::remove)
         return line_.call(
             serving_, item.is_directory ? &Vfs::rmdir : &Vfs::unlink, dir, item.at.name);
-    if (item.kind == Item::move) {
-        return line_.call(serving_,
-                          &Vfs::rename,
-                          item.from.dir,
-                          item.from.name,
-                          dir,
-                          item.at.name,
-                          uint32_t{RENAME_NOREPLACE});
-    }
     if (item.kind == Item::link)
         return line_.call<Attr>(serving_, &Vfs::link, there(item.ino), dir, item.at.name).status();
     LFS_ASSIGN(const Attr from, attr(replaced_, item.ino));

@@ -81,9 +81,27 @@ void Rounds::tell(size_t at) {
 
 void Rounds::set_trouble(const std::string& trouble) {
     if (std::exchange(trouble_, trouble) == trouble) return;
+    line_.on_loop([&] { report_.trouble = trouble; });
+}
+
+// Only between rounds: one that fails may have copied some data first, and does so each time.
+void Rounds::log_trouble(const std::string& trouble) {
+    if (std::exchange(logged_trouble_, trouble) == trouble) return;
     if (trouble.empty()) LFS_LOG(info, "mirroring has resumed");
     if (!trouble.empty()) LFS_LOG(warn, "mirroring is stalled: {}", trouble);
-    line_.on_loop([&] { report_.trouble = trouble; });
+}
+
+// A session stays with its volume's group, which refuses a deleted volume like a revoked key. A new
+// session asks for the name.
+void Rounds::check_volume() {
+    line_.on_loop([this] {
+        Site& home = line_.home;
+        is_volume_gone_ = home.lacks_volume();
+        if (home.is_up()) checked_refusal_.clear();
+        if (!home.refuses() || home.meta().group() == 0) return;
+        if (const std::string why = home.why_down(); std::exchange(checked_refusal_, why) != why)
+            home.restart();
+    });
 }
 
 Result<bool> Rounds::move() {
@@ -133,6 +151,8 @@ Result<bool> Rounds::move() {
 void Rounds::make_one() {
     const Result<bool> moved = move();
     set_trouble(moved ? "" : words_of(moved.status()));
+    log_trouble(trouble_);
+    if (!moved) check_volume();
     if (!moved || !*moved) line_.pause(moved ? kRest : kBeat);
 }
 

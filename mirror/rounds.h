@@ -17,16 +17,21 @@ class Rounds {
 public:
     Rounds(Line& line, uint64_t program, std::string host);
     void make_one();
+    // This site has no such volume, so no later round can succeed.
+    bool is_volume_gone() const { return is_volume_gone_; }
 
 private:
     Result<bool> move();  // false: there was nothing to do
     void tell(size_t at);
     void set_trouble(const std::string& trouble);
+    void log_trouble(const std::string& trouble);
+    void check_volume();
 
     Line& line_;
     const std::array<Site*, 2> sites_{&line_.home, &line_.away};
-    bool is_warm_ = false;
-    std::string trouble_;
+    bool is_warm_ = false, is_volume_gone_ = false;
+    std::string trouble_, logged_trouble_;
+    std::string checked_refusal_;
     // These belong to the loop.
     wire::MirrorReportT report_;
     std::array<wire::MirrorViewT, 2> heard_;

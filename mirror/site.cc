@@ -27,6 +27,10 @@ void Site::restart() {
     vfs_.reset();
     vfs_ = std::make_unique<client::Vfs>(loop_, transport_, Prng(prng_.next()), options_);
     vfs_->start([](const Status& status) { ignore(status, "why_down() tells it"); });
+    lacks_volume_ = false;
+    ask({}, [this](const client::MetaAnswer& answer) {
+        lacks_volume_ = answer.status.code() == Errc::not_found;
+    });
 }
 
 std::string Site::name() const { return "the site of " + options_.metads.front(); }

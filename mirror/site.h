@@ -25,6 +25,9 @@ public:
     // With a new session. No answer to anything of before comes any more.
     void restart();
     bool is_up() const { return meta().lease_valid(); }
+    bool refuses() const { return !is_up() && !meta().refusal().empty(); }
+    // As its leader said when this session was to be opened.
+    bool lacks_volume() const { return lacks_volume_ && refuses(); }
     std::string name() const;      // for people
     std::string why_down() const;  // likewise
 
@@ -47,6 +50,7 @@ private:
     Prng prng_;
     const client::ClientOptions options_;
     std::unique_ptr<client::Vfs> vfs_;
+    bool lacks_volume_ = false;
 };
 
 }  // namespace lumeofs::mirror

@@ -38,6 +38,18 @@ TEST_CASE_FIXTURE(Split, "conflicts: logs that were rotated are moved from the e
     CHECK(weighed() == "move 4!, move 5!, make 6!");
 }
 
+TEST_CASE_FIXTURE(Split,
+                  "conflicts: swapped names are exchanged, unless the other site interferes") {
+    lost.removed = {{one, kOne}, {two, kTwo}};
+    lost.added = {{one, kTwo}, {two, kOne}};
+    CHECK(weighed() == "move 4, move 5");
+    since.edited = {kTwo};
+    CHECK(weighed() == "move 5!, move 4!");
+    since.edited = {};
+    there[two] = InodeId{99};
+    CHECK(weighed() == "move 5!, move 4!");
+}
+
 TEST_CASE_FIXTURE(Split, "conflicts: a file that an editor has replaced") {
     lost.removed = {{one, kOne}};
     lost.added = {{one, kNew}};

@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Two simulated sites recover from restores, splits and full disks, and refuse harmful commands.
+#include "chunkd/replication/driver.h"
+#include "common/base/log.h"
 #include "common/base/planted_bug.h"
 #include "mirror/reunion.h"
 #include "mirror/rounds.h"
@@ -257,6 +259,98 @@ TEST_CASE("mirror: a merge keeps a write that arrives while the file is copied")
     };
     CHECK(sites.reunite(mirror::Reunion::apply).starts_with("CONFLICT changed /file"));
     CHECK(b.has("file", pattern(3, 50'000)));
+}
+
+TEST_CASE("mirror: a merge takes over swapped and rotated names, also if it is interrupted") {
+    SitePair sites;
+    MirroredSite &a = sites.a, &b = sites.b;
+    for (const char* name : {"a", "b", "p", "q", "r", "s"}) a.put(name, pattern(name[0], 10));
+    sites.catch_up(b);
+    for (const std::string_view chain : {"tabt", "tpqrst"}) {
+        for (size_t i = 1; i < chain.size(); ++i)
+            REQUIRE(a.user.rename(kRootInode, {chain[i]}, kRootInode, {chain[i - 1]}).is_ok());
+    }
+    sites.split();
+    CHECK(sites.reunite(mirror::Reunion::conflicts).find(" 0 in conflict") != std::string::npos);
+    const auto stop_after_one = [](const std::string& text) {
+        CHECK_MESSAGE(!text.starts_with("CONFLICT"), text);
+        return false;
+    };
+    int runs = 1;
+    while (!mirror::reunite(sites.line, mirror::Reunion::apply, stop_after_one).is_ok())
+        REQUIRE(++runs <= 7);
+    for (const char* name : {"a", "b", "p", "q", "r", "s"}) CHECK(b.has(name, *a.get(name)));
+}
+
+TEST_CASE("mirror: an unreadable file does not fill the log") {
+    SitePair sites;
+    MirroredSite& a = sites.a;
+    a.put("readable", pattern(2, 50'000));
+    const ChunkId lost = a.state().chunk_at(a.put("lost", pattern(3, 50'000)), 0).value().id;
+    a.cluster.run_for(3 * kSecond);
+    for (size_t i = 0; i < Cluster::kChunkds; ++i) {
+        auto& chunkd = *a.cluster.servers().chunkd(i).chunkd;
+        REQUIRE(chunkd.store()->remove(lost, [](const Status&) {}).is_ok());
+    }
+    a.cluster.run_for(kSecond);
+    a.cluster.kill_chunkds();
+    for (size_t i = 0; i < Cluster::kChunkds; ++i) a.cluster.start_chunkd(i);
+    sites.await_trouble("is lost");
+    std::vector<std::string> lines;
+    const std::shared_ptr<void> until_the_end(nullptr, [](void*) {
+        set_log_hook({});
+        set_log_level(LogLevel::warn);
+    });
+    set_log_level(LogLevel::info);
+    set_log_hook([&lines](LogLevel, std::string_view line) {
+        if (line.starts_with("mirroring ") || line.starts_with("every replica") ||
+            line.ends_with("asking metad"))
+            lines.emplace_back(line);
+    });
+    const Nanos end = sites.b.cluster.now() + 20 * kSecond;
+    sites.mirror_until([&] { return sites.b.cluster.now() >= end; });
+    CHECK_MESSAGE(lines.size() <= 2, fmt::format("{}", fmt::join(lines, "\n")));
+}
+
+TEST_CASE("mirror: a refusal is reported without waiting for the timeout") {
+    SitePair sites;
+    ClientOptions options = sites.b.options();
+    options.volume = "absent";
+    TestClient host(sites.b.cluster, 9);
+    mirror::Site refusing(host.loop, *host.transport, Prng(6), options);
+    const Nanos began = sites.b.cluster.now();
+    const Status up = sites.line.wait_until_up(refusing, 8 * kSecond);
+    CHECK(up.text().find("refuses: there is no volume") != std::string::npos);
+    CHECK(sites.b.cluster.now() - began < 2 * kSecond);
+}
+
+TEST_CASE("mirror: the daemon notices that its volume was deleted, but outlasts an outage") {
+    SitePair sites;
+    MirroredSite& b = sites.b;
+    b.order({"POST", "/volumes", {{"name", "v"}}});
+    REQUIRE(b.soon([&] { return b.order({"GET", "/volumes/v"})["settled"].flag(); }));
+    ClientOptions options = b.options();
+    options.volume = "v";
+    TestClient host(b.cluster, 9);
+    mirror::Site home(host.loop, *host.transport, Prng(6), options);
+    mirror::Line line(
+        host.loop, [&](const auto& start) { sites.await(start); }, home, sites.a.site);
+    mirror::Rounds rounds(line, 2, "host");
+    const auto ends_within = [&](Nanos time) {
+        for (const Nanos end = b.cluster.now() + time; b.cluster.now() < end; rounds.make_one()) {
+            if (rounds.is_volume_gone()) return true;
+        }
+        return false;
+    };
+    CHECK(!ends_within(5 * kSecond));
+    const std::string session = "/sessions/" + std::to_string(home.meta().session());
+    host.cut_off();
+    SUBCASE("with a new session") { CHECK(!ends_within(kMinute)); }
+    SUBCASE("with the session that it had") {}
+    b.order({"DELETE", session, {{"volume", "v"}}});
+    b.order({"DELETE", "/volumes/v"});
+    host.join_again();
+    CHECK(ends_within(30 * kSecond));
 }
 
 TEST_CASE("mirror: a removed directory does not take the secondary's snapshots along") {
