@@ -135,11 +135,12 @@ Status Following::apply(const wire::ReplicateT& message, Buffer payload) {
         record.blob = copy_.record_blob();
     }
     std::vector<uint32_t> bad;
-    Status status =
-        copy_.write(std::move(record),
-                    {std::move(payload), message.checksums, false, message.salted, message.lost},
-                    {},
-                    &bad);
+    Status status = copy_.write(
+        std::move(record),
+        {std::move(payload), message.checksums, false, message.salted, message.lost},
+        {},
+        &bad,
+        message.same_as ? std::optional(from_wire(message.same_as.get())) : std::nullopt);
     if (!status.is_ok()) {
         copy_.voids() = voids_before;
         if (status.code() != Errc::corrupt || bad.empty()) return status;

@@ -182,12 +182,15 @@ void LocalCopy::add_void(SessionId session, uint64_t write_no) {
 Status LocalCopy::write(store::WriteRecord record,
                         store::Payload payload,
                         StatusDone done,
-                        std::vector<uint32_t>* bad_blocks) {
+                        std::vector<uint32_t>* bad_blocks,
+                        std::optional<WriteName> same_as) {
     const WriteName name = record.name;
     record.chunk = chunk_;
-    const bool is_empty = record.kind == store::RecordKind::zero && record.length == 0 && whole();
+    const bool is_empty =
+        record.kind == store::RecordKind::zero && record.length == 0 && (whole() || same_as);
     RestoreHints hints = hints_;
     if (is_empty) hints.note_empty_write(name, applied_);
+    if (is_empty && same_as) hints.same_as = *same_as;
     if (config_.position.ino) hints.position = config_.position;
     if (is_empty || record.blob) record.version_vector = hints.encode_with(versions_);
     // Only who serves can still refuse it.

@@ -66,6 +66,7 @@ public:
     WriteName durable() const { return durable_; }
     WriteName commit_point() const { return commit_point_; }
     const VersionVector& versions() const { return versions_; }
+    const RestoreHints& hints() const { return hints_; }
     Voids& voids() { return voids_; }
     bool quiet() const { return unsynced_ == 0 && waiting_.empty() && !is_put_out(); }
 
@@ -92,11 +93,13 @@ public:
     void cut_whole_blocks(bool on);
 
     // --- writes
-    // The record's name, if it has one, is the newest applied from now on.
+    // The record's name, if it has one, is the newest applied from now on. `same_as` is the
+    // primary's hint for an empty write; a joiner cannot derive it.
     Status write(store::WriteRecord record,
                  store::Payload payload,
                  StatusDone done = {},
-                 std::vector<uint32_t>* bad_blocks = nullptr);
+                 std::vector<uint32_t>* bad_blocks = nullptr,
+                 std::optional<WriteName> same_as = std::nullopt);
     void commit(const WriteName& name);
     // Metad has heard from a client that this write was answered, so every member has it. True if
     // that decides anything here.

@@ -283,6 +283,8 @@ void Primaryship::send(OtherCopy& other,
     message.checksums = write.checksums;
     message.salted = write.salted;
     message.lost = write.lost;
+    if (copy_.hints().empty_write == write.name)
+        message.same_as = to_wire_ptr(copy_.hints().same_as);
     message.void_session = write.void_session.value;
     message.void_write_no = write.void_write_no;
     if (joiner) message.fill = filling_->number();
