@@ -54,7 +54,12 @@ void HoldingsReport::send_sum() {
     for (const store::ChunkListing& one : page) {
         const bool is_half_shard = one.epoch == kShardBegun && one.applied.sequence == 0 &&
                                    replication::ShardStore(store_).shard(one.chunk);
-        if (one.doubt != store::Doubt::all && !is_half_shard) held.add(one.chunk);
+        // It may be left from a move that was given up, which a digest would not show.
+        if (is_half_shard) {
+            ids_to_ = end;
+            return send_ids();
+        }
+        if (one.doubt != store::Doubt::all) held.add(one.chunk);
     }
     wire::ChunkDigestT digest;
     digest.node = self_.value;

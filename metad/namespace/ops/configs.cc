@@ -92,6 +92,17 @@ void apply_change(OpContext& ctx, const wire::ConfigChangeT& change, const Chunk
     if (generation_of(after.epoch) != generation_of(before.epoch)) cut_behind_end(ctx, after);
 }
 
+// A replica or shard of a living chunk, on a node that its row does not name.
+bool is_stray(Tables& t, NodeId node, ChunkId id, Epoch epoch) {
+    if (t.directives.format() < 2) return false;
+    if (const std::optional<ChunkRow> row = t.chunks.load(id)) {
+        return epoch < row->epoch && !has(row->members, node) && !has(row->absent, node) &&
+               row->joiner != node;
+    }
+    const std::optional<StripeRow> stripe = t.stripes.load(id);
+    return stripe && !stripe->is_job() && !stripe->lies_on(node) && stripe->joiner != node;
+}
+
 }  // namespace
 
 Reply change_configs(OpContext& ctx, const wire::ApplyConfigChangesT& op) {
@@ -124,7 +135,9 @@ Reply condemn(OpContext& ctx, const wire::ApplyCondemnT& op) {
     for (size_t i = 0; i < count; ++i) {
         if (ctx.rows_used() + 2 > kMaxRowsPerCommand) break;
         const ChunkId chunk{op.chunks[i]};
-        if (!is_deleted(ctx.t, chunk) && !is_of_lost_history(ctx.t, chunk)) continue;
+        if (!is_deleted(ctx.t, chunk) && !is_of_lost_history(ctx.t, chunk) &&
+            !is_stray(ctx.t, NodeId{op.node}, chunk, Epoch{op.epochs[i]}))
+            continue;
         ctx.t.garbage.insert({NodeId{op.node}, chunk, Epoch{op.epochs[i]}});
         ++condemned;
     }

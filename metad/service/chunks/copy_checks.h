@@ -36,6 +36,7 @@ public:
     // The primary has asked its members, by this order.
     void done(NodeId primary, ChunkId chunk, uint64_t order);
     size_t pending() const { return missing_.size(); }
+    bool may_lack(ChunkId chunk) const { return !pages_.empty() || missing_.contains(chunk); }
 
 private:
     struct Page {

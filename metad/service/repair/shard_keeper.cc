@@ -66,6 +66,22 @@ size_t ShardKeeper::doubted() const {
     return static_cast<size_t>(waiting + in_place);
 }
 
+std::set<ChunkId> ShardKeeper::doubted_or_lost() const {
+    std::set<ChunkId> stripes = lost_;
+    for (const auto& [id, node] : doubts_) {
+        if (leader_.nodes.usable(node)) stripes.insert(id);
+    }
+    for (const auto& [id, task] : tasks_) {
+        if (!task.moves) stripes.insert(id);
+    }
+    return stripes;
+}
+
+bool ShardKeeper::is_complete(const StripeRow& stripe) const {
+    return reports_.empty() && is_at_rest(stripe) && !lost_.contains(stripe.id) &&
+           online(stripe) == stripe.width();
+}
+
 bool ShardKeeper::is_at_rest(const StripeRow& stripe) const {
     return !stripe.is_job() && !stripe.joiner && !tasks_.contains(stripe.id) &&
            !rests_.has(stripe.id, leader_.loop.now());

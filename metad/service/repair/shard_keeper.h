@@ -34,7 +34,10 @@ public:
     bool is_at_rest(const StripeRow& stripe) const;
     // Shards on nodes that are online, as far as they are not known to be gone.
     uint32_t online(const Stripe& stripe) const;
-    size_t doubted() const;  // shards that a node online may lack
+    size_t doubted() const;                     // shards that a node online may lack
+    std::set<ChunkId> doubted_or_lost() const;  // stripes
+    // All its shards are online, and none is doubted or moving.
+    bool is_complete(const StripeRow& stripe) const;
     const std::set<ChunkId>& lost() const {
         return lost_;
     }  // stripes that too few shards are left of

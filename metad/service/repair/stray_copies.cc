@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/service/repair/stray_copies.h"
+
+#include <algorithm>
+
+#include "common/base/log.h"
+#include "common/base/words.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr size_t kStraysMax = 256 * 1024;  // the next report finds the rest
+constexpr size_t kStraysPerTurn = 400;
+static_assert(2 * kStraysPerTurn < kMaxRowsPerCommand);
+constexpr Nanos kStrayKept = kMinute;
+
+// The joiner of a move counts as a stray, because the move may be given up.
+bool is_unlisted(const ChunkRow& row, NodeId node, ChunkId copy) {
+    return copy == (row.stripe ? row.stripe->id : row.id) &&
+           std::ranges::count(row.holders(), node) == 0 &&
+           std::ranges::count(row.absent, node) == 0;
+}
+
+}  // namespace
+
+void StrayCopies::reported(const wire::ChunkReportT& report) {
+    if (leader_.format() < 2) return;
+    const NodeId node{report.node};
+    for (const auto& held : report.chunks) {
+        if (reported_at_.size() == kStraysMax) return;
+        const ChunkId copy{held->chunk};
+        const auto row = leader_.state.any_chunk(copy);
+        if (row && is_unlisted(*row, node, copy))
+            reported_at_.try_emplace({node, copy}, leader_.loop.now());
+    }
+}
+
+bool StrayCopies::is_complete(const ChunkRow& row) const {
+    const bool holders_have_reported = std::ranges::all_of(row.holders(), [this](NodeId id) {
+        return leader_.nodes.usable(id) && leader_.nodes.at(id).holdings_reported &&
+               leader_.loop.now() - leader_.nodes.at(id).here_since >= kStrayKept;
+    });
+    if (!holders_have_reported) return false;
+    if (row.stripe) return shards_.is_complete(*row.stripe);
+    return !row.joiner && row.members.size() >= row.wanted && !leader_.nodes.is_lost(row) &&
+           !copies_.may_lack(row.id);
+}
+
+// One command, and so one node, per turn.
+void StrayCopies::tick() {
+    auto at = reported_at_.upper_bound(cursor_);
+    if (at == reported_at_.end()) at = reported_at_.begin();
+    if (at == reported_at_.end()) return;
+    const NodeId node = at->first.first;
+    wire::ApplyCondemnT command;
+    command.node = node.value;
+    for (size_t left = kStraysPerTurn;
+         left > 0 && at != reported_at_.end() && at->first.first == node;
+         --left) {
+        cursor_ = at->first;
+        const ChunkId copy = cursor_.second;
+        const auto row = leader_.state.any_chunk(copy);
+        const bool is_stray = row && is_unlisted(*row, node, copy);
+        if (is_stray && (leader_.loop.now() - at->second < kStrayKept || !is_complete(*row))) {
+            ++at;
+            continue;
+        }
+        at = reported_at_.erase(at);
+        if (!is_stray) continue;
+        command.chunks.push_back(copy.value);
+        // Older than any epoch in which the node could join again.
+        command.epochs.push_back(row->stripe ? 0 : row->epoch.value - 1);
+    }
+    if (command.chunks.empty()) return;
+    LFS_LOG(info,
+            "{} has surplus replicas or shards of {}: deleting them",
+            chunkd_name(node),
+            count_text(command.chunks.size(), "chunk"));
+    propose(leader_, std::move(command), [](bool) {});  // else after the next report
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+// StrayCopies: replicas and shards of living chunks on nodes that the metadata does not list.
+//
+// They come from a disk that was missing when its replicas were written off, or from a move that
+// restored metadata has given up. A stray may be the last good copy, so it becomes garbage only
+// after a minute, and only while its chunk is complete on holders that have reported their disks.
+// The list ends with the leadership; the nodes then report again. single-thread: the metad loop.
+#pragma once
+
+#include <map>
+#include <utility>
+
+#include "metad/service/chunks/copy_checks.h"
+#include "metad/service/repair/shard_keeper.h"
+
+namespace lumeofs::metad {
+
+class StrayCopies {
+public:
+    StrayCopies(Leader& leader, const CopyChecks& copies, const ShardKeeper& shards)
+        : leader_(leader), copies_(copies), shards_(shards) {}
+
+    void reported(const wire::ChunkReportT& report);
+    void tick();  // every beat
+
+private:
+    using Copy = std::pair<NodeId, ChunkId>;  // a shard has the ID of its stripe
+
+    bool is_complete(const ChunkRow& row) const;
+
+    Leader& leader_;
+    const CopyChecks& copies_;
+    const ShardKeeper& shards_;
+    std::map<Copy, Nanos> reported_at_;
+    Copy cursor_;
+};
+
+}  // namespace lumeofs::metad
