@@ -122,6 +122,7 @@ void Volumes::follow_map() {
 }
 
 void Volumes::follow(Room& room, const Volume* volume, const ConsensusStatus& cluster, Nanos now) {
+    if (!room.replica || room.replica->raft().leader()) room.led_at = now;
     if (!room.trouble.empty() && now - room.tried_at < kOpenAgain) return;
     const bool is_wanted = volume && volume->wants(shelter_.config.node_id);
     const bool map_is_fresh = cluster.leader && cluster.applied >= cluster.commit;
@@ -221,6 +222,7 @@ Status Volumes::open(Room& room, bool founds) {
         return own.with_context(dir_of(room));
     LFS_TRY(replica->open());
     room.replica = std::move(replica);
+    room.led_at = shelter_.env.loop.now();
     room.replica->start(*room.door);
     if (!is_put_back) return {};
     Status status = room.replica->raft().give_up_vote();
@@ -262,7 +264,9 @@ std::map<uint32_t, OwnVolume> Volumes::all() {
     std::map<uint32_t, OwnVolume> own;
     for (auto& [group, one] : rooms_) {
         if (one.has_files || !one.trouble.empty())
-            own[group] = {one.replica ? &one.replica->admin() : nullptr, one.trouble};
+            own[group] = {one.replica ? &one.replica->admin() : nullptr,
+                          one.trouble,
+                          shelter_.env.loop.now() - one.led_at};
     }
     return own;
 }

@@ -53,6 +53,7 @@ private:
         bool has_files = false;
         std::string trouble;  // why it is not open
         Nanos tried_at = 0, needed_at = 0, call_at = 0;
+        Nanos led_at = 0;  // when it last knew a leader, or was not open
         size_t hints = 0;
     };
     Room& room(uint32_t group);

@@ -41,7 +41,38 @@ ApiAnswer still_looking(std::string_view next) {
         409, "busy", "the chunk servers are still being queried: nothing has changed", next);
 }
 
+void look_at_newer(const Facts& facts, std::vector<Problem>& found) {
+    if (facts.newer.count == 0) return;
+    found.push_back({"CHUNKS_NEWER",
+                     "",
+                     fmt::format("{}{} whose data may be newer than the restored metadata",
+                                 facts.newer.whole ? "" : "at least ",
+                                 count_text(facts.newer.count, "file")),
+                     {{"list the files", "lumeofs backup newer"},
+                      {"when they are checked or replaced", "lumeofs backup newer --accept"}},
+                     "",
+                     facts.newer.count,
+                     facts.newer.first});
+}
+
+void look_at_unknown(const Facts& facts, std::vector<Problem>& found) {
+    if (facts.unknown_copies == 0) return;
+    found.push_back({"CHUNKS_UNKNOWN",
+                     "",
+                     fmt::format("{} ({}) from after the restore point",
+                                 count_text(facts.unknown_copies, "unreferenced replica"),
+                                 size_text(facts.unknown_bytes)),
+                     {{"review and free them", "lumeofs gc resume"}},
+                     "",
+                     facts.unknown_copies});
+}
+
 }  // namespace
+
+void diagnose_restore(const Facts& facts, std::vector<Problem>& found) {
+    look_at_newer(facts, found);
+    look_at_unknown(facts, found);
+}
 
 Json own_backups(const Here& here) { return here.backups ? here.backups->status() : Json(); }
 Nanos last_backup(const Here& here) { return here.backups ? here.backups->last_success() : 0; }
@@ -95,7 +126,7 @@ void list_newer(Office& at, const ApiRequest& request, const ApiDone& done) {
     for (const uint64_t end = next + limit; next < std::min(end, count); ++next) {
         const FileVersion& file = review.files()[next];
         Paths paths(at.leader.state);
-        if (const std::string name = review.name_of(file, paths); !name.empty())
+        if (const std::string name = version_name(at.leader.state, file, paths); !name.empty())
             items.push_back({{"path", name}, {"in_snapshot", file.snapshot != 0}});
     }
     ApiAnswer page = api_list(items, next < count ? next : 0);

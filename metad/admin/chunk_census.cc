@@ -125,6 +125,7 @@ void ChunkCensus::count(const ChunkRow& row) {
 void ChunkCensus::count_short(const ChunkRow& row, size_t online) {
     ++count_.by_copies[online];
     if (row.stripe) ++(online > 0 ? count_.coded_short : count_.coded_missing);
+    if (row.stripe && online == 1) ++count_.coded_last;
     if (row.stripe && online > 0 && online < leader_.state.cluster().min_write_replicas)
         ++count_.coded_few;
     count_.short_bytes += row.bytes_per_holder() * (row.copies_wanted() - online);
@@ -141,7 +142,10 @@ void ChunkCensus::count_short(const ChunkRow& row, size_t online) {
         planned += state == wire::NodeState::maintenance ? 1 : 0;
     }
     count_.awaited += suspect + planned > 0 ? 1 : 0;
-    count_.planned += online + planned >= row.copies_wanted() ? 1 : 0;
+    if (online + planned >= row.copies_wanted()) {
+        ++count_.planned;
+        count_.coded_planned += row.stripe ? 1 : 0;
+    }
     count_.homeless += homeless && suspect + planned == 0 ? 1 : 0;
 }
 

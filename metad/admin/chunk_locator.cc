@@ -31,8 +31,10 @@ void ChunkLocator::tick() {
         search_.reset();
         searched_.reset();
         start_at_ = 0;
+        has_searched_ = found_all_ = false;
         return;
     }
+    if (has_searched_ && !parts_.old.stops_clients()) withdraw(kLocating);  // they waited too long
     if (search_ || !is_busy()) return;
     const Nanos now = leader_.loop.now();
     if (start_at_ == 0) start_at_ = now + kBeat;  // for chunkds that the metadata does not know
@@ -56,17 +58,27 @@ void ChunkLocator::ended(const ChunkSearch::Outcome& outcome) {
         relinked_(outcome.newer);
     }
     is_undecided_ = outcome.undecided;
-    if (outcome.failed ? !parts_.old.stops_clients() : had_nodes_ || outcome.found_all)
-        withdraw(kLocating);
+    has_searched_ |= outcome.failed ? !parts_.old.stops_clients() : had_nodes_ || outcome.found_all;
+    found_all_ = !outcome.failed && outcome.found_all;
     if (outcome.failed) {
         searched_.reset();
         start_at_ = leader_.loop.now() + kSearchAgain;
-    } else if (outcome.found_all) {
-        withdraw(kUnlocated);
     }
 }
 
+bool ChunkLocator::is_after_restore_point(ChunkId id) const {
+    const DirectiveRow* unlocated = leader_.directive(Directive::backup, {}, kUnlocated);
+    return unlocated && id.value > unlocated->amount;
+}
+
+void ChunkLocator::finish() {
+    if (is_busy()) return;
+    if (has_searched_ || !leader_.directive(Directive::backup, {}, kUnlocated)) withdraw(kLocating);
+    if (found_all_) withdraw(kUnlocated);
+}
+
 void ChunkLocator::withdraw(const char* word) {
+    if (!leader_.directive(Directive::backup, {}, word)) return;
     const auto done = [this](const Status& status) {
         if (!status.is_ok()) searched_.reset();
     };

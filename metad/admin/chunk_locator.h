@@ -5,8 +5,9 @@
 // Invariant: after a restore, a file is readable if each of its chunks, or a successor of it, still
 // exists on the online chunkds or in their trash.
 //
-// Clients wait for the first pass (chunk_search.h). While chunks are missing, another pass runs
-// whenever a chunkd comes online or is removed. Directives let the next leader continue.
+// Clients wait for the first pass (chunk_search.h) and its review. While chunks are missing,
+// another pass runs whenever a chunkd comes online or is removed. Directives let the next leader
+// continue.
 // single-thread: the metad loop.
 #pragma once
 
@@ -24,6 +25,10 @@ public:
     void tick();                                         // every beat
     bool is_busy() const;                                // a pass is running or due
     bool awaits_nodes() const { return is_undecided_; }  // unknown chunks may yet be relinked
+    // False once all chunks are found.
+    bool is_after_restore_point(ChunkId id) const;
+    // The review has saved its findings: withdraws the directives that the passes have settled.
+    void finish();
 
 private:
     using Nodes = std::map<NodeId, Incarnation>;  // those that are online or removed
@@ -39,6 +44,7 @@ private:
     std::shared_ptr<ChunkSearch> search_;
     std::optional<Nodes> searched_;
     bool is_undecided_ = false;
+    bool has_searched_ = false, found_all_ = false;
     bool had_nodes_ = false;  // when the pass began
     Nanos start_at_ = 0;      // of the pass that is due; 0: none is
 };

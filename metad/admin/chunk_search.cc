@@ -16,12 +16,6 @@ constexpr size_t kUndeletedAtOnce = 128;
 constexpr size_t kRelinkedAtOnce = 64;
 constexpr Nanos kInventoryTimeout = 10 * kSecond;
 
-WriteName write_name_in(const Json& name) {
-    return {Epoch{name["epoch"].number()},
-            Incarnation{name["incarnation"].number()},
-            name["sequence"].number()};
-}
-
 FoundCopy found_copy_in(NodeId node, const Json& item) {
     FoundCopy copy;
     copy.node = node;
@@ -69,6 +63,12 @@ wire::ApplyRelinkT relink_command(ChunkId chunk, ChunkId replaces, const ChunkSo
 }
 
 }  // namespace
+
+WriteName write_name_in(const Json& name) {
+    return {Epoch{name["epoch"].number()},
+            Incarnation{name["incarnation"].number()},
+            name["sequence"].number()};
+}
 
 ChunkSearch::ChunkSearch(Asker& asker, const LeaderParts& parts, ChunkId last_restored)
     : asker_(asker),

@@ -17,6 +17,8 @@
 
 namespace lumeofs::metad {
 
+WriteName write_name_in(const Json& name);  // as a chunkd describes it
+
 class ChunkSearch : public std::enable_shared_from_this<ChunkSearch> {
 public:
     struct Outcome {

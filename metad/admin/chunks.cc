@@ -2,9 +2,9 @@
 // Chunks and files: where their copies are, and whether these are good.
 #include "common/base/file_time.h"
 #include "common/base/words.h"
+#include "metad/admin/file_finder.h"
 #include "metad/admin/legacy_fields.h"
 #include "metad/admin/node_names.h"
-#include "metad/admin/paths.h"
 #include "metad/admin/routes.h"
 #include "metad/service/chunks/copy_checks.h"
 #include "metad/service/repair/shard_keeper.h"
@@ -46,16 +46,21 @@ Json replicas_json(const Leader& leader, const ChunkRow& row, std::string_view k
 }
 
 Json chunk_json(const LeaderParts& at, const ChunkRow& row, Paths& paths) {
-    Json out = {
-        {"id", row.id.to_string()},
-        {"state", chunk_state(at, row)},
-        {"epoch", row.epoch.to_string()},
-        {"file",
-         {{"inode", row.owner.to_string()}, {"path", Json::unless_empty(paths.of(row.owner))}}},
-        {"index", row.index},
-        {"length_bytes", row.length},
-        {"wanted", row.stripe ? row.stripe->width() : row.wanted},
-        {"replicas", replicas_json(at.leader, row, "node")}};
+    const std::string_view state = chunk_state(at, row);
+    std::string path = paths.of(row.owner);
+    // Only for damage: a page of chunks could have to read many versions of each.
+    if (path.empty() && (state == "lost" || state == "missing")) {
+        const auto old = at.leader.state.old_version_with(row);
+        path = version_name(at.leader.state, old.value_or(FileVersion{0, row.owner}), paths);
+    }
+    Json out = {{"id", row.id.to_string()},
+                {"state", state},
+                {"epoch", row.epoch.to_string()},
+                {"file", {{"inode", row.owner.to_string()}, {"path", Json::unless_empty(path)}}},
+                {"index", row.index},
+                {"length_bytes", row.length},
+                {"wanted", row.stripe ? row.stripe->width() : row.wanted},
+                {"replicas", replicas_json(at.leader, row, "node")}};
     return out.merge(legacy_chunk_fields(at.leader, row));
 }
 

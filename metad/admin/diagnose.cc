@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "common/base/words.h"
+#include "metad/admin/chunk_titles.h"
 #include "metad/admin/quota_states.h"
 #include "metad/admin/volume_trouble.h"
 #include "metad/service/repair/planner.h"
@@ -23,9 +24,11 @@ Problem::Step look_at_host(const std::string& address, std::string_view role) {
 // --- chunkds -------------------------------------------------------------------------------------
 
 std::string impact_of_absence(const Facts& facts, const ChunkdFacts& node) {
-    std::string text = format("the cluster has {} with too few replicas, of {} in total",
-                              chunks_text(facts, facts.count.all_short()),
-                              facts.chunks);
+    std::string text =
+        format("the cluster has {} with too few replicas{}, of {} in total",
+               chunks_text(facts, facts.count.all_short()),
+               facts.count.coded_short + facts.count.coded_missing > 0 ? " or shards" : "",
+               facts.chunks);
     if (node.waited_for > 0 && facts.chunkds_online() >= facts.wanted)
         text += "; repair begins in " + time_text(node.waited_for);
     std::vector<std::string> needed;
@@ -175,6 +178,16 @@ void look_at_spread(const Facts& facts, Problems& found) {
                            "lumeofs rebalance start"}},
                          "",
                          facts.crowded_chunks});
+    } else if (facts.exposed_chunks > 0) {
+        found.push_back({"ZONE_SHORT",
+                         "",
+                         count_text(facts.exposed_chunks, "erasure-coded chunk") +
+                             " would not survive the loss of one zone or host",
+                         {{"add chunk servers in other zones, so that none needs more than M of a "
+                           "chunk's K+M shards",
+                           "lumeofs nodes"}},
+                         "while that zone or host is offline, these chunks cannot be read",
+                         facts.exposed_chunks});
     }
 }
 
@@ -235,7 +248,9 @@ Problem lost_chunks(const Facts& facts) {
     }
     return {"CHUNKS_LOST",
             "",
-            count_text(facts.lost_chunks, "chunk") + " with no complete replica",
+            chunks_title(true,
+                         {facts.lost_chunks - facts.lost_coded_chunks, "no complete replica"},
+                         {facts.lost_coded_chunks, "too few intact shards"}),
             next,
             "",
             facts.lost_chunks,
@@ -248,7 +263,8 @@ void look_at_chunks(const Facts& facts, Problems& found) {
         found.push_back({"CHUNKS_CORRUPT",
                          "",
                          count_text(files.size(), "file") +
-                             " with a block that is corrupt in every online replica",
+                             " with a block that is corrupt in every online replica" +
+                             (facts.has_corrupt_shards ? " or in too many shards" : ""),
                          {},
                          "",
                          files.size(),
@@ -259,7 +275,9 @@ void look_at_chunks(const Facts& facts, Problems& found) {
         found.push_back(
             {"CHUNKS_MISSING",
              "",
-             chunks_text(facts, missing) + " with no replica online",
+             chunks_title(facts.count.whole,
+                          {missing - facts.count.coded_missing, "no replica online"},
+                          {facts.count.coded_missing, "too few shards online"}),
              {{"start a chunk server that holds them", "lumeofs chunks --state missing"}},
              "",
              missing,
@@ -275,17 +293,14 @@ void look_at_chunks(const Facts& facts, Problems& found) {
     }
     const uint64_t few = facts.count.all_short() - missing - facts.count.planned;
     if (few > 0) {
-        Problem problem{
-            "CHUNKS_SHORT",
-            "",
-            format("{} with fewer than {} replicas", chunks_text(facts, few), facts.wanted),
-            {{"watch the repair", "lumeofs recovery status"}},
-            "",
-            few,
-            {},
-            facts.repair};
-        if (const uint64_t last = facts.count.with_fewer_than(2) - missing; last > 0)
-            problem.title += format(", {} with only one", last);
+        Problem problem{"CHUNKS_SHORT",
+                        "",
+                        short_chunks_title(facts, few),
+                        {{"watch the repair", "lumeofs recovery status"}},
+                        "",
+                        few,
+                        {},
+                        facts.repair};
         if (facts.count.homeless > 0)
             problem.next = {{"start or add a chunk server, or free up space", "lumeofs nodes"}};
         if (facts.repair.state == "stuck") {
@@ -302,20 +317,6 @@ void look_at_chunks(const Facts& facts, Problems& found) {
         found.back().task = facts.rebalance;
         if (facts.rebalance.state == "stuck") found.back().kind = "MOVE_STUCK";
     }
-}
-
-void look_at_newer(const Facts& facts, Problems& found) {
-    if (facts.newer.count == 0) return;
-    found.push_back({"CHUNKS_NEWER",
-                     "",
-                     format("{}{} whose data may be newer than the restored metadata",
-                            facts.newer.whole ? "" : "at least ",
-                            count_text(facts.newer.count, "file")),
-                     {{"list the files", "lumeofs backup newer"},
-                      {"when they are checked or replaced", "lumeofs backup newer --accept"}},
-                     "",
-                     facts.newer.count,
-                     facts.newer.first});
 }
 
 void look_at_conversions(const Facts& facts, Problems& found) {
@@ -553,7 +554,7 @@ std::vector<Problem> diagnose(const Facts& facts) {
                          format("the trash was purged early to free space: {}",
                                 count_text(facts.purged_early, "item"))});
     }
-    look_at_newer(facts, found);
+    diagnose_restore(facts, found);
     look_at_conversions(facts, found);
     look_at_places(facts, found);
     look_at_clients(facts, found);

@@ -27,7 +27,8 @@ struct Problem {
 
 // The gravest first.
 std::vector<Problem> diagnose(const Facts& facts);
-void diagnose_mirror(const Facts& facts, std::vector<Problem>& found);  // mirrors.cc
+void diagnose_mirror(const Facts& facts, std::vector<Problem>& found);   // mirrors.cc
+void diagnose_restore(const Facts& facts, std::vector<Problem>& found);  // backups.cc
 void diagnose_settings(const Facts& facts, std::vector<Problem>& found);
 // snapshot_routes.cc
 void diagnose_snapshots(const Facts& facts, std::vector<Problem>& found);

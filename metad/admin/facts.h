@@ -27,9 +27,11 @@ struct ChunkCount {
     uint64_t on_offline_nodes = 0;  // chunks with a replica or shard on a node that is not online
     uint64_t coded_few = 0;  // of them: below min_write_replicas, but a write needs no shards
     uint64_t coded_short = 0, coded_missing = 0;  // of them: K shards are online, or fewer
+    uint64_t coded_last = 0;                      // exactly K shards are online
     // Of those that are short and have a copy online:
     uint64_t awaited = 0;          // wait for a node that is expected back
     uint64_t planned = 0;          // of them: for one in maintenance
+    uint64_t coded_planned = 0;    // of those: erasure-coded
     uint64_t homeless = 0;         // no further node has room
     std::vector<ChunkId> missing;  // the first without a copy online
     std::map<NodeId, OfNode> nodes;
@@ -147,13 +149,17 @@ struct Facts {
     bool metadata_old = false, adopting = false;
 
     uint64_t chunks = 0, lost_chunks = 0;
-    uint64_t doubted_chunks = 0;  // a member may lack its copy; the primary is asking
-    uint64_t crowded_chunks = 0;  // could be spread over more zones or hosts
+    uint64_t lost_coded_chunks = 0;  // of the lost ones
+    uint64_t doubted_chunks = 0;     // a member may lack its copy; the primary is asking
+    uint64_t crowded_chunks = 0;     // could be spread over more zones or hosts
+    uint64_t exposed_chunks = 0;     // have more shards in one zone than parity shards
     ChunkCount count;
     size_t fewest_by_policy = SIZE_MAX;               // copies, or shards that count as so many
     std::map<std::string_view, uint64_t> to_convert;  // chunks, by what they wait for
     std::vector<std::string> missing_files, lost_files, corrupt_files;
+    bool has_corrupt_shards = false;
     NewerFiles newer;
+    uint64_t unknown_copies = 0, unknown_bytes = 0;  // that the restored metadata does not know
     Progress repair{"repair"}, rebalance{"rebalance"};
 
     std::vector<VolumeFacts> volumes;

@@ -16,8 +16,7 @@
 namespace lumeofs::metad {
 namespace {
 
-constexpr size_t kFilesNamed = 20;
-constexpr size_t kChunksLookedUp = 30;  // for their names
+constexpr size_t kFilesNamed = FileFinder::kNamed;
 constexpr size_t kBlocksLookedUp = 50;
 constexpr uint32_t kRowsForNames = 300;
 constexpr Nanos kStuckAfter = kMinute;
@@ -147,18 +146,6 @@ ChunkdFacts chunkd_of(const LeaderParts& at,
     return node;
 }
 
-// Each file once.
-template <typename Chunks>
-std::vector<std::string> files_of(const Leader& leader, const Chunks& chunks, Paths& paths) {
-    std::set<std::string> files;
-    size_t looked_up = 0;
-    for (ChunkId chunk : chunks) {
-        if (files.size() == kFilesNamed || ++looked_up > kChunksLookedUp) break;
-        if (const auto row = leader.state.any_chunk(chunk)) files.insert(paths.called(row->owner));
-    }
-    return {files.begin(), files.end()};
-}
-
 // Chunks with a block that each member online has found to be bad.
 std::set<ChunkId> unreadable_chunks(const Leader& leader, const std::map<std::string, Seen>& seen) {
     std::map<std::pair<ChunkId, uint64_t>, std::set<NodeId>> bad_at;
@@ -181,6 +168,20 @@ std::set<ChunkId> unreadable_chunks(const Leader& leader, const std::map<std::st
         if (row->as_copies(static_cast<size_t>(good)) == 0) found.insert(row->id);
     }
     return found;
+}
+
+void name_damaged_files(const LeaderParts& at, DamagedFiles& damaged, Paths& paths, Facts* facts) {
+    std::set<ChunkId> lost = at.leader.nodes.lost_chunks();
+    lost.insert(at.shards.lost().begin(), at.shards.lost().end());
+    facts->lost_files = damaged.lost.names(lost, paths);
+    const std::vector<ChunkId>& missing = facts->count.missing;
+    facts->missing_files = damaged.missing.names({missing.begin(), missing.end()}, paths);
+    const std::set<ChunkId> corrupt = unreadable_chunks(at.leader, facts->seen);
+    facts->corrupt_files = damaged.corrupt.names(corrupt, paths);
+    facts->has_corrupt_shards = std::ranges::any_of(corrupt, [&at](ChunkId id) {
+        const auto row = at.leader.state.any_chunk(id);
+        return row && row->stripe;
+    });
 }
 
 std::vector<StuckClient> stuck_clients(const Leader& leader, Paths& paths) {
@@ -214,12 +215,12 @@ std::string client_name(ClusterReads& state, SessionId session) {
     return row ? row->host + ":" + row->mount : "session " + session.to_string();
 }
 
-NewerFiles gather_newer(const Review& review, FileReads& files) {
+NewerFiles gather_newer(const Review& review, StateMachine& state) {
     if (!review.is_open()) return {};
     NewerFiles newer{review.most_files(), review.is_done(), {}};
-    Paths paths(files, kRowsForNames);
+    Paths paths(state, kRowsForNames);
     for (const FileVersion& file : review.files() | std::views::take(kFilesNamed)) {
-        if (std::string name = review.name_of(file, paths); !name.empty())
+        if (std::string name = version_name(state, file, paths); !name.empty())
             newer.first.push_back(std::move(name));
     }
     return newer;
@@ -228,7 +229,8 @@ NewerFiles gather_newer(const Review& review, FileReads& files) {
 Facts gather(const LeaderParts& at,
              const ChunkCount& count,
              const std::map<std::string, Seen>& seen,
-             Nanos repair_due_since) {
+             Nanos repair_due_since,
+             DamagedFiles& damaged) {
     const Leader& leader = at.leader;
     const Nanos now = leader.loop.now();
     Facts facts;
@@ -263,19 +265,17 @@ Facts gather(const LeaderParts& at,
     Paths paths(leader.state, kRowsForNames);
     facts.chunks = leader.state.totals().chunks;
     facts.doubted_chunks = at.copies.pending() + at.shards.doubted();
-    facts.lost_chunks += at.shards.lost().size();
+    facts.lost_coded_chunks = at.shards.lost().size();
+    facts.lost_chunks += facts.lost_coded_chunks;
     facts.fewest_by_policy = at.planner.fewest_copies();
     facts.to_convert = at.planner.waiting();
     facts.crowded_chunks = at.mover.crowded_chunks();
+    facts.exposed_chunks = at.mover.exposed_chunks();
     for (const auto& [id, node] : leader.nodes)
         facts.doubted_chunks += leader.nodes.usable(id) ? node.damaged_copies : 0;
     facts.count = count;
-    std::set<ChunkId> lost = leader.nodes.lost_chunks();
-    lost.insert(at.shards.lost().begin(), at.shards.lost().end());
-    facts.lost_files = files_of(leader, lost, paths);
-    facts.missing_files = files_of(leader, count.missing, paths);
     facts.seen = seen;
-    facts.corrupt_files = files_of(leader, unreadable_chunks(leader, seen), paths);
+    name_damaged_files(at, damaged, paths, &facts);
     facts.repair = repair_of(leader, count, repair_due_since);
     facts.rebalance = rebalance_of(at);
     if (const DirectiveRow* fence = leader.directive(Directive::write_fence))

@@ -13,11 +13,12 @@ namespace lumeofs::metad {
 Facts gather(const LeaderParts& at,
              const ChunkCount& count,
              const std::map<std::string, Seen>& seen,
-             Nanos repair_due_since);
+             Nanos repair_due_since,
+             DamagedFiles& damaged);
 std::optional<MirrorFacts> mirror_facts(const LeaderParts& at);  // mirrors.cc
 // Chunks that repair cannot help now, by the reason.
 std::vector<std::pair<std::string, uint64_t>> blocked_repairs(const ChunkCount& count);
 std::string client_name(ClusterReads& state, SessionId session);  // "web1:/mnt"
-NewerFiles gather_newer(const Review& review, FileReads& files);
+NewerFiles gather_newer(const Review& review, StateMachine& state);
 
 }  // namespace lumeofs::metad

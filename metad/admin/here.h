@@ -35,6 +35,7 @@ class Office;
 struct OwnVolume {
     AdminService* admin = nullptr;  // null: it cannot be opened
     std::string trouble;
+    Nanos leaderless_for = 0;
 };
 class OwnVolumes {
 public:

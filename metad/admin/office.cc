@@ -119,7 +119,7 @@ Facts Office::gather_with_volumes(ChunkCount count) {
         if (leader.directive(Directive::maintenance, id)) nodes.resting.push_back(id);
     }
     const std::string why_not_whole = add_counts(all, nodes, &count);
-    Facts facts = gather(parts, count, seen_, repair_due_since_);
+    Facts facts = gather(parts, count, seen_, repair_due_since_, damaged_);
     if (!why_not_whole.empty()) facts.why_not_whole = why_not_whole;
     if (volumes.has_surveyed()) facts.volumes = std::move(all);
     facts.doubted_chunks += facts.of_volumes("doubted");
@@ -138,6 +138,10 @@ void Office::counted(const ChunkCount& count) {
     Report report{gather_with_volumes(count), {}};
     find_stuck_moves(report.facts);
     report.facts.newer = gather_newer(review, leader.state);
+    if (const Review::Unknown unknown = review.unknown(); review.is_done()) {
+        report.facts.unknown_copies = unknown.copies;
+        report.facts.unknown_bytes = unknown.bytes;
+    }
     rollbacks.add_trouble(&report.facts.snapshots);
     schedules.add_trouble(&report.facts.snapshots);
     report.problems = diagnose(report.facts);

@@ -75,6 +75,7 @@ private:
     void follow(std::vector<Problem>& problems);
 
     ChunkCensus census_;
+    DamagedFiles damaged_{leader};
     AddressWatch addresses_{here.asker, leader};
     std::vector<std::function<void(const Report&)>> waiting_;
     std::optional<Report> last_;

@@ -2,6 +2,8 @@
 #include "metad/admin/review.h"
 
 #include "common/base/words.h"
+#include "common/wire/empty_writes.h"
+#include "metad/admin/file_pages.h"
 #include "metad/service/old_metadata.h"
 
 namespace lumeofs::metad {
@@ -9,6 +11,8 @@ namespace {
 
 constexpr uint32_t kPiecesPerTask = 1'000;
 constexpr Nanos kRestAfterPieces = 2 * kMillisecond;
+// Some 60,000 files with adjacent inodes. Every change of a directive reads all of them.
+constexpr size_t kFilePagesMax = 256;
 constexpr size_t kFreedAtOnce = 400;
 static_assert(2 * kFreedAtOnce < kMaxRowsPerCommand);
 
@@ -21,9 +25,11 @@ bool has_gone_further(const Json& copy,
     const auto is_news = [=](Epoch epoch) {
         return generation_of(epoch) >= reviewed && generation_of(epoch) < generation;
     };
-    const WriteName last{Epoch{copy["write_epoch"].number()},
-                         Incarnation{copy["write_incarnation"].number()},
-                         copy["write_sequence"].number()};
+    EmptyWrites repairs;
+    repairs.add(write_name_in(copy["empty_write"]), write_name_in(copy["same_as"]));
+    const WriteName last = repairs.last_change({Epoch{copy["write_epoch"].number()},
+                                                Incarnation{copy["write_incarnation"].number()},
+                                                copy["write_sequence"].number()});
     const Epoch cut{copy["shrink_epoch"].number()};
     const Epoch known_cut = row.marks.empty() ? Epoch{} : row.marks.back().epoch;
     return (last.sequence != 0 && last > row.reached && is_news(last.epoch)) ||
@@ -41,19 +47,29 @@ bool Review::is_open() const {
            !leader_.directive(Directive::backup, {}, word("reviewed"));
 }
 
+bool Review::needs_listings() const {
+    return is_open() || wants_unknown_ ||
+           (leader_.state.cluster().generation > 0 &&
+            !leader_.directive(Directive::backup, {}, word("freed")));
+}
+
 bool Review::has_told(NodeId node) const {
     const auto listing = listings_.find(node);
     return listing != listings_.end() && listing->second.is_whole &&
            listing->second.start == leader_.nodes.at(node).incarnation;
 }
 
-bool Review::is_done() const {
-    const bool may_hear_more = leader_.loop.now() - leader_.since < 2 * kBeat;
-    return !may_hear_more && !parts_.old.stops_service() && !parts_.old.is_adopting() &&
-           !locator_.is_busy() && walk_.stage == PieceWalk::ended && walked_for_ == newer_.size() &&
+bool Review::has_found_files() const {
+    return !locator_.is_busy() && walk_.stage == PieceWalk::ended && walked_for_ == newer_.size() &&
            std::ranges::all_of(leader_.nodes, [this](const auto& node) {
                return !leader_.nodes.usable(node.first) || has_told(node.first);
            });
+}
+
+bool Review::is_done() const {
+    const bool may_hear_more = leader_.loop.now() - leader_.since < 2 * kBeat;
+    return !may_hear_more && !parts_.old.stops_service() && !parts_.old.is_adopting() &&
+           has_found_files();
 }
 
 std::vector<std::string> Review::not_asked() const {
@@ -73,11 +89,14 @@ void Review::relinked(const std::set<ChunkId>& newer) {
 
 void Review::tick() {
     locator_.tick();
-    if (parts_.old.stops_service() || locator_.is_busy() || !(is_open() || wants_unknown_)) return;
+    if (parts_.old.stops_service() || leader_.state.cluster().generation == 0) return;
     for (uint64_t one = 1; one < leader_.state.cluster().generation; ++one) {
         if (leader_.directive(Directive::backup, {}, fmt::format("reviewed {}", one)))
             reviewed_ = one;
     }
+    if (!std::exchange(is_loaded_, true)) load_files();
+    if (locator_.is_busy()) return;
+    if (!needs_listings()) return conclude();
     for (const NodeRow& node : leader_.node_rows()) ask(node);
     if (walk_.stage == PieceWalk::ended && walked_for_ != newer_.size()) {
         walk_ = {};
@@ -123,6 +142,12 @@ void Review::ask(const NodeRow& node) {
 void Review::judge(const Json& copy, Listing* listing) {
     StateMachine& state = leader_.state;
     const ChunkId id{copy["id"].number()};
+    // An earlier leader may have relinked it, and then lost its list.
+    if (const auto relinked =
+            locator_.is_after_restore_point(id) ? state.any_chunk(id) : std::nullopt) {
+        newer_.insert(relinked->id);
+        return;
+    }
     if (const auto row = state.chunk(id)) {
         if (has_gone_further(copy, *row, reviewed_, state.cluster().generation)) newer_.insert(id);
         return;
@@ -135,13 +160,14 @@ void Review::judge(const Json& copy, Listing* listing) {
         return;
     }
     listing->unknown.push_back({id, Epoch{copy["epoch"].number()}, copy["length_bytes"].number()});
+    listing->unknown_bytes += listing->unknown.back().bytes;
 }
 
 Review::Unknown Review::unknown() const {
     Unknown sum;
     for (const auto& [node, listing] : listings_) {
         sum.copies += listing.unknown.size();
-        for (const Copy& copy : listing.unknown) sum.bytes += copy.bytes;
+        sum.bytes += listing.unknown_bytes;
     }
     return sum;
 }
@@ -160,6 +186,7 @@ void Review::free_unknown(const std::function<void(Status)>& done) {
          listing.unknown.pop_back()) {
         command.chunks.push_back(listing.unknown.back().id.value);
         command.epochs.push_back(listing.unknown.back().epoch.value);
+        listing.unknown_bytes -= listing.unknown.back().bytes;
     }
     wire::CommandOpUnion op;
     op.Set(std::move(command));
@@ -172,9 +199,22 @@ void Review::free_unknown(const std::function<void(Status)>& done) {
 
 // --- the files -----------------------------------------------------------------------------------
 
+// Also those of an earlier restore that nobody has accepted.
+void Review::load_files() {
+    for (const DirectiveRow& row : leader_.directives()) {
+        if (row.kind != Directive::backup || !is_file_page(row.word) || row.amount <= reviewed_)
+            continue;
+        for (const FileVersion& file : decode_file_page(row.word)) {
+            if (found_.insert(file).second) files_.push_back(file);
+        }
+    }
+}
+
 void Review::find_files() {
     for (const FileVersion& file : leader_.state.files_with(newer_, &walk_, kPiecesPerTask)) {
-        if (found_.insert(file).second) files_.push_back(file);
+        if (!found_.insert(file).second) continue;
+        files_.push_back(file);
+        unsaved_.insert(file);
     }
     if (walk_.stage == PieceWalk::ended) return conclude();
     next_.start(kRestAfterPieces, [this] { find_files(); });
@@ -185,38 +225,50 @@ uint64_t Review::most_files() const {
     return std::max<uint64_t>(noted ? noted->amount : 0, files_.size());
 }
 
-std::string Review::name_of(const FileVersion& file, Paths& paths) const {
-    StateMachine& state = leader_.state;
-    if (file.snapshot == 0) {
-        if (state.inode(file.ino)) return paths.called(file.ino);
-        const auto place = state.last_place_of(file.ino);
-        return place ? fmt::format(
-                           "{} in {} (in the trash)", place->name, paths.called(place->parent))
-                     : "";
+std::optional<DirectiveRow> Review::next_note() const {
+    const auto note = [](std::string text, uint64_t amount = 0) {
+        return DirectiveRow{.kind = Directive::backup, .word = std::move(text), .amount = amount};
+    };
+    const bool has_all_lists = is_done() && not_asked().empty();
+    if (is_open()) {
+        const DirectiveRow* noted = leader_.directive(Directive::backup, {}, word("newer"));
+        if (files_.size() > (noted ? noted->amount : 0)) return note(word("newer"), files_.size());
+        const auto pages = static_cast<size_t>(
+            std::ranges::count_if(leader_.directives(), is_file_page, &DirectiveRow::word));
+        if (!unsaved_.empty() && pages < kFilePagesMax && has_found_files())
+            return note(encode_file_page(unsaved_), leader_.state.cluster().generation);
+        if (!noted && has_all_lists) return note(word("reviewed"));
     }
-    const auto next = state.snapshots(file.snapshot - 1, 1);
-    if (next.empty() || next[0].id != file.snapshot) return "";
-    return fmt::format("{}/.snap/{}/{}",
-                       next[0].root == kRootInode ? "" : paths.called(next[0].root),
-                       next[0].name,
-                       state.path_in(next[0], file.ino).value_or("inode " + file.ino.to_string()));
+    if (has_all_lists && unknown().copies == 0 &&
+        !leader_.directive(Directive::backup, {}, word("freed")))
+        return note(word("freed"));
+    return std::nullopt;
 }
 
 // The first format has no such directives: each of its leaders looks anew.
 void Review::conclude() {
-    if (proposes_ || !is_open() || leader_.format() == 0) return;
-    const DirectiveRow* noted = leader_.directive(Directive::backup, {}, word("newer"));
-    DirectiveRow row{Directive::backup};
-    if (files_.size() > (noted ? noted->amount : 0)) {
-        row.word = word("newer");
-        row.amount = files_.size();
-    } else if (!noted && is_done() && not_asked().empty()) {
-        row.word = word("reviewed");
-    } else {
-        return;
+    if (proposes_ || leader_.format() == 0 || parts_.old.stops_service()) return;
+    std::optional<DirectiveRow> row = next_note();
+    const bool withdraws = !row;
+    if (withdraws) {
+        if (has_found_files() || !needs_listings()) locator_.finish();
+        const uint64_t accepted = is_open() ? reviewed_ : leader_.state.cluster().generation;
+        for (const DirectiveRow& one : leader_.directives()) {
+            if (one.kind == Directive::backup && is_file_page(one.word) && one.amount <= accepted)
+                row = one;
+        }
+        if (!row) return;
     }
     proposes_ = true;
-    leader_.direct(row, [this](const Status&) { proposes_ = false; });
+    const auto done = [this, withdraws, text = row->word](const Status& status) {
+        proposes_ = false;
+        if (!status.is_ok()) return;  // again in the next beat
+        if (!withdraws && is_file_page(text)) {
+            for (const FileVersion& file : decode_file_page(text)) unsaved_.erase(file);
+        }
+        conclude();
+    };
+    leader_.direct(*row, done, withdraws);
 }
 
 void Review::accept(std::function<void(Status)> done) {

@@ -7,14 +7,17 @@
 //            A walk through all pieces finds their names.
 //   unknown  no row has its id. It takes space until a person frees it.
 //
-// The lists end with the leadership, and the next leader asks again. A chunk that was written or
-// coded meanwhile tells nothing any more. So a directive keeps how many files were found, and
-// `status` tells until a person has accepted them. Another one ends the review of a generation.
+// A chunk that is written or coded again no longer shows that it was newer. Clients and the planner
+// therefore wait (chunk_locator.h) until the files are saved in directives, for G the generation:
+//   "newer G"     how many files were found; it also counts those beyond the last page
+//   "files ..."   a page of them (file_pages.h), with G as its amount
+//   "reviewed G"  none was found, or a person has accepted them; the pages are then withdrawn
+//   "freed G"     no unknown copy is left, so later leaders need not ask for lists
 // single-thread: the metad loop.
 #pragma once
 
 #include "metad/admin/chunk_locator.h"
-#include "metad/admin/paths.h"
+#include "metad/admin/file_finder.h"
 
 namespace lumeofs::metad {
 
@@ -37,8 +40,6 @@ public:
     // In the order in which they were found. Some may have been deleted since.
     const std::vector<FileVersion>& files() const { return files_; }
     uint64_t most_files() const;  // that any leader has found
-    // "": it is gone.
-    std::string name_of(const FileVersion& file, Paths& paths) const;
     void accept(std::function<void(Status)> done);
 
     void look_for_unknown();  // also when it is not open
@@ -58,12 +59,17 @@ private:
         ChunkId after = {};
         bool is_asked = false, is_whole = false;
         std::vector<Copy> unknown = {};
+        uint64_t unknown_bytes = 0;
     };
     std::string word(std::string_view what) const;
+    bool needs_listings() const;
     bool has_told(NodeId node) const;
+    bool has_found_files() const;
+    void load_files();
     void ask(const NodeRow& node);
     void judge(const Json& copy, Listing* listing);
     void find_files();
+    std::optional<DirectiveRow> next_note() const;
     void conclude();
     void relinked(const std::set<ChunkId>& newer);
 
@@ -72,13 +78,13 @@ private:
     Leader& leader_;
     Timer next_;
     uint64_t reviewed_ = 0;  // the last generation before this one whose review has ended
-    bool wants_unknown_ = false, proposes_ = false;
+    bool wants_unknown_ = false, proposes_ = false, is_loaded_ = false;
     std::map<NodeId, Listing> listings_;
     std::set<ChunkId> newer_;
     size_t walked_for_ = 0;  // so many newer chunks there were when the walk began
     PieceWalk walk_{PieceWalk::ended};
     std::vector<FileVersion> files_;
-    std::set<FileVersion> found_;
+    std::set<FileVersion> found_, unsaved_;
     ChunkLocator locator_{here_.asker, parts_, [this](const auto& newer) { relinked(newer); }};
 };
 

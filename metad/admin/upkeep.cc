@@ -57,10 +57,34 @@ void optimize_next(Office& at, std::vector<Daemon> left) {
                       }));
 }
 
+struct ShardRepairs {
+    uint64_t possible = 0, impossible = 0;  // chunks
+};
+
+// The census has counted the chunks with a holder that is offline, whatever else they lack.
+ShardRepairs count_shard_repairs(const Office& at, const ChunkCount& count) {
+    ShardRepairs repairs{count.coded_short, count.coded_missing};
+    const ShardKeeper& shards = at.parts.shards;
+    const auto is_online = [&at](NodeId node) {
+        return at.leader.state_of(node) == wire::NodeState::online;
+    };
+    for (const ChunkId id : shards.doubted_or_lost()) {
+        const bool is_lost = shards.lost().contains(id);
+        const auto stripe = count.on_offline_nodes > 0 ? at.leader.state.stripe(id) : std::nullopt;
+        if (!stripe || std::ranges::all_of(stripe->nodes, is_online)) {
+            ++(is_lost ? repairs.impossible : repairs.possible);
+        } else if (is_lost && repairs.possible > 0 &&
+                   std::ranges::count_if(stripe->nodes, is_online) >= stripe->k) {
+            --repairs.possible;
+            ++repairs.impossible;
+        }
+    }
+    return repairs;
+}
+
 // `silent`: a chunkd with shards that may have died, and is not counted as away yet.
 ApiAnswer shards_answer(const Office& at, const Facts& facts, bool any_coded, NodeId silent) {
-    const uint64_t can = facts.count.coded_short + at.parts.shards.doubted();
-    const uint64_t cannot = facts.count.coded_missing + at.parts.shards.lost().size();
+    const auto [can, cannot] = count_shard_repairs(at, facts.count);
     Progress task = facts.repair;
     if (can > 0 || !facts.count.whole) {
         if (task.state == "idle" || task.state == "done") task.state = "running";

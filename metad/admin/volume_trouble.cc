@@ -26,7 +26,7 @@ bool knows_all(const Json& share, const Watched& nodes) {
 // Such a problem of `default` says so: it does not stand for that of another volume.
 bool is_of_one_volume(const ProblemKind& kind) {
     return kind.code.starts_with("MIRROR_") || kind.code.starts_with("SNAPSHOT_") ||
-           kind.code == "SYNCER_ONLY" || kind.code == "QUOTA_FULL";
+           kind.code == "SYNCER_ONLY" || kind.code == "QUOTA_FULL" || kind.code == "CHUNKS_UNKNOWN";
 }
 
 Problem problem_of(const Json& said, const ProblemKind& kind, const VolumeFacts& volume) {
@@ -53,6 +53,13 @@ Problem problem_of(const Json& said, const ProblemKind& kind, const VolumeFacts&
     for (const Json& file : said["files"].items())
         one.files.push_back("@" + name + (file.text().starts_with('/') ? "" : " ") + file.text());
     return one;
+}
+
+// Surveys are seconds apart, so the first one that misses a leader may come long after its loss.
+Nanos leaderless_for(const VolumeFacts& one) {
+    uint64_t ms = 0;
+    for (const auto& [node, said] : one.replicas) ms = std::max(ms, said["leaderless_ms"].number());
+    return static_cast<Nanos>(std::min<uint64_t>(ms, UINT32_MAX)) * kMillisecond;
 }
 
 Problem without_leader(const VolumeFacts& one, bool was_restored) {
@@ -84,6 +91,7 @@ Problem without_leader(const VolumeFacts& one, bool was_restored) {
                                   "removed, delete the volume and create it again"
                                 : "if all its disks are lost, restore it (VOLUMES.md) or delete it",
                             "lumeofs volume delete " + volume.name + " --lost"});
+    problem.age = leaderless_for(one);
     problem.told_after = (is_new ? 5 : 1) * kElectionTimeoutMax;
     return problem;
 }
@@ -137,6 +145,7 @@ void look_at_replicas(const VolumeFacts& one, bool was_restored, std::vector<Pro
                          name,
                          metad_name(one.followed())),
              {{"fix the network between them; to see their state", "lumeofs raft"}}});
+        found.back().age = leaderless_for(one);
         found.back().told_after = kElectionTimeoutMax;
     } else if (!one.leader()) {
         found.push_back(without_leader(one, was_restored));

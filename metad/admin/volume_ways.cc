@@ -130,6 +130,8 @@ void tell_of_volumes(Here& here, const ApiRequest& request, const ApiDone& done)
         replica.set("last_term", log.last_term.value).set("last_index", log.last.value);
         if (const NodeId leader = own.admin->here().consensus.leader(); leader != here.self())
             replica.set("follows", leader.value);
+        if (!own.admin->here().consensus.leader())
+            replica.set("leaderless_ms", own.leaderless_for / kMillisecond);
         Office* office = own.admin->here().office();
         if (office == nullptr) continue;
         ++all->left;

@@ -278,6 +278,13 @@ std::vector<ChunkRow> ChunkReads::relatives(const ChunkRow& row, uint32_t per_si
     return with_lengths(std::move(found));
 }
 
+std::optional<FileVersion> ChunkReads::old_version_with(const ChunkRow& row) {
+    for (const auto& [chunk, snapshot] : tables().chunks.old_versions(row.last_owner, row.index)) {
+        if (chunk == row.id) return FileVersion{snapshot, row.last_owner};
+    }
+    return std::nullopt;
+}
+
 // Later versions inherit the family of the newest.
 ChunkId ChunkReads::shard_family(const ChunkRow& row) {
     const std::set<ChunkId> versions = format_1_versions(tables(), row);

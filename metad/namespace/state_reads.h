@@ -213,6 +213,8 @@ public:
     // Other chunks of its family, coded ones too: the first, and the nearest older and newer ones.
     // Snapshot versions from cluster format 1 count too.
     std::vector<ChunkRow> relatives(const ChunkRow& row, uint32_t per_side);
+    // A snapshot in which the chunk's last owner still has it.
+    std::optional<FileVersion> old_version_with(const ChunkRow& row);
     // The family under which such versions store their shards; 0 for other chunks.
     ChunkId shard_family(const ChunkRow& row);
     // Chunks with exactly `members` members although more are wanted (joiners do not count).

@@ -39,6 +39,7 @@ public:
     std::string hindrance(NodeId node) const;
     const Balancer& balancer() const { return balancer_; }
     uint64_t crowded_chunks() const { return spreader_.crowded(); }
+    uint64_t exposed_chunks() const { return spreader_.exposed(); }
     ChunkWeights& weights() { return balancer_.weights(); }
     ShardKeeper& shards() { return shards_; }
 

@@ -11,6 +11,12 @@ namespace {
 constexpr uint32_t kSpreadPerPage = 100;
 constexpr Nanos kBetweenPasses = 5 * kSecond;
 
+bool is_exposed(const Stripe& stripe, const FailureDomains& domains) {
+    return std::ranges::any_of(stripe.nodes, [&](NodeId node) {
+        return domains.crowding(stripe.nodes, node).first >= stripe.m();
+    });
+}
+
 }  // namespace
 
 bool Spreader::is_due(const std::vector<Candidate>& targets) {
@@ -23,7 +29,7 @@ bool Spreader::is_due(const std::vector<Candidate>& targets) {
     targets_ = std::move(usable);
     domains_ = std::move(domains);
     if (!domains_.matter()) {
-        crowded_ = found_ = 0;
+        crowded_ = found_ = exposed_ = found_exposed_ = 0;
         is_unlimited_ = false;
         return false;
     }
@@ -56,10 +62,12 @@ void Spreader::step(const Move& move, bool may_move) {
                 has_changed_ = true;
             ++found_;
         }
+        if (row.stripe && is_exposed(*row.stripe, domains_)) ++found_exposed_;
         cursor_ = row.id;
     }
     if (rows.size() == kSpreadPerPage) return;
     crowded_ = std::exchange(found_, 0);
+    exposed_ = std::exchange(found_exposed_, 0);
     if (may_move && !has_changed_) is_unlimited_ = false;
     cursor_ = {};
     is_running_ = false;

@@ -32,6 +32,8 @@ public:
     bool is_running() const { return is_running_; }
     // At least so many, as of the last pass or the current one.
     uint64_t crowded() const { return std::max(crowded_, found_); }
+    // Erasure-coded chunks with more shards in one zone than parity shards, likewise.
+    uint64_t exposed() const { return std::max(exposed_, found_exposed_); }
 
 private:
     bool is_due(const std::vector<Candidate>& targets);
@@ -45,6 +47,7 @@ private:
     bool has_changed_ = true;  // since the last pass began
     Nanos ended_at_ = leader_.since;
     uint64_t crowded_ = 0, found_ = 0;
+    uint64_t exposed_ = 0, found_exposed_ = 0;
 };
 
 }  // namespace lumeofs::metad

@@ -483,6 +483,52 @@ TEST_CASE("adopted metadata keeps the shard of a move that it saw begin [18]") {
     CHECK(c.has(ino, bytes));
 }
 
+TEST_CASE("the shard of a move that adopted metadata gives up is deleted") {
+    Coded c(4, "ec:2+1,cold=0");
+    const Bytes bytes = noise(1, 100'000);
+    const InodeId ino = c.written(bytes);
+    const Stripe stripe = c.coded(ino);
+    const std::string path = "/nodes/" + stripe.nodes[0].to_string() + "/decommission";
+    REQUIRE(c.cluster.admin({"POST", path}).is_ok());
+    REQUIRE(c.cluster.run_until([&] { return bool(c.stripe(ino)->joiner); }));
+    const NodeId joiner = c.stripe(ino)->joiner;
+    const auto put_back = c.cluster.metads_of_now();
+    const auto old_disk = c.process(stripe.nodes[0]).disk->image();
+    REQUIRE(c.soon([&] { return c.store(stripe.nodes[0]).chunk_count() == 0; }));
+    c.kill(stripe.nodes[0]);
+    put_back();
+    c.process(stripe.nodes[0]).disk->restore(*old_disk);
+    c.start(stripe.nodes[0]);
+    c.cluster.run_for(10 * kSecond);
+    REQUIRE(c.cluster.admin({"POST", "/raft/adopt", {{"lost", true}}}).is_ok());
+    REQUIRE(c.soon([&] { return c.cluster.admin({"DELETE", path}).is_ok(); }));
+    REQUIRE(c.soon([&] { return !c.stripe(ino)->joiner; }));
+    CHECK(c.soon([&] { return !c.store(joiner).has(stripe.id); }));
+    CHECK(c.stripe(ino)->nodes == stripe.nodes);
+    c.await_rest();
+    CHECK(c.has(ino, bytes));
+}
+
+TEST_CASE("status speaks of shards, and a chunk with two faults counts once") {
+    Coded c(3, "ec:2+1,cold=0");
+    const Stripe stripe = c.coded(c.written(noise(1, 100'000)));
+    c.kill(stripe.nodes[0]);
+    CHECK(c.tells("1 erasure-coded chunk with missing shards, 1 with none to spare"));
+    CHECK(c.problems().find("fewer than 3 replicas") == std::string::npos);
+
+    REQUIRE(c.store(stripe.nodes[1]).remove(stripe.id, [](const Status&) {}).is_ok());
+    c.cluster.run_for(kSecond);
+    c.kill(stripe.nodes[1]);
+    c.start(stripe.nodes[1]);
+    for (int i = 0; i < 5; ++i) {
+        c.cluster.run_for(3 * kSecond);
+        const Json counts = c.cluster.admin({"POST", "/recovery/erasure-code"}).json;
+        CHECK(counts["rebuildable"].number() + counts["not_rebuildable"].number() == 1);
+    }
+    c.kill(stripe.nodes[2]);
+    CHECK(c.tells("1 erasure-coded chunk with too few shards online"));
+}
+
 TEST_CASE("chunks follow a changed number of copies, also when the policy is removed") {
     Coded c(5, "replica:3");
     const Bytes bytes = noise(1, 100'000);

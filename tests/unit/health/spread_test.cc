@@ -85,6 +85,30 @@ TEST_CASE("a snapshot's chunk follows the live version, and otherwise moves only
     CHECK(site.eventually([&] { return !site.reports("ZONE_SHORT"); }));
 }
 
+TEST_CASE("more shards in one zone than parity shards are reported, though no move helps") {
+    Site site(1, 5);
+    const auto mount = site.mount();
+    bool is_exposed = false;
+    SUBCASE("two shards in a zone, and two parity shards") {}
+    SUBCASE("two shards in a zone, and one parity shard") { is_exposed = true; }
+    const std::string policy = is_exposed ? "ec:4+1,cold=0" : "ec:3+2,cold=0";
+    REQUIRE(mount
+                ->status([&](const StatusDone& done) {
+                    mount->vfs->setxattr(
+                        {}, kRootInode, "lumeofs.policy", as_view(policy), 0, done);
+                })
+                .is_ok());
+    const InodeId ino = mount->written("file", pattern(1, 40'000));
+    REQUIRE(site.eventually([&] { return site.leading().state().chunk_at(ino, 0)->is_coded(); }));
+    for (size_t i = 0; i < 5; ++i) {
+        site.restart_chunkd(
+            i, [=](chunkd::ChunkdConfig& config) { config.zone = std::to_string(i % 3); });
+    }
+    site.run_for(20 * kSecond);
+    CHECK(site.reports("1 erasure-coded chunk would not survive the loss of one zone") ==
+          is_exposed);
+}
+
 TEST_CASE("two hosts for three replicas are reported") {
     Site site(1, 3);
     site.restart_chunkd(0, [](chunkd::ChunkdConfig& config) { config.address = "127.0.1.1"; });

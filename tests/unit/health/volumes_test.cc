@@ -40,6 +40,27 @@ TEST_CASE("a volume's leader hands over while it is partitioned from the cluster
     CHECK(site.eventually([&] { return leads(second); }));
 }
 
+TEST_CASE("status reports a volume whose metads are partitioned from each other") {
+    Site site(5, 3);
+    const uint64_t first = (site.leader() + 1) % 5 + 1, second = first % 5 + 1;
+    const std::array metads{first, second, second % 5 + 1};
+    create_on(site, fmt::format("master-{}", fmt::join(metads, ",master-")));
+    // The leader's own survey has a period of 5 s.
+    for (Nanos phase = 0; phase < 5 * kSecond; phase += kSecond) {
+        REQUIRE(site.eventually([&] { return !site.reports("volume v"); }));
+        site.run_for(phase);
+        for (const uint64_t from : metads) {
+            for (const uint64_t to : metads) {
+                if (from != to) site.network.block(from, to);
+            }
+        }
+        site.run_for(2 * kElectionTimeoutMax + kSecond / 2);
+        CHECK(site.reports("volume v has no leader"));
+        site.network.heal();
+        site.run_for(10 * kSecond);
+    }
+}
+
 TEST_CASE("a volume can be mounted while group 0 has no majority") {
     Site site(5, 3);
     create_on(site, "master-5,master-4,master-3");

@@ -17,12 +17,6 @@ void encode(RestoredCluster& site, InodeId ino) {
     REQUIRE(site.soon([&] { return site.state().chunk_at(ino, 0).value().is_coded(); }));
 }
 
-void drain(RestoredCluster& site, NodeId node) {
-    site.order({"POST", "/nodes/" + node.to_string() + "/decommission"});
-    REQUIRE(
-        site.soon([&] { return site.state().chunks_of_node(node, {}, 1).empty(); }, 5 * kMinute));
-}
-
 void restart_chunkds(RestoredCluster& site) {
     sim::Cluster& servers = site.cluster.servers();
     for (size_t i = 0; i < servers.chunkds(); ++i) {
@@ -171,7 +165,7 @@ TEST_CASE("restore: a chunk whose replicas have all moved is found when its chun
     const auto members = [&] { return site.state().chunk_at(ino, 0).value().members; };
     const auto backup = site.backup();
     const std::vector<NodeId> drained = members();
-    for (const NodeId node : drained) drain(site, node);
+    for (const NodeId node : drained) site.drain(node);
     site.empty_trash();
     for (const size_t i : {0U, 1U})
         site.cluster.kill_chunkd(drained[i].value - Cluster::chunkd_id(0));
@@ -188,7 +182,7 @@ TEST_CASE("restore: repairs do not make an intact file take newer contents") {
     site.put("lost", version(0));
     site.put("file", version(1));
     const InodeId ino = site.put("file", version(1), kChunkSize);
-    const auto repair = [&] { drain(site, site.state().chunk_at(ino, 0).value().members[0]); };
+    const auto repair = [&] { site.drain(site.state().chunk_at(ino, 0).value().members[0]); };
     repair();
     const auto backup = site.backup();
     REQUIRE(site.user.unlink(kRootInode, "lost").is_ok());

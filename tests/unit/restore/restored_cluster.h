@@ -50,6 +50,10 @@ struct RestoredCluster {
         order({method, "/snapshots", {{"path", path}, {"name", name}}});
     }
 
+    void drain(NodeId node) {
+        order({"POST", "/nodes/" + node.to_string() + "/decommission"});
+        REQUIRE(soon([&] { return state().chunks_of_node(node, {}, 1).empty(); }, 5 * kMinute));
+    }
     void restart_metad() {
         cluster.kill_metad(0);
         cluster.start_metad(0);

@@ -46,6 +46,7 @@ const std::map<std::string_view, void (*)(Facts&)> kCauses = {
     {"CHUNKS_LOST", [](Facts& f) { f.lost_chunks = 1; }},
     {"CHUNKS_CORRUPT", [](Facts& f) { f.corrupt_files = {"/a"}; }},
     {"CHUNKS_NEWER", [](Facts& f) { f.newer.count = 1; }},
+    {"CHUNKS_UNKNOWN", [](Facts& f) { f.unknown_copies = 3; }},
     {"WRITES_WAIT", [](Facts& f) { f.count.by_copies[1] = 1; }},
     {"SPACE_FULL",
      [](Facts& f) {

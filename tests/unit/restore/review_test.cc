@@ -1,0 +1,133 @@
+// SPDX-License-Identifier: Apache-2.0
+// After a restore, the leader names the files with newer or lost data, and only those.
+#include "metad/admin/file_pages.h"
+#include "metad/namespace/restore_words.h"
+#include "tests/unit/restore/restored_cluster.h"
+
+namespace lumeofs::client_test {
+namespace {
+
+using Listed = std::set<std::string>;
+
+Listed newer_files(RestoredCluster& site) {
+    const Json list = site.order({"GET", "/backup/newer", {{"limit", 1'000}}});
+    CHECK(list["not_named"].number() == 0);
+    Listed paths;
+    for (const Json& file : list["items"].items()) paths.insert(file["path"].text());
+    return paths;
+}
+
+bool has_directive(RestoredCluster& site, std::string_view prefix) {
+    return std::ranges::any_of(site.state().directives(), [prefix](const metad::DirectiveRow& row) {
+        return row.word.starts_with(prefix);
+    });
+}
+
+}  // namespace
+
+TEST_CASE("review: pages hold each file once") {
+    std::set<metad::FileVersion> left;
+    for (uint64_t i = 1; i <= 3'000; ++i) left.insert({i % 3 * 77, InodeId{i * i}});
+    left.insert({UINT64_MAX, InodeId{UINT64_MAX}});
+    while (!left.empty()) {
+        const std::string page = metad::encode_file_page(left);
+        REQUIRE(page.size() <= metad::kFilePageBytes);
+        REQUIRE(metad::is_file_page(page));
+        const std::vector<metad::FileVersion> files = metad::decode_file_page(page);
+        REQUIRE(!files.empty());
+        for (const metad::FileVersion& file : files) REQUIRE(left.erase(file) == 1);
+    }
+}
+
+TEST_CASE("review: a chunk that was only moved is not newer, however often it moved") {
+    RestoredCluster site(1, 4);
+    const InodeId ino = site.put("moved", pattern(1, 9'000));
+    site.put("written", pattern(2, 9'000));
+    const auto backup = site.backup();
+    site.put("written", pattern(3, 9'000));
+    for (int move = 0; move < 7; ++move) {
+        const NodeId node{Cluster::chunkd_id(static_cast<size_t>(move % 4))};
+        site.drain(node);
+        site.order({"DELETE", "/nodes/" + node.to_string() + "/decommission"});
+    }
+    REQUIRE(site.state().chunk_at(ino, 0).value().epoch.value > 3);
+    site.restore(backup);
+    CHECK(newer_files(site) == Listed{"/written"});
+}
+
+TEST_CASE("review: files that are written as soon as possible stay listed under a later leader") {
+    RestoredCluster site;
+    Listed paths;
+    const auto write_all = [&](uint64_t version) {
+        for (int i = 0; i < 3; ++i) {
+            site.put(std::to_string(i), pattern(version, 9'000));
+            paths.insert("/" + std::to_string(i));
+        }
+    };
+    write_all(1);
+    site.put("idle", pattern(1, 9'000));
+    const auto backup = site.backup();
+    write_all(2);
+    site.cluster.run_for(3 * kSecond);
+    site.begin_restore(backup);
+    for (const bool waits : {true, false}) {
+        REQUIRE(site.cluster.run_until(
+            [&] { return has_directive(site, metad::kLocating) == waits; }, kMinute));
+    }
+    // Clients may write from now on, which would hide the writes of the earlier generation.
+    CHECK(newer_files(site) == paths);
+    write_all(3);
+    site.restart_metad();
+    site.await_restore();
+    CHECK(newer_files(site) == paths);
+    CHECK(site.reports("CHUNKS_NEWER"));
+
+    site.order({"DELETE", "/backup/newer"});
+    CHECK(site.soon([&] { return !has_directive(site, "files "); }));
+    CHECK(!site.reports("CHUNKS_NEWER"));
+}
+
+TEST_CASE("review: status reports unreferenced replicas until they are freed") {
+    RestoredCluster site;
+    site.put("old", pattern(1, 9'000));
+    const auto backup = site.backup();
+    site.put("later", pattern(2, 9'000));
+    site.cluster.run_for(3 * kSecond);
+    site.begin_restore(backup);
+    const auto is_reported = [&] { return site.reports("3 unreferenced replicas"); };
+    CHECK(site.soon(is_reported));
+    REQUIRE(site.soon([&] { return has_directive(site, "reviewed"); }));
+    site.restart_metad();
+    CHECK(site.soon(is_reported));
+    site.await_restore();
+    site.order({"DELETE", "/gc/unknown", {{"copies", 3}}});
+    CHECK(!site.reports("CHUNKS_UNKNOWN"));
+    CHECK(site.soon([&] { return has_directive(site, "freed"); }));  // no leader lists them again
+}
+
+TEST_CASE("review: lost chunks are named by every file and snapshot that has them") {
+    RestoredCluster site;
+    site.put("both", pattern(1, 9'000));
+    site.put("deleted", pattern(2, 9'000));
+    site.snapshot("POST", "monday");
+    REQUIRE(site.user.unlink(kRootInode, "deleted").is_ok());
+    site.snapshot("POST", "tuesday");
+    const auto backup = site.backup();
+    REQUIRE(site.user.unlink(kRootInode, "both").is_ok());
+    for (const char* name : {"monday", "tuesday"}) site.snapshot("DELETE", name);
+    REQUIRE(site.soon([&] { return site.state().totals().chunks == 0; }));
+    site.empty_trash();
+    site.restore(backup);
+    REQUIRE(site.soon([&] { return site.reports("2 chunks with no complete replica"); }));
+    for (const char* path :
+         {"\"/both", "/.snap/monday/both", "/.snap/tuesday/both", "/.snap/monday/deleted"})
+        CHECK_MESSAGE(site.soon([&] { return site.reports(path); }, 10 * kSecond),
+                      std::string(path));
+    CHECK(!site.reports("a clone or a snapshot"));
+    Listed paths;
+    for (const Json& chunk : site.order({"GET", "/chunks", {{"state", "lost"}}})["items"].items())
+        paths.insert(chunk["file"]["path"].text());
+    CHECK(paths == Listed{"/both", "/.snap/monday/deleted"});
+}
+
+}  // namespace lumeofs::client_test
