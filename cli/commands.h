@@ -21,7 +21,7 @@ struct Command {
     // With the key of this host.
     bool asks() const {
         return !is_local() && name != "init" && name != "join" && name != "sync" &&
-               name != "explain";
+               name != "explain" && name != "upgrade mount";
     }
 };
 

@@ -34,6 +34,7 @@ constexpr std::string_view kExamples[] = {
     "raft readmit master-3",
     "volume create projects",
     "upgrade status",
+    "upgrade mount /mnt --options soft,timeo=30",
     "recovery speed fast",
     "rebalance start --wait",
     "scrub start datanode-1 --wait",

@@ -33,7 +33,13 @@ void report_load(const RequestStats& stats, wire::RenewT* renewal) {
 }
 
 OpTracker::Options tracker_options(const ClientOptions& options) {
-    return {options.interrupt_patience, options.soft ? options.timeo : 0, options.is_dying};
+    OpTracker::Options tracker{options.interrupt_patience, options.soft ? options.timeo : 0, {}};
+    if (!options.is_dying) return tracker;
+    // An unidentified caller may be alive, and would repeat a change that ends with EINTR.
+    tracker.is_dying = [is_dying = options.is_dying](int32_t pid) {
+        return !is_unidentified(pid) && is_dying(pid);
+    };
+    return tracker;
 }
 
 }  // namespace
@@ -296,6 +302,11 @@ ChunkEvents Mount::chunk_events() {
 }
 
 void Mount::start(StatusDone done) {
+    connect();
+    names.start(options_.subdir, std::move(done));
+}
+
+void Mount::connect() {
     meta_.start();
     tick_timer_.repeat(kTick, [this] {
         flusher_.flush_late();
@@ -308,7 +319,6 @@ void Mount::start(StatusDone done) {
         meta_.views.drop_unused();
         inodes_.untold().forget_threads(options_.is_dying);
     });
-    names.start(options_.subdir, std::move(done));
 }
 
 void Mount::stop(Nanos patience, StatusDone done) {

@@ -50,6 +50,11 @@ public:
     HandlePtr handle(HandleId id) const { return inodes_.handle(id); }  // null if unknown
 
 private:
+    friend class CrashLedger;
+    friend class Drain;
+    friend class StateTransfer;
+
+    void connect();
     MetaEvents meta_events();
     void on_recall(const wire::RecallT& recall);
     void on_log_lost(const std::deque<NameLog::Entry>& entries);

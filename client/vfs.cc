@@ -269,6 +269,7 @@ Caller Vfs::as_exported(Caller caller) const {
     if (wire::is_mapped(*ids, caller.uid)) return caller;
     caller.uid = ids->other_uid();
     caller.has_group = nullptr;
+    caller.has_fsetid.reset();
     caller.check = caller.is_squashed = true;
     return caller;
 }
@@ -317,7 +318,13 @@ void Vfs::setxattr(
     op.name = std::move(name);
     op.value.assign(value.begin(), value.end());
     op.flags = flags;
-    mount_->xattrs.set(caller, op, std::move(done));
+    if (!caller.keeps_setgid) return mount_->xattrs.set(caller, op, std::move(done));
+    // The leader decides by the caller's groups, which the kernel does not send.
+    mount_->attributes.getattr(caller, ino, [=, this](const Result<Attr>& attr) {
+        Caller member = caller;
+        if (attr) member.groups = {attr->gid};
+        if (caller.waits()) mount_->xattrs.set(member, op, done);
+    });
 }
 
 void Vfs::getxattr(Caller caller, InodeId ino, std::string name, Done<Bytes> done) {

@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <sys/syscall.h>
 #include <sys/sysmacros.h>
+#include <unistd.h>
 #include <algorithm>
 #include <csignal>
 #include <filesystem>
@@ -20,7 +21,17 @@ namespace {
 
 constexpr int kLooksUntilAsleep = 5'000;  // about 10 us each
 
+// One of another PID namespace shows other processes under the same numbers.
+bool is_proc_ours() {
+    static const bool ours = [] {
+        std::error_code missing;
+        return std::filesystem::read_symlink("/proc/self", missing) == std::to_string(getpid());
+    }();
+    return ours;
+}
+
 std::ifstream about(pid_t pid, const char* what) {
+    if (pid <= 0 || !is_proc_ours()) return std::ifstream("");
     return std::ifstream("/proc/" + std::to_string(pid) + "/" + what);
 }
 
@@ -81,11 +92,45 @@ bool has_descriptor(pid_t pid, dev_t device, uint64_t ino) {
     return false;
 }
 
+}  // namespace
+
+int32_t caller_id(pid_t pid, uid_t uid) {
+    static const bool hides_others = geteuid() != 0 && !about(1, "status");  // hidepid
+    static const uid_t own_uid = geteuid();
+    if (pid > 0 && is_proc_ours() && (!hides_others || uid == own_uid)) return pid;
+    const bool is_own_thread = pid > 0 && syscall(SYS_tgkill, getpid(), pid, 0) == 0;
+    return is_own_thread ? pid : client::unidentified_pid(uid);
+}
+
+std::optional<FileUser> file_user_of(pid_t pid) {
+    FileUser user = {};
+    const auto last_of = [](const std::string& line) {
+        return static_cast<uid_t>(std::stoul(line.substr(line.rfind('\t'))));
+    };
+    std::ifstream status = about(pid, "status");
+    for (std::string line; std::getline(status, line);) {
+        if (line.starts_with("Uid:")) user.uid = last_of(line);
+        if (line.starts_with("Gid:")) user.gid = last_of(line);
+        if (line.starts_with("VmSize:")) return user;  // a thread of the kernel has no memory
+    }
+    return std::nullopt;
+}
+
+bool shares_our_files(pid_t pid) {
+    const auto identity = [](const std::string& path) {
+        struct statx found = {};
+        statx(AT_FDCWD, path.c_str(), AT_STATX_DONT_SYNC, STATX_INO, &found);
+        return std::tuple(found.stx_ino, found.stx_dev_major, found.stx_dev_minor);
+    };
+    const auto is_same = [&](const std::string& what) {
+        const auto ours = identity("/proc/self/" + what);
+        return std::get<0>(ours) != 0 &&
+               ours == identity("/proc/" + std::to_string(pid) + "/" + what);
+    };
+    return pid > 0 && is_proc_ours() && is_same("ns/mnt") && is_same("root");
+}
+
 // "NUMBER ARGUMENT …", or "running" if it has not fallen asleep yet.
-struct SystemCall {
-    long number = -1;  // if it cannot be known
-    uint64_t arguments[3] = {};
-};
 SystemCall call_of(pid_t pid) {
     SystemCall call;
     for (int tries = 0; tries < kLooksUntilAsleep; ++tries, sched_yield()) {
@@ -97,8 +142,6 @@ SystemCall call_of(pid_t pid) {
     }
     return call;
 }
-
-}  // namespace
 
 std::string command_of(pid_t pid) {
     std::string name;
@@ -140,7 +183,7 @@ bool waits_as_process(pid_t pid) {
     return !number.empty() && command != F_OFD_SETLKW;
 }
 
-bool changes_data(pid_t pid) {
+bool changes_data(const SystemCall& call) {
     constexpr long kCalls[] = {SYS_fallocate,
                                SYS_write,
                                SYS_writev,
@@ -151,7 +194,7 @@ bool changes_data(pid_t pid) {
                                SYS_splice,
                                SYS_io_submit,
                                SYS_copy_file_range};
-    return std::ranges::count(kCalls, call_of(pid).number) > 0;
+    return std::ranges::count(kCalls, call.number) > 0;
 }
 
 client::ThreadState thread_state(pid_t pid) {
@@ -173,15 +216,14 @@ client::ThreadState thread_state(pid_t pid) {
     return state;
 }
 
-bool is_renaming(pid_t pid) {
-    const long call = call_of(pid).number;
+bool is_renaming(const SystemCall& call) {
 #ifdef SYS_rename
-    if (call == SYS_rename) return true;
+    if (call.number == SYS_rename) return true;
 #endif
-    return call == SYS_renameat || call == SYS_renameat2;
+    return call.number == SYS_renameat || call.number == SYS_renameat2;
 }
 
-bool passes_through(pid_t pid) {
+bool passes_through(const SystemCall& call) {
     // clang-format off
     constexpr long kPassing[] = {
         SYS_renameat, SYS_renameat2, SYS_newfstatat, SYS_statx, SYS_statfs, SYS_faccessat,
@@ -200,7 +242,6 @@ bool passes_through(pid_t pid) {
     const auto opens_file = [](uint64_t flags) {
         return (flags & O_PATH) == 0 && (flags & O_TMPFILE) != O_DIRECTORY;
     };
-    const SystemCall call = call_of(pid);
 #ifdef SYS_open
     // A 32-bit program mounts by this number.
     if (call.number == SYS_access) return call.arguments[1] <= (R_OK | W_OK | X_OK);
@@ -216,7 +257,7 @@ bool lacks_fsetid(pid_t pid) {
         if (line.starts_with("CapEff:"))
             return (std::stoull(line.substr(7), nullptr, 16) >> CAP_FSETID & 1) == 0;
     }
-    return false;
+    return true;
 }
 
 InUse working_directories(dev_t device, const std::set<pid_t>& threads) {

@@ -5,6 +5,7 @@
 #include <sys/types.h>
 
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -12,10 +13,21 @@
 
 namespace lumeofs::fusefs {
 
+// The pid by which the client knows a caller: client::unidentified_pid() if /proc does not show it.
+int32_t caller_id(pid_t pid, uid_t uid);
+// With id-mapped mounts the kernel does not say who calls. Threads of the kernel, such as those of
+// nfsd, act for others and count as unknown.
+struct FileUser {
+    uid_t uid;
+    gid_t gid;
+};
+std::optional<FileUser> file_user_of(pid_t pid);
+bool shares_our_files(pid_t pid);  // it has our mount namespace and root directory
+
 // "" if it cannot be known: the program is gone, or in a PID namespace that is not ours.
 std::string command_of(pid_t pid);
 // Has it been killed? The kernel tells of the first signal only, and not of which. True if it
-// cannot be known: what nobody can kill is worse than a call that is ended too early.
+// cannot be known.
 bool is_dying(pid_t pid);
 
 // Is it a thread of this process, or of one of its descendants? Any thread names the process.
@@ -24,12 +36,17 @@ bool belongs_to(pid_t pid, pid_t process);
 bool has_open(pid_t pid, dev_t device, uint64_t ino);
 // Does it wait in F_SETLKW? FUSE does not tell that from F_OFD_SETLKW. False if it cannot be known.
 bool waits_as_process(pid_t pid);
-// Does it wait in a call that changes the data of a file? False if it cannot be known.
-bool changes_data(pid_t pid);
-bool is_renaming(pid_t pid);  // likewise
-// Does it wait in a call that keeps no directory, unlike chdir or opendir? Likewise.
-bool passes_through(pid_t pid);
-bool lacks_fsetid(pid_t pid);                 // the capability; false if it cannot be known
+struct SystemCall {
+    long number = -1;  // if it cannot be known
+    uint64_t arguments[3] = {};
+};
+SystemCall call_of(pid_t pid);  // it waits until the thread sleeps: see thread_inspector.h
+// Does it change the data of a file? False if it is not known.
+bool changes_data(const SystemCall& call);
+bool is_renaming(const SystemCall& call);  // likewise
+// Does it keep no directory, unlike chdir or opendir? Likewise.
+bool passes_through(const SystemCall& call);
+bool lacks_fsetid(pid_t pid);                 // the capability; true if it cannot be known
 bool has_group(pid_t pid, gid_t group);       // among its supplementary ones
 client::ThreadState thread_state(pid_t pid);  // it may block: see thread_inspector.h
 

@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fuse/device.h"
 
+#include <fcntl.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <string_view>
 
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
+#include "common/admin/mount_upgrade.h"
 #include "common/base/log.h"
 
 namespace lumeofs::fusefs {
@@ -16,7 +20,11 @@ namespace {
 constexpr uint32_t kMapsDirect = 1u
                                  << 4;  // FUSE_DIRECT_IO_ALLOW_MMAP in flags2; not in older headers
 constexpr uint32_t kExpiresNames = 1u << 3;  // FUSE_HAS_EXPIRE_ONLY, likewise
+constexpr uint32_t kResends = 1u << 7;       // FUSE_HAS_RESEND
+constexpr uint32_t kAllowsIdmap = 1u << 8;   // FUSE_ALLOW_IDMAP
 constexpr uint32_t kTmpfile = 51, kStatx = 52;
+constexpr int32_t kNotifyResend = 7;
+constexpr uint64_t kIsResent = uint64_t{1} << 63;  // FUSE_UNIQUE_RESEND
 
 template <typename T>
 const T* arguments_of(const fuse_in_header& request, size_t size) {
@@ -25,9 +33,76 @@ const T* arguments_of(const fuse_in_header& request, size_t size) {
 
 statx_timestamp to_timestamp(FileTime time) { return {time.seconds(), time.nanoseconds(), 0}; }
 
+RawFacts::Effect effect_of(const fuse_in_header& request, size_t size) {
+    using Effect = RawFacts::Effect;
+    const auto* open = arguments_of<fuse_open_in>(request, size);
+    switch (request.opcode) {
+        case FUSE_OPEN:
+            return open && (open->flags & O_TRUNC) != 0 ? Effect::changes : Effect::none;
+        case FUSE_WRITE:
+        case FUSE_CREATE:
+        case FUSE_MKNOD:
+        case FUSE_MKDIR:
+        case FUSE_SYMLINK:
+        case FUSE_LINK:
+        case FUSE_UNLINK:
+        case FUSE_RMDIR:
+        case FUSE_RENAME:
+        case FUSE_RENAME2:
+        case FUSE_SETATTR:
+        case FUSE_SETXATTR:
+        case FUSE_REMOVEXATTR:
+        case FUSE_FALLOCATE:
+        case FUSE_COPY_FILE_RANGE:
+        case FUSE_IOCTL: return Effect::changes;
+        case FUSE_FLUSH: return Effect::flushes;
+        case FUSE_FSYNC:
+        case FUSE_FSYNCDIR: return Effect::syncs;
+        case FUSE_SETLK:
+        case FUSE_SETLKW: return Effect::locks;
+        default: return Effect::none;
+    }
+}
+
+uint64_t other_node_of(const fuse_in_header& request, size_t size) {
+    const auto* copy = arguments_of<fuse_copy_file_range_in>(request, size);
+    if (request.opcode == FUSE_COPY_FILE_RANGE && copy) return copy->nodeid_out;
+    const auto* first = arguments_of<uint64_t>(request, size);
+    const bool has_two = request.opcode == FUSE_RENAME || request.opcode == FUSE_RENAME2 ||
+                         request.opcode == FUSE_LINK;
+    return has_two && first ? *first : 0;
+}
+
+std::optional<bool> fsetid_of(const fuse_in_header& request, size_t size) {
+    const auto* write = arguments_of<fuse_write_in>(request, size);
+    if (request.opcode == FUSE_WRITE && write)
+        return (write->write_flags & FUSE_WRITE_KILL_SUIDGID) == 0;
+    const auto* open = arguments_of<fuse_open_in>(request, size);
+    if (request.opcode == FUSE_OPEN && open)
+        return (open->open_flags & FUSE_OPEN_KILL_SUIDGID) == 0;
+    return std::nullopt;
+}
+
+// Returns whether the file keeps its setgid bit.
+bool shorten_setxattr(fuse_in_header& request, size_t size) {
+    auto* const arguments = reinterpret_cast<uint8_t*>(&request + 1);
+    const uint32_t flags = reinterpret_cast<const fuse_setxattr_in*>(arguments)->setxattr_flags;
+    std::memmove(arguments + FUSE_COMPAT_SETXATTR_IN_SIZE,
+                 arguments + sizeof(fuse_setxattr_in),
+                 size - sizeof request - sizeof(fuse_setxattr_in));
+    request.len -= uint32_t{sizeof(fuse_setxattr_in) - FUSE_COMPAT_SETXATTR_IN_SIZE};
+    return (flags & FUSE_SETXATTR_ACL_KILL_SGID) == 0;
+}
+
+std::string_view attribute_name_of(const fuse_in_header& request, size_t size) {
+    const auto* get = arguments_of<fuse_getxattr_in>(request, size);
+    if (request.opcode != FUSE_GETXATTR || get == nullptr) return {};
+    return {reinterpret_cast<const char*>(get + 1), size - sizeof request - sizeof *get};
+}
+
 }  // namespace
 
-RawFacts read_raw(fuse_in_header& request, size_t size) {
+RawFacts read_raw(fuse_in_header& request, size_t size, const InitFlags& flags) {
     RawFacts facts;
     facts.statx = request.opcode == kStatx;
     if (request.opcode == kTmpfile) request.opcode = FUSE_CREATE;  // its flags say the rest
@@ -38,6 +113,21 @@ RawFacts read_raw(fuse_in_header& request, size_t size) {
     const auto* lock = arguments_of<fuse_lk_in>(request, size);
     if ((request.opcode == FUSE_SETLK || request.opcode == FUSE_SETLKW) && lock)
         facts.lock_pid = static_cast<int32_t>(lock->lk.pid);
+    facts.effect = effect_of(request, size);
+    facts.node = request.nodeid;
+    facts.other_node = other_node_of(request, size);
+    facts.is_repeatable = request.opcode == FUSE_READ || request.opcode == FUSE_SETLKW;
+    const std::string_view name = attribute_name_of(request, size);
+    const bool changes = facts.effect == RawFacts::Effect::changes ||
+                         name.starts_with(kUpgradeByAdministrator) ||
+                         name.starts_with(kUpgradeByOwner);
+    facts.may_have_run = changes && (request.unique & kIsResent) != 0;
+    facts.depends_on_user = (changes && request.opcode != FUSE_WRITE) ||
+                            request.opcode == FUSE_LISTXATTR || name.starts_with("system.lumeofs.");
+    if (flags.tells_fsetid()) facts.has_fsetid = fsetid_of(request, size);
+    if (request.opcode == FUSE_SETXATTR && flags.extends_setxattr() &&
+        arguments_of<fuse_setxattr_in>(request, size) != nullptr)
+        facts.keeps_setgid = shorten_setxattr(request, size);
     return facts;
 }
 
@@ -72,14 +162,35 @@ void InitFlags::offered(const fuse_in_header& request, size_t size) {
     const uint32_t more = (init->flags & FUSE_INIT_EXT) != 0 ? init->flags2 : 0;
     maps_direct_ = (more & kMapsDirect) != 0;
     expires_names_ = (more & kExpiresNames) != 0;
+    resends_ = (more & kResends) != 0;
+    maps_ids_ = (more & kAllowsIdmap) != 0;
+    tells_fsetid_ = (init->flags & FUSE_HANDLE_KILLPRIV_V2) != 0;
+    extends_setxattr_ = (init->flags & FUSE_SETXATTR_EXT) != 0;
 }
 
-void InitFlags::add_to(fuse_init_out* reply, size_t size) const {
-    if (size < offsetof(fuse_init_out, flags2) + sizeof reply->flags2) return;
-    reply->flags |= FUSE_HANDLE_KILLPRIV_V2;
-    if (!maps_direct_) return;
-    reply->flags |= FUSE_INIT_EXT;
-    reply->flags2 |= kMapsDirect;
+void InitFlags::add_to(fuse_init_out* reply, size_t size, bool idmap) {
+    if (size >= offsetof(fuse_init_out, flags2) + sizeof reply->flags2) {
+        reply->flags |= FUSE_HANDLE_KILLPRIV_V2;
+        if (extends_setxattr_) reply->flags |= FUSE_SETXATTR_EXT;
+        if (maps_direct_) reply->flags2 |= kMapsDirect;
+        if (maps_ids_ && idmap) reply->flags2 |= kAllowsIdmap;
+        if (reply->flags2 != 0) reply->flags |= FUSE_INIT_EXT;
+    }
+    agreed({reinterpret_cast<const uint8_t*>(reply), size});
+}
+
+void InitFlags::agreed(View reply) {
+    fuse_init_out out = {};
+    std::memcpy(&out, reply.data(), std::min(reply.size(), sizeof out));
+    maps_direct_ &= (out.flags2 & kMapsDirect) != 0;
+    maps_ids_ &= (out.flags2 & kAllowsIdmap) != 0;
+    tells_fsetid_ &= (out.flags & FUSE_HANDLE_KILLPRIV_V2) != 0;
+    extends_setxattr_ &= (out.flags & FUSE_SETXATTR_EXT) != 0;
+}
+
+bool resend_requests(int fd) {
+    const fuse_out_header header = {sizeof header, kNotifyResend, 0};
+    return write(fd, &header, sizeof header) >= 0;
 }
 
 // FUSE has no notification for a size. A STORE raises it before it copies; this one has no byte to

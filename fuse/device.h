@@ -9,6 +9,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include "client/base/types.h"
 
 namespace lumeofs::fusefs {
@@ -18,26 +19,47 @@ class InitFlags {
 public:
     // `size` bytes of an INIT request.
     void offered(const fuse_in_header& request, size_t size);
-    void add_to(fuse_init_out* reply, size_t size) const;
+    void add_to(fuse_init_out* reply, size_t size, bool idmap = false);
+    // The reply that the kernel has got, possibly from another release.
+    void agreed(View reply);
     // Shared mappings of files that are opened with direct_io (Linux 6.6).
     bool maps_direct() const { return maps_direct_; }
     // It says that it can end the time of a name without dropping it (Linux 6.4).
     bool expires_names() const { return expires_names_; }
+    // It can deliver unanswered requests again (Linux 6.9).
+    bool resends() const { return resends_; }
+    // It allows id-mapped mounts (Linux 6.12), and then names the caller only for new inodes.
+    bool maps_ids() const { return maps_ids_; }
+    bool tells_fsetid() const { return tells_fsetid_; }          // Linux 5.11
+    bool extends_setxattr() const { return extends_setxattr_; }  // Linux 5.13
 
 private:
     bool maps_direct_ = false;
     bool expires_names_ = false;
+    bool resends_ = false;
+    bool maps_ids_ = false;
+    bool tells_fsetid_ = false;
+    bool extends_setxattr_ = false;
 };
 
 // The parts of a request that libfuse does not pass on. Two that it does not know are turned into
 // their older kin, whose arguments begin alike: TMPFILE (Linux 6.1) into CREATE, and STATX (6.6)
 // into GETATTR.
 struct RawFacts {
-    bool clear_suid = false;  // SETATTR; a write clears them by its uid
+    enum class Effect : uint8_t { none, changes, flushes, syncs, locks };
+    Effect effect = Effect::none;
+    uint64_t node = 0, other_node = 0;  // the second directory of a rename, and the like
+    bool is_repeatable = false;         // a read or a wait for a lock
+    bool may_have_run = false;          // it is a change that a crashed client had received
+    bool depends_on_user = false;
+    std::optional<bool> has_fsetid;
+    std::optional<bool> keeps_setgid;  // SETXATTR of an ACL
+    bool clear_suid = false;           // SETATTR; a write clears them by its uid
     bool statx = false;
     int32_t lock_pid = 0;  // the process, not its thread
 };
-RawFacts read_raw(fuse_in_header& request, size_t size);
+// An extended SETXATTR is shortened to the form that libfuse knows: `request.len` is the new size.
+RawFacts read_raw(fuse_in_header& request, size_t size, const InitFlags& flags);
 Bytes statx_reply(const client::Attr& attr);
 
 // Makes the kernel's size of a file at least `size`. It may wait for the lock of the last page.
@@ -46,6 +68,9 @@ void raise_size(int fd, uint64_t node, uint64_t size);
 // The kernel is to ask before it uses the name again. It waits for the lock of the directory.
 // False: the kernel has refused the order.
 bool expire_name(int fd, uint64_t directory, const std::string& name);
+
+// The kernel is to deliver all unanswered requests again, marked as such. False: it has refused.
+bool resend_requests(int fd);
 
 // As writev(2). The program whose reply is refused would wait for ever, and could not be killed:
 // its request ends with EIO instead. One that is gone (ENOENT, ENODEV) waits for nothing.

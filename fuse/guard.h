@@ -1,31 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
-// Guard: ends the connection with the kernel when this process cannot.
+// The guard: the process that lumeofs-fuse starts as. It owns the kernel's connection, and runs the
+// client as its child, so a service manager or container sees one process for the mount's life.
 //
-// The kernel ends it when the last thread has gone. A thread of the Notifier may wait there for the
-// answer to a request, and no signal ends that wait. After kill -9 it would wait for ever, and all
-// programs on the mount with it. So a small child waits for the death of its parent, and aborts the
-// connection through the control file system of FUSE. single-thread: main, which the child watches.
+// It passes signals on, restarts a crashed client, and decides a live upgrade: each `upgrade` gets
+// one verdict, `replaced` or `failed`, and the latter only once the successor is dead (U2). If it
+// gives up it aborts the connection, because a dead client's threads may wait in the kernel, and all
+// programs on the mount with them. If the guard itself is killed, the client does that and dies.
+// single-thread.
 #pragma once
 
-#include <sys/types.h>
-
-#include <memory>
+#include <functional>
 #include <string>
+#include <vector>
+
+#include "fuse/mount_options.h"
+#include "fuse/owned_fd.h"
 
 namespace lumeofs::fusefs {
 
-class Guard {
-public:
-    // Null: the connection cannot be aborted. Users need /sys/fs/fuse/connections mounted for it.
-    static std::unique_ptr<Guard> start(dev_t device);
-    Guard(int abort_file, pid_t child) : abort_file_(abort_file), child_(child) {}
-    ~Guard();  // aborts
-    Guard(const Guard&) = delete;
-    Guard& operator=(const Guard&) = delete;
+inline constexpr int kExitMountFailed = 32;  // as mount(8)
 
-private:
-    const int abort_file_;
-    const pid_t child_;
-};
+// Forks the first client, which calls `client` with its link. `forked` is called in the guard.
+// Returns the exit status of the last client. `arguments` include the program's name.
+int run_guard(const MountOptions& options,
+              std::vector<std::string> arguments,
+              const std::function<int(OwnedFd)>& client,
+              const std::function<void()>& forked);
+
+// The path by which this program was started. Call it before chdir.
+const std::string& installed_program();
+// Closes the standard files, and sends the log to syslog unless it has a file.
+void leave_terminal(LogOptions log);
 
 }  // namespace lumeofs::fusefs

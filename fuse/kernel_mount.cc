@@ -135,15 +135,17 @@ Status remount_kernel(const MountOptions& options) {
     if (others.empty()) return ok_status();
     return Status(Errc::inval,
                   fmt::format("{} was remounted with the new mount(8) flags, but not{}: unmount "
-                              "and mount again to change those",
+                              "and mount again to change those, or try `lumeofs upgrade mount`",
                               options.mount_point,
                               others));
 }
 
-MountFlags::MountFlags(const MountOptions& options)
+MountFlags::MountFlags(const MountOptions& options, bool is_mounted)
     : mount_point_(options.mount_point),
       table_(setmntent("/proc/self/mounts", "re"), endmntent),
-      flags_(options.mount_flags) {}
+      flags_(options.mount_flags) {
+    if (const auto top = is_mounted ? mounted_on(mount_point_) : std::nullopt) flags_ = top->flags;
+}
 
 unsigned long MountFlags::now() {
     pollfd changed = {table_ ? fileno(table_.get()) : -1, POLLPRI, 0};

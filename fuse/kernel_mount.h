@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // mount(2) itself, because libfuse 3.14 knows only some of its flags and no remount. Users who may
-// not call it are served by libfuse and its fusermount3 (session.cc).
+// not call it are served by libfuse and its fusermount3 (kernel_connection.cc).
 #pragma once
 
 #include "common/base/result.h"
@@ -24,7 +24,7 @@ Status remount_kernel(const MountOptions& options);
 // The flags of the mount, as a remount has left them. Nobody tells a FUSE file system of one.
 class MountFlags {
 public:
-    explicit MountFlags(const MountOptions& options);
+    MountFlags(const MountOptions& options, bool is_mounted);
     unsigned long now();
 
 private:

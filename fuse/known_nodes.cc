@@ -8,6 +8,9 @@
 #include <functional>
 #include <utility>
 
+#include "client/rpc/convert.h"
+#include "common/wire/handover.h"
+
 namespace lumeofs::fusefs {
 namespace {
 
@@ -17,6 +20,16 @@ bool is_kept(const client::Attr& attr) { return !S_ISREG(attr.mode) && !S_ISLNK(
 bool is_place(const client::Attr& attr, const Place& place) {
     return S_ISDIR(attr.mode) && place.parent && place.name != "." && place.name != "..";
 }
+
+std::unique_ptr<wire::SavedPlaceT> saved_place(const Place& place, InodeId ino = {}) {
+    auto saved = std::make_unique<wire::SavedPlaceT>();
+    saved->parent = place.parent.value;
+    saved->name = place.name;
+    saved->ino = ino.value;
+    return saved;
+}
+
+Place restored_place(const wire::SavedPlaceT& saved) { return {InodeId{saved.parent}, saved.name}; }
 
 }  // namespace
 
@@ -200,6 +213,43 @@ std::vector<InodeId> KnownNodes::stood_in_at(const Place& place) const {
 InodeId KnownNodes::stood_for(InodeId stand_in) const {
     const auto it = stand_ins_.find(stand_in);
     return it == stand_ins_.end() ? stand_in : it->second.directory;
+}
+
+void KnownNodes::save(wire::SavedNodesT* saved) const {
+    for (const auto& [ino, node] : nodes_) {
+        wire::SavedNodeT& one = wire::append(saved->nodes);
+        one.attr = std::make_unique<wire::AttrT>();
+        client::put_attr(node.attr, one.attr.get());
+        one.lookups = node.names;
+        one.place = saved_place(node.place);
+        if (node.doubtful) one.doubtful = saved_place(*node.doubtful);
+    }
+    for (const auto& [place, ino] : at_) saved->places.push_back(saved_place(place, ino));
+    for (const auto& [number, stand_in] : stand_ins_) {
+        wire::SavedStandInT& one = wire::append(saved->stand_ins);
+        one.number = number.value;
+        one.place = saved_place(stand_in.place, stand_in.directory);
+    }
+    saved->next_stand_in = next_stand_in_;
+}
+
+void KnownNodes::restore(const wire::SavedNodesT& saved) {
+    for (const auto& one : saved.nodes) {
+        if (!one->attr || !one->place) continue;
+        Node& node = nodes_[InodeId{one->attr->ino}];
+        node.attr = client::to_attr(*one->attr);
+        node.names = one->lookups;
+        node.place = restored_place(*one->place);
+        if (one->doubtful) node.doubtful = restored_place(*one->doubtful);
+    }
+    for (const auto& one : saved.places) at_[restored_place(*one)] = InodeId{one->ino};
+    for (const auto& one : saved.stand_ins) {
+        if (!one->place) continue;
+        const Place place = restored_place(*one->place);
+        stand_ins_[InodeId{one->number}] = {InodeId{one->place->ino}, place};
+        stand_ins_at_[place].insert(InodeId{one->number});
+    }
+    next_stand_in_ = saved.next_stand_in;
 }
 
 }  // namespace lumeofs::fusefs

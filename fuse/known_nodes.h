@@ -21,6 +21,10 @@
 #include "client/base/types.h"
 #include "common/env/loop.h"
 
+namespace lumeofs::wire {
+struct SavedNodesT;
+}
+
 namespace lumeofs::fusefs {
 
 struct Place {
@@ -77,6 +81,10 @@ public:
     static constexpr uint64_t spare_number() { return kFirstStandIn - 1; }  // nor is this one
     static bool is_stand_in(InodeId node) { return node.value >= kFirstStandIn; }
     InodeId inode_of(InodeId node) const { return is_stand_in(node) ? stood_for(node) : node; }
+
+    // For a live upgrade.
+    void save(wire::SavedNodesT* saved) const;
+    void restore(const wire::SavedNodesT& saved);
 
 private:
     // No counter of inodes gets to half of its range.

@@ -2,13 +2,14 @@
 // lumeofs-fuse: mounts LumeoFS. Goes into the background once the file system is mounted (unless
 // -f), so that mount(8) returns when it can be used, with the error of a failed mount as its own.
 //
-// Order: parse, fork (NNG must not be started before), connect to the cluster, mount, tell the
-// parent, serve; then write back, close the session, exit.
+// The process becomes the guard (guard.h) and forks the client, before NNG starts any thread. The
+// client connects to the cluster, has the guard mount, tells the parent and serves; then it writes
+// back, closes the session and exits. Later clients continue the mount instead (takeover.h).
 #include <fcntl.h>
 #include <fmt/format.h>
 #include <poll.h>
 #include <signal.h>
-#include <sys/file.h>
+#include <sys/prctl.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -21,24 +22,24 @@
 #include <optional>
 #include <thread>
 
-#include "client/vfs.h"
+#include "client/mount.h"
 #include "common/auth/key_file.h"
 #include "common/env/await.h"
 #include "common/env/daemon.h"
 #include "common/env/local_address.h"
 #include "common/rpc/detour.h"
 #include "common/rpc/nng_transport.h"
+#include "fuse/guard.h"
 #include "fuse/kernel_mount.h"
-#include "fuse/mount_options.h"
 #include "fuse/reach.h"
-#include "fuse/session.h"
-#include "fuse/thread_inspector.h"
+#include "fuse/takeover.h"
 
 namespace lumeofs::fusefs {
 namespace {
 
-constexpr int kExitUsage = 1;    // as mount(8): incorrect invocation
-constexpr int kExitFailed = 32;  // as mount(8): mount failure
+constexpr int kExitUsage = 1;  // as mount(8): incorrect invocation
+constexpr int kExitFailed = kExitMountFailed;
+constexpr int kGuardDied = SIGPWR;
 constexpr Nanos kStopPatience = 60 * kSecond;
 constexpr Nanos kFailedPatience = 5 * kSecond;  // nothing was written yet
 
@@ -75,19 +76,6 @@ bool go_to_background() {
     return true;
 }
 
-// Mounted and in the background: nobody reads the standard files any more, so what was said there
-// goes to the system's log.
-void leave_terminal(LogOptions log) {
-    if (log.file.empty()) {
-        log.file = "syslog:";
-        init_log(log);
-    }
-    const int null = open("/dev/null", O_RDWR | O_CLOEXEC);
-    if (null < 0) return;
-    for (int standard : {0, 1, 2}) dup2(null, standard);
-    if (null > 2) close(null);
-}
-
 // With `bg`, mount(8) has returned before the cluster responded.
 bool g_is_detached = false;
 
@@ -114,18 +102,19 @@ void write_status(RealLoop& loop, client::Vfs& vfs, const std::string& path) {
 void signal_thread(const sigset_t& signals,
                    Session& session,
                    RealLoop& loop,
-                   client::Vfs& vfs,
-                   const MountOptions& options) {
-    for (;;) {
+                   const std::atomic<bool>& ended) {
+    while (!ended) {
         int number = 0;
         if (sigwait(&signals, &number) != 0) continue;
         if (number == SIGUSR1) {
             reopen_log();
         } else if (number == SIGUSR2) {
-            write_status(loop, vfs, options.status_file);
+            write_status(loop, session.vfs(), session.options().status_file);
+        } else if (number == kGuardDied) {
+            session.abort();
+            kill(getpid(), SIGKILL);
         } else {
             session.stop();
-            return;
         }
     }
 }
@@ -161,30 +150,26 @@ void say_waiting(const MountOptions& options, std::chrono::milliseconds waited) 
     LFS_LOG(warn, "{}", line);
 }
 
-void detach_if_wanted(const MountOptions& options) {
+// Lets mount(8) return. Nobody reads the standard files any more, in either process.
+void detach(const MountOptions& options, GuardLink& guard) {
+    if (g_parent >= 0) {
+        guard.send(GuardLink::Kind::detach);
+        guard.await({GuardLink::Kind::done});
+    }
+    setsid();
+    tell_parent(0);
+    leave_terminal(options.log);
+}
+
+void detach_if_wanted(const MountOptions& options, GuardLink& guard) {
     if (!options.waits_in_background || g_parent < 0) return;
     std::fprintf(
         stderr,
         "lumeofs-fuse: the cluster at %s does not respond: process %d mounts it when it does\n",
         options.source.c_str(),
-        getpid());
-    setsid();
-    tell_parent(0);
-    leave_terminal(options.log);
+        getppid());
+    detach(options, guard);
     g_is_detached = true;
-}
-
-// After repeated `mount -a`, several processes wait for one mount point. They take turns by a lock
-// on the covered directory; since any user can hold that, the wait is bounded.
-Status mount_once(Session& session, const MountOptions& options, int covered) {
-    if (!options.waits_in_background) return session.mount();
-    for (int i = 0; i < 100 && flock(covered, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK; ++i)
-        poll(nullptr, 0, 50);
-    Status status = g_is_detached && is_mounted(options)
-                        ? Status(Errc::exist, options.mount_point + " was mounted meanwhile")
-                        : session.mount();
-    close(covered);
-    return status;
 }
 
 // A metad may hear of a new key a moment late.
@@ -210,6 +195,7 @@ void follow_export(RealLoop& loop, client::Vfs& vfs, MountOptions* options) {
 Status start_client(RealLoop& loop,
                     client::Vfs& vfs,
                     const MountOptions& options,
+                    GuardLink& guard,
                     const sigset_t& signals) {
     struct Answer {
         std::mutex mutex;
@@ -238,7 +224,7 @@ Status start_client(RealLoop& loop,
         LFS_TRY(let_in);
         if (waited < next_line) continue;
         lock.unlock();
-        detach_if_wanted(options);
+        detach_if_wanted(options, guard);
         say_waiting(options, waited);
         lock.lock();
         next_line = std::min(next_line * 4, next_line + std::chrono::minutes(1));
@@ -276,12 +262,13 @@ Status connect_client(RealLoop& loop,
                       std::unique_ptr<client::Vfs>& vfs,
                       const std::function<void()>& create,
                       const MountOptions& options,
+                      GuardLink& guard,
                       const sigset_t& signals) {
     for (;;) {
         loop.run_and_wait(create);
-        Status started = start_client(loop, *vfs, options, signals);
+        Status started = start_client(loop, *vfs, options, guard, signals);
         if (started.code() != Errc::timedout || !options.waits_in_background) return started;
-        detach_if_wanted(options);
+        detach_if_wanted(options, guard);
         ignore(stop_client(loop, *vfs, kFailedPatience), "nothing was written");
         loop.run_and_wait([&] { vfs.reset(); });
     }
@@ -290,7 +277,8 @@ Status connect_client(RealLoop& loop,
 sigset_t take_signals() {
     sigset_t signals;
     sigemptyset(&signals);
-    for (int number : {SIGTERM, SIGINT, SIGHUP, SIGUSR1, SIGUSR2}) sigaddset(&signals, number);
+    for (int number : {SIGTERM, SIGINT, SIGHUP, SIGUSR1, SIGUSR2, kGuardDied})
+        sigaddset(&signals, number);
     pthread_sigmask(SIG_BLOCK, &signals, nullptr);
     signal(SIGPIPE, SIG_IGN);
     signal(SIGXFSZ, SIG_IGN);  // an error of the log's file, not our end
@@ -309,75 +297,150 @@ client::ClientOptions options_of_this_host(const MountOptions& options) {
     return ours;
 }
 
-int run(MountOptions options, int covered) {
+// Outside the guard's process group, the client can abort the connection if that group is killed.
+// Not before the mount is usable: an automounter lets only its own group through to the mount point.
+void leave_starter(const MountOptions& options, GuardLink& guard) {
+    if (options.foreground) return void(setpgid(0, 0));
+    detach(options, guard);
+}
+
+// The first client asks the guard to mount. On failure its session is closed.
+Status mount_first(Session& session, const MountOptions& options, GuardLink& guard) {
+    wire::GuardMessageT message;
+    message.kind = GuardLink::Kind::mount;
+    message.number = options.mount_flags;
+    guard.send(message);
+    auto mounted = guard.await({GuardLink::Kind::mounted, GuardLink::Kind::failed});
+    if (!mounted) return Status(Errc::io, "the guard process has died");
+    if (mounted->message.kind == GuardLink::Kind::failed)
+        return Status(Errc::io, mounted->message.text);
+    return session.connect(*mounted);
+}
+
+// The session may be a predecessor's, so nothing is closed.
+[[noreturn]] void fail_to_take_over(GuardLink& guard, const Status& why) {
+    guard.send(GuardLink::Kind::failed, std::string(why.text()));
+    _exit(kExitFailed);
+}
+
+// Until the client has stopped. Returns the exit status.
+int serve(Session& session, RealLoop& loop, GuardLink& guard, const Task& usable) {
+    const sigset_t signals = take_signals();
+    std::atomic<bool> stopped_serving = false;
+    std::thread watcher([&] { signal_thread(signals, session, loop, stopped_serving); });
+    prctl(PR_SET_PDEATHSIG, kGuardDied);
+    if (session.announce()) session.serve(usable);
+    // After a signal the mount is still there, and the kernel uses its names until they expire.
+    Nanos cached_for = 0;
+    if (session.stopping()) {
+        loop.run_and_wait(
+            [&] { cached_for = session.vfs().parts().kernel().until_all() - loop.now(); });
+    }
+    session.stop();
+    guard.send(GuardLink::Kind::stopping);
+    poll(nullptr, 0, static_cast<int>(std::max<Nanos>(cached_for, 0) / kMillisecond));
+    const Status stopped = stop_client(loop, session.vfs(), kStopPatience);
+    if (!stopped.is_ok()) LFS_LOG(error, "unmounting lost data: {}", stopped.to_string());
+    guard.send(GuardLink::Kind::unmount);
+    if (!guard.await({GuardLink::Kind::done})) session.abort();
+    stopped_serving = true;
+    pthread_kill(watcher.native_handle(), SIGTERM);
+    watcher.join();
+    return stopped.is_ok() ? 0 : 1;
+}
+
+// `mounted` is null until there is a session; it is the loop's.
+void connect_to_session(Session* const& mounted, client::ClientOptions* options) {
+    options->has_open = [&mounted](pid_t pid, InodeId ino) {
+        return mounted && has_open(pid, mounted->device(), ino.value);
+    };
+    options->follow = [&mounted](client::DirectoryNews news) {
+        MovedDirectories* moved = mounted ? mounted->moved_directories() : nullptr;
+        moved ? moved->hear(std::move(news)) : news.followed();
+    };
+    options->directories = [&mounted](size_t most) {
+        return mounted ? mounted->known_nodes().directories(most) : std::vector<uint64_t>();
+    };
+}
+
+int run(MountOptions options, GuardLink& guard, GuardPacket& start) {
+    const bool is_first = start.message.kind == GuardLink::Kind::start_first;
     init_log(options.log);
     // As for every file system, mount(8) says nothing when all goes well.
     if (!options.foreground && options.log.file.empty() && options.log.level == LogLevel::info)
         set_log_level(LogLevel::warn);
+    if (!is_first) leave_starter(options, guard);
     raise_file_limit();
     const sigset_t signals = take_signals();
 
     const auto keys = auth::open_keyring<auth::TokenKeys>(
         auth::choose_key_file(options.key_file, options.client.metads, {Role::client, Role::admin}),
         {Role::client, Role::admin});
+    if (!keys && !is_first) fail_to_take_over(guard, keys.status());
     if (!keys) return fail(keys.status());
     RealLoop loop;
     DetourTransport transport(
         loop, std::make_unique<NngTransport>(loop, *keys), Prng(system_random()));
     client::ClientOptions client_options = options_of_this_host(options);
     client_options.keys = *keys;
-    std::atomic<dev_t> device = 0;
-    client_options.has_open = [&](pid_t pid, InodeId ino) {
-        return has_open(pid, device, ino.value);
-    };
     ThreadInspector inspector(loop);
     client_options.inspect_thread = std::ref(inspector);
-    MountFlags flags(options);
+    MountFlags flags(options, !is_first);
     client_options.atime = [&flags](bool directory) { return atime_rule(flags.now(), directory); };
     client_options.deferred = [&] { return deferred_by(flags.now(), options); };
-    Session* mounted = nullptr;  // the loop's
-    client_options.follow = [&mounted](client::DirectoryNews news) {
-        MovedDirectories* moved = mounted ? mounted->moved_directories() : nullptr;
-        moved ? moved->hear(std::move(news)) : news.followed();
-    };
-    client_options.directories = [&mounted](size_t most) {
-        return mounted ? mounted->known_nodes().directories(most) : std::vector<uint64_t>();
-    };
+    Session* mounted = nullptr;
+    connect_to_session(mounted, &client_options);
     std::unique_ptr<client::Vfs> vfs;
     const auto create = [&] {
         vfs = std::make_unique<client::Vfs>(loop, transport, Prng(system_random()), client_options);
     };
-    Status started = connect_client(loop, vfs, create, options, signals);
-    if (started.is_ok()) follow_export(loop, *vfs, &options);
-    Session session(loop, *vfs, options);
-    started = started.is_ok() ? mount_once(session, options, covered) : explained(started, options);
-    if (!started.is_ok()) {
-        const Status stopped = stop_client(loop, *vfs, kFailedPatience);
-        if (!stopped.is_ok())
-            LFS_LOG(warn, "the session could not be closed immediately: {}", stopped.to_string());
-        loop.run_and_wait([&] { vfs.reset(); });
-        loop.stop();
-        return fail(started);
+    Status started;
+    if (is_first) {
+        started = connect_client(loop, vfs, create, options, guard, signals);
+        if (started.is_ok()) follow_export(loop, *vfs, &options);
+    } else {
+        loop.run_and_wait(create);
     }
-    device = device_number(options.mount_point);
+    Session session(loop, *vfs, options, guard);
     loop.run_and_wait([&] { mounted = &session; });
-    std::thread watcher([&] { signal_thread(signals, session, loop, *vfs, options); });
-    session.serve([&] {
-        // Not before: an automounter lets only its own process group through to the mount point.
-        if (!options.foreground) setsid();
-        tell_parent(0);
-        if (!options.foreground) leave_terminal(options.log);
-        LFS_LOG(info, "{} is mounted on {}", options.source, options.mount_point);
-    });
-    session.stop();
-
-    const Status stopped = stop_client(loop, *vfs, kStopPatience);
-    if (!stopped.is_ok()) LFS_LOG(error, "unmounting lost data: {}", stopped.to_string());
-    pthread_kill(watcher.native_handle(), SIGTERM);
-    watcher.join();
+    if (is_first) {
+        started =
+            started.is_ok() ? mount_first(session, options, guard) : explained(started, options);
+    } else if (const Status taken = take_over(loop, session, guard, start); !taken.is_ok()) {
+        fail_to_take_over(guard, taken);
+    }
+    const Task usable = [&] {
+        if (is_first) leave_starter(options, guard);
+        if (is_first) LFS_LOG(info, "{} is mounted on {}", options.source, options.mount_point);
+    };
+    const int status = started.is_ok() ? serve(session, loop, guard, usable) : kExitFailed;
+    const Status closed = started.is_ok() ? Status() : stop_client(loop, *vfs, kFailedPatience);
+    if (!closed.is_ok())
+        LFS_LOG(warn, "the session could not be closed immediately: {}", closed.to_string());
     loop.run_and_wait([&] { vfs.reset(); });
     loop.stop();
-    return stopped.is_ok() ? 0 : 1;
+    return started.is_ok() ? status : fail(started);
+}
+
+// A child of the guard.
+int run_client(Result<MountOptions> options, OwnedFd link) {
+    using Kind = GuardLink::Kind;
+    prctl(PR_SET_NAME, "lumeofs-fuse");
+    GuardLink guard(std::move(link));
+    auto start = guard.await({Kind::start_first, Kind::start_successor, Kind::start_after_crash});
+    if (!start)
+        return fail(Status(Errc::inval, std::string(kGuardedFlag) + " is for internal use"));
+    // It must outlast the exit, or the kernel could not mark it.
+    static const LifeSign* const life =
+        new LifeSign(LifeSign::hold(std::move(start->fds[kLifeSlot])));
+    (void)life;
+    if (start->message.kind == Kind::start_successor) {
+        const Status allowed = check_live_options(start->message.text);
+        if (!allowed.is_ok()) fail_to_take_over(guard, allowed);
+    }
+    if (!options) fail_to_take_over(guard, options.status());
+    options->mount_point = start->message.mount_point;
+    return run(std::move(*options), guard, *start);
 }
 
 }  // namespace
@@ -385,6 +448,8 @@ int run(MountOptions options, int covered) {
 
 int main(int argc, char** argv) {
     using namespace lumeofs::fusefs;
+    if (argc > 1 && argv[1] == std::string_view(kGuardedFlag))
+        return run_client(parse_mount_options({argv + 2, argv + argc}), OwnedFd(kGuardLinkFd));
     auto options = parse_mount_options(std::vector<std::string>(argv + 1, argv + argc));
     if (!options) {
         std::fprintf(stderr, "lumeofs-fuse: %s\n", std::string(options.status().text()).c_str());
@@ -416,8 +481,11 @@ int main(int argc, char** argv) {
             lumeofs::Status(lumeofs::Errc::exist,
                             options->source + " is already mounted on " + options->mount_point));
     }
+    installed_program();
     if (!options->foreground && !go_to_background()) return kExitFailed;
-    const int flags = O_RDONLY | O_DIRECTORY | O_CLOEXEC;
-    return run(*options,
-               options->waits_in_background ? open(options->mount_point.c_str(), flags) : -1);
+    return run_guard(
+        *options,
+        {argv, argv + argc},
+        [&](OwnedFd link) { return run_client(options, std::move(link)); },
+        [] { close(g_parent); });
 }

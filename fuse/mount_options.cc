@@ -110,6 +110,13 @@ constexpr Word kWords[] = {
     {"auto_unmount",
      "unmount if this program dies",
      [](MountOptions& to) { to.auto_unmount = true; }},
+    {"restart",
+     "restart the client if it crashes (the default)",
+     [](MountOptions& to) { to.restarts = true; }},
+    {"norestart",
+     "leave the mount disconnected if the client crashes",
+     [](MountOptions& to) { to.restarts = false; }},
+    {"idmap", "allow id-mapped mounts of this one", [](MountOptions& to) { to.idmap = true; }},
     {"acl", "enforce POSIX ACLs (the default)", [](MountOptions& to) { to.acl = true; }},
     {"noacl",
      "check only mode bits, which needs fewer requests",
@@ -117,6 +124,9 @@ constexpr Word kWords[] = {
     {"sync_close",
      "make close wait until the data is durable",
      [](MountOptions& to) { to.sync_close = true; }},
+    {"nosync_close",
+     "let close return before that (the default)",
+     [](MountOptions& to) { to.sync_close = false; }},
     {"remount",
      "change the mount(8) flags of an existing mount",
      [](MountOptions& to) { to.remount = true; }},
@@ -205,7 +215,9 @@ auto find_row(const Rows& rows, const std::string& name) {
 void note_said(const std::string& option, MountOptions* options) {
     if (option == "remount" || option == "sloppy" || option == "bg" || option == "fg") return;
     const std::string name = option.substr(0, option.find('='));
-    options->said[name == "hard" ? "soft" : name == "noacl" ? "acl" : name] = option;
+    options->said[name == "hard"           ? "soft"
+                  : name.starts_with("no") ? name.substr(2)
+                                           : name] = option;
 }
 
 Status apply_option(const std::string& option, MountOptions* options) {
@@ -265,6 +277,20 @@ Status parse_source(const std::string& source, client::ClientOptions* options) {
     return ok_status();
 }
 
+Status check_live_options(const std::string& list) {
+    for (const std::string& option : split_options(list)) {
+        MountOptions changed;
+        LFS_TRY(apply_option(option, &changed));
+        if (changed.named_flags != 0 || changed.remount)
+            return wrong("option " + option + " is the kernel's: change it with mount -o remount");
+        const auto is_said = [&changed](const char* name) { return changed.said.contains(name); };
+        const auto fixed = {"allow_other", "allow_root", "auto_unmount", "idmap", "acl", "subdir"};
+        if (!changed.contexts.empty() || std::ranges::any_of(fixed, is_said))
+            return wrong("option " + option + " can be changed only by mounting again");
+    }
+    return ok_status();
+}
+
 unsigned long flags_of(const std::string& line) {
     MountOptions options;
     options.mount_flags = MS_STRICTATIME;  // the only one without a word there
@@ -275,6 +301,7 @@ unsigned long flags_of(const std::string& line) {
 std::string options_in_force(const MountOptions& options) {
     auto all = options.said;
     all.insert({{"soft", "hard"}, {"acl", "acl"}, {"kernel_cache", "kernel_cache=1"}});
+    all.insert({{"restart", "restart"}, {"sync_close", "nosync_close"}});
     all.insert({{"subdir", "subdir=" + options.client.subdir}, {"log_level", "log_level=info"}});
     for (const Number& number : kNumbers) {
         const auto get = [&](auto field) { return static_cast<uint64_t>(options.client.*field); };

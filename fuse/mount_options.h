@@ -33,6 +33,8 @@ struct MountOptions {
     bool allow_other = false;
     bool allow_root = false;
     bool auto_unmount = false;
+    bool restarts = true;  // after a crash
+    bool idmap = false;
     bool acl = true;
     bool sync_close = false;
     bool kernel_cache = true;
@@ -54,6 +56,8 @@ std::string options_in_force(const MountOptions& options);  // a line each
 
 // Errors: Errc::config with one line for people.
 Result<MountOptions> parse_mount_options(const std::vector<std::string>& args);
+// `list` as after -o: may a live upgrade set these?
+Status check_live_options(const std::string& list);
 unsigned long flags_of(const std::string& line);  // the options in /proc/self/mounts
 std::string mount_options_help();                 // a line for each option of ours
 // "h1,h2:9200:/sub" -> addresses with ports and the sub-directory.

@@ -43,6 +43,7 @@ public:
     static constexpr Nanos kPatience = 50 * kMillisecond;
     void wait_for(InodeId directory, Task then);
     Walk* walk_by(pid_t thread);  // null for a program's
+    bool has_walks() const { return !walks_.empty(); }
     void end();
 
 private:

@@ -11,12 +11,32 @@
 
 namespace lumeofs::fusefs {
 
+namespace {
+
+constexpr uid_t kNoUid = static_cast<uid_t>(-1);  // FUSE_INVALID_UIDGID
+constexpr uid_t kNobody = 65'534;
+
+// An export may begin to squash later. An unknown caller then counts as root, whom it confines.
+FileUser user_of(Session& session, const fuse_ctx& context) {
+    if (context.uid != kNoUid) return {context.uid, context.gid};
+    const wire::ExportT* exported = session.vfs().exported();
+    const bool squashes = exported != nullptr && exported->ids;
+    const FileUser unknown = squashes ? FileUser{0, 0} : FileUser{kNobody, kNobody};
+    if (!squashes && !session.raw().depends_on_user) return unknown;
+    return file_user_of(context.pid).value_or(unknown);
+}
+
+}  // namespace
+
 Request::Request(Session& session, fuse_req_t req, const char* name)
-    : session_(session), req_(req), name_(name), statx_(session.raw().statx) {
+    : session_(session), req_(req), name_(name), facts_(session.raw()) {
     const fuse_ctx* context = fuse_req_ctx(req);
-    caller_.uid = context->uid;
-    caller_.gid = context->gid;
-    caller_.pid = context->pid;
+    const FileUser user = user_of(session, *context);
+    caller_.uid = local_uid_ = user.uid;
+    caller_.gid = user.gid;
+    // With id mapping, one thread's requests name different users.
+    caller_.pid = caller_id(context->pid, session.maps_ids() ? 0 : user.uid);
+    caller_.has_fsetid = facts_.has_fsetid;
     caller_.umask = context->umask;
     caller_.has_group = has_group;
     caller_.lacks_fsetid = lacks_fsetid;
@@ -34,6 +54,7 @@ Request::~Request() {
 
 fuse_req_t Request::take() {
     LFS_ASSERT(req_ != nullptr);
+    session_.record(*this);
     session_.answering(req_);
     return std::exchange(req_, nullptr);
 }
@@ -78,7 +99,7 @@ void Request::attr(const client::Attr& attr) {
     session_.known_nodes().seen(attr);
     client::Attr shown = attr;
     shown.ino = session_.vfs().shown_number(attr.ino);
-    if (statx_) return bytes(statx_reply(shown));
+    if (facts_.statx) return bytes(statx_reply(shown));
     const struct stat st = to_stat(shown);
     fuse_reply_attr(take(), &st, to_seconds(attr.attr_time));
 }
@@ -94,6 +115,7 @@ void fill_info(Session& session, const client::Opened& opened, fuse_file_info* i
         session.vfs().reads_through_pages(opened.handle);
     }
     info->keep_cache = opened.keep_cache ? 1 : 0;
+    if (client::CrashLedger* ledger = session.ledger()) ledger->opened(opened.handle);
 }
 
 }  // namespace
@@ -103,9 +125,7 @@ void fill_info(Session& session, const client::Opened& opened, fuse_file_info* i
 void Request::opened(const client::Opened& opened, fuse_file_info info) {
     session_.stale_retries().finished(caller_.pid);
     fill_info(session_, opened, &info);
-    if (fuse_reply_open(take(), &info) != 0) {
-        session_.vfs().release(opened.handle, [](const Status&) {});
-    }
+    if (fuse_reply_open(take(), &info) != 0) session_.release(opened.handle);
 }
 
 void Request::created(const client::Opened& opened, fuse_file_info info) {
@@ -114,9 +134,7 @@ void Request::created(const client::Opened& opened, fuse_file_info info) {
     fuse_entry_param param = to_entry(opened.attr);
     // The kernel takes a link away from what it has made without a name.
     if ((info.flags & client::OpenMode::kNameless) != 0) param.attr.st_nlink = 1;
-    if (fuse_reply_create(take(), &param, &info) != 0) {
-        session_.vfs().release(opened.handle, [](const Status&) {});
-    }
+    if (fuse_reply_create(take(), &param, &info) != 0) session_.release(opened.handle);
 }
 
 void Request::written(uint64_t count) { fuse_reply_write(take(), count); }
@@ -147,7 +165,7 @@ void Request::lock(const Lock& found) {
                                                 : F_UNLCK;
     out.l_start = static_cast<off_t>(found.from);
     out.l_len = found.to == Lock::kEnd ? 0 : static_cast<off_t>(found.to - found.from + 1);
-    out.l_pid = found.pid;
+    out.l_pid = client::is_unidentified(found.pid) ? 0 : found.pid;
     fuse_reply_lock(take(), &out);
 }
 

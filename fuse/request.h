@@ -10,7 +10,9 @@
 
 #include "client/vfs.h"
 #include "common/env/errno_map.h"
+#include "fuse/callers.h"
 #include "fuse/convert.h"
+#include "fuse/device.h"
 #include "fuse/known_nodes.h"
 
 namespace lumeofs::fusefs {
@@ -27,6 +29,9 @@ public:
     Session& session() { return session_; }
     const client::Caller& caller() const { return caller_; }
     fuse_req_t raw() const { return req_; }
+    const RawFacts& facts() const { return facts_; }
+    uid_t local_uid() const { return local_uid_; }  // before any squash
+    std::optional<SystemCall> call;                 // of its thread: see Session::with_call()
 
     void error(const Status& status);
     void ok() { error(Status()); }
@@ -55,7 +60,8 @@ private:
     fuse_req_t req_;
     const char* name_;
     client::Caller caller_;
-    const bool statx_;
+    const RawFacts facts_;
+    uid_t local_uid_ = 0;
 };
 
 using RequestPtr = std::shared_ptr<Request>;

@@ -13,7 +13,6 @@
 #include "common/base/log.h"
 #include "common/env/daemon.h"
 #include "fuse/callers.h"
-#include "fuse/kernel_mount.h"
 
 namespace lumeofs::fusefs {
 namespace {
@@ -33,42 +32,13 @@ constexpr Nanos kUnmountPatience = 5 * kSecond;
 constexpr Nanos kUnmountLook = 500 * kMillisecond;
 constexpr size_t kKeepWholeFrom = 64 * 1024;  // writes of this size keep the receive buffer
 
-// libfuse splits options at commas, and a source may be a list of hosts.
-std::string escaped(const std::string& text) {
-    std::string out;
-    for (char c : text) {
-        if (c == ',' || c == '\\') out += '\\';
-        out += c;
-    }
-    return out;
-}
-
-// The options that fusermount3 takes; the client looks after the other flags of atime.
-std::string for_libfuse(const MountOptions& options) {
-    std::string text = "fsname=" + escaped(options.source) + ",subtype=lumeofs,default_permissions";
-    for (const std::string& context : options.contexts) text += "," + escaped(context);
-    auto add = [&text](bool on, const char* name) {
-        if (on) text += std::string(",") + name;
-    };
-    add(options.allow_other, "allow_other");
-    add(options.allow_root, "allow_root");
-    add(options.auto_unmount, "auto_unmount");
-    add((options.mount_flags & MS_RDONLY) != 0, "ro");
-    add((options.mount_flags & MS_NODEV) == 0, "dev");
-    add((options.mount_flags & MS_NOSUID) == 0, "suid");
-    add((options.mount_flags & MS_NOEXEC) != 0, "noexec");
-    add((options.mount_flags & MS_SYNCHRONOUS) != 0, "sync");
-    add((options.mount_flags & MS_DIRSYNC) != 0, "dirsync");
-    add((options.mount_flags & MS_NOATIME) != 0, "noatime");
-    return text;
-}
-
 }  // namespace
 
-Session::Session(RealLoop& loop, client::Vfs& vfs, const MountOptions& options)
+Session::Session(RealLoop& loop, client::Vfs& vfs, const MountOptions& options, GuardLink& guard)
     : loop_(loop),
       vfs_(vfs),
       options_(options),
+      guard_(guard),
       known_nodes_(loop, system_random()),
       unmount_timer_(loop) {}
 
@@ -79,84 +49,9 @@ Session::Telling::Telling(RealLoop& loop, Session& session, dev_t device)
       expiry(loop, notifier, device, session.options_.mount_point) {}
 
 Session::~Session() {
-    if (mounted_ && !can_mount(options_)) {
-        fuse_session_unmount(session_);
-    } else if (mounted_ && !is_unmounted(fuse_session_fd(session_))) {
-        unmount_kernel(options_);
-    }
-    guard_.reset();
+    inspector_.reset();
     telling_.reset();
     if (session_) fuse_session_destroy(session_);
-}
-
-Status Session::mount() {
-    const std::string kernel_options = for_libfuse(options_);
-    fuse_args args = FUSE_ARGS_INIT(0, nullptr);
-    fuse_opt_add_arg(&args, "lumeofs-fuse");
-    fuse_opt_add_arg(&args, "-o");
-    fuse_opt_add_arg(&args, kernel_options.c_str());
-    session_ = fuse_session_new(&args, &operations(), sizeof(fuse_lowlevel_ops), this);
-    fuse_opt_free_args(&args);
-    if (!session_) {
-        return Status(Errc::config, "libfuse rejected the mount options '" + kernel_options + "'");
-    }
-    int device = -1;
-    if (can_mount(options_)) {
-        LFS_ASSIGN(device, mount_kernel(options_));
-    } else if (fuse_session_mount(session_, options_.mount_point.c_str()) == 0) {
-        device = fuse_session_fd(session_);
-    } else {
-        return Status(
-            Errc::io,
-            "cannot mount on " + options_.mount_point +
-                " (check that it is a directory, that /dev/fuse exists and that you may mount)");
-    }
-    mounted_ = true;
-    fuse_custom_io io = {};  // libfuse copies it; newer releases have more members
-    io.writev = write_reply;
-    io.read = read_request;
-    if (fuse_session_custom_io(session_, &io, device) != 0) {
-        return Status(Errc::io, "libfuse rejected the custom I/O functions");
-    }
-    start_notifier();
-    return ok_status();
-}
-
-// Only if a thread that waits in the kernel can be set free: root has `umount -f` for that, too.
-void Session::start_notifier() {
-    const dev_t device = device_number(options_.mount_point);
-    guard_ = Guard::start(device);
-    if (!guard_ && !can_mount(options_)) {
-        LFS_LOG(warn,
-                "mmap will not see other clients' writes: as root, run mount -t fusectl none "
-                "/sys/fs/fuse/connections");
-        return;
-    }
-    loop_.run_and_wait([&] {
-        telling_ = std::make_unique<Telling>(loop_, *this, device);
-        vfs_.set_kernel(
-            [this](InodeId ino, auto ranges, auto done) {
-                telling_->notifier.sweep(
-                    number(ino), std::move(ranges), after_earlier(std::move(done)));
-            },
-            [this](InodeId ino, auto ranges, auto done) {
-                telling_->notifier.forget_pages(
-                    number(ino), std::move(ranges), after_earlier(std::move(done)));
-            });
-    });
-}
-
-// The first reply is INIT's.
-ssize_t Session::write_reply(int fd, iovec* parts, int count, void* user) {
-    auto* self = static_cast<Session*>(user);
-    if (!self->init_answered_) {
-        self->init_answered_ = true;
-        if (count >= 2) {
-            auto* reply = static_cast<fuse_init_out*>(parts[1].iov_base);
-            self->init_flags_.add_to(reply, parts[1].iov_len);
-        }
-    }
-    return send_reply(fd, parts, count);
 }
 
 ssize_t Session::read_request(int fd, void* into, size_t size, void* /*user*/) {
@@ -186,6 +81,9 @@ void Session::serve(const Task& usable) {
     const int device = fuse_session_fd(session_);
     const bool served = loop_.run_and_wait([&] {
         LFS_ASSERT(fcntl(device, F_SETFL, O_RDWR | O_NONBLOCK) == 0);
+        serving_ = true;
+        forget_attributes(vfs_.root());  // and an ACL from a crashed client
+        for (Bytes& request : std::exchange(inherited_, {})) dispatch(request);
         loop_.watch(device, [this] { receive(); });
         unmount_timer_.repeat(kUnmountLook, [this] {
             stale_retries_.tick();
@@ -204,6 +102,8 @@ void Session::serve(const Task& usable) {
     loop_.run_and_wait([&] {
         loop_.unwatch(device);
         unmount_timer_.stop();
+        upgrade_.end();
+        ledger_.reset();
         if (!telling_) return;
         telling_->expiry.end();
         telling_->working.end();
@@ -234,7 +134,7 @@ Task Session::after_earlier(Task done) {
 
 // False: nothing is there, or the session has ended.
 bool Session::receive_one() {
-    if (stopping_) return false;
+    if (stopping_ || !serving_) return false;
     if (receive_buffer_.empty() || buffer_taken_) {
         receive_buffer_ = Buffer::allocate(kReceiveBytes);
         buffer_taken_ = false;
@@ -249,13 +149,75 @@ bool Session::receive_one() {
         return false;
     }
     quiet_ = false;
-    auto* header = static_cast<fuse_in_header*>(received.mem);
-    if (header->opcode == FUSE_INIT) init_flags_.offered(*header, received.size);
-    raw_ = read_raw(*header, received.size);
-    fuse_session_process_buf(session_, &received);
+    const std::span request(static_cast<uint8_t*>(received.mem), received.size);
+    if (!upgrade_.holds(request)) dispatch(request);
     if (!fuse_session_exited(session_)) return true;
     end();
     return false;
+}
+
+void Session::dispatch(std::span<uint8_t> request) {
+    auto* header = reinterpret_cast<fuse_in_header*>(request.data());
+    raw_ = read_raw(*header, request.size(), init_flags_);
+    if (raw_.may_have_run) {
+        fuse_out_header reply = {sizeof reply, -EIO, header->unique};
+        const iovec part = {&reply, sizeof reply};
+        send_reply(fuse_session_fd(session_), &part, 1);
+        return;
+    }
+    dispatched_ = request;
+    fuse_buf buffer = {};
+    buffer.mem = header;
+    buffer.size = header->len;
+    fuse_session_process_buf(session_, &buffer);
+}
+
+std::vector<Bytes> Session::repeatable_requests() const {
+    std::map<client::OpId, Bytes> by_age;
+    for (const auto& [req, bytes] : repeatable_) by_age[under_way_.at(req)] = bytes;
+    std::vector<Bytes> requests;
+    for (auto& [op, bytes] : by_age) requests.push_back(std::move(bytes));
+    return requests;
+}
+
+void Session::record(const Request& request) {
+    using Effect = RawFacts::Effect;
+    const RawFacts& facts = request.facts();
+    if (!ledger_ || facts.effect == Effect::none) return;
+    const InodeId ino = inode(facts.node);
+    if (facts.effect == Effect::changes) ledger_->changed(ino, request.caller().pid);
+    if (facts.other_node != 0) ledger_->changed(inode(facts.other_node), request.caller().pid);
+    if (facts.effect == Effect::syncs) ledger_->synced(ino);
+    if (facts.effect == Effect::flushes) ledger_->flushed(ino);
+    if (facts.effect == Effect::flushes || facts.effect == Effect::locks)
+        ledger_->locks_changed(ino);
+}
+
+void Session::release(client::HandleId handle) {
+    vfs_.releasedir(handle);
+    vfs_.release(handle, [](const Status&) {});
+    if (ledger_) ledger_->closed(handle);
+}
+
+void Session::note_attributes(InodeId node, const Result<client::Attr>& attr) {
+    if (node == vfs_.root()) {
+        const bool is_gone = attr.code() == Errc::noent || attr.code() == Errc::stale;
+        if (is_gone && !std::exchange(root_is_gone_, true))
+            LFS_LOG(error, "the mounted directory {} was removed: unmount it", options_.source);
+        return;
+    }
+    // The kernel has it from a crashed client. A walk tells us its place, and renews its ACL.
+    if (telling_ && attr && S_ISDIR(attr->mode) && attr->ino == node &&
+        !client::ViewNumbers::is_view(node) && !known_nodes_.last_seen(node))
+        telling_->moved.lead_soon(node);
+}
+
+void Session::with_call(const RequestPtr& request, Task then) {
+    if (request->call) return then();
+    inspector_->find_call(request->caller().pid, [=, this](const SystemCall& call) {
+        request->call = call;
+        if (!stopping_) go_on(*request, then);
+    });
 }
 
 // umount(8) looks at the root of the mount before it unmounts, and goes on if it cannot. Without a
@@ -273,10 +235,12 @@ void Session::lead_second_try(const RequestPtr& request, InodeId directory, Task
     const pid_t thread = request->caller().pid;
     MovedDirectories* moved = moved_directories();
     if (!moved || moved->walk_by(thread)) return then();
-    if (!is_renaming(thread))
-        return moved->wait_for(directory, [=, this] { go_on(*request, then); });
-    moved->lead_soon(directory);
-    then();
+    with_call(request, [=, this] {
+        if (!is_renaming(*request->call))
+            return moved->wait_for(directory, [=, this] { go_on(*request, then); });
+        moved->lead_soon(directory);
+        then();
+    });
 }
 
 void Session::forget_attributes(InodeId node) {
@@ -314,6 +278,8 @@ void Session::arrived(pid_t pid) {
 
 void Session::watch(Request& request) {
     under_way_[request.raw()] = request.caller().op;
+    if (request.facts().is_repeatable)
+        repeatable_[request.raw()].assign(dispatched_.begin(), dispatched_.end());
     fuse_req_interrupt_func(request.raw(), interrupted, this);
 }
 
@@ -342,6 +308,7 @@ void Session::answering(fuse_req_t req) {
     // libfuse's own registration first, so that interrupted() never meets a request that was
     // answered.
     if (under_way_.erase(req) != 0) fuse_req_interrupt_func(req, nullptr, nullptr);
+    repeatable_.erase(req);
     // Nothing is looked for while a request is under way: the daemons may need the processor for
     // it.
     if (!under_way_.empty()) return;

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Session: one mounted file system. Mounts, reads /dev/fuse, runs the handlers of fuse/ops,
-// unmounts.
+// Session: one mounted file system. Reads /dev/fuse and runs the handlers of fuse/ops.
 //
 // The client's loop waits for /dev/fuse as it does for the daemons' answers, so that one
 // thread takes a request through, and often has the next one before it would sleep
@@ -15,6 +14,8 @@
 // Session is large on purpose: it owns the parts that the handlers share.
 #pragma once
 
+#include <sys/stat.h>
+
 #include <array>
 #include <atomic>
 #include <condition_variable>
@@ -23,17 +24,18 @@
 #include <mutex>
 #include <string>
 
-#include "client/vfs.h"
-#include "common/env/real_loop.h"
-#include "fuse/device.h"
+#include "client/base/view_numbers.h"
+#include "client/crash_ledger.h"
 #include "fuse/expiry_trial.h"
-#include "fuse/guard.h"
+#include "fuse/live_upgrade.h"
 #include "fuse/mount_options.h"
 #include "fuse/moved_directories.h"
 #include "fuse/notifier.h"
 #include "fuse/request.h"
 #include "fuse/second_tries.h"
+#include "fuse/shared_memory.h"
 #include "fuse/stale_retries.h"
+#include "fuse/thread_inspector.h"
 #include "fuse/working_directories.h"
 
 namespace lumeofs::fusefs {
@@ -45,10 +47,20 @@ public:
     // libfuse's default is 256 pages, which would overrun our buffer where pages exceed 4 KiB.
     static constexpr unsigned kMaxWriteBytes = 1 << 20;
 
-    Session(RealLoop& loop, client::Vfs& vfs, const MountOptions& options);
-    ~Session();  // unmounts if still mounted
+    Session(RealLoop& loop, client::Vfs& vfs, const MountOptions& options, GuardLink& guard);
+    // Requires: the loop has stopped, and the guard has unmounted.
+    ~Session();
 
-    Status mount();
+    // --- session_start.cc; the first four are for the main thread
+    // Takes the kernel's connection out of a packet of the guard, and answers or replays its INIT.
+    Status connect(GuardPacket& packet);
+    Status request_resend();
+    // From now on the guard restarts this client, and no predecessor continues. False: it has died.
+    bool announce();
+    void abort();  // the connection; thread-safe
+    void restore(wire::SavedMountT& state);
+    dev_t device() const { return device_; }
+
     // Serves until the file system is unmounted, or stop() is called (from another thread).
     // `usable` is called once programs may come. Requires: not called on the loop.
     void serve(const Task& usable);
@@ -61,11 +73,20 @@ public:
     void named(const client::Attr& attr, const Place& place) {
         known_nodes_.named(attr, place);
         vfs_.kernel_counts(attr.ino, 1);
+        if (ledger_ && S_ISDIR(attr.mode) && client::ViewNumbers::is_view(attr.ino))
+            ledger_->view_counted(attr.ino);
     }
     void forgotten(fuse_ino_t number, uint64_t count) {
         known_nodes_.forget(InodeId{number}, count);
         vfs_.kernel_counts(InodeId{number}, -static_cast<int64_t>(count));
+        if (ledger_ && client::ViewNumbers::is_view(InodeId{number}))
+            ledger_->view_counted(InodeId{number});
     }
+    void note_attributes(InodeId node, const Result<client::Attr>& attr);  // of a GETATTR
+    void release(client::HandleId handle);                                 // a file or directory
+    client::CrashLedger* ledger() { return ledger_.get(); }  // null: no restart after a crash
+    void record(const Request& request);                     // in it, just before the answer
+    LiveUpgrade& upgrade() { return upgrade_; }
     SecondTries& second_tries() { return second_tries_; }
     StaleRetries& stale_retries() { return stale_retries_; }
     // All null on a mount that cannot tell its kernel anything.
@@ -115,11 +136,14 @@ public:
         const InodeId missed = second_tries_.missed(request->caller().pid, asked);
         missed ? lead_second_try(request, missed, std::move(body)) : body();
     }
+    // Runs `then` once `request->call` is set.
+    void with_call(const RequestPtr& request, Task then);
     // The kernel is to ask again. It waits for no lock of a directory for this.
     void forget_attributes(InodeId node);
 
     // Shared mappings need pages, or a kernel that gives them to files with direct_io too.
     bool maps_direct() const { return init_flags_.maps_direct(); }
+    bool maps_ids() const { return init_flags_.maps_ids(); }
     const RawFacts& raw() const { return raw_; }  // of the request that is being dispatched
     const MountOptions& options() const { return options_; }
     // The data of the write that is being dispatched, without a copy where it is large.
@@ -127,6 +151,13 @@ public:
 
     // `req` is answered next.
     void answering(fuse_req_t req);
+
+    // --- for LiveUpgrade
+    void dispatch(std::span<uint8_t> request);
+    size_t unrepeatable_requests() const { return under_way_.size() - repeatable_.size(); }
+    std::vector<Bytes> repeatable_requests() const;  // unanswered, oldest first
+    bool has_walks() const { return telling_ && telling_->moved.has_walks(); }
+    bool is_own_walk(pid_t thread) { return telling_ && telling_->moved.walk_by(thread); }
 
 private:
     struct Telling {  // the kernel: these have threads that may wait in it
@@ -149,6 +180,8 @@ private:
     void end();
     void let_unmount();
     void start_notifier();
+    Status initialize();
+    void start_ledger();
     void arrived(pid_t pid);
     void watch(Request& request);  // it was not answered at once, and may be interrupted
     static void interrupted(fuse_req_t req, void* session);
@@ -159,13 +192,22 @@ private:
     client::Vfs& vfs_;
     MountOptions options_;
     fuse_session* session_ = nullptr;
-    bool mounted_ = false;
+    GuardLink& guard_;
+    dev_t device_ = 0;
+    OwnedFd abort_file_, lifeline_;
+    Bytes init_request_, init_reply_;
     bool init_answered_ = false;
     InitFlags init_flags_;
     KnownNodes known_nodes_;
     SecondTries second_tries_{loop_, known_nodes_};
     StaleRetries stale_retries_{loop_, vfs_};
-    std::unique_ptr<Guard> guard_;
+    LiveUpgrade upgrade_{loop_, *this, guard_};
+    std::vector<Bytes> inherited_;  // requests that a predecessor has left
+    SharedMemory ledger_memory_;
+    std::unique_ptr<client::CrashLedger> ledger_;
+    std::optional<ThreadInspector> inspector_{std::in_place, loop_};
+    bool serving_ = false;
+    bool root_is_gone_ = false;
     std::unique_ptr<Telling> telling_;
     std::atomic<bool> stopping_{false};
     std::mutex end_mutex_;  // guards ended_
@@ -173,6 +215,8 @@ private:
     bool ended_ = false;  // unmounted, or stop()
 
     std::map<fuse_req_t, client::OpId> under_way_;  // not answered yet
+    std::map<fuse_req_t, Bytes> repeatable_;        // those of them that a successor can repeat
+    View dispatched_;
     Timer unmount_timer_;
     bool quiet_ = false;    // nothing has come since the timer rang
     Nanos idle_since_ = 0;  // when the last one under way was answered
@@ -183,6 +227,8 @@ private:
     bool buffer_taken_ = false;
     RawFacts raw_;
 };
+
+std::span<client::CrashLedger::Record> ledger_records(const SharedMemory& memory);
 
 // The table of handlers, from fuse/ops.
 const fuse_lowlevel_ops& operations();

@@ -17,16 +17,24 @@ public:
     explicit ThreadInspector(RealLoop& loop) : threads_(loop) {}
 
     void operator()(pid_t thread, const std::function<void(client::ThreadState)>& done) {
-        const auto state = std::make_shared<client::ThreadState>();
+        inspect(thread_state, thread, done);
+    }
+    void find_call(pid_t thread, const std::function<void(SystemCall)>& done) {
+        client::is_unidentified(thread) ? done({}) : inspect(call_of, thread, done);
+    }
+
+private:
+    template <typename T>
+    void inspect(T (*read)(pid_t), pid_t thread, const std::function<void(T)>& done) {
+        const auto found = std::make_shared<T>();
         const auto job = jobs_.emplace(jobs_.end());
-        *job = threads_.start([state, thread] { *state = thread_state(thread); },
-                              [this, job, state, done] {
-                                  done(*state);
+        *job = threads_.start([read, found, thread] { *found = read(thread); },
+                              [this, job, found, done] {
+                                  done(*found);
                                   jobs_.erase(job);
                               });
     }
 
-private:
     SideThreads threads_;
     std::list<std::unique_ptr<SideJob>> jobs_;
 };

@@ -2,7 +2,7 @@
 # Generates <name>_generated.h (FlatBuffers with the object API) into the build tree.
 set(LUMEO_GENERATED ${CMAKE_BINARY_DIR}/generated/schema)
 set(headers)
-foreach(name common meta chunk cluster raft mirror)
+foreach(name common meta chunk cluster raft mirror handover)
     set(source ${CMAKE_CURRENT_SOURCE_DIR}/${name}.fbs)
     set(header ${LUMEO_GENERATED}/${name}_generated.h)
     add_custom_command(OUTPUT ${header}

@@ -101,6 +101,8 @@ class Sandbox(ExitStack):
     def processor_seconds(self) -> float:
         """Processor time of this program and its daemons, excluding kernel threads."""
         running = [process.pid for process in self.processes if process.poll() is None]
+        for pid in list(running):  # a mount's client is the child of its guard
+            running += map(int, Path(f"/proc/{pid}/task/{pid}/children").read_text().split())
         rows = [Path(f"/proc/{pid}/stat").read_text().rsplit(")")[-1].split() for pid in running]
         ticks = sum(int(row[11]) + int(row[12]) for row in rows)
         return ticks / os.sysconf("SC_CLK_TCK") + sum(os.times()[:4])

@@ -59,6 +59,8 @@ Run give_certificate;
 Run init_cluster, join_cluster;
 // mounts.cc: the mounts of this host
 Run sync_mount;
+// mount_upgrades.cc
+Run upgrade_mounts;
 // figures.cc: where the time goes
 Run top, show_stats, show_profile, show_slow, show_metrics;
 

@@ -115,11 +115,15 @@ std::string format_text(const Json& cluster) {
 std::string other_clients_text(const Json& cluster) {
     std::string text;
     if (const size_t count = cluster["other_clients"].items().size(); count > 0) {
-        text = format("\n{} on another release than the leader; to upgrade one, mount it again:\n",
-                      count_text(count, "client")) +
-               table_text(cluster["other_clients"],
-                          "CLIENT=host MOUNT=mount VOLUME=volume RUNS=release SESSION=id");
+        text =
+            format("\n{} on another release than the leader; run `lumeofs upgrade mount` there:\n",
+                   count_text(count, "client")) +
+            table_text(cluster["other_clients"],
+                       "CLIENT=host MOUNT=mount VOLUME=volume RUNS=release SESSION=id");
     }
+    const auto is_oldest = [](const Json& one) { return one["bytes_read"].is_null(); };
+    if (std::ranges::any_of(cluster["other_clients"].items(), is_oldest))
+        text += "a client of 3cbf8ef or older needs one last remount instead\n";
     for (const Json& volume : cluster["silent_volumes"].items())
         text +=
             format("the clients of volume {} are unknown: it does not respond\n", volume.text());

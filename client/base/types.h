@@ -56,6 +56,11 @@ using OpId = uint64_t;
 // A file or directory that is open; never 0, never used again.
 using HandleId = uint64_t;
 
+// Stands for the pid of all callers of this user that the mount cannot identify, such as those
+// outside its PID namespace.
+constexpr int32_t unidentified_pid(uint32_t uid) { return ~static_cast<int32_t>(uid & INT32_MAX); }
+constexpr bool is_unidentified(int32_t pid) { return pid < 0; }
+
 // On whose behalf. `check`: metad checks permissions too (nobody else has done it: the CLI); a
 // mount with default_permissions leaves it false.
 struct Caller {
@@ -69,15 +74,19 @@ struct Caller {
     FatePtr fate = {};                                       // set by Vfs
     bool (*has_group)(int32_t pid, uint32_t gid) = nullptr;  // beside `gid`; it is slow
     bool (*lacks_fsetid)(int32_t pid) = nullptr;             // the root of a container may
-    bool is_squashed = false;  // his kernel has checked for another one than he is now
-    bool recovers = false;     // it saves acknowledged data, which no quota refuses
+    bool is_squashed = false;             // his kernel has checked for another one than he is now
+    bool recovers = false;                // it saves acknowledged data, which no quota refuses
+    std::optional<bool> has_fsetid = {};  // where the kernel says so
+    bool keeps_setgid = false;            // the kernel's verdict on a new ACL
 
     bool waits() const { return is_waited_for(fate); }
 
     bool is_member(uint32_t group) const {
         return gid == group || (has_group && has_group(pid, group));
     }
-    bool keeps_set_id() const { return uid == 0 && !(lacks_fsetid && lacks_fsetid(pid)); }
+    bool keeps_set_id() const {
+        return has_fsetid ? *has_fsetid : uid == 0 && !(lacks_fsetid && lacks_fsetid(pid));
+    }
 };
 
 // An inode as stat(2) shows it. Times in nanoseconds since 1970.

@@ -76,6 +76,20 @@ void ViewNumbers::count(InodeId number, int64_t more) {
     if ((known->second.in_kernel += more) <= 0) maybe_unused_.emplace_back(loop_.now(), number);
 }
 
+int64_t ViewNumbers::lookups(InodeId number) const {
+    const auto known = known_.find(number);
+    return known == known_.end() ? 0 : known->second.in_kernel;
+}
+
+void ViewNumbers::visit(const std::function<void(InodeId, const Seen&, int64_t)>& each) const {
+    for (const auto& [number, known] : known_) each(number, known.seen, known.in_kernel);
+}
+
+void ViewNumbers::restore(InodeId number, const Seen& seen, int64_t lookups) {
+    known_[number] = {seen, lookups, loop_.now()};
+    maybe_unused_.emplace_back(loop_.now(), number);
+}
+
 void ViewNumbers::drop_unused() {
     const Nanos now = loop_.now();
     while (has_kernel_ && !maybe_unused_.empty() &&

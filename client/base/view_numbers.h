@@ -10,6 +10,7 @@
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <optional>
 #include <unordered_map>
 
@@ -47,6 +48,11 @@ public:
     void count(InodeId number, int64_t more);  // as the kernel counts its look-ups
     void drop_unused();
     size_t size() const { return known_.size(); }
+
+    // For a successor process.
+    int64_t lookups(InodeId number) const;
+    void visit(const std::function<void(InodeId, const Seen&, int64_t lookups)>& each) const;
+    void restore(InodeId number, const Seen& seen, int64_t lookups);
 
 private:
     struct Known {

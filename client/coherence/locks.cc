@@ -148,9 +148,13 @@ wire::LocksT Locks::declaration(InodeId ino, const File& file) const {
     said.serial = file.declaring;
     said.void_grants = void_grants_;
     said.closing = loop_.now() < file.closing_until;
-    for (const Lock& one : merged(file.held)) said.held.push_back(row_of(one));
+    const auto row = [](Lock lock) {
+        if (is_unidentified(lock.pid)) lock.pid = 0;
+        return row_of(lock);
+    };
+    for (const Lock& one : merged(file.held)) said.held.push_back(row(one));
     for (const auto& [number, one] : file.asked)
-        said.asked.emplace_back(number, row_of(one.lock), static_cast<uint8_t>(one.wish));
+        said.asked.emplace_back(number, row(one.lock), static_cast<uint8_t>(one.wish));
     return said;
 }
 
@@ -314,9 +318,10 @@ void Locks::drop_held(InodeId ino) {
     for (const Lock& one : std::exchange(files_[ino].held, {})) {
         if (planted_bug("client.lost_lock_forgotten") || !lost_.add(ino, one)) continue;
         LFS_LOG(error,
-                "process {0} has lost its lock on inode {1} through `lumeofs client break` or an "
+                "{0} has lost its lock on inode {1} through `lumeofs client break` or an "
                 "outage: all its changes fail with EIO until it closes that file",
-                one.pid,
+                is_unidentified(one.pid) ? fmt::format("user {}", ~one.pid)
+                                         : fmt::format("process {}", one.pid),
                 ino.value);
     }
 }

@@ -14,6 +14,7 @@
 #include <algorithm>
 #include <map>
 #include <set>
+#include <span>
 
 #include "client/coherence/lost_locks.h"
 #include "client/rpc/meta_client.h"
@@ -62,6 +63,15 @@ public:
     void tick();
     void lose_all();
 
+    // --- for a successor process
+    std::vector<InodeId> in_use() const;
+    std::span<const Lock> held(InodeId ino) const {
+        return files_.contains(ino) ? std::span(files_.at(ino).held) : std::span<const Lock>();
+    }
+    void restore(InodeId ino, const Lock& lock) { files_[ino].held.push_back(lock); }
+    uint64_t last_serial() const { return last_number_; }
+    void skip_serials_to(uint64_t last) { last_number_ = last; }
+
 private:
     struct Asked {
         Caller caller;
@@ -95,7 +105,6 @@ private:
         return time >= std::min(meta_.last_heard(), meta_.lease_until());
     }
     void drop_held(InodeId ino);
-    std::vector<InodeId> in_use() const;
 
     OwnLoop& loop_;
     MetaClient& meta_;

@@ -10,6 +10,7 @@ void LostLocks::closed(HandleId handle) {
 }
 
 bool LostLocks::binds(const Lost& lock, int32_t pid) const {
+    if (is_unidentified(pid) && lock.pid == unidentified_pid(0)) return true;
     return pid != 0 && (belongs_to(pid, lock.pid) || inherits(pid, lock));
 }
 
@@ -26,6 +27,13 @@ Status LostLocks::check(int32_t pid, HandleId through) const {
     const bool lost = std::ranges::any_of(
         lost_, [&](const Lost& one) { return one.handle == through || binds(one, pid); });
     return lost ? Status(Errc::io, "this program has lost a lock") : Status();
+}
+
+std::vector<std::pair<InodeId, Lock>> LostLocks::all() const {
+    std::vector<std::pair<InodeId, Lock>> locks;
+    for (const Lost& one : lost_)
+        locks.emplace_back(one.ino, Lock{.flock = one.flock, .pid = one.pid, .handle = one.handle});
+    return locks;
 }
 
 bool LostLocks::belongs_to(int32_t pid, int32_t process) const {

@@ -8,10 +8,15 @@
 // A lock of an open file belongs to all who share that, and outlives the process that took it:
 // flock(1) ends at once, and its shell goes on. So its heirs count: the opener of that file, and
 // whoever has the file open without having opened it. FUSE does not tell an OFD lock from that of a
-// process, so its heirs count only when that process has ended. single-thread: the loop.
+// process, so its heirs count only when that process has ended.
+//
+// Unidentified callers are fenced by user. Root's lock fences them all, because its descendants may
+// run as anyone. single-thread: the loop.
 #pragma once
 
 #include <set>
+#include <utility>
+#include <vector>
 
 #include "client/inode/inodes.h"
 
@@ -29,6 +34,7 @@ public:
     // Until when the close that would free him may still be on its way.
     Nanos closing_until(int32_t pid) const;
     Status check(int32_t pid, HandleId through = 0) const;
+    std::vector<std::pair<InodeId, Lock>> all() const;
 
 private:
     struct Lost {

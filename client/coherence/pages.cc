@@ -36,7 +36,8 @@ std::vector<DataRange> take_refilled(KernelPages& pages, DataRange within, int32
     for (const auto& [one, reader] : std::exchange(pages.refilled, {})) {
         const uint64_t from = std::max(one.offset, within.offset),
                        to = std::min(one.end(), within.end());
-        if (from < to && reader != writer) found.push_back({from, to - from});
+        if (from < to && (reader != writer || is_unidentified(reader)))
+            found.push_back({from, to - from});
     }
     return found;
 }
@@ -152,6 +153,8 @@ void Pages::advance(const InodePtr& inode) {
     KernelPages& pages = inode->pages;
     if (pages.held.empty() || pages.phase > Phase::due) return;
     if (pages.lease != Under::none || inode->lost) return serve_held(pages);
+    const auto is_read = [](const KernelPages::Request& one) { return one.locked.length > 0; };
+    if (holds_reads_ && std::ranges::all_of(pages.held, is_read)) return;
     if (is_alone(*inode)) return granted(inode, Under::alone, {});
     if (std::exchange(pages.asking, true)) return;
     if (inode->opens.mappers == 0) return ask_shared(inode);
@@ -249,6 +252,27 @@ void Pages::when_fresh(Task go) {
     stale_.empty() || planted_bug("client.lock_before_sweep")
         ? go()
         : wait_for_fresh_.push_back(std::move(go));
+}
+
+void Pages::hold_reads(bool holds) {
+    if (std::exchange(holds_reads_, holds) == holds || holds) return;
+    for (const auto& [ino, inode] : Inodes::Table(inodes_.all())) advance(inode);
+}
+
+bool Pages::are_gone(const Inode& inode) {
+    const KernelPages& pages = inode.pages;
+    return pages.lease == Under::none && pages.phase == Phase::open && !pages.asking;
+}
+
+bool Pages::give_up(const InodePtr& inode) {
+    if (inode->pages.lease != Under::none) take_back(inode);
+    return are_gone(*inode);
+}
+
+void Pages::drop_inherited(const InodePtr& inode) {
+    if (!forget_) return;
+    inode->pages.lease = inode->opens.mappers > 0 ? Under::alone : Under::shared;
+    drop_stale(inode);
 }
 
 void Pages::take_back(const InodePtr& inode, Task gone) {

@@ -83,6 +83,13 @@ public:
     void tick();
     void when_fresh(Task go);
 
+    // --- for a successor process (client/drain.h)
+    void hold_reads(bool holds);  // those that would need a new lease
+    static bool are_gone(const Inode& inode);
+    bool give_up(const InodePtr& inode);  // true once they are gone
+    // The kernel may have pages from a crashed client.
+    void drop_inherited(const InodePtr& inode);
+
 private:
     struct Sweep {
         TimerId timer = 0;
@@ -107,6 +114,7 @@ private:
     ForgetPages forget_, drop_;
     uint64_t last_number_ = 0;  // of reads, and of writes that pass
     uint64_t read_lease_ends_ = 0;
+    bool holds_reads_ = false;
     std::set<const Inode*> stale_;  // until their sweeps end
     std::vector<Task> wait_for_fresh_;
 };

@@ -10,6 +10,14 @@
 
 namespace lumeofs::client {
 
+void Opens::count(const Handle& file) {
+    ++handles;
+    if (file.writer) ++writers;
+    if (file.may_map()) ++mappers;
+    if (file.cached) ++cached;
+    if (file.writer && !file.cached) ++past;
+}
+
 void Opens::ask(Task request) {
     if (asking) return waiting.push_back(std::move(request));
     asking = true;

@@ -24,6 +24,8 @@
 
 namespace lumeofs::client {
 
+struct Handle;
+
 struct Opens {
     uint32_t handles = 0;
     uint32_t writers = 0;
@@ -50,6 +52,7 @@ struct Opens {
     std::deque<Task> waiting;
 
     bool wanted() const { return handles > 0 || pending > 0 || keeps_locks; }
+    void count(const Handle& file);  // one more
     // Requests to the leader go one at a time, in order: a Release must not overtake an Open.
     void ask(Task request);
     void answered();

@@ -60,6 +60,10 @@ public:
     HandlePtr handle(HandleId id) const;  // null if unknown
     void close_handle(HandleId id) { handles_.erase(id); }
     const std::map<HandleId, HandlePtr>& handles() const { return handles_; }
+    // For a successor process.
+    HandleId last_handle() const { return last_handle_; }
+    void skip_handles_to(HandleId last) { last_handle_ = last; }
+    void restore_handle(const HandlePtr& handle) { handles_[handle->id] = handle; }
 
     UntoldLosses& untold() { return untold_; }
     const UntoldLosses& untold() const { return untold_; }

@@ -8,8 +8,13 @@
 #include <functional>
 #include <map>
 #include <set>
+#include <vector>
 
 #include "client/base/types.h"
+
+namespace lumeofs::wire {
+struct SavedLossesT;
+}
 
 namespace lumeofs::client {
 
@@ -30,6 +35,13 @@ public:
 
     bool any_data() const { return !data_.empty(); }
     uint64_t data_told() const { return data_told_; }
+
+    // --- For a successor process. The first three concern losses that no call has reported.
+    bool has_data(InodeId ino) const { return data_.contains(ino) && data_.at(ino).told.empty(); }
+    bool has_change(InodeId ino) const { return touched_.contains(ino) && users_told_.empty(); }
+    std::vector<InodeId> inodes() const;
+    void save(wire::SavedLossesT* saved) const;
+    void restore(const wire::SavedLossesT& saved);
 
 private:
     struct LostData {

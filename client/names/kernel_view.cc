@@ -17,7 +17,7 @@ constexpr Nanos kHeldBackAfterWait = 10 * kMinute;
 Nanos KernelView::lend(Lent& lent, Nanos most, Nanos lease_until) {
     const Nanos now = loop_.now();
     const Nanos time = std::min(most, lease_until - kSettle - now);
-    if (time <= 0 || now < lent.held_back_until || lent.taken_back) return 0;
+    if (!lends_ || time <= 0 || now < lent.held_back_until || lent.taken_back) return 0;
     lent.told = now;
     until_all_ = std::max(until_all_, now + time + kSettle);
     return time;

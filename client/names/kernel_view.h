@@ -37,6 +37,8 @@ public:
 
     void set_kernel(KernelCaches kernel) { kernel_ = std::move(kernel); }
 
+    void set_lending(bool lends) { lends_ = lends; }
+
     // Requires: a read lease that lasts until then. For how long it is lent; 0: not at all.
     Nanos lend_attr(InodeId ino, Nanos lease_until);
     Nanos lend_name(InodeId dir, const std::string& name, Nanos lease_until);
@@ -102,6 +104,7 @@ private:
     OwnLoop& loop_;
     KernelCaches kernel_;
     std::unordered_map<InodeId, Lent> inodes_;
+    bool lends_ = true;
     Nanos until_all_ = 0;
     uint64_t last_order_ = 0;
     uint64_t waited_out_ = 0;

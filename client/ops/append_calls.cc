@@ -71,7 +71,19 @@ void AppendCalls::on_recall(const wire::RecallT& recall) {
     if (recall.kind != wire::RecallKind::revoke || found == calls_.end() ||
         !may_be_running(ino, found->second) || planted_bug("client.append_call_split"))
         return pages_.on_recall(recall);
+    delay(ino, found->second, recall);
+}
+
+bool AppendCalls::await_boundary(InodeId ino) {
+    const auto found = calls_.find(ino);
+    if (found == calls_.end() || !may_be_running(ino, found->second)) return true;
     Call& call = found->second;
+    if (call.ended_after == call.requests) return true;
+    if (call.recalls.empty()) delay(ino, call, {});  // it names no inode, and is not passed on
+    return false;
+}
+
+void AppendCalls::delay(InodeId ino, Call& call, const wire::RecallT& recall) {
     if (call.recalls.empty()) {
         call.recalled_at = loop_.now();
         call.seen.reset();
@@ -106,7 +118,10 @@ void AppendCalls::poll(InodeId ino) {
     inspect(call.thread, [this, ino, &call, requests](const std::optional<ThreadState>& now) {
         // A state from before the latest request may belong to an earlier call.
         if (now && requests == call.requests) {
-            if (has_ended(call, *now)) pass_recalls_on(call);
+            if (has_ended(call, *now)) {
+                call.ended_after = requests;
+                pass_recalls_on(call);
+            }
             if (!call.seen) call.seen = now;
         }
         loop_.after(kCallPoll, [this, ino] { poll(ino); });
@@ -114,7 +129,9 @@ void AppendCalls::poll(InodeId ino) {
 }
 
 void AppendCalls::pass_recalls_on(Call& call) {
-    for (const wire::RecallT& recall : std::exchange(call.recalls, {})) pages_.on_recall(recall);
+    for (const wire::RecallT& recall : std::exchange(call.recalls, {})) {
+        if (recall.ino != 0) pages_.on_recall(recall);
+    }
 }
 
 void AppendCalls::tick() {

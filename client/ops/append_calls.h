@@ -29,6 +29,8 @@ public:
     void admit(const InodePtr& inode, int32_t thread, Way way, const Task& write);
     void on_recall(const wire::RecallT& recall);  // passes it on to Pages
     void tick();
+    // True once no call can be in progress. Until then the thread is inspected as for a recall.
+    bool await_boundary(InodeId ino);
 
 private:
     struct Call {
@@ -40,6 +42,7 @@ private:
         Nanos recalled_at = 0;
         std::optional<ThreadState> seen;  // after the recall and the latest request
         uint64_t requests = 0;
+        uint64_t ended_after = 0;  // so many requests
         bool polling = false;
     };
 
@@ -48,6 +51,7 @@ private:
     // nullopt: there was no answer in time.
     using Inspected = std::function<void(const std::optional<ThreadState>&)>;
     void inspect(int32_t thread, const Inspected& done);
+    void delay(InodeId ino, Call& call, const wire::RecallT& recall);
     void poll(InodeId ino);
     void pass_recalls_on(Call& call);
 

@@ -99,11 +99,15 @@ void Names::start(const std::string& subdir, StatusDone done) {
         }
         if (!attr.is_ok()) return done(attr.status());
         if (!S_ISDIR(attr->mode)) return done(Status(Errc::notdir));
-        root_ = attr->ino;
-        meta_.views.set_root(root_);
-        if (root_ != kRootInode) known_.keep_places();
+        set_root(attr->ino);
         done(ok_status());
     });
+}
+
+void Names::set_root(InodeId root) {
+    root_ = root;
+    meta_.views.set_root(root_);
+    if (root_ != kRootInode) known_.keep_places();
 }
 
 std::optional<Attr> Names::known(const Caller& caller, InodeId parent, const std::string& name) {

@@ -33,6 +33,7 @@ public:
 
     // Finds the directory that is mounted; all else begins there.
     void start(const std::string& subdir, StatusDone done);
+    void set_root(InodeId root);
     InodeId root() const { return root_; }
 
     // See Vfs::is_inside(). Here an inode that is gone is Errc::noent.

@@ -6,6 +6,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "client/rpc/convert.h"
+
 namespace lumeofs::client {
 namespace {
 
@@ -70,6 +72,30 @@ void OpenFiles::open(const Caller& caller, InodeId ino, uint32_t flags, Done<Ope
     });
 }
 
+void OpenFiles::reopen(const InodePtr& inode, const Done<Attr>& done) {
+    ++inode->opens.pending;
+    const bool writer = inode->opens.writers > 0;
+    inode->opens.ask([=, this] {
+        wire::OpenT op;
+        op.ino = inode->ino.value;
+        op.flags = writer ? kOpenWrite : kOpen;
+        op.shares = true;
+        meta_.session_request(op, [=, this](const MetaAnswer& answer) {
+            --inode->opens.pending;
+            const Result<Attr> attr = attr_of(answer);
+            if (attr && !inode->lost) {
+                inode->opens.registered = true;
+                inode->opens.registered_writer = writer;
+                inode->opens.attr = *attr;
+                locks_.opened(inode->ino, answer.reply);
+            }
+            done(attr);
+            inode->opens.answered();
+            leases_.advance(inode);
+        });
+    });
+}
+
 // Makes sure that the leader knows of the open. Requires: the caller has raised `pending`.
 void OpenFiles::make_known(const InodePtr& inode, bool writer, StatusDone done) {
     inode->opens.ask([this, inode, writer, done = std::move(done)] {
@@ -114,14 +140,11 @@ void OpenFiles::add_handle(const InodePtr& inode,
     file->opener = caller.pid;
     file->writer = wants_write(flags);
     file->errors_told = file->errors_shown = inode->unwritten.error_count;
-    ++inode->opens.handles;
     inode->opens.wanted_elsewhere = false;
-    if (file->writer) ++inode->opens.writers;
     if (file->writer) inode->opens.maybe_closed = false;
     if (file->writer) names_.kernel().forget_attr(inode->ino);  // a write may change its mode
     if (file->writer)
         inode->opens.reopened = inode->opens.was_appended && (flags & OpenMode::kAppend) != 0;
-    if (file->may_map()) ++inode->opens.mappers;
     const bool alone = inode->lease.writes() && !inode->lease.shared();
     // Each read must come here: for the atime; or as the kernel lets programs store into the pages
     // of an append-only file.
@@ -130,8 +153,7 @@ void OpenFiles::add_handle(const InodePtr& inode,
     const bool written_past =
         no_pages || (file->writer ? file->may_map() && !alone : inode->opens.past > 0);
     file->cached = !opens_direct(flags) && !written_past;
-    if (file->cached) ++inode->opens.cached;
-    if (file->writer && !file->cached) ++inode->opens.past;
+    inode->opens.count(*file);
     const HandleId id = inodes_.open_handle(file);
     auto answer = [=](bool keep_cache) {
         Opened opened;

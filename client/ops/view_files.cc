@@ -90,6 +90,7 @@ void ViewFiles::read(const Caller& caller,
                      const HandlePtr& file,
                      DataRange range,
                      Done<ReadData> done) {
+    if (file->inode->lost) return done(Errc::io);
     if (file->inode->held->small() || planted_bug("client.removed_snapshot_is_read"))
         return reader_.read(caller, file, range, std::move(done));
     reader_.read(caller, file, range, [=, this](const Result<ReadData>& data) {

@@ -99,6 +99,10 @@ public:
     void fail_writes(InodeId ino = {});
     void stop();
 
+    // Chunkds remember a session's write numbers, so a successor process continues them.
+    uint64_t last_write_number() const { return last_write_no_; }
+    void skip_writes_to(uint64_t last) { last_write_no_ = last; }
+
     uint64_t requests_sent() const { return requests_sent_; }
     uint64_t retries() const { return retries_; }
     uint64_t corrupt_replies() const { return corrupt_replies_; }

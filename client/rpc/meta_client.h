@@ -41,6 +41,10 @@
 #include "common/rpc/metads.h"
 #include "common/wire/messages.h"
 
+namespace lumeofs::wire {
+struct SavedClientT;
+}
+
 namespace lumeofs::client {
 
 // The outcome of one request. `reply` counts also with some errors (conflict: attr; not_inline:
@@ -108,6 +112,13 @@ public:
     // dropped without an answer. `done` once, after `patience` at the latest.
     // If all is written (`clean`), it also waits for an election.
     void stop(Nanos patience, bool clean, std::function<void()> done);
+
+    // --- meta_handover.cc: the session passes to another process (client/state_transfer.h)
+    bool is_idle() const { return requests_.empty(); }
+    void save(wire::SavedClientT* state) const;
+    void restore(const wire::SavedClientT& state);  // before start()
+    // Another process may have made up to `skipped` attempts to attach, and given our leases back.
+    void attach_again(uint64_t skipped);
 
     // The result is the number of the request, for slot_of().
     uint64_t mutate(Change change, const Caller& caller, wire::MutationOpUnion op, MetaDone done);
@@ -267,6 +278,7 @@ private:
     std::unique_ptr<wire::ExportT> exported_;
     Status refusal_;  // by the leader itself: every request fails, until one lets us in
     Metads metads_;   // one may be named at first: the others are learnt from it
+    std::vector<std::string> first_metads_ = options_.metads;
     Clock clock_;
     uint64_t nodes_version_ = 0;
     SlotTable slots_;

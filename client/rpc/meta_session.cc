@@ -47,7 +47,7 @@ MetaClient::~MetaClient() = default;
 void MetaClient::start() {
     clock_.offset = loop_.wall_now() - loop_.now();  // a guess until a leader answers
     phase_ = Phase::searching;
-    metads_.start(options_.metads);
+    metads_.start(first_metads_);
 }
 
 void MetaClient::stop(Nanos patience, bool clean, std::function<void()> done) {

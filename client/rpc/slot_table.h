@@ -6,9 +6,11 @@
 // that few are used. Pure; guarded by its owner.
 #pragma once
 
+#include <algorithm>
 #include <array>
 #include <cstdint>
 #include <optional>
+#include <vector>
 
 #include "common/base/assert.h"
 #include "common/base/limits.h"
@@ -35,6 +37,12 @@ public:
     void release(uint32_t number) {
         LFS_ASSERT(number < kSlotsPerSession && busy_[number]);
         busy_[number] = false;
+    }
+    // For a successor process. Requires: no slot is busy.
+    std::vector<uint64_t> sequences() const { return {sequence_.begin(), sequence_.end()}; }
+    void restore(const std::vector<uint64_t>& sequences) {
+        std::copy_n(
+            sequences.begin(), std::min(sequences.size(), sequence_.size()), sequence_.begin());
     }
     // A new session starts with fresh slots.
     void reset() {

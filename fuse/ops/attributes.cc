@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Handlers: attributes and extended attributes, the flags of chattr(1), and statfs.
 #include <linux/fs.h>
+#include <unistd.h>
 #include "client/mount.h"
 #include "common/admin/figures.h"
+#include "common/admin/mount_upgrade.h"
 #include "common/base/cluster_id.h"
 #include "fuse/callers.h"
 #include "fuse/ops/ops.h"
@@ -37,6 +39,7 @@ void get_attributes(fuse_req_t req, fuse_ino_t ino, fuse_file_info* info) {
         s.after_first_try(r, {s.node(ino), ""}, [=, &s] {
             s.vfs().getattr(r->caller(), s.inode(ino), handle, [=, &s](Result<client::Attr> attr) {
                 if (attr && KnownNodes::is_stand_in(s.node(ino))) attr->attr_time = 0;
+                s.note_attributes(s.node(ino), attr);
                 done_with_attr(r, s.inode(ino), true)(attr);
             });
         });
@@ -47,7 +50,7 @@ void get_attributes(fuse_req_t req, fuse_ino_t ino, fuse_file_info* info) {
 // setgid bit.
 client::Caller with_groups(Request& request) {
     client::Caller caller = request.caller();
-    if (caller.uid == 0 || caller.is_squashed) return caller;
+    if (caller.uid == 0 || caller.is_squashed || client::is_unidentified(caller.pid)) return caller;
     constexpr int kGroupsMax = 1'024;
     caller.groups.resize(kGroupsMax);
     const int count = fuse_req_getgroups(request.raw(), kGroupsMax, caller.groups.data());
@@ -59,17 +62,22 @@ void set_attributes(
     fuse_req_t req, fuse_ino_t ino, struct stat* attr, int to_set, fuse_file_info* info) {
     Session& s = session_of(req);
     const client::HandleId handle = info ? info->fh : 0;
-    client::SetAttrs attrs = to_set_attrs(*attr, to_set);
-    // Nothing is set by chown(2) with -1, -1; nor before a write that has taken capabilities away.
-    const fuse_ctx& who = *fuse_req_ctx(req);
-    attrs.kill_suid =
-        s.raw().clear_suid || (to_set == 0 && (who.uid != 0 || !changes_data(who.pid)));
-    s.run_change(req, "setattr", {ino}, [=, &s](RequestPtr r) {
-        const bool clears = attrs.size || attrs.uid || attrs.gid || attrs.kill_suid;
-        const auto caller = clears ? with_groups(*r) : r->caller();
-        s.vfs().setattr(
-            caller, s.inode(ino), handle, attrs, done_with_attr(r, s.inode(ino), false));
-    });
+    s.run_change(
+        req, "setattr", {ino}, [=, &s, wanted = to_set_attrs(*attr, to_set)](RequestPtr r) {
+            const auto set = [=, &s](bool kill_suid) {
+                client::SetAttrs attrs = wanted;
+                attrs.kill_suid = kill_suid;
+                const bool clears = attrs.size || attrs.uid || attrs.gid || attrs.kill_suid;
+                const auto caller = clears ? with_groups(*r) : r->caller();
+                s.vfs().setattr(
+                    caller, s.inode(ino), handle, attrs, done_with_attr(r, s.inode(ino), false));
+            };
+            if (r->facts().clear_suid || to_set != 0) return set(r->facts().clear_suid);
+            // Nothing is set by chown(2) with -1, -1; nor before a write that has taken capabilities
+            // away.
+            if (r->local_uid() != 0) return set(true);
+            s.with_call(r, [=] { set(!changes_data(*r->call)); });
+        });
 }
 
 // umount(8) takes the type from this answer, which says "fuse" and no more. Without an answer it
@@ -154,7 +162,9 @@ void set_xattr(
         {ino},
         [=, &s, name = std::string(name), value = Bytes(bytes, bytes + size)](RequestPtr r) {
             if (is_refused_acl(s, name)) return r->error(Status(Errc::opnotsupp));
-            const auto caller = name == kAclName ? with_groups(*r) : r->caller();
+            const std::optional<bool> keeps = r->facts().keeps_setgid;
+            auto caller = name == kAclName && !keeps ? with_groups(*r) : r->caller();
+            caller.keeps_setgid = name == kAclName && keeps == true && !caller.is_squashed;
             s.vfs().setxattr(
                 caller, s.inode(ino), name, value, static_cast<uint32_t>(flags), done_status(r));
         });
@@ -189,12 +199,27 @@ Bytes figures_of(const client::Vfs& vfs) {
     return {text.begin(), text.end()};
 }
 
+void upgrade_mount(const RequestPtr& request, const std::string& name, size_t size) {
+    const bool by_owner = name.starts_with(kUpgradeByOwner);
+    if (by_owner && (request->local_uid() != geteuid() || !shares_our_files(request->caller().pid)))
+        return request->error(Status(Errc::perm));
+    if (size == 0) return request->error(Status(Errc::range));  // asking for the size must not act
+    const std::string options = name.substr(name.find(':') + 1);
+    request->session().upgrade().start(options, [request, size](const Json& result) {
+        const std::string text = result.compact();
+        sized_answer(size)(*request, Bytes(text.begin(), text.end()));
+    });
+}
+
 void get_xattr(fuse_req_t req, fuse_ino_t ino, const char* name, size_t size) {
     Session& s = session_of(req);
     s.run_at(req, "getxattr", {ino}, [=, &s, name = std::string(name)](RequestPtr r) {
         if (name == kStatsAttribute) return sized_answer(size)(*r, figures_of(s.vfs()));
+        if (name.starts_with(kUpgradeByAdministrator) || name.starts_with(kUpgradeByOwner))
+            return upgrade_mount(r, name, size);
         if (name == kSyncAttribute) {
-            return s.vfs().sync_all(r->caller(), [=](const Status& status) {
+            return s.vfs().sync_all(r->caller(), [=, &s](const Status& status) {
+                if (client::CrashLedger* ledger = s.ledger()) ledger->synced_all();
                 status.is_ok() ? sized_answer(size)(*r, {}) : r->error(status);
             });
         }

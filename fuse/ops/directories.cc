@@ -97,7 +97,7 @@ void sync_directory(fuse_req_t req, fuse_ino_t /*ino*/, int /*datasync*/, fuse_f
 void release_directory(fuse_req_t req, fuse_ino_t /*ino*/, fuse_file_info* info) {
     Session& s = session_of(req);
     s.run(req, "releasedir", [&s, handle = info->fh](RequestPtr r) {
-        s.vfs().releasedir(handle);
+        s.release(handle);
         r->ok();
     });
 }

@@ -101,7 +101,8 @@ void sync_file(fuse_req_t req, fuse_ino_t /*ino*/, int datasync, fuse_file_info*
 void release_file(fuse_req_t req, fuse_ino_t /*ino*/, fuse_file_info* info) {
     Session& s = session_of(req);
     s.run(req, "release", [&s, handle = info->fh](RequestPtr r) {
-        s.vfs().release(handle, done_status(r));
+        s.release(handle);
+        r->ok();
     });
 }
 

@@ -20,8 +20,9 @@ Lock lock_from(const struct flock& range) {
 void ask_for_lock(fuse_req_t req, const fuse_file_info& info, Lock lock, LockWish wish) {
     Session& s = session_of(req);
     lock.owner = info.lock_owner;
-    lock.pid = s.raw().lock_pid;
     s.run(req, "lock", [&](RequestPtr r) {
+        const int32_t thread = r->caller().pid;
+        lock.pid = client::is_unidentified(thread) ? thread : r->facts().lock_pid;
         s.vfs().lock(r->caller(),
                      info.fh,
                      lock,

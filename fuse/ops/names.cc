@@ -25,7 +25,8 @@ void answer_moved(Request& request, client::Attr attr, const Place& place) {
     const pid_t pid = request.caller().pid;
     attr.attr_time = attr.name_time = 0;
     // A stand-in follows no move, so it is for one call. One that would keep it tries again.
-    if (s.second_tries().is_second(pid) && !walk_of(request) && passes_through(pid)) {
+    if (s.second_tries().is_second(pid) && !walk_of(request) &&
+        passes_through(request.call.value_or(SystemCall()))) {
         request.stand_in(attr, place);
         if (s.moved_directories()) s.moved_directories()->lead_soon(attr.ino);
         return;
@@ -87,9 +88,26 @@ void answer_look_up(Request& request, const Result<client::Attr>& attr, const Pl
     }
     // We may be sure too early. Other calls then move the directory themselves; a rename cannot.
     const KnownNodes& known = s.known_nodes();
-    const bool moved = known.is_elsewhere(*attr, place) ||
-                       (known.was_elsewhere_lately(attr->ino) && is_renaming(request.caller().pid));
+    const bool moved =
+        known.is_elsewhere(*attr, place) ||
+        (known.was_elsewhere_lately(attr->ino) && is_renaming(request.call.value_or(SystemCall())));
     moved ? answer_moved(request, *attr, place) : request.entry(*attr, place);
+}
+
+// For a directory on the move, the answer depends on the caller's system call. Finding that takes
+// time, so the look-up is then repeated.
+void look_up_name(const RequestPtr& request, const Place& place) {
+    Session& s = request->session();
+    const auto found = [=, &s](const Result<client::Attr>& attr) {
+        const bool needs_call = !request->call && attr && S_ISDIR(attr->mode) &&
+                                !walk_of(*request) &&
+                                (s.second_tries().is_second(request->caller().pid) ||
+                                 s.known_nodes().was_elsewhere_lately(attr->ino));
+        if (!needs_call) return answer_look_up(*request, attr, place);
+        s.with_call(request, [=] { look_up_name(request, place); });
+    };
+    s.stale_retries().lookup(
+        request->caller(), s.known_nodes().inode_of(place.parent), place.name, found);
 }
 
 void lookup(fuse_req_t req, fuse_ino_t parent, const char* name) {
@@ -97,12 +115,7 @@ void lookup(fuse_req_t req, fuse_ino_t parent, const char* name) {
     s.run_at(req, "lookup", {parent}, [=, &s, place = Place{s.node(parent), name}](RequestPtr r) {
         if (s.expiry_trial() && s.expiry_trial()->answer(*r, place.name)) return;
         if (answer_old_name(*r, place)) return;
-        s.after_first_try(r, place, [=, &s] {
-            s.stale_retries().lookup(
-                r->caller(), s.inode(parent), place.name, [=](const auto& attr) {
-                    answer_look_up(*r, attr, place);
-                });
-        });
+        s.after_first_try(r, place, [=] { look_up_name(r, place); });
     });
 }
 

@@ -3,6 +3,8 @@
 lumeo_cluster_test(access 95 tests/system/access/run)
 lumeo_cluster_test(backup 90 tests/system/backup/run)
 lumeo_cluster_test(config 50 tests/system/config/run)
+lumeo_cluster_test(containers 60 tests/system/containers/run)
+lumeo_cluster_test(containers_campaign 900 LONG tests/system/containers/run campaign posix)
 lumeo_cluster_test(disks 35 tests/system/disks/run)
 lumeo_cluster_test(disks_released_data 20 tests/system/disks/released_data)
 lumeo_cluster_test(firsthour 190 tests/system/firsthour/run)

@@ -81,6 +81,10 @@ lumeo_planted(outage metad.declared_beside_writer metad.silent_is_ended metad.re
     metad.replay_unchecked metad.incomplete_replaces client.log_not_replayed
     client.tail_not_kept client.reclaim_unchecked client.nothing_salvaged
     client.lost_lock_guards_nothing metad.lock_taken_unrecorded metad.abandoned_tail_stays)
+lumeo_unit(handover handover MESSAGES LINKS lumeo_client_fixture)
+lumeo_planted(handover client.drain_keeps_pages client.drain_keeps_data client.handover_drops_locks
+    client.take_back_reuses_numbers client.restart_ignores_writers client.ledger_forgets_locks
+    client.ledger_forgets_changes)
 lumeo_unit(overload overload MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(overload chunkd.removals_unheard)
 lumeo_unit(space space MESSAGES LINKS lumeo_client_fixture)

@@ -19,8 +19,8 @@ TEST_CASE("a program that runs is not dying; of one that is gone nothing is know
 }
 
 TEST_CASE("only calls that are known to keep no directory pass through one") {
-    CHECK_FALSE(passes_through(0));
-    CHECK_FALSE(passes_through(getpid()));  // it reads /proc
+    CHECK_FALSE(passes_through(call_of(0)));
+    CHECK_FALSE(passes_through(call_of(getpid())));  // it reads /proc
 }
 
 }  // namespace lumeofs::fusefs

@@ -1,0 +1,81 @@
+// SPDX-License-Identifier: Apache-2.0
+// CrashLedger: what a new client must know after this one has crashed (U3), in memory that outlives
+// the process: open handles, the holders of locks, and inodes with acknowledged changes that are not
+// durable yet. It has no file data.
+//
+// Each fact is recorded before the request is answered, and removed some time after it has ceased
+// to hold. So a crash can report a loss that did not happen, but never hide one. A record counts
+// once its kind is set. Only the same program reads it, so the layout has no version.
+// single-thread: the loop.
+#pragma once
+
+#include <array>
+#include <functional>
+#include <map>
+#include <set>
+#include <span>
+#include <tuple>
+#include <unordered_map>
+#include <vector>
+
+#include "client/vfs.h"
+#include "common/env/loop.h"
+#include "common/wire/handover.h"
+
+namespace lumeofs::client {
+
+class CrashLedger {
+public:
+    enum class Kind : uint32_t { free, header, metad, view, handle, lock, change };
+    struct Record {
+        Kind kind = Kind::free;
+        int32_t pid = 0;
+        std::array<uint64_t, 7> values = {};
+    };
+    // Makes room for so many records, keeps the old ones and zeroes the rest. Empty: it has failed.
+    using Grow = std::function<std::span<Record>(size_t count)>;
+
+    // Records the client as it is. Requires: it has started, and the first `grow` succeeds.
+    CrashLedger(Loop& loop, Vfs& vfs, Grow grow);
+    static Result<wire::SavedClientT> read(std::span<const Record> records);
+    static constexpr size_t kFirstRecords = 1'024;
+
+    // --- before the answer to a request
+    void opened(HandleId id);
+    void closed(HandleId id);
+    void changed(InodeId ino, int32_t thread);
+    void flushed(InodeId ino);
+    void synced(InodeId ino);  // that covers the directory operations before it, too
+    void synced_all();
+    void locks_changed(InodeId ino);
+    // The kernel has got or forgotten a directory of a view.
+    void view_counted(InodeId number);
+
+private:
+    using Slot = size_t;
+    struct Exposure {
+        bool data = false, names = false;
+    };
+
+    Slot add(const Record& record);  // 0: there is no room
+    void remove(Slot slot);
+    Slot add_view(InodeId number);
+    Exposure exposure_of(InodeId ino) const;
+    void note_time_and_losses();
+    void note_metads();
+
+    Mount& mount_;
+    const Grow grow_;
+    std::span<Record> records_;
+    std::vector<Slot> free_;
+    std::unordered_map<HandleId, std::pair<Slot, Slot>> handles_;  // and its view
+    std::map<std::pair<InodeId, int32_t>, Slot> changes_;
+    std::map<InodeId, std::map<std::tuple<HandleId, int32_t, bool>, Slot>> locks_;
+    std::unordered_map<InodeId, Slot> views_;
+    std::set<std::string> metads_;
+    uint64_t losses_seen_ = 0;
+    Timer changes_timer_;
+    Timer slow_timer_;
+};
+
+}  // namespace lumeofs::client

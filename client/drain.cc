@@ -1,0 +1,62 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/drain.h"
+
+#include <string_view>
+
+#include "client/mount.h"
+#include "common/base/planted_bug.h"
+
+namespace lumeofs::client {
+
+void Drain::prepare() {
+    mount_.kernel().set_lending(false);
+    flushed_ = std::make_shared<bool>(false);
+    mount_.flush_all([flushed = flushed_] { *flushed = true; });
+}
+
+bool Drain::is_prepared() const {
+    return flushed_ && *flushed_ && mount_.loop_.now() >= mount_.kernel().until_all();
+}
+
+std::string Drain::step() {
+    std::string awaited;
+    NameLog& log = mount_.known_names_.log();
+    mount_.pages.hold_reads(true);
+    mount_.atimes_.tell();
+    mount_.directories_.give_all_back();
+    log.hurry(log.end());
+    for (const auto& [ino, inode] : Inodes::Table(mount_.inodes_.all())) {
+        const bool has_pages =
+            !planted_bug("client.drain_keeps_pages") && !mount_.pages.give_up(inode);
+        const bool writes = inode->lease.writes() && !planted_bug("client.drain_keeps_data");
+        if (!has_pages && writes && inode->waiters.empty() && !may_be_appending(ino))
+            mount_.leases_.wind_down(inode);
+        if (has_pages || writes || inode->busy() || inode->opens.asking)
+            awaited = "inode " + ino.to_string() + " and " + mount_.waits_for(ino);
+    }
+    for (const auto& [serial, entry] : mount_.tracker.running()) {
+        if (std::string_view(entry.name) != "read")
+            awaited = std::string(entry.name) + " and " + mount_.waits_for(entry.ino);
+    }
+    if (mount_.salvage.pending() > 0) return "files to be saved in a recovery directory";
+    const MetaClient& meta = mount_.meta_;
+    const bool is_idle = meta.ready() && meta.lease_valid() && meta.is_idle() && log.empty();
+    return awaited.empty() && !is_idle ? meta.waits_for() : awaited;
+}
+
+bool Drain::needs_request(InodeId ino) const {
+    const InodePtr inode = mount_.inodes_.find(ino);
+    return inode && !Pages::are_gone(*inode);
+}
+
+bool Drain::may_be_appending(InodeId ino) { return !mount_.appends.await_boundary(ino); }
+
+void Drain::end_pause() { mount_.pages.hold_reads(false); }
+
+void Drain::cancel() {
+    end_pause();
+    flushed_.reset();
+    mount_.kernel().set_lending(true);
+}
+
+}  // namespace lumeofs::client

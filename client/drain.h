@@ -1,0 +1,40 @@
+// SPDX-License-Identifier: Apache-2.0
+// Drain: brings a client to the state in which another process can take over its session.
+//
+//   U1  A drained client has no uncommitted change, no write lease and no request in progress, and
+//       its kernel caches nothing under a lease. Only handles and locks remain.
+//
+// The caller holds back new requests, except those for which needs_request() is true. Reads and
+// lock waits may stay unanswered: the successor repeats them. single-thread: the loop.
+#pragma once
+
+#include <string>
+
+#include "client/vfs.h"
+
+namespace lumeofs::client {
+
+class Drain {
+public:
+    explicit Drain(Vfs& vfs) : mount_(vfs.parts()) {}
+
+    // Does what needs no pause: stops the kernel's caching of names, and starts write-back.
+    void prepare();
+    bool is_prepared() const;
+
+    // Call it repeatedly during the pause. Returns what it still waits for, or "" once U1 holds.
+    std::string step();
+    // The kernel cannot give up the file's pages unless such requests are served.
+    bool needs_request(InodeId ino) const;
+    // The next write may continue an append call, which must stay in one piece (N14).
+    bool may_be_appending(InodeId ino);
+
+    void end_pause();  // the client serves again, and stays prepared
+    void cancel();
+
+private:
+    Mount& mount_;
+    std::shared_ptr<bool> flushed_;
+};
+
+}  // namespace lumeofs::client

@@ -1,0 +1,241 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/state_transfer.h"
+
+#include <map>
+#include <set>
+#include <utility>
+
+#include "client/mount.h"
+#include "client/rpc/convert.h"
+#include "common/base/log.h"
+#include "common/base/planted_bug.h"
+
+namespace lumeofs::client {
+namespace {
+
+// More numbers than a successor uses before it fails.
+constexpr uint64_t kNumbersSkipped = uint64_t{1} << 24;
+
+void save_lock(InodeId ino, const Lock& lock, bool lost, wire::SavedClientT* state) {
+    wire::SavedLockT& saved = wire::append(state->locks);
+    saved.ino = ino.value;
+    saved.handle = lock.handle;
+    saved.owner = lock.owner;
+    saved.from = lock.from;
+    saved.to = lock.to;
+    saved.since_ns = lock.since_ns;
+    saved.pid = lock.pid;
+    saved.type = static_cast<uint8_t>(lock.type);
+    saved.flock = lock.flock;
+    saved.lost = lost;
+}
+
+Lock restored_lock(const wire::SavedLockT& saved) {
+    return {.owner = saved.owner,
+            .type = static_cast<LockType>(saved.type),
+            .from = saved.from,
+            .to = saved.to,
+            .flock = saved.flock,
+            .pid = saved.pid,
+            .since_ns = saved.since_ns,
+            .handle = saved.handle};
+}
+
+HandlePtr restored_handle(const wire::SavedHandleT& saved) {
+    auto file = std::make_shared<Handle>();
+    file->id = saved.id;
+    file->ino = InodeId{saved.ino};
+    file->flags = saved.flags;
+    file->opener = saved.opener;
+    file->cached = saved.cached;
+    file->writer = (saved.flags & OpenMode::kAccess) != 0;
+    if (saved.directory) file->listing.emplace().end_cookie = saved.end_cookie;
+    return file;
+}
+
+}  // namespace
+
+// --- the old client
+
+wire::SavedClientT StateTransfer::save() {
+    wire::SavedClientT state;
+    mount_.kernel().forget_acls();
+    mount_.meta_.save(&state);
+    state.session->lock_serial = mount_.locks.last_serial();
+    state.session->write_number = mount_.chunks_.last_write_number();
+    state.root = mount_.names.root().value;
+    state.last_handle = mount_.inodes_.last_handle();
+    save_handles(&state);
+    for (const InodeId ino : mount_.locks.in_use()) {
+        if (planted_bug("client.handover_drops_locks")) break;
+        for (const Lock& lock : mount_.locks.held(ino)) save_lock(ino, lock, false, &state);
+    }
+    for (const auto& [ino, lock] : mount_.lost_locks.all()) save_lock(ino, lock, true, &state);
+    mount_.meta_.views.visit([&state](InodeId number, const Seen& seen, int64_t lookups) {
+        wire::SavedViewT& saved = wire::append(state.views);
+        saved.number = number.value;
+        saved.view = seen.view;
+        saved.ino = seen.ino.value;
+        saved.via = seen.via.value;
+        saved.lookups = lookups;
+    });
+    state.losses = std::make_unique<wire::SavedLossesT>();
+    mount_.inodes_.untold().save(state.losses.get());
+    return state;
+}
+
+void StateTransfer::save_handles(wire::SavedClientT* state) const {
+    for (const auto& [id, file] : mount_.inodes_.handles()) {
+        if ((file->flags & OpenMode::kInternal) != 0) continue;
+        wire::SavedHandleT& saved = wire::append(state->handles);
+        saved.id = id;
+        saved.ino = file->ino.value;
+        saved.flags = file->flags;
+        saved.opener = file->opener;
+        saved.cached = file->cached;
+        saved.directory = file->is_dir();
+        if (file->is_dir()) {
+            saved.end_cookie = file->listing->end_cookie;
+            continue;
+        }
+        const Inode& inode = *file->inode;
+        saved.lost = inode.lost;
+        if (file->errors_told != inode.unwritten.error_count)
+            saved.errc = static_cast<uint16_t>(inode.unwritten.error.code());
+        saved.attr = std::make_unique<wire::AttrT>();
+        put_attr(inode.shown(), saved.attr.get());
+    }
+}
+
+void StateTransfer::take_back() {
+    const uint64_t skipped = planted_bug("client.take_back_reuses_numbers") ? 0 : kNumbersSkipped;
+    mount_.locks.skip_serials_to(mount_.locks.last_serial() + skipped);
+    mount_.meta_.attach_again(skipped);
+}
+
+// --- the new client
+
+void StateTransfer::resume(const wire::SavedClientT& state) {
+    session_ = state.session ? state.session->number : 0;
+    mount_.meta_.restore(state);
+    for (const auto& saved : state.views) {
+        const Seen seen{saved->view, InodeId{saved->ino}, InodeId{saved->via}};
+        mount_.meta_.views.restore(InodeId{saved->number}, seen, saved->lookups);
+    }
+    mount_.names.set_root(InodeId{state.root});
+    if (state.losses) mount_.inodes_.untold().restore(*state.losses);
+    mount_.inodes_.skip_handles_to(state.last_handle);
+    if (state.session) mount_.chunks_.skip_writes_to(state.session->write_number);
+    mount_.connect();
+    restore_locks(state);
+    restore_handles(state);
+    for (const auto& [ino, inode] : Inodes::Table(mount_.inodes_.all())) {
+        if (session_ == 0) {
+            reopen(inode, state.alive_at_ns);
+        } else {
+            inode->opens.registered = true;
+            inode->opens.registered_writer = inode->opens.writers > 0;
+            inode->opens.keeps_locks = inode->opens.handles == 0;
+        }
+    }
+}
+
+void StateTransfer::restore_locks(const wire::SavedClientT& state) {
+    if (state.session) mount_.locks.skip_serials_to(state.session->lock_serial);
+    for (const auto& saved : state.locks) {
+        const InodeId ino{saved->ino};
+        if (saved->lost) {
+            mount_.lost_locks.add(ino, restored_lock(*saved));
+        } else {
+            mount_.inodes_.obtain(ino);
+            mount_.locks.restore(ino, restored_lock(*saved));
+        }
+    }
+}
+
+void StateTransfer::restore_handles(const wire::SavedClientT& state) {
+    Inodes& inodes = mount_.inodes_;
+    // A process that has lost a lock must not go on through a mapping (client/ops/lock_fence.h).
+    std::set<uint64_t> fenced;
+    for (const auto& saved : state.handles) {
+        const bool writes = (saved->flags & OpenMode::kAccess) != 0;
+        if (session_ == 0 && writes && !mount_.lost_locks.check(saved->opener).is_ok())
+            fenced.insert(saved->ino);
+    }
+    std::map<InodeId, InodePtr> lost;
+    for (const auto& saved : state.handles) {
+        const HandlePtr file = restored_handle(*saved);
+        inodes.restore_handle(file);
+        if (file->is_dir()) continue;
+        if (file->is_view()) {
+            restore_view_file(file);
+            continue;
+        }
+        const bool is_lost = saved->lost || fenced.contains(saved->ino);
+        if (is_lost && !lost.contains(file->ino)) lost[file->ino] = inodes.unlisted(file->ino);
+        file->inode = is_lost ? lost.at(file->ino) : inodes.obtain(file->ino);
+        Inode& inode = *file->inode;
+        inode.lost = is_lost;
+        inode.opens.count(*file);
+        if (saved->attr) inode.opens.attr = to_attr(*saved->attr);
+        if (saved->errc == 0) continue;
+        inode.unwritten.error = Status(static_cast<Errc>(saved->errc));
+        inode.unwritten.error_count = 1;
+    }
+    for (const auto& saved : state.handles) {
+        Handle& file = *inodes.handle(saved->id);
+        if (file.inode && saved->errc == 0)
+            file.errors_told = file.errors_shown = file.inode->unwritten.error_count;
+    }
+    if (session_ != 0) return;
+    for (const auto& [ino, inode] : lost) {
+        LFS_LOG(error, "inode {} may have lost data or a lock: its handles fail", ino.to_string());
+        mount_.pages.drop_inherited(inode);
+    }
+}
+
+// The leader does not know of these opens, so both kinds of successor repeat them.
+void StateTransfer::restore_view_file(const HandlePtr& file) {
+    file->inode = mount_.inodes_.unlisted(file->ino);
+    file->inode->lost = true;
+    ++*views_reopening_;
+    const auto opened =
+        [&inodes = mount_.inodes_, file, left = views_reopening_](const Result<Opened>& again) {
+            --*left;
+            if (!again) return;
+            file->inode = inodes.handle(again->handle)->inode;
+            inodes.close_handle(again->handle);
+        };
+    mount_.view_files.open({}, file->ino, 0, opened);
+}
+
+// Writes wait until it is known whether others have changed the file: the kernel may have dirty
+// pages, which would overwrite that.
+void StateTransfer::reopen(const InodePtr& inode, Nanos alive_at) {
+    inode->exclusive = true;
+    mount_.pages.drop_inherited(inode);
+    mount_.files.reopen(inode, [&mount = mount_, inode, alive_at](const Result<Attr>& attr) {
+        inode->exclusive = false;
+        const bool conflicts = attr && inode->opens.mappers > 0 && attr->ctime_ns > alive_at &&
+                               attr->mtime > FileTime::of(alive_at) &&
+                               !planted_bug("client.restart_ignores_writers");
+        if (inode->lost || (attr && !conflicts)) return;
+        LFS_LOG(error,
+                "inode {} was {} during the restart: its handles fail",
+                inode->ino.to_string(),
+                conflicts ? "changed by another client" : "lost");
+        mount.leases_.abandon(inode->ino);
+    });
+}
+
+std::optional<Status> StateTransfer::outcome() const {
+    const MetaClient& meta = mount_.meta_;
+    if (session_ != 0 && meta.session() != session_) {
+        const std::string why = meta.refusal();
+        return Status(Errc::no_session, why.empty() ? "the cluster has refused the session" : why);
+    }
+    if (!meta.ready() || *views_reopening_ > 0) return std::nullopt;
+    return Status();
+}
+
+}  // namespace lumeofs::client

@@ -1,0 +1,401 @@
+// SPDX-License-Identifier: Apache-2.0
+// A mount passes from one client to the next on a simulated cluster: in a live upgrade (U1, U2), and
+// after a crash (U3). The test plays the kernel and the guard.
+#include <cstdlib>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "client/crash_ledger.h"
+#include "client/drain.h"
+#include "client/state_transfer.h"
+#include "common/base/planted_bug.h"
+#include "tests/unit/client/fixture.h"
+
+namespace lumeofs::client_test {
+namespace {
+
+constexpr int32_t kHolder = 77, kBystander = 88;
+const Bytes kOneByte{1};
+
+ClientOptions writing_back() {
+    ClientOptions options;
+    options.deferred = [] { return Deferred{true, true}; };
+    options.is_dying = [](int32_t pid) { return is_unidentified(pid); };
+    return options;
+}
+
+Errc lock_whole(TestClient& client, HandleId handle, LockType type = LockType::write) {
+    const Lock lock{.owner = 1, .type = type, .pid = client.caller.pid};
+    return client
+        .wait<Lock>([&](auto done) { client.vfs->lock({}, handle, lock, LockWish::once, done); })
+        .code();
+}
+
+struct Succession {
+    explicit Succession(uint64_t seed = 1, size_t metads = 1) : cluster(seed, metads) {
+#if LUMEO_PLANTED_BUGS
+        set_planted_bug(std::getenv("LUMEO_BUG"));  // see tests/sim/PLANTED.md
+#endif
+        mount = new_client();
+        mount->start();
+        other.start();
+    }
+    std::unique_ptr<TestClient> new_client() {
+        auto client = std::make_unique<TestClient>(cluster, cluster.last_client, writing_back());
+        client->caller.pid = kBystander;
+        const auto sweep = [this, raw = client.get()](InodeId, const auto&, const Task& done) {
+            if (page.empty()) return raw->loop.post(done);
+            const Buffer bytes = Buffer::copy_of(View(std::exchange(page, {})));
+            const auto written = [this, done](const Result<uint64_t>& result) {
+                page_written = result.code();
+                done();
+            };
+            raw->vfs->write({}, mapped, 0, bytes, written, Append::no, Sync::none, Way::of_page);
+        };
+        client->vfs->set_kernel(sweep, [](InodeId, const auto&, const Task& done) { done(); });
+        return client;
+    }
+    // A program stores into the first byte of a mapping.
+    void store(HandleId handle, uint8_t value) {
+        const Result<ReadData> read = mount->wait<ReadData>([&](auto done) {
+            mount->vfs->read_pages({}, handle, {0, kBlockSize}, done);
+        });
+        REQUIRE(read.is_ok());
+        page.assign(read->parts.at(0).data(), read->parts.at(0).data() + kBlockSize);
+        page[0] = value;
+        mapped = handle;
+    }
+    Bytes elsewhere(InodeId ino) {
+        const HandleId handle = other.open(ino, 0)->handle;
+        Bytes all = *other.read(handle, 0, 1 << 20);
+        REQUIRE(other.close(handle).is_ok());
+        return all;
+    }
+    std::unique_ptr<TestClient> resumed(const wire::SavedClientT& state, Errc expected = Errc::ok) {
+        std::unique_ptr<TestClient> next = new_client();
+        StateTransfer transfer(*next->vfs);
+        transfer.resume(state);
+        REQUIRE(next->turn([&] { return transfer.outcome().has_value(); }));
+        REQUIRE(transfer.outcome()->code() == expected);
+        return next;
+    }
+
+    // --- live upgrade
+    wire::SavedClientT suspend() {
+        Drain drain(*mount->vfs);
+        drain.prepare();
+        REQUIRE(mount->turn([&] { return drain.is_prepared(); }));
+        for (const Nanos until = cluster.now() + kMinute; !drain.step().empty();) {
+            REQUIRE(cluster.now() < until);
+            cluster.run_for(kMillisecond);
+        }
+        wire::SavedMountT state;
+        state.client = std::make_unique<wire::SavedClientT>(StateTransfer(*mount->vfs).save());
+        mount->loop.pause();
+        return std::move(*wire::decode_saved_mount(wire::encode_local(state))->client);
+    }
+    void upgrade() { mount = resumed(suspend()); }
+    void take_back() {
+        StateTransfer(*mount->vfs).take_back();
+        Drain(*mount->vfs).cancel();
+        mount->loop.resume();
+    }
+
+    // --- crash
+    void start_ledger() {
+        records.clear();
+        ledger = std::make_unique<CrashLedger>(mount->loop, *mount->vfs, [this](size_t count) {
+            if (count > records_max) return std::span<CrashLedger::Record>();
+            records.resize(count);
+            return std::span(records);
+        });
+    }
+    Opened recorded(const std::string& name) {
+        const Opened file = *mount->open(mount->written(name, pattern(1, 100'000)));
+        REQUIRE(mount->fsync(file.handle).is_ok());
+        ledger->opened(file.handle);
+        ledger->synced(file.attr.ino);
+        return file;
+    }
+    wire::SavedClientT crash() {
+        ledger.reset();
+        mount.reset();
+        return std::move(*CrashLedger::read(records));
+    }
+    Errc sync_all() {
+        return mount->status([&](auto done) { mount->vfs->sync_all({}, done); }).code();
+    }
+
+    Cluster cluster;
+    TestClient other{cluster, 2};
+    std::unique_ptr<TestClient> mount;
+    Bytes page;  // dirty in the kernel
+    HandleId mapped = 0;
+    std::optional<Errc> page_written;
+    std::vector<CrashLedger::Record> records;
+    size_t records_max = SIZE_MAX;
+    std::unique_ptr<CrashLedger> ledger;
+};
+
+void upgrade_with_faults(Succession& t, Prng& random) {
+    const wire::SavedClientT state = t.suspend();
+    if (random.chance(1, 4)) t.cluster.change_leader();
+    if (random.chance(1, 2)) {
+        t.mount = t.resumed(state);
+        return;
+    }
+    if (random.chance(1, 2)) t.resumed(state);  // it dies after it has attached
+    t.take_back();
+}
+
+}  // namespace
+
+TEST_CASE("data, unlinked files and locks survive upgrades, failed ones and elections (U1, U2)") {
+    for (uint64_t seed = 1; seed <= 8; ++seed) {
+        CAPTURE(seed);
+        Prng random(seed);
+        Succession t(seed, 3);
+        Bytes content = pattern(seed, 50'000);
+        const Opened file = *t.mount->open(t.mount->written("f", content));
+        const HandleId rival = t.other.open(file.attr.ino)->handle;
+        const HandleId unlinked = t.mount->create("u")->handle;
+        REQUIRE(t.mount->write(unlinked, 0, pattern(9, 9'000)).is_ok());
+        REQUIRE(t.mount->status([&](auto done) { t.mount->vfs->unlink({}, kRootInode, "u", done); })
+                    .is_ok());
+        const uint64_t session = t.mount->vfs->status().session;
+        for (uint64_t round = 0; round < 8; ++round) {
+            const bool locks = random.chance(1, 2);
+            REQUIRE(lock_whole(*t.mount, file.handle, locks ? LockType::write : LockType::none) ==
+                    Errc::ok);
+            const Bytes piece = pattern(round, random.between(1, 9'000));
+            const uint64_t offset = random.below(content.size() - piece.size());
+            std::ranges::copy(piece, content.begin() + static_cast<ptrdiff_t>(offset));
+            const bool by_other = random.chance(1, 3);
+            REQUIRE((by_other ? t.other.write(rival, offset, piece)
+                              : t.mount->write(file.handle, offset, piece))
+                        .is_ok());
+            REQUIRE(t.mount->create("new" + std::to_string(round)).is_ok());
+            upgrade_with_faults(t, random);
+            CHECK(*t.mount->read(file.handle, 0, 1 << 20) == content);
+            CHECK(t.elsewhere(file.attr.ino) == content);
+            CHECK(t.other.lookup("new" + std::to_string(round)).is_ok());
+            CHECK(lock_whole(t.other, rival) == (locks ? Errc::again : Errc::ok));
+            REQUIRE(lock_whole(t.other, rival, LockType::none) == Errc::ok);
+        }
+        t.cluster.run_for(2 * kSessionTimeout);
+        CHECK(*t.mount->read(unlinked, 0, 1 << 20) == pattern(9, 9'000));
+        CHECK(t.mount->vfs->status().session == session);
+        CHECK(t.sync_all() == Errc::ok);
+    }
+}
+
+TEST_CASE("a drained client has written back the stores into its mappings (U1)") {
+    Succession t;
+    const Opened file = *t.mount->open(t.mount->written("f", pattern(1, 100'000)));
+    t.store(file.handle, 7);
+    t.upgrade();
+    CHECK(t.elsewhere(file.attr.ino).at(0) == 7);
+}
+
+TEST_CASE("a client whose successor has failed does not use its old leases (U2)") {
+    Succession t;
+    const InodeId ino = t.other.written("f", pattern(1, 100));
+    const HandleId reader = t.mount->open(ino, 0)->handle;
+    REQUIRE(t.mount->read(reader, 0, 100).is_ok());
+    wire::SavedClientT state = t.suspend();
+    state.session->attach_number += 5;  // it has tried several times
+    t.resumed(state);
+    const HandleId writer = t.other.open(ino)->handle;
+    REQUIRE(t.other.write(writer, 0, pattern(2, 100)).is_ok());
+    const Nanos before = t.cluster.now();
+    t.take_back();
+    CHECK(*t.mount->read(reader, 0, 100) == pattern(2, 100));
+    CHECK(t.cluster.now() - before < 100 * kMillisecond);
+}
+
+TEST_CASE("a successor fails if the session has ended") {
+    Succession t;
+    wire::SavedClientT state = t.suspend();
+    state.session->number += 1'000;
+    t.resumed(state, Errc::no_session);
+}
+
+TEST_CASE("an error of write-back and a lost file are still reported after an upgrade") {
+    Succession t;
+    const HandleId lost = t.mount->create("lost")->handle;
+    t.mount->lose_session();
+    const Opened file = *t.mount->open(t.mount->written("f", pattern(1, 100'000)));
+    REQUIRE(t.mount->fsync(file.handle).is_ok());
+    const HandleId second = t.mount->open(file.attr.ino)->handle;
+    wire::SavedClientT state = t.suspend();
+    for (const auto& handle : state.handles) {
+        if (handle->id == file.handle) handle->errc = static_cast<uint16_t>(Errc::nospc);
+    }
+    t.mount = t.resumed(state);
+    t.upgrade();
+    CHECK(t.mount->fsync(second).is_ok());
+    CHECK(t.mount->fsync(file.handle).code() == Errc::nospc);
+    CHECK(t.mount->fsync(file.handle).is_ok());
+    CHECK(t.mount->write(lost, 0, kOneByte).code() == Errc::io);
+}
+
+TEST_CASE("a drain waits for the end of an append call (N14)") {
+    Cluster cluster;
+    ThreadState thread{0, true, 0};
+    ClientOptions options;
+    options.inspect_thread = [&](int32_t, const auto& done) { done(thread); };
+    TestClient logger(cluster, 1, options);
+    logger.start();
+    const HandleId log = logger.create("log", 1 | OpenMode::kAppend)->handle;
+    Drain drain(*logger.vfs);
+    const auto drains = [&] {
+        for (int i = 0; i < 100; ++i, cluster.run_for(kMillisecond)) {
+            if (drain.step().empty()) return true;
+        }
+        return false;
+    };
+    REQUIRE(logger.write(log, 0, Bytes(300, 'a')).is_ok());
+    CHECK_FALSE(drains());
+    thread.writes_finished = 1;
+    CHECK(drains());
+}
+
+TEST_CASE("after a crash only the handles that may have lost data fail (U3)") {
+    Succession t;
+    t.start_ledger();
+    const Opened clean = t.recorded("clean"), dirty = t.recorded("dirty");
+    const Opened closed = t.recorded("closed"), settled = t.recorded("settled");
+    const auto write = [&t](const Opened& file) {
+        REQUIRE(t.mount->write(file.handle, 0, kOneByte).is_ok());
+        t.ledger->changed(file.attr.ino, kBystander);
+    };
+    write(settled);
+    t.cluster.run_for(kDirtyAgeMax + kSecond);
+    write(dirty);
+    write(closed);
+    t.mount->vfs->release(closed.handle, [](const Status&) {});
+    t.ledger->closed(closed.handle);
+    t.mount = t.resumed(t.crash());
+    for (const Opened& file : {clean, settled}) {
+        CHECK(t.mount->write(file.handle, 1, kOneByte).is_ok());
+        CHECK(t.mount->fsync(file.handle).is_ok());
+    }
+    CHECK(t.elsewhere(settled.attr.ino).at(0) == 1);
+    CHECK(t.mount->write(dirty.handle, 0, kOneByte).code() == Errc::io);
+    CHECK(t.mount->fsync(dirty.handle).code() == Errc::io);
+    CHECK(t.mount->open(dirty.attr.ino)->handle > settled.handle);
+
+    // A second crash forgets neither kind of loss.
+    t.start_ledger();
+    t.mount = t.resumed(t.crash());
+    CHECK(t.mount->fsync(dirty.handle).code() == Errc::io);
+    CHECK(t.mount->open(closed.attr.ino).code() == Errc::io);
+    CHECK(t.mount->open(closed.attr.ino).is_ok());
+    CHECK(t.sync_all() == Errc::io);
+}
+
+TEST_CASE("a crash that loses directory changes is reported to the thread that made them (U3)") {
+    Succession t;
+    t.start_ledger();
+    const Opened file = t.recorded("f");
+    REQUIRE(t.mount->create("logged").is_ok());
+    REQUIRE(t.mount->vfs->status().changes_logged > 0);
+    t.ledger->changed(kRootInode, kHolder);
+    Errc expected = Errc::io;
+    SUBCASE("before they are durable") {}
+    SUBCASE("but not after") {
+        t.cluster.run_for(kSecond);
+        expected = Errc::ok;
+    }
+    t.mount = t.resumed(t.crash());
+    CHECK(t.mount->fsync(file.handle).is_ok());
+    t.mount->caller.pid = kHolder;
+    CHECK(t.mount->fsync(file.handle).code() == expected);
+    CHECK(t.sync_all() == expected);
+}
+
+TEST_CASE("a process whose lock went with a crash is fenced until it closes the file (U3)") {
+    Succession t;
+    t.start_ledger();
+    const Opened lock = t.recorded("lock"), released = t.recorded("released");
+    t.mount->caller.pid = kHolder;
+    const Opened guarded = t.recorded("guarded");
+    for (const Opened& file : {lock, released}) {
+        REQUIRE(lock_whole(*t.mount, file.handle) == Errc::ok);
+        t.ledger->locks_changed(file.attr.ino);
+    }
+    REQUIRE(lock_whole(*t.mount, released.handle, LockType::none) == Errc::ok);
+    t.ledger->locks_changed(released.attr.ino);
+    t.mount = t.resumed(t.crash());
+    CHECK(t.mount->write(released.handle, 0, kOneByte).is_ok());
+    CHECK(t.mount->read(lock.handle, 0, 1).code() == Errc::io);
+    CHECK(t.mount->read(guarded.handle, 0, 1).code() == Errc::io);  // it may be mapped
+    CHECK(lock_whole(t.other, t.other.open(lock.attr.ino)->handle) == Errc::ok);
+    t.mount->caller.pid = kHolder;
+    CHECK(t.mount->create("fenced").code() == Errc::io);
+    t.mount->vfs->release(lock.handle, [](const Status&) {});
+    CHECK(t.mount->create("free").is_ok());
+}
+
+TEST_CASE("a dirty page survives a crash, but never overwrites another client's write (U3)") {
+    Succession t;
+    t.start_ledger();
+    const Opened file = t.recorded("f");
+    t.store(file.handle, 7);
+    const wire::SavedClientT state = t.crash();
+    uint8_t first = 7;
+    SUBCASE("alone") {}
+    SUBCASE("another client was first") {
+        const HandleId writer = t.other.open(file.attr.ino)->handle;
+        REQUIRE(t.other.write(writer, 0, Bytes{first = 8}).is_ok());
+        REQUIRE(t.other.close(writer).is_ok());
+    }
+    t.mount = t.resumed(state);
+    REQUIRE(t.mount->turn([&] { return t.page_written.has_value(); }));
+    CHECK(*t.page_written == (first == 7 ? Errc::ok : Errc::io));
+    CHECK(t.elsewhere(file.attr.ino).at(0) == first);
+}
+
+TEST_CASE("the ledger grows, and one that could not is refused") {
+    Succession t;
+    t.records_max = 2 * CrashLedger::kFirstRecords;
+    t.start_ledger();
+    const auto open_directories = [&t](size_t count) {
+        for (size_t i = 0; i < count; ++i)
+            t.mount->vfs->opendir({}, kRootInode, [&t](auto dir) { t.ledger->opened(*dir); });
+    };
+    open_directories(CrashLedger::kFirstRecords);
+    CHECK(CrashLedger::read(t.records)->handles.size() == CrashLedger::kFirstRecords);
+    open_directories(CrashLedger::kFirstRecords);
+    CHECK(CrashLedger::read(t.records).code() == Errc::corrupt);
+}
+
+TEST_CASE("an unidentified caller gets no EINTR for a change that was sent") {
+    Succession t;
+    t.cluster.traffic.meta.lose_reply_percent = 100;
+    const Caller caller{.pid = unidentified_pid(5), .check = true, .op = t.mount->vfs->new_op()};
+    const auto made = begin<Attr>(
+        [&](const Done<Attr>& done) { t.mount->vfs->mkdir(caller, kRootInode, "d", 0755, done); });
+    t.mount->vfs->interrupt(caller.op);
+    t.cluster.run_for(10 * kSecond);
+    t.cluster.traffic.meta.lose_reply_percent = 0;
+    REQUIRE(t.mount->turn([&] { return made->has_value(); }));
+    CHECK((*made)->is_ok());
+}
+
+TEST_CASE("unidentified callers are fenced by user, and all of them for root") {
+    for (const uint32_t holder : {0U, 5U}) {
+        Succession t;
+        t.mount->caller.pid = unidentified_pid(holder);
+        REQUIRE(lock_whole(*t.mount, t.mount->create("lock")->handle) == Errc::ok);
+        t.mount->lose_session();
+        CHECK(t.mount->create("same").code() == Errc::io);
+        t.mount->caller.pid = unidentified_pid(6);
+        CHECK(t.mount->create("other").code() == (holder == 0 ? Errc::io : Errc::ok));
+        t.mount->caller.pid = kBystander;
+        CHECK(t.mount->create("identified").is_ok());
+    }
+}
+
+}  // namespace lumeofs::client_test
