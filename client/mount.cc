@@ -24,8 +24,11 @@ void declare_lent(const KernelView& kernel, Declared* all) {
     }
 }
 
-void report_load(const RequestStats& stats, wire::RenewT* renewal) {
+void report_load(const RequestStats& stats, const Inodes& inodes, wire::RenewT* renewal) {
     renewal->release = own_release().name;
+    for (const auto& [ino, inode] : inodes.all()) {
+        if (inode->opens.handles > 0) ++renewal->open_files;
+    }
     for (const auto& [name, one] : stats.operations()) {
         renewal->operations += one.times.ever().count;
         (name == "write" ? renewal->bytes_written : renewal->bytes_read) += one.bytes;
@@ -140,7 +143,7 @@ MetaEvents Mount::meta_events() {
     };
     on.on_locks_lost = [this](const auto& inodes) { lock_fence.on_locks_lost(inodes); };
     on.on_lapsed = [this] { leases_.on_lapsed(); };
-    on.report_load = [this](wire::RenewT* renewal) { report_load(tracker.stats(), renewal); };
+    on.report_load = [this](auto* renewal) { report_load(tracker.stats(), inodes_, renewal); };
     on.may_change = [this](int32_t pid) { return lost_locks.check(pid); };
     on.on_attached = [this] {
         quotas_.on_attached();

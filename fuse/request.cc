@@ -22,7 +22,9 @@ FileUser user_of(Session& session, const fuse_ctx& context) {
     const wire::ExportT* exported = session.vfs().exported();
     const bool squashes = exported != nullptr && exported->ids;
     const FileUser unknown = squashes ? FileUser{0, 0} : FileUser{kNobody, kNobody};
-    if (!squashes && !session.raw().depends_on_user) return unknown;
+    const RawFacts& facts = session.raw();
+    const bool is_in_view = client::ViewNumbers::is_view(session.inode(facts.node));
+    if (!squashes && !facts.depends_on_user && !is_in_view) return unknown;
     return file_user_of(context.pid).value_or(unknown);
 }
 

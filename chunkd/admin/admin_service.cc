@@ -299,8 +299,11 @@ void old_copies(Here& here, const ApiRequest& request, const ApiDone& done) {
         wire::HeldChunkT held;
         held.chunk = copy.chunk.value;
         replication::ShardStore(store).describe(&held);
+        const auto hints = replication::RestoreHints::decode(meta ? meta->version_vector : Bytes());
         items.push_back({{"id", copy.chunk.to_string()},
                          {"length_bytes", copy.length},
+                         {"empty_write", write_name_json(hints.empty_write)},
+                         {"same_as", write_name_json(hints.same_as)},
                          {"shard_of", held.stripe ? std::to_string(held.stripe->chunk) : Json()},
                          {"epoch", copy.epoch.to_string()},
                          {"shrink_epoch", (meta ? meta->shrink_epoch : Epoch{}).to_string()},

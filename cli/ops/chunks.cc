@@ -48,10 +48,12 @@ ApiAnswer ask_file(Call& call) {
 
 std::string verified_text(const Json& file) {
     const size_t found = file["findings"].items().size();
-    const std::string text = format("{}: {}, {} copies, ",
+    const uint64_t copies = file["copies"].number(), shards = file["shards"].number();
+    const std::string text = format("{}: {}, {}{}",
                                     printable(file["file_name"].text()),
                                     count_text(file["chunks"].number(), "chunk"),
-                                    file["copies"].text());
+                                    copies > 0 || shards == 0 ? format("{} copies, ", copies) : "",
+                                    shards > 0 ? count_text(shards, "shard") + ", " : "");
     if (found == 0) return text + "all good\n";
     return text + count_text(found, "finding") + "\n" +
            table_text(file["findings"], "CHUNK=chunk NODE=node STATE=state BAD-BLOCKS=bad_blocks");
@@ -112,15 +114,17 @@ int verify(Call& call) {
     }
     const std::vector<Json> chunks = file.json["chunks"].items();
     std::vector<Json> findings;
-    size_t copies = 0;
+    size_t copies = 0, shards = 0;
     for (const Json& chunk : chunks) {
         const ApiAnswer read = call.ask("POST /chunks/" + chunk["chunk_id"].text() + "/repair");
         if (!read.is_ok() && read.status != 409) return call.complain(read);
         const std::string state = read.is_ok() ? chunk["state"].text()
                                                : "no intact replica is online: see lumeofs status";
         if (state != "ok") findings.push_back({{"chunk", chunk["chunk_id"]}, {"state", state}});
+        const std::vector<Json> holders = chunk["replicas"].items();
+        const bool is_coded = !holders.empty() && holders[0]["role"].text() == "data";
         for (Json& copy : read.json["copies"].items()) {
-            ++copies;
+            ++(is_coded ? shards : copies);
             if (copy["state"].text() != "good")
                 findings.push_back(copy.set("chunk", chunk["chunk_id"]));
         }
@@ -129,6 +133,7 @@ int verify(Call& call) {
                {{"file_name", file.json["file_name"]},
                 {"chunks", chunks.size()},
                 {"copies", copies},
+                {"shards", shards},
                 {"findings", findings}}},
               verified_text);
     const auto mended = [](const Json& copy) { return copy["state"].text() == "repaired"; };

@@ -24,6 +24,13 @@ bool fits(const std::vector<Lock>& held, size_t asked, const Lock& lock) {
 // --- for programs
 
 void Locks::ask(const Caller& caller, InodeId ino, Lock lock, LockWish wish, Done<Lock> done) {
+    // F_OFD_GETLK with F_UNLCK asks for the owner's own lock in the range.
+    if (wish == LockWish::test && lock.type == LockType::none) {
+        for (const Lock& one : merged(tracks(ino) ? files_.at(ino).held : std::vector<Lock>())) {
+            if (one.same_owner(lock) && one.overlaps(lock)) return done(one);
+        }
+        return done(Lock());
+    }
     File& file = files_[ino];
     const bool takes_room = wish != LockWish::test && !fits(file.held, file.asked.size(), lock);
     if (takes_room || file.asked.size() >= kMaxLocksPerFile) return done(Errc::nolck);

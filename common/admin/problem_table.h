@@ -96,8 +96,7 @@ inline constexpr ProblemKind kProblemKinds[] = {
      Severity::warning,
      Concern::advice,
      "The metadata was restored or adopted, and chunks of these files were written or truncated "
-     "after the restore point. Chunks that were only moved or repaired, even earlier, may also be "
-     "listed.",
+     "after the restore point. Chunks that were only erasure-coded since are also listed.",
      "The files have their old size but may contain newer data or zeros. A clone or snapshot shows "
      "what was written to its original.",
      "List the files with `lumeofs backup newer`. Check, replace or delete them, then run `lumeofs "
@@ -247,7 +246,7 @@ inline constexpr ProblemKind kProblemKinds[] = {
     {"ZONE_SHORT",
      Severity::warning,
      Concern::advice,
-     "Replicas of a chunk share a zone or host.",
+     "Replicas of a chunk share a zone or host, or too many of its shards do.",
      "Losing one zone or host can lose more than one replica of a chunk.",
      "Add chunk servers in another zone or host, or mute this problem if the layout is intended."},
     {"CONVERSION_BLOCKED",
@@ -360,6 +359,14 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "Its chunks are moving to other servers. Redundancy is not affected.",
      "When it is empty, run `lumeofs node remove NODE`. To cancel, run `lumeofs node decommission "
      "NODE --stop`."},
+    {"CHUNKS_UNKNOWN",
+     Severity::info,
+     Concern::advice,
+     "The metadata was restored or adopted, and the chunk servers hold data of files that were "
+     "created or modified after the restore point.",
+     "No file uses these replicas, but they take up space.",
+     "Recover the files that you need from a later backup with `lumeofs backup extract`. Then free "
+     "the replicas with `lumeofs gc resume`."},
     {"REBALANCING",
      Severity::info,
      Concern::service,

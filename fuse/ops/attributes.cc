@@ -48,16 +48,6 @@ void get_attributes(fuse_req_t req, fuse_ino_t ino, fuse_file_info* info) {
 
 // A user who sets an ACL, the size or the group, and is not in the group of the file, clears its
 // setgid bit.
-client::Caller with_groups(Request& request) {
-    client::Caller caller = request.caller();
-    if (caller.uid == 0 || caller.is_squashed || client::is_unidentified(caller.pid)) return caller;
-    constexpr int kGroupsMax = 1'024;
-    caller.groups.resize(kGroupsMax);
-    const int count = fuse_req_getgroups(request.raw(), kGroupsMax, caller.groups.data());
-    caller.groups.resize(static_cast<size_t>(std::clamp(count, 0, kGroupsMax)));
-    return caller;
-}
-
 void set_attributes(
     fuse_req_t req, fuse_ino_t ino, struct stat* attr, int to_set, fuse_file_info* info) {
     Session& s = session_of(req);
@@ -261,6 +251,16 @@ void remove_xattr(fuse_req_t req, fuse_ino_t ino, const char* name) {
 }
 
 }  // namespace
+
+client::Caller with_groups(Request& request) {
+    client::Caller caller = request.caller();
+    if (caller.uid == 0 || caller.is_squashed || client::is_unidentified(caller.pid)) return caller;
+    constexpr int kGroupsMax = 1'024;
+    caller.groups.resize(kGroupsMax);
+    const int count = fuse_req_getgroups(request.raw(), kGroupsMax, caller.groups.data());
+    caller.groups.resize(static_cast<size_t>(std::clamp(count, 0, kGroupsMax)));
+    return caller;
+}
 
 void add_attribute_operations(fuse_lowlevel_ops* table) {
     table->getattr = get_attributes;

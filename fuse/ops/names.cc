@@ -2,6 +2,7 @@
 // Handlers: names: look-up, making, linking, renaming and removing them.
 #include <sys/stat.h>
 
+#include "client/base/view_numbers.h"
 #include "fuse/callers.h"
 #include "fuse/ops/ops.h"
 
@@ -106,8 +107,11 @@ void look_up_name(const RequestPtr& request, const Place& place) {
         if (!needs_call) return answer_look_up(*request, attr, place);
         s.with_call(request, [=] { look_up_name(request, place); });
     };
+    // The leader checks the way into a snapshot, which the kernel does not see.
+    const InodeId parent = s.known_nodes().inode_of(place.parent);
+    const bool is_view = client::ViewNumbers::is_view(parent);
     s.stale_retries().lookup(
-        request->caller(), s.known_nodes().inode_of(place.parent), place.name, found);
+        is_view ? with_groups(*request) : request->caller(), parent, place.name, found);
 }
 
 void lookup(fuse_req_t req, fuse_ino_t parent, const char* name) {

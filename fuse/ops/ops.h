@@ -12,4 +12,6 @@ void add_file_operations(fuse_lowlevel_ops* table);       // create, open, read,
 void add_lock_operations(fuse_lowlevel_ops* table);       // getlk, setlk, flock
 void add_directory_operations(fuse_lowlevel_ops* table);  // opendir, readdir, readdirplus, …
 
+client::Caller with_groups(Request& request);  // the caller and its supplementary groups
+
 }  // namespace lumeofs::fusefs

@@ -13,6 +13,7 @@
 #include "metad/service/node_service.h"
 #include "metad/service/repair/housekeeper.h"
 #include "metad/service/repair/planner.h"
+#include "metad/service/repair/stray_copies.h"
 #include "metad/service/sessions/session_service.h"
 
 namespace lumeofs::metad {
@@ -48,6 +49,7 @@ struct MetadService::Leadership {
                  [this](const wire::ChunkReportT& report) {
                      copies.reported(report);
                      housekeeper.shards().reported(report);
+                     strays.reported(report);
                  },
                  [this](NodeId primary, ChunkId chunk, uint64_t order) {
                      copies.done(primary, chunk, order);
@@ -61,6 +63,7 @@ struct MetadService::Leadership {
                  }}),
           housekeeper(*leader, configs, sessions),
           planner(*leader, configs),
+          strays(*leader, copies, housekeeper.shards()),
           follower(*leader),
           quick(loop),
           slow(loop) {
@@ -83,6 +86,7 @@ struct MetadService::Leadership {
             if (!may_plan()) return;
             housekeeper.shards().tick();
             planner.tick();
+            strays.tick();
         });
     }
 
@@ -102,6 +106,7 @@ struct MetadService::Leadership {
     NodeService nodes;
     Housekeeper housekeeper;
     Planner planner;
+    StrayCopies strays;
     ClusterFollower follower;
     Timer quick;
     Timer slow;

@@ -5,15 +5,15 @@
 
 #include <string>
 
-#include "common/base/rate.h"
 #include "common/wire/messages.h"
+#include "metad/service/leader/reported_rate.h"
 
 namespace lumeofs::metad {
 
 struct ClientTraffic {
     struct Counter {
         uint64_t total = 0;  // since the mount started
-        Rate rate;
+        ReportedRate rate;
     };
 
     bool has_reported = false;  // to this leader
@@ -23,9 +23,8 @@ struct ClientTraffic {
 
     void note(const wire::RenewT& renewal, Nanos now) {
         constexpr size_t kReleaseMax = 64;
-        // The first totals cover an unknown time, so they only set the baseline.
-        const auto advance = [this, now](Counter& counter, uint64_t total) {
-            if (has_reported && total > counter.total) counter.rate.add(total - counter.total, now);
+        const auto advance = [now](Counter& counter, uint64_t total) {
+            counter.rate.note(total, now);
             counter.total = total;
         };
         advance(read, renewal.bytes_read);
