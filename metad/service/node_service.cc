@@ -221,6 +221,7 @@ void NodeService::register_node(const std::shared_ptr<RpcPeer>& peer,
             node.lease_until = leader_.loop.now();
             node.last_beat = 0;
             node.orders.clear();
+            node.holdings_reported = false;
             leader_.complaints.forget(id);
         }
         node.peer = peer;

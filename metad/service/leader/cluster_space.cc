@@ -36,7 +36,7 @@ bool has_closing_orphans(Leader& leader) {
 }  // namespace
 
 // Writes go on with fewer replicas while enough nodes have space, so full nodes do not count.
-ClusterSpace cluster_space(const Leader& leader, const Policy& policy, bool with_offline) {
+ClusterSpace cluster_space(const Leader& leader, const Policy& policy, bool is_upper_bound) {
     std::vector<uint64_t> totals, rooms;
     uint64_t used = 0;
     SharedDisks shared;
@@ -45,15 +45,15 @@ ClusterSpace cluster_space(const Leader& leader, const Policy& policy, bool with
         const LiveNode* node = leader.nodes.find(row.id);
         if (!node || node->total_bytes == 0 || leader.directive(Directive::removed, row.id))
             continue;
-        if (!with_offline && leader.state_of(row.id) == wire::NodeState::offline) continue;
+        if (!is_upper_bound && leader.state_of(row.id) == wire::NodeState::offline) continue;
         used += node->used_bytes;
         if (leader.directive(Directive::decommission, row.id)) continue;
         shared.add(row.address, node->disks);
         counted.emplace_back(row.address, node);
     }
     for (const auto& [address, node] : counted) {
-        const NodeSpace own =
-            shared.share_of(address, node->disks, {node->total_bytes, node->free_bytes});
+        const NodeSpace whole{node->total_bytes, node->free_bytes};
+        const NodeSpace own = is_upper_bound ? whole : shared.share_of(address, node->disks, whole);
         totals.push_back(own.total);
         if (node->free_bytes >= kChunkSize) rooms.push_back(own.free);
     }

@@ -10,7 +10,9 @@ namespace lumeofs::metad {
 struct ClusterSpace {  // in bytes of file data
     uint64_t total = 0, used = 0, free = 0;
 };
-ClusterSpace cluster_space(const Leader& leader, const Policy& policy, bool with_offline);
+// `is_upper_bound`: offline nodes count, and so does each of the chunkds that seem to share a disk.
+// Decisions to delete data use this bound.
+ClusterSpace cluster_space(const Leader& leader, const Policy& policy, bool is_upper_bound);
 
 // The chunkds have not yet reported the space of all deletions and truncations. This ends after ten
 // seconds without progress, so that a stream of small deletions cannot postpone ENOSPC.

@@ -60,7 +60,7 @@ struct LiveNode {
     std::map<ChunkId, Removal> removals;                  // that it must acknowledge
     void note_heard(const std::vector<uint64_t>& heard);  // Heartbeat.heard_removals
     size_t unheard_removals() const;
-    bool holdings_reported = false;  // to this leader
+    bool holdings_reported = false;  // to this leader, by this incarnation
     ChunkId absent_to;               // those of earlier leaders are among them, up to this chunk
     bool absent_known = false;       // that is all of them
     std::map<uint64_t, wire::OrderT> orders;

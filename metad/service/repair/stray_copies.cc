@@ -5,6 +5,7 @@
 
 #include "common/base/log.h"
 #include "common/base/words.h"
+#include "metad/namespace/restore_words.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -37,8 +38,11 @@ void StrayCopies::reported(const wire::ChunkReportT& report) {
 
 bool StrayCopies::is_complete(const ChunkRow& row) const {
     const bool holders_have_reported = std::ranges::all_of(row.holders(), [this](NodeId id) {
-        return leader_.nodes.usable(id) && leader_.nodes.at(id).holdings_reported &&
-               leader_.loop.now() - leader_.nodes.at(id).here_since >= kStrayKept;
+        if (!leader_.nodes.usable(id)) return false;
+        const LiveNode& node = leader_.nodes.at(id);
+        if (leader_.loop.now() - node.here_since < kStrayKept) return false;
+        // A heartbeat counts damaged replicas but does not name them all.
+        return node.holdings_reported && node.lost_chunks == 0 && node.damaged_copies == 0;
     });
     if (!holders_have_reported) return false;
     if (row.stripe) return shards_.is_complete(*row.stripe);
@@ -48,9 +52,10 @@ bool StrayCopies::is_complete(const ChunkRow& row) const {
 
 // One command, and so one node, per turn.
 void StrayCopies::tick() {
+    // The search after a restore may still need any replica.
+    if (reported_at_.empty() || leader_.directive(Directive::backup, {}, kUnlocated)) return;
     auto at = reported_at_.upper_bound(cursor_);
     if (at == reported_at_.end()) at = reported_at_.begin();
-    if (at == reported_at_.end()) return;
     const NodeId node = at->first.first;
     wire::ApplyCondemnT command;
     command.node = node.value;
@@ -61,7 +66,8 @@ void StrayCopies::tick() {
         const ChunkId copy = cursor_.second;
         const auto row = leader_.state.any_chunk(copy);
         const bool is_stray = row && is_unlisted(*row, node, copy);
-        if (is_stray && (leader_.loop.now() - at->second < kStrayKept || !is_complete(*row))) {
+        if (is_stray && !is_complete(*row)) at->second = leader_.loop.now();
+        if (is_stray && leader_.loop.now() - at->second < kStrayKept) {
             ++at;
             continue;
         }

@@ -3,7 +3,7 @@
 //
 // They come from a disk that was missing when its replicas were written off, or from a move that
 // restored metadata has given up. A stray may be the last good copy, so it becomes garbage only
-// after a minute, and only while its chunk is complete on holders that have reported their disks.
+// after its chunk has been complete for a minute, on holders that have reported their disks.
 // The list ends with the leadership; the nodes then report again. single-thread: the metad loop.
 #pragma once
 

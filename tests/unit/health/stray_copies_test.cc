@@ -32,6 +32,8 @@ TEST_CASE("a written-off replica on a returning disk is deleted, once the others
     CHECK(has_replica());
 
     for (const NodeId node : members) site.start_chunkd(index_of(node));
+    site.run_for(kMinute);
+    CHECK(has_replica());
     site.run_for(2 * kMinute);
     CHECK(!has_replica());
     CHECK(std::ranges::is_permutation(row().members, members));
