@@ -187,4 +187,8 @@ install(DIRECTORY ${CMAKE_BINARY_DIR}/aliases/ DESTINATION lib/lumeofs/bin)
 add_custom_target(programs DEPENDS ${programs} lumeofs-http mount.fuse.lumeofs umount.fuse.lumeofs)
 if(TARGET liblumeofs)
     add_dependencies(programs liblumeofs)  # `cmake --install` wants it
+    # Enough for the suites on real clusters, which start while the other tests are being built.
+    add_custom_target(system_tests)
+    add_dependencies(system_tests programs lumeofs-embedded previous_release lfsx posix_conformance
+        sdk_api_test)
 endif()
