@@ -27,7 +27,7 @@ enum HeaderField : size_t {
 enum ViewField : size_t { kViewNumber, kViewOf, kViewInode, kViewVia };
 enum HandleField : size_t { kHandleId, kHandleInode, kHandleFlags, kIsDir, kIsCached, kIsLost };
 enum LockField : size_t { kLockInode, kLockHandle, kIsFlock };
-enum ChangeField : size_t { kChangedInode, kOfData, kOfNames };
+enum ChangeField : size_t { kChangedInode, kOfData, kOfNames, kWasClosed };
 
 constexpr Nanos kChangesChecked = 100 * kMillisecond;
 constexpr Nanos kSlowChecked = 500 * kMillisecond;
@@ -65,13 +65,17 @@ void read_lock(const CrashLedger::Record& record, wire::SavedClientT* state) {
     saved.lost = true;
 }
 
-// A file's writers learn of its loss through their handles. If it has none, the next open does.
-void mark_lost_files(std::set<uint64_t> unwritten, wire::SavedClientT* state) {
+// A file's writers learn of its loss through their handles. If one has closed it, the next open
+// does.
+void mark_lost_files(std::set<uint64_t> unwritten,
+                     const std::set<uint64_t>& closed,
+                     wire::SavedClientT* state) {
     std::set<uint64_t> lost = unwritten;
     for (const auto& lock : state->locks) lost.insert(lock->ino);
     for (const auto& handle : state->handles) {
         handle->lost |= lost.contains(handle->ino);
-        if ((handle->flags & OpenMode::kAccess) != 0) unwritten.erase(handle->ino);
+        if ((handle->flags & OpenMode::kAccess) != 0 && !closed.contains(handle->ino))
+            unwritten.erase(handle->ino);
     }
     for (const uint64_t ino : unwritten) {
         wire::SavedDataLossT& loss = wire::append(state->losses->data);
@@ -82,7 +86,7 @@ void mark_lost_files(std::set<uint64_t> unwritten, wire::SavedClientT* state) {
 
 }  // namespace
 
-CrashLedger::CrashLedger(Loop& loop, Vfs& vfs, Grow grow)
+CrashLedger::CrashLedger(Loop& loop, Vfs& vfs, Grow grow, Nanos alive_at)
     : mount_(vfs.parts()),
       grow_(std::move(grow)),
       records_(grow_(kFirstRecords)),
@@ -98,7 +102,7 @@ CrashLedger::CrashLedger(Loop& loop, Vfs& vfs, Grow grow)
                     hello.cluster_id_low,
                     mount_.meta_.group(),
                     root.value,
-                    0,
+                    static_cast<uint64_t>(alive_at),
                     mount_.inodes_.last_handle()}};
     add_view(root);
     mount_.meta_.views.visit(
@@ -130,7 +134,7 @@ Result<wire::SavedClientT> CrashLedger::read(std::span<const Record> records) {
     state.alive_at_ns = static_cast<Nanos>(header[kAliveAt]);
     state.last_handle = header[kLastHandle];
     state.losses = std::make_unique<wire::SavedLossesT>();
-    std::set<uint64_t> unwritten;
+    std::set<uint64_t> unwritten, closed;
     for (const Record& record : records) {
         if (record.kind == Kind::handle) read_handle(record, &state);
         if (record.kind == Kind::view) read_view(record, &state);
@@ -140,11 +144,12 @@ Result<wire::SavedClientT> CrashLedger::read(std::span<const Record> records) {
         if (record.kind != Kind::change) continue;
         state.losses->last_errc = static_cast<uint16_t>(Errc::io);
         if (record.values[kOfData] != 0) unwritten.insert(record.values[kChangedInode]);
+        if (record.values[kWasClosed] != 0) closed.insert(record.values[kChangedInode]);
         if (record.values[kOfNames] == 0) continue;
         state.losses->touched.push_back(record.values[kChangedInode]);
         if (record.pid != 0) state.losses->threads.push_back(record.pid);
     }
-    mark_lost_files(std::move(unwritten), &state);
+    mark_lost_files(std::move(unwritten), closed, &state);
     return state;
 }
 
@@ -255,6 +260,7 @@ CrashLedger::Exposure CrashLedger::exposure_of(InodeId ino) const {
     Exposure exposure;
     exposure.data = (inode && inode->dirty()) || untold.has_data(ino);
     exposure.names = untold.has_change(ino) || mount_.known_names_.log().position_of(ino) != 0;
+    exposure.closed = untold.has_data(ino) || (exposure.data && inode->unwritten.closed_early);
     if (exposure.data || !inode || inode->unwritten.error_count == 0) return exposure;
     exposure.data = std::ranges::any_of(mount_.inodes_.handles(), [&inode](const auto& entry) {
         const Handle& file = *entry.second;
@@ -267,11 +273,13 @@ void CrashLedger::changed(InodeId ino, int32_t thread) {
     const Exposure exposure = exposure_of(ino);
     if (!exposure.data && !exposure.names) return flushed(ino);
     if (planted_bug("client.ledger_forgets_changes")) return;
+    note_time_and_losses();
     const auto [entry, is_new] = changes_.try_emplace({ino, thread});
     if (is_new) entry->second = add({Kind::change, thread, {ino.value}});
     if (entry->second == 0) return;
     records_[entry->second].values[kOfData] |= exposure.data ? 1 : 0;
     records_[entry->second].values[kOfNames] |= exposure.names ? 1 : 0;
+    records_[entry->second].values[kWasClosed] |= exposure.closed ? 1 : 0;
     if (!changes_timer_.running()) changes_timer_.start(kChangesChecked, [this] { synced_all(); });
 }
 
@@ -282,8 +290,11 @@ void CrashLedger::synced(InodeId ino) {
 void CrashLedger::flushed(InodeId ino) {
     note_time_and_losses();
     const Exposure exposure = exposure_of(ino);
-    if (exposure.data || exposure.names || mount_.salvage.pending() > 0) return;
     auto entry = changes_.lower_bound({ino, INT32_MIN});
+    if (exposure.closed && entry != changes_.end() && entry->first.first == ino &&
+        entry->second != 0)
+        records_[entry->second].values[kWasClosed] = 1;
+    if (exposure.data || exposure.names || mount_.salvage.pending() > 0) return;
     for (; entry != changes_.end() && entry->first.first == ino; entry = changes_.erase(entry))
         remove(entry->second);
 }
@@ -303,7 +314,9 @@ void CrashLedger::synced_all() {
 
 // Before changes are forgotten: a file that was taken from this client is no longer dirty either.
 void CrashLedger::note_time_and_losses() {
-    records_[0].values[kAliveAt] = static_cast<uint64_t>(mount_.meta_.cluster_now());
+    // Up to this time, no other client has changed a file of which the kernel has pages.
+    if (mount_.meta_.lease_valid() && !mount_.pages.any_stale())
+        records_[0].values[kAliveAt] = static_cast<uint64_t>(mount_.meta_.cluster_now());
     const uint64_t losses = mount_.leases_.files_lost() + mount_.meta_.counts().sessions_lost;
     if (std::exchange(losses_seen_, losses) == losses) return;
     for (const auto& [id, slots] : handles_) {

@@ -36,7 +36,8 @@ public:
     using Grow = std::function<std::span<Record>(size_t count)>;
 
     // Records the client as it is. Requires: it has started, and the first `grow` succeeds.
-    CrashLedger(Loop& loop, Vfs& vfs, Grow grow);
+    // `alive_at` is that of the crashed client that it continues, if any.
+    CrashLedger(Loop& loop, Vfs& vfs, Grow grow, Nanos alive_at = 0);
     static Result<wire::SavedClientT> read(std::span<const Record> records);
     static constexpr size_t kFirstRecords = 1'024;
 
@@ -55,6 +56,7 @@ private:
     using Slot = size_t;
     struct Exposure {
         bool data = false, names = false;
+        bool closed = false;  // by a writer of that data
     };
 
     Slot add(const Record& record);  // 0: there is no room

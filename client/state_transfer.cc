@@ -209,22 +209,30 @@ void StateTransfer::restore_view_file(const HandlePtr& file) {
     mount_.view_files.open({}, file->ino, 0, opened);
 }
 
-// Writes wait until it is known whether others have changed the file: the kernel may have dirty
-// pages, which would overwrite that.
+// The kernel may have dirty pages, which would overwrite what others have written since. So the
+// first operation under the write lease checks for that, and none runs before the file is open.
 void StateTransfer::reopen(const InodePtr& inode, Nanos alive_at) {
-    inode->exclusive = true;
-    mount_.pages.drop_inherited(inode);
-    mount_.files.reopen(inode, [&mount = mount_, inode, alive_at](const Result<Attr>& attr) {
-        inode->exclusive = false;
-        const bool conflicts = attr && inode->opens.mappers > 0 && attr->ctime_ns > alive_at &&
-                               attr->mtime > FileTime::of(alive_at) &&
-                               !planted_bug("client.restart_ignores_writers");
-        if (inode->lost || (attr && !conflicts)) return;
+    const auto lose = [&leases = mount_.leases_, inode](const char* how) {
+        if (inode->lost) return;
         LFS_LOG(error,
                 "inode {} was {} during the restart: its handles fail",
                 inode->ino.to_string(),
-                conflicts ? "changed by another client" : "lost");
-        mount.leases_.abandon(inode->ino);
+                how);
+        leases.abandon(inode->ino);
+    };
+    const auto check = [=](const Status&, const Task& end) {
+        if (inode->held->attr.ctime_ns > alive_at && !planted_bug("client.restart_ignores_writers"))
+            lose("changed by another client");
+        end();
+    };
+    inode->exclusive = true;
+    if (inode->opens.mappers > 0)
+        mount_.leases_.need_alone(
+            inode, [lose](const Status&) { lose("lost"); }, check);
+    mount_.pages.drop_inherited(inode);
+    mount_.files.reopen(inode, [inode, lose](const Status& opened) {
+        inode->exclusive = false;
+        if (!opened.is_ok()) lose("lost");
     });
 }
 

@@ -96,8 +96,7 @@ bool has_descriptor(pid_t pid, dev_t device, uint64_t ino) {
 
 int32_t caller_id(pid_t pid, uid_t uid) {
     static const bool hides_others = geteuid() != 0 && !about(1, "status");  // hidepid
-    static const uid_t own_uid = geteuid();
-    if (pid > 0 && is_proc_ours() && (!hides_others || uid == own_uid)) return pid;
+    if (pid > 0 && is_proc_ours() && (!hides_others || about(pid, "status"))) return pid;
     const bool is_own_thread = pid > 0 && syscall(SYS_tgkill, getpid(), pid, 0) == 0;
     return is_own_thread ? pid : client::unidentified_pid(uid);
 }
@@ -291,6 +290,7 @@ InUse working_directories(dev_t device, const std::set<pid_t>& threads) {
 bool has_group(pid_t pid, gid_t group) {
     std::ifstream status = about(pid, "status");
     for (std::string line; std::getline(status, line);) {
+        if (line.starts_with("Gid:") && line.ends_with("\t" + std::to_string(group))) return true;
         if (line.starts_with("Groups:\t"))
             return (" " + line.substr(8)).find(" " + std::to_string(group) + " ") !=
                    std::string::npos;

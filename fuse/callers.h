@@ -47,7 +47,7 @@ bool is_renaming(const SystemCall& call);  // likewise
 // Does it keep no directory, unlike chdir or opendir? Likewise.
 bool passes_through(const SystemCall& call);
 bool lacks_fsetid(pid_t pid);                 // the capability; true if it cannot be known
-bool has_group(pid_t pid, gid_t group);       // among its supplementary ones
+bool has_group(pid_t pid, gid_t group);       // primary or supplementary
 client::ThreadState thread_state(pid_t pid);  // it may block: see thread_inspector.h
 
 // The directories of a mount in which programs stand. Their attributes are not asked for.

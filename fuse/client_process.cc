@@ -129,7 +129,8 @@ int ClientProcess::await_exit() {
 }
 
 bool ClientProcess::was_killed() const {
-    return !status_ || (WIFSIGNALED(*status_) && WTERMSIG(*status_) == SIGKILL);
+    if (!status_) return life_.fatal_signal() == 0;
+    return WIFSIGNALED(*status_) && WTERMSIG(*status_) == SIGKILL;
 }
 
 std::string ClientProcess::cause_of_end() const {

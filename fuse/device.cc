@@ -121,7 +121,11 @@ RawFacts read_raw(fuse_in_header& request, size_t size, const InitFlags& flags) 
     const bool changes = facts.effect == RawFacts::Effect::changes ||
                          name.starts_with(kUpgradeByAdministrator) ||
                          name.starts_with(kUpgradeByOwner);
-    facts.may_have_run = changes && (request.unique & kIsResent) != 0;
+    // A page is the file's content and not a call: the kernel may write it back any number of times.
+    const auto* write = arguments_of<fuse_write_in>(request, size);
+    const bool is_page =
+        request.opcode == FUSE_WRITE && write && (write->write_flags & FUSE_WRITE_CACHE) != 0;
+    facts.may_have_run = changes && !is_page && (request.unique & kIsResent) != 0;
     facts.depends_on_user = (changes && request.opcode != FUSE_WRITE) ||
                             request.opcode == FUSE_LISTXATTR || name.starts_with("system.lumeofs.");
     if (flags.tells_fsetid()) facts.has_fsetid = fsetid_of(request, size);

@@ -305,6 +305,12 @@ int run_guard(const MountOptions& options,
         .run();
 }
 
+std::optional<GuardPacket> meet_guard(GuardLink& guard) {
+    auto start = guard.await({Kind::start_first, Kind::start_successor, Kind::start_after_crash});
+    if (start) LifeSign::hold(std::move(start->fds[kLifeSlot]));
+    return start;
+}
+
 const std::string& installed_program() {
     static const std::string path = [] {
         // NOLINTNEXTLINE(performance-no-int-to-ptr)

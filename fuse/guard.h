@@ -9,12 +9,14 @@
 // single-thread.
 #pragma once
 
+#include <csignal>
 #include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "fuse/guard_link.h"
 #include "fuse/mount_options.h"
-#include "fuse/owned_fd.h"
 
 namespace lumeofs::fusefs {
 
@@ -26,6 +28,11 @@ int run_guard(const MountOptions& options,
               std::vector<std::string> arguments,
               const std::function<int(OwnedFd)>& client,
               const std::function<void()>& forked);
+
+// For a client's main thread: receives the guard's first packet, and lets it see this thread's end.
+std::optional<GuardPacket> meet_guard(GuardLink& guard);
+// A client that serves asks for this signal at the guard's death, instead of SIGKILL.
+inline constexpr int kGuardDied = SIGPWR;
 
 // The path by which this program was started. Call it before chdir.
 const std::string& installed_program();

@@ -32,6 +32,7 @@ LiveUpgrade::LiveUpgrade(Loop& loop, Session& session, GuardLink& guard)
     : loop_(loop), session_(session), guard_(guard), drain_(session.vfs()), timer_(loop) {}
 
 void LiveUpgrade::start(const std::string& options, Answer answer) {
+    if (!session_.options().upgrades) return answer({{"error", "it is an embedded cluster"}});
     if (phase_ != Phase::idle) return answer({{"error", "another upgrade is in progress"}});
     answer_ = std::move(answer);
     patience_ = kFirstDrain;

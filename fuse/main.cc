@@ -39,7 +39,6 @@ namespace {
 
 constexpr int kExitUsage = 1;  // as mount(8): incorrect invocation
 constexpr int kExitFailed = kExitMountFailed;
-constexpr int kGuardDied = SIGPWR;
 constexpr Nanos kStopPatience = 60 * kSecond;
 constexpr Nanos kFailedPatience = 5 * kSecond;  // nothing was written yet
 
@@ -304,19 +303,6 @@ void leave_starter(const MountOptions& options, GuardLink& guard) {
     detach(options, guard);
 }
 
-// The first client asks the guard to mount. On failure its session is closed.
-Status mount_first(Session& session, const MountOptions& options, GuardLink& guard) {
-    wire::GuardMessageT message;
-    message.kind = GuardLink::Kind::mount;
-    message.number = options.mount_flags;
-    guard.send(message);
-    auto mounted = guard.await({GuardLink::Kind::mounted, GuardLink::Kind::failed});
-    if (!mounted) return Status(Errc::io, "the guard process has died");
-    if (mounted->message.kind == GuardLink::Kind::failed)
-        return Status(Errc::io, mounted->message.text);
-    return session.connect(*mounted);
-}
-
 // The session may be a predecessor's, so nothing is closed.
 [[noreturn]] void fail_to_take_over(GuardLink& guard, const Status& why) {
     guard.send(GuardLink::Kind::failed, std::string(why.text()));
@@ -341,8 +327,7 @@ int serve(Session& session, RealLoop& loop, GuardLink& guard, const Task& usable
     poll(nullptr, 0, static_cast<int>(std::max<Nanos>(cached_for, 0) / kMillisecond));
     const Status stopped = stop_client(loop, session.vfs(), kStopPatience);
     if (!stopped.is_ok()) LFS_LOG(error, "unmounting lost data: {}", stopped.to_string());
-    guard.send(GuardLink::Kind::unmount);
-    if (!guard.await({GuardLink::Kind::done})) session.abort();
+    session.unmount();
     stopped_serving = true;
     pthread_kill(watcher.native_handle(), SIGTERM);
     watcher.join();
@@ -404,8 +389,7 @@ int run(MountOptions options, GuardLink& guard, GuardPacket& start) {
     Session session(loop, *vfs, options, guard);
     loop.run_and_wait([&] { mounted = &session; });
     if (is_first) {
-        started =
-            started.is_ok() ? mount_first(session, options, guard) : explained(started, options);
+        started = started.is_ok() ? session.mount() : explained(started, options);
     } else if (const Status taken = take_over(loop, session, guard, start); !taken.is_ok()) {
         fail_to_take_over(guard, taken);
     }
@@ -424,17 +408,12 @@ int run(MountOptions options, GuardLink& guard, GuardPacket& start) {
 
 // A child of the guard.
 int run_client(Result<MountOptions> options, OwnedFd link) {
-    using Kind = GuardLink::Kind;
     prctl(PR_SET_NAME, "lumeofs-fuse");
     GuardLink guard(std::move(link));
-    auto start = guard.await({Kind::start_first, Kind::start_successor, Kind::start_after_crash});
+    std::optional<GuardPacket> start = meet_guard(guard);
     if (!start)
         return fail(Status(Errc::inval, std::string(kGuardedFlag) + " is for internal use"));
-    // It must outlast the exit, or the kernel could not mark it.
-    static const LifeSign* const life =
-        new LifeSign(LifeSign::hold(std::move(start->fds[kLifeSlot])));
-    (void)life;
-    if (start->message.kind == Kind::start_successor) {
+    if (start->message.kind == GuardLink::Kind::start_successor) {
         const Status allowed = check_live_options(start->message.text);
         if (!allowed.is_ok()) fail_to_take_over(guard, allowed);
     }

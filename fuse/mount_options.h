@@ -34,6 +34,7 @@ struct MountOptions {
     bool allow_root = false;
     bool auto_unmount = false;
     bool restarts = true;  // after a crash
+    bool upgrades = true;  // not an option: lumeofs-embedded has servers in the same process
     bool idmap = false;
     bool acl = true;
     bool sync_close = false;

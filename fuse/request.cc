@@ -24,7 +24,8 @@ FileUser user_of(Session& session, const fuse_ctx& context) {
     const FileUser unknown = squashes ? FileUser{0, 0} : FileUser{kNobody, kNobody};
     const RawFacts& facts = session.raw();
     const bool is_in_view = client::ViewNumbers::is_view(session.inode(facts.node));
-    if (!squashes && !facts.depends_on_user && !is_in_view) return unknown;
+    if (!squashes && !facts.depends_on_user && (!is_in_view || facts.is_repeatable))
+        return {kNobody, kNoUid};
     return file_user_of(context.pid).value_or(unknown);
 }
 

@@ -17,8 +17,6 @@
 namespace lumeofs::fusefs {
 namespace {
 
-// The buffer that libfuse gives read(2): the largest write and its header.
-constexpr size_t kReceiveBytes = Session::kMaxWriteBytes + 4096;
 constexpr int kRequestsPerTask = 16;  // then others on the loop have their turn
 // A program that has just been answered often asks again at once (the next name of a
 // path), and waking this process costs more than most requests: 47 us of which 17 are left
@@ -273,7 +271,7 @@ void Session::end() {
 void Session::arrived(pid_t pid) {
     if (telling_) telling_->working.used_by(pid);
     if (under_way_.empty()) lively_ = loop_.now() - idle_since_ < kSoon;
-    if (pid != 0) alone_ = std::exchange(last_pid_, pid) == pid;
+    if (pid > 0) alone_ = std::exchange(last_pid_, pid) == pid;
 }
 
 void Session::watch(Request& request) {
@@ -320,6 +318,7 @@ void Session::interrupted(fuse_req_t req, void* user) {
     auto* self = static_cast<Session*>(user);
     auto it = self->under_way_.find(req);
     if (it == self->under_way_.end()) return;
+    self->repeatable_.erase(req);  // a successor would not hear of the signal
     // Posted, never inline: libfuse holds the request's lock here, and an answer would take it.
     self->loop_.post([self, op = it->second] { self->vfs_.interrupt(op); });
 }

@@ -46,12 +46,16 @@ public:
     static constexpr int kBackgroundRequests = 1'024;
     // libfuse's default is 256 pages, which would overrun our buffer where pages exceed 4 KiB.
     static constexpr unsigned kMaxWriteBytes = 1 << 20;
+    // The buffer that libfuse gives read(2): the largest write and its header.
+    static constexpr size_t kReceiveBytes = kMaxWriteBytes + 4096;
 
     Session(RealLoop& loop, client::Vfs& vfs, const MountOptions& options, GuardLink& guard);
-    // Requires: the loop has stopped, and the guard has unmounted.
+    // Requires: it is unmounted, and none of its timers is due on a running loop.
     ~Session();
 
-    // --- session_start.cc; the first four are for the main thread
+    // --- session_start.cc; all but abort() and restore() are for the main thread
+    Status mount();  // through the guard
+    void unmount();
     // Takes the kernel's connection out of a packet of the guard, and answers or replays its INIT.
     Status connect(GuardPacket& packet);
     Status request_resend();
@@ -206,6 +210,7 @@ private:
     SharedMemory ledger_memory_;
     std::unique_ptr<client::CrashLedger> ledger_;
     std::optional<ThreadInspector> inspector_{std::in_place, loop_};
+    Nanos alive_at_ = 0;  // of a crashed predecessor
     bool serving_ = false;
     bool root_is_gone_ = false;
     std::unique_ptr<Telling> telling_;

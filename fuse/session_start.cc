@@ -21,6 +21,22 @@ std::span<client::CrashLedger::Record> ledger_records(const SharedMemory& memory
             memory.bytes().size() / sizeof(Record)};
 }
 
+Status Session::mount() {
+    wire::GuardMessageT message;
+    message.kind = GuardLink::Kind::mount;
+    message.number = options_.mount_flags;
+    guard_.send(message);
+    auto mounted = guard_.await({GuardLink::Kind::mounted, GuardLink::Kind::failed});
+    if (!mounted) return {Errc::io, "the guard process has died"};
+    if (mounted->message.kind == GuardLink::Kind::failed) return {Errc::io, mounted->message.text};
+    return connect(*mounted);
+}
+
+void Session::unmount() {
+    guard_.send(GuardLink::Kind::unmount);
+    if (!guard_.await({GuardLink::Kind::done})) abort();
+}
+
 Status Session::connect(GuardPacket& packet) {
     if (!packet.fds[kDeviceSlot]) return {Errc::io, "the guard process has sent no connection"};
     device_ = static_cast<dev_t>(packet.message.number);
@@ -43,7 +59,7 @@ Status Session::connect(GuardPacket& packet) {
 Status Session::initialize() {
     const bool is_first = init_request_.empty();
     if (is_first) {
-        Bytes first(kMaxWriteBytes);
+        Bytes first(kReceiveBytes);
         const ssize_t size = read(fuse_session_fd(session_), first.data(), first.size());
         if (size < static_cast<ssize_t>(sizeof(fuse_in_header)))
             return {Errc::io, std::string("cannot read /dev/fuse: ") + std::strerror(errno)};
@@ -107,6 +123,7 @@ Status Session::request_resend() {
 }
 
 void Session::restore(wire::SavedMountT& state) {
+    alive_at_ = state.client->alive_at_ns;
     if (state.nodes) known_nodes_.restore(*state.nodes);
     for (const auto& request : state.requests) {
         if (request->bytes.size() >= sizeof(fuse_in_header))
@@ -126,10 +143,11 @@ void Session::start_ledger() {
         return;
     }
     ledger_memory_ = std::move(*memory);
-    ledger_ = std::make_unique<Ledger>(loop_, vfs_, [this](size_t count) {
+    const auto grow = [this](size_t count) {
         const bool grown = ledger_memory_.grow(count * sizeof(Ledger::Record)).is_ok();
         return grown ? ledger_records(ledger_memory_) : std::span<Ledger::Record>();
-    });
+    };
+    ledger_ = std::make_unique<Ledger>(loop_, vfs_, grow, alive_at_);
 }
 
 bool Session::announce() {

@@ -5,7 +5,9 @@
 #include <sys/mman.h>
 #include <sys/stat.h>
 
+#include <atomic>
 #include <cerrno>
+#include <csignal>
 #include <cstring>
 #include <string>
 
@@ -16,8 +18,19 @@ Status no_shared_memory() {
     return {Errc::io, std::string("cannot allocate shared memory: ") + std::strerror(errno)};
 }
 
-pthread_mutex_t* mutex_in(const SharedMemory& memory) {
-    return reinterpret_cast<pthread_mutex_t*>(memory.bytes().data());
+// The guard and the client may be of different releases: only append.
+struct Life {
+    pthread_mutex_t mutex;
+    std::atomic<int> fatal_signal;
+};
+
+Life* life_in(const SharedMemory& memory) { return reinterpret_cast<Life*>(memory.bytes().data()); }
+
+const SharedMemory* g_own_life = nullptr;  // it stays mapped, or the kernel could not mark it
+
+void note_fatal_signal(int number) {
+    life_in(*g_own_life)->fatal_signal = number;
+    raise(number);
 }
 
 }  // namespace
@@ -61,32 +74,43 @@ Status SharedMemory::grow(size_t size) {
 
 LifeSign LifeSign::create() {
     LifeSign sign;
-    Result<SharedMemory> memory = SharedMemory::create("lumeofs-life", sizeof(pthread_mutex_t));
+    Result<SharedMemory> memory = SharedMemory::create("lumeofs-life", sizeof(Life));
     if (!memory) return sign;
     sign.memory_ = std::move(*memory);
     pthread_mutexattr_t kind;
     pthread_mutexattr_init(&kind);
     pthread_mutexattr_setpshared(&kind, PTHREAD_PROCESS_SHARED);
     pthread_mutexattr_setrobust(&kind, PTHREAD_MUTEX_ROBUST);
-    pthread_mutex_init(mutex_in(sign.memory_), &kind);
+    pthread_mutex_init(&life_in(sign.memory_)->mutex, &kind);
     pthread_mutexattr_destroy(&kind);
     return sign;
 }
 
-LifeSign LifeSign::hold(OwnedFd file) {
-    LifeSign sign;
+void LifeSign::hold(OwnedFd file) {
     Result<SharedMemory> memory = SharedMemory::map(std::move(file));
-    if (!memory) return sign;
-    sign.memory_ = std::move(*memory);
-    pthread_mutex_lock(mutex_in(sign.memory_));
-    return sign;
+    if (!memory) return;
+    g_own_life = new SharedMemory(std::move(*memory));
+    pthread_mutex_lock(&life_in(*g_own_life)->mutex);
+    struct sigaction noting = {};
+    noting.sa_handler = note_fatal_signal;
+    noting.sa_flags = static_cast<int>(SA_RESETHAND | SA_NODEFER);
+    for (const int number : {SIGABRT, SIGBUS, SIGFPE, SIGILL, SIGQUIT, SIGSEGV, SIGSYS, SIGTRAP}) {
+        struct sigaction before = {};
+        sigaction(number, nullptr, &before);
+        if (before.sa_handler == SIG_DFL) sigaction(number, &noting, nullptr);  // or a sanitizer's
+    }
+}
+
+int LifeSign::fatal_signal() const {
+    return memory_.bytes().empty() ? 0 : life_in(memory_)->fatal_signal.load();
 }
 
 bool LifeSign::has_ended() {
+    ended_ |= fatal_signal() != 0;
     if (ended_ || memory_.bytes().empty()) return ended_;
-    const int found = pthread_mutex_trylock(mutex_in(memory_));
+    const int found = pthread_mutex_trylock(&life_in(memory_)->mutex);
     ended_ = found == EOWNERDEAD;
-    if (found == 0 || ended_) pthread_mutex_unlock(mutex_in(memory_));
+    if (found == 0 || ended_) pthread_mutex_unlock(&life_in(memory_)->mutex);
     return ended_;
 }
 

@@ -32,14 +32,16 @@ private:
 };
 
 // A killed client may never exit: one of its threads can wait in the kernel for a request that the
-// same process was to answer. The kernel still releases a robust mutex of the main thread.
+// same process was to answer. The kernel still releases a robust mutex of the main thread. A core
+// dump waits for all threads even before that, so the signals that cause one are noted first.
 class LifeSign {
 public:
     LifeSign() = default;  // it never ends
     static LifeSign create();
-    static LifeSign hold(OwnedFd file);  // for the rest of the calling thread's life
+    static void hold(OwnedFd file);  // once, for the rest of the calling thread's life
 
     bool has_ended();
+    int fatal_signal() const;  // 0: none was noted
     int fd() const { return memory_.fd(); }
 
 private:

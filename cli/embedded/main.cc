@@ -7,6 +7,8 @@
 // be started on the same directories later); only questions of the command line come over the
 // network.
 #include <signal.h>
+#include <sys/prctl.h>
+#include <unistd.h>
 
 #include <cstdio>
 #include <memory>
@@ -17,6 +19,7 @@
 #include "common/env/await.h"
 #include "common/env/daemon.h"
 #include "common/env/posix_file_system.h"
+#include "fuse/guard.h"
 #include "fuse/kernel_mount.h"
 #include "fuse/session.h"
 
@@ -38,19 +41,25 @@ void serve_until_unmounted(fusefs::Session& session) {
     std::thread watcher([&session] {
         sigset_t signals;
         sigemptyset(&signals);
-        for (int number : {SIGTERM, SIGINT}) sigaddset(&signals, number);
+        for (int number : {SIGTERM, SIGINT, fusefs::kGuardDied}) sigaddset(&signals, number);
         int number = 0;
         while (sigwait(&signals, &number) != 0) {
         }
-        session.stop();
+        if (number != fusefs::kGuardDied) return session.stop();
+        session.abort();
+        kill(getpid(), SIGKILL);
     });
-    session.serve([] {});
+    prctl(PR_SET_PDEATHSIG, fusefs::kGuardDied);
+    if (session.announce()) session.serve([] {});
+    prctl(PR_SET_PDEATHSIG, SIGKILL);
     session.stop();
     pthread_kill(watcher.native_handle(), SIGTERM);
     watcher.join();
 }
 
-Status serve_mount(Cluster& cluster, const fusefs::MountOptions& options) {
+Status serve_mount(Cluster& cluster,
+                   const fusefs::MountOptions& options,
+                   fusefs::GuardLink& guard) {
     RealLoop& loop = cluster.loop();
     client::ClientOptions its = options.client;
     its.deferred = [&] { return fusefs::deferred_by(options.mount_flags, options); };
@@ -60,15 +69,36 @@ Status serve_mount(Cluster& cluster, const fusefs::MountOptions& options) {
         vfs->start(done);
     });
     if (status.is_ok()) {
-        fusefs::Session session(loop, *vfs, options);
+        fusefs::Session session(loop, *vfs, options, guard);
         status = session.mount();
         if (status.is_ok()) {
             serve_until_unmounted(session);
             status = await<Status>(loop, [&](auto done) { vfs->stop(kStopPatience, done); });
         }
+        session.unmount();
     }
     loop.run_and_wait([&] { vfs.reset(); });
     return status;
+}
+
+int run(const std::vector<std::string>& files,
+        const fusefs::MountOptions& options,
+        fusefs::GuardLink guard) {
+    if (!fusefs::meet_guard(guard)) return kExitFailure;
+    init_log(options.log);
+    block_daemon_signals();
+    sigset_t guard_died;
+    sigemptyset(&guard_died);
+    sigaddset(&guard_died, fusefs::kGuardDied);
+    pthread_sigmask(SIG_BLOCK, &guard_died, nullptr);
+    raise_file_limit();
+
+    PosixFileSystem fs;
+    Cluster cluster(fs);
+    Status status = cluster.start(files);
+    if (status.is_ok()) status = serve_mount(cluster, options, guard);
+    cluster.stop();
+    return status.is_ok() ? kExitOk : complain(status);
 }
 
 }  // namespace
@@ -90,15 +120,10 @@ int main(int argc, char** argv) {
     }
     auto options = fusefs::parse_mount_options(mount_args);
     if (!options) return complain(options.status());
-    init_log(options->log);
-    block_daemon_signals();
-    raise_file_limit();
     options->client.host = "embedded";
-
-    PosixFileSystem fs;
-    Cluster cluster(fs);
-    Status status = cluster.start(files);
-    if (status.is_ok()) status = serve_mount(cluster, *options);
-    cluster.stop();
-    return status.is_ok() ? kExitOk : complain(status);
+    options->restarts = options->upgrades = false;
+    const auto client = [&](fusefs::OwnedFd link) {
+        return run(files, *options, fusefs::GuardLink(std::move(link)));
+    };
+    return fusefs::run_guard(*options, {argv, argv + argc}, client, [] {});
 }

@@ -195,7 +195,7 @@ void Locks::settle(InodeId ino, uint64_t number, Errc verdict, const Lock& obsta
     auto node = file.asked.extract(number);
     if (!node) return;
     Asked& asked = node.mapped();
-    if (verdict == Errc::deadlk && options_.waits_as_process &&
+    if (verdict == Errc::deadlk && asked.caller.waits() && options_.waits_as_process &&
         !options_.waits_as_process(asked.caller.pid)) {
         asked.wish = LockWish::wait_blindly;
         file.asked[++last_number_] = std::move(asked);

@@ -89,6 +89,7 @@ public:
     bool give_up(const InodePtr& inode);  // true once they are gone
     // The kernel may have pages from a crashed client.
     void drop_inherited(const InodePtr& inode);
+    bool any_stale() const { return !stale_.empty(); }
 
 private:
     struct Sweep {

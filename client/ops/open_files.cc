@@ -6,8 +6,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "client/rpc/convert.h"
-
 namespace lumeofs::client {
 namespace {
 
@@ -72,24 +70,22 @@ void OpenFiles::open(const Caller& caller, InodeId ino, uint32_t flags, Done<Ope
     });
 }
 
-void OpenFiles::reopen(const InodePtr& inode, const Done<Attr>& done) {
-    ++inode->opens.pending;
+void OpenFiles::reopen(const InodePtr& inode, const StatusDone& done) {
     const bool writer = inode->opens.writers > 0;
     inode->opens.ask([=, this] {
         wire::OpenT op;
         op.ino = inode->ino.value;
         op.flags = writer ? kOpenWrite : kOpen;
         op.shares = true;
+        const uint64_t times = inode->lease.times_given_back();
         meta_.session_request(op, [=, this](const MetaAnswer& answer) {
-            --inode->opens.pending;
-            const Result<Attr> attr = attr_of(answer);
-            if (attr && !inode->lost) {
+            done(answer.status);
+            if (answer.status.is_ok() && !inode->lost) {
                 inode->opens.registered = true;
                 inode->opens.registered_writer = writer;
-                inode->opens.attr = *attr;
+                leases_.take(inode, times, answer.reply);
                 locks_.opened(inode->ino, answer.reply);
             }
-            done(attr);
             inode->opens.answered();
             leases_.advance(inode);
         });

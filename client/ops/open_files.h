@@ -43,8 +43,9 @@ public:
                 uint32_t flags,
                 Done<Opened> done);
     void open(const Caller& caller, InodeId ino, uint32_t flags, Done<Opened> done);
-    // Tells the leader of a file whose handles a crashed client has left. It takes no lease.
-    void reopen(const InodePtr& inode, const Done<Attr>& done);
+    // Tells the leader of a file whose handles a crashed client has left. `done` comes before
+    // the lease is used.
+    void reopen(const InodePtr& inode, const StatusDone& done);
     void descriptor_closed(Handle& file) {
         file.closing_until = loop_.now() + kLastCloseLate;
         if (file.writer) file.inode->opens.maybe_closed = true;

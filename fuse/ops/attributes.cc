@@ -191,7 +191,10 @@ Bytes figures_of(const client::Vfs& vfs) {
 
 void upgrade_mount(const RequestPtr& request, const std::string& name, size_t size) {
     const bool by_owner = name.starts_with(kUpgradeByOwner);
-    if (by_owner && (request->local_uid() != geteuid() || !shares_our_files(request->caller().pid)))
+    // An overlay forwards the request with the credentials of its mounter, so /proc must agree.
+    const std::optional<FileUser> user = file_user_of(request->caller().pid);
+    const bool is_owner = request->local_uid() == geteuid() && user && user->uid == geteuid();
+    if (by_owner && !(is_owner && shares_our_files(request->caller().pid)))
         return request->error(Status(Errc::perm));
     if (size == 0) return request->error(Status(Errc::range));  // asking for the size must not act
     const std::string options = name.substr(name.find(':') + 1);

@@ -48,6 +48,11 @@ def test_a_cluster_on_one_disk_counts_it_once_and_names_its_http_port() -> None:
     sh("bin/lumeofs nodes --metads 127.0.0.1:19501", "is an HTTP port", 2)
 
 
+def test_an_embedded_cluster_serves_and_refuses_a_live_upgrade():
+    sh(f"{UP} --embedded; {WRITE_AND_READ}")
+    sh("bin/lumeofs upgrade mount cluster/mnt", "it is an embedded cluster", 1)
+
+
 def test_writes_fit_the_buffer_with_large_pages():
     sh(f"cc -shared -fPIC {Path(__file__).parent}/large_pages.c -o large_pages.so")
     sh(f"LD_PRELOAD=$PWD/large_pages.so {UP}; {WRITE_AND_READ}")

@@ -91,7 +91,7 @@ TEST_CASE("the guard sees the end of a client's main thread while another thread
     Result<ClientProcess> process = ClientProcess::fork_to([](OwnedFd socket) {
         GuardLink link(std::move(socket));
         auto start = link.await({GuardLink::Kind::start_first});
-        const LifeSign life = LifeSign::hold(std::move(start->fds[kLifeSlot]));
+        LifeSign::hold(std::move(start->fds[kLifeSlot]));
         link.send(GuardLink::Kind::ready, start->message.text);
         link.await({GuardLink::Kind::done});
         const std::jthread remains(pause);

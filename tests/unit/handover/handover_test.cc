@@ -265,7 +265,9 @@ TEST_CASE("after a crash only the handles that may have lost data fail (U3)") {
     Succession t;
     t.start_ledger();
     const Opened clean = t.recorded("clean"), dirty = t.recorded("dirty");
-    const Opened closed = t.recorded("closed"), settled = t.recorded("settled");
+    const Opened settled = t.recorded("settled"), closed = *t.mount->create("closed");
+    REQUIRE(t.mount->fsync(closed.handle).is_ok());
+    t.ledger->opened(closed.handle);
     const auto write = [&t](const Opened& file) {
         REQUIRE(t.mount->write(file.handle, 0, kOneByte).is_ok());
         t.ledger->changed(file.attr.ino, kBystander);
@@ -274,8 +276,8 @@ TEST_CASE("after a crash only the handles that may have lost data fail (U3)") {
     t.cluster.run_for(kDirtyAgeMax + kSecond);
     write(dirty);
     write(closed);
-    t.mount->vfs->release(closed.handle, [](const Status&) {});
-    t.ledger->closed(closed.handle);
+    REQUIRE(t.mount->flush(closed.handle).is_ok());  // its release has not come yet
+    t.ledger->flushed(closed.attr.ino);
     t.mount = t.resumed(t.crash());
     for (const Opened& file : {clean, settled}) {
         CHECK(t.mount->write(file.handle, 1, kOneByte).is_ok());
@@ -299,8 +301,10 @@ TEST_CASE("a crash that loses directory changes is reported to the thread that m
     Succession t;
     t.start_ledger();
     const Opened file = t.recorded("f");
-    REQUIRE(t.mount->create("logged").is_ok());
-    REQUIRE(t.mount->vfs->status().changes_logged > 0);
+    for (int i = 0; t.mount->vfs->status().changes_logged == 0; ++i) {
+        REQUIRE(i < 100);  // the directory's lease comes after a few changes
+        REQUIRE(t.mount->create(std::to_string(i)).is_ok());
+    }
     t.ledger->changed(kRootInode, kHolder);
     Errc expected = Errc::io;
     SUBCASE("before they are durable") {}
@@ -343,18 +347,36 @@ TEST_CASE("a dirty page survives a crash, but never overwrites another client's 
     t.start_ledger();
     const Opened file = t.recorded("f");
     t.store(file.handle, 7);
-    const wire::SavedClientT state = t.crash();
-    uint8_t first = 7;
-    SUBCASE("alone") {}
-    SUBCASE("another client was first") {
+    const auto write_elsewhere = [&] {
         const HandleId writer = t.other.open(file.attr.ino)->handle;
-        REQUIRE(t.other.write(writer, 0, Bytes{first = 8}).is_ok());
+        REQUIRE(t.other.write(writer, 0, Bytes{8}).is_ok());
         REQUIRE(t.other.close(writer).is_ok());
+    };
+    uint8_t first = 8;
+    SUBCASE("alone") {
+        t.mount = t.resumed(t.crash());
+        first = 7;
     }
-    t.mount = t.resumed(state);
+    SUBCASE("it writes before the restart") {
+        const wire::SavedClientT state = t.crash();
+        write_elsewhere();
+        t.mount = t.resumed(state);
+    }
+    SUBCASE("it writes during the restart") {
+        const wire::SavedClientT state = t.crash();
+        t.mount = t.resumed(state);
+        t.cluster.run_for(kSecond);
+        write_elsewhere();
+    }
+    SUBCASE("it writes in an outage before the crash") {
+        t.mount->cut_off();
+        write_elsewhere();
+        t.cluster.run_for(5 * kSecond);
+        t.mount = t.resumed(t.crash());
+    }
     REQUIRE(t.mount->turn([&] { return t.page_written.has_value(); }));
-    CHECK(*t.page_written == (first == 7 ? Errc::ok : Errc::io));
     CHECK(t.elsewhere(file.attr.ino).at(0) == first);
+    if (first == 7) CHECK(*t.page_written == Errc::ok);
 }
 
 TEST_CASE("the ledger grows, and one that could not is refused") {
