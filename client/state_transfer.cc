@@ -155,6 +155,8 @@ void StateTransfer::restore_locks(const wire::SavedClientT& state) {
 
 void StateTransfer::restore_handles(const wire::SavedClientT& state) {
     Inodes& inodes = mount_.inodes_;
+    // All of them first: they show which processes opened a locked file without sharing its lock.
+    for (const auto& saved : state.handles) inodes.restore_handle(restored_handle(*saved));
     // A process that has lost a lock must not go on through a mapping (client/ops/lock_fence.h).
     std::set<uint64_t> fenced;
     for (const auto& saved : state.handles) {
@@ -164,8 +166,7 @@ void StateTransfer::restore_handles(const wire::SavedClientT& state) {
     }
     std::map<InodeId, InodePtr> lost;
     for (const auto& saved : state.handles) {
-        const HandlePtr file = restored_handle(*saved);
-        inodes.restore_handle(file);
+        const HandlePtr file = inodes.handle(saved->id);
         if (file->is_dir()) continue;
         if (file->is_view()) {
             restore_view_file(file);

@@ -174,12 +174,13 @@ bool has_open(pid_t pid, dev_t device, uint64_t ino) {
                                [=](pid_t one) { return has_descriptor(one, device, ino); });
 }
 
-// "NUMBER DESCRIPTOR COMMAND …", or "running" if it has not fallen asleep yet.
+// "NUMBER DESCRIPTOR COMMAND …", or "running" if it has not fallen asleep yet. An unknown caller
+// counts as a process, because a needless EDEADLK does less harm than a wait without end.
 bool waits_as_process(pid_t pid) {
     std::string number, descriptor;
     int command = 0;
     about(pid, "syscall") >> number >> descriptor >> std::hex >> command;
-    return !number.empty() && command != F_OFD_SETLKW;
+    return command != F_OFD_SETLKW;
 }
 
 bool changes_data(const SystemCall& call) {

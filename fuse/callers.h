@@ -34,7 +34,7 @@ bool is_dying(pid_t pid);
 bool belongs_to(pid_t pid, pid_t process);
 // Has it, or one of its ancestors, a descriptor of this inode on this mount?
 bool has_open(pid_t pid, dev_t device, uint64_t ino);
-// Does it wait in F_SETLKW? FUSE does not tell that from F_OFD_SETLKW. False if it cannot be known.
+// Does it wait in F_SETLKW? FUSE does not tell that from F_OFD_SETLKW. True if it cannot be known.
 bool waits_as_process(pid_t pid);
 struct SystemCall {
     long number = -1;  // if it cannot be known

@@ -212,7 +212,7 @@ void Guard::watch_successor() {
         successor_->process.await_end();
         cancel_upgrade(installed_program() + " " + successor_->process.cause_of_end());
     } else if (successor_->due != 0 && successor_->process.age() > successor_->due) {
-        cancel_upgrade("the new process has not taken over within 10 s");
+        cancel_upgrade("the new process has not taken over within 10 s; see `lumeofs status`");
     }
 }
 
@@ -263,7 +263,10 @@ bool Guard::restart() {
 }
 
 int Guard::give_up() {
-    if (connection_) serving_ ? connection_->abort() : connection_->unmount();
+    if (connection_) {
+        // fusermount3 3.14 overlooks a dead mount that root may not enter.
+        serving_ && !options_.auto_unmount ? connection_->abort() : connection_->unmount();
+    }
     const int status = client_.await_exit();
     if (!serving_ || (is_stopping_ && status < 128)) return status;
     if (!is_detached_ || !options_.log.file.empty()) init_log(options_.log);

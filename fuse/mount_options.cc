@@ -281,11 +281,12 @@ Status check_live_options(const std::string& list) {
     for (const std::string& option : split_options(list)) {
         MountOptions changed;
         LFS_TRY(apply_option(option, &changed));
-        if (changed.named_flags != 0 || changed.remount)
+        const bool is_dirsync = (changed.named_flags & MS_DIRSYNC) != 0;
+        if (!is_dirsync && (changed.named_flags != 0 || changed.remount))
             return wrong("option " + option + " is the kernel's: change it with mount -o remount");
         const auto is_said = [&changed](const char* name) { return changed.said.contains(name); };
         const auto fixed = {"allow_other", "allow_root", "auto_unmount", "idmap", "acl", "subdir"};
-        if (!changed.contexts.empty() || std::ranges::any_of(fixed, is_said))
+        if (is_dirsync || !changed.contexts.empty() || std::ranges::any_of(fixed, is_said))
             return wrong("option " + option + " can be changed only by mounting again");
     }
     return ok_status();
