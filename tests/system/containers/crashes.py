@@ -1,0 +1,180 @@
+# SPDX-License-Identifier: Apache-2.0
+"""A crashed client is restarted, and nothing is lost silently."""
+import errno
+import fcntl
+import mmap
+import os
+import signal
+import subprocess
+import sys
+from pathlib import Path
+
+from lab import sh, until
+from mounts import Mount, children_of, fails_with, has_kernel, is_mounted, synced
+
+HOLDER = """import fcntl, os
+lock = os.open("crashing/c/lock", os.O_RDWR | os.O_CREAT)
+os.fsync(lock)
+fcntl.flock(lock, fcntl.LOCK_EX)
+print("locked", flush=True)
+input()
+try:
+    os.mkdir("crashing/c/unguarded")
+except OSError as error:
+    os._exit(error.errno)"""
+# It has the locked file open, but shares no lock, and so keeps its other files.
+BYSTANDER = """import os
+os.open("crashing/c/lock", os.O_RDONLY)
+own = os.open("crashing/c/own", os.O_WRONLY | os.O_CREAT)
+os.fsync(own)
+print("open", flush=True)
+input()
+os.write(own, b"data")
+os.fsync(own)"""
+
+
+def signal_metads(lab, how):
+    for name, process in lab.running.items():
+        if name.startswith("master"):
+            process.send_signal(how)
+
+
+def waits_in_fuse(process):
+    return "request_wait" in Path(f"/proc/{process.pid}/wchan").read_text()
+
+
+def losses(lab):
+    mount = Mount("crashing")
+    sh("""mkdir -p crashing/c/{old,names,cwd} bound; echo past >crashing/c/old/file
+          mkdir crashing/c/old/.snap/first; mount --bind crashing/c bound""")
+    clean = synced("bound/clean", b"c" * 100_000)
+    mapping = mmap.mmap(clean, 4_096)
+    unlinked = synced("bound/unlinked", b"u" * 100_000)
+    os.unlink("bound/unlinked")
+    past = os.open("bound/old/.snap/first", os.O_RDONLY)
+    names, cwd = os.open("bound/names", os.O_RDONLY), os.open("bound/cwd", os.O_RDONLY)
+    dirty = synced("bound/dirty", b"synced")
+    holder = subprocess.Popen([sys.executable, "-c", HOLDER], stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE)
+    assert holder.stdout.readline() == b"locked\n"
+    bystander = subprocess.Popen([sys.executable, "-c", BYSTANDER], stdin=subprocess.PIPE,
+                                 stdout=subprocess.PIPE)
+    assert bystander.stdout.readline() == b"open\n"
+    sh("lumeofs sync crashing")
+    mapping[0] = ord("m")  # only the kernel has it
+    for name in ("first", "second"):
+        os.close(os.open(name, os.O_WRONLY | os.O_CREAT, dir_fd=names))
+    os.fsync(names)
+    client = mount.client()
+    # No process may start now: it would close our descriptors, and that waits for the cluster.
+    signal_metads(lab, signal.SIGSTOP)
+    os.write(dirty, b" and not")
+    closed = os.open("closed", os.O_WRONLY | os.O_CREAT, dir_fd=names)
+    os.write(closed, b"not synced")
+    os.close(closed)
+    os.kill(client, signal.SIGKILL)
+    signal_metads(lab, signal.SIGCONT)
+
+    with fails_with(errno.EIO):
+        os.fsync(dirty)
+    assert os.pread(unlinked, 200_000, 0) == b"u" * 100_000
+    assert os.pread(clean, 3, 0) == b"mcc"
+    os.pwrite(clean, b"w", 1)
+    os.fsync(clean)
+    assert Path("mnt/c/clean").read_bytes()[:3] == b"mwc"
+    assert os.listdir(past) == ["file"] and os.listdir(cwd) == []
+    for call in (lambda: os.write(dirty, b"more"), lambda: os.pread(dirty, 1, 0),
+                 lambda: os.fsync(names)):
+        with fails_with(errno.EIO):
+            call()
+    assert Path("bound/dirty").read_bytes().startswith(b"synced")
+    assert {"first", "second"} <= set(os.listdir("mnt/c/names"))
+    sh("lumeofs sync crashing", "were lost", 1)
+    sh("timeout 60 flock mnt/c/lock true")
+    bystander.communicate(b"\n", timeout=60)
+    assert bystander.returncode == 0
+    holder.communicate(b"\n", timeout=60)
+    assert holder.returncode == errno.EIO and not os.path.exists("mnt/c/unguarded")
+    mapping.close()
+    for file in (clean, unlinked, past, names, cwd):
+        os.close(file)
+    with fails_with(errno.EIO):
+        os.close(dirty)
+    sh("umount --internal-only bound")
+    return mount
+
+
+def once_only(lab, mount):
+    """An append whose answer was lost fails, and is in the file at most once."""
+    os.close(synced("crashing/c/journal", b""))
+    append = """import os
+file = os.open("crashing/c/journal", os.O_WRONLY | os.O_APPEND | os.O_SYNC)
+print(flush=True); input(); os.write(file, b"record")"""
+    writer = subprocess.Popen([sys.executable, "-c", append], stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    writer.stdout.readline()
+    with open("mnt/c/lock", "rb") as held:
+        fcntl.flock(held, fcntl.LOCK_EX)
+        waiter = subprocess.Popen(["flock", "crashing/c/lock", "true"])
+        until(lambda: os.path.exists(f"/proc/{waiter.pid}/fd/3") and waits_in_fuse(waiter))
+        client = mount.client()
+        signal_metads(lab, signal.SIGSTOP)
+        writer.stdin.write(b"\n")
+        writer.stdin.flush()
+        until(lambda: waits_in_fuse(writer))
+        os.getxattr("crashing", "system.lumeofs.stats")  # the client has read the write by now
+        os.kill(client, signal.SIGKILL)
+        signal_metads(lab, signal.SIGCONT)
+        assert b"Errno 5" in writer.communicate(timeout=60)[1]
+        assert waiter.poll() is None
+    assert waiter.wait(60) == 0
+    assert Path("mnt/c/journal").read_bytes() in (b"", b"record")
+
+
+def is_disconnected(mount):
+    with fails_with(errno.ENOTCONN, errno.ECONNABORTED):
+        os.statvfs(mount.path)
+    sh(f"umount --internal-only {mount.path}")
+
+
+def giving_up(mount):
+    for _ in range(5):
+        assert mount.guard.poll() is None
+        os.statvfs(mount.path)
+        mount.kill_client(signal.SIGSEGV)
+    assert mount.guard.wait(60) == 128 + signal.SIGSEGV
+    assert "not restarted after repeated crashes" in Path(mount.log).read_text()
+    is_disconnected(mount)
+
+
+def no_restart():
+    mount = Mount("plain", "norestart")
+    mount.kill_client()
+    assert mount.guard.wait(60) == 128 + signal.SIGKILL
+    is_disconnected(mount)
+
+    mount = Mount("plain")
+    client = mount.client()
+    mount.guard.kill()
+    mount.guard.wait()
+    assert os.waitpid(client, 0)[1] == signal.SIGKILL  # this process inherits orphans
+    is_disconnected(mount)
+
+    for victim in ("client", "guard"):
+        mount = Mount("plain", "auto_unmount")
+        mount.upgrade()
+        assert is_mounted("plain")
+        mount.kill_client() if victim == "client" else mount.guard.kill()
+        until(lambda: not is_mounted("plain"))
+        assert not children_of(mount.guard.pid)
+
+
+def crash(lab, _):
+    no_restart()
+    if not has_kernel(6, 9):
+        return "no restart on this kernel"
+    mount = losses(lab)
+    once_only(lab, mount)
+    mount.upgrade()
+    giving_up(mount)
+    return "losses are reported, and the rest continues"
