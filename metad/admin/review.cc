@@ -89,7 +89,8 @@ void Review::relinked(const std::set<ChunkId>& newer) {
 
 void Review::tick() {
     locator_.tick();
-    if (parts_.old.stops_service() || leader_.state.cluster().generation == 0) return;
+    const bool was_restored = leader_.state.cluster().generation > 0;
+    if (parts_.old.stops_service() || !(was_restored || wants_unknown_)) return;
     for (uint64_t one = 1; one < leader_.state.cluster().generation; ++one) {
         if (leader_.directive(Directive::backup, {}, fmt::format("reviewed {}", one)))
             reviewed_ = one;

@@ -182,8 +182,7 @@ void NodeService::register_node(const std::shared_ptr<RpcPeer>& peer,
     }
     wire::ApplyNodeT command = command_of(op);
     const NodeId id{op.node};
-    DiskLogs logs;
-    if (const LiveNode* known = leader_.nodes.find(id)) logs = known->disk_logs;
+    DiskLogs logs = leader_.nodes.contains(id) ? leader_.nodes.at(id).disk_logs : DiskLogs();
     const auto older = std::make_shared<DiskInfos>(older_disks(logs, op.disks));
     learn_disk_logs(&logs, op.disks);
     command.disk_logs = format_disk_logs(logs);
