@@ -183,7 +183,10 @@ Result<Json> join(Call& call) {
 }
 
 Result<Json> ask_to_join(const Invitation& invitation, const ApiRequest& request) {
-    const ApiAnswer answer = AdminClient(invitation.metads, invitation.token).ask_leader(request);
+    // Provisioning scripts do not retry, so this outlasts a leader that stalls on a busy disk.
+    constexpr Nanos kJoinPatience = 20 * kSecond;
+    const ApiAnswer answer =
+        AdminClient(invitation.metads, invitation.token).ask_leader(request, kJoinPatience);
     if (answer.is_ok()) return answer.json;
     const char* help = "";
     if (answer.status == 503) {
