@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // CrashLedger: what a new client must know after this one has crashed (U3), in memory that outlives
-// the process: open handles, the holders of locks, and inodes with acknowledged changes that are not
+// the process: open handles, lock holders, and inodes with acknowledged changes that are not
 // durable yet. It has no file data.
 //
 // Each fact is recorded before the request is answered, and removed some time after it has ceased

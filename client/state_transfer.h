@@ -24,7 +24,7 @@ public:
     explicit StateTransfer(Vfs& vfs) : mount_(vfs.parts()) {}
 
     // --- the old client
-    // Requires: Drain::step() has just returned "". Its loop must then stand still, until take_back().
+    // Requires: Drain::step() has just returned "". Its loop must then stop until take_back().
     wire::SavedClientT save();
     // The successor has failed and is gone. It may have attached the session.
     void take_back();

@@ -318,13 +318,7 @@ void Vfs::setxattr(
     op.name = std::move(name);
     op.value.assign(value.begin(), value.end());
     op.flags = flags;
-    if (!caller.keeps_setgid) return mount_->xattrs.set(caller, op, std::move(done));
-    // The leader decides by the caller's groups, which the kernel does not send.
-    mount_->attributes.getattr(caller, ino, [=, this](const Result<Attr>& attr) {
-        Caller member = caller;
-        if (attr) member.groups = {attr->gid};
-        if (caller.waits()) mount_->xattrs.set(member, op, done);
-    });
+    mount_->xattrs.set(caller, op, std::move(done));
 }
 
 void Vfs::getxattr(Caller caller, InodeId ino, std::string name, Done<Bytes> done) {

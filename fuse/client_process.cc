@@ -59,7 +59,7 @@ std::vector<int> numbers_in(const std::string& directory) {
     return numbers;
 }
 
-// A remaining thread keeps the sockets open, and the leader would wait 30 s for a connected session.
+// A remaining thread keeps the sockets open, so the leader would wait 30 s for the session.
 void cut_connections(pid_t process) {
     constexpr unsigned kOfThread = O_EXCL;  // PIDFD_THREAD, Linux 6.9
     for (const int thread : numbers_in(fmt::format("/proc/{}/task", process))) {

@@ -39,7 +39,7 @@ public:
     bool has_ended();
     // Waits until it has ended, and briefly for its exit. Without one its connections are cut.
     void await_end();
-    // Requires: it waits for no FUSE request. As a shell reports it: 128 and the number of a signal.
+    // Requires: it waits for no FUSE request. As a shell reports it: 128 plus a signal number.
     int await_exit();
     bool was_killed() const;
     std::string cause_of_end() const;  // "exited with status 1"

@@ -121,7 +121,7 @@ RawFacts read_raw(fuse_in_header& request, size_t size, const InitFlags& flags) 
     const bool changes = facts.effect == RawFacts::Effect::changes ||
                          name.starts_with(kUpgradeByAdministrator) ||
                          name.starts_with(kUpgradeByOwner);
-    // A page is the file's content and not a call: the kernel may write it back any number of times.
+    // A page is the file's content, not a call: the kernel may write it back any number of times.
     const auto* write = arguments_of<fuse_write_in>(request, size);
     const bool is_page =
         request.opcode == FUSE_WRITE && write && (write->write_flags & FUSE_WRITE_CACHE) != 0;

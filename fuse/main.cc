@@ -297,7 +297,7 @@ client::ClientOptions options_of_this_host(const MountOptions& options) {
 }
 
 // Outside the guard's process group, the client can abort the connection if that group is killed.
-// Not before the mount is usable: an automounter lets only its own group through to the mount point.
+// Not before the mount is usable: an automounter lets only its own group reach the mount point.
 void leave_starter(const MountOptions& options, GuardLink& guard) {
     if (options.foreground) return void(setpgid(0, 0));
     detach(options, guard);

@@ -21,6 +21,7 @@
 
 namespace lumeofs::fusefs {
 
+// MountOptions is large on purpose: it has a field for each option.
 struct MountOptions {
     std::string source;           // shown by mount(8) and df(1)
     bool source_differs = false;  // from the given one: it has got the directory of subdir=

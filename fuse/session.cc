@@ -80,7 +80,9 @@ void Session::serve(const Task& usable) {
     const bool served = loop_.run_and_wait([&] {
         LFS_ASSERT(fcntl(device, F_SETFL, O_RDWR | O_NONBLOCK) == 0);
         serving_ = true;
-        forget_attributes(vfs_.root());  // and an ACL from a crashed client
+        // Also an ACL from a crashed client. On a new mount the kernel would discard the reply to a
+        // first GETATTR, and refuse its caller because the root has no mode yet.
+        if (is_successor_) forget_attributes(vfs_.root());
         for (Bytes& request : std::exchange(inherited_, {})) dispatch(request);
         loop_.watch(device, [this] { receive(); });
         unmount_timer_.repeat(kUnmountLook, [this] {

@@ -30,7 +30,6 @@
 #include "fuse/live_upgrade.h"
 #include "fuse/mount_options.h"
 #include "fuse/moved_directories.h"
-#include "fuse/notifier.h"
 #include "fuse/request.h"
 #include "fuse/second_tries.h"
 #include "fuse/shared_memory.h"
@@ -211,6 +210,7 @@ private:
     std::unique_ptr<client::CrashLedger> ledger_;
     std::optional<ThreadInspector> inspector_{std::in_place, loop_};
     Nanos alive_at_ = 0;  // of a crashed predecessor
+    bool is_successor_ = false;
     bool serving_ = false;
     bool root_is_gone_ = false;
     std::unique_ptr<Telling> telling_;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The part of Session that connects to the kernel, as the first client of a mount or as a successor.
+// The part of Session that connects to the kernel, as a mount's first client or as a successor.
 #include <unistd.h>
 
 #include <cerrno>
@@ -123,6 +123,7 @@ Status Session::request_resend() {
 }
 
 void Session::restore(wire::SavedMountT& state) {
+    is_successor_ = true;
     alive_at_ = state.client->alive_at_ns;
     if (state.nodes) known_nodes_.restore(*state.nodes);
     for (const auto& request : state.requests) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// SharedMemory: an anonymous file that is mapped here, and that other processes get as a descriptor.
+// SharedMemory: an anonymous file that is mapped here, and other processes get as a descriptor.
 // LifeSign: tells when the main thread of another process has ended. Both are move-only.
 #pragma once
 

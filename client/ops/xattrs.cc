@@ -73,6 +73,15 @@ void Xattrs::list(const Caller& caller, InodeId ino, Done<Bytes> done) {
 }
 
 void Xattrs::set(const Caller& caller, const wire::SetXattrT& op, StatusDone done) {
+    if (caller.keeps_setgid) {
+        // The leader decides by the caller's groups, which the kernel does not send.
+        return attributes_.getattr(caller, InodeId{op.ino}, [=, this](const Result<Attr>& attr) {
+            Caller member = caller;
+            member.keeps_setgid = false;
+            if (attr) member.groups = {attr->gid};
+            if (caller.waits()) set(member, op, done);
+        });
+    }
     if (const Status status = check_xattr(op.name); !status.is_ok()) return done(status);
     if (op.value.size() > kMaxXattrValueBytes) return done(Status(Errc::toobig));
     if (op.name.starts_with(kVirtualPrefix)) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The messages of a mount's live upgrade and restart. They never leave the host, and a mount's state
+// Messages of a mount's live upgrade and restart. They never leave the host, and a mount's state
 // may exceed the limits of codec.h. Pure.
 #pragma once
 

@@ -63,7 +63,7 @@ void set_attributes(
                     caller, s.inode(ino), handle, attrs, done_with_attr(r, s.inode(ino), false));
             };
             if (r->facts().clear_suid || to_set != 0) return set(r->facts().clear_suid);
-            // Nothing is set by chown(2) with -1, -1; nor before a write that has taken capabilities
+            // Nothing is set by chown(2) with -1, -1, or before a write that has taken capabilities
             // away.
             if (r->local_uid() != 0) return set(true);
             s.with_call(r, [=] { set(!changes_data(*r->call)); });

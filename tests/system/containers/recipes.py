@@ -26,7 +26,7 @@ def prepare_runtime():
     if is_mounted("/sys/fs/cgroup/unified"):  # crun wants one hierarchy, in our namespace
         sh("mount --bind /sys/fs/cgroup/unified /sys/fs/cgroup")
     Path("runtime/crun").write_text(f"""#!/bin/sh
-        exec {shutil.which("crun")} --cgroup-manager=disabled --root {os.getcwd()}/runtime/state "$@"
+        exec {shutil.which("crun")} --cgroup-manager=disabled --root {os.getcwd()}/runtime/run "$@"
         """, encoding="utf-8")
     os.chmod("runtime/crun", 0o755)
     os.environ["PATH"] = os.path.abspath("runtime") + ":" + os.environ["PATH"]

@@ -21,7 +21,8 @@ def workplace(monkeypatch):
     with tempfile.TemporaryDirectory(dir=os.environ.get("TMPDIR", "/var/tmp")) as place:
         shutil.chown(place, "nobody")
         monkeypatch.chdir(place)
-        sh(f"mkdir bin; cp {BUILD}/bin/lumeofs{{,-metad,-chunkd,-fuse,-http}} bin; chmod -R a+rx .")
+        sh(f"mkdir bin; cp {BUILD}/bin/lumeofs{{,-metad,-chunkd,-fuse,-http,-embedded}} bin")
+        sh("chmod -R a+rx .")
         yield
         sh(DOWN)
 

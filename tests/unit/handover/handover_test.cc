@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// A mount passes from one client to the next on a simulated cluster: in a live upgrade (U1, U2), and
+// A mount passes between clients on a simulated cluster: in a live upgrade (U1, U2), and
 // after a crash (U3). The test plays the kernel and the guard.
 #include <cstdlib>
 #include <memory>
