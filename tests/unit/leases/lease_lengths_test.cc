@@ -4,6 +4,7 @@
 
 #include "common/base/planted_bug.h"
 #include "metad/server.h"
+#include "metad/service/metad_service.h"
 #include "tests/support/world/cluster.h"
 #include "tests/unit/client/namer.h"
 
