@@ -112,12 +112,20 @@ def posix(*_):
     mapped = Mount("mapped-posix", "idmap,suid,dev")
     with_idmap = run_posix("mapped-posix")
     mapped.unmount()
-    # The client is not root, so that hidepid applies to it. It may still mount and read its key.
+    assert (outside, with_idmap) == (0, 0)
+    return "outside the PID namespace, and with idmap"
+
+
+def hidepid(*_):
+    # The client is not root, so that hidepid applies to it. It may still mount and write its log.
+    sh("chmod 755 .; install -o 4321 -m 600 /etc/lumeofs/client.key hidden.key")
     capabilities = "+sys_admin,+dac_override"
     sh("mount -t proc -o hidepid=invisible proc /proc; echo user_allow_other >>/etc/fuse.conf")
-    hidden = Mount("hidden", "", ["setpriv", "--reuid", "4321", "--regid", "4321", "--clear-groups",
-                                  "--inh-caps", capabilities, "--ambient-caps", capabilities])
+    as_user = ["setpriv", "--reuid", "4321", "--regid", "4321", "--clear-groups",
+               "--inh-caps", capabilities, "--ambient-caps", capabilities]
+    hidden = Mount("hidden", "key_file=" + os.path.abspath("hidden.key"), as_user)
     invisible = run_posix("hidden", UNIDENTIFIED)
     hidden.unmount()
-    assert (outside, with_idmap, invisible) == (0, 0, 0)
-    return "outside the PID namespace, with idmap, and with hidepid"
+    os.remove("hidden.key")
+    assert invisible == 0
+    return "callers are hidden from the client"
