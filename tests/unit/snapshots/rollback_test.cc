@@ -269,8 +269,9 @@ TEST_CASE_FIXTURE(SnapshotCluster, "rollback: a stop leaves no file half restore
     const std::vector<std::string> names = b.entries(b.ino("/top"));
     CHECK((names.size() >= 10 && names.size() < 200));
     CHECK(names.front() == "000");
-    for (const auto& [path, found] : b.survey("/top")) {
-        if (!path.empty()) CHECK_MESSAGE((found == then.at(path)), path);
+    for (const auto& entry : b.survey("/top")) {
+        const std::string& path = entry.first;
+        if (!path.empty()) CHECK_MESSAGE((entry.second == then.at(path)), path);
     }
     REQUIRE(cluster.admin({"DELETE", "/quotas", {{"path", "/top"}}}).is_ok());
     roll_back("then");
