@@ -162,7 +162,7 @@ void Origin::answered(const RoundPtr& round, NodeId node, wire::ChunkReplyT repl
     // Our own store has just verified its bytes.
     const bool whole = question.extents || question.salted || node == host_.self() ||
                        (payload.size() <= question.length &&
-                        pieces_match(question.offset, payload.view(), reply.checksums));
+                        pieces_match(question.offset, payload, reply.checksums));
     if (errc != Errc::ok || !whole) {
         failed_ = node;
         if (errc == Errc::corrupt) {

@@ -39,7 +39,7 @@ Result<store::BlockData> blocks_in(RpcReply rpc, const ShardRange& range, bool c
     auto reply = wire::decode<wire::CompareReply>(rpc.body);
     if (!reply || reply->checksums.size() != range.count || reply->holes.size() != range.count ||
         rpc.payload.size() != range.count * kBlockSize ||
-        (checked && !pieces_match(0, rpc.payload.view(), reply->checksums))) {
+        (checked && !pieces_match(0, rpc.payload, reply->checksums))) {
         return Status(Errc::unavailable, "blocks of a shard arrived damaged");
     }
     return store::BlockData{

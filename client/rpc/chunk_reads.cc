@@ -243,8 +243,8 @@ void ChunkClient::on_read(const ReadPtr& read,
                         reply.checksums.size() * sizeof(uint64_t));
         return finish_read(read, Buffer::copy_of(sums));
     }
-    if (status.is_ok() && (payload.size() > read->length ||
-                           !pieces_match(read->offset, payload.view(), reply.checksums))) {
+    if (status.is_ok() &&
+        (payload.size() > read->length || !pieces_match(read->offset, payload, reply.checksums))) {
         ++corrupt_replies_;
         LFS_LOG(warn,
                 "chunkd {} sent bytes of chunk {} that do not match their checksum",

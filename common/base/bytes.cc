@@ -8,6 +8,7 @@
 
 #include <sys/mman.h>
 #include "common/base/assert.h"
+#include "common/base/checksum.h"
 
 namespace lumeofs {
 namespace {
@@ -75,21 +76,50 @@ uint8_t* raw_allocate(size_t size) {
 
 }  // namespace
 
+struct Buffer::Block {
+    explicit Block(size_t size) : pool_class(Pool::class_of(size)) {
+        const bool bulk = size >= Pool::kSmallest && pool_class < Pool::kClasses;
+        bytes = bulk ? pool().take(pool_class) : nullptr;
+        if (bytes != nullptr) return;
+        pool_class = Pool::kClasses;
+        bytes = raw_allocate(size);
+    }
+    ~Block() { pool_class < Pool::kClasses ? pool().give(pool_class, bytes) : std::free(bytes); }
+    Block(const Block&) = delete;
+    Block& operator=(const Block&) = delete;
+
+    size_t pool_class;  // kClasses: not from the pool
+    uint8_t* bytes = nullptr;
+    std::vector<uint64_t> checksums;  // of the pages from `bytes` on
+};
+
 Buffer Buffer::allocate(size_t size) {
     Buffer buffer;
     if (size == 0) return buffer;
-    size_t index = Pool::class_of(size);
-    const bool bulk = size >= Pool::kSmallest && index < Pool::kClasses;
-    if (uint8_t* block = bulk ? pool().take(index) : nullptr) {
-        buffer.block_ =
-            std::shared_ptr<uint8_t>(block, [index](uint8_t* p) { pool().give(index, p); });
-    } else {
-        buffer.block_ =
-            std::shared_ptr<uint8_t>(raw_allocate(size), [](uint8_t* p) { std::free(p); });
-    }
-    buffer.data_ = buffer.block_.get();
+    buffer.block_ = std::make_shared<Block>(size);
+    buffer.data_ = buffer.block_->bytes;
     buffer.size_ = size;
     return buffer;
+}
+
+uint8_t* Buffer::mutable_data() {
+    if (block_ && !block_->checksums.empty()) block_->checksums.clear();
+    return data_;
+}
+
+void Buffer::precompute_checksums() {
+    if (!block_ || data_ != block_->bytes) return;
+    block_->checksums.resize(size_ / kAlignment);
+    for (size_t page = 0; page < block_->checksums.size(); ++page)
+        block_->checksums[page] = checksum(view().subspan(page * kAlignment, kAlignment));
+}
+
+std::span<const uint64_t> Buffer::precomputed_checksums() const {
+    if (!block_) return {};
+    const auto skipped = static_cast<size_t>(data_ - block_->bytes);
+    const size_t first = skipped / kAlignment, count = size_ / kAlignment;
+    if (skipped % kAlignment != 0 || first + count > block_->checksums.size()) return {};
+    return std::span(block_->checksums).subspan(first, count);
 }
 
 Buffer Buffer::copy_of(View bytes) {

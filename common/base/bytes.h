@@ -43,6 +43,8 @@ void put_le(uint8_t* at, T value) {
 class Buffer {
 public:
     static constexpr size_t kAlignment = 4096;
+    // From this size on, work on the bytes costs more than handing them to another thread.
+    static constexpr size_t kBulkBytes = 128 * 1024;
 
     Buffer() = default;
     // Fresh uninitialised bytes at an address that is a multiple of kAlignment. Blocks of 64 KiB
@@ -54,14 +56,22 @@ public:
     bool empty() const { return size_ == 0; }
     const uint8_t* data() const { return data_; }
     // Only for the sole maker of the buffer, before it is handed on.
-    uint8_t* mutable_data() { return data_; }
+    uint8_t* mutable_data();
     View view() const { return {data_, size_}; }
-    MutableView mutable_view() { return {data_, size_}; }
+    MutableView mutable_view() { return {mutable_data(), size_}; }
     // A part of this buffer; shares the block. Requires: offset + length <= size().
     Buffer slice(size_t offset, size_t length) const;
 
+    // Lets the thread that has filled the buffer compute checksum() of each whole page, while the
+    // bytes are in its cache. Only for the sole maker. Any mutable access discards the result.
+    void precompute_checksums();
+    // Those of the whole pages of this buffer or slice. Empty if they are not known.
+    std::span<const uint64_t> precomputed_checksums() const;
+
 private:
-    std::shared_ptr<uint8_t> block_;
+    struct Block;
+
+    std::shared_ptr<Block> block_;
     uint8_t* data_ = nullptr;
     size_t size_ = 0;
 };

@@ -41,6 +41,8 @@ bool FileOverlay::Fetched::step(File& file) {
     if (!got) errors[offset + read] = got.status();
     const uint64_t count = got ? *got : length;
     read += count;
+    if (read == data.size() && read >= Buffer::kBulkBytes && errors.empty())
+        data.precompute_checksums();
     return count == length && read < data.size();
 }
 

@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/env/io_workers.h"
 
+#include <pthread.h>
+
 #include <algorithm>
 #include <atomic>
 #include <chrono>
 #include <condition_variable>
+#include <csignal>
 #include <deque>
 #include <mutex>
 #include <optional>
 #include <set>
-#include <thread>
 #include <vector>
 
 namespace lumeofs {
@@ -21,9 +23,10 @@ constexpr Nanos kWaitSlice = 100 * kMillisecond;
 
 // Threads start on demand. One that posts a completion to an idle loop runs it too (real_loop.h),
 // which saves a wake-up. It does not count as idle meanwhile, so that task may call wait().
+// If the system refuses a thread, the caller runs the job.
 class IoThreads final : public IoWorkers {
 public:
-    explicit IoThreads(Loop* loop) : loop_(loop) {}
+    IoThreads(Loop* loop, size_t threads_max) : loop_(loop), threads_max_(threads_max) {}
 
     ~IoThreads() override {
         std::unique_lock lock(shared_->mutex);
@@ -32,24 +35,28 @@ public:
         if (limit_) limit_ = std::min(*limit_, kExitPatience);
         shared_->abandoned = !await(lock, [this] { return shared_->calling.empty(); });
         if (shared_->abandoned) shared_->disk_lock = disk_lock_;
-        std::set<std::thread::id> left = shared_->calling;
-        left.insert(std::this_thread::get_id());
+        std::set<pthread_t> left = shared_->calling;
+        left.insert(pthread_self());
         lock.unlock();
-        for (std::thread& thread : threads_)
-            left.contains(thread.get_id()) ? thread.detach() : thread.join();
+        for (const pthread_t thread : threads_)
+            left.contains(thread) ? pthread_detach(thread) : pthread_join(thread, nullptr);
         shared_->jobs.clear();
     }
 
     void run(Step step, Task done) override {
-        {
-            const std::lock_guard lock(shared_->mutex);
-            shared_->jobs.push_back({std::move(step), std::move(done)});
-            ++shared_->unfinished;
-            if (shared_->jobs.size() > shared_->idle) {
-                ++shared_->idle;
-                threads_.emplace_back([shared = shared_, loop = loop_] { work(shared, loop); });
+        std::unique_lock lock(shared_->mutex);
+        const bool needs_thread =
+            shared_->jobs.size() >= shared_->idle && threads_.size() < threads_max_;
+        if (needs_thread && !start_thread()) {
+            lock.unlock();
+            while (step()) {
             }
+            if (loop_ != nullptr) complete(shared_, *loop_, {std::move(step), std::move(done)});
+            return;
         }
+        shared_->jobs.push_back({std::move(step), std::move(done)});
+        ++shared_->unfinished;
+        lock.unlock();
         shared_->has_job.notify_one();
     }
 
@@ -87,7 +94,7 @@ private:
         size_t unfinished = 0;
         std::atomic<bool> stopped = false;
         std::atomic<uint64_t> calls = 0;
-        std::set<std::thread::id> calling;
+        std::set<pthread_t> calling;
         bool abandoned = false;  // the loop may be gone
         std::shared_ptr<void> disk_lock;
     };
@@ -102,6 +109,39 @@ private:
         return false;
     }
 
+    // False at the limit of threads, where std::thread would end the process. Requires: the mutex.
+    bool start_thread() {
+        auto* body = new Task([shared = shared_, loop = loop_] { work(shared, loop); });
+        const auto start = [](void* task) -> void* {
+            (*std::unique_ptr<Task>(static_cast<Task*>(task)))();
+            return nullptr;
+        };
+        // In a library, the caller may be a thread of a program that handles signals.
+        sigset_t blocked;
+        sigfillset(&blocked);
+        for (const int own : {SIGSEGV, SIGBUS, SIGFPE, SIGILL, SIGTRAP, SIGSYS, SIGPROF})
+            sigdelset(&blocked, own);
+        sigset_t before;
+        pthread_sigmask(SIG_BLOCK, &blocked, &before);
+        pthread_t thread{};
+        const bool started = pthread_create(&thread, nullptr, start, body) == 0;
+        pthread_sigmask(SIG_SETMASK, &before, nullptr);
+        if (!started) {
+            delete body;
+            return false;
+        }
+        threads_.push_back(thread);
+        ++shared_->idle;
+        return true;
+    }
+
+    // The job's captures are destroyed on the loop.
+    static void complete(const std::shared_ptr<Shared>& shared, Loop& loop, Work job) {
+        loop.post([shared, ended = std::move(job)] {
+            if (!shared->stopped) ended.done();
+        });
+    }
+
     static void work(const std::shared_ptr<Shared>& shared, Loop* loop) {
         std::unique_lock lock(shared->mutex);
         while (true) {
@@ -110,12 +150,12 @@ private:
             Work job = std::move(shared->jobs.front());
             shared->jobs.pop_front();
             --shared->idle;
-            shared->calling.insert(std::this_thread::get_id());
+            shared->calling.insert(pthread_self());
             lock.unlock();
             for (bool more = true; more && !shared->stopped; ++shared->calls) more = job.step();
             lock.lock();
             if (shared->abandoned) return;
-            shared->calling.erase(std::this_thread::get_id());
+            shared->calling.erase(pthread_self());
             --shared->unfinished;
             shared->finished.notify_all();
             if (loop == nullptr) {
@@ -123,30 +163,28 @@ private:
                 continue;
             }
             lock.unlock();
-            // The job's captures are destroyed on the loop.
-            loop->post([shared, ended = std::move(job)] {
-                if (!shared->stopped) ended.done();
-            });
+            complete(shared, *loop, std::move(job));
             lock.lock();
             ++shared->idle;
         }
     }
 
     Loop* const loop_;
+    const size_t threads_max_;
     const std::shared_ptr<Shared> shared_ = std::make_shared<Shared>();
-    std::vector<std::thread> threads_;
+    std::vector<pthread_t> threads_;
     std::optional<Nanos> limit_;
     std::shared_ptr<void> disk_lock_;
 };
 
 }  // namespace
 
-std::unique_ptr<IoWorkers> make_io_threads(Loop& loop) {
-    return std::make_unique<IoThreads>(&loop);
+std::unique_ptr<IoWorkers> make_io_threads(Loop& loop, size_t threads_max) {
+    return std::make_unique<IoThreads>(&loop, threads_max);
 }
 
 std::unique_ptr<IoWorkers> make_blocking_io_threads() {
-    return std::make_unique<IoThreads>(nullptr);
+    return std::make_unique<IoThreads>(nullptr, SIZE_MAX);
 }
 
 }  // namespace lumeofs

@@ -5,6 +5,8 @@
 // single-thread: the loop.
 #pragma once
 
+#include <cstddef>
+#include <cstdint>
 #include <functional>
 #include <memory>
 
@@ -29,7 +31,8 @@ public:
     virtual void limit_waits(Nanos /*limit*/, const std::shared_ptr<void>& /*lock*/) {}
 };
 
-std::unique_ptr<IoWorkers> make_io_threads(Loop& loop);
+// Further jobs wait while `threads_max` are running.
+std::unique_ptr<IoWorkers> make_io_threads(Loop& loop, size_t threads_max = SIZE_MAX);
 // Without a loop: only for run_now(), which any thread may call.
 std::unique_ptr<IoWorkers> make_blocking_io_threads();
 

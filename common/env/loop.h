@@ -13,6 +13,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <utility>
 
 #include "common/base/limits.h"
 
@@ -37,6 +38,13 @@ public:
     // Runs `idle` once when the tasks that are waiting now have run: this is where a batch that was
     // gathered from several of them is closed (one write, one sync, one message for all).
     virtual void at_end_of_batch(Task idle) = 0;
+    // Runs `work` on one of a few threads beside the loop, then `done` as a task. `work` must not
+    // block, and may touch only what no task touches until `done`. Both are destroyed on the loop.
+    // Jobs finish in any order. A loop without threads runs `work` at once.
+    virtual void offload(Task work, Task done) {
+        std::exchange(work, nullptr)();
+        post(std::move(done));
+    }
     // Runs `ready` whenever the descriptor has become readable, or its other side has closed it,
     // since the last time: it then reads until nothing is left. May still run once after unwatch().
     // False: this loop cannot wait for descriptors.

@@ -26,6 +26,9 @@ public:
     void at_end_of_batch(Task idle) override {
         loop_.at_end_of_batch(while_alive(std::move(idle)));
     }
+    void offload(Task work, Task done) override {
+        loop_.offload(std::move(work), while_alive(std::move(done)));
+    }
     const Timings* turns() const override { return loop_.turns(); }
     // At once if that time is past.
     void at(Nanos when, Task task) {

@@ -8,6 +8,7 @@
 #include <time.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -41,6 +42,8 @@ void empty(int fd) {
 // contain a sync.
 constexpr int kTasksPerLook = 32;
 constexpr Nanos kLookEvery = 2 * kMillisecond;
+// One worker may be running the loop, so there are at least two.
+constexpr unsigned kWorkersMin = 2, kWorkersMax = 16;
 
 }  // namespace
 
@@ -51,6 +54,8 @@ RealLoop::RealLoop(const Options& options) : options_(options) {
     LFS_ASSERT(timer_fd_ >= 0 && wake_fd_ >= 0 && poll_fd_ >= 0);
     poll_for(poll_fd_, timer_fd_, EPOLLIN);
     poll_for(poll_fd_, wake_fd_, EPOLLIN);
+    workers_ = make_io_threads(
+        *this, std::clamp(std::thread::hardware_concurrency(), kWorkersMin, kWorkersMax));
     thread_ = std::thread([this] { own_thread(); });
 }
 
@@ -63,6 +68,7 @@ RealLoop::~RealLoop() {
     }
     wake_own_thread();
     thread_.join();
+    workers_.reset();
     // The destructors of a task's captures may post or set timers once more: go on
     // until nothing is left.
     for (;;) {
@@ -151,6 +157,12 @@ void RealLoop::at_end_of_batch(Task idle) {
         due = posted_;
     }
     idle_.push_back({due, std::move(idle)});
+}
+
+void RealLoop::offload(Task work, Task done) {
+    if (!workers_) return;  // the loop is being destroyed
+    const auto job = std::make_shared<Task>(std::move(work));
+    workers_->run([job] { return (*job)(), false; }, std::move(done));
 }
 
 // --- running

@@ -15,7 +15,7 @@
 // with a lock held that a task could want. Tasks of one loop never run at the same time, and each
 // sees what the earlier ones wrote.
 // Thread-safe: post, run_and_wait, in_loop, stop, now, wall_now, and (beyond what Loop
-// promises) after and cancel; at_end_of_batch only from inside a task.
+// promises) after and cancel; at_end_of_batch and offload only from inside a task.
 #pragma once
 
 #include <atomic>
@@ -29,6 +29,7 @@
 #include <vector>
 
 #include "common/base/histogram.h"
+#include "common/env/io_workers.h"
 #include "common/env/loop.h"
 
 namespace lumeofs {
@@ -54,6 +55,7 @@ public:
     TimerId after(Nanos delay, Task task) override;
     void cancel(TimerId timer) override;
     void at_end_of_batch(Task idle) override;
+    void offload(Task work, Task done) override;
     bool watch(int fd, Task ready) override;
     void unwatch(int fd) override;
     const Timings* turns() const override { return &turns_; }
@@ -141,6 +143,7 @@ private:
     int timer_fd_ = -1;
     int wake_fd_ = -1;
     std::thread thread_;
+    std::unique_ptr<IoWorkers> workers_;  // for offload()
 };
 
 }  // namespace lumeofs

@@ -26,7 +26,17 @@ std::vector<uint64_t> piece_checksums(uint64_t offset, View bytes) {
     return sums;
 }
 
-bool pieces_match(uint64_t offset, View bytes, const std::vector<uint64_t>& checksums) {
+std::vector<uint64_t> piece_checksums(uint64_t offset, const Buffer& bytes) {
+    static_assert(kBlockSize == Buffer::kAlignment);
+    const auto known = bytes.precomputed_checksums();
+    if (known.empty() || offset % kBlockSize != 0) return piece_checksums(offset, bytes.view());
+    std::vector<uint64_t> sums(known.begin(), known.end());
+    const View rest = bytes.view().subspan(known.size() * kBlockSize);
+    if (!rest.empty()) sums.push_back(checksum(rest));
+    return sums;
+}
+
+bool pieces_match(uint64_t offset, const Buffer& bytes, const std::vector<uint64_t>& checksums) {
     return piece_checksums(offset, bytes) == checksums;
 }
 

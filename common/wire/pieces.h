@@ -12,6 +12,8 @@ namespace lumeofs {
 
 uint64_t piece_count(uint64_t offset, uint64_t length);
 std::vector<uint64_t> piece_checksums(uint64_t offset, View bytes);
-bool pieces_match(uint64_t offset, View bytes, const std::vector<uint64_t>& checksums);
+// These use the checksums that the buffer has already.
+std::vector<uint64_t> piece_checksums(uint64_t offset, const Buffer& bytes);
+bool pieces_match(uint64_t offset, const Buffer& bytes, const std::vector<uint64_t>& checksums);
 
 }  // namespace lumeofs

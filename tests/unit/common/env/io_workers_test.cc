@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The disk queue on real threads and files.
 #include <doctest/doctest.h>
+#include <pthread.h>
 
 #include <sys/stat.h>
 #include <cstdlib>
@@ -15,6 +16,25 @@
 
 namespace lumeofs {
 namespace {
+
+TEST_CASE("a process that gets no more threads runs its jobs itself") {
+    RealLoop loop;
+    const auto workers = make_io_threads(loop);
+    pthread_attr_t usual, impossible;
+    REQUIRE(pthread_getattr_default_np(&usual) == 0);
+    pthread_attr_init(&impossible);
+    pthread_attr_setstacksize(&impossible, size_t{1} << 60);
+    REQUIRE(pthread_setattr_default_np(&impossible) == 0);
+    int steps = 0, done = 0;
+    loop.run_and_wait([&] { workers->run([&] { return ++steps < 3; }, [&] { ++done; }); });
+    REQUIRE(pthread_setattr_default_np(&usual) == 0);
+    pthread_attr_destroy(&usual);
+    pthread_attr_destroy(&impossible);
+    loop.run_and_wait([&] {
+        CHECK(steps == 3);
+        CHECK(done == 1);
+    });
+}
 
 TEST_CASE("a completion may drain its queue and destroy it") {
     std::string dir = std::filesystem::temp_directory_path() / "lumeofs-queue-XXXXXX";

@@ -7,6 +7,8 @@
 
 #include <future>
 #include <memory>
+#include <mutex>
+#include <set>
 #include <string>
 #include <thread>
 
@@ -431,4 +433,33 @@ TEST_CASE("a loop that expects something runs it, and timers, as one that sleeps
     loop.after(2 * kMillisecond, [&] { late.set_value(); });
     late.get_future().wait();
     CHECK(loop.run_and_wait([&] { loop.unwatch(event.fd); }));
+}
+
+TEST_CASE("offloaded work runs beside the loop on few threads, and completes on the loop") {
+    constexpr int kJobs = 100;
+    RealLoop loop;
+    std::promise<void> released, finished;
+    const std::shared_future<void> release = released.get_future().share();
+    std::mutex mutex;
+    std::set<std::thread::id> threads;
+    int done = 0;
+    const Task work = [&] {
+        release.wait();
+        const std::lock_guard lock(mutex);
+        CHECK_FALSE(loop.in_loop());
+        threads.insert(std::this_thread::get_id());
+    };
+    loop.run_and_wait([&] {
+        for (int job = 0; job < kJobs; ++job) {
+            loop.offload(work, [&] {
+                CHECK(loop.in_loop());
+                if (++done == kJobs) finished.set_value();
+            });
+        }
+    });
+    loop.run_and_wait([&] { CHECK(done == 0); });
+    released.set_value();
+    finished.get_future().wait();
+    loop.stop();
+    CHECK(threads.size() <= 16);
 }
