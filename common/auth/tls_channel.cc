@@ -2,9 +2,11 @@
 #include "common/auth/tls_channel.h"
 
 #include <openssl/err.h>
+#include <openssl/evp.h>
 #include <openssl/ssl.h>
 
 #include <algorithm>
+#include <string_view>
 
 namespace lumeofs::auth {
 namespace {
@@ -18,7 +20,9 @@ constexpr uint8_t kAes128GcmSha256[] = {0x13, 0x01};
 }  // namespace
 
 struct TlsChannel::Hooks {
-    static TlsChannel& of(SSL* ssl) { return *static_cast<TlsChannel*>(SSL_get_app_data(ssl)); }
+    static TlsChannel& of(const SSL* ssl) {
+        return *static_cast<TlsChannel*>(SSL_get_app_data(ssl));
+    }
     static TlsChannel& of(BIO* bio) { return *static_cast<TlsChannel*>(BIO_get_data(bio)); }
 
     static int read(BIO* bio, char* into, size_t most, size_t* count) {
@@ -35,7 +39,7 @@ struct TlsChannel::Hooks {
     }
     static int write(BIO* bio, const char* bytes, size_t count, size_t* taken) {
         const View written = as_view({bytes, count});
-        Bytes& out = *of(bio).output_;
+        Bytes& out = of(bio).own_output_;
         out.insert(out.end(), written.begin(), written.end());
         *taken = count;
         return 1;
@@ -65,6 +69,20 @@ struct TlsChannel::Hooks {
         return 1;
     }
 
+    // A line of the key log is a label, the client's random value and the secret.
+    static void take_secret(const SSL* ssl, const char* line) {
+        const std::string_view text = line;
+        const bool is_diallers = text.starts_with("CLIENT_TRAFFIC_SECRET_0 ");
+        if (!is_diallers && !text.starts_with("SERVER_TRAFFIC_SECRET_0 ")) return;
+        std::array<uint8_t, Secret::kBytes> bytes{};
+        size_t count = 0;
+        const char* hex = line + text.rfind(' ') + 1;
+        if (OPENSSL_hexstr2buf_ex(bytes.data(), bytes.size(), &count, hex, '\0') == 1 &&
+            count == bytes.size())
+            (is_diallers ? of(ssl).dialler_secret_ : of(ssl).listener_secret_).emplace(bytes);
+        OPENSSL_cleanse(bytes.data(), bytes.size());
+    }
+
     static SSL_CTX* new_context(Side side) {
         SSL_CTX* context =
             SSL_CTX_new(side == Side::dialler ? TLS_client_method() : TLS_server_method());
@@ -72,9 +90,10 @@ struct TlsChannel::Hooks {
                    SSL_CTX_set_max_proto_version(context, TLS1_3_VERSION) &&
                    SSL_CTX_set_ciphersuites(context, kCiphers) &&
                    SSL_CTX_set1_groups_list(context, kGroups) &&
-                   SSL_CTX_set_max_send_fragment(context, kRecordBytes) &&
                    SSL_CTX_set_num_tickets(context, 0));
         SSL_CTX_clear_options(context, SSL_OP_ENABLE_MIDDLEBOX_COMPAT | SSL_OP_ALLOW_NO_DHE_KEX);
+        SSL_CTX_set_keylog_callback(context, take_secret);
+        SSL_CTX_set_read_ahead(context, 0);  // the records behind the handshake are ours
         SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
         if (side == Side::listener) {
             SSL_CTX_set_psk_find_session_callback(context, find_key);
@@ -99,7 +118,8 @@ struct TlsChannel::Hooks {
 };
 
 TlsChannel::TlsChannel(Side side, const Secret& secret, View name, uint64_t records_per_key)
-    : key_(secret.derive("tls")),
+    : side_(side),
+      key_(secret.derive("tls")),
       name_(name.begin(), name.end()),
       records_per_key_(records_per_key),
       ssl_(SSL_new(Hooks::context_of(side)), SSL_free) {
@@ -123,6 +143,7 @@ Status TlsChannel::failure(int result) {
 }
 
 Result<bool> TlsChannel::shake() {
+    if (!ssl_) return true;
     ERR_clear_error();
     if (const int result = SSL_do_handshake(ssl_.get()); result != 1) {
         LFS_TRY(failure(result));
@@ -130,12 +151,31 @@ Result<bool> TlsChannel::shake() {
     }
     if (SSL_session_reused(ssl_.get()) != 1)
         return Status(Errc::protocol, "TLS: the peer did not use our key");
+    LFS_TRY(start_records());
     return true;
 }
 
-Result<size_t> TlsChannel::open(MutableView into) {
-    size_t count = 0;
-    if (SSL_read_ex(ssl_.get(), into.data(), into.size(), &count) != 1) LFS_TRY(failure(0));
+// Without tickets, libssl has used neither traffic key.
+Status TlsChannel::start_records() {
+    const EVP_CIPHER* cipher =
+        EVP_get_cipherbynid(SSL_CIPHER_get_cipher_nid(SSL_get_current_cipher(ssl_.get())));
+    if (cipher == nullptr || !dialler_secret_ || !listener_secret_ ||
+        SSL_has_pending(ssl_.get()) != 0)
+        return Status(Errc::protocol, "TLS: the handshake has given no usable keys");
+    const bool dials = side_ == Side::dialler;
+    sealer_.emplace(cipher, dials ? *dialler_secret_ : *listener_secret_, records_per_key_);
+    opener_.emplace(cipher, dials ? *listener_secret_ : *dialler_secret_);
+    dialler_secret_.reset();
+    listener_secret_.reset();
+    ssl_.reset();
+    return ok_status();
+}
+
+Result<size_t> TlsChannel::open(std::span<const MutableView> places) {
+    if (has_failed_ || !opener_) return Status(Errc::protocol, "TLS: the connection has failed");
+    Result<size_t> count = opener_->open(&given_, places);
+    if (!count) has_failed_ = true;
+    if (opener_->take_update_request()) update_requested_ = true;
     return count;
 }
 
@@ -144,22 +184,20 @@ void TlsChannel::fetch_output(Bytes* out) {
     own_output_.clear();
 }
 
-// It fails after an error, and while the other side is in the middle of a message of its own.
+Result<size_t> TlsChannel::seal_into(View plain, MutableView out) {
+    if (has_failed_ || !sealer_) return Status(Errc::protocol, "TLS: cannot encrypt any more data");
+    Result<size_t> count = sealer_->seal(plain, out, update_requested_.exchange(false));
+    if (!count) has_failed_ = true;
+    return count;
+}
+
 Status TlsChannel::seal(View plain, Bytes* out) {
     fetch_output(out);
-    bool sealed = true;
-    if (records_ >= records_per_key_) {
-        sealed = SSL_key_update(ssl_.get(), SSL_KEY_UPDATE_NOT_REQUESTED) == 1;
-        records_ = 0;
-    }
-    records_ += plain.size() / kRecordBytes + 1;
-    output_ = out;
-    size_t written = 0;
-    sealed = sealed && SSL_write_ex(ssl_.get(), plain.data(), plain.size(), &written) == 1;
-    output_ = &own_output_;
-    if (sealed) return ok_status();
-    ERR_clear_error();
-    return Status(Errc::protocol, "TLS: cannot encrypt any more data");
+    const size_t before = out->size();
+    out->resize(before + RecordSealer::room_for(plain.size()));
+    const Result<size_t> count = seal_into(plain, MutableView(*out).subspan(before));
+    out->resize(before + (count ? *count : 0));
+    return count.status();
 }
 
 }  // namespace lumeofs::auth

@@ -13,7 +13,7 @@ namespace {
 // the refusal would be lost.
 constexpr size_t kFirstBytes = 1024;
 constexpr size_t kHintBytesMax = 400;
-constexpr size_t kSealedAtOnce = 16 * auth::TlsChannel::kRecordBytes;  // each way
+constexpr size_t kSealedAtOnce = 16 * auth::kRecordBytes;  // each way
 
 // In the dialler's words: the other side's are in its own log.
 Status refused(Errc why, const Hello& own, const Hello& peer) {
@@ -45,12 +45,12 @@ Status feed(Speaker& speaker, View bytes, std::vector<Frame>* frames) {
 Conversation::Conversation(const Hello& own, std::optional<auth::Pass> pass)
     : own_(with_login(own, pass)), pass_(std::move(pass)), heard_(kFirstBytes) {
     const HelloBytes hello = pass_ ? auth::proven_hello(own_, pass_->secret) : encode_hello(own_);
-    said_.assign(hello.begin(), hello.end());
+    answer_.assign(hello.begin(), hello.end());
     if (!pass_) return;
     tls_ = std::make_unique<auth::TlsChannel>(
         auth::TlsChannel::Side::dialler, pass_->secret, auth::vouched_part(hello));
     last_word_ = tls_->shake().status();
-    tls_->fetch_output(&said_);
+    tls_->fetch_output(&answer_);
 }
 
 Conversation::Conversation(Listening listening)
@@ -65,7 +65,7 @@ size_t Conversation::places(MutableView (&out)[2]) {
 }
 
 Status Conversation::filled(size_t count, std::vector<Frame>* frames) {
-    if (!last_word_.is_ok()) return ok_status();
+    if (!is_open() && !last_word_.is_ok()) return ok_status();
     if (stage_ == Stage::first_bytes) {
         heard_count_ += count;
         return hear_first_bytes(frames);
@@ -173,21 +173,33 @@ Status Conversation::hear_sealed(View bytes, std::vector<Frame>* frames) {
         stage_ = Stage::sealed_hello;
         if (listening_) answer(check_caller());
     }
-    while (stage_ == Stage::sealed_hello) {
-        LFS_ASSIGN(const size_t count,
-                   tls_->open(MutableView(sealed_hello_).subspan(sealed_hello_count_)));
-        if (count == 0) return ok_status();
-        sealed_hello_count_ += count;
-        if (sealed_hello_count_ == kMaxHelloBytes) LFS_TRY(hear_answer(sealed_hello_));
-    }
+    if (stage_ == Stage::sealed_hello) LFS_TRY(hear_sealed_hello(frames));
     while (is_open()) {
         MutableView places[2];
-        reader_->places(places);
-        LFS_ASSIGN(const size_t count, tls_->open(places[0]));
+        const size_t place_count = reader_->places(places);
+        LFS_ASSIGN(const size_t count, tls_->open({places, place_count}));
         if (count == 0) break;
         LFS_TRY(reader_->filled(count, frames));
     }
     return ok_status();
+}
+
+Status Conversation::hear_sealed_hello(std::vector<Frame>* frames) {
+    sealed_hello_.resize(kMaxHelloBytes + auth::kRecordBytes);
+    while (sealed_hello_count_ < kMaxHelloBytes) {
+        const MutableView place = MutableView(sealed_hello_).subspan(sealed_hello_count_);
+        LFS_ASSIGN(const size_t count, tls_->open({&place, 1}));
+        if (count == 0) return ok_status();
+        sealed_hello_count_ += count;
+    }
+    const Bytes heard = std::exchange(sealed_hello_, {});
+    LFS_TRY(hear_answer(View(heard).first(kMaxHelloBytes)));
+    // Frames may follow in the same record.
+    const View rest = View(heard).first(sealed_hello_count_).subspan(kMaxHelloBytes);
+    MutableView places[2];
+    reader_->places(places);
+    std::ranges::copy(rest, places[0].begin());
+    return reader_->filled(rest.size(), frames);
 }
 
 // --- speaking
@@ -214,36 +226,43 @@ void Conversation::open() {
     writer_.speak(*common_revision(own_, peer_));  // checked with the hello
 }
 
-uint64_t Conversation::waiting() const {
-    return writer_.bytes() + answer_.size() + said_.size() - said_count_;
-}
+uint64_t Conversation::waiting() const { return writer_.bytes() + answer_.size() + unsent_.size(); }
 
 size_t Conversation::gather(View (&out)[FrameWriter::kMaxPieces]) {
-    if (said_count_ == said_.size()) {
-        said_count_ = 0;
-        said_.clear();
-        if (!answer_.empty()) said_ = std::exchange(answer_, {});
-        if (tls_) seal_frames();
+    if (unsent_.empty()) {
+        if (tls_) tls_->fetch_output(&answer_);
+        if (!answer_.empty()) {
+            said_ = std::exchange(answer_, {});
+            unsent_ = said_;
+        } else if (tls_) {
+            unsent_ = seal_frames();
+        }
     }
-    if (said_.empty()) return tls_ || writer_.empty() ? 0 : writer_.gather(out);
-    out[0] = View(said_).subspan(said_count_);
+    if (unsent_.empty()) return tls_ || writer_.empty() ? 0 : writer_.gather(out);
+    out[0] = unsent_;
     return 1;
 }
 
-void Conversation::seal_frames() {
-    tls_->fetch_output(&said_);
-    while (last_word_.is_ok() && !writer_.empty() && said_.size() < kSealedAtOnce) {
+// Few enough bytes to be still in the processor's cache when the kernel copies them.
+View Conversation::seal_frames() {
+    size_t end = 0;
+    while (last_word_.is_ok() && !writer_.empty() && end < kSealedAtOnce) {
         View pieces[FrameWriter::kMaxPieces];
         writer_.gather(pieces);
-        const View part = pieces[0].first(std::min(pieces[0].size(), kSealedAtOnce));
-        last_word_ = tls_->seal(part, &said_);
+        const size_t most = kSealedAtOnce - end / auth::kRecordBytes * auth::kRecordBytes;
+        const View part = pieces[0].first(std::min(pieces[0].size(), most));
+        said_.resize(std::max(said_.size(), end + auth::RecordSealer::room_for(part.size())));
+        const Result<size_t> count = tls_->seal_into(part, MutableView(said_).subspan(end));
+        last_word_ = count.status();
+        end += count ? *count : 0;
         writer_.sent(part.size());
     }
+    return View(said_).first(end);
 }
 
 void Conversation::sent(size_t count) {
-    if (said_.empty()) return writer_.sent(count);
-    said_count_ += count;
+    if (unsent_.empty()) return writer_.sent(count);
+    unsent_ = unsent_.subspan(count);
 }
 
 }  // namespace lumeofs

@@ -11,7 +11,7 @@
 // A listener takes memory for TLS only after the proof. Before that it refuses in clear, which
 // anybody can forge: the dialler makes Errc::acces of it, whatever it says. The exception is
 // Errc::nosys, from a listener that takes no keys. Only Keys::is_optional() lets that matter.
-// single-thread: its owner.
+// Threads: as Speaker.
 #pragma once
 
 #include <functional>
@@ -58,7 +58,8 @@ private:
     Status check_caller();
     void answer(const Status& verdict, std::string_view hint = {});
     void open();
-    void seal_frames();
+    Status hear_sealed_hello(std::vector<Frame>* frames);
+    View seal_frames();
 
     const Hello own_;
     const std::optional<auth::Pass> pass_;
@@ -68,11 +69,11 @@ private:
     Status last_word_;
     Bytes heard_;  // the first bytes; with TLS the place for all sealed ones
     size_t heard_count_ = 0;
-    HelloBytes sealed_hello_{};
+    Bytes sealed_hello_;  // with room for a record behind it
     size_t sealed_hello_count_ = 0;
-    Bytes said_;  // a hello, or sealed bytes; it stays in place until all of it is sent
-    size_t said_count_ = 0;
-    Bytes answer_;  // the listener's hello, until it is the next to be said
+    Bytes said_;    // a hello, or sealed bytes; it stays in place until all of it is sent
+    View unsent_;   // of it
+    Bytes answer_;  // a hello, until it is the next to be said
     std::unique_ptr<auth::TlsChannel> tls_;
     std::optional<FrameReader> reader_;  // only when it is open
     FrameWriter writer_;

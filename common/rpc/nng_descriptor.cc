@@ -108,6 +108,11 @@ size_t NngDescriptor::send(const View* pieces, size_t count) {
     return sent > 0 ? static_cast<size_t>(sent) : 0;
 }
 
+size_t NngDescriptor::available() const {
+    int count = 0;
+    return ioctl(fd_, SIOCINQ, &count) == 0 && count > 0 ? static_cast<size_t>(count) : 0;
+}
+
 uint64_t NngDescriptor::unacknowledged() const {
     int count = 0;
     const bool known = is_open() && ioctl(fd_, SIOCOUTQ, &count) == 0 && count >= 0;

@@ -40,6 +40,7 @@ public:
     // Bytes that were taken here, and not yet by the other side's machine; UINT64_MAX
     // if that is not known.
     uint64_t unacknowledged() const;
+    size_t available() const;  // bytes that receive() would find
 
 private:
     int fd_ = -1;

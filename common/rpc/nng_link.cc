@@ -13,6 +13,10 @@
 namespace lumeofs {
 namespace {
 
+constexpr size_t kReadOnLoopMax = 64 * 1024;
+constexpr size_t kReadOnWorkerMin = 48 * 1024;  // below one large segment of TCP
+constexpr int kBulkCredit = 8;
+
 class NngLink final : public Link {
 public:
     explicit NngLink(std::shared_ptr<NngConnection> connection)
@@ -111,13 +115,18 @@ void NngConnection::on_received(int rv, size_t count) {
                              "HTTP port, use the server's RPC port, `port` in its configuration"));
     }
     if (rv != 0) return failed(broken(rv));
-    received_ += count;
-    const Status status = speaker_->filled(count, &arrived_);
-    std::vector<Frame> frames = std::move(arrived_);
-    arrived_.clear();
+    Reception got;
+    got.bytes = count;
+    got.status = speaker_->filled(count, &got.frames);
+    deliver(std::move(got));
+}
+
+void NngConnection::deliver(Reception got) {
+    const Status& status = got.status;
+    received_ += got.bytes;
     // The listener's check may have ended the transport.
     if (state_ == State::hello && (status.is_ok() || speaker_->is_open())) go_on_with_hello();
-    for (Frame& frame : frames) {
+    for (Frame& frame : got.frames) {
         // Held for the call, so that a callback may replace the events or drop the link.
         auto events = events_;
         if (state_ != State::open || !events || !events->on_frame) break;
@@ -127,8 +136,8 @@ void NngConnection::on_received(int rv, size_t count) {
     if (!status.is_ok()) return failed(status);
     if (state_ == State::hello && hub_->loop.now() >= handshake_.deadline)
         return failed(no_hello_in_time());
-    frames.clear();
-    arrived_ = std::move(frames);  // keeps the memory
+    if (got.end != 0)
+        return on_received(got.end == NngDescriptor::kEnded ? NNG_ECONNSHUT : NNG_ECONNRESET, 0);
     receive();
 }
 
@@ -168,19 +177,28 @@ void NngConnection::watch_socket() {
 
 // One read per task, so that every connection gets its turn.
 void NngConnection::readable() {
-    if (state_ != State::open || !socket_.is_open()) return;
+    if (state_ != State::open || !socket_.is_open() || worker_receives_) return;
     if (paused_) {
         reads_later_ = true;
         return;
     }
-    MutableView places[2];
-    const size_t count = speaker_->places(places);
-    const ssize_t got = socket_.receive(places, count);
-    if (got > 0) {
-        on_received(0, static_cast<size_t>(got));
-    } else if (got < 0) {
-        on_received(got == NngDescriptor::kEnded ? NNG_ECONNSHUT : NNG_ECONNRESET, 0);
-    }
+    if (bulk_credit_ > 0 && socket_.available() >= kReadOnWorkerMin) return receive_on_worker({});
+    Reception got;
+    receive_once(socket_, *speaker_, kReadOnLoopMax, &got);
+    if (got.bytes == 0 && got.end == 0) return;
+    bulk_credit_ = got.bytes >= kReadOnWorkerMin ? kBulkCredit : std::max(bulk_credit_ - 1, 0);
+    got.has_bulk_payload() ? receive_on_worker(std::move(got)) : deliver(std::move(got));
+}
+
+void NngConnection::receive_on_worker(Reception begun) {
+    const auto got = std::make_shared<Reception>(std::move(begun));
+    worker_receives_ = true;
+    bulk_credit_ = kBulkCredit;
+    hub_->loop.offload([this, got] { receive_bulk(socket_, *speaker_, got.get()); },
+                       [this, got, self = shared_from_this()] {
+                           worker_receives_ = false;
+                           state_ == State::open ? deliver(std::move(*got)) : close_socket();
+                       });
 }
 
 void NngConnection::pause(bool paused) {
@@ -190,7 +208,7 @@ void NngConnection::pause(bool paused) {
 
 void NngConnection::receive() {
     if (state_ == State::closing || state_ == State::closed) return;
-    if (!speaker_->last_word().is_ok()) return;
+    if (state_ == State::hello && !speaker_->last_word().is_ok()) return;
     if (paused_) {
         reads_later_ = true;
         return;
@@ -209,27 +227,61 @@ void NngConnection::receive() {
 // Bytes that the socket takes at once cost no other thread. The rest, and a broken stream, are left
 // to the operation that waits: so a failure is never told from inside send().
 void NngConnection::speak() {
-    if (send_.busy()) return;
+    if (send_.busy() || worker_sends_) return;
+    if (socket_.is_open() && speaker_->waiting() >= Buffer::kBulkBytes) return send_on_worker();
     View pieces[FrameWriter::kMaxPieces];
     while (const size_t count = speaker_->gather(pieces)) {
         nng_iov parts[FrameWriter::kMaxPieces];
         to_iov(pieces, count, parts);
         const size_t taken = socket_.is_open() ? socket_.send(pieces, count)
                                                : try_send_.send(stream_.get(), parts, count);
-        if (taken == 0) {
-            send_.begin(shared_from_this(), patience(kSendStall));
-            nng_aio_set_iov(send_.get(), static_cast<unsigned>(count), parts);
-            return nng_stream_send(stream_.get(), send_.get());
-        }
+        if (taken == 0) return send_when_possible();
         speaker_->sent(taken);
         sent_ += taken;
     }
     if (const Status why = speaker_->last_word(); !why.is_ok()) fail_later(why);
 }
 
+// Requires: the speaker has gathered bytes that the socket did not take.
+void NngConnection::send_when_possible() {
+    View pieces[FrameWriter::kMaxPieces];
+    nng_iov parts[FrameWriter::kMaxPieces];
+    const size_t count = speaker_->gather(pieces);
+    to_iov(pieces, count, parts);
+    send_.begin(shared_from_this(), patience(kSendStall));
+    nng_aio_set_iov(send_.get(), static_cast<unsigned>(count), parts);
+    nng_stream_send(stream_.get(), send_.get());
+}
+
+void NngConnection::send_on_worker() {
+    const auto done = std::make_shared<Transmission>();
+    backlog_ = speaker_->waiting();
+    worker_sends_ = true;
+    hub_->loop.offload([this, done] { *done = send_bulk(socket_, *speaker_); },
+                       [this, done, self = shared_from_this()] {
+                           worker_sends_ = false;
+                           if (state_ != State::open) return close_socket();
+                           sent_ += done->bytes;
+                           for (Frame& frame : std::exchange(queued_, {}))
+                               speaker_->push(std::move(frame));
+                           done->is_blocked ? send_when_possible() : speak();
+                       });
+}
+
+// While a worker sends, the socket has bytes that sent_ does not count yet.
+uint64_t NngConnection::taken() {
+    taken_ = std::max(taken_, sent_ - std::min(sent_, socket_.unacknowledged()));
+    return taken_;
+}
+
 bool NngConnection::send(Frame frame) {
     LFS_ASSERT(frame.body.size() <= kMaxBodyBytes && frame.payload.size() <= kMaxPayloadBytes);
     if (state_ != State::open || waiting() > kMaxQueuedBytesPerLink) return false;
+    if (worker_sends_) {
+        backlog_ += kFrameHeaderBytes + frame.body.size() + frame.payload.size();
+        queued_.push_back(std::move(frame));
+        return true;
+    }
     const bool queued = waiting() > 0;
     speaker_->push(std::move(frame));
     if (!hub_->held) {
@@ -255,8 +307,13 @@ void NngConnection::shut() {
     events_.reset();
     handshake_.finished = nullptr;
     if (socket_.is_open()) hub_->loop.unwatch(socket_.fd());
-    socket_.close();
+    close_socket();
     nng_stream_close(stream_.get());
+}
+
+// The number of a descriptor that a worker uses must not go to another connection.
+void NngConnection::close_socket() {
+    if (state_ == State::closed && !worker_receives_ && !worker_sends_) socket_.close();
 }
 
 void NngConnection::abandon() {

@@ -7,18 +7,21 @@
 // receive of NNG is under way; what is not read stops the sender through TCP. One send at a time;
 // frames pushed meanwhile leave with the next. A peer that takes nothing for kSendStall is taken
 // for dead. doorway.h bounds those that have not logged in.
-// single-thread: the loop.
+//
+// Small messages stay on the loop, because a hand-off would cost more than they do. For bulk data
+// the loop lends one direction of the socket and the speaker to a worker (Loop::offload), and does
+// not touch it until that job is done. single-thread: the loop, except for those jobs.
 #pragma once
 
 #include <algorithm>
 #include <functional>
 #include <memory>
 #include <string>
+#include <vector>
 
 #include "common/env/transport.h"
 #include "common/rpc/nng_aio.h"
-#include "common/rpc/nng_descriptor.h"
-#include "common/rpc/speaker.h"
+#include "common/rpc/socket_transfer.h"
 
 namespace lumeofs {
 
@@ -41,9 +44,9 @@ public:
 
     // For NngLink.
     bool send(Frame frame);
-    uint64_t waiting() const { return speaker_->waiting(); }
+    uint64_t waiting() const { return worker_sends_ ? backlog_ : speaker_->waiting(); }
     uint64_t received() const { return received_; }
-    uint64_t taken() const { return sent_ - std::min(sent_, socket_.unacknowledged()); }
+    uint64_t taken();
     void pause(bool paused);
     void close();
     void abandon();  // the link was dropped: close without an event
@@ -62,7 +65,12 @@ private:
     void receive();
     void readable();
     void watch_socket();
+    void receive_on_worker(Reception begun);
+    void deliver(Reception got);
     void speak();
+    void send_on_worker();
+    void send_when_possible();
+    void close_socket();
     void on_arrived(int rv, size_t count);
     void on_received(int rv, size_t count);
     void on_sent(int rv, size_t count);
@@ -75,9 +83,14 @@ private:
     const std::unique_ptr<Speaker> speaker_;
     State state_ = State::hello;
     std::shared_ptr<LinkEvents> events_;
-    std::vector<Frame> arrived_;
     uint64_t received_ = 0;  // bytes on the socket
     uint64_t sent_ = 0;
+    uint64_t taken_ = 0;
+    bool worker_receives_ = false;
+    bool worker_sends_ = false;
+    std::vector<Frame> queued_;  // meanwhile
+    uint64_t backlog_ = 0;       // meanwhile: with those
+    int bulk_credit_ = 0;        // small reads until no more bulk data is expected
     bool paused_ = false;
     bool reads_later_ = false;  // when it is not paused any more
     NngAio receive_;

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // Speaker: all that one side of a connection says and hears, without a socket. Its owner brings the
 // bytes and takes them away. There are two: conversation.h, and the relay of tunnel.h.
-// single-thread: its owner.
+// single-thread until it is open. Then one thread may call places() and filled() while another
+// calls push(), waiting(), gather(), sent() and last_word().
 #pragma once
 
 #include <vector>

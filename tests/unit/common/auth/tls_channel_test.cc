@@ -30,10 +30,11 @@ Status shake_hands(TlsChannel& dialler, TlsChannel& listener) {
 Result<std::string> opened(TlsChannel& channel, View sealed) {
     channel.give(sealed);
     std::string all;
-    for (uint8_t piece[100];;) {
-        LFS_ASSIGN(const size_t count, channel.open(piece));
+    for (Bytes record(kRecordBytes);;) {
+        const MutableView place = record;
+        LFS_ASSIGN(const size_t count, channel.open({&place, 1}));
         if (count == 0) return all;
-        all += as_text({piece, count});
+        all += as_text(place.first(count));
     }
 }
 

@@ -13,6 +13,7 @@
 #include <cstring>
 #include <vector>
 
+#include "common/base/prng.h"
 #include "common/rpc/connector.h"
 #include "common/wire/frame.h"
 #include "tests/unit/common/rpc/raw_client.h"
@@ -460,5 +461,64 @@ TEST_CASE("a paused link is not read, and who sends to it sees that it waits") {
         });
         REQUIRE(all.reaches(1));
         link.client.on([&] { CHECK(link.to->received() > kFrames * kBytes); });
+    }
+}
+
+TEST_CASE("small and bulk frames keep their order and bytes, in both directions at once") {
+    constexpr uint64_t kFrames = 150;
+    Buffer bytes = Buffer::allocate(3 << 20);
+    Prng prng(1);
+    for (uint8_t& byte : bytes.mutable_view()) byte = static_cast<uint8_t>(prng.next());
+    const auto payload_of = [&](uint64_t number) {
+        Prng dice(number);
+        return bytes.slice(dice.below(1 << 20), dice.below(dice.chance(1, 3) ? 1 << 20 : 5'000));
+    };
+    for (Kind kind : {Kind::nng, Kind::sealed}) {
+        CAPTURE(name_of(kind));
+        Count all;
+        const auto expect = [&] {
+            LinkEvents events;
+            events.on_frame = [&, next = uint64_t{0}](const Frame& frame) mutable {
+                const Buffer& payload = frame.payload;
+                const bool is_summed =
+                    payload.precomputed_checksums().size() == payload.size() / Buffer::kAlignment;
+                const bool is_right = as_text(payload.view()) == as_text(payload_of(next).view());
+                if (frame.request_id == next++ && is_right &&
+                    (is_summed || payload.size() < Buffer::kBulkBytes))
+                    all.add();
+            };
+            return events;
+        };
+        BareLink link(kind, expect());
+        link.server.on([&] { link.from->set_events(expect()); });
+        for (uint64_t number = 0; number < kFrames; ++number) {
+            Frame frame;
+            frame.request_id = number;
+            frame.payload = payload_of(number);
+            link.server.on([&] { CHECK(link.from->send(frame)); });
+            link.client.on([&] { CHECK(link.to->send(frame)); });
+        }
+        CHECK(all.reaches(2 * kFrames));
+    }
+}
+
+TEST_CASE("a link that ends while workers move its data tells its owner once") {
+    const Buffer bytes = Buffer::copy_of(Bytes(1 << 20));
+    for (int round = 0; round < 20; ++round) {
+        Count came, closed;
+        const LinkEvents events{[&](const Frame&) { came.add(); },
+                                [&](const Status&) { closed.add(); }};
+        {
+            BareLink link(Kind::sealed, events);
+            link.server.on([&] {
+                link.from->set_events(events);
+                for (int i = 0; i < 16; ++i) CHECK(link.from->send({.body = {}, .payload = bytes}));
+            });
+            REQUIRE(came.reaches(round % 3));
+            if (round % 2 == 0) link.server.on([&] { link.from->close(); });
+            if (round % 2 != 0) link.client.on([&] { link.to->close(); });
+            REQUIRE(closed.reaches(2));
+        }
+        CHECK(closed.get() == 2);
     }
 }
