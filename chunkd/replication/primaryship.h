@@ -133,7 +133,7 @@ private:
               bool joiner,
               wire::ReplicateT message = {});
     bool may_relay();
-    void send_relayed();
+    bool send_relayed();  // false: the write waits for its seals
     void replicated(const Sent& sent, const RpcReply& reply);
     void lacks_writes(OtherCopy& member, const WriteName& applied);
     void advance();

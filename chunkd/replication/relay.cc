@@ -22,16 +22,31 @@ bool Relay::may_use(NodeId node) const {
     return from != usable_from_.end() && from->second <= loop_.now();
 }
 
+std::shared_ptr<Relay::Seals> Relay::seal(const Buffer& payload, size_t members, Task then) const {
+    auto seals =
+        std::make_shared<Seals>(Seals{std::vector<Bytes>(members), host_.believes_peers()});
+    if (seals->ready) return seals;
+    const auto work = [seals, payload] {
+        for (size_t i = 1; i < seals->by_position.size(); ++i)
+            seals->by_position[i] = auth::one_time_seal(payload.view());
+    };
+    loop_.offload(work, [seals, then = std::move(then)] {
+        seals->ready = true;
+        then();
+    });
+    return seals;
+}
+
 wire::ReplicateT Relay::route(const std::vector<OtherCopy>& chain,
                               size_t position,
-                              const Buffer& payload) const {
+                              const Seals& seals) {
     wire::ReplicateT message;
     if (position == 0) {
         for (size_t i = 1; i < chain.size(); ++i) message.relay_to.push_back(chain[i].node.value);
         return message;
     }
     message.relayed_by = chain[position - 1].node.value;
-    if (!host_.believes_peers()) message.relay_seal = auth::one_time_seal(payload.view());
+    message.relay_seal = seals.by_position[position];
     return message;
 }
 
@@ -68,11 +83,17 @@ std::optional<Result<Buffer>> Relay::take(const wire::ReplicateT& message,
                                           const Task& retry) {
     const NodeId node{message.relayed_by};
     const Key key{node, ChunkId{message.config->chunk}, from_wire(message.name.get())};
-    if (const auto found = received_.extract(key)) {
-        const Buffer& payload = found.mapped().payload;
+    if (const auto found = received_.find(key); found != received_.end()) {
+        const Bytes& seal = found->second.verified_seal;
+        const bool is_good =
+            host_.believes_peers() || (!seal.empty() && seal == message.relay_seal);
+        if (!is_good && !found->second.is_forged) {
+            verify(key, message.relay_seal, retry);
+            return std::nullopt;
+        }
+        const Buffer payload = std::move(received_.extract(found).mapped().payload);
         received_bytes_ -= payload.size();
-        if (host_.believes_peers() || auth::fits_seal(payload.view(), message.relay_seal))
-            return payload;
+        if (is_good) return payload;
         return Status(Errc::again, "the relayed payload does not match its seal");
     }
     const Nanos now = loop_.now();
@@ -85,6 +106,21 @@ std::optional<Result<Buffer>> Relay::take(const wire::ReplicateT& message,
     waiting_.emplace(key, retry);
     watch();
     return std::nullopt;
+}
+
+void Relay::verify(const Key& key, const Bytes& seal, const Task& retry) {
+    const Buffer payload = received_.at(key).payload;
+    const auto fits = std::make_shared<bool>();
+    const auto done = [=, this] {
+        // The entry may have expired, and another payload taken its place.
+        const auto found = received_.find(key);
+        if (found != received_.end() && found->second.payload.data() == payload.data()) {
+            found->second.is_forged = !*fits;
+            if (*fits) found->second.verified_seal = seal;
+        }
+        retry();
+    };
+    loop_.offload([=] { *fits = auth::fits_seal(payload.view(), seal); }, host_.while_alive(done));
 }
 
 void Relay::watch() {

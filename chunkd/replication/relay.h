@@ -29,10 +29,17 @@ public:
     void suspend(NodeId node);
     bool is_supported(NodeId node) const { return usable_from_.contains(node); }
     bool may_use(NodeId node) const;
+    // One for each member of a chain but the first, so that none knows the key of another.
+    struct Seals {
+        std::vector<Bytes> by_position;
+        bool ready = false;
+    };
+    // If they are not ready at once, `then` follows.
+    std::shared_ptr<Seals> seal(const Buffer& payload, size_t members, Task then) const;
     // The relay fields of the message to one member of the chain.
-    wire::ReplicateT route(const std::vector<OtherCopy>& chain,
-                           size_t position,
-                           const Buffer& payload) const;
+    static wire::ReplicateT route(const std::vector<OtherCopy>& chain,
+                                  size_t position,
+                                  const Seals& seals);
 
     // --- as a member
     void pass_on(const wire::ReplicateT& message, const Buffer& payload);
@@ -48,11 +55,14 @@ private:
     struct Received {
         Buffer payload;
         Nanos time = 0;
+        Bytes verified_seal = {};
+        bool is_forged = false;
     };
     struct Sender {
         Nanos delivered = 0, failed = 0;
     };
 
+    void verify(const Key& key, const Bytes& seal, const Task& retry);
     void watch();
 
     ReplicaHost& host_;

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "chunkd/replication/client_requests.h"
+#include "chunkd/replication/relay.h"
 #include "common/base/assert.h"
 #include "common/base/checksum.h"
 
@@ -34,6 +35,7 @@ struct NamedWrite {
     SessionId void_session;
     uint64_t void_write_no = 0;
     std::vector<std::shared_ptr<ClientWrite>> waiters;
+    std::shared_ptr<Relay::Seals> seals;
 
     void set_lost(uint32_t block) {
         kind = wire::WriteKind::data;

@@ -35,10 +35,13 @@ Status check_payload(const WriteRecord& record, Payload& payload) {
     if (given && payload.plain.size() != blocks) return invalid("number of checksums");
     if (given && payload.verified) return ok_status();
     payload.plain.resize(blocks);
+    const auto known = payload.data.precomputed_checksums();
     for (uint64_t i = 0; i < blocks; ++i) {
         const uint64_t from = std::max(record.offset, (first + i) * kBlock);
         const uint64_t to = std::min(record.offset + record.length, (first + i + 1) * kBlock);
-        const uint64_t sum = checksum(payload.data.view().subspan(from - record.offset, to - from));
+        const View piece = payload.data.view().subspan(from - record.offset, to - from);
+        const bool is_known = record.offset % kBlock == 0 && i < known.size();
+        const uint64_t sum = is_known ? known[i] : checksum(piece);
         if (given && payload.plain[i] != sum) {
             return Status(Errc::corrupt,
                           fmt::format("data of block {} arrived damaged", first + i));
@@ -88,9 +91,11 @@ Status check_copy(const BlockData& blocks, uint64_t length) {
         length > kChunkSize) {
         return invalid("malformed blocks");
     }
+    const auto known = blocks.data.precomputed_checksums();
     for (size_t i = 0; i < count && !blocks.relative; ++i) {
+        if (blocks.lost || blocks.hole[i]) continue;
         const View block = blocks.data.view().subspan(i * kBlock, kBlock);
-        if (!blocks.lost && !blocks.hole[i] && checksum(block) != blocks.plain[i]) {
+        if ((known.empty() ? checksum(block) : known[i]) != blocks.plain[i]) {
             return Status(Errc::corrupt,
                           fmt::format("copy of block {} arrived damaged", blocks.first_block + i));
         }

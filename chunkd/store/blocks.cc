@@ -138,6 +138,20 @@ Status Blocks::fetch(const Chunk& chunk,
     return ok_status();
 }
 
+bool Blocks::verify_fetched(const Chunk& chunk, ReadView view, BlockData* blocks) {
+    const auto sums = blocks->data.precomputed_checksums();
+    if (sums.empty()) return false;
+    auto block = static_cast<uint32_t>(blocks->first_block);
+    for (const uint64_t sum : sums) {
+        const Version version =
+            view == ReadView::newest ? chunk.newest(block) : chunk.committed(block);
+        if (stored_sum(sum, chunk.salt(), block++) != version.sum) return false;
+    }
+    blocks->plain.assign(sums.begin(), sums.end());
+    blocks->hole.assign(sums.size(), false);
+    return true;
+}
+
 Status Blocks::read(const Chunk& chunk,
                     uint32_t first,
                     ReadView view,

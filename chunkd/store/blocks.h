@@ -34,6 +34,8 @@ public:
                 MutableView out,
                 std::vector<uint32_t>* bad,
                 BlockData* facts = nullptr);
+    // Instead of read(), for fetched blocks with precomputed checksums. False: read() must decide.
+    static bool verify_fetched(const Chunk& chunk, ReadView view, BlockData* blocks);
     // While on, read() asks the disk for what is in the cache too.
     void bypass_cache(bool on) { bypass_cache_ = on; }
 

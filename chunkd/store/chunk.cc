@@ -106,6 +106,8 @@ Version Chunk::newest(uint32_t block) const {
 }
 
 Version Chunk::committed(uint32_t block) const {
+    if (auto run = fresh.upper_bound(block); run != fresh.begin() && (--run)->second.end > block)
+        return {};
     if (auto it = undo.find(block); it != undo.end()) return it->second.front().before;
     return newest(block);
 }
@@ -165,11 +167,27 @@ void Chunk::remember_undo(uint32_t block, const WriteName& by, std::vector<uint3
     blocks.push_back(block);
 }
 
+void Chunk::forget_undo(uint32_t block) {
+    undo.erase(block);
+    auto run = fresh.upper_bound(block);
+    if (run == fresh.begin() || (--run)->second.end <= block) return;
+    if (block + 1 < run->second.end) fresh[block + 1] = run->second;
+    run->second.end = block;
+    if (run->first == block) fresh.erase(run);
+}
+
+bool Chunk::has_undo_in(uint32_t first, uint32_t end) const {
+    if (undo.lower_bound(first) != undo.lower_bound(end)) return true;
+    const auto behind = fresh.lower_bound(end);
+    return behind != fresh.begin() && std::prev(behind)->second.end > first;
+}
+
 void Chunk::advance_commit(const WriteName& point) {
     if (point <= meta.commit_point) return;
     meta.commit_point = point;
     meta_dirty = true;
     while (!in_doubt.empty() && in_doubt.front().name <= point) in_doubt.pop_front();
+    std::erase_if(fresh, [&](const auto& run) { return run.second.by <= point; });
     while (!undo_log.empty() && undo_log.front().first <= point) {
         for (uint32_t block : undo_log.front().second) {
             auto it = undo.find(block);

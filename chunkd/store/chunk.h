@@ -5,6 +5,7 @@
 // The newest state of a block is its *overlay* image in the log if it has one, else what the page
 // says: a checksum and (by its unit) a place at home, or a hole. The undo list holds, per block
 // that a record after the commit point has changed, what it was before, for read(committed).
+// Runs of holes that a stream has filled are listed in `fresh` instead.
 // single-thread: the chunkd loop; changed by Disk only.
 #pragma once
 
@@ -60,6 +61,12 @@ struct Version {
 struct Undo {
     WriteName by;  // the record that replaced it
     Version before;
+};
+
+// Blocks up to `end` that were holes without undo until the record `by` filled them.
+struct FreshRun {
+    uint32_t end = 0;
+    WriteName by;
 };
 
 // Table of 512 blocks. Vectors end at the last entry that is not empty.
@@ -120,6 +127,8 @@ struct Chunk {
     // Per block, oldest first; undo_log says in order of records which blocks have one.
     std::map<uint32_t, std::vector<Undo>> undo;
     std::deque<std::pair<WriteName, std::vector<uint32_t>>> undo_log;
+    // By first block, and older than any entry of `undo`. A stream needs one for each write.
+    std::map<uint32_t, FreshRun> fresh;
     bool tracking = false;
     std::map<uint32_t, WriteName> touched;
 
@@ -151,10 +160,13 @@ struct Chunk {
 
     bool dirty() const { return meta_dirty || dirty_pages != 0 || !overlay.empty(); }
     // Nothing here that is not in the index too.
-    bool evictable() const { return !dirty() && undo.empty() && in_doubt.empty() && !tracking; }
+    bool evictable() const {
+        return !dirty() && undo.empty() && fresh.empty() && in_doubt.empty() && !tracking;
+    }
 
     void remember_undo(uint32_t block, const WriteName& by, std::vector<uint32_t>& blocks);
-    void forget_undo(uint32_t block) { undo.erase(block); }
+    void forget_undo(uint32_t block);
+    bool has_undo_in(uint32_t first, uint32_t end) const;
     void advance_commit(const WriteName& point);
     void note_session(SessionId session, uint64_t write_no, uint64_t lowest);
     size_t memory() const;

@@ -24,13 +24,7 @@ void free_empty_units(Chunk& chunk, uint32_t first, uint32_t last, std::vector<u
     }
 }
 
-// A new clone takes over whole tables. It needs no undo: its origin answers reads until it is done.
-bool append_shared(Chunk& chunk, const Run& run) {
-    if (run.kind != RunKind::shared || !chunk.meta.lineage.family || chunk.tracking ||
-        uint64_t{run.first} * kBlock < chunk.meta.length ||
-        chunk.undo.lower_bound(run.first) != chunk.undo.end() ||
-        chunk.overlay.lower_bound(run.first) != chunk.overlay.end())
-        return false;
+void set_sums(Chunk& chunk, const Run& run) {
     for (uint32_t done = 0; done < run.count;) {
         const uint32_t page = (run.first + done) / kBlocksPerPage;
         const uint32_t at = (run.first + done) % kBlocksPerPage;
@@ -40,6 +34,30 @@ bool append_shared(Chunk& chunk, const Run& run) {
         chunk.dirty_pages |= uint32_t{1} << page;
         done += count;
     }
+}
+
+// A large write into holes, as streams make them.
+bool fill_holes(Chunk& chunk, const Run& run, const WriteName& by) {
+    const uint32_t end = run.first + run.count;
+    if (run.kind != RunKind::direct || chunk.tracking || chunk.has_undo_in(run.first, end) ||
+        chunk.overlay.lower_bound(run.first) != chunk.overlay.lower_bound(end))
+        return false;
+    for (uint32_t block = run.first; block < end; ++block) {
+        if (chunk.home_sum(block) != kHole) return false;
+    }
+    set_sums(chunk, run);
+    chunk.fresh[run.first] = {end, by};
+    return true;
+}
+
+// A new clone takes over whole tables. It needs no undo: its origin answers reads until it is done.
+bool append_shared(Chunk& chunk, const Run& run) {
+    if (run.kind != RunKind::shared || !chunk.meta.lineage.family || chunk.tracking ||
+        uint64_t{run.first} * kBlock < chunk.meta.length ||
+        chunk.has_undo_in(run.first, kChunkBlocks) ||
+        chunk.overlay.lower_bound(run.first) != chunk.overlay.end())
+        return false;
+    set_sums(chunk, run);
     return true;
 }
 
@@ -55,7 +73,7 @@ void apply_runs(Chunk& chunk,
     const uint32_t end = chunk.end_block();
     auto image = images.begin();
     for (const Run& run : record.runs) {
-        if (append_shared(chunk, run)) continue;
+        if (append_shared(chunk, run) || (undoable && fill_holes(chunk, run, name))) continue;
         const bool hole = run.kind == RunKind::hole;
         // Behind the last page everything is a hole already.
         const uint32_t last = hole ? std::min(run.first + run.count, end) : run.first + run.count;

@@ -260,6 +260,7 @@ void ChunkTable::move_to_trash(ChunkId id, uint64_t number, Nanos wall) {
     chunk.meta_dirty = true;
     chunk.undo.clear();
     chunk.undo_log.clear();
+    chunk.fresh.clear();
     chunk.in_doubt.clear();  // nobody settles it any more
     chunk.tracking = false;
     chunk.touched.clear();

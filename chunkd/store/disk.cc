@@ -459,7 +459,8 @@ Result<BlockData> Disk::read(ChunkId id,
     const bool is_one_range = ranges.size() == 1 && ranges[0].length == bytes;
     out.data = is_one_range ? QueuedFiles::buffer_for(ranges[0]) : Buffer::allocate(bytes);
     const Nanos began = loop_.now();
-    LFS_TRY(blocks_.read(*chunk, first, view, out.data.mutable_view(), bad, &out));
+    if (!Blocks::verify_fetched(*chunk, view, &out))
+        LFS_TRY(blocks_.read(*chunk, first, view, out.data.mutable_view(), bad, &out));
     health_.reads.count(out.data.size(), began);
     ++stats_.reads;
     stats_.read_bytes += out.data.size();

@@ -64,6 +64,7 @@ Status Disk::take_over(const Chunk& source, const std::vector<uint32_t>& bad, Do
     chunk->touched = source.touched;
     chunk->undo_log = source.undo_log;
     chunk->undo = source.undo;
+    chunk->fresh = source.fresh;
     for (auto& [block, states] : chunk->undo) {
         for (Undo& state : states) state.before.batch = 0;
     }

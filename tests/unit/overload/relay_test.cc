@@ -31,6 +31,32 @@ TEST_CASE("a primary sends most of a stream once, and all of it if relaying fail
     streams.finish();
 }
 
+TEST_CASE("with keys, a member takes a relayed payload only under its seal (R2)") {
+    bool altered = false;
+    SUBCASE("genuine") {}
+    SUBCASE("altered") { altered = true; }
+    Streams streams({1, 1, 16 * kMiB, 25'000'000, 0, true});
+    uint64_t relayed = 0, refused = 0;
+    streams.cluster.network.inspect = [&](sim::ProcessId, sim::ProcessId, Frame& frame) {
+        if (Method{frame.method} != Method::replicate) return sim::Fate();
+        if (frame.kind == FrameKind::reply) {
+            if (as_text(frame.body).find("does not match its seal") != std::string::npos) ++refused;
+        } else if (wire::decode<wire::Replicate>(frame.body)->payload_only) {
+            ++relayed;
+            frame.payload = Buffer::copy_of(frame.payload.view());
+            if (altered) frame.payload.mutable_data()[7] ^= 1;
+        }
+        return sim::Fate();
+    };
+    streams.start_writing();
+    streams.finish();
+    CHECK(relayed >= (altered ? 1 : 16));
+    CHECK((refused > 0) == altered);
+    CHECK(streams.reconfigured_chunks() == 0);
+    streams.start_reading();
+    streams.finish();
+}
+
 TEST_CASE("a seal fits only its own payload") {
     Bytes payload = pattern(1, 300'000);
     const Bytes seal = auth::one_time_seal(payload);

@@ -3,6 +3,7 @@
 #pragma once
 
 #include "chunkd/server.h"
+#include "common/auth/keyrings.h"
 #include "tests/support/world/cluster.h"
 #include "tests/unit/client/fixture.h"
 
@@ -17,13 +18,21 @@ struct Load {
     uint64_t file_bytes = 0;
     uint64_t link_rate = 0;
     uint64_t disk_rate = 0;  // not 0: the disks also seek
+    bool keys = false;
 };
 
 // Each stream writes or reads a file of its own, and all run at once.
 class Streams {
 public:
-    explicit Streams(const Load& load) : load_(load), content_(pattern(1, load.file_bytes)) {
+    explicit Streams(const Load& load)
+        : cluster({.metads = 3, .chunkds = 3, .clients = 0, .alike = true, .keys = load.keys}, 1),
+          load_(load),
+          content_(pattern(1, load.file_bytes)) {
         ClientOptions options;
+        if (load.keys) {
+            const auth::Token key = cluster.servers().make_token({{"name", "all"}, {"root", true}});
+            options.keys = std::make_shared<auth::TokenKeys>(auth::Tokens{key});
+        }
         options.read_ahead_max = 4 * kMiB;
         options.cache_limit = 32 * kMiB;
         for (size_t i = 0; i < load.mounts; ++i)
@@ -74,7 +83,7 @@ public:
     }
     uint64_t term() { return cluster.admin({"GET", "/raft/status"}).json["term"].number(); }
 
-    Cluster cluster{1, 3};
+    Cluster cluster;
 
 private:
     struct Stream {

@@ -76,6 +76,30 @@ TEST_CASE("what a session has done on a chunk is never forgotten backwards [10]"
     CHECK(chunk.sessions.front().done == std::vector<uint64_t>{next});
 }
 
+TEST_CASE("the committed view is the state at the commit point, except for rewritten blocks") {
+    for (uint64_t seed = 1; seed <= 300; ++seed) {
+        CAPTURE(seed);
+        Prng random(seed);
+        Chunk chunk(ChunkId{1});
+        std::vector<std::vector<uint64_t>> states = {std::vector<uint64_t>(kBlocks, kHole)};
+        for (uint64_t sequence = 1; sequence <= 12; ++sequence) {
+            LogRecord record = random_record(random, sequence);
+            const Run& run = record.runs.front();
+            if (run.kind == RunKind::image && random.chance(1, 2)) {
+                record.change.kind = RecordKind::rewrite;
+                for (auto& earlier : states) std::ranges::copy(run.sums, &earlier[run.first]);
+            }
+            chunk.apply(record, std::vector<Version>(record.images()), false);
+            states.push_back(chunk.newest_sums(0, kBlocks));
+            const std::vector<uint64_t>& expected = states[chunk.meta.commit_point.sequence];
+            for (uint32_t block = 0; block < kBlocks; ++block)
+                REQUIRE(chunk.committed(block).sum == expected[block]);
+        }
+        chunk.advance_commit({Epoch{1}, Incarnation{1}, 12});
+        CHECK_FALSE(chunk.has_undo_in(0, kChunkBlocks));
+    }
+}
+
 TEST_CASE("records done again from any of them on end in the same state") {
     for (uint64_t seed = 1; seed <= 200; ++seed) {
         CAPTURE(seed);
