@@ -16,7 +16,6 @@
 namespace lumeofs::client {
 namespace {
 
-constexpr size_t kPiecesInFlight = 8;  // of those that are not full
 constexpr size_t kFullPiecesInFlight = 64;
 constexpr Nanos kAllocateAgain = 100 * kMillisecond;
 constexpr Nanos kFlushMargin = 1 * kSecond;  // a flush takes time: begin before kDirtyAgeMax
@@ -127,8 +126,7 @@ void Flusher::send_pieces(const InodePtr& inode, uint64_t target) {
     WriteBuffer& buffer = inode->unwritten.buffer;
     while (buffer.pieces_in_flight() < kFullPiecesInFlight) {
         auto piece = buffer.take_full();
-        if (!piece && target > 0 && buffer.short_in_flight() < kPiecesInFlight)
-            piece = buffer.take_any(target);
+        if (!piece && target > 0 && buffer.has_room_for_short()) piece = buffer.take_any(target);
         if (!piece) return;
         send_piece(inode, *piece);
     }

@@ -11,6 +11,11 @@ namespace lumeofs::client {
 namespace {
 
 constexpr uint64_t kKeepAsItIs = 512 * 1024;  // a buffer this large is not copied
+// A chunkd must merge, log and later move the ends of a write that are not whole units of its disk.
+// The kernel cuts a write from an unaligned buffer of a program at any byte.
+constexpr uint64_t kUnitBytes = 16 * 1024;
+constexpr size_t kShortPiecesMin = 8;  // in flight; more only within kShortBytes
+constexpr uint64_t kShortBytes = 256 * 1024;
 constexpr uint64_t kFirstGrowth = 64 * 1024;
 constexpr uint64_t kFullMin = 64 * 1024;  // a shorter extent at a boundary may be random access
 
@@ -107,25 +112,31 @@ void WriteBuffer::write(uint64_t offset, const Buffer& data) {
     if (data.empty()) return;
     // A flush that waits for replaced bytes waits for these instead.
     const uint64_t number = discard(offset, data.size());
-    if (data.size() >= kKeepAsItIs) {
+    if (data.size() >= kKeepAsItIs && (offset | data.size()) % kUnitBytes == 0) {
         put(offset, {data, data.size(), number});
         full_.insert(offset);
         return;
     }
-    for (uint64_t done = 0; done < data.size();) {  // at most two rounds: one boundary inside
+    for (uint64_t done = 0; done < data.size();) {
         const uint64_t at = offset + done;
         const uint64_t take = std::min(data.size() - done, next_boundary(at) - at);
         const Buffer slice = data.slice(done, take);
-        if (!append(at, slice, number)) put(at, {Buffer::copy_of(slice.view()), take, number});
+        if (!append(at, slice, number)) {
+            // A large write is probably continued.
+            Buffer block = Buffer::allocate(take >= kKeepAsItIs ? next_boundary(at) - at : take);
+            std::memcpy(block.mutable_data(), slice.data(), take);
+            put(at, {std::move(block), take, number});
+        }
         done += take;
         auto it = std::prev(waiting_.upper_bound(at));
         if (is_full(it)) full_.insert(it->first);
     }
 }
 
-bool WriteBuffer::is_full(Extents::const_iterator at) const {
-    const uint64_t used = at->second.used;
-    return used >= kKeepAsItIs || (used >= kFullMin && (at->first + used) % kPieceBytes == 0);
+bool WriteBuffer::is_full(Extents::const_iterator at) {
+    const uint64_t used = at->second.used, end = at->first + used;
+    return (used >= kKeepAsItIs && end % kUnitBytes == 0) ||
+           (used >= kFullMin && end % kPieceBytes == 0);
 }
 
 bool WriteBuffer::in_flight_overlaps(uint64_t offset, uint64_t length) const {
@@ -135,16 +146,24 @@ bool WriteBuffer::in_flight_overlaps(uint64_t offset, uint64_t length) const {
     return it->first + it->second.used > offset;
 }
 
-size_t WriteBuffer::short_in_flight() const {
-    return static_cast<size_t>(std::ranges::count_if(
-        in_flight_, [](const auto& piece) { return piece.second.used < kPieceBytes / 2; }));
+bool WriteBuffer::has_room_for_short() const {
+    size_t count = 0;
+    uint64_t bytes = 0;
+    for (const auto& [offset, piece] : in_flight_) {
+        if (piece.used >= kKeepAsItIs) continue;
+        ++count;
+        bytes += piece.used;
+    }
+    return count < kShortPiecesMin || bytes < kShortBytes;
 }
 
 bool WriteBuffer::is_saturated(uint64_t offset) const {
     if (std::ssize(in_flight_) < kPiecesPerChunk) return false;
     const uint64_t start = offset / kChunkSize * kChunkSize;
-    return std::distance(in_flight_.lower_bound(start),
-                         in_flight_.lower_bound(start + kChunkSize)) >= kPiecesPerChunk;
+    return std::count_if(in_flight_.lower_bound(start),
+                         in_flight_.lower_bound(start + kChunkSize),
+                         [](const auto& piece) { return piece.second.used >= kFullMin; }) >=
+           kPiecesPerChunk;
 }
 
 std::optional<WriteBuffer::Piece> WriteBuffer::take_full() {
@@ -154,7 +173,11 @@ std::optional<WriteBuffer::Piece> WriteBuffer::take_full() {
             it = full_.erase(it);
             continue;
         }
-        if (is_saturated(*it) || in_flight_overlaps(extent->first, extent->second.used)) {
+        if (is_saturated(*it)) {
+            it = full_.lower_bound((*it / kChunkSize + 1) * kChunkSize);
+            continue;
+        }
+        if (in_flight_overlaps(extent->first, extent->second.used)) {
             ++it;
             continue;
         }

@@ -7,10 +7,10 @@
 // of a client are never under way at once [10 old write after a new one]. A reader sees waiting
 // over in-flight over the chunkds' bytes.
 //
-// Large buffers are kept and sent as they came. Small sequential writes are appended to a block
-// that ends at a multiple of kPieceBytes, so that a stream goes out in aligned pieces with one
-// copy. Bytes that were handed out (pieces, overlays) are never changed afterwards. Pure; guarded
-// by its owner.
+// Large aligned buffers are kept and sent as they came. Other sequential writes are appended to a
+// block that ends at a multiple of kPieceBytes, so that a stream goes out in aligned pieces with
+// one copy. Bytes that were handed out (pieces, overlays) are never changed afterwards. Pure;
+// guarded by its owner.
 #pragma once
 
 #include <cstdint>
@@ -27,7 +27,7 @@ namespace lumeofs::client {
 class WriteBuffer {
 public:
     static constexpr uint64_t kPieceBytes = uint64_t{1} << 20;
-    // In flight at once. The rest of a stream goes to the next chunk, and so to other disks.
+    // Large ones in flight. The rest of a stream goes to the next chunk, and so to other disks.
     static constexpr ptrdiff_t kPiecesPerChunk = 16;
 
     struct Piece {
@@ -57,7 +57,8 @@ public:
 
     bool empty() const { return waiting_.empty() && in_flight_.empty(); }
     size_t pieces_in_flight() const { return in_flight_.size(); }
-    size_t short_in_flight() const;
+    // For a piece that is not full. Many small ones share a sync on each chunkd.
+    bool has_room_for_short() const;
     // Nothing written up to the number `target` is left.
     bool clean_up_to(uint64_t target) const;
     uint64_t last_write() const { return last_write_; }  // number of the newest write, from 1
@@ -77,7 +78,7 @@ private:
     bool is_saturated(uint64_t offset) const;  // its chunk
     bool append(uint64_t offset, const Buffer& data, uint64_t number);
     Piece take_from(Extents::iterator first);
-    bool is_full(Extents::const_iterator at) const;
+    static bool is_full(Extents::const_iterator at);
     void put(uint64_t offset, Extent extent);
     Extents::iterator remove(Extents::iterator waiting);
     static Extent part(const Extent& extent, uint64_t skip, uint64_t length);

@@ -95,6 +95,7 @@ ChunkClient::~ChunkClient() = default;
 void ChunkClient::stop() {
     alive_ = std::make_shared<char>();  // what is under way finds its owner gone
     writes_.clear();
+    unsummed_.clear();
     reads_.clear();
     reports_.clear();
     renewals_.clear();
@@ -217,10 +218,33 @@ void ChunkClient::write(
     write.chunk = std::move(chunk);
     write.offset = offset;
     write.length = data.size();
-    write.checksums = piece_checksums(offset, data.view());
+    const bool is_large = data.size() >= Buffer::kBulkBytes;
+    if (!is_large) write.checksums = piece_checksums(offset, data);
     write.data = std::move(data);
     write.done = std::move(done);
-    start_write(std::move(write));
+    const uint64_t number = add_write(std::move(write));
+    if (!is_large) return send_write(number);
+    unsummed_.push_back(number);
+    if (unsummed_.size() == 1) checksum_next();
+}
+
+// One at a time, so that a stream reaches the disks in order.
+void ChunkClient::checksum_next() {
+    while (!unsummed_.empty() && !writes_.contains(unsummed_.front())) unsummed_.pop_front();
+    if (unsummed_.empty()) return;
+    const uint64_t number = unsummed_.front();
+    const Write& write = writes_.at(number);
+    const auto sums = std::make_shared<std::vector<uint64_t>>();
+    loop_.offload(
+        [sums, at = write.offset, data = write.data] { *sums = piece_checksums(at, data); },
+        [this, sums, number, alive = std::weak_ptr(alive_)] {
+            if (alive.expired()) return;
+            unsummed_.pop_front();
+            checksum_next();
+            if (const auto summed = writes_.find(number); summed != writes_.end())
+                summed->second.checksums = std::move(*sums);
+            send_write(number);
+        });
 }
 
 void ChunkClient::zero(
@@ -232,10 +256,10 @@ void ChunkClient::zero(
     write.offset = range.offset;
     write.length = range.length;
     write.done = std::move(done);
-    start_write(std::move(write));
+    send_write(add_write(std::move(write)));
 }
 
-void ChunkClient::start_write(Write write) {
+uint64_t ChunkClient::add_write(Write write) {
     for (auto& [number, other] : writes_) {
         if (other.chunk->grant.chunk != write.chunk->grant.chunk) continue;
         ++other.newer;
@@ -245,7 +269,7 @@ void ChunkClient::start_write(Write write) {
     }
     const uint64_t number = ++last_write_no_;
     writes_.emplace(number, std::move(write));
-    send_write(number);
+    return number;
 }
 
 void ChunkClient::send_write(uint64_t number) {

@@ -13,6 +13,7 @@
 // else is waited out; stop() drops what is left. single-thread: the loop.
 #pragma once
 
+#include <deque>
 #include <functional>
 #include <map>
 #include <memory>
@@ -157,7 +158,8 @@ private:
     void transfer(uint64_t node, uint64_t chunk, Transfer request);
     void link_failed(uint64_t node);
 
-    void start_write(Write write);
+    uint64_t add_write(Write write);
+    void checksum_next();
     void send_write(uint64_t number);
     bool may_find_room(uint64_t node);
     void on_written(uint64_t number,
@@ -214,6 +216,7 @@ private:
     uint64_t last_write_no_ = 0;
     uint64_t last_try_ = 0;
     std::map<uint64_t, Write> writes_;   // outstanding, by write number
+    std::deque<uint64_t> unsummed_;      // large ones; the first is with a worker
     std::map<uint64_t, ReadPtr> reads_;  // by serial number
     std::map<uint64_t, std::vector<StatusDone>>
         reports_;  // by chunk: those who wait for the answer

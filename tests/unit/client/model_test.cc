@@ -46,6 +46,35 @@ TEST_CASE("a flush of many small writes does not search them all for each") {
     CHECK(std::clock() - began < CLOCKS_PER_SEC);
 }
 
+TEST_CASE("a stream leaves in aligned pieces, wherever the kernel cuts its writes") {
+    constexpr uint64_t kPiece = WriteBuffer::kPieceBytes;
+    const Buffer bytes = Buffer::copy_of(Bytes(kPiece));
+    for (const std::vector<uint64_t>& call :
+         {std::vector<uint64_t>{kPiece - 16, 16}, {kPiece - 16, kPiece, kPiece, 16}, {1'000'000}}) {
+        WriteBuffer buffer;
+        uint64_t written = 0, sent = 0;
+        for (size_t i = 0; i < 3 * call.size(); written += call[i++ % call.size()]) {
+            buffer.write(written, bytes.slice(0, call[i % call.size()]));
+            while (const auto piece = buffer.take_full()) {
+                CHECK(piece->offset == std::exchange(sent, piece->end()));
+                CHECK(piece->data.size() == kPiece);
+            }
+        }
+        CHECK(written - sent < kPiece);
+    }
+}
+
+TEST_CASE("many small pieces are in flight at once, but few larger ones") {
+    for (const auto& [size, count] : {std::pair<uint64_t, size_t>{4096, 64}, {60'000, 8}}) {
+        WriteBuffer buffer;
+        for (uint64_t i = 0; i < 100; ++i) buffer.write(i << 17, Buffer::copy_of(Bytes(size)));
+        while (buffer.has_room_for_short() && buffer.take_any(buffer.last_write())) {
+        }
+        const size_t expected = count;
+        CHECK(buffer.pieces_in_flight() == expected);
+    }
+}
+
 TEST_CASE("the write buffer shows the newest bytes and never sends overlapping pieces") {
     for (uint64_t seed = 1; seed <= rounds(30); ++seed) {
         CAPTURE(seed);
