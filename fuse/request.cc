@@ -3,7 +3,6 @@
 
 #include <fcntl.h>
 #include <sys/statvfs.h>
-#include <sys/uio.h>
 
 #include "common/base/log.h"
 #include "fuse/callers.h"
@@ -146,13 +145,8 @@ void Request::bytes(View data) {
     fuse_reply_buf(take(), reinterpret_cast<const char*>(data.data()), data.size());
 }
 
-void Request::data(const client::ReadData& data) {
-    std::vector<iovec> parts;
-    parts.reserve(data.parts.size());
-    for (const Buffer& part : data.parts) {
-        parts.push_back({const_cast<uint8_t*>(part.data()), part.size()});
-    }
-    fuse_reply_iov(take(), parts.data(), static_cast<int>(parts.size()));
+void Request::data(const client::ReadData& data, size_t requested) {
+    session_.reply_to_read(take(), data, requested);
 }
 
 void Request::text(const std::string& text) { fuse_reply_readlink(take(), text.c_str()); }

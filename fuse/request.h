@@ -44,7 +44,7 @@ public:
     void created(const client::Opened& opened, fuse_file_info info);
     void written(uint64_t count);
     void bytes(View data);
-    void data(const client::ReadData& data);
+    void data(const client::ReadData& data, size_t requested);
     void text(const std::string& text);
     void size(size_t size);
     void offset(uint64_t offset);

@@ -12,6 +12,7 @@
 #include "common/base/assert.h"
 #include "common/base/log.h"
 #include "common/env/daemon.h"
+#include "fuse/bulk_copies.h"
 #include "fuse/callers.h"
 
 namespace lumeofs::fusefs {
@@ -29,6 +30,8 @@ constexpr std::chrono::milliseconds kTrialPatience{200};
 constexpr Nanos kUnmountPatience = 5 * kSecond;
 constexpr Nanos kUnmountLook = 500 * kMillisecond;
 constexpr size_t kKeepWholeFrom = 64 * 1024;  // writes of this size keep the receive buffer
+constexpr size_t kWriteOnWorkerMin = 256 * 1024;
+constexpr int kRequestsAfterWrite = 2;  // the kernel may send the last bytes of a call separately
 
 }  // namespace
 
@@ -38,7 +41,8 @@ Session::Session(RealLoop& loop, client::Vfs& vfs, const MountOptions& options, 
       options_(options),
       guard_(guard),
       known_nodes_(loop, system_random()),
-      unmount_timer_(loop) {}
+      unmount_timer_(loop),
+      copies_(std::make_unique<BulkCopies>(loop)) {}
 
 Session::Telling::Telling(RealLoop& loop, Session& session, dev_t device)
     : notifier(loop, session.session_),
@@ -47,6 +51,7 @@ Session::Telling::Telling(RealLoop& loop, Session& session, dev_t device)
       expiry(loop, notifier, device, session.options_.mount_point) {}
 
 Session::~Session() {
+    copies_->wait();
     inspector_.reset();
     telling_.reset();
     if (session_) fuse_session_destroy(session_);
@@ -101,6 +106,7 @@ void Session::serve(const Task& usable) {
     lock.unlock();
     loop_.run_and_wait([&] {
         loop_.unwatch(device);
+        copies_->wait();
         unmount_timer_.stop();
         upgrade_.end();
         ledger_.reset();
@@ -115,6 +121,14 @@ void Session::serve(const Task& usable) {
 // As long as there are requests; after some of them it goes to the end of the queue.
 void Session::receive() {
     for (int i = 0; i < kRequestsPerTask; ++i) {
+        if (copies_->is_receiving() || stopping_ || !serving_) return;
+        if (bulk_credit_ > 0) {
+            prepare_buffer();
+            return copies_->start_receive(session_, receive_buffer_, [this] {
+                if (copies_->is_receiving()) receive_one();
+                receive();
+            });
+        }
         if (receive_one()) continue;
         const bool expected = i < kRequestsAwaited && lively_ && alone_ && under_way_.empty();
         if (!expected || !loop_.await(kLooksHere, [this] { return receive_one(); })) return;
@@ -125,6 +139,8 @@ void Session::receive() {
 // Before 6.16 the kernel forgets a page while a copy of it is still on its way here [62].
 Task Session::after_earlier(Task done) {
     const Task drain = [this, done = std::move(done)] {
+        // A worker may have found nothing before those requests came.
+        if (copies_->is_receiving()) receive_one();
         int left = kBackgroundRequests;
         while (left > 0 && receive_one()) --left;
         done();
@@ -132,16 +148,19 @@ Task Session::after_earlier(Task done) {
     return [this, drain] { loop_.post(drain); };
 }
 
+void Session::prepare_buffer() {
+    if (std::exchange(buffer_taken_, false) || receive_buffer_.empty())
+        receive_buffer_ = Buffer::allocate(kReceiveBytes);
+}
+
 // False: nothing is there, or the session has ended.
 bool Session::receive_one() {
     if (stopping_ || !serving_) return false;
-    if (receive_buffer_.empty() || buffer_taken_) {
-        receive_buffer_ = Buffer::allocate(kReceiveBytes);
-        buffer_taken_ = false;
-    }
+    const std::optional<int> by_worker = copies_->take_received();
+    if (!by_worker) prepare_buffer();
     fuse_buf received = {};
     received.mem = receive_buffer_.mutable_data();
-    const int size = fuse_session_receive_buf(session_, &received);
+    const int size = by_worker ? *by_worker : fuse_session_receive_buf(session_, &received);
     if (size == -EINTR) return true;
     if (size == -EAGAIN) return false;
     if (size <= 0) {  // unmounted
@@ -149,7 +168,9 @@ bool Session::receive_one() {
         return false;
     }
     quiet_ = false;
-    const std::span request(static_cast<uint8_t*>(received.mem), received.size);
+    const std::span request(static_cast<uint8_t*>(received.mem), static_cast<size_t>(size));
+    bulk_credit_ =
+        request.size() >= kWriteOnWorkerMin ? kRequestsAfterWrite : std::max(bulk_credit_ - 1, 0);
     if (!upgrade_.holds(request)) dispatch(request);
     if (!fuse_session_exited(session_)) return true;
     end();
@@ -170,6 +191,10 @@ void Session::dispatch(std::span<uint8_t> request) {
     buffer.mem = header;
     buffer.size = header->len;
     fuse_session_process_buf(session_, &buffer);
+}
+
+size_t Session::unrepeatable_requests() const {
+    return under_way_.size() - repeatable_.size() + copies_->under_way();
 }
 
 std::vector<Bytes> Session::repeatable_requests() const {
@@ -256,6 +281,14 @@ Buffer Session::take_write_data(const fuse_bufvec& data) {
     if (size < kKeepWholeFrom || !inside) return Buffer::copy_of({bytes, size});
     buffer_taken_ = true;
     return receive_buffer_.slice(static_cast<size_t>(bytes - start), size);
+}
+
+// A short reply also tells the file's size, so it keeps its place among the others. The pages of a
+// full one stay locked until it arrives, and an invalidation waits for them.
+void Session::reply_to_read(fuse_req_t req, const client::ReadData& data, size_t requested) {
+    if (data.size < Buffer::kBulkBytes || data.size < requested || stopping_)
+        return BulkCopies::reply_now(req, data);
+    copies_->reply(req, data);
 }
 
 void Session::stop() {

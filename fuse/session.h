@@ -4,7 +4,7 @@
 // The client's loop waits for /dev/fuse as it does for the daemons' answers, so that one
 // thread takes a request through, and often has the next one before it would sleep
 // (answering()). Large writes are not copied: the request is received into a counted buffer,
-// of which the data is a slice.
+// of which the data is a slice. Workers do the copies of streams (bulk_copies.h).
 //
 // Two libfuse 3.14 matters are handled here: flags that it does not know are put into the
 // INIT reply (device.h; without FUSE_HANDLE_KILLPRIV_V2 the kernel asks for
@@ -38,6 +38,8 @@
 #include "fuse/working_directories.h"
 
 namespace lumeofs::fusefs {
+
+class BulkCopies;
 
 class Session {
 public:
@@ -152,12 +154,14 @@ public:
     // The data of the write that is being dispatched, without a copy where it is large.
     Buffer take_write_data(const fuse_bufvec& data);
 
+    void reply_to_read(fuse_req_t req, const client::ReadData& data, size_t requested);
+
     // `req` is answered next.
     void answering(fuse_req_t req);
 
     // --- for LiveUpgrade
     void dispatch(std::span<uint8_t> request);
-    size_t unrepeatable_requests() const { return under_way_.size() - repeatable_.size(); }
+    size_t unrepeatable_requests() const;
     std::vector<Bytes> repeatable_requests() const;  // unanswered, oldest first
     bool has_walks() const { return telling_ && telling_->moved.has_walks(); }
     bool is_own_walk(pid_t thread) { return telling_ && telling_->moved.walk_by(thread); }
@@ -179,6 +183,7 @@ private:
     void go_on(const Request& request, const Task& step);
     void receive();
     Task after_earlier(Task done);  // requests that the kernel has made by then go first
+    void prepare_buffer();
     bool receive_one();
     void end();
     void let_unmount();
@@ -230,6 +235,8 @@ private:
     bool lively_ = false;  // the last request came soon after the answer to the one before
     Buffer receive_buffer_;
     bool buffer_taken_ = false;
+    int bulk_credit_ = 0;  // small requests until no more large writes are expected
+    const std::unique_ptr<BulkCopies> copies_;
     RawFacts raw_;
 };
 

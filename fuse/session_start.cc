@@ -78,7 +78,9 @@ Status Session::initialize() {
 // The first reply is INIT's.
 ssize_t Session::write_reply(int fd, iovec* parts, int count, void* user) {
     auto* self = static_cast<Session*>(user);
-    if (std::exchange(self->init_answered_, true) || count < 2) return send_reply(fd, parts, count);
+    const bool is_first = !self->init_answered_;
+    if (is_first) self->init_answered_ = true;  // later, other threads read it
+    if (!is_first || count < 2) return send_reply(fd, parts, count);
     if (!self->init_reply_.empty()) {
         self->init_flags_.agreed(self->init_reply_);
         return static_cast<ssize_t>(parts[0].iov_len + parts[1].iov_len);

@@ -53,7 +53,8 @@ void read_file_data(
     Session& s = session_of(req);
     s.run(req, "read", [&](RequestPtr r) {
         const client::DataRange range{static_cast<uint64_t>(offset), size};
-        auto answer = done_with<client::ReadData>(r, [](Request& q, auto& data) { q.data(data); });
+        auto answer =
+            done_with<client::ReadData>(r, [size](Request& q, auto& data) { q.data(data, size); });
         if (way_of(s, *info) == client::Way::through_pages)
             return s.vfs().read_pages(r->caller(), info->fh, range, answer);
         s.vfs().read(r->caller(), info->fh, range.offset, size, answer);
