@@ -12,7 +12,7 @@ namespace {
 
 // A busy writer's turn is a multiple of the time that it waited for the lease.
 constexpr int kTurnPerWait = 8;
-constexpr Nanos kTurnMax = 100 * kMillisecond;
+constexpr Nanos kTurnMax = 250 * kMillisecond;
 constexpr Nanos kWriterIdle = 2 * kMillisecond;
 constexpr int kQuietReads = 4;
 constexpr int kReadsAfterRefusal = 1'000;

@@ -34,6 +34,13 @@ std::string NameLog::describe(const wire::MutationOpUnion& op) {
 
 // --- appending
 
+bool NameLog::full() const {
+    const size_t most = loop_.now() < short_until_ ? size_t{2} * kMaxOpsPerBatch : kEntriesMax;
+    return entries_.size() >= most || bytes_ >= kBytesMax;
+}
+
+void NameLog::keep_short() { short_until_ = loop_.now() + kSecond; }
+
 void NameLog::wait_for_room(Task then) {
     wait_for_room_.push_back(std::move(then));
     send_if_due();

@@ -59,7 +59,9 @@ public:
         : loop_(loop), meta_(meta), on_lost_(std::move(on_lost)), timer_(loop) {}
 
     // --- appending
-    bool full() const { return entries_.size() >= kEntriesMax || bytes_ >= kBytesMax; }
+    bool full() const;
+    // Another mount waits for the whole log. For a while it takes no more than keeps batches full.
+    void keep_short();
     bool has_inodes() const { return !ranges_.empty(); }
     // `then` is called when more of the log is answered. Requires: full(), or no inodes.
     void wait_for_room(Task then);
@@ -134,6 +136,7 @@ private:
     std::vector<Task> wait_for_room_;
     std::deque<Range> ranges_;
     Nanos last_time_ = 0;
+    Nanos short_until_ = 0;
     uint64_t sending_ = 0;  // number of the batch under way
     uint64_t last_batch_ = 0;
     uint64_t losses_ = 0;

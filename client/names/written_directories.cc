@@ -108,6 +108,7 @@ void WrittenDirectories::on_recall(const wire::RecallT& recall) {
         if (lost == sessions_lost_) meta_.tell(ack);
     });
     log.hurry(position);
+    log.keep_short();
 }
 
 // Also one that we do not know of: the answer with its grant may have been lost.

@@ -161,6 +161,14 @@ void LeaseTable::give_back(SessionId session, InodeId ino, Nanos now) {
     --count_;
     if (inode.holders.empty()) inode.mode = Lease::none;
     if (!inode.openers.contains(session)) by_session_[session].erase(ino);
+    // Every claim still has a reader to wait for. Looking at all claims for each reader would take
+    // quadratic time.
+    const auto is_awaited = [this](const auto& other) {
+        return other.second.recall.what == RecallWhat::revoke && !cut_off_.contains(other.first);
+    };
+    if (inode.mode == Lease::read && inode.holders.size() >= 2 &&
+        std::all_of(inode.holders.begin(), std::next(inode.holders.begin(), 2), is_awaited))
+        return;
     responded(session, ino, UINT64_MAX, nullptr, now);
 }
 

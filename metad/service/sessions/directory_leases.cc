@@ -18,7 +18,7 @@ constexpr Nanos kPauseLeast = 2 * kSecond;
 constexpr Nanos kPauseMost = 64 * kSecond;
 constexpr size_t kPausesMax = 64 * 1024;  // then all are forgotten
 // Beyond this, readers lose more by not caching than the writer gains.
-constexpr Nanos kFlushWaitPerSecondMax = kSecond / 2;
+constexpr Nanos kFlushWaitPerSecondMax = 800 * kMillisecond;
 
 }  // namespace
 
@@ -55,6 +55,7 @@ bool DirectoryLeases::flush_covers(SessionId session,
     for (InodeId ino : inodes) {
         const InodeId directory = cover(session, ino);
         if (!directory || !flushed->insert(directory).second) continue;
+        expire_flush_waits();
         if (flush_waits_[directory] > kFlushWaitPerSecondMax ||
             planted_bug("metad.query_revokes")) {
             flush_waits_.erase(directory);
@@ -72,13 +73,16 @@ bool DirectoryLeases::flush_covers(SessionId session,
     return false;
 }
 
-void DirectoryLeases::count_flush(InodeId directory, Nanos began) {
+void DirectoryLeases::expire_flush_waits() {
     const Nanos now = leader_.loop.now();
-    if (now - flush_waits_since_ >= kSecond) {
-        flush_waits_.clear();
-        flush_waits_since_ = now;
-    }
-    flush_waits_[directory] += now - began;
+    if (now - flush_waits_since_ < kSecond) return;
+    flush_waits_.clear();
+    flush_waits_since_ = now;
+}
+
+void DirectoryLeases::count_flush(InodeId directory, Nanos began) {
+    expire_flush_waits();
+    flush_waits_[directory] += leader_.loop.now() - began;
 }
 
 void DirectoryLeases::pause(InodeId directory) {

@@ -63,6 +63,7 @@ private:
 
     InodeId cover(SessionId session, InodeId ino) const;  // the directory; 0: none
     void pause(InodeId directory);
+    void expire_flush_waits();
     void count_flush(InodeId directory, Nanos began);
     bool is_leased(SessionId session,
                    const wire::LoggedOpT& op,

@@ -4,6 +4,7 @@
 #include <cstdlib>
 
 #include "common/base/planted_bug.h"
+#include "common/wire/bounds.h"
 #include "common/wire/footprint.h"
 #include "tests/unit/client/namer.h"
 
@@ -68,6 +69,36 @@ TEST_CASE_FIXTURE(TwoClients, "queries that mostly wait for flushes end the writ
     }
     CHECK(files > 10);
     CHECK_FALSE(writer_has_lease());
+}
+
+TEST_CASE_FIXTURE(TwoClients, "the log stays short for a second after a query has waited for it") {
+    add_file();
+    REQUIRE(reader.find(dir, "missing").code() == Errc::noent);
+    const auto longest_log = [this] {
+        uint64_t longest = 0;
+        for (uint32_t i = 0; i < 3 * kMaxOpsPerBatch; ++i) {
+            add_file();
+            longest = std::max(longest, writer.logged());
+        }
+        return longest;
+    };
+    CHECK(longest_log() <= 2 * kMaxOpsPerBatch);
+    cluster.run_for(kSecond);
+    CHECK(longest_log() > 2 * kMaxOpsPerBatch);
+}
+
+TEST_CASE_FIXTURE(TwoClients, "one slow flush does not end the lease at a much later query") {
+    add_file();
+    cluster.traffic.meta.delay_once = 900 * kMillisecond;
+    const Nanos began = cluster.now();
+    REQUIRE(reader.find(dir, "missing").code() == Errc::noent);
+    REQUIRE(cluster.now() - began >= 900 * kMillisecond);
+    for (int i = 0; i < 20; ++i) {
+        cluster.run_for(100 * kMillisecond);
+        add_file();
+    }
+    REQUIRE(reader.find(dir, "missing").code() == Errc::noent);
+    CHECK(writer_has_lease());
 }
 
 TEST_CASE_FIXTURE(TwoClients, "only the leader renames a directory that another client has seen") {

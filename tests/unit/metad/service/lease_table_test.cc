@@ -209,6 +209,34 @@ TEST_CASE("a holder that answers is heard, also while others have asked anew") {
     CHECK(f.table.pending()[0].heard == 30);
 }
 
+TEST_CASE("a claim against many readers is answered with the last that is not cut off") {
+    constexpr uint64_t kReaders = 6;
+    Claims f;
+    for (uint64_t i = 0; i < kReaders; ++i) f.table.grant(SessionId{100 + i}, kF, Lease::read);
+    f.claim(kA, Claim::change);
+    CHECK(f.sent.size() == kReaders);
+    f.table.cut_off(SessionId{100}, 0);
+    f.table.cut_off(SessionId{101}, 0);
+    for (uint64_t i = 2; i < kReaders; ++i) {
+        CHECK(f.answered == 0);
+        f.table.give_back(SessionId{100 + i}, kF, 0);
+    }
+    CHECK(f.answered == 1);
+}
+
+TEST_CASE("readers that give a lease back do not each cost a look at all claims") {
+    constexpr uint64_t kReaders = 2'000;
+    Claims f;
+    for (uint64_t i = 0; i < kReaders; ++i) f.table.grant(SessionId{100 + i}, kF, Lease::read);
+    uint64_t looks = 0;
+    const auto needed = [&looks] { return ++looks, ChunkSpan{}; };
+    for (const SessionId writer : {kA, kB})
+        f.table.claim_chunks(writer, kF, needed, 0, [&] { ++f.answered; });
+    for (uint64_t i = 0; i < kReaders; ++i) f.table.give_back(SessionId{100 + i}, kF, 0);
+    CHECK(f.answered == 2);
+    CHECK(looks < 50);
+}
+
 TEST_CASE("files that nobody asks for cost nothing when recalls are looked through") {
     Claims f;
     for (uint64_t ino = 1; ino <= 100'000; ++ino) f.table.add_opener(kA, InodeId{ino}, false);
