@@ -3,6 +3,8 @@
 #include <ctime>
 
 #include "common/wire/bounds.h"
+#include "metad/consensus/driver.h"
+#include "tests/support/world/cluster.h"
 #include "tests/unit/client/fixture.h"
 
 namespace lumeofs::client_test {
@@ -231,6 +233,38 @@ TEST_CASE("a yes of the old leader that comes after the Attach does not count") 
     const Answer second = q.ask(LockType::write, LockWish::wait);
     t.cluster.run_for(20 * kSecond);
     CHECK(first->has_value() != second->has_value());
+}
+
+// The connection stays open, so the request is not sent again and its first reply is accepted.
+TEST_CASE("a lock that the same metad granted in an earlier term does not count") {
+    TwoMounts t;
+    Program q(t.b, t.ino, 2), p(t.a, t.ino, 1);
+    REQUIRE(q.set(LockType::write) == Errc::ok);
+    REQUIRE(p.set(LockType::write) == Errc::again);  // the lock lease ends
+    REQUIRE(q.set(LockType::none) == Errc::ok);
+    t.cluster.run_for(100 * kMillisecond);
+    t.cluster.traffic.meta.delay_once = 3 * kRpcTimeout / 4;
+    const Answer first = p.ask(LockType::write, LockWish::wait);
+    t.cluster.run_for(10 * kMillisecond);
+    const Answer second = q.ask(LockType::write, LockWish::wait);
+    const size_t leader = t.cluster.leader(), interim = (leader + 1) % 3;
+    t.cluster.network.block(t.a.id, interim + 1);
+    t.cluster.network.block(interim + 1, t.a.id);
+    t.cluster.network.slow(t.a.id, leader + 1, 100 * kMillisecond);  // so that q attaches first
+    for (const size_t next : {interim, leader}) {
+        sim::Process& leading = t.cluster.servers().metad(t.cluster.leader());
+        leading.loop->post(
+            [&] { CHECK(leading.metad->raft().transfer_leadership(NodeId{next + 1}).is_ok()); });
+        t.cluster.run_for(200 * kMillisecond);
+        REQUIRE(t.cluster.leader() == next);
+    }
+    t.cluster.run_for(3 * kSecond);
+    REQUIRE(second->has_value());
+    CHECK(second->value().is_ok());
+    CHECK_FALSE(first->has_value());
+    REQUIRE(q.set(LockType::none) == Errc::ok);
+    REQUIRE(t.a.turn([&] { return first->has_value(); }));
+    CHECK(first->value().is_ok());
 }
 
 TEST_CASE("a wait ends with its interrupt while no leader answers") {

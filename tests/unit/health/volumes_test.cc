@@ -71,6 +71,40 @@ TEST_CASE("a volume can be mounted while group 0 has no majority") {
     CHECK(*reader->read(reader->open(ino, 0)->handle, 0, 8192) == pattern(1, 8192));
 }
 
+TEST_CASE("a rolled-back disk loses its vote in a volume whose other metads are unreachable") {
+    Site site(5, 3);
+    const uint64_t node = (site.leader() + 1) % 5 + 1, second = node % 5 + 1;
+    const uint64_t third = second % 5 + 1;
+    create_on(site, fmt::format("master-{},master-{},master-{}", second, third, node));
+    sim::Process& process = site.servers().metad(node - 1);
+    const auto is_open = [&] { return process.metad->replica(1) != nullptr; };
+    const auto votes = [&] { return process.metad->replica(1)->raft().group().is_member(); };
+    // After a checkpoint, the metad finds its volumes without the help of a leader.
+    process.loop->post([&] { process.metad->raft().compact(); });
+    site.run_for(kSecond);
+    site.kill_metad(node - 1);
+    const auto older = process.disk->image();
+    site.start_metad(node - 1);
+    site.run_for(5 * kSecond);
+    REQUIRE((is_open() && votes()));
+
+    site.kill_metad(node - 1);
+    process.disk->restore(*older);
+    for (const uint64_t other : {second, third}) {
+        site.network.block(node, other);
+        site.network.block(other, node);
+    }
+    site.start_metad(node - 1);
+    site.run_for(5 * kSecond);
+    REQUIRE_FALSE(process.metad->raft().group().is_member());
+    CHECK_FALSE((is_open() && votes()));
+    // Group 0 takes it back, but only the volume's own leader can restore its vote there.
+    site.order({"POST", "/raft/members/" + metad_name(NodeId{node}) + "/readmit"});
+    REQUIRE(
+        site.eventually([&] { return process.metad->raft().group().is_member() && is_open(); }));
+    CHECK_FALSE(votes());
+}
+
 TEST_CASE("a replica with the database of another volume is reported") {
     Site site(3, 3, 2);
     const size_t victim = (site.leader() + 1) % 3;

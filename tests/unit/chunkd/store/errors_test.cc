@@ -135,5 +135,19 @@ TEST_CASE("a file system that does not say how much space it has is not full") {
     CHECK(!f.store->usable());
 }
 
+TEST_CASE("a disk keeps its free space and can grow while space queries fail") {
+    StoreFixture f;
+    REQUIRE(f.open().is_ok());
+    REQUIRE(f.create(kA).is_ok());
+    f.loop.run_for(5 * kSecond);
+    const uint64_t before = f.store->space().free_bytes;
+    f.disk.inject({sim::DiskOp::space, "/disk", Errc::io});
+    f.loop.run_for(2 * kSecond);
+    CHECK(f.store->space().free_bytes == before);
+    const Bytes bytes = pattern(f.options.home_step, 1);
+    CHECK(f.put(kA, 0, bytes).is_ok());
+    CHECK(f.put(kA, bytes.size(), bytes).is_ok());
+}
+
 }  // namespace
 }  // namespace lumeofs::store
