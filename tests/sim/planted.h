@@ -13,7 +13,7 @@ namespace lumeofs::sim {
 struct PlantedBug {
     const char* name;
     int defect;          // number of the defect whose old behaviour it is; 0: of the hazards
-    uint64_t seed;       // 0: not caught yet
+    uint64_t seed;       // never 0: a bug without a seed needs a unit test
     const char* faults;  // as for --faults
 };
 

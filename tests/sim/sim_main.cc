@@ -236,8 +236,7 @@ uint64_t catch_bug(const PlantedBug& bug, Args args, std::string* violation) {
         return found;
     };
     const uint64_t end = args.first + args.seeds;
-    for (uint64_t first = bug.seed == 0 ? args.first : bug.seed;
-         first < end || first == bug.seed;) {
+    for (uint64_t first = bug.seed; first < end || first == bug.seed;) {
         *violation = run(bug.name, first, first == bug.seed ? 1 : end - first);
         const uint64_t seed = seed_of(*violation);
         if (seed != 0 && run("", seed, 1).empty()) return seed;
@@ -260,14 +259,9 @@ bool plant(const std::string& bug) {
 int planted(Args args) {
     constexpr int kMustCatch = 20;  // of the defects
     if (args.seeds == 0) args.seeds = 20;
-    int caught = 0, of_defects = 0, missed = 0, skipped = 0;
+    int caught = 0, of_defects = 0, missed = 0;
     for (const PlantedBug& bug : planted_bugs()) {
         if (!args.bug.empty() && args.bug != bug.name) continue;
-        if (args.bug.empty() && bug.seed == 0) {
-            std::printf("%-32s SKIPPED: no seed is known to catch it\n", bug.name);
-            ++skipped;
-            continue;
-        }
         std::string violation;
         const uint64_t seed = catch_bug(bug, args, &violation);
         caught += seed != 0 ? 1 : 0;
@@ -279,11 +273,8 @@ int planted(Args args) {
                     seed == 0 || seed == bug.seed ? "" : " (a new seed for tests/sim/planted.cc)");
         std::fflush(stdout);
     }
-    std::printf("%d planted bugs caught, %d of them old defects; %d not; %d skipped\n",
-                caught,
-                of_defects,
-                missed,
-                skipped);
+    std::printf(
+        "%d planted bugs caught, %d of them old defects; %d not\n", caught, of_defects, missed);
     if (caught == 0) return 1;  // also for a name that is not in the table
     return missed == 0 && (of_defects >= kMustCatch || !args.bug.empty()) ? 0 : 1;
 }
