@@ -240,6 +240,23 @@ class TidyTest(unittest.TestCase):
         self.fires({"common/env/loop.h": bad},
                    "common/env/loop.h", len(HEADER.splitlines()) + 1, "planted bug")
 
+    def test_planted_bugs_are_tested(self) -> None:
+        path, seeds = "chunkd/store/bug.cc", "tests/sim/planted.cc"
+        cmake, test = "tests/unit/CMakeLists.txt", "tests/unit/bug_test.cc"
+        licence = LICENCE.replace("//", "#")
+        tree = {"tests/sim/README.md": "# tests/sim\n", "tests/unit/README.md": "# tests/unit\n"}
+        for call in ('planted_bug("store.x")', 'planted_any(\n    "store.x")'):
+            tree[path] = SOURCE + f"bool broken = {call};\n"
+            for tested in ({seeds: SOURCE + 'Bug bugs[] = {\n    {"store.x", 0, 7, ""},\n};\n'},
+                           {cmake: licence + 'lumeo_planted(store\n    store.x CASE "a case*")\n'},
+                           {test: SOURCE + 'void f() { set_planted_bug("store.x"); }\n'}):
+                self.silent({**tree, **tested})
+            for untested in ({seeds: SOURCE + 'Bug bugs[] = {\n    {"store.x", 7, 0, ""},\n};\n'},
+                             {cmake: licence + "lumeo_planted(store store.xy)\n"},
+                             {cmake: licence + "# lumeo_planted(store store.x)\n"},
+                             {test: SOURCE + 'void f() { set_planted_bug(0); }  // "store.x"\n'}):
+                self.fires({**tree, **untested}, path, 3, "no test catches the planted bug store.x")
+
     def test_digit_separators_are_no_literals(self):
         text = SOURCE + "int a = 4'096;\nint b = 1'000'000;\nint f() { throw 1; }\nchar c = 'x';\n"
         self.fires({"chunkd/store/bad.cc": text}, "chunkd/store/bad.cc", 5, "throw")
