@@ -18,7 +18,7 @@ constexpr Nanos kPauseLeast = 2 * kSecond;
 constexpr Nanos kPauseMost = 64 * kSecond;
 constexpr size_t kPausesMax = 64 * 1024;  // then all are forgotten
 // Beyond this, readers lose more by not caching than the writer gains.
-constexpr Nanos kFlushWaitPerSecondMax = 800 * kMillisecond;
+constexpr Nanos kFlushWaitPerSecondMax = kSecond / 2;
 
 }  // namespace
 
