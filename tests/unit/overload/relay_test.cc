@@ -36,6 +36,7 @@ TEST_CASE("with keys, a member takes a relayed payload only under its seal (R2)"
     SUBCASE("genuine") {}
     SUBCASE("altered") { altered = true; }
     Streams streams({1, 1, 16 * kMiB, 25'000'000, 0, true});
+    streams.cluster.run_for(3 * kSecond);  // until the chunkds know each other
     uint64_t relayed = 0, refused = 0;
     streams.cluster.network.inspect = [&](sim::ProcessId, sim::ProcessId, Frame& frame) {
         if (Method{frame.method} != Method::replicate) return sim::Fate();
