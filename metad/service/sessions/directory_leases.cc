@@ -17,8 +17,9 @@ namespace {
 constexpr Nanos kPauseLeast = 2 * kSecond;
 constexpr Nanos kPauseMost = 64 * kSecond;
 constexpr size_t kPausesMax = 64 * 1024;  // then all are forgotten
-// Beyond this, readers lose more by not caching than the writer gains.
-constexpr Nanos kFlushWaitPerSecondMax = kSecond / 2;
+// Beyond this, readers lose more by not caching than the writer gains. On slow disks, a poller
+// that sleeps between its queries already waits for more than half of its time.
+constexpr Nanos kFlushWaitPerSecondMax = 800 * kMillisecond;
 
 }  // namespace
 

@@ -62,9 +62,9 @@ TEST_CASE_FIXTURE(TwoClients, "readers cache an idle directory, and a busy write
 
 TEST_CASE_FIXTURE(TwoClients, "queries that mostly wait for flushes end the writer's lease") {
     add_file();
-    cluster.traffic.meta.delay_max_us = 20'000;
     while (files < 200 && writer_has_lease()) {
         add_file();
+        cluster.traffic.meta.delay_once = 40 * kMillisecond;  // of the log's batch
         REQUIRE(reader.find(dir, "missing").code() == Errc::noent);
     }
     CHECK(files > 10);
