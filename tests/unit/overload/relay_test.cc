@@ -51,7 +51,7 @@ TEST_CASE("with keys, a member takes a relayed payload only under its seal (R2)"
     };
     streams.start_writing();
     streams.finish();
-    CHECK(relayed >= (altered ? 1 : 16));
+    CHECK((altered ? relayed > 0 : relayed == 15));  // the first write goes directly
     CHECK((refused > 0) == altered);
     CHECK(streams.reconfigured_chunks() == 0);
     streams.start_reading();
