@@ -216,8 +216,10 @@ void RaftDriver::take_turn(Neighbours::Part part) {
 }
 
 // Proposals gather while the leader syncs, and then share one message and one sync.
+// They also wait for the outcome of a leadership transfer, during which the core refuses them.
 bool RaftDriver::may_propose() const {
-    return proposals_.due() && !(raft_.leads() && raft_.is_syncing());
+    return proposals_.due() &&
+           !(raft_.leads() && (raft_.is_syncing() || raft_.status().transfer_target));
 }
 
 void RaftDriver::ask_core() {

@@ -639,6 +639,24 @@ TEST_CASE("leadership is handed over") {
     CHECK(cluster.propose(target, "x").is_ok());
 }
 
+TEST_CASE("a proposal waits for the outcome of a leadership transfer") {
+    for (const bool succeeds : {true, false}) {
+        FakeCluster cluster(3);
+        cluster.start_all();
+        const uint64_t leader = cluster.wait_for_leader();
+        const uint64_t target = other_than(leader);
+        if (!succeeds) cluster.stop(target);
+        std::optional<Errc> code;
+        cluster.loop.post([&] {
+            CHECK(cluster.driver(leader).transfer_leadership(NodeId{target}).is_ok());
+            cluster.driver(leader).propose(Bytes(1, 'x'),
+                                           [&](const Result<Bytes>& r) { code = r.code(); });
+        });
+        cluster.loop.run_for(5 * kSecond);
+        CHECK(code == (succeeds ? Errc::not_leader : Errc::ok));
+    }
+}
+
 TEST_CASE("bounds: too large, too many") {
     FakeCluster cluster(1);
     cluster.node(1).options.proposals_max = 3;
