@@ -229,13 +229,23 @@ int schedule_backups(Call& call) {
     const ApiRequest order =
         call.request("PUT /backup/schedule to daily keep keep_full log log_every");
     const ApiAnswer now = call.ask("GET /backup");
-    if (order.arguments.keys().empty() || !now.is_ok()) return call.tell(now, schedule_text);
+    const bool ends_logs = call["no_log"].flag();
+    if ((order.arguments.keys().empty() && !ends_logs) || !now.is_ok())
+        return call.tell(now, schedule_text);
+    if (ends_logs && (call["log"].flag() || !call["log_every"].is_null()))
+        return backup_failed(call,
+                             Status(Errc::inval, "--no-log contradicts --log and --log-every"));
     if (const std::string dir = call["to"].text(); dir.starts_with('/')) {
         if (const Status outside = check_outside(call, dir); !outside.is_ok())
             return backup_failed(call, outside);
     }
-    // The folder stays unless another is given.
-    Json arguments = {{"to", now.json["schedule"]["to"]}};
+    // A setting that is not given stays: a default retention would delete backups.
+    const Json before = now.json["schedule"];
+    Json arguments = {{"to", before["to"]}};
+    for (const char* key : {"daily", "keep", "keep_full", "log_every"}) {
+        if (!before[key].is_null() && !(ends_logs && key == std::string_view("log_every")))
+            arguments.set(key, before[key]);
+    }
     return call.tell(
         call.ask({order.method, order.path, arguments.merge(order.arguments), order.caller}),
         schedule_text);
