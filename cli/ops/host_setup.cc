@@ -402,8 +402,10 @@ Result<Json> HostSetup::report(bool is_first) {
     }
     if (!admin_) {
         return Json{{"message",
-                     text + "Run `lumeofs rebalance start` to move existing data to it. This host "
-                            "has no key for mounting: see SECURITY.md."}};
+                     text + "Run `lumeofs rebalance start` to move existing data to it." +
+                         (has_key_of(Role::client)
+                              ? ""
+                              : " This host has no key for mounting: see SECURITY.md.")}};
     }
     const auto status = [this] { return admin_->ask_leader({"GET", "/cluster/status"}); };
     const auto serves = [&](const Json& now) {

@@ -172,7 +172,9 @@ int explain(Call& call) {
     std::string code = call["code"].text();
     for (char& c : code) c = static_cast<char>(std::toupper(c));
     std::vector<Json> kinds;
-    for (const ProblemKind& kind : kProblemKinds) {
+    std::vector<ProblemKind> known(std::begin(kProblemKinds), std::end(kProblemKinds));
+    known.insert(known.end(), std::begin(kDoctorProblemKinds), std::end(kDoctorProblemKinds));
+    for (const ProblemKind& kind : known) {
         if (!code.empty() && kind.code != code) continue;
         kinds.push_back({{"code", kind.code},
                          {"severity", severity_name(kind.severity)},

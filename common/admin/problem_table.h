@@ -442,6 +442,16 @@ inline constexpr ProblemKind kProblemKinds[] = {
      "It is slower, and its log grows fast.",
      "Set log.level to info in its configuration, and send it SIGHUP."},
 };
+
+// Only `lumeofs doctor` finds these.
+inline constexpr ProblemKind kDoctorProblemKinds[] = {
+    {"VIP_MISPLACED",
+     Severity::warning,
+     Concern::advice,
+     "The virtual address is not on the leader's host.",
+     "If no host has it, clients that know only this address cannot connect.",
+     "Check that keepalived is running on each metadata server. See docs/VIP.md."},
+};
 static_assert(
     std::none_of(std::begin(kProblemKinds), std::end(kProblemKinds), [](const auto& kind) {
         return kind.cause.empty() || kind.impact.empty() || kind.help.empty();

@@ -110,9 +110,10 @@ void NngConnection::on_received(int rv, size_t count) {
     if (state_ == State::hello && rv == NNG_ETIMEDOUT) return failed(no_hello_in_time());
     // lumeofs-http closes a connection whose first bytes are no request, without a reply.
     if (rv == NNG_ECONNSHUT && handshake_.dialler && received_ == 0) {
-        return failed(Status(Errc::disconnected,
-                             "the peer closed the connection without a greeting; if this is an "
-                             "HTTP port, use the server's RPC port, `port` in its configuration"));
+        return failed(Status(
+            Errc::disconnected,
+            "the peer closed the connection without a greeting: it has just stopped, or this is an "
+            "HTTP port, and the server's RPC port is `port` in its configuration"));
     }
     if (rv != 0) return failed(broken(rv));
     Reception got;

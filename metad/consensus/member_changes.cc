@@ -246,7 +246,8 @@ void MemberChanges::recover(const GroupOrder& order, const Answer& done) {
         }
         refuse(fmt::format(
             "metad {} may still have its disk. If that is permanently lost or older than this one, "
-            "move its data_dir away, start it with an empty one, and run this again",
+            "stop it, run lumeofs-metad-tool set-aside DATA_DIR there, start it, and run this "
+            "again",
             other.value));
     };
     const auto is_gone = [&](NodeId other) {
