@@ -29,7 +29,8 @@ constexpr Nanos kSoon = 100 * 1'000;  // after such a pause it is looked for the
 constexpr std::chrono::milliseconds kTrialPatience{200};
 constexpr Nanos kUnmountPatience = 5 * kSecond;
 constexpr Nanos kUnmountLook = 500 * kMillisecond;
-constexpr size_t kKeepWholeFrom = 64 * 1024;  // writes of this size keep the receive buffer
+constexpr size_t kKeepWholeFrom = 64 * 1024;   // writes of this size keep the receive buffer
+constexpr size_t kRoomAfterWrite = 16 * 1024;  // for the write buffer to complete a unit in place
 constexpr size_t kWriteOnWorkerMin = 256 * 1024;
 constexpr int kRequestsAfterWrite = 2;  // the kernel may send the last bytes of a call separately
 
@@ -150,7 +151,7 @@ Task Session::after_earlier(Task done) {
 
 void Session::prepare_buffer() {
     if (std::exchange(buffer_taken_, false) || receive_buffer_.empty())
-        receive_buffer_ = Buffer::allocate(kReceiveBytes);
+        receive_buffer_ = Buffer::allocate(kReceiveBytes + kRoomAfterWrite);
 }
 
 // False: nothing is there, or the session has ended.
@@ -280,7 +281,9 @@ Buffer Session::take_write_data(const fuse_bufvec& data) {
     const bool inside = bytes >= start && bytes + size <= start + receive_buffer_.size();
     if (size < kKeepWholeFrom || !inside) return Buffer::copy_of({bytes, size});
     buffer_taken_ = true;
-    return receive_buffer_.slice(static_cast<size_t>(bytes - start), size);
+    Buffer kept = receive_buffer_.slice(static_cast<size_t>(bytes - start), size);
+    kept.offer_room();
+    return kept;
 }
 
 // A short reply also tells the file's size, so it keeps its place among the others. The pages of a

@@ -23,6 +23,8 @@ uint64_t next_boundary(uint64_t offset) {
     return (offset / WriteBuffer::kPieceBytes + 1) * WriteBuffer::kPieceBytes;
 }
 
+uint64_t to_next_unit(uint64_t offset) { return (kUnitBytes - offset % kUnitBytes) % kUnitBytes; }
+
 }  // namespace
 
 WriteBuffer::Extent WriteBuffer::part(const Extent& extent, uint64_t skip, uint64_t length) {
@@ -82,15 +84,21 @@ void WriteBuffer::requeue(std::vector<Piece> older) {
     last_write_ = last;
 }
 
+WriteBuffer::Extents::iterator WriteBuffer::ending_at(uint64_t offset) {
+    const auto after = waiting_.lower_bound(offset);
+    if (after == waiting_.begin()) return waiting_.end();
+    const auto it = std::prev(after);
+    return it->first + it->second.used == offset ? it : waiting_.end();
+}
+
 // Adds to the extent that ends where the write starts, if it is one that grows.
 bool WriteBuffer::append(uint64_t offset, const Buffer& data, uint64_t number) {
-    auto it = waiting_.lower_bound(offset);
-    if (it == waiting_.begin()) return false;
-    --it;
+    const auto it = ending_at(offset);
+    if (it == waiting_.end()) return false;
     Extent& extent = it->second;
     const uint64_t limit = next_boundary(it->first) - it->first;
     const uint64_t need = extent.used + data.size();
-    if (it->first + extent.used != offset || need > limit) return false;
+    if (need > std::max(limit, uint64_t{extent.block.size()})) return false;
     if (need > extent.block.size()) {
         const uint64_t grown = std::max({kFirstGrowth, uint64_t{extent.block.size()} * 4, need});
         Buffer block = Buffer::allocate(std::min(grown, limit));
@@ -112,14 +120,34 @@ void WriteBuffer::write(uint64_t offset, const Buffer& data) {
     if (data.empty()) return;
     // A flush that waits for replaced bytes waits for these instead.
     const uint64_t number = discard(offset, data.size());
-    if (data.size() >= kKeepAsItIs && (offset | data.size()) % kUnitBytes == 0) {
-        put(offset, {data, data.size(), number});
-        full_.insert(offset);
-        return;
-    }
+    if (!keep(offset, data, number)) copy_in(offset, data, number);
+}
+
+// The bytes before the first whole unit complete the previous write, as the next completes this.
+bool WriteBuffer::keep(uint64_t offset, const Buffer& data, uint64_t number) {
+    const uint64_t head = to_next_unit(offset), missing = to_next_unit(offset + data.size());
+    if (data.size() < head + kKeepAsItIs) return false;
+    // A short extent would be left behind, unsent.
+    const auto previous = ending_at(offset);
+    if (head + missing != 0 && previous != waiting_.end() && previous->second.used < kKeepAsItIs)
+        return false;
+    const Buffer rest = data.slice(head, data.size() - head);
+    Buffer block = missing == 0 ? rest : rest.take_room(missing);
+    if (block.empty()) return false;
+    copy_in(offset, data.slice(0, head), number);
+    put(offset + head, {std::move(block), rest.size(), number});
+    if (missing == 0) full_.insert(offset + head);
+    return true;
+}
+
+void WriteBuffer::copy_in(uint64_t offset, const Buffer& data, uint64_t number) {
     for (uint64_t done = 0; done < data.size();) {
         const uint64_t at = offset + done;
-        const uint64_t take = std::min(data.size() - done, next_boundary(at) - at);
+        uint64_t take = std::min(data.size() - done, next_boundary(at) - at);
+        if (const auto previous = ending_at(at); previous != waiting_.end()) {
+            const uint64_t room = previous->second.block.size() - previous->second.used;
+            if (room != 0) take = std::min(take, room);
+        }
         const Buffer slice = data.slice(done, take);
         if (!append(at, slice, number)) {
             // A large write is probably continued.

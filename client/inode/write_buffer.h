@@ -7,10 +7,10 @@
 // of a client are never under way at once [10 old write after a new one]. A reader sees waiting
 // over in-flight over the chunkds' bytes.
 //
-// Large aligned buffers are kept and sent as they came. Other sequential writes are appended to a
-// block that ends at a multiple of kPieceBytes, so that a stream goes out in aligned pieces with
-// one copy. Bytes that were handed out (pieces, overlays) are never changed afterwards. Pure;
-// guarded by its owner.
+// Large buffers are kept and sent as they came, if they end aligned or offer room to be filled up.
+// Other sequential writes are appended to a block that ends at a multiple of kPieceBytes, so that a
+// stream goes out in aligned pieces with one copy. Bytes that were handed out (pieces, overlays)
+// are never changed afterwards. Pure; guarded by its owner.
 #pragma once
 
 #include <cstdint>
@@ -75,7 +75,10 @@ private:
 
     uint64_t discard(uint64_t offset, uint64_t length);  // of what waits; the oldest number there
     bool in_flight_overlaps(uint64_t offset, uint64_t length) const;
-    bool is_saturated(uint64_t offset) const;  // its chunk
+    bool is_saturated(uint64_t offset) const;                         // its chunk
+    bool keep(uint64_t offset, const Buffer& data, uint64_t number);  // false: it must be copied
+    void copy_in(uint64_t offset, const Buffer& data, uint64_t number);
+    Extents::iterator ending_at(uint64_t offset);
     bool append(uint64_t offset, const Buffer& data, uint64_t number);
     Piece take_from(Extents::iterator first);
     static bool is_full(Extents::const_iterator at);

@@ -77,7 +77,7 @@ uint8_t* raw_allocate(size_t size) {
 }  // namespace
 
 struct Buffer::Block {
-    explicit Block(size_t size) : pool_class(Pool::class_of(size)) {
+    explicit Block(size_t size) : pool_class(Pool::class_of(size)), capacity(size) {
         const bool bulk = size >= Pool::kSmallest && pool_class < Pool::kClasses;
         bytes = bulk ? pool().take(pool_class) : nullptr;
         if (bytes != nullptr) return;
@@ -89,7 +89,9 @@ struct Buffer::Block {
     Block& operator=(const Block&) = delete;
 
     size_t pool_class;  // kClasses: not from the pool
+    size_t capacity;
     uint8_t* bytes = nullptr;
+    const uint8_t* room = nullptr;    // unused from here on, if offered
     std::vector<uint64_t> checksums;  // of the pages from `bytes` on
 };
 
@@ -105,6 +107,20 @@ Buffer Buffer::allocate(size_t size) {
 uint8_t* Buffer::mutable_data() {
     if (block_ && !block_->checksums.empty()) block_->checksums.clear();
     return data_;
+}
+
+void Buffer::offer_room() {
+    if (block_) block_->room = data_ + size_;
+}
+
+Buffer Buffer::take_room(size_t more) const {
+    if (!block_ || block_->room != data_ + size_ ||
+        more > block_->capacity - static_cast<size_t>(block_->room - block_->bytes))
+        return {};
+    block_->room = nullptr;
+    Buffer longer = *this;
+    longer.size_ += more;
+    return longer;
 }
 
 void Buffer::precompute_checksums() {

@@ -62,6 +62,11 @@ public:
     // A part of this buffer; shares the block. Requires: offset + length <= size().
     Buffer slice(size_t offset, size_t length) const;
 
+    // Declares the rest of the block, behind this slice, unused. Only for the sole maker.
+    void offer_room();
+    // This slice and `more` bytes of the offered room, which one caller may fill. Empty if none.
+    Buffer take_room(size_t more) const;
+
     // Lets the thread that has filled the buffer compute checksum() of each whole page, while the
     // bytes are in its cache. Only for the sole maker. Any mutable access discards the result.
     void precompute_checksums();

@@ -64,6 +64,48 @@ TEST_CASE("a stream leaves in aligned pieces, wherever the kernel cuts its write
     }
 }
 
+TEST_CASE("an unaligned stream is completed in the room that its buffers offer") {
+    constexpr uint64_t kPiece = WriteBuffer::kPieceBytes, kUnit = 16 * 1024;
+    const Bytes stream = pattern(1, 10 * kPiece);
+    for (const std::vector<uint64_t>& call :
+         {std::vector<uint64_t>{kPiece - 16, 16}, {kPiece - 16, kPiece, kPiece, 16}, {1'000'000}}) {
+        WriteBuffer buffer;
+        std::vector<Buffer> received;
+        uint64_t written = 0, sent = 0;
+        for (size_t i = 0; i < 3 * call.size(); written += call[i++ % call.size()]) {
+            const uint64_t size = call[i % call.size()];
+            Buffer data = received.emplace_back(Buffer::allocate(size + kUnit)).slice(0, size);
+            std::memcpy(data.mutable_data(), stream.data() + written, size);
+            data.offer_room();
+            buffer.write(written, data);
+            while (const auto piece = buffer.take_full()) {
+                CHECK(piece->offset == std::exchange(sent, piece->end()));
+                CHECK(piece->end() % kUnit == 0);
+                CHECK(std::ranges::equal(piece->data.view(),
+                                         View(stream).subspan(piece->offset, piece->data.size())));
+                CHECK(std::ranges::any_of(received, [&](const Buffer& one) {
+                    return one.data() + one.size() >= piece->data.data() + piece->data.size() &&
+                           one.data() <= piece->data.data();
+                }));
+            }
+        }
+        CHECK(written - sent < kPiece);
+    }
+}
+
+TEST_CASE("a stream of large and short writes in turn is sent without a flush") {
+    WriteBuffer buffer;
+    for (uint64_t written = 0; written < (40 << 20);) {
+        for (const uint64_t size : {WriteBuffer::kPieceBytes - 16, uint64_t{251'440}}) {
+            Buffer data = Buffer::allocate(size + 16'384).slice(0, size);
+            data.offer_room();
+            buffer.write(std::exchange(written, written + size), data);
+            while (const auto piece = buffer.take_full()) buffer.finish(piece->offset);
+        }
+    }
+    CHECK(buffer.bytes() < 2 * WriteBuffer::kPieceBytes);
+}
+
 TEST_CASE("many small pieces are in flight at once, but few larger ones") {
     for (const auto& [size, count] : {std::pair<uint64_t, size_t>{4096, 64}, {60'000, 8}}) {
         WriteBuffer buffer;
@@ -92,7 +134,11 @@ TEST_CASE("the write buffer shows the newest bytes and never sends overlapping p
                 case 0:
                 case 1: {
                     const Bytes bytes = pattern(prng.next(), std::min(size, oracle.size() - at));
-                    buffer.write(at, Buffer::copy_of(bytes));
+                    Buffer data =
+                        Buffer::allocate(bytes.size() + prng.below(20'000)).slice(0, bytes.size());
+                    std::ranges::copy(bytes, data.mutable_data());
+                    data.offer_room();
+                    buffer.write(at, data);
                     std::copy(
                         bytes.begin(), bytes.end(), oracle.begin() + static_cast<ptrdiff_t>(at));
                     break;
