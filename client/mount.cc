@@ -334,7 +334,7 @@ void Mount::stop(Nanos patience, StatusDone done) {
     }
     const auto losses = [this] { return known_names_.log().losses() + flusher_.writes_lost(); };
     wait_clean(
-        loop_.now() + patience,
+        {patience},
         [this, patience, losses, lost = losses(), done = std::move(done)](Status status) {
             if (status.is_ok() && (losses() != lost || !inodes_.untold().tell_unmount().is_ok()))
                 status = Status(Errc::io, "the log lists what was lost");
@@ -342,23 +342,28 @@ void Mount::stop(Nanos patience, StatusDone done) {
         });
 }
 
-void Mount::wait_clean(Nanos until, StatusDone done) {
+// The patience begins again with each progress, so a slow cluster gets everything.
+void Mount::wait_clean(Stopping stopping, StatusDone done) {
     Status status;
     NameLog& log = known_names_.log();
     log.hurry(log.end());
     bool busy = !log.empty() || salvage.progressing();
     if (salvage.pending() > 0)
         status = Status(Errc::io, "files could not be saved in a recovery directory");
+    uint64_t left = flusher_.dirty_bytes() + log.size() + salvage.pending();
     for (const auto& [ino, inode] : inodes_.all()) {
         busy = busy || inode->unsaved() || !inode->lease.gone();
+        if (inode->unsaved()) ++left;
         if (inode->unwritten.error_count > 0) status = inode->unwritten.error;
     }
-    if (busy && loop_.now() >= until) {
+    if (left < std::exchange(stopping.left, left)) stopping.until = loop_.now() + stopping.patience;
+    if (busy && loop_.now() >= stopping.until) {
         say_unwritten();
         return done(Status(Errc::io, "changes could not be written back in time"));
     }
     if (!busy) return done(status);
-    loop_.after(kStopPoll, [this, until, done = std::move(done)] { wait_clean(until, done); });
+    loop_.after(kStopPoll,
+                [this, stopping, done = std::move(done)] { wait_clean(stopping, done); });
 }
 
 void Mount::say_unwritten() const {

@@ -62,7 +62,12 @@ private:
     NameLog::ReplayEvents replay_events();
     void remember_paths();
     ChunkEvents chunk_events();
-    void wait_clean(Nanos until, StatusDone done);
+    struct Stopping {
+        Nanos patience = 0;
+        Nanos until = 0;
+        uint64_t left = UINT64_MAX;  // bytes, changes and files, at the last look
+    };
+    void wait_clean(Stopping stopping, StatusDone done);
     void say_unwritten() const;  // to the log
     void finish_stop(Nanos patience, const Status& status, StatusDone done);
     std::string waits_for(InodeId ino) const;

@@ -56,7 +56,7 @@ public:
     void start(StatusDone done);
     // Clean end: writes back what is dirty, gives everything back, closes the session. The status
     // is the first write-back error, if any. Operations still running are answered Errc::canceled.
-    // Gives up after `patience` (what is dirty then is lost, Errc::io).
+    // Gives up after `patience` without progress (what is dirty then is lost, Errc::io).
     void stop(Nanos patience, StatusDone done);
 
     InodeId root() const;

@@ -45,6 +45,9 @@ struct Line::Running : std::enable_shared_from_this<Running> {
         const Site* down = !line.away.is_up()   ? &line.away
                            : !line.home.is_up() ? &line.home
                                                 : nullptr;
+        // An fsync across a slow link makes progress long before it is answered.
+        const uint64_t dirty = down ? 0 : line.away.vfs().status().dirty_bytes;
+        if (dirty < std::exchange(dirty_away, dirty) && !down) answered = line.loop.now();
         if (line.loop.now() - answered < (down ? kPatienceIfDown : kPatience)) {
             timer = line.loop.after(kSecond, [self = shared_from_this()] { self->watch(); });
             return;
@@ -66,6 +69,7 @@ struct Line::Running : std::enable_shared_from_this<Running> {
     size_t next = 0;
     uint64_t under_way = 0;
     Status status;
+    uint64_t dirty_away = 0;
     Nanos answered = line.loop.now();
     TimerId timer = {};
 };

@@ -9,6 +9,7 @@
 #include <poll.h>
 #include <sched.h>
 #include <sys/mount.h>
+#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <sys/xattr.h>
 #include <unistd.h>
@@ -16,15 +17,19 @@
 #include <cerrno>
 #include <csignal>
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
 #include <string>
+#include <string_view>
+#include <utility>
 #include <vector>
 
 namespace {
 
 constexpr const char* kSyncAttribute = "system.lumeofs.sync";  // as in common/admin/figures.h
 constexpr int kSilentMs = 2'000;
-constexpr int kPatienceMs = 55'000;  // after that; systemd gives up after 90 s
+constexpr const char* kStatsAttribute = "system.lumeofs.stats";
+constexpr int kPatienceMs = 55'000;  // after that, without progress; systemd gives up after 90 s
 constexpr int kLetGoMs = 3'000;
 
 struct Order {
@@ -52,11 +57,58 @@ int copy_of_mount(const Order& order) {
     return open_tree(AT_FDCWD, order.directory.c_str(), OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
 }
 
-int sync_now(const Order& order, int copy) {
+// In a child. "": the mount's namespace cannot be entered.
+std::string enter_mount(const Order& order, int copy) {
     const char* space = order.mount_namespace.c_str();
-    if (*space != '\0' && setns(open(space, O_RDONLY), CLONE_NEWNS) != 0) return EINVAL;
-    const std::string path = copy < 0 ? order.directory : "/proc/self/fd/" + std::to_string(copy);
+    if (*space != '\0' && setns(open(space, O_RDONLY), CLONE_NEWNS) != 0) return "";
+    return copy < 0 ? order.directory : "/proc/self/fd/" + std::to_string(copy);
+}
+
+int sync_now(const Order& order, int copy) {
+    const std::string path = enter_mount(order, copy);
+    if (path.empty()) return EINVAL;
     return getxattr(path.c_str(), kSyncAttribute, nullptr, 0) < 0 ? errno : 0;
+}
+
+// In a child. Writes a byte whenever the mount has less data to write than a second before.
+void report_progress(const Order& order, int copy, int to) {
+    constexpr std::string_view kKey = "\"dirty_bytes\":";
+    const std::string path = enter_mount(order, copy);
+    std::vector<char> stats(64 * 1024);
+    for (unsigned long long before = 0;; sleep(1)) {
+        const ssize_t size = getxattr(path.c_str(), kStatsAttribute, stats.data(), stats.size());
+        if (size < 0) return;
+        const std::string text(stats.data(), static_cast<size_t>(size));
+        const size_t at = text.find(kKey);
+        if (at == std::string::npos) return;
+        const unsigned long long now = std::strtoull(&text[at + kKey.size()], nullptr, 10);
+        if (now < std::exchange(before, now) && write(to, "", 1) != 1) return;
+    }
+}
+
+// False: write-back has made no progress for kPatienceMs, and `ended` is still not readable.
+bool ends_with_progress(const Order& order, int copy, int ended) {
+    int progress[2] = {-1, -1};
+    const pid_t watcher = pipe2(progress, O_CLOEXEC) == 0 ? fork() : -1;
+    if (watcher == 0) {
+        prctl(PR_SET_PDEATHSIG, SIGKILL);
+        report_progress(order, copy, progress[1]);
+        _exit(0);
+    }
+    pollfd events[2] = {{ended, POLLIN, 0}, {progress[0], POLLIN, 0}};
+    char byte = 0;
+    while (poll(events, 2, kPatienceMs) > 0 && events[0].revents == 0 &&
+           read(progress[0], &byte, 1) == 1) {
+    }
+    close(progress[1]);
+    if (watcher > 0) {
+        // It must let go of the mount, but a stopped mount may keep it from exiting.
+        kill(watcher, SIGKILL);
+        while (poll(&events[1], 1, kLetGoMs) > 0 && read(progress[0], &byte, 1) == 1) {
+        }
+    }
+    close(progress[0]);
+    return events[0].revents != 0;
 }
 
 // 0, or an errno. A child asks: only a fatal signal ends the wait for a mount that stands still.
@@ -72,10 +124,10 @@ int sync_in_time(const Order& order, int copy) {
     };
     if (!ends_within(kSilentMs)) {
         std::fprintf(stderr,
-                     "umount: %s: waiting up to a minute for the last changes to be written; see "
+                     "umount: %s: waiting for the last changes to be written; see "
                      "`lumeofs status`\n",
                      order.directory.c_str());
-        if (!ends_within(kPatienceMs)) kill(child, SIGKILL);
+        if (!ends_with_progress(order, copy, ends[0])) kill(child, SIGKILL);
     }
     int status = 0;
     const bool ended = ends_within(kLetGoMs) && waitpid(child, &status, 0) == child;
@@ -93,9 +145,8 @@ std::string complaint(int error) {
             return "changes that the mount had acknowledged are lost; its log lists them "
                    "(log_file, or `journalctl -t lumeofs-fuse`)";
         case ETIMEDOUT:
-            return "the last changes may not be durable yet; lumeofs-fuse tries for another "
-                   "minute, "
-                   "so keep this host running, and see `lumeofs status`";
+            return "the last changes may not be durable yet; lumeofs-fuse is still writing them, "
+                   "so keep this host running until it exits, and see `lumeofs status`";
         default: return std::string("the last changes may be lost: ") + std::strerror(error);
     }
 }

@@ -35,7 +35,7 @@ std::string ClientStatus::text() const {
     std::string lines = fmt::format(
         "session {} leader {} lease {} open {} dirty_bytes {} cached_bytes {} meta_requests {} "
         "chunk_requests {} retries {} corrupt_reads {} writes_lost {}\n"
-        "changes_logged {} changes_lost {} recalls_waited_out {}\n",
+        "changes_logged {} changes_lost {} recalls_waited_out {} recovery_pending {}\n",
         session,
         leader,
         lease_valid ? "valid" : "lost",
@@ -49,7 +49,8 @@ std::string ClientStatus::text() const {
         writes_lost,
         changes_logged,
         changes_lost,
-        recalls_waited_out);
+        recalls_waited_out,
+        recovery_pending);
     for (const auto& op : waiting) {
         lines += fmt::format("waiting {} inode {} pid {} for {} ms: {}\n",
                              op.name,

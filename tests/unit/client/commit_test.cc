@@ -171,5 +171,19 @@ TEST_CASE("a sync of more chunks than one commit may name is several commits") {
     CHECK(client.getattr(file->attr.ino)->size == kSize);
 }
 
+TEST_CASE("a stop writes everything back for as long as a slow cluster makes progress") {
+    Cluster cluster;
+    TestClient client(cluster);
+    client.start();
+    const Opened file = *client.create("f");
+    cluster.network.limit_interfaces(2 << 20);
+    const Bytes bytes = pattern(1, 1 << 20);
+    for (uint64_t i = 0; i < 24; ++i) REQUIRE(client.write(file.handle, i << 20, bytes).is_ok());
+    const Nanos began = cluster.now(), patience = 5 * kSecond;
+    CHECK(client.status([&](StatusDone done) { client.vfs->stop(patience, done); }).is_ok());
+    CHECK(cluster.now() - began > patience);
+    CHECK(cluster.committed(file.attr.ino).size == uint64_t{24} << 20);
+}
+
 }  // namespace
 }  // namespace lumeofs::client_test
