@@ -404,13 +404,20 @@ void NamespaceService::applied(const RunningPtr& run, Result<Bytes> reply) {
         unblock(run);
         return start(run);
     }
+    // A secondary site takes an administrator's change between two mirror snapshots.
+    if (code == Errc::busy && run->own && !run->mutation.op.AsMirrorStep() &&
+        leader_.directive(Directive::write_fence)) {
+        unblock(run);
+        sessions_.gates().open(run->gate);
+        if (!sessions_.holds_back([this, run] { start(run); })) start(run);
+        return;
+    }
     const wire::Footprint print = wire::footprint_of(run->mutation.op);
     if (code == Errc::ok && print.gives_lease_back) {
         leader_.leases.give_back(run->session, print.write_lease, leader_.loop.now());
     }
     if (run->mutation.op.AsAllocate() && code == Errc::ok) {
-        if (auto made = wire::decode<wire::MetaReply>(*reply))
-            announce_chunks(leader_, std::move(made->grants));
+        if (auto made = wire::decode<wire::MetaReply>(*reply)) announce_chunks(leader_, *made);
     }
     Bytes full = with_volatile_parts(run, std::move(*reply));
     unblock(run);

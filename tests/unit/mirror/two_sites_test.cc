@@ -137,6 +137,13 @@ private:
         if (state.role == MirrorRole::serving) return write(here, there);
         if (state.role == MirrorRole::deposed && here.order("rejoin", {{"anyway", true}}))
             ++seen["rejoin"];
+        if (applies && prng_.below(24) == 0) {
+            const ApiAnswer answer =
+                here.cluster.admin({"POST", "/synceronly", {{"enable", true}}});
+            REQUIRE_MESSAGE(answer.is_ok(), answer.error_text());
+            ++seen["orders in a cut"];
+            return;
+        }
         if (applies && prng_.below(state.pass == wire::MirrorPass::attach ? 2 : 16) == 0)
             here.cluster.change_leader(), ++seen["leader dies in a cut"];
         if (prng_.below(applies ? 25 : 300) == 0 &&
@@ -196,6 +203,7 @@ TEST_CASE("two sites: the follower shows one moment, and a planned change loses 
     }
     for (const char* what : {"line",
                              "looks in a cut",
+                             "orders in a cut",
                              "leader dies in a cut",
                              "promoted in a cut",
                              "rejoin",
