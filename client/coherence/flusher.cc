@@ -145,6 +145,7 @@ ChunkPtr Flusher::writable_chunk(const Inode& inode, uint64_t offset, uint64_t l
 void Flusher::send_piece(const InodePtr& inode, const WriteBuffer::Piece& piece) {
     ChunkPtr chunk = writable_chunk(*inode, piece.offset, piece.data.size());
     if (!chunk) {
+        if (write_early(inode, piece)) return;
         inode->unwritten.parked.push_back(piece);
         if (!inode->unwritten.allocating) allocate(inode);
         return;
@@ -200,6 +201,7 @@ void Flusher::piece_done(const InodePtr& inode,
 void Flusher::suspend(Inode& inode, Reclaim reclaim) {
     inode.reclaim = std::max(inode.reclaim, reclaim);
     inode.unwritten.parked.clear();
+    inode.unwritten.early = {};
     chunks_.fail_writes(inode.ino);
 }
 
@@ -224,13 +226,17 @@ void Flusher::allocate(const InodePtr& inode) {
     op.partial_lease = inode->lease.partial();
     op.truncate_generation = inode->held->truncate_generation;
     op.move_out_version = inode->held->is_inline ? inode->held->attr.version : 0;
-    write_back(inode, op, [this, inode](const MetaAnswer& answer) {
+    begin_early_writes(inode, &op);
+    write_back(inode, op, [this, inode, asks = op.spares != 0](const MetaAnswer& answer) {
         inode->unwritten.allocating = false;
-        on_allocated(inode, answer);
+        const EarlyWrites early = end_early_writes(inode, answer);
+        if (asks) spares_.add(answer.reply.spares);
+        on_allocated(inode, answer, early.chunk != nullptr);
+        for (const auto& write : early.answered) finish_early_write(inode, early.chunk, write);
     });
 }
 
-void Flusher::on_allocated(const InodePtr& inode, const MetaAnswer& answer) {
+void Flusher::on_allocated(const InodePtr& inode, const MetaAnswer& answer, bool took_spare) {
     Held* held = inode->held.get();
     if (inode->lost || held == nullptr) return;
     const Errc code = answer.status.code();
@@ -260,7 +266,7 @@ void Flusher::on_allocated(const InodePtr& inode, const MetaAnswer& answer) {
     }
     if (!held->is_inline) held->moving.refused = false;
     std::vector<WriteBuffer::Piece>& parked = inode->unwritten.parked;
-    bool progress = false;
+    bool progress = took_spare;
     for (const auto& piece : std::exchange(parked, {})) {
         if (writable_chunk(*inode, piece.offset, piece.data.size())) {
             progress = true;

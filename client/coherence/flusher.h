@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "client/inode/inodes.h"
+#include "client/inode/spare_pool.h"
 #include "client/names/known_names.h"
 #include "client/rpc/chunk_client.h"
 #include "client/rpc/meta_client.h"
@@ -86,7 +87,17 @@ private:
     void send_piece(const InodePtr& inode, const WriteBuffer::Piece& piece);
     void piece_done(const InodePtr& inode, const WriteBuffer::Piece& piece, const Status& status);
     void allocate(const InodePtr& inode);
-    void on_allocated(const InodePtr& inode, const MetaAnswer& answer);
+    void on_allocated(const InodePtr& inode, const MetaAnswer& answer, bool took_spare);
+
+    // early_writes.cc
+    void begin_early_writes(const InodePtr& inode, wire::AllocateT* op);
+    bool write_early(const InodePtr& inode,
+                     const WriteBuffer::Piece& piece);  // false: not possible
+    // Returns those that have entered the file. The others are parked.
+    EarlyWrites end_early_writes(const InodePtr& inode, const MetaAnswer& answer);
+    void finish_early_write(const InodePtr& inode,
+                            const ChunkPtr& spare,
+                            const EarlyWrites::Answered& write);
 
     bool goes_in_log(const Inode& inode) const;
     template <typename T>
@@ -116,6 +127,7 @@ private:
     uint64_t writes_lost_ = 0;
     Nanos failed_until_ = 0;
     std::deque<Task> room_waiters_;
+    SparePool spares_;
 };
 
 }  // namespace lumeofs::client

@@ -12,6 +12,7 @@ void Unwritten::discard() {
     buffer.discard_all();
     trim_tail(kFileSizeLimit);
     for (const auto& piece : std::exchange(parked, {})) buffer.finish(piece.offset);
+    for (const auto& one : std::exchange(early, {}).answered) buffer.finish(one.piece.offset);
     committed = buffer.last_write();
 }
 

@@ -37,6 +37,17 @@ struct ChunkReach {
     uint32_t blocks = 0, blocks_told = 0;
 };
 
+// Writes to a spare chunk that the leader has not yet given to the file (I33).
+struct EarlyWrites {
+    struct Answered {
+        WriteBuffer::Piece piece;  // still in flight for the buffer
+        Result<WriteName> reached;
+    };
+
+    ChunkPtr chunk;  // null: there are none
+    std::vector<Answered> answered;
+};
+
 struct Unwritten {
     WriteBuffer buffer;
     uint64_t committed = 0;
@@ -50,7 +61,8 @@ struct Unwritten {
     bool cutting = false;  // that commit cuts the file: nothing may be written before its answer
     bool allocating = false;
     std::vector<WriteBuffer::Piece> parked;  // in flight for the buffer, waiting for a chunk
-    uint32_t error_count = 0;                // each handle tells the newest (writer.cc)
+    EarlyWrites early;
+    uint32_t error_count = 0;  // each handle tells the newest (writer.cc)
     Status error;
     bool closed_early = false;     // a close has not waited for these changes
     bool goes_with_names = false;  // its write-backs may travel in the name log

@@ -8,6 +8,7 @@
 namespace lumeofs {
 
 inline constexpr uint32_t kMaxChunksPerAllocate = 16;
+inline constexpr uint32_t kMaxSparesPerAllocate = 8;
 inline constexpr uint32_t kMaxChunksPerClone = 256;
 inline constexpr uint32_t kMaxWrittenPerCommit = 384;  // chunks that one size commit may name
 inline constexpr uint32_t kMaxOpsPerBatch = 128;

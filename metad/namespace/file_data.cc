@@ -97,6 +97,11 @@ void drop_chunk_reference(OpContext& ctx, ChunkId id) {
     }
     ctx.t.chunks.remove(*chunk);
     if (chunk->stripe) drop_stripe(ctx.t, *chunk->stripe);
+    // Restored metadata cannot tell what became of a chunk that it knows as unwritten. Its replicas
+    // stay as unknown ones, so that undoing the restore finds them.
+    if (ctx.t.directives.format() >= 2 && chunk->reached.sequence == 0 && !chunk->origin &&
+        !chunk->stripe && is_of_lost_history(ctx.t, id))
+        return;
     std::vector<NodeId> holders = chunk->members;
     if (chunk->joiner) holders.push_back(chunk->joiner);
     holders.insert(holders.end(), chunk->absent.begin(), chunk->absent.end());

@@ -239,13 +239,14 @@ void NamespaceService::propose_batch(const RunningPtr& run) {
         logged->placements.clear();
         if (const auto* make = logged->op.AsMake(); make && leader_.state.has_policies())
             heirs[logged->ino] = like(make->parent);
-        const auto* allocate = logged->op.AsAllocate();
+        auto* allocate = logged->op.AsAllocate();
         if (!allocate || logged->refused != 0 || !wire::fits_batch(logged->op)) continue;
         // The file may not be there yet, so each piece gets a place.
         std::vector<uint32_t> indices;
         for (uint32_t i = 0; i < allocate->count; ++i) indices.push_back(allocate->first + i);
         logged->refused = static_cast<uint16_t>(
             place_chunks(leader_, like(allocate->ino), indices, &logged->placements).code());
+        prepare_spares(leader_, like(allocate->ino), allocate, &logged->placements);
     }
     wire::CommandOpUnion op;
     op.Set(std::move(command));
@@ -257,12 +258,7 @@ void NamespaceService::propose_batch(const RunningPtr& run) {
         auto reply = wire::decode<wire::MetaReply>(*bytes);
         if (LiveSession* session = leader_.sessions.active(run->session); session && reply) {
             sessions_.directories().applied(*session, *run->mutation.batch, *reply);
-            std::vector<std::unique_ptr<wire::ChunkGrantT>> grants;
-            for (const auto& outcome : reply->outcomes) {
-                if (outcome->errc == 0)
-                    std::ranges::move(outcome->grants, std::back_inserter(grants));
-            }
-            announce_chunks(leader_, std::move(grants));
+            announce_chunks(leader_, *reply);
         }
         unblock(run);
         const bool failed =
@@ -354,7 +350,7 @@ void NamespaceService::propose(const RunningPtr& run) {
 void NamespaceService::propose_single(const RunningPtr& run) {
     wire::ApplyMutationT command;
     command.trash_ns = leader_.settings.trash;
-    if (const auto* op = run->mutation.op.AsAllocate()) {
+    if (auto* op = run->mutation.op.AsAllocate()) {
         const InodeId ino{op->ino};
         const auto missing = leader_.state.missing_chunks(ino, op->first, op->count, run->session);
         if (Status placed = place_chunks(leader_, ino, missing, &command.placements);
@@ -363,6 +359,7 @@ void NamespaceService::propose_single(const RunningPtr& run) {
             return finish(run, error_reply(placed.code(), placed.text()));
         }
         place_copies(leader_, ino, &command.placements);
+        prepare_spares(leader_, ino, op, &command.placements);
     }
     for (InodeId ino : run->targets) command.recalled.push_back(ino.value);
     for (InodeId victim : leader_.state.victims(run->mutation)) {

@@ -128,6 +128,7 @@ lumeo_planted(names metad.query_revokes metad.covered_is_cached client.log_not_f
     client.flushed_directory_alone client.listing_endless client.lock_file_logged
     client.append_call_split client.no_directory_prefetch ns.rename_depth_unchecked
     client.reopened_close_early metad.unknown_writer_trusted)
+lumeo_planted(names client.spare_trusted ns.spare_of_another FILE "*spare_chunks_test.cc")
 lumeo_unit(outage outage MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(outage metad.declared_beside_writer metad.silent_is_ended metad.resumes_without_locks
     metad.replay_unchecked metad.incomplete_replaces client.log_not_replayed

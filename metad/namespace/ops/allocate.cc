@@ -11,6 +11,7 @@
 #include "metad/namespace/names.h"
 #include "metad/namespace/ops/mutations.h"
 #include "metad/namespace/replies.h"
+#include "metad/namespace/spare_chunks.h"
 #include "metad/namespace/state_reads.h"
 
 namespace lumeofs::metad {
@@ -55,6 +56,7 @@ struct Plan {
     bool begins_move_out = false;
     bool becomes_chunked = false;  // was inline, without a byte
     bool grows = false;
+    bool uses_spares = false;
 };
 
 Errc make_plan(OpContext& ctx, const wire::AllocateT& op, const InodeRow& row, Plan* plan) {
@@ -76,6 +78,11 @@ Errc make_plan(OpContext& ctx, const wire::AllocateT& op, const InodeRow& row, P
         plan->begins_move_out = !plan->becomes_chunked;
         if (plan->begins_move_out && op.move_out_version != row.version) return Errc::conflict;
     }
+    // A chunkd keeps a spare's first position, and a restore needs the true one for a chunk that
+    // replaces another. So only a file that has never had a chunk takes a spare.
+    plan->uses_spares = row.is_inline && row.chunks == 0 && row.truncate_generation == 0 &&
+                        op.first == 0 && op.count == 1 && !plan->cut_first &&
+                        ctx.t.directives.format() >= 2;
     for (uint32_t i = 0; i < op.count; ++i) {
         if (Errc e = can_open(ctx, row, op.first + i, plan->cut_first); e != Errc::ok) return e;
     }
@@ -93,15 +100,34 @@ ChunkRow new_chunk(OpContext& ctx, const InodeRow& row, const wire::PlacementT& 
     return chunk;
 }
 
-void add_chunk(OpContext& ctx, InodeRow& row, const ChunkRow& chunk) {
+void map_chunk(OpContext& ctx, InodeRow& row, const ChunkRow& chunk) {
     // A row that waits for its clean-up is in the way: its turn is now.
     if (const std::optional<MapRow> dead = ctx.t.map.load(row.ino, chunk.index)) {
         drop_map_row(ctx, *dead);
         --row.chunks;
     }
-    ctx.t.chunks.insert(chunk);
     ctx.t.map.save({row.ino, chunk.index, chunk.id, kChunkSize, ctx.index});
     ++row.chunks;
+}
+
+void add_chunk(OpContext& ctx, InodeRow& row, const ChunkRow& chunk) {
+    ctx.t.chunks.insert(chunk);
+    map_chunk(ctx, row, chunk);
+}
+
+void add_spares(OpContext& ctx, const InodeRow& like, uint32_t count, Reply* reply) {
+    if (count == 0 || placement_for(ctx, kFirstSpareIndex) == nullptr) return;
+    InodeRow holder = make_spare_holder(ctx);
+    for (uint32_t i = 0; i < count; ++i) {
+        const wire::PlacementT* placement = placement_for(ctx, kFirstSpareIndex + i);
+        if (placement == nullptr) break;
+        ChunkRow chunk = new_chunk(ctx, like, *placement);
+        chunk.owner = holder.ino;
+        add_chunk(ctx, holder, chunk);
+    }
+    ctx.t.inodes.update(holder);
+    reply->spares =
+        get_layout(ctx.t, holder.ino, kFirstSpareIndex, count, ctx.session, true).grants;
 }
 
 // An origin is a reference [83 the origin goes first]. A chunk that has one holds no write of its
@@ -161,6 +187,11 @@ static Reply allocate(OpContext& ctx, const wire::AllocateT& op) {
         plan.cut_first || plan.becomes_chunked || plan.begins_move_out || op.reserves_tail;
     if (op.reserves_tail) row.flags |= InodeFlags::kReservesTail;
     if (plan.becomes_chunked) row.is_inline = false;
+    if (plan.uses_spares && op.spare != 0) {
+        const std::optional<ChunkRow> spare = take_spare(ctx, ChunkId{op.spare}, row);
+        if (spare) map_chunk(ctx, row, *spare);
+        changed |= spare.has_value();
+    }
     for (uint32_t i = 0; i < op.count; ++i) changed |= open_piece(ctx, row, op.first + i);
     if (plan.grows && (!plan.grower || plan.begins_move_out)) {
         const bool moving = plan.begins_move_out || (plan.grower && plan.grower->moving_out);
@@ -171,7 +202,9 @@ static Reply allocate(OpContext& ctx, const wire::AllocateT& op) {
         ++row.version;
         ctx.t.inodes.update(row);
     }
-    return get_layout(ctx.t, row.ino, op.first, op.count, ctx.session, true);
+    Reply reply = get_layout(ctx.t, row.ino, op.first, op.count, ctx.session, true);
+    if (plan.uses_spares) add_spares(ctx, row, spares_wanted(op), &reply);
+    return reply;
 }
 
 const MutationRules kAllocate = {

@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/service/chunks/new_chunks.h"
 
+#include <algorithm>
 #include <map>
+#include <numeric>
 
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
+#include "metad/namespace/spare_chunks.h"
 #include "metad/service/chunks/families.h"
 #include "metad/service/leader/cluster_space.h"
 
@@ -45,18 +48,40 @@ void place_copies(Leader& leader, InodeId ino, Placements* placements) {
     }
 }
 
-// A chunkd believes no client about a configuration. The primaries of new chunks hear of them from
-// us before the first bytes come, and ask their members meanwhile; one that has not heard asks.
-void announce_chunks(Leader& leader, std::vector<std::unique_ptr<wire::ChunkGrantT>> grants) {
-    std::map<NodeId, wire::ConfigReplyT> made;
-    for (auto& grant : grants) {
-        if (grant->reached || grant->members.empty()) continue;
-        // With keys the other members do not believe the primary.
-        for (uint64_t member : grant->members) {
-            made[NodeId{member}].grants.push_back(std::make_unique<wire::ChunkGrantT>(*grant));
-            if (!leader.settings.keys) break;
+void prepare_spares(Leader& leader, InodeId like, wire::AllocateT* op, Placements* placements) {
+    if (leader.format() < 2) return;
+    const auto spare = op->spare != 0 ? leader.state.any_chunk(ChunkId{op->spare}) : std::nullopt;
+    const auto responds = [&leader](NodeId node) { return leader.nodes.heard(node); };
+    if (spare && !std::ranges::all_of(spare->members, responds)) op->spare = 0;
+    std::vector<uint32_t> indices(spares_wanted(*op));
+    std::iota(indices.begin(), indices.end(), kFirstSpareIndex);
+    ignore(place_chunks(leader, like, indices, placements), "a client can do without spares");
+}
+
+static void list_new_chunks(const wire::MetaReplyT& reply,
+                            bool to_all_members,
+                            std::map<NodeId, wire::ConfigReplyT>* made) {
+    for (const auto& outcome : reply.outcomes) {
+        if (outcome->errc == 0) list_new_chunks(*outcome, to_all_members, made);
+    }
+    for (const auto* grants : {&reply.grants, &reply.spares}) {
+        for (const auto& grant : *grants) {
+            if (grant->reached) continue;
+            for (uint64_t member : grant->members) {
+                (*made)[NodeId{member}].grants.push_back(
+                    std::make_unique<wire::ChunkGrantT>(*grant));
+                if (!to_all_members) break;
+            }
         }
     }
+}
+
+// A chunkd believes no client about a configuration. The primaries of new chunks hear of them from
+// us before the first bytes come, and ask their members meanwhile; one that has not heard asks.
+void announce_chunks(Leader& leader, const wire::MetaReplyT& reply) {
+    std::map<NodeId, wire::ConfigReplyT> made;
+    // With keys the other members do not believe the primary.
+    list_new_chunks(reply, leader.settings.keys != nullptr, &made);
     for (const auto& [member, configs] : made) {
         const LiveNode* node = leader.nodes.find(member);
         if (!node || !node->peer) continue;

@@ -19,6 +19,9 @@ Status place_chunks(Leader& leader,
                     Placements* placements);
 // The copy of a frozen chunk is made where its bytes are.
 void place_copies(Leader& leader, InodeId ino, Placements* placements);
-void announce_chunks(Leader& leader, std::vector<std::unique_ptr<wire::ChunkGrantT>> grants);
+// Places the spares that `op` asks for, and withdraws its spare if a member is not responding.
+void prepare_spares(Leader& leader, InodeId like, wire::AllocateT* op, Placements* placements);
+// Those of the reply to an Allocate, or to a batch.
+void announce_chunks(Leader& leader, const wire::MetaReplyT& reply);
 
 }  // namespace lumeofs::metad

@@ -81,7 +81,7 @@ void Passes::seal(const LiveSession& session, wire::MetaReplyT* reply) {
     if (reply->grants.empty()) return;
     read_chunkds();
     const Nanos until = leader_.cluster_time() + auth::kCapabilityLife;
-    for (const auto& grant : reply->grants) {
+    const auto seal_grant = [&](const std::unique_ptr<wire::ChunkGrantT>& grant) {
         auto capability = std::make_unique<wire::CapabilityT>();
         capability->credential = session.credential;
         capability->writer = session.writer.value;
@@ -94,7 +94,9 @@ void Passes::seal(const LiveSession& session, wire::MetaReplyT* reply) {
                 auth::add_seal(sealer->second, sealer->first, grant->chunk, capability.get());
         }
         grant->capability = std::move(capability);
-    }
+    };
+    std::ranges::for_each(reply->grants, seal_grant);
+    std::ranges::for_each(reply->spares, seal_grant);
 }
 
 bool Passes::has_ended(uint64_t credential) const {

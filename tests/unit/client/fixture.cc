@@ -29,6 +29,11 @@ bool Traffic::is(const Asked& asked, Method method) {
 
 sim::Fate Traffic::inspect(sim::ProcessId from, sim::ProcessId to, Frame& frame) {
     if (from >= kFirstClient && frame.kind == FrameKind::request) {
+        if (rewrite && frame.method == static_cast<uint16_t>(Method::mutation)) {
+            wire::MutationT mutation = *wire::decode<wire::Mutation>(frame.body);
+            rewrite(mutation);
+            frame.body = wire::encode<wire::Mutation>(mutation);
+        }
         asked_[{from, to, frame.request_id}] = on_request(frame);
     }
     if (to < kFirstClient || frame.kind != FrameKind::reply) return {};

@@ -44,6 +44,7 @@ public:
     };
     Faults meta, chunk;
     std::function<bool(const wire::MutationT&)> swallow;  // carried out, answer lost
+    std::function<void(wire::MutationT&)> rewrite;        // on its way to the leader
     // Chunkds whose answers do not come, or have a wrong bit in each read.
     std::set<uint64_t> mute, corrupt;
     bool undecided = false;  // reads are the primary's to answer: others send the client there

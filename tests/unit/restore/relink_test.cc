@@ -223,6 +223,23 @@ TEST_CASE("restore: a mistaken one is undone by restoring the newer state") {
     CHECK(site.has("later", version(3)));
 }
 
+TEST_CASE("restore: undoing one returns the files whose chunks it knew as unwritten") {
+    RestoredCluster site;
+    site.cluster.run_for(3 * kSecond);
+    for (const char* name : {"first", "second", "third"}) site.put(name, version(1));
+    REQUIRE(site.state().orphans({}, 10).size() == 1);  // the holder of spare chunks
+    const auto older = site.cluster.metads_of_now();
+    const InodeId later = site.put("later", version(2));
+    const auto newer = site.backup();
+    const ChunkId chunk = site.state().chunk_at(later, 0)->id;
+    site.begin_restore(older);
+    REQUIRE(site.state().any_chunk(chunk));
+    site.await_restore();
+    site.empty_trash();
+    site.restore(newer);
+    CHECK(site.has("later", version(2)));
+}
+
 #if LUMEO_PLANTED_BUGS
 TEST_CASE("restore: ignoring successors is caught" * doctest::should_fail()) {
     const std::shared_ptr<void> until_the_end(nullptr, [](void*) { set_planted_bug(nullptr); });
