@@ -41,7 +41,7 @@ def add_run_options(parser: argparse.ArgumentParser) -> None:
     add("--groups", default=",".join(GROUPS), help="groups of workloads")
     add("--out", type=Path, default="results.jsonl", help="results file; a run resumes from it")
     add("--quick", action="store_true", help="small sizes, about a minute per target and round")
-    add("--no-remount", action="store_true", help="omit the _remount workloads")
+    add("--no-remount", action="store_true", help="never remount; cold reads may hit client caches")
     add("--fsbench", default="", help="further arguments for fsbench, as one string")
     add("--lock", default=lock, help="file to lock while measuring; empty for none")
     add("--hold", type=int, default=180, help="seconds until the lock is released between runs")

@@ -115,9 +115,10 @@ bool prepare(const Options& options, Cache state) {
         const int control = open_or_fail(kDropCaches, O_WRONLY);
         if (!write_all(control, "3\n")) fail(std::string(kDropCaches) + ": " + strerror(errno));
         close(control);
-    } else if (run_script(options.remount_command, {}) != 0) {
-        fail("the remount command failed: " + options.remount_command);
     }
+    // A FUSE daemon's own cache survives drop_caches, so a cold workload needs the remount too.
+    if (!options.remount_command.empty() && run_script(options.remount_command, {}) != 0)
+        fail("the remount command failed: " + options.remount_command);
     idle_for(300 * kMillisecond);  // FUSE daemons are still processing FORGET requests
     return true;
 }

@@ -25,7 +25,7 @@ constexpr const char* kUsage = R"(usage: fsbench [OPTIONS] DIR
   --cap SEC        time limit of a workload [8]
   --real-cap SEC   time limit of a command in the group "real" [60]
   --label NAME     name of the target in the output [the name of DIR]
-  --remount CMD    shell command that remounts DIR; adds the _remount workloads
+  --remount CMD    shell command that remounts DIR before the _cold and _remount workloads
   --scratch DIR    local directory that caches the tree [/var/tmp/fsbench-scratch]
   --keep           do not delete the remaining files
   -v               report progress
