@@ -93,6 +93,8 @@ mount_client() {
 unmount_client() {
     if is_mounted; then
         wait_for 3 umount "$mount_point" 2>/dev/null || umount --lazy "$mount_point"
+        # This detaches clones in other mount namespaces, which would keep the client running.
+        rmdir --ignore-fail-on-non-empty "$mount_point"
     fi
     await_exit "$data/mount.pid"
 }
