@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Measures LumeoFS and MooseFS 3 on emulated hosts with slow links and slow disks.
+"""Measures LumeoFS and other file systems on emulated hosts with slow links and slow disks.
 
 Each scenario builds the hosts, starts a system with three replicas, runs the workload, removes
 everything, and prints its main figure last. Lines in parentheses show what the hardware did. If
@@ -32,6 +32,13 @@ def add_options(parser: argparse.ArgumentParser, kind: type) -> None:
         group.add_argument("--" + one.name.replace("_", "-"), default=one.default, help=text, **how)
 
 
+def system_names(text: str) -> list[str]:
+    names = list(SYSTEMS) if text == "all" else list(dict.fromkeys(text.split(",")))
+    if not set(names) <= set(SYSTEMS):
+        raise argparse.ArgumentTypeError(f"choose from {', '.join(SYSTEMS)}, or all")
+    return names
+
+
 def parse_arguments() -> argparse.Namespace:
     parser = argparse.ArgumentParser(
         prog="scripts/dev bench rig",
@@ -41,7 +48,11 @@ def parse_arguments() -> argparse.Namespace:
     commands = parser.add_subparsers(dest="command", required=True, metavar="COMMAND")
     for name, (_, description, defaults) in SCENARIOS.items():
         command = commands.add_parser(name, help=description, description=description)
-        command.add_argument("--system", choices=SYSTEMS, help="default: both, and their ratio")
+        command.add_argument(
+            "--system", type=system_names, default="lumeofs,moosefs", metavar="NAME,...",
+            help=f"any of {', '.join(SYSTEMS)}, or all [%(default)s]",
+        )
+        command.add_argument("--out", type=Path, help="append the figures to this file")
         command.add_argument("--rounds", type=int, default=1, help="interleaved; reports medians")
         command.add_argument("--logs", type=Path, help="keep the daemons' logs in this directory")
         add_options(command, Hardware)

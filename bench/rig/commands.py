@@ -2,6 +2,7 @@
 """The commands of the rig."""
 
 import argparse
+import itertools
 import os
 import shutil
 import signal
@@ -9,21 +10,33 @@ import statistics
 import subprocess
 import sys
 import tempfile
+from collections import ChainMap
 from collections.abc import Iterator
 from dataclasses import fields
 from typing import TypeVar
 
 from ..prerequisites import build, require_packages
-from . import lumeofs, moosefs
+from . import cephfs, gluster, lumeofs, moosefs
 from .calibration import calibrate_disks, calibrate_link
 from .figures import Figure, describe
 from .hardware import Rig
+from .records import Record, append_record, command_line, describe_hardware
 from .sandbox import run
-from .scenarios import SCENARIOS, check_settings
+from .scenarios import ONLY_FOR, SCENARIOS, check_settings
 from .settings import Hardware, Load, Software
 from .system import System
 
-SYSTEMS: dict[str, type[System]] = {"lumeofs": lumeofs.LumeoFS, "moosefs": moosefs.MooseFS}
+SYSTEMS: dict[str, type[System]] = {
+    "lumeofs": lumeofs.LumeoFS,
+    "moosefs": moosefs.MooseFS,
+    "gluster": gluster.GlusterFS,
+    "cephfs": cephfs.CephFS,
+}
+PEER_PACKAGES = {
+    "moosefs": moosefs.PACKAGES,
+    "gluster": gluster.PACKAGES,
+    "cephfs": cephfs.PACKAGES,
+}
 PACKAGES = {
     "git": "git",
     "losetup": "mount",
@@ -51,7 +64,7 @@ def provide_lumeofs_programs(*names: str) -> None:
 def prepare(hardware: Hardware, systems: list[str]) -> None:
     if os.geteuid() != 0:
         raise RuntimeError("this command needs root")
-    require_packages(PACKAGES | (moosefs.PACKAGES if "moosefs" in systems else {}))
+    require_packages(ChainMap(PACKAGES, *(PEER_PACKAGES.get(name, {}) for name in systems)))
     if "lumeofs" in systems:
         provide_lumeofs_programs(*lumeofs.PROGRAMS)
     if hardware.disk_ms or hardware.rtt_ms:
@@ -78,9 +91,33 @@ def print_medians(results: dict[str, dict[str, list[Figure]]]) -> None:
             for name, figures in rounds.items()
         }
         parts = [f"{name} {describe(figure)}" for name, figure in medians.items()]
-        if len(medians) == 2 and medians["moosefs"].value:
+        if medians.keys() == {"lumeofs", "moosefs"} and medians["moosefs"].value:
             parts.append(f"ratio {medians['lumeofs'].value / medians['moosefs'].value:.2f}")
         print(f"{title}: {', '.join(parts)}")
+
+
+def able_systems(arguments: argparse.Namespace, hardware: Hardware) -> list[str]:
+    """The chosen systems, without those that cannot run this scenario."""
+    able, supported = [], ONLY_FOR.get(arguments.command, list(SYSTEMS))
+    for name in arguments.system:
+        if name not in supported:
+            print(f"{name} skipped: {arguments.command} runs only on {', '.join(supported)}")
+        elif obstacle := SYSTEMS[name].obstacle(hardware):
+            print(f"{name} skipped: {obstacle}")
+        else:
+            able.append(name)
+    if not able:
+        raise ValueError("no chosen system can run this scenario; change --system")
+    return able
+
+
+def record(arguments: argparse.Namespace, system: str, number: int, figure: Figure) -> Record:
+    defaults = SCENARIOS[arguments.command].defaults
+    return Record(
+        label=system, w=figure.name, unit=figure.unit, value=figure.value, limit=figure.limit,
+        round=number, command=command_line(arguments.command, defaults, vars(arguments)),
+        hardware=describe_hardware(settings(Hardware, arguments)), streams=arguments.streams,
+    )
 
 
 def run_scenario(arguments: argparse.Namespace) -> None:
@@ -88,16 +125,20 @@ def run_scenario(arguments: argparse.Namespace) -> None:
     check_settings(arguments.command, hardware, settings(Load, arguments))
     if arguments.rounds < 1:
         raise ValueError("--rounds must be at least 1")
-    systems = [arguments.system] if arguments.system else list(SYSTEMS)
+    systems = able_systems(arguments, hardware)
+    if arguments.out:
+        arguments.out.open("a").close()  # fails before the first measurement
     prepare(hardware, systems)
     results: dict[str, dict[str, list[Figure]]] = {}
     failures = []
-    for name in systems * arguments.rounds:
+    for number, name in itertools.product(range(arguments.rounds), systems):
         print(name)
         try:
             for figure in run_system(name, arguments):
                 print(f"  {figure.name}: {describe(figure)}")
                 results.setdefault(figure.name, {}).setdefault(name, []).append(figure)
+                if arguments.out:
+                    append_record(arguments.out, record(arguments, name, number, figure))
         except RUN_ERRORS as error:
             cause: BaseException = error
             while cause.__context__:

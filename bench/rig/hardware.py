@@ -45,6 +45,13 @@ class Rig(Sandbox):
         path.mkdir()
         return path
 
+    def take_device(self, disk: Disk) -> Path:
+        """Unmounts a slow disk, for a system that formats its own devices."""
+        device = Path(run("findmnt", "--noheadings", "--output=SOURCE", disk.path).strip())
+        run("umount", disk.path)
+        run("wipefs", "--all", device)
+        return device
+
     def wait_for_idle_disks(self) -> None:
         def are_idle() -> bool:
             before = sum(disk.totals().bytes_written for disk in self.disks)

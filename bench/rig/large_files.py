@@ -14,9 +14,8 @@ from pathlib import Path
 from .figures import Figure, Task, latency_figures, repeating, timed
 from .payload import BLOCK, CREATE, DATA, MIB, page_aligned, write_durably
 from .sandbox import opened
+from .system import REPLICAS
 from .workload import Workload
-
-REPLICAS = 3
 
 
 class LargeFiles(Workload):

@@ -9,7 +9,7 @@ import subprocess
 import tempfile
 import time
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack, contextmanager
+from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
@@ -60,6 +60,15 @@ def stop(process: subprocess.Popen[str]) -> None:
     process.wait()
 
 
+def tree_ticks(pid: int) -> int:
+    """Processor time of a process and its running descendants, such as a mount under its guard."""
+    with suppress(FileNotFoundError, ProcessLookupError):
+        row = Path(f"/proc/{pid}/stat").read_text().rsplit(")")[-1].split()
+        children = Path(f"/proc/{pid}/task/{pid}/children").read_text().split()
+        return int(row[11]) + int(row[12]) + sum(tree_ticks(int(child)) for child in children)
+    return 0
+
+
 class Sandbox(ExitStack):
     def __init__(self) -> None:
         super().__init__()
@@ -100,9 +109,5 @@ class Sandbox(ExitStack):
 
     def processor_seconds(self) -> float:
         """Processor time of this program and its daemons, excluding kernel threads."""
-        running = [process.pid for process in self.processes if process.poll() is None]
-        for pid in list(running):  # a mount's client is the child of its guard
-            running += map(int, Path(f"/proc/{pid}/task/{pid}/children").read_text().split())
-        rows = [Path(f"/proc/{pid}/stat").read_text().rsplit(")")[-1].split() for pid in running]
-        ticks = sum(int(row[11]) + int(row[12]) for row in rows)
+        ticks = sum(tree_ticks(one.pid) for one in self.processes if one.poll() is None)
         return ticks / os.sysconf("SC_CLK_TCK") + sum(os.times()[:4])

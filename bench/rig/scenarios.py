@@ -50,6 +50,12 @@ SCENARIOS = {
     "sharing": scenario(Sharing, Sharing.sharing, clients=2, seconds=1.5),
     "many-readers": scenario(Sharing, Sharing.many_readers, clients=11, files=500),
 }
+# Scenarios that depend on a system's administration or on-disk layout.
+ONLY_FOR = {
+    "repair": ["lumeofs"],
+    "many-readers": ["lumeofs"],
+    "sick-disk": ["lumeofs", "moosefs", "gluster"],
+}
 
 
 def check_settings(name: str, hardware: Hardware, load: Load) -> None:

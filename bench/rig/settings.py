@@ -51,5 +51,5 @@ class Load:
 class Software:
     """The configuration of the system under test."""
 
-    tls: bool = field(default=False, metadata={"help": "LumeoFS uses authentication and TLS"})
+    tls: bool = field(default=False, metadata={"help": "encrypt the connections (not MooseFS)"})
     mount_options: str = field(default="", metadata={"help": "passed to the mount with -o"})

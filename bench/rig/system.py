@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""The interface of a file system under test. Each runs with three replicas and its defaults."""
+"""The interface of a file system under test. Each runs with three replicas."""
 
 from __future__ import annotations
 
@@ -10,7 +10,9 @@ from pathlib import Path
 
 from .hardware import Rig
 from .sandbox import run, stop
-from .settings import Software
+from .settings import Hardware, Software
+
+REPLICAS = 3
 
 
 class System(ABC):
@@ -25,6 +27,11 @@ class System(ABC):
         self.mounts = [rig.make_mount_point(f"{host.name}-mount") for host in rig.clients]
         self.mount()
         self.configure()
+
+    @staticmethod
+    def obstacle(hardware: Hardware) -> str:
+        """The reason why the system cannot run on this hardware, if any."""
+        return ""
 
     @abstractmethod
     def start_servers(self) -> None:
