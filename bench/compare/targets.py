@@ -31,6 +31,11 @@ PEERS = {
     "bindfs": Peer("limits", "bindfs", "no replication; fsync: disk"),
     "ll": Peer("limits", "ll", "no replication; fsync: disk"),
     "ll-wb": Peer("limits", "ll-wb", "no replication; fsync: disk; close: kernel write-back"),
+    "lumeofs": Peer(
+        "lumeofs", "default",
+        "3 replicas, TLS; close: client's cache; fsync: disks of 3 chunkds; "
+        "metadata: client's memory, committed to the disks of 2 metads by fsync or within 0.1 s",
+    ),
     "moosefs": Peer(
         "moosefs", "default",
         "3 replicas; close and fsync: page caches of 3 chunkservers; "
