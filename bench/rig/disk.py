@@ -27,21 +27,21 @@ class DiskTotals(NamedTuple):
 
 
 class Disk:
-    def __init__(self, sandbox: Sandbox, name: str, slow: bool) -> None:
-        self.path = sandbox.directory / name
+    def __init__(self, sandbox: Sandbox, name: str, slow: bool, size: int = DISK_BYTES) -> None:
+        self.sandbox, self.path = sandbox, sandbox.directory / name
         self.model: subprocess.Popen[str] | None = None
-        source = ["-t", "tmpfs", "-o", f"size={DISK_BYTES}", name]
+        source = ["-t", "tmpfs", "-o", f"size={size}", name]
         if slow:
-            source = ["-o", "noatime", self._make_device(sandbox)]
+            source = ["-o", "noatime", self._make_device(sandbox, size)]
         run("mount", *source, sandbox.make_mount_point(name))
 
-    def _make_device(self, sandbox: Sandbox) -> str:
+    def _make_device(self, sandbox: Sandbox, size: int) -> str:
         image = self.path.with_suffix(".image")
         image.touch()
         sandbox.callback(remove_mount_point, image)
         program = BUILD_BIN / "slow_disk"
         self.model = sandbox.start(
-            "disks", program, image, DISK_BYTES, stdin=subprocess.PIPE, stdout=subprocess.PIPE
+            "disks", program, image, size, stdin=subprocess.PIPE, stdout=subprocess.PIPE
         )
         sandbox.wait_for_startup(lambda: image.stat().st_size, "the disk model")
         device = sandbox.enter_context(loop_device(image))
@@ -59,6 +59,20 @@ class Disk:
 
     def set_speed(self, access_ms: float, mbs: float) -> None:
         self._control(f"{access_ms / 1e3} {1e-6 / mbs if mbs else 0}")
+
+    def pull(self) -> None:
+        """Fails all further I/O of a slow disk. Its file system stays mounted."""
+        assert self.model and self.model.stdin
+        model, self.model = self.model, None
+        model.communicate(timeout=60)
+
+    def move_to(self, path: Path) -> None:
+        """Mounts this disk on another, vacant mount point."""
+        run("mount", "--bind", self.path, path)
+        run("umount", self.path)
+        self.path = path
+        self.sandbox.callback(path.mkdir)  # its first owner removes it again
+        self.sandbox.callback(remove_mount_point, path)
 
     def files(self) -> list[Path]:
         return [path for path in self.path.rglob("*") if path.is_file()]

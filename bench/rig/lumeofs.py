@@ -4,6 +4,7 @@
 import json
 import os
 import shutil
+from collections.abc import Mapping
 from pathlib import Path
 
 from ..prerequisites import BUILD_BIN
@@ -25,6 +26,8 @@ def run_cli(host: Host, *arguments: object, stdin: str = "") -> str:
 class LumeoFS(System):
     """A metad on each of the first three storage hosts, and a chunkd on all of them."""
 
+    extra_settings: Mapping[str, Mapping[str, object]] = {}  # by daemon
+
     def start_servers(self) -> None:
         self._start_metads(self.rig.servers[:3])
         self._start_chunkds(self.rig.servers)
@@ -40,10 +43,13 @@ class LumeoFS(System):
             run_cli(host, "sync", path)
 
     def start_copying(self) -> None:
+        self.admin("node", "decommission", 100 + len(self.rig.servers))
+
+    def admin(self, *arguments: object) -> str:
+        """Runs `lumeofs` as the administrator, on the first server."""
         host = self.rig.servers[0]
         key = ["--key", self._etc(host) / "admin.key"] if self.software.tls else []
-        last = 100 + len(self.rig.servers)
-        run_cli(host, "node", "decommission", last, "--metads", self.metads, *key)
+        return run_cli(host, *arguments, "--metads", self.metads, *key)
 
     def metadata_memory(self) -> list[int]:
         pids = [pid for pid, log in self.rig.log_paths.items() if log.stem.endswith("-metad")]
@@ -65,8 +71,8 @@ class LumeoFS(System):
             for host in hosts[1:]:
                 shutil.copy(etc / "cluster.key", self._etc(host))
         peers = [{"node_id": n, "address": host.address} for n, host in enumerate(hosts, 1)]
-        for number, host in enumerate(hosts, 1):
-            directory = self.rig.make_metadata_directory(host)
+        self.metadata_directories = [self.rig.make_metadata_directory(host) for host in hosts]
+        for number, (host, directory) in enumerate(zip(hosts, self.metadata_directories), 1):
             self._start(host, "metad", node_id=number, data_dir=directory, peers=peers)
         self.rig.wait_for_startup(lambda: self.incidents()["elections"], "a leader")
 
@@ -84,6 +90,7 @@ class LumeoFS(System):
         key = self._etc(host) / ("cluster.key" if daemon == "metad" else "chunkd.key")
         auth = {"mode": "key", "key_file": str(key)} if self.software.tls else {"mode": "none"}
         settings |= {"address": host.address, "http_port": 0, "auth": auth}
+        settings |= self.extra_settings.get(daemon, {})
         config = self.rig.directory / f"{host.name}-{daemon}.json"
         config.write_text(json.dumps(settings, default=str))
         host.start(config.stem, LUMEO_BIN / f"lumeofs-{daemon}", "-config", config)
