@@ -7,6 +7,7 @@
 #include "chunkd/service/disk_manager.h"
 #include "chunkd/service/standings.h"
 #include "chunkd/service/tenants.h"
+#include "chunkd/store_limits.h"
 #include "common/auth/roles.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
@@ -81,24 +82,13 @@ Status ChunkdServer::start_http() {
 }
 
 Status ChunkdServer::open_store() {
-    store::StoreOptions options;
+    store::StoreOptions options = store_limits(config_);
     options.dirs = store_dirs();
     options.cluster_id_high = identity_->cluster_high;
     options.cluster_id_low = identity_->cluster_low;
     options.node = config_.node_id;
     options.seed = prng_.next();
-    options.wal_max_size = config_.wal_max_size;
-    options.reserve_percent = config_.reserve_percent;
-    options.garbage_percent = config_.gc_keep_percent;
     options.punches_holes = false;
-    options.cache_bytes = config_.cache_bytes != 0 ? config_.cache_bytes : config_.read_cache_size;
-    if (config_.wal_segment_size != 0) options.wal_segment_size = config_.wal_segment_size;
-    if (config_.home_file_size != 0) options.home_file_size = config_.home_file_size;
-    if (config_.home_step != 0) options.home_step = config_.home_step;
-    if (config_.fill_ahead != UINT64_MAX) options.fill_ahead = config_.fill_ahead;
-    if (config_.reserve_min_bytes != UINT64_MAX) {
-        options.reserve_min_bytes = config_.reserve_min_bytes;
-    }
     // The disk has said why. metad learns what is not held any more; the last disk takes us with
     // it, and what is on it may be whole when we are started again.
     options.on_disk_failed = [this](uint32_t, const Status&) {

@@ -3,6 +3,8 @@
 
 #include <doctest/doctest.h>
 
+#include "chunkd/store_limits.h"
+
 using namespace lumeofs;
 
 namespace {
@@ -36,4 +38,18 @@ TEST_CASE("chunkd configuration: defaults, and one clear line for each mistake")
     CHECK(good->masters == std::vector<std::string>{"h1:1", "h2:9100"});
     CHECK(good->data_dirs.size() == 2);
     CHECK(good->listen_address() == "127.0.0.1:10101");
+}
+
+TEST_CASE("chunkd configuration: read_cache_size limits both caches of a disk") {
+    constexpr uint64_t kMebibyte = 1 << 20;
+    chunkd::ChunkdConfig config;
+    CHECK(chunkd::store_limits(config).cache_bytes == 128 * kMebibyte);
+    CHECK(chunkd::store_limits(config).read_cache_bytes == 64 * kMebibyte);
+    config.read_cache_size = 2 * kMebibyte;
+    CHECK(chunkd::store_limits(config).cache_bytes == 2 * kMebibyte);
+    CHECK(chunkd::store_limits(config).read_cache_bytes == kMebibyte);
+    config.read_cache_size = 0;
+    CHECK(chunkd::store_limits(config).read_cache_bytes == 0);
+    config.read_cache_size = 1024 * kMebibyte;
+    CHECK(chunkd::store_limits(config).read_cache_bytes == 64 * kMebibyte);
 }
