@@ -45,16 +45,45 @@ ApiAnswer await_volume(Call& call, ApiAnswer now) {
     return now;
 }
 
-// The cluster retries a creation that a failure has interrupted, which takes some seconds.
-ApiAnswer await_creation(Call& call, ApiAnswer now) {
-    constexpr int kLooks = 300;
-    const ApiRequest look{"GET", "/volumes/" + now.json["name"].text()};
-    for (int i = 0; now.is_ok() && now.json["state"].text() == "creating"; ++i) {
-        if (i == kLooks) return await_volume(call, now);
+// `volume` is the last state seen, and `last` the last answer, which may be an error.
+ApiAnswer unfinished_creation(const Json& volume, const ApiAnswer& last) {
+    std::string why = volume["leader_id"].is_null() ? "it has no leader" : "replicas are missing";
+    why += "; its metads: " + replicas_text(volume);
+    if (!volume["hindrance"].is_null()) why = volume["hindrance"].text();
+    if (!last.is_ok()) why = last.error_text();
+    const std::string text =
+        format("the volume {} is registered, but not ready: {}", volume["name"].text(), why);
+    if (last.error_code() == "no_leader")
+        return api_error(503, "no_leader", text, "lumeofs status");
+    if (last.is_ok() && !volume["hindrance"].is_null())
+        return api_error(409, "conflict", text, "lumeofs volume query");
+    return api_error(503, "unavailable", text, "lumeofs status");
+}
+
+// Waits until the volume can be mounted. Elections do not end the wait: the cluster resumes an
+// interrupted creation, which takes some seconds.
+ApiAnswer await_creation(Call& call, const std::string& name, ApiAnswer now) {
+    constexpr int kLooks = 400, kFailedLooks = 10;  // a failed one may take several seconds
+    const ApiRequest look{"GET", "/volumes/" + name};
+    if (now.is_repeat && now.error_code() == "exists") {
+        // The first attempt may have registered it.
+        const ApiAnswer found = call.ask(look);
+        if (found.json["state"].text() == "creating") now = found;
+    }
+    if (!now.is_ok()) return now;
+    Json volume = now.json;
+    for (int looks = 0, failed = 0; looks < kLooks && failed < kFailedLooks; ++looks) {
         look_again_later(kSecond / 10);
         now = call.ask(look);
+        if (now.status >= 500) {
+            ++failed;
+            continue;
+        }
+        if (!now.is_ok()) return now;
+        volume = now.json;
+        if (volume["state"].text() != "creating" && !volume["leader_id"].is_null()) return now;
     }
-    return now;
+    return unfinished_creation(volume, now);
 }
 
 std::vector<std::string> wanted_metads(const Json& volume) {
@@ -85,7 +114,8 @@ int list_map_changes(Call& call) {
 int create_volume(Call& call) {
     ApiRequest request = call.request("POST /volumes on");
     request.arguments.set("name", call["volume"]);
-    return call.tell(await_creation(call, call.ask(request)), [&call](const Json& made) {
+    const ApiAnswer created = await_creation(call, call["volume"].text(), call.ask(request));
+    return call.tell(created, [&call](const Json& made) {
         const std::string& metad = call.admin().metads()[0];
         return volume_text(made) +
                format("mount it: mount -t fuse.lumeofs {}:@{} DIR\n",

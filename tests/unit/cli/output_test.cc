@@ -168,6 +168,39 @@ TEST_CASE("output: a snapshot command whose reply is lost reports its real outco
     CHECK(metad.run(delete_snapshot, b) == 1);
 }
 
+TEST_CASE("output: volume create waits for the volume's leader, or names the obstacle") {
+    ScriptedMetad metad;
+    const Json creating = {{"name", "v"}, {"state", "creating"}};
+    std::vector<ApiAnswer> creations = {{202, creating}};
+    std::vector<ApiAnswer> looks = {
+        {200, Json(creating).set("state", "down")},
+        {200, Json(creating).set("state", "serving").set("leader_id", "master-1")}};
+    int status = 0;
+    std::string text = "serving";
+    SUBCASE("an election follows its creation") {}
+    SUBCASE("the cluster has no leader for a while") {
+        looks[0] = api_error(503, "unavailable", "busy");
+    }
+    SUBCASE("the first reply is lost") {
+        creations = {not_leader(""), api_error(Status(Errc::exist))};
+        looks[0] = {200, creating};
+    }
+    SUBCASE("it is deleted meanwhile") {
+        looks[0] = api_error(Status(Errc::not_found, "there is no volume 'v'"));
+        status = 1;
+        text = "there is no volume 'v'";
+    }
+    const auto next_of = [](std::vector<ApiAnswer>& script) {
+        return [&script, at = std::make_shared<size_t>()](const Json&) {
+            return script[std::min((*at)++, script.size() - 1)];
+        };
+    };
+    metad.serve("POST /volumes name on", next_of(creations));
+    metad.serve("GET /volumes/v", next_of(looks));
+    CHECK(metad.run(create_volume, {{"volume", "v"}}) == status);
+    CHECK(metad.printed(text));
+}
+
 TEST_CASE("output: a restore from the trash survives a lost reply") {
     ScriptedMetad metad;
     int attempts = 0;
