@@ -36,7 +36,8 @@ class Rig(Sandbox):
             self.switch.start("links", BUILD_BIN / "slow_link", delay, *taps, pass_fds=taps)
         for host in self.servers:
             names = [f"{host.name}-disk{number}" for number in range(hardware.disks)]
-            host.disks = [Disk(self, name, hardware.disk_ms > 0) for name in names]
+            size = hardware.disk_mib << 20
+            host.disks = [Disk(self, name, hardware.disk_ms > 0, size) for name in names]
         self.disks = [disk for host in self.servers for disk in host.disks]
 
     def make_metadata_directory(self, host: Host) -> Path:

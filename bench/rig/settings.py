@@ -12,6 +12,7 @@ class Hardware:
     clients: int = field(default=1, metadata={"help": "hosts with one mount each"})
     local: bool = field(default=False, metadata={"help": "the mounts are on storage hosts"})
     disks: int = field(default=1, metadata={"help": "data disks of each storage host"})
+    disk_mib: int = field(default=16384, metadata={"help": "size of a data disk"})
     disk_ms: float = field(default=0.0, metadata={"help": "access time; 0: disks are tmpfs"})
     disk_mbs: float = field(default=150.0, metadata={"help": "transfer rate of a slow disk, MB/s"})
     meta_on_disk: bool = field(default=False, metadata={"help": "metadata shares a data disk"})
