@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The part of Flusher that writes a new file to a spare chunk while its Allocate is under way (I33).
+// The part of Flusher that writes a new file to a spare chunk during its Allocate (I33).
 // If the leader gives the file another chunk, the pieces are written again.
 #include <algorithm>
 #include <utility>
