@@ -645,7 +645,8 @@ TEST_CASE("a proposal waits for the outcome of a leadership transfer") {
         cluster.start_all();
         const uint64_t leader = cluster.wait_for_leader();
         const uint64_t target = other_than(leader);
-        if (!succeeds) cluster.stop(target);
+        if (!succeeds) cluster.stop(target);  // it falls behind, so the transfer is abandoned
+        REQUIRE(cluster.propose(leader, "before").is_ok());
         std::optional<Errc> code;
         cluster.loop.post([&] {
             CHECK(cluster.driver(leader).transfer_leadership(NodeId{target}).is_ok());
