@@ -4,6 +4,7 @@
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
 #include "common/base/words.h"
+#include "metad/consensus/log_queue.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -240,6 +241,8 @@ Status Volumes::erase(Room& room) {
     FileSystem& fs = shelter_.files;
     const std::string dir = dir_of(room), mark = dir + "/" + kErasing;
     close(room);
+    // A queued write could create a file of the replica again.
+    if (neighbours_) LFS_TRY(neighbours_->log().queue()->drain());
     LFS_TRY(fs.open(mark, {.create = true}).status());
     LFS_TRY(fs.sync_dir(dir));
     LFS_TRY(remove_files(fs, dir));

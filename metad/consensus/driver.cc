@@ -72,6 +72,7 @@ Result<std::unique_ptr<RaftDriver>> RaftDriver::open(const Env& env,
                Storage::open(env.loop, env.fs, storage_options(options, prng.fork("ids")), state));
     LFS_TRY(storage->check_not_ahead());
     storage->log->start_queue(env.loop);
+    storage->hard_state->start_queue(storage->log->queue());
     std::unique_ptr<RaftDriver> driver(
         new RaftDriver(env, options, state, std::move(storage), prng));
     LFS_TRY(driver->raft_.restore());
@@ -311,7 +312,7 @@ void RaftDriver::on_tick(bool beat) {
     changes_.record_addresses(links_, options_.address);
     if (group_.has_log() && now >= calls_until_) links_.close_strangers(group_);
     others_.learn_entries(raft_.status());  // a deposed leader has forgotten how far they were
-    others_.save(now);
+    others_.save(now, storage_->log->queue());
     if (options_.neighbours && !beat) return;  // what follows may send: with the heartbeats, then
     if (now - passed_on_at_ >= kPassOnEvery && (raft_.leads() || !links_.moved(group_).empty())) {
         passed_on_at_ = now;

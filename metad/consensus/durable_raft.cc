@@ -167,7 +167,7 @@ Status DurableRaft::write_all(const std::vector<Write>& writes) {
     for (const Write& write : writes) {
         if (write.hard_state) {
             LFS_TRY(write_gathered());
-            LFS_TRY(log.sync());
+            LFS_TRY(log.begin_sync());  // the queue completes it before the record that names it
             LFS_TRY(storage_.hard_state->save(*write.hard_state, log.synced_batch()));
         }
         if (write.truncate_from) {

@@ -4,6 +4,7 @@
 #include "common/base/checksum.h"
 #include "common/base/planted_bug.h"
 #include "metad/consensus/log_format.h"
+#include "metad/consensus/log_queue.h"
 
 namespace lumeofs::consensus {
 namespace {
@@ -90,6 +91,8 @@ Result<std::unique_ptr<HardStateStore>> HardStateStore::open(FileSystem& fs,
     LFS_TRY(store->write_both(second ? 0 : 1));
     return store;
 }
+
+void HardStateStore::start_queue(LogQueue& queue) { file_ = queue.files.adopt(std::move(file_)); }
 
 Status HardStateStore::save(const raft::HardState& state, uint64_t synced_batch) {
     LFS_ASSERT(state.term >= state_.term);

@@ -5,9 +5,9 @@
 //   0 8 magic "LFSVOTE\n"   16 8 sequence   32 8 vote               48 16 its disk (high, low)
 //   8 4 kStorageRevision    24 8 term       40 8 synced log batch   64  8 XXH3-64 of 0..63, seeded
 //  12 4 zero                                                              with the log id
-// save() writes the SAME record to one slot, syncs, then to the other, syncs, and only then
-// returns. Crash argument: while one slot is being written the other is whole. A power cut leaves
-// the new or the old record, and the old one only if save() never returned. And because afterwards
+// save() writes the SAME record to one slot, syncs, then to the other, syncs, and only then is
+// complete. Crash argument: while one slot is being written the other is whole. A power cut leaves
+// the new or the old record, and the old one only if save() never completed. And because afterwards
 // both slots are equal, a slot that rots later never brings an older vote back to life: two
 // alternating slots with different records could not tell that from a torn write. Elections are
 // rare; two syncs are cheap. `synced log batch` is a free witness for the log's recovery
@@ -23,6 +23,8 @@
 
 namespace lumeofs::consensus {
 
+struct LogQueue;
+
 class HardStateStore {
 public:
     static Result<std::unique_ptr<HardStateStore>> create(FileSystem& fs,
@@ -33,6 +35,8 @@ public:
                                                         const std::string& path,
                                                         uint64_t log_id);
 
+    // From now on save() only queues its calls, and LogStore::when_written() reports the outcome.
+    void start_queue(LogQueue& queue);
     Status save(const raft::HardState& state, uint64_t synced_batch);
 
     const raft::HardState& state() const { return state_; }

@@ -15,7 +15,8 @@ struct LogQueue {
 
     Status drain() { return files.block().is_ok() ? Status() : failure; }
 
-    Status failure;  // final (I3)
+    Status failure;                    // final (I3)
+    bool is_saving_witnesses = false;  // of one group at a time (witness.h)
     QueuedFiles files;
 };
 

@@ -58,6 +58,7 @@ public:
 
     // From now on batches go through the disk's queue. Changes of segments still block.
     void start_queue(Loop& loop);
+    LogQueue& queue() { return *queue_; }  // requires start_queue()
     Status begin_sync();
     // `done` gets the outcome of all that is queued, unless the log is gone by then.
     void when_written(std::function<void(const Status&)> done);

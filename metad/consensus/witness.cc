@@ -6,6 +6,7 @@
 
 #include "common/base/checksum.h"
 #include "common/base/log.h"
+#include "metad/consensus/log_queue.h"
 
 namespace lumeofs::consensus {
 namespace {
@@ -145,7 +146,8 @@ void OtherDisks::learn_entries(const raft::NodeStatus& core) {
     }
 }
 
-void OtherDisks::save(Nanos now) {
+void OtherDisks::save(Nanos now, LogQueue& queue) {
+    if (queue.is_saving_witnesses) return;
     const bool later = now - saved_at_ < kRememberEvery;
     const bool same = std::equal(known_.begin(),
                                  known_.end(),
@@ -160,9 +162,17 @@ void OtherDisks::save(Nanos now) {
     if (same) return;
     saved_at_ = now;
     saved_ = known_;
-    if (Status status = save_witnesses(fs_, path_, known_); !status.is_ok()) {
-        LFS_LOG(warn, "what is known of other disks is not saved: {}", status.to_string());
-    }
+    queue.is_saving_witnesses = true;
+    const auto status = std::make_shared<Status>();
+    queue.files.queue().write({[&fs = fs_, path = path_, known = known_, status] {
+        *status = save_witnesses(fs, path, known);
+        return Status();  // a failure must not stop the log
+    }});
+    queue.files.queue().when_written([&queue, status] {
+        queue.is_saving_witnesses = false;
+        if (!status->is_ok())
+            LFS_LOG(warn, "what is known of other disks is not saved: {}", status->to_string());
+    });
 }
 
 }  // namespace lumeofs::consensus

@@ -42,6 +42,8 @@
 
 namespace lumeofs::consensus {
 
+struct LogQueue;
+
 // A disk, at the beginning of a life or as another metad remembers it.
 struct Witness {
     Uuid disk;
@@ -87,8 +89,9 @@ public:
     // Committed entries that others have: a leader knows it of those that follow it, these know it
     // of the leader, whose log has all that is committed.
     void learn_entries(const raft::NodeStatus& core);
-    // Writes the file if there is news that it should have.
-    void save(Nanos now);
+    // Queues the file if it is due. Volumes share the queue and often fall due together, so they
+    // take turns: a commit waits for at most one of these files.
+    void save(Nanos now, LogQueue& queue);
 
 private:
     FileSystem& fs_;

@@ -627,6 +627,34 @@ TEST_CASE("two processes do not share a directory") {
     CHECK(second.status().text().find("/data is in use by another lumeofs-metad") == 0);
 }
 
+TEST_CASE("no sync blocks the loop for an election or for the record of other disks") {
+    int blocking_syncs = 0;
+    FakeCluster cluster(3);
+    cluster.start_all();
+    const uint64_t first = cluster.wait_for_leader();
+    REQUIRE(cluster.propose(first, "x").is_ok());
+    cluster.loop.run_for(kSecond);
+    for (uint64_t id : {1, 2, 3}) {
+        sim::SimDisk& disk = cluster.node(id).disk;
+        disk.set_delay_hook([&blocking_syncs, &disk](sim::DiskOp op) {
+            const bool syncs = op == sim::DiskOp::sync || op == sim::DiskOp::sync_dir;
+            blocking_syncs += syncs && disk.working_model() == nullptr;
+        });
+    }
+    sim::SimDisk& follower = cluster.node(other_than(first)).disk;
+    std::string path;
+    SUBCASE("election") {
+        path = "/data/raft/hard_state";
+        cluster.stop(first);
+    }
+    SUBCASE("other disks") { path = "/data/raft/others"; }
+    const Bytes before = follower.content(path);
+    REQUIRE(cluster.propose(cluster.wait_for_leader(), "y").is_ok());
+    cluster.loop.run_for(consensus::kRememberEvery + kSecond);
+    CHECK(follower.content(path) != before);
+    CHECK(blocking_syncs == 0);
+}
+
 TEST_CASE("leadership is handed over") {
     FakeCluster cluster(3);
     cluster.start_all();
