@@ -159,10 +159,10 @@ class Lab:
         if self.keys:
             self.give_key(name)
         program = "./bin/cluster-master" if name.startswith("master") else "./bin/datanode"
-        self.running[name] = subprocess.Popen([program, "-config", f"configs/{name}.json"], env={
-            **os.environ,
-            **environment
-        })
+        # Linux shares the processors equally between sessions, and each mount starts its own.
+        self.running[name] = subprocess.Popen([program, "-config", f"configs/{name}.json"],
+                                              env={**os.environ, **environment},
+                                              start_new_session=True)
 
     def stop(self, name, how=signal.SIGTERM):
         self.running[name].send_signal(how)
