@@ -221,7 +221,7 @@ void NodeService::register_node(const std::shared_ptr<RpcPeer>& peer,
             node.last_beat = 0;
             node.orders.clear();
             node.holdings_reported = false;
-            leader_.complaints.forget(id);
+            leader_.complaints.note_restart(id, leader_.loop.now());
         }
         node.peer = peer;
         // One that is new, or was stopped for long, must not look dead until its first heartbeat.

@@ -21,9 +21,13 @@ namespace lumeofs::metad {
 class Complaints {
 public:
     static constexpr Nanos kRemembered = 15 * kSecond;  // they are repeated every 2 s
+    // For so long after a restart, failures to reach the chunkd say nothing about the network:
+    // its peers have not reconnected yet.
+    static constexpr Nanos kReconnecting = 5 * kSecond;
 
     void note(NodeId one, NodeId other, Nanos now);
-    void forget(NodeId node) {  // it has restarted
+    void note_restart(NodeId node, Nanos now) {
+        restarted_[node] = now;
         unreachable_.erase(node);
         std::erase_if(last_, [node](const auto& one) {
             return one.first.first == node || one.first.second == node;
@@ -53,6 +57,7 @@ public:
 
 private:
     std::set<NodeId> by_clients_, unreachable_;
+    std::map<NodeId, Nanos> restarted_;
     std::map<std::pair<NodeId, NodeId>, Nanos> last_;  // the smaller number first
 };
 
