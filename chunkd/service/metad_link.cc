@@ -16,7 +16,8 @@ namespace {
 constexpr Nanos kAskAgain = 50 * kMillisecond;
 constexpr Nanos kRefusedAgain = 2 * kSecond;
 constexpr Nanos kOthersPatience = 250 * kMillisecond;
-constexpr Nanos kGoodbyePatience = 500 * kMillisecond;
+// A lost goodbye makes a restart look like a crash. While a metad is up, an election is waited for.
+constexpr Nanos kGoodbyePatience = 3 * kSecond, kGoodbyePatienceAlone = 500 * kMillisecond;
 
 template <typename Message>
 std::shared_ptr<Bytes> node_request(Message message) {
@@ -79,8 +80,9 @@ void MetadLink::stop(bool goodbye, std::function<void()> done) {
     events_.fill_heartbeat(&last);
     last.sent_ns = loop_.now();
     last.goodbye = true;
+    const Nanos patience = metads_.to_ask() ? kGoodbyePatience : kGoodbyePatienceAlone;
     ask<wire::HeartbeatReply>(node_request(std::move(last)),
-                              loop_.now() + kGoodbyePatience,
+                              loop_.now() + patience,
                               [finish](const Result<wire::HeartbeatReplyT>&) { finish(); });
 }
 
