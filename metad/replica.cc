@@ -244,6 +244,9 @@ void Replica::use_disk(DiskRoom disk) {
     if (disk.low() && raft_->has_state()) {
         ignore(remove_damaged_state(files_, state_file()), "tried again a moment later");
     }
+    // A backup or transfer may take half of the free space: the checkpoint may need the other half.
+    state_->limit_pinned_wal(disk.scarce() ? std::min(disk.free_bytes, kCheckpointBytes)
+                                           : disk.free_bytes);
     service_->set_disk(disk);
     raft_->set_disk_full(disk.low());
 }

@@ -164,7 +164,7 @@ private:
 // Whether somebody reads the main file. Not at any price: if the WAL gets too long he begins anew.
 bool StateMachine::pinned() {
     if (!pins_ || pins_->count == 0) return false;
-    if (db_->wal_bytes() <= options_.pinned_wal_bytes_max) return true;
+    if (db_->wal_bytes() <= pinned_wal_bytes_max_) return true;
     pins_->db = nullptr;
     pins_ = nullptr;
     return false;

@@ -39,9 +39,6 @@ struct StateMachineOptions {
     // So many commands share a transaction: the pages that they all change are written once. A
     // crash loses it and the Raft log replays it: a checkpoint commits, so the log has it all [12].
     uint64_t commands_per_commit = 256;
-    // A pinned snapshot is dropped (its reads then answer Errc::stale) rather than let SQLite's WAL
-    // grow beyond this.
-    uint64_t pinned_wal_bytes_max = uint64_t{2} << 30;
     // Frees so many bytes for what the disk refuses; false: there is no more. Thread-safe.
     std::function<bool(uint64_t)> make_room;
     // Called once, at the first error of the database after open(): what the caller then gets, here
@@ -66,6 +63,9 @@ public:
     Result<std::vector<Bytes>> apply(LogIndex first, const std::vector<View>& commands) override;
     void checkpoint(CheckpointDone done) override;
     Result<std::unique_ptr<PinnedSnapshot>> pin_snapshot() override;
+    // SQLite's WAL grows while a snapshot is pinned. Beyond this size the next checkpoint drops the
+    // pins, whose reads then fail with Errc::stale.
+    void limit_pinned_wal(uint64_t bytes) { pinned_wal_bytes_max_ = bytes; }
     Status check_snapshot(View start) const override;
     Status install_snapshot(const std::string& path) override;
     Result<Compared> compare(View place) override;
@@ -120,6 +120,7 @@ private:
     std::unique_ptr<Db> db_;
     std::unique_ptr<Tables> tables_;
     std::shared_ptr<Pins> pins_;
+    uint64_t pinned_wal_bytes_max_ = UINT64_MAX;
     uint64_t uncommitted_ = 0;   // commands applied in the transaction that is open
     uint64_t checkpointed_ = 0;  // applied index in the main file, as far as this object has seen
 

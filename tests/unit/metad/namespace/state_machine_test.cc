@@ -188,6 +188,23 @@ TEST_CASE("commands share a transaction; what a crash loses of it is applied aga
     CHECK(a.digest() == b.digest());
 }
 
+TEST_CASE("a pinned snapshot lasts until the WAL passes its limit") {
+    Folder folder;
+    auto files = std::make_unique<PosixFileSystem>();
+    Machine a(on_file(folder, files.get()));
+    a.boot();
+    a.as = a.session();
+    auto pin = a.sm->pin_snapshot();
+    REQUIRE(pin.is_ok());
+    for (int i = 0; i < 400; ++i) a.file(kRoot, "f" + std::to_string(i));
+    a.sm->limit_pinned_wal(a.sm->bytes_since_checkpoint());
+    CHECK(*a.sm->checkpoint_now() == (*pin)->applied());
+    CHECK((*pin)->read(0, 10).is_ok());
+    a.sm->limit_pinned_wal(a.sm->bytes_since_checkpoint() - 1);
+    CHECK(*a.sm->checkpoint_now() == a.sm->applied());
+    CHECK((*pin)->read(0, 10).code() == Errc::stale);
+}
+
 TEST_CASE("snapshot: pinned while the machine goes on, installed elsewhere, equal digests [31]") {
     Folder folder;
     auto files = std::make_unique<PosixFileSystem>();
