@@ -10,12 +10,22 @@ namespace lumeofs::client {
 
 void Drain::prepare() {
     mount_.kernel().set_lending(false);
+    least_left_ = UINT64_MAX;
     flushed_ = std::make_shared<bool>(false);
     mount_.flush_all([flushed = flushed_] { *flushed = true; });
 }
 
 bool Drain::is_prepared() const {
     return flushed_ && *flushed_ && mount_.loop_.now() >= mount_.kernel().until_all();
+}
+
+Nanos Drain::stalled_for() {
+    const uint64_t left = mount_.flusher_.dirty_bytes() + mount_.known_names_.log().size();
+    if (left < least_left_) {
+        least_left_ = left;
+        progressed_at_ = mount_.loop_.now();
+    }
+    return mount_.loop_.now() - progressed_at_;
 }
 
 std::string Drain::step() {

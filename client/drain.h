@@ -21,6 +21,8 @@ public:
     // Does what needs no pause: stops the kernel's caching of names, and starts write-back.
     void prepare();
     bool is_prepared() const;
+    // How long the amount of unwritten changes has not reached a new low since prepare().
+    Nanos stalled_for();
 
     // Call it repeatedly during the pause. Returns what it still waits for, or "" once U1 holds.
     std::string step();
@@ -35,6 +37,8 @@ public:
 private:
     Mount& mount_;
     std::shared_ptr<bool> flushed_;
+    uint64_t least_left_ = 0;
+    Nanos progressed_at_ = 0;
 };
 
 }  // namespace lumeofs::client

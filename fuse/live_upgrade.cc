@@ -16,7 +16,7 @@ namespace {
 
 constexpr Nanos kUpgradePoll = kMillisecond;
 constexpr Nanos kPreparedAtLeast = 100 * kMillisecond;  // also the service between two attempts
-constexpr Nanos kPreparedAtMost = 30 * kSecond;
+constexpr Nanos kWriteBackPatience = 30 * kSecond;
 constexpr Nanos kFirstDrain = kSecond, kLastDrain = 8 * kSecond;
 constexpr Nanos kAppendInspected = 5 * kMillisecond;
 
@@ -56,8 +56,9 @@ void LiveUpgrade::poll() {
         enter(Phase::preparing);
     }
     const Nanos spent = loop_.now() - phase_since_;
-    if (phase_ == Phase::preparing && spent > kPreparedAtMost)
-        return cancel("write-back has not finished within 30 s; see `lumeofs status`");
+    if (phase_ == Phase::preparing && drain_.stalled_for() > kWriteBackPatience)
+        return cancel(
+            "write-back has not reduced the unwritten data for 30 s; see `lumeofs status`");
     if (phase_ == Phase::preparing && spent > kPreparedAtLeast && drain_.is_prepared())
         enter(Phase::draining);
     if (phase_ == Phase::draining) drain();

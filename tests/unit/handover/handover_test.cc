@@ -214,6 +214,28 @@ TEST_CASE("a client whose successor has failed does not use its old leases (U2)"
     CHECK(t.cluster.now() - before < 100 * kMillisecond);
 }
 
+TEST_CASE("slow write-back does not count as stalled, but a dead cluster does") {
+    Succession t;
+    const HandleId handle = t.mount->create("f")->handle;
+    t.cluster.network.limit_interfaces(1 << 20);
+    for (uint64_t i = 0; i < 40; ++i)
+        REQUIRE(t.mount->write(handle, i << 20, pattern(i, 1 << 20)).is_ok());
+    Drain drain(*t.mount->vfs);
+    drain.prepare();
+    Nanos longest = 0;
+    for (const Nanos end = t.cluster.now() + 35 * kSecond; t.cluster.now() < end;) {
+        t.cluster.run_for(kSecond / 10);
+        longest = std::max(longest, drain.stalled_for());
+    }
+    REQUIRE(!drain.is_prepared());
+    CHECK(longest < 30 * kSecond);
+    t.cluster.kill_chunkds();
+    t.cluster.run_for(kSecond);
+    drain.stalled_for();
+    t.cluster.run_for(31 * kSecond);
+    CHECK(drain.stalled_for() > 30 * kSecond);
+}
+
 TEST_CASE("a successor fails if the session has ended") {
     Succession t;
     wire::SavedClientT state = t.suspend();
