@@ -496,8 +496,14 @@ void Flusher::finish_jobs(const InodePtr& inode, uint64_t done) {
 
 // Each handle will tell it (writer.cc).
 void Flusher::record_error(Inode& inode, const Status& status) {
-    LFS_LOG(error, "writing back inode {} failed: {}", inode.ino.to_string(), status.to_string());
-    inode.unwritten.error = to_posix(status, "write-back");
+    const Status before = std::exchange(inode.unwritten.error, to_posix(status, "write-back"));
+    // A full cluster fails every piece of a file.
+    if (before.code() != inode.unwritten.error.code() ||
+        loop_.now() - inode.unwritten.error_logged_at >= kMinute) {
+        inode.unwritten.error_logged_at = loop_.now();
+        LFS_LOG(
+            error, "writing back inode {} failed: {}", inode.ino.to_string(), status.to_string());
+    }
     ++inode.unwritten.error_count;
     ++writes_lost_;
     failed_until_ = loop_.now() + kMinute;

@@ -64,6 +64,7 @@ struct Unwritten {
     EarlyWrites early;
     uint32_t error_count = 0;  // each handle tells the newest (writer.cc)
     Status error;
+    Nanos error_logged_at = 0;
     bool closed_early = false;     // a close has not waited for these changes
     bool goes_with_names = false;  // its write-backs may travel in the name log
     uint64_t in_log = 0;           // the changes up to here stand in it, or did

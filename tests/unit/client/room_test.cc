@@ -2,6 +2,7 @@
 // Disks that are full, and small files that cannot become large ones.
 #include <doctest/doctest.h>
 
+#include "common/base/log.h"
 #include "tests/unit/client/fixture.h"
 
 namespace lumeofs::client_test {
@@ -91,6 +92,22 @@ TEST_CASE("a full cluster says so soon, however much is waiting to be written") 
     CHECK(client.fsync(file->handle).code() == Errc::nospc);
     // Two until the chunkds are sure, three of patience; however many writes there are.
     CHECK(cluster.now() - began < 6 * kSecond);
+}
+
+TEST_CASE("a full cluster costs one line of the log for each file") {
+    Cluster cluster;
+    TestClient client(cluster);
+    client.start();
+    auto file = client.create("f");
+    cluster.fill_chunkds();
+    int lines = 0;
+    set_log_hook(
+        [&](LogLevel, std::string_view line) { lines += line.starts_with("writing back"); });
+    for (uint64_t i = 0; i < 20; ++i)
+        ignore(client.write(file->handle, i << 20, pattern(i, 1 << 20)), "may be told already");
+    CHECK(client.fsync(file->handle).code() == Errc::nospc);
+    set_log_hook({});
+    CHECK(lines == 1);
 }
 
 TEST_CASE_FIXTURE(Rewritten, "a small file that cannot grow for want of space is what it was") {
