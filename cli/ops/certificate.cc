@@ -104,9 +104,20 @@ Result<Json> install_given(Call& call) {
                         auth::kHostCertificateFile)}};
 }
 
+// A renewal keeps the names and the lifetime that are not given again.
+auth::CertificateTerms default_terms(bool is_for_this_host) {
+    const auth::CertificateTerms usual{{}, kUsualCertificateDays};
+    if (!is_for_this_host) return usual;
+    const auto installed =
+        auth::read_certificate(auth::kHostCertificateFile, auth::kHostCertificateFile);
+    return installed ? auth::terms_of(*installed).value_or(usual) : usual;
+}
+
 Result<Json> issue_for_host(Call& call) {
     const bool prints = call["print"].flag();
-    const uint64_t days = call["days"].is_null() ? kUsualCertificateDays : call["days"].number();
+    const auth::CertificateTerms earlier = default_terms(!prints);
+    const uint64_t days =
+        call["days"].is_null() ? static_cast<uint64_t>(earlier.days) : call["days"].number();
     if (days == 0 || days > kCertificateDaysMax)
         return refuse_certificate(format("--days must be from 1 to {}", kCertificateDaysMax));
     LFS_ASSIGN(const auth::Certificate authority, authority_of_cluster());
@@ -115,6 +126,8 @@ Result<Json> issue_for_host(Call& call) {
         LFS_ASSIGN(names, served_addresses());
         names.push_back(host_name());
     }
+    if (call["names"].is_null())
+        names.insert(names.end(), earlier.names.begin(), earlier.names.end());
     std::istringstream more(call["names"].text());
     for (std::string name; std::getline(more, name, ',');) names.emplace_back(trim(name));
     if (names.empty()) return refuse_certificate("--print needs the other host's --names");

@@ -1,12 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/auth/certificate.h"
 
+#include <arpa/inet.h>
 #include <fmt/format.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
 #include <openssl/x509v3.h>
 
 #include <algorithm>
+#include <array>
 #include <cctype>
 #include <functional>
 #include <memory>
@@ -24,6 +26,7 @@ using Extensions = std::vector<std::pair<int, std::string>>;
 
 constexpr uint64_t kPemBytesMax = 1 << 20;
 constexpr int kAuthorityDays = 36'500;
+constexpr const char* kServerName = "LumeoFS server";
 
 Status bad_certificate(const std::string& why) {
     ERR_clear_error();
@@ -164,7 +167,7 @@ Result<Certificate> issue_certificate(const Certificate& authority,
         entries.push_back((is_address ? "IP:" : "DNS:") + host);
     }
     return certify(OwnedKey(EVP_PKEY_Q_keygen(nullptr, nullptr, "EC", "P-256"), EVP_PKEY_free),
-                   "LumeoFS server",
+                   kServerName,
                    days,
                    {{NID_basic_constraints, "critical,CA:FALSE"},
                     {NID_key_usage, "critical,digitalSignature"},
@@ -172,6 +175,42 @@ Result<Certificate> issue_certificate(const Certificate& authority,
                     {NID_authority_key_identifier, "keyid"},
                     {NID_subject_alt_name, fmt::format("{}", fmt::join(entries, ","))}},
                    &authority);
+}
+
+std::optional<CertificateTerms> terms_of(const Certificate& certificate) {
+    const OwnedX509 first = x509_in(certificate.certificate);
+    std::array<char, 64> text = {};
+    CertificateTerms terms;
+    int seconds = 0;
+    if (!first ||
+        X509_NAME_get_text_by_NID(
+            X509_get_subject_name(first.get()), NID_commonName, text.data(), text.size()) < 0 ||
+        std::string_view(text.data()) != kServerName ||
+        ASN1_TIME_diff(&terms.days,
+                       &seconds,
+                       X509_get0_notBefore(first.get()),
+                       X509_get0_notAfter(first.get())) != 1)
+        return std::nullopt;
+    terms.days = std::max(terms.days - 1, 1);  // it was valid from the day before
+    const std::unique_ptr<GENERAL_NAMES, decltype(&GENERAL_NAMES_free)> names(
+        static_cast<GENERAL_NAMES*>(
+            X509_get_ext_d2i(first.get(), NID_subject_alt_name, nullptr, nullptr)),
+        GENERAL_NAMES_free);
+    for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
+        int type = 0;
+        const auto* value = static_cast<const ASN1_STRING*>(
+            GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(names.get(), i), &type));
+        if (type != GEN_DNS && type != GEN_IPADD) continue;
+        const View bytes(ASN1_STRING_get0_data(value),
+                         static_cast<size_t>(ASN1_STRING_length(value)));
+        if (type == GEN_DNS) {
+            terms.names.emplace_back(as_text(bytes));
+        } else if (bytes.size() == sizeof(in_addr) || bytes.size() == sizeof(in6_addr)) {
+            const int family = bytes.size() == sizeof(in_addr) ? AF_INET : AF_INET6;
+            terms.names.emplace_back(inet_ntop(family, bytes.data(), text.data(), text.size()));
+        }
+    }
+    return terms;
 }
 
 Result<Certificate> parse_certificate(const std::string& certificate, const std::string& key) {

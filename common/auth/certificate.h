@@ -6,6 +6,7 @@
 // Errors are Errc::config. Blocking; thread-safe.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -26,6 +27,12 @@ Result<Certificate> derive_authority(const Token& cluster_key);
 Result<Certificate> issue_certificate(const Certificate& authority,
                                       const std::vector<std::string>& names,
                                       int days);
+struct CertificateTerms {
+    std::vector<std::string> names;
+    int days = 0;
+};
+// The arguments of issue_certificate() for this one. Nothing if it has another origin.
+std::optional<CertificateTerms> terms_of(const Certificate& certificate);
 // Checks that the key belongs to the first certificate. Each text may contain both.
 Result<Certificate> parse_certificate(const std::string& certificate, const std::string& key);
 Result<Certificate> read_certificate(const std::string& certificate_file,
