@@ -116,12 +116,19 @@ int renew_key(Call& call) { return call.tell(renew_key_file(call), message_text)
 
 // A copy that was not renewed is locked out for good, so whoever sits at a terminal is asked.
 int retire_keys(Call& call) {
-    if (isatty(STDIN_FILENO) == 1 && isatty(STDOUT_FILENO) == 1 && !call.as_json()) {
-        const Json keys = call.ask("GET /keys").json;
-        if (keys["oldest"].number() != keys["current"].number() && keys["behind"].items().empty() &&
-            !keys["maybe_copied"].items().empty()) {
-            fmt::print(stderr, "{}retire them now? [y/N] ", generations_text(keys));
+    const Json now = call.ask("GET /keys").json;
+    if (now["oldest"].number() != now["current"].number()) {
+        const Nanos wait = static_cast<Nanos>(now["retire_after_ms"].number()) * kMillisecond;
+        if (isatty(STDIN_FILENO) == 1 && isatty(STDOUT_FILENO) == 1 && !call.as_json() &&
+            (wait > 0 || now["behind"].items().empty()) && !now["maybe_copied"].items().empty()) {
+            fmt::print(stderr, "{}retire them now? [y/N] ", generations_text(now));
             if (std::tolower(std::getchar()) != 'y') return kExitTrouble;
+        }
+        if (wait > 0) {
+            fmt::print(stderr,
+                       "waiting {} s for connections to move to the new key\n",
+                       wait / kSecond + 1);
+            look_again_later(wait);
         }
     }
     return call.tell("POST /keys/retire", [](const Json& keys) {

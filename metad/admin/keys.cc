@@ -2,6 +2,7 @@
 // The generations of the cluster key (metad/service/leader/porter.h), and what programs ask about
 // logins.
 #include "common/base/words.h"
+#include "common/rpc/key_renewal.h"
 #include "common/wire/codec.h"
 #include "common/wire/frame.h"
 #include "metad/admin/routes.h"
@@ -11,6 +12,7 @@ namespace lumeofs::metad {
 namespace {
 
 constexpr size_t kHoldersNamed = 20;
+constexpr size_t kReconnectsAtOnce = 100;  // that a metad takes without a noticeable pause
 
 DirectiveRow generation_row(const char* word, uint16_t generation) {
     return {Directive::keys, {}, word, 0, 0, generation};
@@ -88,12 +90,25 @@ std::vector<Json> find_copied(Leader& leader) {
     return names;
 }
 
-Json generations_json(Leader& leader, const std::vector<std::string>& behind) {
+// How long retiring should wait for KeyRenewal, because too many would reconnect at once.
+Nanos renewal_left(Office& at) {
+    Leader& leader = at.leader;
+    const DirectiveRow* rotation = leader.directive(Directive::keys, {}, "current");
+    const size_t connections =
+        leader.sessions.size() + (at.volumes.facts().size() + 1) * leader.nodes.size();
+    if (!rotation || connections <= kReconnectsAtOnce) return 0;
+    constexpr Nanos kWhole = KeyRenewal::kDelay + KeyRenewal::kDuration + 5 * kBeat;
+    return std::clamp<Nanos>(rotation->since + kWhole - leader.cluster_time(), 0, kWhole);
+}
+
+Json generations_json(Office& at, const std::vector<std::string>& behind) {
+    Leader& leader = at.leader;
     const auth::ClusterKeys& keys = *leader.settings.keys;
     return {{"current", keys.current().generation},
             {"oldest", keys.oldest().generation},
             {"behind", std::vector<Json>(behind.begin(), behind.end())},
-            {"maybe_copied", find_copied(leader)}};
+            {"maybe_copied", find_copied(leader)},
+            {"retire_after_ms", renewal_left(at) / kMillisecond}};
 }
 
 void commit_generation(Office& at, const char* word, uint16_t generation, const ApiDone& done) {
@@ -127,9 +142,7 @@ ApiAnswer not_for_caller() {
 
 void show_keys(Office& at, const ApiRequest&, const ApiDone& done) {
     if (const auto keys = keys_of(at.here); !keys) return done(api_error(keys.status()));
-    find_behind(at, [=, &at](const auto& behind) {
-        done({200, generations_json(at.leader, behind)});
-    });
+    find_behind(at, [=, &at](const auto& behind) { done({200, generations_json(at, behind)}); });
 }
 
 void rotate_key(Office& at, const ApiRequest&, const ApiDone& done) {

@@ -27,5 +27,16 @@ TEST_CASE("connections move to a rotated key one at a time, and survive its reti
     CHECK(std::ranges::all_of(before, &RpcPeer::is_open));
 }
 
+TEST_CASE("only a cluster with many connections advises to delay the retirement") {
+    CHECK(Site(1, 3, 0, true).order({"POST", "/keys/rotate"}).json["retire_after_ms"].text() ==
+          "0");
+    Site large(1, 13, 7, true);
+    REQUIRE(large.order({"POST", "/keys/rotate"}).is_ok());
+    const uint64_t ms = large.get("/keys")["retire_after_ms"].number();
+    CHECK(ms > 35'000);
+    large.run_for(static_cast<Nanos>(ms + 1) * kMillisecond);
+    CHECK(large.get("/keys")["retire_after_ms"].number() == 0);
+}
+
 }  // namespace
 }  // namespace lumeofs::client_test
