@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // The life of a node.
 #include "cli/ops/ops.h"
+#include "cli/process.h"
 
 namespace lumeofs::cli {
 namespace {
@@ -86,7 +87,21 @@ int decommission(Call& call) {
     return call.tell(last, show, stops || state != "idle");
 }
 
-int remove_node(Call& call) { return call.tell("DELETE /nodes/* lost chunks", message_text); }
+// The leader is busy while it counts the server's chunks.
+int remove_node(Call& call) {
+    constexpr Nanos kCountPatience = kMinute;
+    const ApiRequest request = call.request("DELETE /nodes/* lost chunks");
+    const Nanos deadline = time_now() + kCountPatience;
+    ApiAnswer answer = call.ask(request);
+    if (answer.error_code() == "busy")
+        fmt::print(stderr, "waiting: {}\n", printable(answer.error_text()));
+    while (answer.error_code() == "busy" && time_now() < deadline) {
+        look_again_later(kSecond / 2);
+        answer = call.ask(request);
+    }
+    return call.tell(answer, message_text);
+}
+
 int readmit_node(Call& call) { return call.tell("POST /nodes/*/readmit", message_text); }
 
 }  // namespace lumeofs::cli
