@@ -172,7 +172,7 @@ void Keeper::write_piece() {
     aside([file = job_->file, piece = std::move(*bytes)] { return file->append(piece); },
           [this](const Status& status) {
               if (!status.is_ok()) return end(status);
-              // A snapshot is pinned for a limited time: the try after a failure takes no rest.
+              // The pin may have outgrown the disk: the try after a failure takes no rest.
               const bool hurries = job_->kind == Kind::log || !trouble_.empty();
               loop_.after(hurries ? 0 : kRestPerPiece, [this] { write_piece(); });
           });

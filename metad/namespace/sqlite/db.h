@@ -35,7 +35,8 @@ struct DbOptions {
     std::string path;  // "" = in memory, without checksums
     std::string vfs;   // "" = default
     uint64_t page_cache_bytes = uint64_t{256} << 20;
-    std::function<bool(uint64_t)> make_room = {};  // see page_sums.h
+    std::function<bool(uint64_t)> make_room = {};   // see page_sums.h
+    uint64_t wal_kept_bytes = uint64_t{128} << 20;  // a longer WAL shrinks after a checkpoint
 };
 
 class Db {
