@@ -314,8 +314,8 @@ void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
     const auto own = std::ranges::count(op.copying_metads, leader_.settings.self.value);
     leader_.pace.share_with(node->node, op.copying_metads.size() - static_cast<size_t>(own));
     learn_disk_logs(&node->disk_logs, op.disks);
-    const bool leaves = op.goodbye && !std::exchange(node->goodbye, true);
-    if (leaves || now - node->disk_logs_saved >= kSaveDiskLogs) save_for_next_leader(*node);
+    if (!op.goodbye && now - node->disk_logs_saved >= kSaveDiskLogs)
+        save_for_next_leader(*node, [](bool) {});
     wire::HeartbeatReplyT reply;
     reply.sent_ns = op.sent_ns;
     reply.term = leader_.term.value;
@@ -336,24 +336,33 @@ void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
     node->note_heard(op.heard_removals);
     reply.min_write_replicas = leader_.state.cluster().min_write_replicas;
     if (op.orders_term == leader_.term.value) finish_orders(*node, op);
-    if (op.goodbye) {
-        node->lease_until = now;
-    } else {
-        const bool told_removals = tell_removals(*node, &reply);
-        const bool told_fences = tell_fences(op.acked_fence, &reply);
-        // Never renewed without having been told what it is out of [3], and whom it refuses [9].
-        if (told_removals && told_fences) {
-            reply.lease_ns = static_cast<uint64_t>(leader_.lease_lengths.granted_to_nodes());
-            node->lease_until = now + leader_.settings.node_lease;
-        }
-        give_orders(*node, &reply);
+    if (op.goodbye)
+        return take_goodbye(*node, wire::encode<wire::HeartbeatReply>(reply), responder);
+    const bool told_removals = tell_removals(*node, &reply);
+    const bool told_fences = tell_fences(op.acked_fence, &reply);
+    // Never renewed without having been told what it is out of [3], and whom it refuses [9].
+    if (told_removals && told_fences) {
+        reply.lease_ns = static_cast<uint64_t>(leader_.lease_lengths.granted_to_nodes());
+        node->lease_until = now + leader_.settings.node_lease;
     }
+    give_orders(*node, &reply);
     responder.reply_ok(wire::encode<wire::HeartbeatReply>(reply));
     events_.beat();
 }
 
+// It is acknowledged once it is committed, because this leader may be stopping too.
+void NodeService::take_goodbye(LiveNode& node, Bytes reply, const Responder& responder) {
+    node.goodbye = true;
+    node.lease_until = leader_.loop.now();
+    save_for_next_leader(node, [reply = std::move(reply), responder](bool is_saved) {
+        responder.reply_ok(is_saved ? reply
+                                    : error_of<wire::HeartbeatReply>(Errc::not_leader, "", {}, ""));
+    });
+    events_.beat();
+}
+
 // The state of its disks, and that it was stopped cleanly, until it registers again.
-void NodeService::save_for_next_leader(LiveNode& node) {
+void NodeService::save_for_next_leader(LiveNode& node, std::function<void(bool)> done) {
     node.disk_logs_saved = leader_.loop.now();
     wire::ApplyNodeT command;
     command.node = node.node.value;
@@ -364,9 +373,11 @@ void NodeService::save_for_next_leader(LiveNode& node) {
     wire::CommandOpUnion op;
     op.Set(std::move(command));
     leader_.propose(std::move(op),
-                    [this, stopped = node.goodbye](const Result<wire::MetaReplyT>& reply) {
+                    [this, stopped = node.goodbye, done = std::move(done)](
+                        const Result<wire::MetaReplyT>& reply) {
                         if (reply && stopped)
                             leader_.call_all();  // so that no primary waits for it
+                        done(reply.is_ok());
                     });
 }
 
@@ -579,7 +590,7 @@ void NodeService::peer_closed(const RpcPeer* peer) {
     for (auto& [id, node] : leader_.nodes) {
         if (node.peer.get() != peer) continue;
         node.peer.reset();
-        if (!node.goodbye) save_for_next_leader(node);
+        if (!node.goodbye) save_for_next_leader(node, [](bool) {});
     }
 }
 

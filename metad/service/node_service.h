@@ -52,7 +52,8 @@ private:
     void heartbeat(const std::shared_ptr<RpcPeer>& peer,
                    const wire::HeartbeatT& op,
                    const Responder& responder);
-    void save_for_next_leader(LiveNode& node);
+    void take_goodbye(LiveNode& node, Bytes reply, const Responder& responder);
+    void save_for_next_leader(LiveNode& node, std::function<void(bool)> done);
     bool is_removed(NodeId id) const;
     std::string refusal(NodeId id, const std::string& address, Errc code, std::string text);
     bool tell_removals(LiveNode& node, wire::HeartbeatReplyT* reply);

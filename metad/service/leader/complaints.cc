@@ -6,8 +6,10 @@
 namespace lumeofs::metad {
 
 void Complaints::note(NodeId one, NodeId other, Nanos now) {
-    const auto restart = restarted_.find(other);
-    if (restart != restarted_.end() && now - restart->second < kReconnecting) return;
+    for (const NodeId node : {one, other}) {
+        const auto restart = restarted_.find(node);
+        if (restart != restarted_.end() && now - restart->second < kReconnecting) return;
+    }
     std::erase_if(last_,
                   [now](const auto& complaint) { return now - complaint.second > kRemembered; });
     last_[std::minmax(one, other)] = now;

@@ -21,8 +21,8 @@ namespace lumeofs::metad {
 class Complaints {
 public:
     static constexpr Nanos kRemembered = 15 * kSecond;  // they are repeated every 2 s
-    // For so long after a restart, failures to reach the chunkd say nothing about the network:
-    // its peers have not reconnected yet.
+    // For so long after a restart, failed connections say nothing about the network:
+    // the chunkd and its peers have not reconnected yet.
     static constexpr Nanos kReconnecting = 5 * kSecond;
 
     void note(NodeId one, NodeId other, Nanos now);

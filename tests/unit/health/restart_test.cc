@@ -45,9 +45,22 @@ TEST_CASE("a restarted chunkd keeps its chunks, although writes reach it before 
 
 TEST_CASE("a clean stop during an election is not taken for a crash") {
     Site site(3, 3);
-    site.kill_metad(site.leader());
+    const size_t leader = site.leader();
     bool stopped = false;
-    site.servers().chunkd(0).chunkd->stop([&] { stopped = true; });
+    const auto stop = [&] { site.servers().chunkd(0).chunkd->stop([&] { stopped = true; }); };
+    SUBCASE("the leader is gone before") {
+        site.kill_metad(leader);
+        stop();
+    }
+    SUBCASE("the leader hears the goodbye, but cannot commit it") {
+        site.network.inspect = [leader](sim::ProcessId from, sim::ProcessId, const Frame& frame) {
+            return sim::Fate{from == leader + 1 &&
+                             frame.method == static_cast<uint16_t>(Method::raft)};
+        };
+        stop();
+        site.run_for(kSecond / 10);
+        site.kill_metad(leader);
+    }
     REQUIRE(site.run_until([&] { return stopped; }));
     site.kill_chunkd(0);
     site.run_for(kMinute);
