@@ -105,6 +105,8 @@ add_library(lumeo_client_fixture STATIC client/fixture.cc)
 lumeo_doctest(lumeo_client_fixture MESSAGES)
 target_link_libraries(lumeo_client_fixture PUBLIC lumeo_simcluster)
 lumeo_unit(client client MESSAGES LINKS lumeo_client_fixture)
+lumeo_test(unit_client_models unit LONG
+    COMMAND env LUMEO_TEST_FACTOR=4 $<TARGET_FILE:unit_client> "-tc=random operations*")
 lumeo_planted(client chunkd.cloned_too_early CASE "a cloned chunk keeps its origin*")
 lumeo_planted(client chunkd.copy_over_newer CASE "a joiner keeps a write*")
 lumeo_planted(client client.blames_first_asked CASE "metad hears of the primary that a read*")

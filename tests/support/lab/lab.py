@@ -214,8 +214,10 @@ class Load(threading.Thread):
     """Makes files, and then overwrites, syncs and reads back blocks all over them."""
     BLOCK = 1 << 16
 
-    def __init__(self, files, mebibytes_each):
+    def __init__(self, files, mebibytes_each, rest=0):
+        """`rest`: seconds between operations, once felt() has enough of them."""
         super().__init__(daemon=True)
+        self.rest = rest
         self.versions = [[0] * (16 * mebibytes_each) for _ in range(files)]
         self.times, self.ending, self.ended_well = [], False, False
         for file, blocks in enumerate(self.versions):
@@ -244,6 +246,8 @@ class Load(threading.Thread):
             os.fsync(fd)
             os.close(fd)
             self.times.append(time.monotonic() - began)
+            if self.rest and len(self.times) >= 200:
+                time.sleep(self.rest)
         self.ended_well = True
 
     def felt(self):

@@ -335,19 +335,19 @@ void run_world(uint64_t seed, size_t clients, bool faults, int steps) {
 }
 
 TEST_CASE("random operations of one client") {
-    for (uint64_t seed = 1; seed <= rounds(20); ++seed) run_world(seed, 1, false, 150);
+    for (uint64_t seed = 1; seed <= rounds(10); ++seed) run_world(seed, 1, false, 150);
 }
 
 TEST_CASE("random operations of one client under faults") {
-    for (uint64_t seed = 1; seed <= rounds(20); ++seed) run_world(seed, 1, true, 150);
+    for (uint64_t seed = 1; seed <= rounds(10); ++seed) run_world(seed, 1, true, 150);
 }
 
 TEST_CASE("random operations of two clients on one file") {
-    for (uint64_t seed = 1; seed <= rounds(20); ++seed) run_world(seed, 2, false, 150);
+    for (uint64_t seed = 1; seed <= rounds(10); ++seed) run_world(seed, 2, false, 150);
 }
 
 TEST_CASE("random operations of two clients under faults") {
-    for (uint64_t seed = 1; seed <= rounds(20); ++seed) run_world(seed, 2, true, 150);
+    for (uint64_t seed = 1; seed <= rounds(10); ++seed) run_world(seed, 2, true, 150);
 }
 
 }  // namespace
