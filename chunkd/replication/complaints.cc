@@ -30,9 +30,11 @@ void Complaints::about(std::vector<OtherCopy>& others, Nanos now) {
             const bool is_silent =
                 one.last_error == Errc::timedout ||
                 (one.last_error == Errc::timeout && host_.relay().is_supported(one.node));
-            const bool stays_silent = is_silent &&
-                                      one.retry_at - one.failing_since >= kSilentPatience &&
-                                      !host_.store().load(copy_.chunk()).stalled;
+            // One timeout is enough if another chunk has already waited for the node.
+            const bool waited = one.retry_at - one.failing_since >= kSilentPatience ||
+                                host_.outbox().is_reported_silent(one.node);
+            const bool stays_silent =
+                is_silent && waited && !host_.store().load(copy_.chunk()).stalled;
             if ((stays_silent || one.gone_for(kBusyMemberPatience, now)) &&
                 (latest == nullptr || one.failing_since < latest->failing_since)) {
                 latest = &one;

@@ -136,11 +136,18 @@ void Outbox::report(ChunkId chunk, Epoch epoch, std::vector<NodeId> failed, Errc
     failure.epoch = epoch.value;
     for (NodeId node : failed) {
         say(node, why, chunk);
+        if (why == Errc::timeout || why == Errc::timedout)
+            reported_silent_at_[node] = host_.loop().now();
         failure.failed.push_back(node.value);
     }
     failure.errc = static_cast<uint16_t>(why);
     reports_.push_back(std::move(failure));
     at_end(&reports_asked_, &Outbox::send_reports);
+}
+
+bool Outbox::is_reported_silent(NodeId node) const {
+    const auto report = reported_silent_at_.find(node);
+    return report != reported_silent_at_.end() && host_.loop().now() - report->second < kRpcTimeout;
 }
 
 // A node that is gone fails all its chunks, and may be gone for long.

@@ -41,6 +41,8 @@ public:
     void ask_doubts(NodeId node);
     // --- metad
     void report(ChunkId chunk, Epoch epoch, std::vector<NodeId> failed, Errc why);
+    // Whether some chunk has just reported this node for not answering.
+    bool is_reported_silent(NodeId node) const;
     // Asks whether the chunk may go on from a copy that ends with `left`: no member has a
     // whole one. `holder`: the joiner has that copy, and is to lead.
     void ask_to_go_on(ChunkId chunk, Epoch epoch, const WriteName& left, NodeId holder);
@@ -75,6 +77,7 @@ private:
     std::set<NodeId> doubts_told_;
     std::vector<wire::MemberFailureT> reports_;
     std::map<std::pair<NodeId, Errc>, Nanos> said_;  // when people heard of it last
+    std::map<NodeId, Nanos> reported_silent_at_;
     std::set<uint64_t> configs_wanted_;  // questions for metad; one message is on its way at a time
     bool asking_configs_ = false;
     bool gathers_asked_ = false;
