@@ -34,6 +34,7 @@ struct ChunkClient::Read {
     int rounds = 0;
     bool settled = false;  // only the primary may answer [100]
     bool sums_only = false;
+    bool has_timed_out = false;  // at some member, in any round
     bool is_renewed = false;     // its capability, in this round
     bool all_corrupt = true;     // of this round's answers, but for those that name another member
     bool beyond_repair = false;  // one of them says that more than M shards are damaged

@@ -264,6 +264,7 @@ void ChunkClient::on_read(const ReadPtr& read,
         return finish_read(read, padded(std::move(payload), read->length));
     }
     const Errc code = status.code();
+    read->has_timed_out |= code == Errc::timeout;
     if (code == Errc::nodata) return finish_read(read, every_copy_lost(read->chunk->grant.chunk));
     // nospc: a write to this range of a snapshot cannot be decided on a full cluster.
     if (code == Errc::inval || code == Errc::acces || code == Errc::perm || code == Errc::nospc)
@@ -317,8 +318,8 @@ void ChunkClient::next_round(const ReadPtr& read, Errc why) {
             if (read->done) start_read(read);
         });
     };
-    // The first failure may be a moment's (a restart): metad is asked from the second on.
-    if (rounds < 2) return again(ok_status());
+    // A quick first failure may be a restart, so metad is asked only after a second one.
+    if (rounds < 2 && !read->has_timed_out) return again(ok_status());
     // If members send us to the primary, it is what we wait for.
     const bool sent_on = read->redirect != 0 && !planted_bug("client.blames_first_asked");
     const uint64_t first = read->asked.empty() ? 0 : read->asked.front();
