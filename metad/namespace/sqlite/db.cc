@@ -110,7 +110,7 @@ Status Db::configure(const DbOptions& options) {
     if (!in_memory_) exec("PRAGMA journal_mode=WAL");
     exec("PRAGMA synchronous=NORMAL");
     exec("PRAGMA wal_autocheckpoint=0");
-    // SQLite truncates at the first commit into a new WAL, whose synced header voids the old frames.
+    // SQLite truncates at the first commit into a new WAL, whose synced header voids old frames.
     exec(fmt::format("PRAGMA journal_size_limit={}", options.wal_kept_bytes).c_str());
     sqlite3_busy_timeout(handle_, 10'000);  // copy_wal() takes locks for microseconds
     exec(fmt::format("PRAGMA cache_size=-{}", options.page_cache_bytes >> 10).c_str());
