@@ -106,7 +106,7 @@ Result<Json> install_given(Call& call) {
 
 // A renewal keeps the names and the lifetime that are not given again.
 auth::CertificateTerms default_terms(bool is_for_this_host) {
-    const auth::CertificateTerms usual{{}, kUsualCertificateDays};
+    auth::CertificateTerms usual{{}, kUsualCertificateDays};
     if (!is_for_this_host) return usual;
     const auto installed =
         auth::read_certificate(auth::kHostCertificateFile, auth::kHostCertificateFile);
