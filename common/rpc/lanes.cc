@@ -61,6 +61,7 @@ public:
 
     Loop& loop;
     const std::shared_ptr<RpcPeer> peer;
+    std::shared_ptr<Link> link;  // of `peer`, on the dialling side
     std::map<uint32_t, std::weak_ptr<Lane>> lanes;
     uint32_t last_lane = 0;
     uint64_t heard = 0;  // frames
@@ -287,6 +288,7 @@ void Lanes::dialled(const std::string& address, Result<std::shared_ptr<Link>> li
         return;
     }
     line.trunk = std::make_shared<Trunk>(loop_, RpcPeer::create(loop_, *link, {}), true);
+    line.trunk->link = *link;
     const std::weak_ptr<Trunk> weak = line.trunk;
     RpcHandlers on;
     on.on_push = [weak](RpcPush push) {
@@ -310,9 +312,15 @@ void Lanes::open(const std::shared_ptr<Trunk>& trunk, const std::shared_ptr<Wish
     trunk->flush();  // the end of the lane before
     // The trunk may go without a word, so the time is kept here.
     const Nanos patience = std::max(wish->until - loop_.now(), kTrunkLate);
-    const TimerId late = loop_.after(patience, [trunk, wish, lane, before = trunk->heard] {
+    // A busy metad easily misses Raft's short deadline. While its host acknowledges our bytes, a new
+    // connection would not help, and would interrupt all other groups. A relay's acknowledgements
+    // prove nothing, but only longer deadlines lead through one.
+    const auto signs_of_life = [trunk, is_straight = patience <= kStraightPatience] {
+        return trunk->heard + (is_straight ? trunk->link->taken() : 0);
+    };
+    const TimerId late = loop_.after(patience, [=, before = signs_of_life()] {
         const Status why(Errc::timeout, "no answer");
-        if (trunk->heard == before) trunk->end(why);
+        if (signs_of_life() == before) trunk->end(why);
         lane->reset();
         wish->answer(why);
     });

@@ -10,6 +10,48 @@
 namespace lumeofs {
 namespace {
 
+enum class PeerState : uint8_t { running, stalled, cut_off };
+
+// Only a running peer gets frames. The host of a stalled one still acknowledges them.
+struct FaultyLink final : Link {
+    FaultyLink(std::shared_ptr<Link> wrapped, const PeerState& state_of_peer)
+        : link(std::move(wrapped)), state(state_of_peer) {}
+    bool send(Frame frame) override {
+        acknowledged += state == PeerState::cut_off ? 0 : 1;
+        return state != PeerState::running || link->send(std::move(frame));
+    }
+    uint64_t taken() const override { return acknowledged; }
+    void close() override { link->close(); }
+    const Hello& peer() const override { return link->peer(); }
+    const std::string& peer_address() const override { return link->peer_address(); }
+    void set_events(LinkEvents events) override { link->set_events(std::move(events)); }
+
+    std::shared_ptr<Link> link;
+    const PeerState& state;
+    uint64_t acknowledged = 0;
+};
+
+struct FaultyTransport final : Transport {
+    explicit FaultyTransport(Transport& wrapped) : transport(wrapped) {}
+    void connect(const std::string& to,
+                 const Hello& own,
+                 Nanos until,
+                 Lanes::Dialled done) override {
+        transport.connect(to, own, until, [this, done](Result<std::shared_ptr<Link>> link) {
+            done(std::shared_ptr<Link>(std::make_shared<FaultyLink>(*link, state)));
+        });
+    }
+    Result<std::unique_ptr<Listener>> listen(const std::string&,
+                                             std::function<Hello()>,
+                                             std::function<Status(const Hello&)>,
+                                             std::function<void(std::shared_ptr<Link>)>) override {
+        return Status(Errc::nosys);
+    }
+
+    Transport& transport;
+    PeerState state = PeerState::running;
+};
+
 // A server that echoes in groups 1 to 3, and somebody who dials it.
 struct TwoPrograms {
     TwoPrograms() {
@@ -30,11 +72,13 @@ struct TwoPrograms {
             REQUIRE(doors.back().listen("", Hello()).is_ok());
         }
     }
-    Result<std::shared_ptr<RpcPeer>> dial(uint32_t group, Role role = Role::chunkd) {
+    Result<std::shared_ptr<RpcPeer>> dial(uint32_t group,
+                                          Role role = Role::chunkd,
+                                          Nanos patience = kSecond) {
         std::optional<Result<std::shared_ptr<RpcPeer>>> made;
         Hello own;
         own.role = role;
-        LaneTransport(ours, group).connect("there:1", own, loop.now() + kSecond, [&](auto link) {
+        LaneTransport(ours, group).connect("there:1", own, loop.now() + patience, [&](auto link) {
             made = link ? Result(RpcPeer::create(loop, *link, {})) : link.status();
         });
         REQUIRE(loop.run_until([&] { return made.has_value(); }, 2 * kSecond));
@@ -43,7 +87,8 @@ struct TwoPrograms {
 
     FakeLoop loop;
     InprocTransport transport{loop, std::make_shared<InprocNetwork>()};
-    Lanes ours{loop, transport}, theirs{loop, transport};
+    FaultyTransport faulty{transport};
+    Lanes ours{loop, faulty}, theirs{loop, transport};
     std::unique_ptr<RpcServer> trunks;
     std::deque<LaneTransport> ways;
     std::deque<RpcServer> doors;
@@ -103,6 +148,18 @@ TEST_CASE("a lane ends by itself or with its trunk; a trunk ends when nobody nee
     (*two.dial(3))->close();
     two.loop.run_for(kMinute);
     CHECK(two.trunks->peer_count() + two.doors[2].peer_count() == 0);
+}
+
+TEST_CASE("a metad that is slow to open a lane keeps the others, unless its host is silent") {
+    TwoPrograms two;
+    const auto other = *two.dial(1, Role::metad, kStraightPatience);
+    two.loop.run_for(kSecond);
+    for (const PeerState state : {PeerState::stalled, PeerState::cut_off}) {
+        two.faulty.state = state;
+        CHECK(two.dial(2, Role::metad, kStraightPatience).code() == Errc::timeout);
+        two.loop.run_for(kSecond);
+        CHECK(other->is_open() == (state == PeerState::stalled));
+    }
 }
 
 TEST_CASE("a client has few lanes on a connection") {
