@@ -229,7 +229,8 @@ void NngConnection::receive() {
 // to the operation that waits: so a failure is never told from inside send().
 void NngConnection::speak() {
     if (send_.busy() || worker_sends_) return;
-    if (socket_.is_open() && speaker_->waiting() >= Buffer::kBulkBytes) return send_on_worker();
+    const bool is_bulk = speaker_->waiting() >= Buffer::kBulkBytes && speaker_->last_word().is_ok();
+    if (socket_.is_open() && is_bulk) return send_on_worker();
     View pieces[FrameWriter::kMaxPieces];
     while (const size_t count = speaker_->gather(pieces)) {
         nng_iov parts[FrameWriter::kMaxPieces];
