@@ -75,8 +75,12 @@ if(NOT CMAKE_BUILD_TYPE STREQUAL "Debug" AND NOT LUMEO_SANITIZE AND NOT LUMEO_PR
         add_compile_definitions(_FORTIFY_SOURCE=2)
     endif()
 endif()
+if(LUMEO_SANITIZE AND NOT CMAKE_BUILD_TYPE STREQUAL "Debug")
+    add_compile_options(-O1)  # instrumented code is slow to optimise
+endif()
 if(LUMEO_SANITIZE STREQUAL "address")
     add_compile_options(-fsanitize=address,undefined -fno-sanitize-recover=undefined)
+    add_compile_definitions(_GLIBCXX_ASSERTIONS)
     add_link_options(-fsanitize=address,undefined)
 elseif(LUMEO_SANITIZE STREQUAL "thread")
     add_compile_options(-fsanitize=thread)
