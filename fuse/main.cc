@@ -26,6 +26,7 @@
 #include "common/auth/key_file.h"
 #include "common/env/await.h"
 #include "common/env/daemon.h"
+#include "common/env/idle_memory.h"
 #include "common/env/local_address.h"
 #include "common/rpc/detour.h"
 #include "common/rpc/nng_transport.h"
@@ -364,6 +365,7 @@ int run(MountOptions options, GuardLink& guard, GuardPacket& start) {
     if (!keys && !is_first) fail_to_take_over(guard, keys.status());
     if (!keys) return fail(keys.status());
     RealLoop loop;
+    release_idle_memory_periodically(loop);
     DetourTransport transport(
         loop, std::make_unique<NngTransport>(loop, *keys), Prng(system_random()));
     client::ClientOptions client_options = options_of_this_host(options);

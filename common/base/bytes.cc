@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/base/bytes.h"
 
-#include <array>
 #include <bit>
 #include <cstdlib>
-#include <mutex>
 
-#include <sys/mman.h>
 #include "common/base/assert.h"
+#include "common/base/buffer_pool.h"
 #include "common/base/checksum.h"
 
 namespace lumeofs {
@@ -15,57 +13,12 @@ namespace {
 
 static_assert(std::endian::native == std::endian::little, "formats are read in place");
 
-// Free lists of blocks by power of two, 64 KiB to 8 MiB, so that bulk buffers are warm memory. They
-// lie in huge pages: a direct read or write of one is then one piece for the disk, not 256.
-// Bounded: more blocks than these come from the system, and go back to it.
-class Pool {
-public:
-    static constexpr size_t kSmallest = 64 * 1024;
-    static constexpr size_t kClasses = 8;
-    static constexpr size_t kKeptPerClassBytes = 32u << 20;
-    static constexpr size_t kHugePage = 2u << 20;
-
-    static size_t class_of(size_t size) {
-        size_t index = 0;
-        while (index < kClasses && (kSmallest << index) < size) ++index;
-        return index;
-    }
-
-    uint8_t* take(size_t index) {
-        std::lock_guard lock(mutex_);
-        auto& list = free_[index];
-        if (list.empty()) grow(index);
-        if (list.empty()) return nullptr;
-        uint8_t* block = list.back();
-        list.pop_back();
-        return block;
-    }
-
-    void give(size_t index, uint8_t* block) {
-        std::lock_guard lock(mutex_);
-        free_[index].push_back(block);
-    }
-
-private:
-    void grow(size_t index) {
-        if (bytes_[index] >= kKeptPerClassBytes) return;
-        const size_t block = kSmallest << index, bytes = std::max(block, kHugePage);
-        auto* slab = static_cast<uint8_t*>(std::aligned_alloc(kHugePage, bytes));
-        LFS_ASSERT(slab != nullptr);
-        madvise(slab, bytes, MADV_HUGEPAGE);  // a wish
-        bytes_[index] += bytes;
-        for (size_t at = 0; at < bytes; at += block) free_[index].push_back(slab + at);
-    }
-
-    std::array<size_t, kClasses> bytes_ = {};
-    std::mutex mutex_;
-    std::array<std::vector<uint8_t*>, kClasses> free_;
-};
-
-Pool& pool() {
-    static Pool* instance = new Pool;  // never destroyed: buffers may outlive main
-    return *instance;
-}
+// AddressSanitizer finds overflows and late uses only in blocks of its own allocator.
+#ifdef __SANITIZE_ADDRESS__
+constexpr bool kUsesPool = false;
+#else
+constexpr bool kUsesPool = true;
+#endif
 
 uint8_t* raw_allocate(size_t size) {
     size_t rounded = (size + Buffer::kAlignment - 1) / Buffer::kAlignment * Buffer::kAlignment;
@@ -77,18 +30,16 @@ uint8_t* raw_allocate(size_t size) {
 }  // namespace
 
 struct Buffer::Block {
-    explicit Block(size_t size) : pool_class(Pool::class_of(size)), capacity(size) {
-        const bool bulk = size >= Pool::kSmallest && pool_class < Pool::kClasses;
-        bytes = bulk ? pool().take(pool_class) : nullptr;
-        if (bytes != nullptr) return;
-        pool_class = Pool::kClasses;
-        bytes = raw_allocate(size);
+    explicit Block(size_t size) : capacity(size) {
+        bytes = kUsesPool ? BufferPool::shared().take(size) : nullptr;
+        is_pooled = bytes != nullptr;
+        if (!is_pooled) bytes = raw_allocate(size);
     }
-    ~Block() { pool_class < Pool::kClasses ? pool().give(pool_class, bytes) : std::free(bytes); }
+    ~Block() { is_pooled ? BufferPool::shared().give(capacity, bytes) : std::free(bytes); }
     Block(const Block&) = delete;
     Block& operator=(const Block&) = delete;
 
-    size_t pool_class;  // kClasses: not from the pool
+    bool is_pooled = false;
     size_t capacity;
     uint8_t* bytes = nullptr;
     const uint8_t* room = nullptr;    // unused from here on, if offered
