@@ -330,6 +330,7 @@ void Lanes::open(const std::shared_ptr<Trunk>& trunk, const std::shared_ptr<Wish
             const RpcReply& reply) {
             const auto held = weak.lock();
             if (!held || !*held || !wish->done) return;
+            if (reply.status.code() == Errc::timeout) return;  // no sign of life: `late` decides
             ++from.lock()->heard;
             const std::shared_ptr<Link> made = std::move(*held);
             loop.cancel(late);

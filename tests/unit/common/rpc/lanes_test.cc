@@ -151,10 +151,10 @@ TEST_CASE("a lane ends by itself or with its trunk; a trunk ends when nobody nee
 }
 
 TEST_CASE("a metad that is slow to open a lane keeps the others, unless its host is silent") {
-    TwoPrograms two;
-    const auto other = *two.dial(1, Role::metad, kStraightPatience);
-    two.loop.run_for(kSecond);
     for (const PeerState state : {PeerState::stalled, PeerState::cut_off}) {
+        TwoPrograms two;
+        // The deadline of this call then expires the next one, before the lane's own timer fires.
+        const auto other = *two.dial(1, Role::metad, kStraightPatience);
         two.faulty.state = state;
         CHECK(two.dial(2, Role::metad, kStraightPatience).code() == Errc::timeout);
         two.loop.run_for(kSecond);
