@@ -12,6 +12,7 @@
 #include "common/config/command_line.h"
 #include "common/env/await.h"
 #include "common/env/daemon.h"
+#include "common/env/idle_memory.h"
 #include "common/rpc/detour.h"
 #include "common/rpc/nng_transport.h"
 #include "mirror/reunion.h"
@@ -163,6 +164,7 @@ int main(int argc, char** argv) {
     init_log({command.empty() ? LogLevel::info : LogLevel::error, "", false, "lumeofs-mirror"});
 
     RealLoop loop;
+    release_idle_memory_periodically(loop);
     Connected home(loop, settings.volume, settings.home, settings.home_keys),
         away(loop, settings.volume, settings.away, settings.away_keys);
     const auto in_thread = [&loop](const std::function<void(Task)>& start) {

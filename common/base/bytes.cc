@@ -14,8 +14,10 @@ namespace {
 static_assert(std::endian::native == std::endian::little, "formats are read in place");
 
 // AddressSanitizer finds overflows and late uses only in blocks of its own allocator.
-#ifdef __SANITIZE_ADDRESS__
+#if defined(__SANITIZE_ADDRESS__)
 constexpr bool kUsesPool = false;
+#elif defined(__has_feature)
+constexpr bool kUsesPool = !__has_feature(address_sanitizer);
 #else
 constexpr bool kUsesPool = true;
 #endif
