@@ -252,7 +252,7 @@ TEST_CASE("deadlines expire in their own order, whatever order the calls had") {
 TEST_CASE("4 MiB come through intact and aligned to a page") {
     over_both([](Pair& pair) {
         RpcServerEvents events;
-        bool aligned = false;
+        std::atomic<bool> aligned = false;
         events.on_request = [&](RpcPeer&, RpcRequest request) {
             aligned = reinterpret_cast<uintptr_t>(request.payload.data()) % 4096 == 0;
             request.responder.reply_ok(std::move(request.body), std::move(request.payload));
@@ -264,7 +264,7 @@ TEST_CASE("4 MiB come through intact and aligned to a page") {
             RpcReply reply = pair.ask(1, bytes_of("head"), out);
             CHECK(reply.status.is_ok());
             CHECK(same(reply.payload, out));
-            CHECK(aligned);
+            CHECK(aligned.load());
             CHECK(reinterpret_cast<uintptr_t>(reply.payload.data()) % 4096 == 0);
         }
         pair.end();
