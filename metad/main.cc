@@ -8,7 +8,6 @@
 #include "common/auth/certificate.h"
 #include "common/auth/key_file.h"
 #include "common/config/daemon_program.h"
-#include "common/env/idle_memory.h"
 #include "common/env/legacy_data.h"
 #include "common/env/own_addresses.h"
 #include "common/env/service_manager.h"
@@ -89,7 +88,6 @@ int main(int argc, char** argv) {
     const Result<Hosts> own = await_network(program.config());
     if (!own) return kExitOk;  // a signal has ended the wait
     RealLoop loop;
-    release_idle_memory_periodically(loop);
     auto wires = std::make_unique<NngTransport>(loop, *keys);
     wires->use_own_addresses(program.config().address, *own);
     DetourTransport transport(loop, std::move(wires), Prng(system_random()));

@@ -22,6 +22,7 @@
 #include "common/config/command_line.h"
 #include "common/config/json_config.h"
 #include "common/env/daemon.h"
+#include "common/env/idle_memory.h"
 #include "common/env/posix_file_system.h"
 #include "common/env/profiler.h"
 #include "common/env/restart.h"
@@ -91,6 +92,7 @@ public:
             if (changed) changed(*again);
             LFS_LOG(info, "reloaded the log level and any exports; other keys need a restart");
         };
+        release_idle_memory_periodically(loop);
         run_daemon(loop, {reload, std::move(stop)});
     }
 

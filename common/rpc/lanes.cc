@@ -312,9 +312,9 @@ void Lanes::open(const std::shared_ptr<Trunk>& trunk, const std::shared_ptr<Wish
     trunk->flush();  // the end of the lane before
     // The trunk may go without a word, so the time is kept here.
     const Nanos patience = std::max(wish->until - loop_.now(), kTrunkLate);
-    // A busy metad easily misses Raft's short deadline. While its host acknowledges our bytes, a new
-    // connection would not help, and would interrupt all other groups. A relay's acknowledgements
-    // prove nothing, but only longer deadlines lead through one.
+    // A busy metad easily misses Raft's short deadline. While its host acknowledges our bytes, a
+    // new connection would not help, and would interrupt all other groups. Only longer deadlines
+    // use a relay, whose acknowledgements prove nothing.
     const auto signs_of_life = [trunk, is_straight = patience <= kStraightPatience] {
         return trunk->heard + (is_straight ? trunk->link->taken() : 0);
     };
