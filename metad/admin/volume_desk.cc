@@ -9,6 +9,9 @@ namespace lumeofs::metad {
 namespace {
 
 constexpr Nanos kMovePatience = 20 * kSecond;
+// A new replica makes its metad sync several files on the loop. Many at once stall that metad for
+// longer than an election timeout, while the volumes that lost a replica depend on it.
+constexpr ptrdiff_t kMovesAtOnce = 4;
 constexpr Nanos kCreatePatience = 8 * kSecond;
 constexpr int kCreateRetries = 3;  // each uses up a group number
 constexpr size_t kWordsMax = 100;  // a directive is short
@@ -225,15 +228,26 @@ std::optional<wire::MapChangeT> VolumeDesk::upkeep(const VolumeMap& map) const {
         return change_of(found, found.name + " is listed: it is newer than the restored map");
     }
     const std::vector<Host> all = hosts(map);
-    for (VolumeFacts& one : facts()) {
+    std::vector<VolumeFacts> volumes = facts();
+    // A move that is long or stuck does not hold up the others.
+    const auto moving = std::ranges::count_if(volumes, [&](const VolumeFacts& one) {
+        return !one.volume.settled && one.leader() &&
+               leader_.cluster_time() - one.volume.since < kMovePatience;
+    });
+    // Moves start before others settle, so the map never looks settled while a volume waits.
+    for (VolumeFacts& one : volumes) {
         if (auto change = resume_creation(map, one)) return change;
         Volume& volume = one.volume;
+        if (volume.settled && moving >= kMovesAtOnce) continue;
         const std::vector<NodeId> better = choose_hosts(all, volume.wanted);
         if (better != volume.wanted && !better.empty()) {
             volume.wanted = better;
             volume.settled = false;
             return change_of(volume, volume.name + " moves to " + names_of(better));
         }
+    }
+    for (VolumeFacts& one : volumes) {
+        Volume& volume = one.volume;
         const std::vector<Seat> seats = one.seats();
         const auto is_right = [&](const Seat& seat) {
             return seat.votes && volume.wants(seat.node);

@@ -61,6 +61,28 @@ TEST_CASE("status reports a volume whose metads are partitioned from each other"
     }
 }
 
+TEST_CASE("volumes leave a metad four at a time, and never all look settled meanwhile") {
+    constexpr size_t kVolumes = 7;
+    Site site(4, 3);
+    for (size_t number = 0; number < kVolumes; ++number) {
+        const std::string name = fmt::format("v{}", number);
+        const Json volume = {{"name", name}, {"on", "master-1,master-2,master-3"}};
+        REQUIRE(site.order({"POST", "/volumes", volume}).error_text() == "");
+        REQUIRE(site.eventually([&] { return site.get("/volumes/" + name)["settled"].flag(); }));
+    }
+    const uint64_t left_at = site.get("/volumes")["version"].number() + 1;
+    REQUIRE(site.order({"DELETE", "/volume-hosts/master-3"}).is_ok());
+    const uint64_t done_at = left_at + 2 * kVolumes;
+    REQUIRE(site.eventually([&] { return site.get("/volumes")["version"].number() == done_at; }));
+    for (uint64_t version = left_at + 1; version <= done_at; ++version) {
+        const Json map = site.order({"GET", "/volumes", {{"version", version}}}).json;
+        const auto moving = std::ranges::count_if(
+            map["items"].items(), [](const Json& one) { return !one["settled"].flag(); });
+        CHECK(moving <= 4);
+        CHECK((moving == 0) == (version == done_at));
+    }
+}
+
 TEST_CASE("a volume can be mounted while group 0 has no majority") {
     Site site(5, 3);
     create_on(site, "master-5,master-4,master-3");
