@@ -29,6 +29,11 @@ std::string volumes_text(const std::vector<Json>& volumes) {
                       "CLIENTS=clients METADS=where");
 }
 
+// Moves take long and continue under a new leader, so waiting for them outlasts slow elections.
+ApiAnswer ask_while_waiting(Call& call, const ApiRequest& request) {
+    return call.admin().ask_leader(request, 30 * kSecond);
+}
+
 // Until the volume is where the map wants it, or nobody leads it for long.
 ApiAnswer await_volume(Call& call, ApiAnswer now) {
     constexpr int kLooksWithoutLeader = 100;
@@ -40,7 +45,7 @@ ApiAnswer await_volume(Call& call, ApiAnswer now) {
         if (const Json why = now.json["hindrance"]; !why.is_null())
             return api_error(409, "conflict", why.text(), "lumeofs volume query");
         look_again_later(kSecond / 10);
-        now = call.ask(look);
+        now = ask_while_waiting(call, look);
     }
     return now;
 }
@@ -144,19 +149,25 @@ int move_volume(Call& call) {
 }
 
 int leave_volumes(Call& call) {
-    // A volume looks settled until it is given a new host, which needs one that responds.
-    constexpr int kRounds = 30;
-    for (int round = 0;; ++round) {
-        const ApiAnswer left = call.ask("DELETE /volume-hosts/*");
-        const std::vector<Json> names = left.json["volumes"].items();
-        if (!left.is_ok() || !call["wait"].flag() || names.empty() || round == kRounds)
-            return call.tell(left, message_text);
-        if (round > 0) look_again_later(kSecond);
-        for (const Json& name : names) {
-            const ApiAnswer moved =
-                await_volume(call, call.ask(ApiRequest{"GET", "/volumes/" + name.text()}));
+    const ApiRequest leave = call.request("DELETE /volume-hosts/*");
+    if (!call["wait"].flag()) return call.tell(call.ask(leave), message_text);
+    // A volume is listed, and looks settled, until its move starts. That needs its turn and a host
+    // that responds. So each round waits for the volumes that the previous one listed.
+    constexpr int kRoundsWithoutProgress = 30;
+    std::vector<Json> listed;
+    for (int stalled = 0;;) {
+        const ApiAnswer left = ask_while_waiting(call, leave);
+        if (!left.is_ok()) return call.tell(left, message_text);
+        const std::vector<Json> before = std::exchange(listed, left.json["volumes"].items());
+        for (const Json& name : before) {
+            const ApiRequest look{"GET", "/volumes/" + name.text()};
+            const ApiAnswer moved = await_volume(call, ask_while_waiting(call, look));
             if (!moved.is_ok()) return call.complain(moved);
         }
+        stalled = listed.size() == before.size() ? stalled + 1 : 0;
+        if (listed.empty() || stalled == kRoundsWithoutProgress)
+            return call.tell(left, message_text);
+        if (stalled > 0) look_again_later(kSecond);
     }
 }
 
