@@ -162,11 +162,17 @@ int leave_volumes(Call& call) {
         for (const Json& name : before) {
             const ApiRequest look{"GET", "/volumes/" + name.text()};
             const ApiAnswer moved = await_volume(call, ask_while_waiting(call, look));
-            if (!moved.is_ok()) return call.complain(moved);
+            const bool was_deleted = moved.status == 404;
+            if (!moved.is_ok() && !was_deleted) return call.complain(moved);
         }
         stalled = listed.size() == before.size() ? stalled + 1 : 0;
-        if (listed.empty() || stalled == kRoundsWithoutProgress)
-            return call.tell(left, message_text);
+        if (listed.empty()) return call.tell(left, message_text);
+        if (stalled == kRoundsWithoutProgress) {
+            return call.complain(api_error(503,
+                                           "unavailable",
+                                           "some volumes are still waiting to move",
+                                           "lumeofs volume query"));
+        }
         if (stalled > 0) look_again_later(kSecond);
     }
 }
