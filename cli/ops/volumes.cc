@@ -151,8 +151,8 @@ int move_volume(Call& call) {
 int leave_volumes(Call& call) {
     const ApiRequest leave = call.request("DELETE /volume-hosts/*");
     if (!call["wait"].flag()) return call.tell(call.ask(leave), message_text);
-    // A volume is listed, and looks settled, until its move starts. That needs its turn and a host
-    // that responds. So each round waits for the volumes that the previous one listed.
+    // A volume looks settled until its move starts, which needs its turn and a host that responds.
+    // So each round waits for the volumes that the previous one listed.
     constexpr int kRoundsWithoutProgress = 30;
     std::vector<Json> listed;
     for (int stalled = 0;;) {

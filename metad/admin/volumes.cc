@@ -353,8 +353,9 @@ void set_hosting(Office& at, const ApiRequest& request, const ApiDone& done) {
     const bool joins = request.method == "PUT";
     const std::string what = metad_name(id) + (joins ? " hosts volumes" : " hosts no volumes");
     std::vector<Json> names;
-    for (const Volume& volume : at.leader.cluster->map().living()) {
-        if (volume.wants(id) && !joins) names.emplace_back(volume.name);
+    for (const VolumeFacts& one : at.volumes.facts()) {
+        const bool is_member = std::ranges::count(one.seats(), id, &Seat::node) != 0;
+        if ((one.volume.wants(id) || is_member) && !joins) names.emplace_back(one.volume.name);
     }
     const auto make = [=, &at](const VolumeMap& map) -> Result<wire::MapChangeT> {
         const std::vector<Host> hosts = at.volumes.hosts(map);

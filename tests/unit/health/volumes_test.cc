@@ -83,6 +83,21 @@ TEST_CASE("volumes leave a metad four at a time, and never all look settled mean
     }
 }
 
+TEST_CASE("a metad that leaves lists a volume until its move has finished") {
+    Site site(4, 3);
+    create_on(site, "master-1,master-2,master-3");
+    const auto listed = [&] {
+        return site.order({"DELETE", "/volume-hosts/master-3"}).json["volumes"].items().size();
+    };
+    REQUIRE(listed() == 1);
+    site.kill_metad(3);  // the destination
+    site.run_for(10 * kSecond);
+    REQUIRE(!site.get("/volumes/v")["settled"].flag());
+    CHECK(listed() == 1);
+    site.start_metad(3);
+    CHECK(site.eventually([&] { return listed() == 0; }));
+}
+
 TEST_CASE("a volume can be mounted while group 0 has no majority") {
     Site site(5, 3);
     create_on(site, "master-5,master-4,master-3");
