@@ -231,7 +231,7 @@ std::optional<wire::MapChangeT> VolumeDesk::upkeep(const VolumeMap& map) const {
     std::vector<VolumeFacts> volumes = facts();
     // A move that is long or stuck does not hold up the others.
     const auto moving = std::ranges::count_if(volumes, [&](const VolumeFacts& one) {
-        return !one.volume.settled && one.leader() &&
+        return !one.volume.settled && (one.leader() || one.followed()) &&
                leader_.cluster_time() - one.volume.since < kMovePatience;
     });
     // Moves start before others settle, so the map never looks settled while a volume waits.

@@ -83,6 +83,32 @@ TEST_CASE("volumes leave a metad four at a time, and never all look settled mean
     }
 }
 
+TEST_CASE("moves are paced although the volumes' leader is cut off from the cluster's leader") {
+    constexpr size_t kVolumes = 6;
+    Site site(5, 3);
+    const uint64_t top = site.leader() + 1, first = top % 5 + 1, second = first % 5 + 1;
+    const uint64_t third = second % 5 + 1;
+    const std::string on = fmt::format("master-{},master-{},master-{}", first, second, third);
+    for (size_t number = 0; number < kVolumes; ++number) {
+        const std::string name = fmt::format("v{}", number);
+        REQUIRE(site.order({"POST", "/volumes", {{"name", name}, {"on", on}}}).is_ok());
+        REQUIRE(site.eventually([&] { return site.get("/volumes/" + name)["settled"].flag(); }));
+    }
+    site.network.block(top, first);
+    site.network.block(first, top);
+    REQUIRE(site.order({"DELETE", fmt::format("/volume-hosts/master-{}", third)}).is_ok());
+    const uint64_t left_at = site.get("/volumes")["version"].number();
+    site.run_for(15 * kSecond);
+    const uint64_t last = site.get("/volumes")["version"].number();
+    ptrdiff_t most = 0;
+    for (uint64_t version = left_at; version <= last; ++version) {
+        const Json map = site.order({"GET", "/volumes", {{"version", version}}}).json;
+        const auto is_moving = [](const Json& one) { return !one["settled"].flag(); };
+        most = std::max(most, std::ranges::count_if(map["items"].items(), is_moving));
+    }
+    CHECK(most == 4);
+}
+
 TEST_CASE("a metad that leaves lists a volume until its move has finished") {
     Site site(4, 3);
     create_on(site, "master-1,master-2,master-3");
