@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "common/admin/admin_client.h"
 
-#include <set>
 #include <utility>
 
 #include "common/admin/asker.h"
+#include "common/admin/leader_search.h"
 #include "common/auth/keyrings.h"
 #include "common/env/await.h"
 #include "common/rpc/nng_transport.h"
@@ -13,8 +13,6 @@
 
 namespace lumeofs {
 namespace {
-
-constexpr Nanos kSeekAgain = 100 * kMillisecond;
 
 // The first attempt itself may be the reason for these refusals.
 ApiAnswer as_repeat(ApiAnswer answer) {
@@ -27,28 +25,13 @@ ApiAnswer as_repeat(ApiAnswer answer) {
 
 }  // namespace
 
-struct AdminClient::Found {
-    std::string address;  // "": nobody leads
-    Json leader;
-    std::string reasons;
-    bool anybody = false;
-    std::optional<ApiAnswer> refusal = {};  // of our key
-};
-
 struct AdminClient::Running {
     RealLoop loop;
     std::shared_ptr<auth::TokenKeys> keys;
     Nanos tickets_due = 0;
-    std::vector<Json> members;  // as the last leader said: a virtual address may be on its way
+    std::vector<std::string> members;  // as the last leader said
     NngTransport transport{loop};
     std::optional<Asker> asker{std::in_place, loop, transport};
-};
-
-struct AdminClient::Search {
-    std::function<void(Found)> done;
-    std::set<std::string> asked;
-    size_t answered = 0;
-    Found found;
 };
 
 AdminClient::AdminClient(std::vector<std::string> metads,
@@ -109,61 +92,41 @@ void AdminClient::fetch_tickets(const std::vector<std::string>& addresses) {
     }
 }
 
-void AdminClient::seek(const std::shared_ptr<Search>& search, const std::string& address) {
-    if (address.empty() || !search->asked.insert(address).second) return;
-    auto answered = [this, search, address](const ApiAnswer& answer) {
-        if (!search->done) return;
-        if (answer.is_ok()) {
-            running_->members = answer.json["peers"].items();
-            return std::exchange(search->done, {})({address, answer.json, "", true});
-        }
-        Found& found = search->found;
-        const bool metad = answer.error_code() == "no_leader";
-        found.anybody |= metad;
-        if (answer.status == 403) found.refusal = answer;
-        if (!found.reasons.empty()) found.reasons += "; ";
-        found.reasons += metad                  ? address + " is not the leader"
-                         : answer.status == 404 ? address + " is not a metadata server"
-                                                : answer.error_text();
-        seek(search, answer.json["leader_address"].text());
-        for (const Json& peer : answer.json["peers"].items()) seek(search, peer.text());
-        if (answer.error_code() == "unreachable") {
-            for (const Json& member : running_->members) seek(search, member.text());
-        }
-        if (++search->answered == search->asked.size()) search->done(found);
-    };
-    running_->asker->ask(address, {"GET", "/raft/leader"}, kRpcTimeout, std::move(answered));
-}
-
 ApiAnswer AdminClient::ask_leader(const ApiRequest& request, Nanos patience, Json* leader) {
     if (metads_.empty()) return api_error(503, "no_leader", "no metadata server is known");
-    RealLoop& loop = running_->loop;
+    Running& running = *running_;
+    RealLoop& loop = running.loop;
     const Nanos deadline = loop.now() + patience;
+    const auto ask_one = [&running](const std::string& address, ApiDone done) {
+        running.asker->ask(address, {"GET", "/raft/leader"}, kRpcTimeout, std::move(done));
+    };
     bool is_repeat = false;
-    for (Nanos pause = 0;; pause = kSeekAgain) {
-        const Found found = await<Found>(loop, [&](auto done) {
-            const auto search = std::make_shared<Search>();
-            search->done = done;
-            loop.after(pause, [this, search] {
-                for (const std::string& address : metads_) seek(search, address);
+    for (Nanos pause = 0;; pause = kAskForLeaderAgain) {
+        const auto found = await<LeaderSearchResult>(loop, [&](auto done) {
+            const auto keep_members = [&running, done](const LeaderSearchResult& result) {
+                if (!result.address.empty()) running.members.clear();
+                for (const Json& peer : result.leader["peers"].items())
+                    running.members.push_back(peer.text());
+                done(result);
+            };
+            loop.after(pause, [&, keep_members] {
+                find_leader(loop, {ask_one, metads_, running.members, deadline}, keep_members);
             });
         });
-        if (!found.address.empty()) {
-            if (leader != nullptr) *leader = found.leader;
-            const ApiAnswer answer = send({found.address}, request)[0];
-            // Each order may be given twice: it says what is to be.
-            const bool gone =
-                answer.error_code() == "no_leader" || answer.error_code() == "unreachable";
-            if (!gone || loop.now() > deadline) return is_repeat ? as_repeat(answer) : answer;
-            is_repeat = request.is_order();
-        } else if (!found.anybody && found.refusal) {
-            return *found.refusal;
-        } else if (!found.anybody || loop.now() + kSeekAgain > deadline) {
+        if (found.address.empty() && !found.metad_answered && found.refusal) return *found.refusal;
+        if (found.address.empty()) {
             return api_error(503,
                              "no_leader",
                              "cannot reach a metadata leader (" + found.reasons + ")",
-                             found.anybody ? "lumeofs status" : "");
+                             found.metad_answered ? "lumeofs status" : "");
         }
+        if (leader != nullptr) *leader = found.leader;
+        const ApiAnswer answer = send({found.address}, request)[0];
+        // Each order may be given twice: it says what is to be.
+        const bool gone =
+            answer.error_code() == "no_leader" || answer.error_code() == "unreachable";
+        if (!gone || loop.now() > deadline) return is_repeat ? as_repeat(answer) : answer;
+        is_repeat = request.is_order();
     }
 }
 

@@ -39,13 +39,10 @@ public:
                          Json* leader = nullptr);
 
 private:
-    struct Found;
     struct Running;
-    struct Search;
     std::vector<ApiAnswer> send(const std::vector<std::string>& addresses,
                                 const ApiRequest& request);
     void fetch_tickets(const std::vector<std::string>& addresses);
-    void seek(const std::shared_ptr<Search>& search, const std::string& address);
 
     const std::vector<std::string> metads_;
     const std::unique_ptr<Running> running_;
