@@ -72,8 +72,8 @@ public:
         name_ = printable(name);
         size_ = size;
         in_file_ = 0;
-        ++files_;
     }
+    void file_done() override { ++files_; }
     void bytes_done(uint64_t count) {
         bytes_ += count;
         in_file_ += count;
@@ -208,6 +208,7 @@ void verify_file(RemoteFs& remote,
         report.bytes_done(part.size());
     });
     if (!status.is_ok()) return report.problem(path + ": " + words_of(status));
+    report.file_done();
     if (here.size() != there.size()) {
         report.problem(path + " differs: " + std::to_string(there.size()) + " bytes, " + local +
                        " has " + std::to_string(here.size()));
@@ -418,9 +419,15 @@ int clone_file(Call& call) {
         if (const auto there = fs.find(target); there && is_directory(*there))
             target = below(target, name_of_copy(call));
         if (fs.find(target)) return Status(Errc::exist, target + " already exists");
-        LFS_ASSIGN(const client::Opened from, is_tree ? client::Opened() : fs.open(source.ino));
         LFS_ASSIGN(const RemoteFs::Cloned done,
-                   is_tree ? fs.clone_tree(source, target) : fs.clone(from, target));
+                   is_tree ? fs.clone_tree(source, target) : fs.clone(remote, target));
+        if (!done.snapshot_refusal.is_ok()) {
+            std::fprintf(stderr,
+                         "lumeofs: warning: %s changed while it was cloned, so the clone may be "
+                         "inconsistent (%s)\n",
+                         printable(remote).c_str(),
+                         printable(words_of(done.snapshot_refusal)).c_str());
+        }
         const Json answer = {{"path", target},
                              {"bytes", done.bytes},
                              {"chunks_shared", (done.shared + kChunkSize - 1) / kChunkSize},

@@ -68,7 +68,7 @@ private:
     Status copy_data(const TreeEntry& source, const std::string& path, const client::Attr& like) {
         observer_.file_begins(source.path, source.attr.size);
         LFS_TRY(from_.check_readable(source).with_context("cannot read " + source.path));
-        return to_.store(path, like, [&](const DataSink& sink) -> Result<uint64_t> {
+        const auto fill = [&](const DataSink& sink) -> Result<uint64_t> {
             uint64_t end = 0;
             Status written;
             const auto size = from_.read(source, [&](uint64_t offset, const Buffer& data) {
@@ -80,7 +80,10 @@ private:
             LFS_TRY(written);
             if (size) observer_.copied(*size - end, {});
             return reading(source.path, size);
-        });
+        };
+        LFS_TRY(to_.store(path, like, fill));
+        observer_.file_done();
+        return ok_status();
     }
 
     static client::SetAttrs times_of(const TreeEntry& source) {

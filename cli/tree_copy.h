@@ -16,6 +16,7 @@ public:
     virtual void file_begins(const std::string& path, uint64_t size) = 0;
     // A hole of this size, followed by data. Either may be empty.
     virtual void copied(uint64_t hole, View data) = 0;
+    virtual void file_done() = 0;
     virtual void failed(const std::string& path, const Status& why) = 0;
 };
 

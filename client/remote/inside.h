@@ -2,6 +2,8 @@
 // The parts of a RemoteFs, for its own sources.
 #pragma once
 
+#include <sys/stat.h>
+
 #include "client/remote/remote_fs.h"
 #include "client/vfs.h"
 #include "common/auth/keyrings.h"
@@ -34,6 +36,14 @@ struct RemoteFs::Inside {
     uint64_t bytes_shared() {
         return await<uint64_t>(loop, [this](auto done) { done(vfs->status().bytes_shared); });
     }
+
+    struct CloneSnapshot {
+        InodeId list;      // the snapshot directory; none if `top` was in a snapshot already
+        std::string name;  // .clone-NUMBER
+        Attr top;
+    };
+    Result<CloneSnapshot> take_snapshot(const Attr& directory);
+    Status remove_snapshot(const CloneSnapshot& snapshot);
 };
 
 inline void split(const std::string& path, std::string* parent, std::string* name) {
@@ -42,6 +52,19 @@ inline void split(const std::string& path, std::string* parent, std::string* nam
     const size_t slash = whole.rfind('/');
     *parent = slash == std::string::npos ? "" : whole.substr(0, slash);
     *name = slash == std::string::npos ? whole : whole.substr(slash + 1);
+}
+
+// A path to the same file whose last component is not a symbolic link.
+inline Result<std::string> follow_links(RemoteFs& fs, std::string path) {
+    constexpr int kLinksMax = 40;
+    for (int i = 0; i < kLinksMax; ++i) {
+        LFS_ASSIGN(const Attr entry, fs.find_link(path));
+        if (!S_ISLNK(entry.mode)) return path;
+        LFS_ASSIGN(const std::string target, fs.read_link(entry.ino));
+        path.resize(target.starts_with('/') ? 0 : path.rfind('/') + 1);
+        path += target;
+    }
+    return Status(Errc::loop);
 }
 
 }  // namespace lumeofs::client

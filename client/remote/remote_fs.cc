@@ -181,37 +181,6 @@ Result<ReadData> RemoteFs::read(HandleId handle, uint64_t offset, uint64_t size)
         in.loop, [&](auto done) { in.vfs->read(in.caller, handle, offset, size, done); });
 }
 
-Result<RemoteFs::Cloned> RemoteFs::clone(const Opened& from, const std::string& path) {
-    std::string parent, name;
-    split(path, &parent, &name);
-    LFS_ASSIGN(const Attr above, find(parent));
-    Inside& in = *inside_;
-    const auto made = await<Result<Opened>>(in.loop, [&](auto done) {
-        const uint32_t mode = from.attr.mode & 0777;
-        in.vfs->create(in.caller, above.ino, "", mode, 1 | OpenMode::kNameless, done);
-    });
-    if (!made) return made.status().with_context(path);
-    Cloned all{0, in.bytes_shared()};
-    Result<uint64_t> step = uint64_t{0};
-    do {
-        all.bytes += *step;
-        step = await<Result<uint64_t>>(in.loop, [&](auto done) {
-            const uint64_t at = all.bytes, rest = kFileSizeLimit - at;
-            in.vfs->copy_file_range(in.caller, from.handle, at, made->handle, at, rest, done);
-        });
-    } while (step && *step != 0);
-    all.shared = in.bytes_shared() - all.shared;
-    Status status = step.status();
-    if (status.is_ok()) {  // a link has the data written first
-        status = await<Result<Attr>>(in.loop, [&](auto done) {
-                     in.vfs->link(in.caller, made->attr.ino, above.ino, name, done);
-                 }).status();
-    }
-    close(made->handle);
-    if (!status.is_ok()) return status.with_context(path);
-    return all;
-}
-
 Status RemoteFs::close_written(HandleId handle) {
     Inside& in = *inside_;
     const Status synced =

@@ -48,12 +48,16 @@ public:
     Status write(HandleId handle, uint64_t offset, Buffer data);
     // Short only at the end.
     Result<ReadData> read(HandleId handle, uint64_t offset, uint64_t size);
-    // A new file with the data of `from`, which they share where they can. Whole, or not there.
+    // A new file with the data that `source` had at one moment, which they share where they can.
+    // Whole, or not there.
     struct Cloned {
         uint64_t bytes = 0;
         uint64_t shared = 0;  // of them
+        // An error: the source changed meanwhile, and this is why no snapshot could be used. The
+        // clone may then mix older and newer data.
+        Status snapshot_refusal = {};
     };
-    Result<Cloned> clone(const Opened& from, const std::string& path);
+    Result<Cloned> clone(const std::string& source, const std::string& path);
     // The same of a directory and all below it, as of one moment; for root only (tree_clone.cc).
     Result<Cloned> clone_tree(const Attr& from, const std::string& path);
     Status close_written(HandleId handle);  // the data is on stable storage
@@ -79,6 +83,7 @@ public:
 
 private:
     struct Inside;
+    class FileClone;
     class TreeClone;
     class Upload;
     std::unique_ptr<Inside> inside_;

@@ -6,7 +6,6 @@
 #include <cstdio>
 #include <map>
 
-#include "client/base/view_numbers.h"
 #include "client/remote/inside.h"
 #include "common/base/inode_flags.h"
 
@@ -135,23 +134,15 @@ Result<RemoteFs::Cloned> RemoteFs::clone_tree(const Attr& from, const std::strin
     LFS_ASSIGN(const Attr above, find(parent));
     TreeClone work(*this);
     const uint64_t shared = in.bytes_shared();
-    const std::string hidden = ".clone-" + std::to_string(system_random());
-    Attr snapshots, snapshot = from;  // which may lie in one
-    if (!ViewNumbers::is_view(from.ino)) {
-        const std::string snapdir = ClientOptions().snapdir;
-        LFS_ASSIGN(snapshots, work.call<Result<Attr>>(&Vfs::lookup, from.ino, snapdir));
-        if (!ViewNumbers::is_view(snapshots.ino))
-            return Status(Errc::exist, "the tree has an entry called " + snapdir + "; rename it");
-        LFS_ASSIGN(snapshot, work.call<Result<Attr>>(&Vfs::mkdir, snapshots.ino, hidden, 0755u));
-    }
-    Status status = work.copy(snapshot, above.ino, hidden);
+    LFS_ASSIGN(const Inside::CloneSnapshot snapshot, in.take_snapshot(from));
+    const std::string& hidden = snapshot.name;
+    Status status = work.copy(snapshot.top, above.ino, hidden);
     if (status.is_ok()) status = work.call<Status>(&Vfs::sync_all);
     if (status.is_ok())
         status = work.call<Status>(
             &Vfs::rename, above.ino, hidden, above.ino, name, uint32_t{RENAME_NOREPLACE});
     if (!status.is_ok()) ignore(work.remove(above.ino, hidden), "the first error says more");
-    const Status removed =
-        snapshots.ino ? work.call<Status>(&Vfs::rmdir, snapshots.ino, hidden) : Status();
+    const Status removed = in.remove_snapshot(snapshot);
     LFS_TRY(status.is_ok() ? removed : status.with_context(path));
     return Cloned{work.bytes, in.bytes_shared() - shared};
 }

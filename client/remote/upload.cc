@@ -31,7 +31,9 @@ public:
         if (!old && old.code() != Errc::noent) return old.status();
         if (old && !S_ISREG(old->mode))
             return Status(S_ISDIR(old->mode) ? Errc::isdir : Errc::exist);
-        if (old) LFS_TRY(follow_links());
+        if (old) {
+            LFS_ASSIGN(path_, follow_links(fs_, path_));
+        }
         std::string name;
         split(path_, &directory_, &name);
         LFS_ASSIGN(parent_, fs_.find(directory_));
@@ -43,19 +45,8 @@ public:
     }
 
 private:
-    static constexpr int kLinksMax = 40;
     static constexpr size_t kPieceBytes = size_t{1} << 20;
     static constexpr uint32_t kWrite = 1, kReadWrite = 2;
-
-    Status follow_links() {
-        for (int i = 0; i < kLinksMax; ++i) {
-            LFS_ASSIGN(const Attr entry, fs_.find_link(path_));
-            if (!S_ISLNK(entry.mode)) return ok_status();
-            LFS_ASSIGN(const std::string target, fs_.read_link(entry.ino));
-            path_ = (target.starts_with('/') ? "" : path_.substr(0, path_.rfind('/') + 1)) + target;
-        }
-        return Status(Errc::loop);
-    }
 
     Result<Opened> keep_open(Result<Opened> opened) {
         if (opened) handles_.push_back(opened->handle);

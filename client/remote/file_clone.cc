@@ -1,0 +1,112 @@
+// SPDX-License-Identifier: Apache-2.0
+// The clone of one file. Sharing can take several steps, and some data is copied instead, so a
+// writer could leave the clone in a state that the source never had. If the source has changed
+// meanwhile, it is therefore cloned again, from a snapshot of its directory.
+#include <sys/stat.h>
+
+#include <utility>
+
+#include "client/base/view_numbers.h"
+#include "client/remote/inside.h"
+
+namespace lumeofs::client {
+
+class RemoteFs::FileClone {
+public:
+    FileClone(RemoteFs& fs, InodeId directory, std::string name)
+        : fs_(fs), in_(*fs.inside_), directory_(directory), name_(std::move(name)) {}
+    FileClone(const FileClone&) = delete;
+    FileClone& operator=(const FileClone&) = delete;
+    ~FileClone() { discard(); }
+
+    Result<Cloned> run(const std::string& source) {
+        LFS_ASSIGN(const Attr file, fs_.find(source));
+        LFS_ASSIGN(const bool has_changed, stage(file.ino));
+        if (!has_changed) return publish();
+        LFS_ASSIGN(const std::string path, follow_links(fs_, source));
+        std::string parent, name;
+        split(path, &parent, &name);
+        LFS_ASSIGN(const Attr above, fs_.find(parent));
+        const Result<Inside::CloneSnapshot> snapshot = in_.take_snapshot(above);
+        if (!snapshot) {
+            cloned_.snapshot_refusal = snapshot.status();
+            return publish();
+        }
+        const Result<Cloned> cloned = clone_from(snapshot->top, name);
+        const Status removed = in_.remove_snapshot(*snapshot);
+        if (cloned) LFS_TRY(removed);
+        return cloned;
+    }
+
+private:
+    Result<Cloned> clone_from(const Attr& snapshot, const std::string& name) {
+        LFS_ASSIGN(const Attr file, in_.call<Result<Attr>>(&Vfs::lookup, snapshot.ino, name));
+        if (!S_ISREG(file.mode)) return Status(Errc::stale, "the source was replaced");
+        LFS_TRY(stage(file.ino).status());
+        return publish();
+    }
+
+    // Fills an unnamed file. Returns whether the source has changed meanwhile.
+    Result<bool> stage(InodeId source) {
+        discard();
+        LFS_ASSIGN(from_, fs_.open(source));
+        LFS_ASSIGN(const Attr before, attributes_of_source());
+        LFS_ASSIGN(to_,
+                   in_.call<Result<Opened>>(&Vfs::create,
+                                            directory_,
+                                            std::string(),
+                                            before.mode & 0777,
+                                            1 | OpenMode::kNameless));
+        const uint64_t shared_before = in_.bytes_shared();
+        uint64_t at = 0;
+        while (at < before.size) {
+            LFS_ASSIGN(
+                const uint64_t step,
+                in_.call<Result<uint64_t>>(
+                    &Vfs::copy_file_range, from_->handle, at, to_->handle, at, before.size - at));
+            if (step == 0) break;
+            at += step;
+        }
+        cloned_ = {at, in_.bytes_shared() - shared_before};
+        if (ViewNumbers::is_view(source)) return false;
+        LFS_ASSIGN(const Attr after, attributes_of_source());
+        return after.ctime_ns != before.ctime_ns || after.size != before.size;
+    }
+
+    Result<Attr> attributes_of_source() {
+        return in_.call<Result<Attr>>(&Vfs::getattr, from_->attr.ino, from_->handle);
+    }
+
+    // A link has the data written first.
+    Result<Cloned> publish() {
+        const Status linked =
+            in_.call<Result<Attr>>(&Vfs::link, to_->attr.ino, directory_, name_).status();
+        discard();
+        LFS_TRY(linked);
+        return cloned_;
+    }
+
+    void discard() {
+        for (std::optional<Opened>* file : {&from_, &to_}) {
+            if (const auto opened = std::exchange(*file, std::nullopt)) fs_.close(opened->handle);
+        }
+    }
+
+    RemoteFs& fs_;
+    Inside& in_;
+    const InodeId directory_;
+    const std::string name_;
+    std::optional<Opened> from_, to_;
+    Cloned cloned_;
+};
+
+Result<RemoteFs::Cloned> RemoteFs::clone(const std::string& source, const std::string& path) {
+    std::string parent, name;
+    split(path, &parent, &name);
+    LFS_ASSIGN(const Attr above, find(parent));
+    const Result<Cloned> cloned = FileClone(*this, above.ino, name).run(source);
+    if (!cloned) return cloned.status().with_context(path);
+    return cloned;
+}
+
+}  // namespace lumeofs::client
