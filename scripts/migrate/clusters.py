@@ -16,6 +16,7 @@ MOUNT_PREFIX = "lumeofs-migrate-"
 START_SECONDS = 120
 STOP_SECONDS = 120
 POLL_SECONDS = 0.1
+QUERY_ATTEMPTS = 5
 
 Process = subprocess.Popen[bytes]
 
@@ -74,9 +75,13 @@ class Cluster:
 
 class OldCluster(Cluster):
     def query(self, command: str) -> Any:
-        result = subprocess.run(
-            [self.client.with_name("lumeofs"), command, "--json", "--metads", self.address],
-            capture_output=True, text=True, errors="replace", check=False)
+        # The command-line tool of dbbb53f occasionally aborts on a busy host.
+        for _ in range(QUERY_ATTEMPTS):
+            result = subprocess.run(
+                [self.client.with_name("lumeofs"), command, "--json", "--metads", self.address],
+                capture_output=True, text=True, errors="replace", check=False)
+            if result.returncode >= 0:
+                break
         try:
             return json.loads(result.stdout)
         except ValueError:
