@@ -20,6 +20,8 @@ void Copier::copy(const Caller& caller, const CopyJob& job, const Done<uint64_t>
         rest.to_offset += *bytes;
         rest.length -= *bytes;
         rest.copied += *bytes;
+        // Such a step has reached the end of the source. Following an appender might never end.
+        if (rest.to_offset % kCopyBytes != 0) return done(rest.copied);
         copy(caller, rest, done);
     };
     if (!may_share(job)) return pass_through(caller, job, step_done);

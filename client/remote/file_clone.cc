@@ -23,27 +23,27 @@ public:
         LFS_ASSIGN(const Attr file, fs_.find(source));
         LFS_ASSIGN(const bool has_changed, stage(file.ino));
         if (!has_changed) return publish();
-        LFS_ASSIGN(const std::string path, follow_links(fs_, source));
-        std::string parent, name;
-        split(path, &parent, &name);
-        LFS_ASSIGN(const Attr above, fs_.find(parent));
-        const Result<Inside::CloneSnapshot> snapshot = in_.take_snapshot(above);
-        if (!snapshot) {
-            cloned_.snapshot_refusal = snapshot.status();
-            return publish();
-        }
-        const Result<Cloned> cloned = clone_from(snapshot->top, name);
-        const Status removed = in_.remove_snapshot(*snapshot);
+        const Result<Attr> frozen = find_in_snapshot(source, file);
+        cloned_.snapshot_refusal = frozen.status();
+        const Status staged = frozen ? stage(frozen->ino).status() : Status();
+        const Result<Cloned> cloned = staged.is_ok() ? publish() : Result<Cloned>(staged);
+        const Status removed = in_.remove_snapshot(snapshot_);
         if (cloned) LFS_TRY(removed);
         return cloned;
     }
 
 private:
-    Result<Cloned> clone_from(const Attr& snapshot, const std::string& name) {
-        LFS_ASSIGN(const Attr file, in_.call<Result<Attr>>(&Vfs::lookup, snapshot.ino, name));
-        if (!S_ISREG(file.mode)) return Status(Errc::stale, "the source was replaced");
-        LFS_TRY(stage(file.ino).status());
-        return publish();
+    Result<Attr> find_in_snapshot(const std::string& source, const Attr& file) {
+        LFS_ASSIGN(const std::string path, follow_links(fs_, source));
+        std::string parent, name;
+        split(path, &parent, &name);
+        LFS_ASSIGN(const Attr above, fs_.find(parent));
+        LFS_ASSIGN(snapshot_, in_.take_snapshot(above));
+        LFS_ASSIGN(const Attr found, in_.call<Result<Attr>>(&Vfs::lookup, snapshot_.top.ino, name));
+        // A snapshot shows other inode numbers, so the time of creation identifies the file.
+        if (!S_ISREG(found.mode) || found.btime_ns != file.btime_ns)
+            return Status(Errc::stale, "another file has taken its name");
+        return found;
     }
 
     // Fills an unnamed file. Returns whether the source has changed meanwhile.
@@ -58,15 +58,15 @@ private:
                                             before.mode & 0777,
                                             1 | OpenMode::kNameless));
         const uint64_t shared_before = in_.bytes_shared();
-        uint64_t at = 0;
-        while (at < before.size) {
-            LFS_ASSIGN(
-                const uint64_t step,
-                in_.call<Result<uint64_t>>(
-                    &Vfs::copy_file_range, from_->handle, at, to_->handle, at, before.size - at));
-            if (step == 0) break;
+        // The last chunk is shared even if it has grown, but an appending writer is not chased.
+        const uint64_t end = (before.size / kChunkSize + 1) * kChunkSize;
+        uint64_t at = 0, step = 0;
+        do {
+            LFS_ASSIGN(step,
+                       in_.call<Result<uint64_t>>(
+                           &Vfs::copy_file_range, from_->handle, at, to_->handle, at, end - at));
             at += step;
-        }
+        } while (step != 0 && at < before.size);
         cloned_ = {at, in_.bytes_shared() - shared_before};
         if (ViewNumbers::is_view(source)) return false;
         LFS_ASSIGN(const Attr after, attributes_of_source());
@@ -97,6 +97,7 @@ private:
     const InodeId directory_;
     const std::string name_;
     std::optional<Opened> from_, to_;
+    Inside::CloneSnapshot snapshot_;
     Cloned cloned_;
 };
 
