@@ -51,7 +51,8 @@ private:
         if (give_up()) return;
         loop_.after(kAskForLeaderAgain, [self = shared_from_this(), address] {
             self->addresses_[address].is_busy = false;
-            if (self->done_ && !self->give_up()) self->ask(address);
+            self->ask(address);
+            if (self->done_) self->give_up();  // second: the deadline may pass in between
         });
     }
 
