@@ -11,6 +11,13 @@ namespace {
 
 Status garbled(const char* what) { return Status(Errc::corrupt, what); }
 
+// The verifier does not check the alignment of a vector's structs, which are read in place.
+template <typename Struct>
+bool is_misaligned(const flatbuffers::Vector<const Struct*>& structs) {
+    return structs.size() != 0 &&
+           reinterpret_cast<uintptr_t>(structs.Data()) % alignof(Struct) != 0;
+}
+
 wire::RaftUuid pack(const Uuid& uuid) { return {uuid.high, uuid.low}; }
 Uuid unpack(const wire::RaftUuid& uuid) { return {uuid.high(), uuid.low()}; }
 Uuid unpack(const wire::RaftUuid* uuid) { return uuid == nullptr ? Uuid{} : unpack(*uuid); }
@@ -115,9 +122,7 @@ Status unpack(const wire::RaftMessage& in, View* payload, raft::Message* message
     if (in.entries() == nullptr) return Status();
     if (in.entries()->size() > kMaxEntriesPerAppend)
         return garbled("too many entries in a message");
-    // The verifier does not look at it, and the heads are read in place.
-    const auto place = reinterpret_cast<uintptr_t>(in.entries()->Data());
-    if (place % alignof(wire::RaftEntryHead) != 0) return garbled("entries at an odd place");
+    if (is_misaligned(*in.entries())) return garbled("entries at an odd place");
     if (message->type != raft::MessageType::append_request)
         return garbled("entries where none belong");
     if (in.first_index() != in.index() + 1) {
@@ -250,6 +255,7 @@ Result<DecodedBatch> decode_batch(View body, View payload) {
     if (batch.sender.address.size() > raft::kMaxAddressBytes) return garbled("address is too long");
     if (in->others() != nullptr) {
         if (in->others()->size() > raft::kMaxMembers) return garbled("too many members");
+        if (is_misaligned(*in->others())) return garbled("members are not aligned");
         for (const wire::RaftWitness* other : *in->others()) {
             batch.sender.others[NodeId{other->node()}] =
                 unpack(unpack(other->disk()), &other->life(), &other->place());
