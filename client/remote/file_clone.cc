@@ -26,7 +26,7 @@ public:
         const Result<Attr> frozen = find_in_snapshot(source, file);
         cloned_.snapshot_refusal = frozen.status();
         const Status staged = frozen ? stage(frozen->ino).status() : Status();
-        const Result<Cloned> cloned = staged.is_ok() ? publish() : Result<Cloned>(staged);
+        Result<Cloned> cloned = staged.is_ok() ? publish() : Result<Cloned>(staged);
         const Status removed = in_.remove_snapshot(snapshot_);
         if (cloned) LFS_TRY(removed);
         return cloned;
@@ -105,7 +105,7 @@ Result<RemoteFs::Cloned> RemoteFs::clone(const std::string& source, const std::s
     std::string parent, name;
     split(path, &parent, &name);
     LFS_ASSIGN(const Attr above, find(parent));
-    const Result<Cloned> cloned = FileClone(*this, above.ino, name).run(source);
+    Result<Cloned> cloned = FileClone(*this, above.ino, name).run(source);
     if (!cloned) return cloned.status().with_context(path);
     return cloned;
 }
