@@ -25,7 +25,7 @@ FileUser user_of(Session& session, const fuse_ctx& context) {
     const bool is_in_view = client::ViewNumbers::is_view(session.inode(facts.node));
     if (!squashes && !facts.depends_on_user && (!is_in_view || facts.is_repeatable))
         return {kNobody, kNoUid};
-    return file_user_of(context.pid).value_or(unknown);
+    return session.file_users().of(context.pid).value_or(unknown);
 }
 
 }  // namespace
