@@ -87,7 +87,8 @@ uint64_t Flusher::write_back(const InodePtr& inode, T op, MetaDone done) {
         done(std::move(answer));
     });
     const bool streams = inode->opens.handles > 0 && !inode->held->small();
-    if (streams || inode->revoked || !inode->unwritten.jobs.empty())
+    const bool is_awaited = !inode->waiters.empty() || !inode->readers.empty();
+    if (streams || is_awaited || inode->revoked || !inode->unwritten.jobs.empty())
         names_.log().hurry(names_.log().end());
     return 0;
 }

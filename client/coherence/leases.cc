@@ -95,6 +95,11 @@ void Leases::queue(const InodePtr& inode, LeaseWaiter waiter) {
     waiter.since = loop_.now();
     inode->waiters.push_back(std::move(waiter));
     advance(inode);
+    if (!inode->waiters.empty()) hurry_log(*inode);
+}
+
+void Leases::hurry_log(const Inode& inode) {
+    names_.log().hurry(names_.log().position_of(inode.ino));
 }
 
 void Leases::need_alone(const InodePtr& inode, StatusDone refused, Alone run) {
@@ -307,7 +312,7 @@ void Leases::on_recall(const wire::RecallT& recall) {
         names_.log().position_of(ino) == 0)
         return events_.on_idle(inode);
     inode->revoked = true;
-    names_.log().hurry(names_.log().position_of(ino));
+    hurry_log(*inode);
     wind_down(inode);
 }
 

@@ -64,6 +64,8 @@ public:
     // --- for opens and closes
     void take(const InodePtr& inode, uint64_t times_given_back, const wire::MetaReplyT& reply);
     void wind_down(const InodePtr& inode);  // gives it back when all changes are flushed
+    // A call waits for the file: its entries in the name log must not wait for the batch timer.
+    void hurry_log(const Inode& inode);
     void advance(const InodePtr& inode);
     // Flushes idle shared files and returns their leases, so that a crash here delays nobody.
     void tick();

@@ -120,7 +120,11 @@ void NameLog::send_if_due() {
     if (pressed) return send();
     if (entries_.empty() || timer_.running()) return;
     const Nanos age = meta_.cluster_now() - entries_.front().op.time_ns;
-    timer_.start(std::clamp(kDelay - age, Nanos{0}, kDelay), [this] { send(); });
+    const Nanos delay = std::clamp(kDelay - age, Nanos{0}, kDelay);
+    timer_.start(std::max(delay, interval_ends_ - loop_.now()), [this] {
+        interval_ends_ = loop_.now() + kInterval;
+        send();
+    });
 }
 
 void NameLog::send() {

@@ -25,6 +25,9 @@ namespace lumeofs::client {
 class NameLog {
 public:
     static constexpr Nanos kDelay = 5 * kMillisecond;  // of a batch that is not full, or hurried
+    // The minimum between two batches that the timer sends. A commit costs the metads more than
+    // dozens of changes in it. Whoever waits for an entry must therefore call hurry().
+    static constexpr Nanos kInterval = 25 * kMillisecond;
     static constexpr size_t kEntriesMax = 4'096;
     static constexpr size_t kBytesMax = 4 << 20;
     static constexpr size_t kBatchBytes = 256 * 1024;
@@ -137,6 +140,7 @@ private:
     std::deque<Range> ranges_;
     Nanos last_time_ = 0;
     Nanos short_until_ = 0;
+    Nanos interval_ends_ = 0;
     uint64_t sending_ = 0;  // number of the batch under way
     uint64_t last_batch_ = 0;
     uint64_t losses_ = 0;

@@ -105,12 +105,14 @@ void Reader::attempt(const ReadPtr& read) {
     auto again = [this, read] { attempt(read); };
     // Our last commit is not answered yet: the leader's answer could lack it.
     if (inode->lease.releasing() || inode->lease.forgotten()) {
-        return inode->readers.push_back(again);
+        inode->readers.push_back(again);
+        return leases_.hurry_log(*inode);
     }
     if (inode->lease.held() && !meta_.lease_valid()) return stalled_.push_back(again);
     const ChunkSpan needed = ChunkSpan::of_bytes(read->range.offset, read->range.length);
     if (!inode->lease.span().contains(needed) && !planted_bug("client.reads_outside_span")) {
         inode->readers.push_back(again);
+        leases_.hurry_log(*inode);
         return leases_.wind_down(inode);
     }
     if (inode->lease.held()) return read_leased(read, std::move(done));

@@ -68,6 +68,46 @@ TEST_CASE("a thousand small files take thirty messages at most") {
     CHECK_FALSE(cluster.has_lease(namer.vfs->status().session, dir));
 }
 
+TEST_CASE("a stream of changes shares commits, and no change waits for more than 40 ms") {
+    Cluster cluster;
+    Namer namer(cluster, 1);
+    const InodeId dir = namer.mkdir(kRootInode, "d")->ino;
+    REQUIRE(namer.mkdir(dir, "first").is_ok());
+    cluster.run_for(50 * kMillisecond);
+    const uint64_t before = cluster.traffic.to_metads();
+    uint64_t most_logged = 0;
+    for (int i = 0; i < 1'000; ++i) {
+        REQUIRE(namer.mkdir(dir, std::to_string(i)).is_ok());
+        cluster.run_for(kMillisecond);
+        most_logged = std::max(most_logged, namer.vfs->status().changes_logged);
+    }
+    CHECK(cluster.traffic.to_metads() - before <= 50);
+    CHECK(most_logged <= 40);
+}
+
+TEST_CASE("a call that needs the write-back of a closed file does not wait for the batch timer") {
+    Cluster cluster;
+    Namer namer(cluster, 1);
+    const InodeId dir = namer.mkdir(kRootInode, "d")->ino;
+    Nanos longest = 0;
+    for (int i = 0; i < 90; ++i) {
+        const InodeId file = *namer.file(dir, std::to_string(i), 8'192);
+        const Nanos began = cluster.now();
+        if (i % 3 == 0) {
+            REQUIRE(namer.truncate(file, 100).is_ok());
+        } else {
+            const HandleId handle = namer.open(file)->handle;
+            cluster.run_for(i * 100 * kMicrosecond);  // to meet each stage of the write-back
+            REQUIRE((i % 3 == 1 ? namer.write(handle, 8'192, pattern(1, 1)).is_ok()
+                                : namer.read(handle, 0, 8'192).is_ok()));
+            REQUIRE(namer.close(handle).is_ok());
+        }
+        longest =
+            std::max(longest, cluster.now() - began - (i % 3 == 0 ? 0 : i * 100 * kMicrosecond));
+    }
+    CHECK(longest < 10 * kMillisecond);
+}
+
 TEST_CASE("changes from memory end as the leader's do, and leave the attributes that were shown") {
     Cluster cluster;
     Namer quick(cluster, 1), slow(cluster, 2, false);
