@@ -25,8 +25,26 @@ bool waits_for_repair(const store::ChunkStore& store, ChunkId stripe) {
     return std::ranges::count(store.quarantine(), stripe, &store::BadBlock::chunk) > 0;
 }
 
+// Do the tables and the stores agree that these blocks are holes in all shards? Most rows are holes,
+// whose parity need not be computed.
+bool is_row_of_holes(Cluster& cluster, const Stripe& stripe, uint32_t first, uint32_t count) {
+    for (uint32_t shard = 0; shard < stripe.width(); ++shard) {
+        store::ChunkStore* store = running_store(cluster, stripe.nodes[shard]);
+        if (store == nullptr) continue;
+        const auto stored = store->block_checksums(stripe.id, first, count);
+        if (!stored || std::ranges::count(*stored, uint64_t{0}) != count) return false;
+        const ShardRange range{shard, first, count};
+        const auto table = ShardStore(*store).read(stripe, table_for(stripe, range));
+        if (!table ||
+            std::ranges::count(sums_in(*table, stripe, range), replication::kHoleSum) != count)
+            return false;
+    }
+    return true;
+}
+
 // Blocks [first, first + count) of all shards.
 Status check_row(Cluster& cluster, const Stripe& stripe, uint32_t first, uint32_t count) {
+    if (is_row_of_holes(cluster, stripe, first, count)) return {};
     std::map<uint32_t, Buffer> cells;
     for (uint32_t shard = 0; shard < stripe.width(); ++shard) {
         store::ChunkStore* store = running_store(cluster, stripe.nodes[shard]);
