@@ -6,6 +6,7 @@
 
 #include "common/base/log.h"
 #include "fuse/callers.h"
+#include "fuse/file_user_lookup.h"
 #include "fuse/session.h"
 
 namespace lumeofs::fusefs {
@@ -25,7 +26,8 @@ FileUser user_of(Session& session, const fuse_ctx& context) {
     const bool is_in_view = client::ViewNumbers::is_view(session.inode(facts.node));
     if (!squashes && !facts.depends_on_user && (!is_in_view || facts.is_repeatable))
         return {kNobody, kNoUid};
-    return session.file_users().of(context.pid).value_or(unknown);
+    static FileUserLookup users;
+    return users.of(context.pid).value_or(unknown);
 }
 
 }  // namespace

@@ -27,7 +27,6 @@
 #include "client/base/view_numbers.h"
 #include "client/crash_ledger.h"
 #include "fuse/expiry_trial.h"
-#include "fuse/file_user_lookup.h"
 #include "fuse/live_upgrade.h"
 #include "fuse/mount_options.h"
 #include "fuse/moved_directories.h"
@@ -95,7 +94,6 @@ public:
     LiveUpgrade& upgrade() { return upgrade_; }
     SecondTries& second_tries() { return second_tries_; }
     StaleRetries& stale_retries() { return stale_retries_; }
-    FileUserLookup& file_users() { return file_users_; }
     // All null on a mount that cannot tell its kernel anything.
     Notifier* notifier() { return telling_ ? &telling_->notifier : nullptr; }
     MovedDirectories* moved_directories() { return telling_ ? &telling_->moved : nullptr; }
@@ -211,7 +209,6 @@ private:
     KnownNodes known_nodes_;
     SecondTries second_tries_{loop_, known_nodes_};
     StaleRetries stale_retries_{loop_, vfs_};
-    FileUserLookup file_users_;
     LiveUpgrade upgrade_{loop_, *this, guard_};
     std::vector<Bytes> inherited_;  // requests that a predecessor has left
     SharedMemory ledger_memory_;

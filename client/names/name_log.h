@@ -26,7 +26,7 @@ class NameLog {
 public:
     static constexpr Nanos kDelay = 5 * kMillisecond;  // of a batch that is not full, or hurried
     // The minimum between two batches that the timer sends. A commit costs the metads more than
-    // dozens of changes in it. Whoever waits for an entry must therefore call hurry().
+    // dozens of changes in it. A request that needs an entry must therefore call hurry().
     static constexpr Nanos kInterval = 25 * kMillisecond;
     static constexpr size_t kEntriesMax = 4'096;
     static constexpr size_t kBytesMax = 4 << 20;

@@ -25,8 +25,8 @@ bool waits_for_repair(const store::ChunkStore& store, ChunkId stripe) {
     return std::ranges::count(store.quarantine(), stripe, &store::BadBlock::chunk) > 0;
 }
 
-// Do the tables and the stores agree that these blocks are holes in all shards? Most rows are holes,
-// whose parity need not be computed.
+// Do the tables and the stores agree that these blocks are holes in all shards? Most rows are
+// holes, whose parity need not be computed.
 bool is_row_of_holes(Cluster& cluster, const Stripe& stripe, uint32_t first, uint32_t count) {
     for (uint32_t shard = 0; shard < stripe.width(); ++shard) {
         store::ChunkStore* store = running_store(cluster, stripe.nodes[shard]);
