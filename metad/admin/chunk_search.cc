@@ -180,13 +180,14 @@ void ChunkSearch::note_listed(NodeId node, const Json& item) {
     }
     const WriteName applied = write_name_in(item["write"]);
     if (!row->stripe && applied > row->reached && may_mix_times(*row)) advanced_.insert(id);
-    const bool has_data = row->stripe
-                              ? id == row->stripe->id && item["epoch"].number() == kShardWhole.value
-                              : applied >= row->reached;
+    const bool has_data =
+        row->stripe
+            ? id == row->stripe->id && item["epoch"].number() == kShardWhole.value
+            : applied >= row->reached && (row->reached.sequence != 0 || applied.sequence != 0);
     const bool is_in_place =
         has_data && !item["deleted"].flag() && std::ranges::count(row->holders(), node) != 0;
     if (is_in_place) ++in_place_[row->id];
-    if (row->origin || is_missing(*row) || advanced_.contains(id)) {
+    if (row->origin || is_missing(*row) || may_lack_uncommitted(*row) || advanced_.contains(id)) {
         candidates_.emplace(row->id, std::pair(node, item["at"].text()));
     } else {
         candidates_.erase(row->id);
@@ -209,6 +210,13 @@ bool ChunkSearch::is_missing(const ChunkRow& row) const {
            generation_of(row.reached.epoch) < leader_.state.cluster().generation;
 }
 
+// Writes within a file's size are readable before their commit, and a writer may die without one.
+// Such a chunk counts as empty, so its members would serve zeros if its data has gone elsewhere.
+bool ChunkSearch::may_lack_uncommitted(const ChunkRow& row) const {
+    return is_first_ && !row.stripe && !row.origin && row.reached.sequence == 0 && row.length > 0 &&
+           !in_place_.contains(row.id) && !leader_.leases.is_open(row.owner);
+}
+
 // Otherwise the chunk may be intact on the nodes that are offline.
 bool ChunkSearch::can_decide(const ChunkRow& row) const {
     const auto silent = static_cast<size_t>(std::ranges::count_if(row.holders(), [this](NodeId id) {
@@ -223,6 +231,7 @@ void ChunkSearch::scan() {
     for (const ChunkRow& row : rows) {
         scanned_to_ = row.id;
         if (row.id < first_new_ && is_missing(row)) missing_.insert(row.id);
+        if (row.id < first_new_ && may_lack_uncommitted(row)) uncommitted_.insert(row.id);
     }
     later(rows.empty() || scanned_to_ >= first_new_ ? &ChunkSearch::describe : &ChunkSearch::scan);
 }
@@ -230,9 +239,10 @@ void ChunkSearch::scan() {
 // --- their sources -------------------------------------------------------------------------------
 
 void ChunkSearch::describe() {
-    if (missing_.empty() && advanced_.empty()) return done_(outcome_);
+    if (missing_.empty() && uncommitted_.empty() && advanced_.empty()) return done_(outcome_);
     for (auto& [chunk, copy] : std::exchange(candidates_, {})) {
-        if (!chunk || missing_.contains(chunk) || advanced_.contains(chunk))
+        if (!chunk || missing_.contains(chunk) || uncommitted_.contains(chunk) ||
+            advanced_.contains(chunk))
             queued_[copy.first].push_back(std::move(copy.second));
     }
     for (auto& [node, addresses] : queued_) std::ranges::sort(addresses);
@@ -274,7 +284,8 @@ void ChunkSearch::choose_source_of(const ChunkRow& row,
     if (advanced_.contains(row.id) && changed > row.reached &&
         generation_of(changed.epoch) < leader_.state.cluster().generation)
         overwritten_.insert(row.owner);
-    if (!missing_.contains(row.id)) return;
+    if (!missing_.contains(row.id) && !(uncommitted_.contains(row.id) && may_lack_uncommitted(row)))
+        return;
     const auto source = choose_source(copies, row, nodes);
     if (!source) return;
     // The nodes that it has left may have been switched off for good.

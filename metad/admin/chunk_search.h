@@ -57,6 +57,7 @@ private:
     bool may_mix_times(const ChunkRow& row) const;
     void scan();
     bool is_missing(const ChunkRow& row) const;
+    bool may_lack_uncommitted(const ChunkRow& row) const;
     bool can_decide(const ChunkRow& row) const;
     void describe();
     void choose_sources();
@@ -86,6 +87,7 @@ private:
     std::multimap<ChunkId, std::pair<NodeId, std::string>> candidates_;
     ChunkId scanned_to_;
     std::set<ChunkId> missing_;
+    std::set<ChunkId> uncommitted_;  // relinked if data is found, but not missing without it
     std::map<ChunkId, std::vector<FoundCopy>> found_;
     std::map<FilePosition, Link> successors_;
     std::deque<Link> links_;

@@ -25,10 +25,12 @@ public:
         if (keeps_snapshot) LFS_TRY(snapshot("POST", "kept"));
         Files before;
         LFS_TRY(read_tree("", &before));
+        const Sharers sharers = sharers_among(&before);
         std::vector<std::shared_ptr<const SimDisk::Image>> backup(kMetads);
         pass(3 * kSecond);
         for (size_t i = 0; i < kMetads; ++i) backup[i] = cluster_.metad(i).disk->image();
         LFS_TRY(change_files(before));
+        note_shortest_clones(sharers);
         if (random_.chance(1, 3)) LFS_TRY(replace_disk());
         LFS_LOG(info, "restoring {} files, {} of them changed", before.size(), changed_.size());
         for (size_t i = 0; i < kMetads; ++i) {
@@ -51,8 +53,10 @@ private:
         client::Location name;
         client::Attr attr;
         Bytes tail;
+        uint64_t shortest_clone = UINT64_MAX;  // among changed files that share its first chunk
     };
-    using Files = std::map<std::string, File>;  // by path
+    using Files = std::map<std::string, File>;      // by path
+    using Sharers = std::multimap<ChunkId, File*>;  // by their first chunk
 
     client::Vfs& vfs() { return *cluster_.client(0).vfs; }
     void pass(Nanos time) { cluster_.world.run_until(cluster_.world.now() + time); }
@@ -146,6 +150,26 @@ private:
         return {};
     }
 
+    Sharers sharers_among(Files* files) {
+        Sharers sharers;
+        if (cluster_.leader() == nullptr) return sharers;
+        for (auto& [path, file] : *files) {
+            if (const auto row = cluster_.leader()->state().chunk_at(file.attr.ino, 0))
+                sharers.emplace(row->id, &file);
+        }
+        return sharers;
+    }
+
+    void note_shortest_clones(const Sharers& sharers) const {
+        for (const auto& [chunk, clone] : sharers) {
+            if (!changed_.contains(clone->attr.ino)) continue;
+            for (auto [other, end] = sharers.equal_range(chunk); other != end; ++other) {
+                uint64_t& shortest = other->second->shortest_clone;
+                shortest = std::min(shortest, clone->attr.size);
+            }
+        }
+    }
+
     Status overwrite(const File& file) {
         if (file.tail.empty()) return {};
         const uint64_t from_end = random_.between(1, file.tail.size());
@@ -229,16 +253,35 @@ private:
             const std::string name =
                 fmt::format("{}{} (inode {})", root, path, file.attr.ino.value);
             if (!tail) return tail.status().with_context(name + " has not returned");
-            const auto is_old_or_new = [](uint8_t now, uint8_t old) {
-                return now == old || now == kNewByte;
-            };
-            const bool is_right =
-                *tail == file.tail || (changed_.contains(file.attr.ino) &&
-                                       std::ranges::equal(*tail, file.tail, is_old_or_new));
-            if (!is_right || attr->size != file.attr.size)
-                return Status(Errc::corrupt, name + " has wrong contents");
+            if (attr->size != file.attr.size || tail->size() != file.tail.size())
+                return Status(Errc::corrupt, name + " has another size");
+            if (const std::string wrong = wrong_bytes(file, *tail); !wrong.empty())
+                return Status(Errc::corrupt, fmt::format("{} has wrong contents: {}", name, wrong));
         }
         return {};
+    }
+
+    // "" if each byte is the old one, or one that was written after the backup. A clone that is left
+    // alone with a chunk also cuts it to its own size when it is written (docs/BACKUP.md).
+    std::string wrong_bytes(const File& file, const Bytes& tail) const {
+        const bool was_changed = changed_.contains(file.attr.ino);
+        const uint64_t start = file.attr.size - tail.size();
+        std::vector<size_t> wrong;
+        for (size_t i = 0; i < tail.size(); ++i) {
+            if (tail[i] == file.tail[i]) continue;
+            const uint64_t at = start + i;
+            const bool is_cut = tail[i] == 0 && at >= file.shortest_clone && at < kChunkSize;
+            if (!was_changed || (tail[i] != kNewByte && !is_cut)) wrong.push_back(i);
+        }
+        if (wrong.empty()) return "";
+        return fmt::format("{} bytes from {} to {} of {}, first {:#x} for {:#x}; it was {}changed",
+                           wrong.size(),
+                           start + wrong.front(),
+                           start + wrong.back(),
+                           file.attr.size,
+                           tail[wrong.front()],
+                           file.tail[wrong.front()],
+                           was_changed ? "" : "not ");
     }
 
     Cluster& cluster_;

@@ -159,6 +159,27 @@ TEST_CASE("restore: an encoded file that was written and encoded again survives 
     CHECK(*site.get("file", 0, kFileBytes) == version(2));
 }
 
+TEST_CASE("restore: a chunk whose first write was not committed yet is found in its shards") {
+    RestoredCluster site;
+    const InodeId ino = site.put("file", {});
+    const Bytes data = pattern(1, 1 << 20);
+    const HandleId handle = site.user.open(ino)->handle;
+    REQUIRE(site.user.truncate(ino, 2 * data.size(), handle).is_ok());
+    REQUIRE(site.user.fsync(handle).is_ok());
+    REQUIRE(site.user.write(handle, 0, data).is_ok());
+    for (int i = 0; i < 10'000 && !site.state().chunk_at(ino, 0); ++i)
+        site.cluster.run_for(kMillisecond / 10);
+    REQUIRE(site.state().chunk_at(ino, 0).value().reached.sequence == 0);
+    const auto backup = site.cluster.metads_of_now();
+    REQUIRE(site.user.fsync(handle).is_ok());
+    REQUIRE(site.user.close(handle).is_ok());
+    encode(site, ino);
+    site.empty_trash();
+    site.restore(backup);
+    CHECK(site.state().chunk_at(ino, 0).value().is_coded());
+    CHECK(*site.get("file", 0, data.size()) == data);
+}
+
 TEST_CASE("restore: a chunk whose replicas have all moved is found when its chunkds return") {
     RestoredCluster site(1, 6);
     const InodeId ino = site.put("file", version(1));
