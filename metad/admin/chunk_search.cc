@@ -5,6 +5,7 @@
 #include "common/base/words.h"
 #include "common/wire/write_name.h"
 #include "metad/namespace/restore_words.h"
+#include "metad/service/old_metadata.h"
 #include "metad/service/repair/shard_keeper.h"
 
 namespace lumeofs::metad {
@@ -358,6 +359,8 @@ void ChunkSearch::commit() {
     }
     begin_requests(&ChunkSearch::commit);
     for (size_t i = 0; i < kRelinkedAtOnce && !links_.empty(); ++i, links_.pop_front()) {
+        // A client may be writing to the empty chunk by now.
+        if (uncommitted_.contains(links_.front().chunk) && !parts_.old.stops_clients()) continue;
         ChunkSource& source = links_.front().source;
         std::erase_if(source.copies, [this](const FoundCopy& copy) {
             return copy.deleted && !undeleted_.contains({copy.node, copy.id});

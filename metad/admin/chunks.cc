@@ -141,7 +141,8 @@ void repair_chunk(Office& at, const ApiRequest& request, const ApiDone& done) {
     std::vector<std::string> addresses;
     for (NodeId node : row.holders())
         addresses.push_back(at.leader.state.node(node).value_or(NodeRow()).address);
-    if (row.reached.sequence == 0) addresses.clear();  // it holds no data, and may have no copies
+    // Without a committed write, it may have no replicas.
+    if (row.reached.sequence == 0 && !row.stripe) addresses.clear();
     uint64_t length = row.kept != 0 ? kChunkSize : row.length;  // others may see more of it
     // A shard's table, behind its bytes, is shorter than a megabyte.
     if (row.stripe) length = row.stripe->part_bytes() + (uint64_t{1} << 20);

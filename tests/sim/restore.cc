@@ -53,7 +53,7 @@ private:
         client::Location name;
         client::Attr attr;
         Bytes tail;
-        uint64_t shortest_clone = UINT64_MAX;  // among changed files that share its first chunk
+        uint64_t shortest_clone = UINT64_MAX;  // among written files that share its first chunk
     };
     using Files = std::map<std::string, File>;      // by path
     using Sharers = std::multimap<ChunkId, File*>;  // by their first chunk
@@ -162,7 +162,7 @@ private:
 
     void note_shortest_clones(const Sharers& sharers) const {
         for (const auto& [chunk, clone] : sharers) {
-            if (!changed_.contains(clone->attr.ino)) continue;
+            if (!written_.contains(clone->attr.ino)) continue;
             for (auto [other, end] = sharers.equal_range(chunk); other != end; ++other) {
                 uint64_t& shortest = other->second->shortest_clone;
                 shortest = std::min(shortest, clone->attr.size);
@@ -179,6 +179,7 @@ private:
             vfs().write({}, opened.handle, file.attr.size - from_end, Buffer::copy_of(bytes), done);
         };
         LFS_TRY(call<Result<uint64_t>>(write).status());
+        written_.insert(file.attr.ino);
         LFS_TRY(
             call<Status>([&](const auto& done) { vfs().fsync({}, opened.handle, false, done); }));
         return call<Status>([&](const auto& done) { vfs().release(opened.handle, done); });
@@ -261,8 +262,8 @@ private:
         return {};
     }
 
-    // "" if each byte is the old one, or one that was written after the backup. A clone that is left
-    // alone with a chunk also cuts it to its own size when it is written (docs/BACKUP.md).
+    // "" if each byte is the old one, or one that was written after the backup. A clone that is
+    // left alone with a chunk also cuts it to its own size when it is written (docs/BACKUP.md).
     std::string wrong_bytes(const File& file, const Bytes& tail) const {
         const bool was_changed = changed_.contains(file.attr.ino);
         const uint64_t start = file.attr.size - tail.size();
@@ -288,7 +289,7 @@ private:
     Checkers& checkers_;
     Trouble& trouble_;
     Prng random_;
-    std::set<InodeId> changed_;
+    std::set<InodeId> changed_, written_;
     Nanos operated_at_ = 0;
 };
 

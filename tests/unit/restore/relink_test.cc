@@ -17,6 +17,23 @@ void encode(RestoredCluster& site, InodeId ino) {
     REQUIRE(site.soon([&] { return site.state().chunk_at(ino, 0).value().is_coded(); }));
 }
 
+// The backup has the file's chunk, but none of its writes. Afterwards only its shards are left.
+std::function<void()> back_up_before_commit(RestoredCluster& site, InodeId ino, const Bytes& data) {
+    const HandleId handle = site.user.open(ino)->handle;
+    REQUIRE(site.user.truncate(ino, 2 * data.size(), handle).is_ok());
+    REQUIRE(site.user.fsync(handle).is_ok());
+    REQUIRE(site.user.write(handle, 0, data).is_ok());
+    for (int i = 0; i < 10'000 && !site.state().chunk_at(ino, 0); ++i)
+        site.cluster.run_for(kMillisecond / 10);
+    REQUIRE(site.state().chunk_at(ino, 0).value().reached.sequence == 0);
+    auto backup = site.cluster.metads_of_now();
+    REQUIRE(site.user.fsync(handle).is_ok());
+    REQUIRE(site.user.close(handle).is_ok());
+    encode(site, ino);
+    site.empty_trash();
+    return backup;
+}
+
 void restart_chunkds(RestoredCluster& site) {
     sim::Cluster& servers = site.cluster.servers();
     for (size_t i = 0; i < servers.chunkds(); ++i) {
@@ -163,21 +180,26 @@ TEST_CASE("restore: a chunk whose first write was not committed yet is found in 
     RestoredCluster site;
     const InodeId ino = site.put("file", {});
     const Bytes data = pattern(1, 1 << 20);
-    const HandleId handle = site.user.open(ino)->handle;
-    REQUIRE(site.user.truncate(ino, 2 * data.size(), handle).is_ok());
-    REQUIRE(site.user.fsync(handle).is_ok());
-    REQUIRE(site.user.write(handle, 0, data).is_ok());
-    for (int i = 0; i < 10'000 && !site.state().chunk_at(ino, 0); ++i)
-        site.cluster.run_for(kMillisecond / 10);
-    REQUIRE(site.state().chunk_at(ino, 0).value().reached.sequence == 0);
-    const auto backup = site.cluster.metads_of_now();
-    REQUIRE(site.user.fsync(handle).is_ok());
-    REQUIRE(site.user.close(handle).is_ok());
-    encode(site, ino);
-    site.empty_trash();
-    site.restore(backup);
-    CHECK(site.state().chunk_at(ino, 0).value().is_coded());
+    site.restore(back_up_before_commit(site, ino, data));
+    const metad::ChunkRow row = site.state().chunk_at(ino, 0).value();
+    CHECK(row.is_coded());
     CHECK(*site.get("file", 0, data.size()) == data);
+    const Json repair = site.order({"POST", "/chunks/" + row.id.to_string() + "/repair"});
+    CHECK(repair["copies"].items().size() == 3);
+}
+
+TEST_CASE("restore: a chunk without a committed write is not relinked while clients may write it") {
+    RestoredCluster site;
+    site.put("other", version(1));  // its missing chunk keeps the search open
+    const InodeId ino = site.put("file", {});
+    const auto backup = back_up_before_commit(site, ino, pattern(1, 1 << 20));
+    site.begin_restore(backup);
+    site.cluster.kill_chunkds();
+    site.cluster.run_for(6 * kMinute);
+    for (size_t i = 0; i < 3; ++i) site.cluster.start_chunkd(i);
+    site.cluster.run_for(10 * kSecond);
+    site.await_restore();
+    CHECK_FALSE(site.state().chunk_at(ino, 0).value().is_coded());
 }
 
 TEST_CASE("restore: a chunk whose replicas have all moved is found when its chunkds return") {
