@@ -30,7 +30,6 @@ void BlockRepair::repair(ChunkId chunk, const std::vector<uint32_t>& blocks, Sta
         auto copy = look_(chunk);
         if (!copy.is_ok()) return finish(chunk, copy.status());
         if (!copy->tracking_elsewhere) host_.store().track_writes(chunk, true);
-        jobs_[chunk].from = copy->applied;
         next_try(chunk);
     }));
 }
@@ -48,6 +47,10 @@ void BlockRepair::next_try(ChunkId chunk) {
     }
     auto copy = look_(chunk);
     if (!copy.is_ok()) return finish(chunk, copy.status());
+    if (const uint64_t period = host_.store().tracking_period(chunk); job.period != period) {
+        job.period = period;
+        job.from = copy->applied;
+    }
     std::vector<NodeId> others;
     for (NodeId node : copy->config.members) {
         if (node != host_.self() && !job.without.contains(node)) others.push_back(node);
@@ -109,14 +112,26 @@ void BlockRepair::fetched(
     blocks.plain = std::move(reply->checksums);
     for (uint32_t i = 0; i < count; ++i) blocks.hole.push_back(reply->holes[i] != 0);
     blocks.reserved = reply->reserved;
-    const Status status =
-        host_.store().rewrite_blocks(chunk,
-                                     blocks,
-                                     from_wire(reply->applied.get()),
-                                     0,
-                                     guarded([this, chunk, first, count](const Status& result) {
-                                         rewritten(chunk, first, count, result);
-                                     }));
+    blocks.deduplicate = blocks.replaces_bad = true;
+    rewrite(chunk, blocks, from_wire(reply->applied.get()));
+}
+
+// A damaged unit is bad in every relative that shares it. If all of its blocks are replaced, they
+// share the first repaired unit; otherwise each takes its own.
+void BlockRepair::rewrite(ChunkId chunk, const store::BlockData& blocks, const WriteName& as_of) {
+    const auto first = static_cast<uint32_t>(blocks.first_block);
+    const auto count = static_cast<uint32_t>(blocks.plain.size());
+    store::Access access{chunk, first * kBlockSize, count * kBlockSize, Use::tables};
+    access.plain = blocks.plain;
+    if (!host_.prepare(access, guarded([=, this] { rewrite(chunk, blocks, as_of); }))) return;
+    // A filling has restarted the tracking, so a write that is newer than these blocks may be unknown.
+    const auto job = jobs_.find(chunk);
+    if (job == jobs_.end() || job->second.period != host_.store().tracking_period(chunk))
+        return later(chunk);
+    const Status status = host_.store().rewrite_blocks(
+        chunk, blocks, as_of, 0, guarded([this, chunk, first, count](const Status& result) {
+            rewritten(chunk, first, count, result);
+        }));
     if (!status.is_ok()) later(chunk);
 }
 

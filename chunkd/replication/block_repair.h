@@ -13,6 +13,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <vector>
 
@@ -43,7 +44,8 @@ private:
         std::set<NodeId> without;     // members that do not have the first of `blocks`
         bool one_by_one = false;      // a member has not all of a run
         std::vector<StatusDone> waiters;
-        WriteName from;  // what we had applied when watching began
+        WriteName from;                  // what we had applied when watching began
+        std::optional<uint64_t> period;  // of the store's tracking, at the last request
         uint32_t tries = 0;
     };
     template <typename F>
@@ -53,6 +55,7 @@ private:
     void next_try(ChunkId chunk);
     void later(ChunkId chunk);
     void fetched(ChunkId chunk, NodeId from, uint32_t first, uint32_t count, RpcReply reply);
+    void rewrite(ChunkId chunk, const store::BlockData& blocks, const WriteName& as_of);
     Status no_copy(ChunkId chunk);
     void rewritten(ChunkId chunk, uint32_t first, uint32_t count, const Status& status);
     void finish(ChunkId chunk, const Status& status);

@@ -240,6 +240,8 @@ bool Shards::is_on(const MendingPtr& job) const {
 void Shards::go_on(const MendingPtr& job) {
     host_.loop().post(guarded([this, job] {
         if (!is_on(job)) return;
+        // Marks the shard as incomplete, so its relatives look beyond it for units to share.
+        host_.store().track_writes(job->stripe.id, true);
         if (job->next) return mend_next(job);
         if (!job->bad.empty()) return heal_next(job);
         end(job, job->failure);
@@ -352,6 +354,7 @@ void Shards::renew(const MendingPtr& job, const ShardRange& range, const StatusD
         job->written += range.count;
         job->step = std::min(2 * job->step, kMendedAtOnce);
         blocks->deduplicate = true;
+        blocks->replaces_bad = job->bad.contains(range.first);
         write(job, *blocks, done);
     };
     reader_.fetch(job->stripe, range, way, fetched, job->offline);
@@ -371,6 +374,8 @@ void Shards::write(const MendingPtr& job, const store::BlockData& blocks, const 
 void Shards::end(const MendingPtr& job, const Status& status) {
     if (!is_on(job)) return;
     mendings_.erase(job->stripe.id);
+    if (host_.store().tracking_period(job->stripe.id) != 0)
+        host_.store().track_writes(job->stripe.id, false);
     if (!status.is_ok()) {
         LFS_LOG(warn, "stripe {}: not mended: {}", job->stripe.id.value, status.to_string());
     }

@@ -291,13 +291,15 @@ Status Admission::add_deduplicated(uint32_t first, const Buffer& data, const uin
          ++unit) {
         const uint32_t block = unit * kUnitBlocks;
         const uint64_t at = block - first;
-        const Chunk* owner = duplicates.find(unit, plain + at);
-        if (!owner ||
-            !blocks_.read_unverified(owner->newest(block), stored.mutable_view()).is_ok() ||
-            std::memcmp(stored.data(), data.data() + at * kBlock, kUnitBytes) != 0)
-            continue;
+        const std::vector<const Chunk*> owners = duplicates.find(unit, plain + at);
+        const auto owner = std::ranges::find_if(owners, [&](const Chunk* one) {
+            if (replaces_bad_ && one->unit_of(unit) == chunk_.unit_of(unit)) return false;
+            return blocks_.read_unverified(one->newest(block), stored.mutable_view()).is_ok() &&
+                   std::memcmp(stored.data(), data.data() + at * kBlock, kUnitBytes) == 0;
+        });
+        if (owner == owners.end()) continue;
         LFS_TRY(write_up_to(block));
-        add_shared(*owner, unit, plain + at, false);
+        add_shared(**owner, unit, plain + at, false);
         done = block + kUnitBlocks;
     }
     return write_up_to(end);
@@ -364,10 +366,7 @@ Status Admission::plan_copy(const BlockData& blocks, const WriteName& as_of) {
     LFS_TRY(chunks_.load_pages(chunk_, first, end));
     record_.change.kind = RecordKind::rewrite;
     if (blocks.relative) return plan_share(blocks, as_of);
-    auto newer_here = [&](uint32_t block) {
-        auto it = chunk_.touched.find(block);
-        return it != chunk_.touched.end() && it->second > as_of;
-    };
+    replaces_bad_ = blocks.replaces_bad;
     auto kind_of = [&](uint32_t at) {
         if (!blocks.hole[at]) return RunKind::image;
         return at < blocks.reserved.size() && blocks.reserved[at] ? RunKind::reserved
@@ -377,7 +376,8 @@ Status Admission::plan_copy(const BlockData& blocks, const WriteName& as_of) {
     for (const RunKind kind : {RunKind::image, RunKind::reserved, RunKind::hole}) {
         for (uint32_t from = first, to = first; from < end; from = std::max(to, from + 1)) {
             to = from;
-            while (to < end && kind_of(to - first) == kind && !newer_here(to)) ++to;
+            while (to < end && kind_of(to - first) == kind && !chunk_.is_touched_after(to, as_of))
+                ++to;
             if (kind == RunKind::hole) add_hole(from, to);
             if (kind == RunKind::reserved) LFS_TRY(add_reserved(from, to));
             if (is_hole(kind) || from == to) continue;

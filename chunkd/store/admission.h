@@ -109,6 +109,7 @@ private:
     Blocks& blocks_;
     Home& home_;
     uint64_t direct_min_;
+    bool replaces_bad_ = false;  // BlockData::replaces_bad
     LogRecord record_;
     std::vector<Buffer> images_;
     std::vector<DirectWrite> direct_;

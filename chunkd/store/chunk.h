@@ -129,8 +129,12 @@ struct Chunk {
     std::deque<std::pair<WriteName, std::vector<uint32_t>>> undo_log;
     // By first block, and older than any entry of `undo`. A stream needs one for each write.
     std::map<uint32_t, FreshRun> fresh;
-    bool tracking = false;
+    uint64_t tracking = 0;  // ChunkStore::tracking_period()
     std::map<uint32_t, WriteName> touched;
+    bool is_touched_after(uint32_t block, const WriteName& name) const {
+        const auto found = touched.find(block);
+        return found != touched.end() && found->second > name;
+    }
 
     ChunkKey key() const { return {trash, meta.chunk}; }
     Summary summary() const;

@@ -306,8 +306,14 @@ void ChunkStore::track_writes(ChunkId chunk, bool on) {
     if (!disk.is_ok()) return;
     auto loaded = (*disk)->chunks().load({0, chunk});
     if (!loaded.is_ok()) return;
-    (*loaded)->tracking = on;
+    (*loaded)->tracking = on ? ++tracking_periods_ : 0;
     (*loaded)->touched.clear();
+}
+
+uint64_t ChunkStore::tracking_period(ChunkId chunk) const {
+    Disk* disk = find(chunk);
+    const Chunk* found = disk != nullptr ? disk->chunks().in_memory({0, chunk}) : nullptr;
+    return found != nullptr ? found->tracking : 0;
 }
 
 Result<std::vector<uint64_t>> ChunkStore::block_checksums(ChunkId chunk,

@@ -143,6 +143,8 @@ public:
     Status rewrite_blocks(
         ChunkId chunk, const BlockData& blocks, const WriteName& as_of, uint64_t length, Done done);
     void track_writes(ChunkId chunk, bool on);
+    // Changes whenever the tracked writes are forgotten; 0 without tracking.
+    uint64_t tracking_period(ChunkId chunk) const;
     // Stored (salted) checksums, 0 = hole; comparable between members block by block.
     Result<std::vector<uint64_t>> block_checksums(ChunkId chunk, uint32_t first, uint32_t count);
     // The bytes of one block with no check at all, for a human or a forensic copy. Never serve
@@ -249,6 +251,7 @@ private:
     const std::unique_ptr<MoveGate> gate_;
     std::vector<double> due_;  // by disk: its share of the new chunks, less those that it got
     uint32_t scrub_disk_ = 0;
+    uint64_t tracking_periods_ = 0;
 };
 
 }  // namespace lumeofs::store

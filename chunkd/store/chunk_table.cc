@@ -262,7 +262,7 @@ void ChunkTable::move_to_trash(ChunkId id, uint64_t number, Nanos wall) {
     chunk.undo_log.clear();
     chunk.fresh.clear();
     chunk.in_doubt.clear();  // nobody settles it any more
-    chunk.tracking = false;
+    chunk.tracking = 0;
     chunk.touched.clear();
     loaded_.push_back(chunk.key());
     mark_dirty(chunk);

@@ -38,6 +38,25 @@ std::vector<uint32_t> units_changed_in_part(const WriteRecord& record) {
     return units;
 }
 
+// Those that the copy does not fill with data. Blocks that were written after `as_of` stay.
+std::vector<uint32_t> units_changed_in_part(const Chunk& chunk,
+                                            const BlockData& blocks,
+                                            const WriteName& as_of) {
+    const auto first = static_cast<uint32_t>(blocks.first_block);
+    const auto end = first + static_cast<uint32_t>(blocks.plain.size());
+    const auto gets_data = [&](uint32_t block) {
+        return !blocks.lost && block >= first && block < end && !blocks.hole[block - first] &&
+               !chunk.is_touched_after(block, as_of);
+    };
+    std::vector<uint32_t> units;
+    for (uint32_t unit = first / kUnitBlocks; unit * kUnitBlocks < end; ++unit) {
+        uint32_t filled = 0;
+        for (uint32_t i = 0; i < kUnitBlocks; ++i) filled += gets_data(unit * kUnitBlocks + i);
+        if (filled < kUnitBlocks) units.push_back(unit);
+    }
+    return units;
+}
+
 }  // namespace
 
 Disk::Disk(FileSystem& fs,
@@ -340,11 +359,8 @@ Status Disk::rewrite(
     if (!health_.ok()) return health_.error();
     LFS_TRY(check_copy(blocks, length));
     if (home_.any_shared()) {
-        std::vector<uint32_t> units;
-        const uint64_t end = blocks.first_block + blocks.plain.size();
-        for (uint64_t unit = blocks.first_block / kUnitBlocks; unit * kUnitBlocks < end; ++unit)
-            units.push_back(static_cast<uint32_t>(unit));
-        LFS_TRY(move_out(id, std::move(units), false));
+        LFS_ASSIGN(const Chunk* before, chunks_.load({0, id}));
+        LFS_TRY(move_out(id, units_changed_in_part(*before, blocks, as_of), false));
     }
     LFS_TRY(make_log_room(blocks.data.size() + 4 * kBlock, false));
     LFS_ASSIGN(Chunk * chunk, chunks_.load({0, id}));

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "chunkd/store/duplicates.h"
 
+#include <algorithm>
+
 #include "common/base/planted_bug.h"
 
 namespace lumeofs::store {
@@ -31,18 +33,20 @@ Duplicates::Duplicates(ChunkTable& chunks,
     const uint64_t end = uint64_t{end_block} * kBlock;
     for (const ChunkId id : chunks.relatives(chunk.meta.chunk, chunk.meta.lineage, end)) {
         const Chunk* other = chunks.in_memory({0, id});
-        if (other != nullptr && other->has_tables(first_block, end_block) &&
-            chunks.doubt(id) == Doubt::none)
+        if (other != nullptr && other->has_tables(first_block, end_block))
             relatives_.push_back(other);
     }
 }
 
-const Chunk* Duplicates::find(uint32_t chunk_unit, const uint64_t* plain) const {
+std::vector<const Chunk*> Duplicates::find(uint32_t chunk_unit, const uint64_t* plain) const {
+    const auto unit_of = [chunk_unit](const Chunk* one) { return one->unit_of(chunk_unit); };
+    std::vector<const Chunk*> found;
     for (const Chunk* other : relatives_) {
-        if (has_sums(*other, chunk_unit, plain, false) && is_shareable(*other, chunk_unit, home_))
-            return other;
+        if (std::ranges::count(found, unit_of(other), unit_of) == 0 &&
+            has_sums(*other, chunk_unit, plain, false) && is_shareable(*other, chunk_unit, home_))
+            found.push_back(other);
     }
-    return nullptr;
+    return found;
 }
 
 }  // namespace lumeofs::store

@@ -23,9 +23,10 @@ public:
                uint32_t first_block,
                uint32_t end_block);
 
-    // A relative whose unit has these plain checksums, or null. A family can span users, who can
-    // forge checksums, so the caller must also compare the bytes.
-    const Chunk* find(uint32_t chunk_unit, const uint64_t* plain) const;
+    // One relative for each stored unit that has these plain checksums. The caller must also
+    // compare the bytes: a unit can be damaged, and a family can span users, who can forge
+    // checksums. For the same reason, a relative in doubt (Doubt::all) is as good as any other.
+    std::vector<const Chunk*> find(uint32_t chunk_unit, const uint64_t* plain) const;
 
 private:
     const Home& home_;

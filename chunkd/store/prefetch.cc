@@ -81,9 +81,11 @@ bool Prefetch::add_duplicates(const Access& access,
     const Duplicates duplicates(chunks_, home_, *chunk, first, end);
     for (uint32_t unit = (first + kUnitBlocks - 1) / kUnitBlocks; unit < end / kUnitBlocks;
          ++unit) {
-        const Chunk* owner = duplicates.find(unit, &access.plain[unit * kUnitBlocks - first]);
-        for (uint32_t i = 0; owner != nullptr && i < kUnitBlocks; ++i)
-            blocks_.add_range(owner->newest(unit * kUnitBlocks + i), ranges);
+        const uint32_t block = unit * kUnitBlocks;
+        for (const Chunk* owner : duplicates.find(unit, &access.plain[block - first])) {
+            for (uint32_t i = 0; i < kUnitBlocks; ++i)
+                blocks_.add_range(owner->newest(block + i), ranges);
+        }
     }
     return true;
 }

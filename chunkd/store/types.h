@@ -199,6 +199,9 @@ struct BlockData {
     bool lost = false;
     // For rewrite_blocks(): units that a relative on the disk has, byte for byte, are shared.
     bool deduplicate = false;
+    // They replace blocks that failed. A marginal sector can pass the next read, so the chunk does
+    // not share its old units again.
+    bool replaces_bad = false;
     // Likewise: no data, `plain` holds stored checksums, and all units are shared with this chunk.
     // Errc::nodata if that is not possible.
     ChunkId relative = {};

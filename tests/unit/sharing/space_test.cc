@@ -3,6 +3,8 @@
 // Fails with LUMEO_BUG=store.relatives_unshared or metad.family_scatters.
 #include <cstdlib>
 
+#include "chunkd/store/geometry.h"
+#include "chunkd/store/sharing.h"
 #include "common/base/planted_bug.h"
 #include "tests/unit/sharing/fixture.h"
 
@@ -115,6 +117,72 @@ TEST_CASE("space: erasure coding and the repair of shards keep versions shared")
     f.await_without(dead);
     CHECK(f.used() <= coded * 11 / 10);
     f.kill(f.row().holders()[0]);
+    f.check();
+}
+
+TEST_CASE("space: versions stay shared on a disk that was rolled back") {
+    Image f(3, 8 * kImageSize);  // the shards share one unit of their checksum tables
+    f.add_versions(8);
+    SUBCASE("replicas") {}
+    SUBCASE("shards") { f.encode("ec:2+1"); }
+    const NodeId node = f.row().holders()[1];
+    REQUIRE(f.store(node).checkpoint_now().is_ok());
+    const auto older = f.process(node).disk->image();
+    f.client.written("newer", random_bytes(1, kImageSize));
+    f.cluster.run_for(30 * kSecond);
+    REQUIRE(f.store(node).checkpoint_now().is_ok());
+    const uint64_t before = f.used();
+    f.kill(node);
+    f.process(node).disk->restore(*older);
+    f.start(node);
+    const ChunkId newest = f.row().stripe ? f.row().stripe->id : f.row().id;
+    const auto is_doubted = [&] {
+        return f.process(node).chunkd->store() && f.store(node).doubt(newest) != store::Doubt::none;
+    };
+    REQUIRE(f.cluster.run_until(is_doubted, kMinute));
+    REQUIRE(f.soon([&] { return !is_doubted(); }));
+    f.cluster.run_for(30 * kSecond);
+    REQUIRE(f.store(node).checkpoint_now().is_ok());  // units in the log do not count
+    CHECK(f.used() == before);
+    f.check();
+}
+
+TEST_CASE("space: versions share the repair of data that was damaged in all of them") {
+    Image f(3, 3 * kImageSize);
+    f.add_versions(8);
+    SUBCASE("replicas") {}
+    SUBCASE("shards") { f.encode("ec:2+1"); }
+    const NodeId node = f.row().holders()[1];
+    REQUIRE(f.store(node).checkpoint_now().is_ok());
+    const uint64_t before = f.used();
+    f.kill(node);
+    sim::SimDisk& disk = *f.process(node).disk;
+    for (const std::string& path : disk.files("/home/")) disk.blank(path, 0);
+    f.start(node);
+    f.cluster.run_for(3 * kSecond);
+    REQUIRE(f.soon([&] { return f.store(node).scrub(UINT32_MAX).empty(); }));
+    REQUIRE(f.store(node).checkpoint_now().is_ok());
+    CHECK(f.used() <= before * 11 / 10);
+    f.kill(f.row().holders()[0]);
+    f.check();
+}
+
+TEST_CASE("space: a repair leaves a shared unit even if it has become readable again") {
+    Image f(3);
+    f.add_versions(2);
+    const ChunkId id = f.row().id;
+    store::ChunkStore& chunks = f.store(f.row().members[1]);
+    REQUIRE(chunks.checkpoint_now().is_ok());
+    constexpr uint32_t kUnit = 64;
+    store::BlockData blocks = *chunks.read(id, kUnit * store::kUnitBytes, store::kUnitBytes);
+    const auto location = [&] { return store::Sharing::locations(chunks, id, kUnit, 1).front(); };
+    const uint64_t shared = location();
+    blocks.deduplicate = true;
+    for (const bool is_repair : {false, true}) {
+        blocks.replaces_bad = is_repair;
+        REQUIRE(chunks.rewrite_blocks(id, blocks, chunks.meta(id)->applied, 0, {}).is_ok());
+        CHECK((location() != shared) == is_repair);
+    }
     f.check();
 }
 

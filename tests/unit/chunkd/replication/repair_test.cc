@@ -157,6 +157,30 @@ TEST_CASE("a small write to a block that is bad on another member is carried out
     }
 }
 
+TEST_CASE("a repair does not overwrite what a filling has copied since it was requested") {
+    Cluster c;
+    const ChunkId id{kX};
+    const uint64_t at = 300'000 / kBlockSize * kBlockSize;
+    c.metad.chunk(kX, {11, 12});
+    REQUIRE(c.write(kX, 0, fill('a', 1 << 20)) == Errc::ok);
+    REQUIRE(c.write(kX, 2 << 20, block_of('b')) == Errc::ok);
+    c.run_for(kSecond);
+    rot(c, 12, at);
+    store::ChunkStore &source = *c.servers[11]->store(), &damaged = *c.servers[12]->store();
+    store::BlockData newer = *source.read(id, 2 << 20, kBlockSize);
+    newer.first_block = at / kBlockSize;
+    const uint64_t read = source.stats().read_bytes;
+    REQUIRE(damaged.scrub(4096).size() == 1);
+    REQUIRE(c.loop.run_until([&] { return source.stats().read_bytes > read; }, 10 * kSecond));
+    // The reply with the old block is in transit.
+    damaged.track_writes(id, false);
+    damaged.track_writes(id, true);
+    for (store::ChunkStore* one : {&source, &damaged})
+        REQUIRE(one->rewrite_blocks(id, newer, one->meta(id)->applied, 0, {}).is_ok());
+    c.run_for(5 * kSecond);
+    CHECK(c.raw(12, kX, at, 4) == "bbbb");
+}
+
 // A copy that was made by filling alone has seen no write, and knows all the same how far it is.
 TEST_CASE("a rebuilt copy repairs the others") {
     Cluster c;
