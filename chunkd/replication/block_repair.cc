@@ -124,7 +124,7 @@ void BlockRepair::rewrite(ChunkId chunk, const store::BlockData& blocks, const W
     store::Access access{chunk, first * kBlockSize, count * kBlockSize, Use::tables};
     access.plain = blocks.plain;
     if (!host_.prepare(access, guarded([=, this] { rewrite(chunk, blocks, as_of); }))) return;
-    // A filling has restarted the tracking, so a write that is newer than these blocks may be unknown.
+    // If a filling has restarted the tracking, a write newer than these blocks may be unknown.
     const auto job = jobs_.find(chunk);
     if (job == jobs_.end() || job->second.period != host_.store().tracking_period(chunk))
         return later(chunk);
