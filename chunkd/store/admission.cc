@@ -214,9 +214,15 @@ bool Admission::may_share(const Chunk& origin,
                           uint32_t chunk_unit,
                           const uint64_t* sums,
                           bool salted) const {
-    const bool is_doubted = origin.whole_after < chunks_.losses();
-    return !is_doubted && (!salted || origin.salt() == chunk_.salt()) &&
-           is_shareable(origin, chunk_unit, home_) && has_sums(origin, chunk_unit, sums, salted);
+    if ((salted && origin.salt() != chunk_.salt()) || !is_shareable(origin, chunk_unit, home_) ||
+        !has_sums(origin, chunk_unit, sums, salted))
+        return false;
+    if (chunks_.doubt(origin.meta.chunk) == Doubt::none) return true;
+    // The disk has lost writes, so the table may list data that is not there.
+    Buffer unit = Buffer::allocate(kUnitBytes);
+    return blocks_
+        .read(origin, chunk_unit * kUnitBlocks, ReadView::newest, unit.mutable_view(), nullptr)
+        .is_ok();
 }
 
 void Admission::add_shared(const Chunk& owner,

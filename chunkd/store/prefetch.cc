@@ -49,15 +49,16 @@ void Prefetch::add_edge(const Chunk& chunk, uint64_t edge, std::vector<FileRange
     }
 }
 
-// A clone copies the units of its origin that it cannot share.
+// A clone copies the units of its origin that it cannot share, and verifies those in doubt.
 void Prefetch::add_unshared(const Chunk& origin,
                             uint32_t first,
                             uint32_t end,
                             std::vector<FileRange>& ranges) const {
+    const bool is_doubted = chunks_.doubt(origin.meta.chunk) != Doubt::none;
     for (uint32_t unit = first / kUnitBlocks; unit * kUnitBlocks < end; ++unit) {
         const uint32_t from = std::max(first, unit * kUnitBlocks),
                        to = std::min(end, (unit + 1) * kUnitBlocks);
-        if (to - from < kUnitBlocks || !is_shareable(origin, unit, home_))
+        if (is_doubted || to - from < kUnitBlocks || !is_shareable(origin, unit, home_))
             blocks_.add_ranges(origin, from, to, ReadView::newest, ranges);
     }
 }

@@ -95,6 +95,26 @@ TEST_CASE("sharing: an origin with other bytes, or none, is refused") {
     CHECK(f.used() == kShared);
 }
 
+TEST_CASE("sharing: an origin in doubt is shared if its data verifies") {
+    Pair f;
+    const ChunkId clone{3};
+    REQUIRE(f.store->checkpoint_now().is_ok());
+    bool is_intact = true;
+    SUBCASE("intact") {}
+    SUBCASE("its data is gone") {
+        is_intact = false;
+        for (const std::string& path : f.disk.files("/home/")) f.disk.blank(path, 0);
+    }
+    REQUIRE(f.power_cycle(1).is_ok());
+    const DiskInfo disk = f.store->disks().front();
+    REQUIRE(f.store->expect_log(disk.uuid, disk.log + 100).is_ok());
+    REQUIRE(f.store->doubt(kA) == Doubt::all);
+    REQUIRE(f.create(clone).is_ok());
+    CHECK(clone_from(f, kA, clone, 0, f.bytes).code() == (is_intact ? Errc::ok : Errc::nodata));
+    CHECK(f.used() == kShared);
+    if (is_intact) CHECK(*f.get(clone, 0, kShared) == f.bytes);
+}
+
 TEST_CASE("sharing: undecided writes hide no committed bytes, whatever the other owner does") {
     Pair f;
     REQUIRE(f.zero(kB, 0, kBlockSize).is_ok());
