@@ -10,6 +10,7 @@
 #include "common/base/log.h"
 #include "metad/namespace/state_machine.h"
 #include "tests/support/world/space_bound.h"
+#include "tests/support/world/stripes.h"
 
 namespace lumeofs::sim {
 namespace {
@@ -222,6 +223,8 @@ private:
             return {};
         const auto is_healthy = [this] { return checkers_.unrest().empty(); };
         LFS_TRY(until("not healthy", kSecond, is_healthy));
+        // A node that is gone may have left a stripe without a spare shard.
+        if (!stripes_can_lose(cluster_, cluster_.leader()->state(), NodeId{chunkd.id})) return {};
         LFS_LOG(info, "{} gets a new disk after the backup", chunkd.name);
         cluster_.crash(chunkd, true);
         chunkd.disk->lose_tree("/data/store");
