@@ -121,7 +121,7 @@ void BlockRepair::fetched(
 void BlockRepair::rewrite(ChunkId chunk, const store::BlockData& blocks, const WriteName& as_of) {
     const auto first = static_cast<uint32_t>(blocks.first_block);
     const auto count = static_cast<uint32_t>(blocks.plain.size());
-    store::Access access{chunk, first * kBlockSize, count * kBlockSize, Use::tables};
+    store::Access access{chunk, first * kBlockSize, count * kBlockSize, Use::change};
     access.plain = blocks.plain;
     if (!host_.prepare(access, guarded([=, this] { rewrite(chunk, blocks, as_of); }))) return;
     // If a filling has restarted the tracking, a write newer than these blocks may be unknown.

@@ -338,6 +338,13 @@ Status Disk::rewrite(
     }
     Admission change(*chunk, health_, chunks_, blocks_, home_, options_.direct_min);
     LFS_TRY(change.plan_copy(blocks, as_of));
+    // A repair that was fetched earlier must not replace these blocks.
+    if (chunk->tracking && !blocks.replaces_bad && !blocks.lost && as_of.sequence != 0) {
+        for (uint32_t i = 0; i < blocks.plain.size(); ++i) {
+            WriteName& newest = chunk->touched[static_cast<uint32_t>(blocks.first_block) + i];
+            newest = std::max(newest, as_of);
+        }
+    }
     change.record().change.chunk = id;
     change.record().change.length = length;
     return submit(change, std::move(done));

@@ -112,11 +112,11 @@ bool Prefetch::prepare(const Access& access, const Task& retry, uint64_t trash) 
     if (!add_duplicates(access, retry, ranges)) return false;
     const Chunk* chunk = chunks_.in_memory(key);
     if (!health_.ok() || from == to) return true;
-    // Disk::prepare() asks for tables before a background write.
-    if (access.use == tables) return files_.fetch(ranges, IoPriority::background, retry);
     const Chunk* origin = access.origin ? chunks_.in_memory({0, access.origin}) : nullptr;
     if (to - from <= kMaxIoBytes && has_tables(origin, first, end))
         add_unshared(*origin, first, end, ranges);
+    // Disk::prepare() asks for tables before a background write.
+    if (access.use == tables) return files_.fetch(ranges, IoPriority::background, retry);
     if (!has_tables(chunk, first, end)) return files_.fetch(ranges, access.priority, retry);
     if (access.use == change || access.use == write) {
         add_edge(*chunk, from, ranges);

@@ -115,6 +115,24 @@ TEST_CASE("sharing: an origin in doubt is shared if its data verifies") {
     if (is_intact) CHECK(*f.get(clone, 0, kShared) == f.bytes);
 }
 
+TEST_CASE("sharing: a repair that was fetched before a copy does not replace it") {
+    Pair f;
+    BlockData older = *f.store->read(kB, 0, kUnitBytes), newer = *f.store->read(kB, kUnitBytes, 1);
+    older.replaces_bad = older.deduplicate = true;
+    newer.first_block = 1;
+    WriteName as_of = f.store->meta(kB)->applied;
+    const WriteName fetched = as_of;
+    ++as_of.sequence;
+    f.store->track_writes(kB, true);
+    REQUIRE(f.store->rewrite_blocks(kB, newer, as_of, 0, {}).is_ok());
+    REQUIRE(f.store->rewrite_blocks(kB, older, fetched, 0, {}).is_ok());
+    Bytes expected = f.bytes;
+    std::ranges::copy(newer.data.view(), &expected[kBlockSize]);
+    REQUIRE(expected != f.bytes);
+    CHECK(*f.get(kB, 0, kShared) == expected);
+    CHECK(*f.get(kA, 0, kShared) == f.bytes);
+}
+
 TEST_CASE("sharing: undecided writes hide no committed bytes, whatever the other owner does") {
     Pair f;
     REQUIRE(f.zero(kB, 0, kBlockSize).is_ok());
