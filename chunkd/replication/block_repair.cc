@@ -116,8 +116,7 @@ void BlockRepair::fetched(
     rewrite(chunk, blocks, from_wire(reply->applied.get()));
 }
 
-// A damaged unit is bad in every relative that shares it. If all of its blocks are replaced, they
-// share the first repaired unit; otherwise each takes its own.
+// A damaged unit is bad in every relative that shares it. They all share the first repaired one.
 void BlockRepair::rewrite(ChunkId chunk, const store::BlockData& blocks, const WriteName& as_of) {
     const auto first = static_cast<uint32_t>(blocks.first_block);
     const auto count = static_cast<uint32_t>(blocks.plain.size());

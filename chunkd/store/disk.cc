@@ -323,12 +323,17 @@ Status Disk::write(WriteRecord record, Payload payload, Done done, std::vector<u
 }
 
 Status Disk::rewrite(
-    ChunkId id, const BlockData& blocks, const WriteName& as_of, uint64_t length, Done done) {
-    health_.writes.count(blocks.data.size(), loop_.now());
+    ChunkId id, const BlockData& given, const WriteName& as_of, uint64_t length, Done done) {
+    health_.writes.count(given.data.size(), loop_.now());
     if (!health_.ok()) return health_.error();
-    LFS_TRY(check_copy(blocks, length));
+    LFS_TRY(check_copy(given, length));
+    BlockData blocks = given;
     if (home_.any_shared()) {
-        LFS_ASSIGN(const Chunk* before, chunks_.load({0, id}));
+        LFS_ASSIGN(Chunk* const before, chunks_.load({0, id}));
+        const auto first = static_cast<uint32_t>(given.first_block);
+        const auto end = first + static_cast<uint32_t>(given.plain.size());
+        LFS_TRY(chunks_.load_pages(*before, first, end));
+        if (given.replaces_bad) blocks = with_whole_units(given, *before, blocks_, home_);
         LFS_TRY(move_out(id, units_changed_in_part(*before, blocks, as_of), false));
     }
     LFS_TRY(make_log_room(blocks.data.size() + 4 * kBlock, false));

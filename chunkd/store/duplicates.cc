@@ -38,12 +38,14 @@ Duplicates::Duplicates(ChunkTable& chunks,
     }
 }
 
-std::vector<const Chunk*> Duplicates::find(uint32_t chunk_unit, const uint64_t* plain) const {
+std::vector<const Chunk*> Duplicates::find(uint32_t chunk_unit,
+                                           const uint64_t* sums,
+                                           bool salted) const {
     const auto unit_of = [chunk_unit](const Chunk* one) { return one->unit_of(chunk_unit); };
     std::vector<const Chunk*> found;
     for (const Chunk* other : relatives_) {
         if (std::ranges::count(found, unit_of(other), unit_of) == 0 &&
-            has_sums(*other, chunk_unit, plain, false) && is_shareable(*other, chunk_unit, home_))
+            has_sums(*other, chunk_unit, sums, salted) && is_shareable(*other, chunk_unit, home_))
             found.push_back(other);
     }
     return found;

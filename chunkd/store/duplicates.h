@@ -23,10 +23,12 @@ public:
                uint32_t first_block,
                uint32_t end_block);
 
-    // One relative for each stored unit that has these plain checksums. The caller must also
+    // One relative for each stored unit that has these checksums. The caller must also
     // compare the bytes: a unit can be damaged, and a family can span users, who can forge
     // checksums. For the same reason, a relative in doubt (Doubt::all) is as good as any other.
-    std::vector<const Chunk*> find(uint32_t chunk_unit, const uint64_t* plain) const;
+    std::vector<const Chunk*> find(uint32_t chunk_unit,
+                                   const uint64_t* sums,
+                                   bool salted = false) const;
 
 private:
     const Home& home_;

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "chunkd/store/partial_units.h"
 
+#include <algorithm>
+
 namespace lumeofs::store {
 
 std::vector<uint32_t> units_changed_in_part(const WriteRecord& record) {
@@ -32,6 +34,38 @@ std::vector<uint32_t> units_changed_in_part(const Chunk& chunk,
         if (filled < kUnitBlocks) units.push_back(unit);
     }
     return units;
+}
+
+BlockData with_whole_units(const BlockData& repair,
+                           const Chunk& chunk,
+                           Blocks& blocks,
+                           const Home& home) {
+    const auto own = [&](uint32_t from, uint32_t to) {
+        if (from == to || !home.is_shared(chunk.unit_of(from / kUnitBlocks))) return BlockData{};
+        BlockData part;
+        part.data = Buffer::allocate(uint64_t{to - from} * kBlock);
+        const Status read =
+            blocks.read(chunk, from, ReadView::newest, part.data.mutable_view(), nullptr, &part);
+        return read.is_ok() && std::ranges::count(part.hole, true) == 0 ? part : BlockData{};
+    };
+    const auto first = static_cast<uint32_t>(repair.first_block);
+    const auto end = first + static_cast<uint32_t>(repair.plain.size());
+    const BlockData head = own(first - first % kUnitBlocks, first);
+    const BlockData tail = own(end, (end + kUnitBlocks - 1) / kUnitBlocks * kUnitBlocks);
+    if (head.plain.empty() && tail.plain.empty()) return repair;
+    BlockData whole = repair;
+    whole.first_block -= head.plain.size();
+    whole.data = Buffer::allocate(head.data.size() + repair.data.size() + tail.data.size());
+    whole.plain.clear();
+    whole.hole.clear();
+    uint8_t* at = whole.data.mutable_data();
+    for (const BlockData* part : {&head, &repair, &tail}) {
+        at = std::ranges::copy(part->data.view(), at).out;
+        whole.plain.insert(whole.plain.end(), part->plain.begin(), part->plain.end());
+        whole.hole.insert(whole.hole.end(), part->hole.begin(), part->hole.end());
+    }
+    whole.reserved.insert(whole.reserved.begin(), head.plain.size(), false);
+    return whole;
 }
 
 }  // namespace lumeofs::store

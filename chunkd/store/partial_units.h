@@ -5,7 +5,9 @@
 
 #include <vector>
 
+#include "chunkd/store/blocks.h"
 #include "chunkd/store/chunk.h"
+#include "chunkd/store/home.h"
 
 namespace lumeofs::store {
 
@@ -14,5 +16,12 @@ std::vector<uint32_t> units_changed_in_part(const WriteRecord& record);
 std::vector<uint32_t> units_changed_in_part(const Chunk& chunk,
                                             const BlockData& blocks,
                                             const WriteName& as_of);
+
+// Extends a repair over the shared units at its ends, with the chunk's own blocks if they verify.
+// The other owners need the same repair, and can share only a unit that was replaced whole.
+BlockData with_whole_units(const BlockData& repair,
+                           const Chunk& chunk,
+                           Blocks& blocks,
+                           const Home& home);
 
 }  // namespace lumeofs::store

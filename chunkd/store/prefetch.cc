@@ -1,5 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "chunkd/store/prefetch.h"
+
+#include <array>
+
 #include "chunkd/store/duplicates.h"
 
 namespace lumeofs::store {
@@ -80,10 +83,18 @@ bool Prefetch::add_duplicates(const Access& access,
     chunk = chunks_.in_memory({0, access.chunk});  // loading may have evicted it
     if (chunk == nullptr) return true;
     const Duplicates duplicates(chunks_, home_, *chunk, first, end);
-    for (uint32_t unit = (first + kUnitBlocks - 1) / kUnitBlocks; unit < end / kUnitBlocks;
-         ++unit) {
+    for (uint32_t unit = first / kUnitBlocks; unit * kUnitBlocks < end; ++unit) {
         const uint32_t block = unit * kUnitBlocks;
-        for (const Chunk* owner : duplicates.find(unit, &access.plain[block - first])) {
+        std::vector<const Chunk*> owners;
+        if (block >= first && block + kUnitBlocks <= end) {
+            owners = duplicates.find(unit, &access.plain[block - first]);
+        } else if (chunk->has_tables(first, end) && home_.is_shared(chunk->unit_of(unit))) {
+            // A repair extends to the whole unit (partial_units.h), and restores its checksums.
+            std::array<uint64_t, kUnitBlocks> sums{};
+            for (uint32_t i = 0; i < kUnitBlocks; ++i) sums[i] = chunk->home_sum(block + i);
+            owners = duplicates.find(unit, sums.data(), true);
+        }
+        for (const Chunk* owner : owners) {
             for (uint32_t i = 0; i < kUnitBlocks; ++i)
                 blocks_.add_range(owner->newest(block + i), ranges);
         }
