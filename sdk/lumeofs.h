@@ -59,7 +59,7 @@ struct lumeofs_entry {
 
 // --- the library
 
-const char* lumeofs_version(void);  // the release, as "0.1.0"
+const char* lumeofs_version(void);  // the release, as "0.2.0"
 // Why the last call of this thread that failed did so; in a callback, why its call did. Never null.
 // The text is valid until the next call of this thread.
 const char* lumeofs_last_error(void);
