@@ -148,38 +148,30 @@ TEST_CASE("space: versions stay shared on a disk that was rolled back") {
 }
 
 TEST_CASE("space: versions share the repair of data that was damaged in all of them") {
+    uint64_t step = 0;
+    bool is_coded = false;
+    SUBCASE("every block of a replica") { step = 1; }
+    SUBCASE("every block of a shard") {
+        step = 1;
+        is_coded = true;
+    }
+    // Every fifth block: each position in a unit occurs.
+    SUBCASE("single blocks of a replica") { step = 5; }
+    SUBCASE("single blocks of a shard") {
+        step = 5;
+        is_coded = true;
+    }
     Image f(3, 3 * kImageSize);
     f.add_versions(8);
-    SUBCASE("replicas") {}
-    SUBCASE("shards") { f.encode("ec:2+1"); }
-    const NodeId node = f.row().holders()[1];
-    REQUIRE(f.store(node).checkpoint_now().is_ok());
-    const uint64_t before = f.used();
-    f.kill(node);
-    sim::SimDisk& disk = *f.process(node).disk;
-    for (const std::string& path : disk.files("/home/")) disk.blank(path, 0);
-    f.start(node);
-    f.cluster.run_for(3 * kSecond);
-    REQUIRE(f.soon([&] { return f.store(node).scrub(UINT32_MAX).empty(); }));
-    REQUIRE(f.store(node).checkpoint_now().is_ok());
-    CHECK(f.used() <= before * 11 / 10);
-    f.kill(f.row().holders()[0]);
-    f.check();
-}
-
-TEST_CASE("space: versions share the repair of single blocks") {
-    Image f(3, 3 * kImageSize);
-    f.add_versions(8);
-    SUBCASE("replicas") {}
-    SUBCASE("shards") { f.encode("ec:2+1"); }
+    if (is_coded) f.encode("ec:2+1");
     const NodeId node = f.row().holders()[1];
     REQUIRE(f.store(node).checkpoint_now().is_ok());
     const uint64_t before = f.used();
     f.kill(node);
     sim::SimDisk& disk = *f.process(node).disk;
     for (const std::string& path : disk.files("/home/")) {
-        // Every fifth block: each position in a unit occurs.
-        for (uint64_t at = 0; at < disk.size_of(path); at += 5 * kBlockSize)
+        if (step == 1) disk.blank(path, 0);
+        for (uint64_t at = 0; step > 1 && at < disk.size_of(path); at += step * kBlockSize)
             disk.flip_bit(path, at, 1);
     }
     f.start(node);
@@ -187,8 +179,9 @@ TEST_CASE("space: versions share the repair of single blocks") {
     REQUIRE(!f.store(node).scrub(UINT32_MAX).empty());
     const uint64_t scrubbed = f.store(node).stats().blocking_calls;
     REQUIRE(f.soon([&] { return f.store(node).quarantine().empty(); }));
-    if (!f.row().is_coded()) CHECK(f.store(node).stats().blocking_calls == scrubbed);
-    REQUIRE(f.store(node).scrub(UINT32_MAX).empty());
+    if (!is_coded && step > 1) CHECK(f.store(node).stats().blocking_calls == scrubbed);
+    if (step > 1) REQUIRE(f.store(node).scrub(UINT32_MAX).empty());
+    REQUIRE(f.soon([&] { return f.store(node).scrub(UINT32_MAX).empty(); }));
     REQUIRE(f.store(node).checkpoint_now().is_ok());
     CHECK(f.used() <= before * 11 / 10);
     f.kill(f.row().holders()[0]);
