@@ -1,6 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 # Registers tests with CTest. Each has one of the labels unit, sim, style and system.
-# LONG adds the label long, which only `scripts/selftest --full` runs. Exit status 77 is a skip.
+# `LONG PART` moves a test from CI to `scripts/selftest --full PART`. Exit status 77 is a skip.
 # SECONDS is the usual duration; CTest starts the longest tests first.
 set(PYTEST /usr/bin/python3 -B -m pytest -q -p no:cacheprovider)
 # Suites run `cmake --install` as root. Its manifests must stay writable for the build's owner.
@@ -10,9 +10,9 @@ foreach(manifest install_manifest.txt install_manifest_sdk.txt)
     endif()
 endforeach()
 
-# lumeo_test(NAME LABEL [LONG] [SECONDS N] COMMAND …)
+# lumeo_test(NAME LABEL [LONG PART] [SECONDS N] COMMAND …)
 function(lumeo_test name label)
-    cmake_parse_arguments(TEST "LONG" "SECONDS" "COMMAND" ${ARGN})
+    cmake_parse_arguments(TEST "" "LONG;SECONDS" "COMMAND" ${ARGN})
     set(timeout 1800)
     if(TEST_LONG OR LUMEO_SANITIZE)
         set(timeout 7200)
@@ -22,7 +22,7 @@ function(lumeo_test name label)
         list(PREPEND TEST_COMMAND nice -n 19)
     endif()
     if(TEST_LONG)
-        list(APPEND label long)
+        list(APPEND label long part-${TEST_LONG})
     endif()
     add_test(NAME ${name} COMMAND ${TEST_COMMAND} WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
     set_tests_properties(${name} PROPERTIES LABELS "${label}" TIMEOUT ${timeout} SKIP_RETURN_CODE 77
@@ -30,12 +30,12 @@ function(lumeo_test name label)
         ENVIRONMENT "BUILD=${CMAKE_BINARY_DIR};PYTHONPATH=${CMAKE_SOURCE_DIR}/tests/support/lab")
 endfunction()
 
-# lumeo_cluster_test(NAME SECONDS [LONG] [ROOT_OPTIONAL] COMMAND…): mounts a real cluster.
+# lumeo_cluster_test(NAME SECONDS [LONG PART] [ROOT_OPTIONAL] COMMAND…): mounts a real cluster.
 function(lumeo_cluster_test name seconds)
-    cmake_parse_arguments(TEST "LONG;ROOT_OPTIONAL" "" "" ${ARGN})
+    cmake_parse_arguments(TEST "ROOT_OPTIONAL" "LONG" "" ${ARGN})
     set(limit 1200)
     if(TEST_LONG)
-        set(long LONG)
+        set(long LONG ${TEST_LONG})
         set(limit 3600)
     endif()
     if(TEST_ROOT_OPTIONAL)

@@ -42,7 +42,7 @@ function(lumeo_planted name)
         list(APPEND options "--source-file=${ONLY_FILE}")
     endif()
     foreach(bug ${ONLY_UNPARSED_ARGUMENTS})
-        lumeo_test(${name}_planted_bugs.${bug} unit LONG COMMAND env LUMEO_BUG=${bug}
+        lumeo_test(${name}_planted_bugs.${bug} unit LONG planted-bugs COMMAND env LUMEO_BUG=${bug}
             $<TARGET_FILE:unit_${name}> ${options})
         set_tests_properties(${name}_planted_bugs.${bug} PROPERTIES PASS_REGULAR_EXPRESSION "is NOT correct")
     endforeach()
@@ -108,7 +108,7 @@ add_library(lumeo_client_fixture STATIC client/fixture.cc)
 lumeo_doctest(lumeo_client_fixture MESSAGES)
 target_link_libraries(lumeo_client_fixture PUBLIC lumeo_simcluster)
 lumeo_unit(client client MESSAGES LINKS lumeo_client_fixture)
-lumeo_test(unit_client_models unit LONG
+lumeo_test(unit_client_models unit LONG simulator
     COMMAND env LUMEO_TEST_FACTOR=4 $<TARGET_FILE:unit_client> "-tc=random operations*")
 lumeo_planted(client chunkd.cloned_too_early CASE "a cloned chunk keeps its origin*")
 lumeo_planted(client chunkd.copy_over_newer CASE "a joiner keeps a write*")
@@ -169,7 +169,7 @@ lumeo_unit(cli cli LINKS lumeo_cli)
 # These have cases that call set_planted_bug and check the outcome themselves.
 if(LUMEO_PLANTED_BUGS)
     foreach(name client mirror namespace restore)
-        lumeo_test(${name}_planted_bugs unit LONG COMMAND $<TARGET_FILE:unit_${name}>)
+        lumeo_test(${name}_planted_bugs unit LONG planted-bugs COMMAND $<TARGET_FILE:unit_${name}>)
         add_dependencies(planted_bug_tests unit_${name})
     endforeach()
 endif()
