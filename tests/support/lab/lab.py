@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """A cluster at the addresses and paths of the manuals, in namespaces of its own. See README.md."""
 import ctypes
+import functools
 import glob
 import hashlib
 import http.client
@@ -16,8 +17,6 @@ import tempfile
 import threading
 import time
 
-import jsonschema
-
 import leaks
 
 CLONE_FILES = 0x400
@@ -25,12 +24,15 @@ TOP = os.path.realpath(os.path.dirname(__file__) + "/../../..")
 BUILD = os.path.realpath(os.environ.get("BUILD", TOP + "/build"))
 with open(TOP + "/docs/api/openapi.json", encoding="utf-8") as described:
     OPENAPI = json.load(described)
+SEED = int(os.environ.get("LUMEO_SEED") or random.randrange(1 << 32))
+random.seed(SEED)
 
 
-def run_apart(test, keys=True):
-    """Runs test(Lab) as the first process of new namespaces: its end ends everything."""
+def run_apart(test, keys=True, search_data=False):
+    """Runs test(Lab) as the first process of new namespaces: its end ends everything.
+    With `search_data` or LUMEO_LONG=1, the final search for secrets includes the chunks."""
     signal.signal(signal.SIGTERM, signal.default_int_handler)
-    os.environ["BUILD"] = BUILD
+    os.environ.update(BUILD=BUILD, LUMEO_SEED=str(SEED))
     if os.getpid() != 1 or not os.getcwd().endswith(".lumeofs-lab"):
         with tempfile.TemporaryDirectory(".lumeofs-lab", dir=os.environ.get("TMPDIR",
                                                                             "/var/tmp")) as place:
@@ -41,6 +43,7 @@ def run_apart(test, keys=True):
             finally:
                 if kept := os.environ.get("LUMEO_KEEP_LOGS"):
                     shutil.copytree(place + "/log/lumeofs", kept, dirs_exist_ok=True)
+    print(f"LUMEO_SEED={SEED}")
     os.environ["PATH"] = f"{BUILD}/bin:{TOP}/build/tools:" + os.environ["PATH"]
     os.environ.update(LUMEOFS_METADS="10.0.1.1,10.0.1.2,10.0.1.3", no_proxy="*")
     sh(f"""ip link set lo up && ip route add local 10.0.0.0/16 dev lo && ln -s {BUILD}/bin bin
@@ -48,15 +51,30 @@ def run_apart(test, keys=True):
            mount --bind etc /etc && mount --bind log /var/log && ln -s /etc/lumeofs configs""")
     try:
         test(Lab(keys))
-        search_for_secrets()
+        search_for_secrets(search_data or os.environ.get("LUMEO_LONG") == "1")
     finally:
-        os.kill(-1, signal.SIGKILL)  # of this namespace: a load may hang in its mount
+        end_namespace()
 
 
-def search_for_secrets():
+def end_namespace():
+    """Kills the other processes of this namespace, since a load may hang in its mount, and reaps
+    them: the kernel discards the processor time of those that outlive the first process."""
+    assert os.getpid() == 1
+    threading.excepthook = lambda _: None  # threads that still use the cluster fail from here on
+    deadline = time.monotonic() + 10
+    try:
+        os.kill(-1, signal.SIGKILL)
+        while time.monotonic() < deadline:
+            if os.waitpid(-1, os.WNOHANG)[0] == 0:
+                time.sleep(0.01)
+    except (ProcessLookupError, ChildProcessError):
+        pass  # none is left
+
+
+def search_for_secrets(search_data=True):
     here, pids = os.getcwd(), filter(str.isdigit, os.listdir("/proc"))
     of_hosts = glob.glob(here + "/etc/netns/*/lumeofs")  # their /etc/lumeofs
-    counts = leaks.check(here + "/etc/lumeofs", here, pids, of_hosts)
+    counts = leaks.check(here + "/etc/lumeofs", here, pids, of_hosts, search_data)
     print("no leak: %d secrets, %d files" % counts)
 
 
@@ -91,19 +109,37 @@ def until(attempt, seconds=60):
         time.sleep(0.2)
 
 
-def check_answer(method, path, status, answer):
-    for pattern, operations in OPENAPI["paths"].items():
-        if re.fullmatch(
-                pattern.replace("{id}", "[^/]+").replace("{path}", ".*"),
-                path.split("?")[0]):
-            responses = operations[method.lower()]["responses"]
-            response = responses.get(str(status), OPENAPI["components"]["responses"]["Error"])
-            schema = {
-                **response["content"]["application/json"]["schema"], "components":
-                OPENAPI["components"]
-            }
-            return jsonschema.Draft202012Validator(schema).validate(answer)
+def inlined(schema):
+    """Replaces each reference by its target. jsonschema would resolve it on every use."""
+    if isinstance(schema, list):
+        return [inlined(item) for item in schema]
+    if not isinstance(schema, dict):
+        return schema
+    rest = {key: inlined(value) for key, value in schema.items() if key != "$ref"}
+    if "$ref" not in schema:
+        return rest
+    target = inlined(functools.reduce(dict.__getitem__, schema["$ref"].split("/")[1:], OPENAPI))
+    return {"allOf": [target, rest]} if rest else target
+
+
+@functools.cache
+def validator(method, route, status):
+    import jsonschema  # slow to import, and the process outside the namespaces does not need it
+    responses = OPENAPI["paths"][route][method.lower()]["responses"]
+    response = inlined(responses.get(str(status), OPENAPI["components"]["responses"]["Error"]))
+    return jsonschema.Draft202012Validator(response["content"]["application/json"]["schema"])
+
+
+@functools.cache
+def route_of(path):
+    for route in OPENAPI["paths"]:
+        if re.fullmatch(route.replace("{id}", "[^/]+").replace("{path}", ".*"), path):
+            return route
     raise LookupError(f"{path} is not in openapi.json")
+
+
+def check_answer(method, path, status, answer):
+    validator(method, route_of(path.split("?")[0]), status).validate(answer)
 
 
 def http_port(name):
@@ -214,10 +250,10 @@ class Load(threading.Thread):
     """Makes files, and then overwrites, syncs and reads back blocks all over them."""
     BLOCK = 1 << 16
 
-    def __init__(self, files, mebibytes_each, rest=0):
+    def __init__(self, files, mebibytes_each, rest=0.02):
         """`rest`: seconds between operations, once felt() has enough of them."""
         super().__init__(daemon=True)
-        self.rest = rest
+        self.rest, self.random = rest, random.Random(random.getrandbits(64))
         self.versions = [[0] * (16 * mebibytes_each) for _ in range(files)]
         self.times, self.ending, self.ended_well = [], False, False
         for file, blocks in enumerate(self.versions):
@@ -236,8 +272,8 @@ class Load(threading.Thread):
         ctypes.CDLL(None).unshare(CLONE_FILES)
         self.is_apart.set()
         while not self.ending:
-            file, block = random.randrange(len(self.versions)), random.randrange(
-                len(self.versions[0]))
+            file = self.random.randrange(len(self.versions))
+            block = self.random.randrange(len(self.versions[file]))
             began = time.monotonic()
             fd = os.open(f"mnt/load{file}", os.O_RDWR | os.O_DIRECT)
             assert os.pread(fd, self.BLOCK, block * self.BLOCK) == self.content(file, block)

@@ -7,6 +7,7 @@ import re
 
 TOKEN = re.compile(rb"lfs1\.[a-z]+\.\d+\.\d+\.[\w-]{22}\.([\w-]{43})")
 PIECE, OVERLAP = 1 << 20, 256
+BULK_DATA = {"home", "wal", "ballast"}  # on the disk of a chunkd, beside its `identity`
 ZEROS = bytes(PIECE + OVERLAP)
 TEXT_LENGTH = 43  # of a secret in base64; in hex it is longer, and its bytes are shorter
 IS_TEXT = bytes(bool(re.match(rb"[\w-]", bytes([byte]))) for byte in range(256))
@@ -21,8 +22,10 @@ def spellings(keys):
                 yield from (text, raw, raw.hex().encode())
 
 
-def files_below(top, left_out):
+def files_below(top, left_out, search_data=True):
     for directory, inner, names in os.walk(top):
+        if not search_data and "identity" in names and "home" in inner:
+            inner[:], names = set(inner) - BULK_DATA, set(names) - BULK_DATA
         inner[:] = [name for name in inner if f"{directory}/{name}" not in left_out]
         paths = (f"{directory}/{name}" for name in names)
         yield from (path for path in paths
@@ -59,14 +62,15 @@ def holds(path, secrets):
     return False
 
 
-def check(keys, top, pids, left_out=()):
+def check(keys, top, pids, left_out=(), search_data=True):
     """Only the directory `keys` may hold a secret: no log, data, core or backup below `top`, and no
-    command line, environment or mount table of these processes."""
+    command line, environment or mount table of these processes. Without `search_data`, the files
+    in which chunkds store chunks are skipped."""
     secrets = set(spellings(keys))
     with open("/proc/mounts", encoding="utf-8") as table:
         mounts = [row.split()[1] for row in table if row.split()[2].startswith("fuse")]
     paths = [f"/proc/{pid}/{name}" for pid in pids for name in ("cmdline", "environ", "mountinfo")]
-    paths += files_below(top, {keys, *mounts, *left_out})
+    paths += files_below(top, {keys, *mounts, *left_out}, search_data)
     found = [path for path in paths if holds(path, secrets)]
     assert not found, f"a secret lies in {found}"
     return len(secrets) // 3, len(paths)
