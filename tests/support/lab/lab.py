@@ -20,6 +20,8 @@ import time
 import leaks
 
 CLONE_FILES = 0x400
+# For sh(retry_on=…): a metad has just started, or has missed its heartbeats on a busy machine.
+METAD_NOT_READY = "does not respond|no response from|try again|start the new metad first"
 TOP = os.path.realpath(os.path.dirname(__file__) + "/../../..")
 BUILD = os.path.realpath(os.environ.get("BUILD", TOP + "/build"))
 with open(TOP + "/docs/api/openapi.json", encoding="utf-8") as described:
@@ -78,15 +80,21 @@ def search_for_secrets(search_data=True):
     print("no leak: %d secrets, %d files" % counts)
 
 
-def sh(command, sees="", status=0):
-    done = subprocess.run(["bash", "-o", "pipefail", "-ec", command],
-                          text=True, errors="replace", timeout=180,
-                          stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                          stderr=subprocess.STDOUT)
-    assert status in (None, done.returncode) and re.search(sees, done.stdout, re.M), (
-        f"{command}: expected status {status} and /{sees}/, found {done.returncode}:\n" +
-        done.stdout[-3000:])
-    return done.stdout
+def sh(command, sees="", status=0, retry_on=None):
+    """`retry_on`: a pattern of transient refusals. Only these are repeated, for up to a minute."""
+    deadline = time.monotonic() + 60
+    while True:
+        done = subprocess.run(["bash", "-o", "pipefail", "-ec", command],
+                              text=True, errors="replace", timeout=180,
+                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+                              stderr=subprocess.STDOUT)
+        if status in (None, done.returncode) and re.search(sees, done.stdout, re.M):
+            return done.stdout
+        is_transient = retry_on and done.returncode != 0 and re.search(retry_on, done.stdout)
+        assert is_transient and time.monotonic() < deadline, (
+            f"{command}: expected status {status} and /{sees}/, found {done.returncode}:\n" +
+            done.stdout[-3000:])
+        time.sleep(0.3)
 
 
 def figure(name, value):
@@ -218,6 +226,9 @@ class Lab:
             sh("lumeofs token create --name lab --root | lumeofs join -")
         sh("lumeofs-fuse $LUMEOFS_METADS mnt -o log_file=/var/log/lumeofs/mount.log")
 
+    def chunkds(self):
+        return sorted(name for name in self.running if name.startswith("datanode"))
+
     def wait_until_stable(self, chunkds):
         until(lambda: (now := self.status())["stable"] and now["chunkds"]["online"] == chunkds)
 
@@ -251,10 +262,11 @@ class Load(threading.Thread):
     BLOCK = 1 << 16
 
     def __init__(self, files, mebibytes_each, rest=0.02):
-        """`rest`: seconds between operations, once felt() has enough of them."""
+        """`mebibytes_each` may be a fraction. `rest`: seconds between operations, once felt() has
+        enough of them."""
         super().__init__(daemon=True)
         self.rest, self.random = rest, random.Random(random.getrandbits(64))
-        self.versions = [[0] * (16 * mebibytes_each) for _ in range(files)]
+        self.versions = [[0] * int(16 * mebibytes_each) for _ in range(files)]
         self.times, self.ending, self.ended_well = [], False, False
         for file, blocks in enumerate(self.versions):
             with open(f"mnt/load{file}", "wb", 1 << 20) as out:
@@ -293,6 +305,12 @@ class Load(threading.Thread):
         p50, p99, longest = map(self.quantile, (50, 99, 100))
         self.times = []
         return f"load p50 {p50:.0f} ms, p99 {p99:.0f} ms, longest {longest:.0f} ms"
+
+    def goes_on(self):
+        """Waits for further operations. Unlike felt(), it leaves the load at its pace."""
+        wanted = len(self.times) + 10
+        until(lambda: len(self.times) >= wanted or not self.is_alive())
+        assert self.is_alive(), "the load has failed"
 
     def quantile(self, percent):
         times = sorted(self.times)
