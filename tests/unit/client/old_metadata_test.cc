@@ -129,6 +129,7 @@ TEST_CASE("a member that had been taken out shows nothing old under adopted meta
         REQUIRE(t.cluster.admin({"POST", "/raft/adopt", {{"lost", true}}}).is_ok());
         REQUIRE(!t.is_old());
         for (uint64_t seed = 20; seed < 28; ++seed) {  // each asks a member of its choice
+            CAPTURE(seed);
             TestClient reader(t.cluster, seed);
             reader.start();
             REQUIRE(*reader.read(reader.open(t.kept, 0)->handle, 0, newer.size()) == newer);

@@ -37,6 +37,7 @@ TEST_CASE("a home file whose name an earlier start has not synced outlives a pow
     Quiet quiet;
     const Bytes bytes = pattern(1 << 20, 1);
     for (uint64_t seed = 1; seed <= 8; ++seed) {
+        CAPTURE(seed);
         StoreFixture f;
         REQUIRE(f.open().is_ok());
         REQUIRE(f.create(kA).is_ok());

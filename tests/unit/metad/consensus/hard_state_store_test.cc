@@ -18,6 +18,8 @@ TEST_CASE("a power cut at every operation leaves the old or the new vote") {
     uint64_t operations = 0;
     for (uint64_t at = 0; at <= operations; ++at) {
         for (uint64_t seed = 0; seed < 20; ++seed) {
+            CAPTURE(at);
+            CAPTURE(seed);
             sim::SimDisk disk;
             auto store = std::move(*HardStateStore::create(disk, "/hs", kId));
             const uint64_t begun = disk.changes();

@@ -24,6 +24,7 @@ TEST_CASE("replicas go to different zones while there are any") {
     const std::vector<Candidate> nodes = {
         node(1, "a", 10), node(2, "a", 10), node(3, "b", 10), node(4, "c", 10)};
     for (uint64_t seed = 0; seed < 50; ++seed) {
+        CAPTURE(seed);
         Prng prng(seed);
         const auto chosen = choose_nodes(nodes, 3, {}, prng);
         REQUIRE(chosen.size() == 3);
