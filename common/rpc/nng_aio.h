@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // One asynchronous NNG operation at a time, completed on the loop, and the rules of its life.
 //
-// Life of an aio (NNG 1.5.2, read in its source):
+// Life of an aio (NNG 1.5.2 and 1.10.1, read in their source):
 // 1. nng_aio_free() waits for the aio's callback, so it deadlocks inside it. ~NngAio therefore uses
 //    nng_aio_reap(), which waits on NNG's own reaper thread.
 // 2. While an operation is under way the aio holds its *owner* (a shared_ptr to the object
@@ -19,6 +19,9 @@
 //    mutex). So they are kept on the loop.
 // 7. NngHub counts operations, from begin() until their callback has nothing more to touch, so that
 //    a transport can wait for them before it goes and its loop may go after it.
+// 8. Since NNG 1.9, cancelling an operation that another thread is just completing makes
+//    nng_aio_wait() and nng_aio_free() return before that thread is done with it. The result is
+//    already set. An aio is therefore freed only after its callback, or after its stream is closed.
 #pragma once
 
 #include <condition_variable>
@@ -128,7 +131,7 @@ public:
     NngTrySend& operator=(const NngTrySend&) = delete;
 
     // Bytes taken. 0: the socket is full or broken; an NngAio will tell.
-    // Requires: no other send is under way on the stream.
+    // Requires: no other send is under way on the stream. Close the stream before this goes.
     size_t send(nng_stream* stream, const nng_iov* parts, size_t count);
 
 private:

@@ -14,10 +14,6 @@ constexpr Nanos kNextAddressAfter = 250 * kMillisecond;
 
 }  // namespace
 
-void UsedDiallers::free_all() {
-    for (nng_stream_dialer* dialler : std::exchange(used, {})) nng_stream_dialer_free(dialler);
-}
-
 NngDial::NngDial(std::shared_ptr<NngHub> hub,
                  std::shared_ptr<UsedDiallers> used,
                  NngHandshake handshake)
@@ -28,7 +24,8 @@ NngDial::NngDial(std::shared_ptr<NngHub> hub,
 
 NngDial::~NngDial() {
     hub_->remove(hub_id_);
-    for (const Attempt& attempt : attempts_) used_->used.push_back(attempt.dialler);
+    for (const Attempt& attempt : attempts_)
+        used_->add(attempt.dialler, answered_ < attempts_.size());
 }
 
 void NngDial::start(Result<Hosts> addresses) {
@@ -44,7 +41,7 @@ void NngDial::start(Result<Hosts> addresses) {
 void NngDial::shut() {
     is_over_ = true;
     for (const Attempt& attempt : attempts_) {
-        if (attempt.aio->busy()) nng_stream_dialer_close(attempt.dialler);
+        if (attempt.aio->busy()) nng_aio_cancel(attempt.aio->get());
     }
 }
 
@@ -86,6 +83,7 @@ bool NngDial::begin(size_t index) {
 
 void NngDial::ended(size_t index, int rv, NngStreamPtr stream) {
     --open_;
+    if (rv != NNG_ETIMEDOUT && rv != NNG_ECANCELED) ++answered_;
     if (is_over_) return;
     if (rv == 0) {
         shut();

@@ -12,19 +12,9 @@
 
 #include "common/env/host_lookup.h"
 #include "common/rpc/nng_link.h"
-
-struct nng_stream_dialer;
+#include "common/rpc/nng_used_diallers.h"
 
 namespace lumeofs {
-
-// Diallers that have done their work. They are freed later: nng_stream_dialer_free() waits for
-// callbacks that may still be queued for NNG's four task threads, one of which may be ours.
-struct UsedDiallers {
-    ~UsedDiallers() { free_all(); }
-    void free_all();
-
-    std::vector<nng_stream_dialer*> used;
-};
 
 class NngDial final : public NngClosable, public std::enable_shared_from_this<NngDial> {
 public:
@@ -56,9 +46,10 @@ private:
     NngHandshake handshake_;
     Hosts addresses_;
     std::vector<Attempt> attempts_;
-    size_t next_ = 0;  // in addresses_
-    size_t open_ = 0;  // attempts
-    Status failure_;   // of the first address; the system sorts those without a route last
+    size_t next_ = 0;      // in addresses_
+    size_t open_ = 0;      // attempts
+    size_t answered_ = 0;  // attempts that ended without being aborted
+    Status failure_;       // of the first address; the system sorts those without a route last
     bool is_over_ = false;
 };
 

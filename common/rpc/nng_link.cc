@@ -88,7 +88,10 @@ NngConnection::NngConnection(std::shared_ptr<NngHub> hub,
       receive_(hub_, [this](int rv, size_t count, const NngStreamPtr&) { on_arrived(rv, count); }),
       send_(hub_, [this](int rv, size_t count, const NngStreamPtr&) { on_sent(rv, count); }) {}
 
-NngConnection::~NngConnection() { hub_->remove(handshake_.number); }
+NngConnection::~NngConnection() {
+    hub_->remove(handshake_.number);
+    nng_stream_close(stream_.get());  // waits for a poller that still completes try_send_
+}
 
 // --- operations
 

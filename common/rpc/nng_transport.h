@@ -6,10 +6,9 @@
 // Connecting, accepting, hellos, and whatever has to wait to be sent are NNG's operations: its
 // callbacks post to the loop, and a RealLoop that is free is run by the calling thread. The loop
 // reads later frames from the socket itself. Anything that fails its hello, or is not a frame, ends
-// the connection with one line in the log (at most one per second, a flood is counted). Traps of
-// NNG 1.5.2 that shape this code: see nng_aio.h; and one dialler per attempt, freed later from the
-// loop, since nng_stream_dialer_free() waits for callbacks that need NNG's task threads. A process
-// must not fork after the first call (daemonise before).
+// the connection with one line in the log (at most one per second, a flood is counted). For the
+// pitfalls of NNG that shape this code, see nng_aio.h and nng_used_diallers.h. A process must not
+// fork after the first call (daemonise before).
 //
 // NNG never sees a host name: it would try only its first address, and a silent DNS server would
 // block the threads that all connections need. See resolver.h and nng_dial.h.
@@ -33,7 +32,7 @@ namespace lumeofs {
 
 class NngHub;
 class Resolver;
-struct UsedDiallers;
+class UsedDiallers;
 
 class NngTransport final : public Transport, private Tunnels {
 public:
