@@ -124,10 +124,11 @@ function(lumeo_seldom_runs)
     endforeach()
 endfunction()
 
-# lumeo_room(NAME DIR [LAYERS folder...] [LINKS lib...]): the static library lumeo_NAME from the *.cc
+# lumeo_room(NAME DIR [UNITS n] [LAYERS folder...] [LINKS lib...]): the static library lumeo_NAME from the *.cc
 # files (not main.cc) of DIR, DIR/ops and the named subfolders, with the rooms and libraries that it may use.
+# A large one is compiled as n units, so that an edit recompiles for about half a minute at most.
 function(lumeo_room name dir)
-    cmake_parse_arguments(ROOM "" "" "LAYERS;LINKS" ${ARGN})
+    cmake_parse_arguments(ROOM "" "UNITS" "LAYERS;LINKS" ${ARGN})
     set(patterns ${CMAKE_SOURCE_DIR}/${dir}/*.cc)
     foreach(layer ops ${ROOM_LAYERS})
         list(APPEND patterns ${CMAKE_SOURCE_DIR}/${dir}/${layer}/*.cc)
@@ -141,13 +142,19 @@ function(lumeo_room name dir)
     endif()
     add_library(lumeo_${name} STATIC ${sources})
     set_target_properties(lumeo_${name} PROPERTIES UNITY_BUILD ${LUMEO_ROOMS_AT_ONCE})
+    if(ROOM_UNITS)
+        list(LENGTH sources count)
+        math(EXPR batch "(${count} + ${ROOM_UNITS} - 1) / ${ROOM_UNITS}")
+        set_target_properties(lumeo_${name} PROPERTIES UNITY_BUILD_BATCH_SIZE ${batch})
+    endif()
     target_link_libraries(lumeo_${name} PUBLIC ${ROOM_LINKS})
 endfunction()
 
 enable_testing()
 include(tests/support/suites.cmake)
 foreach(room schema common metad chunkd client fuse mount-helper http cli mirror tests/support/world tests/unit tests/posix tests/sim
-        tests/fault tests/tidy tests/formats tests/fuzz tests/system tests/system/upgrade bench)
+        tests/fault tests/tidy tests/formats tests/fuzz tests/system tests/system/upgrade tests/kernels
+        tests/debian bench)
     if(EXISTS ${CMAKE_SOURCE_DIR}/${room}/CMakeLists.txt)
         add_subdirectory(${room})
     endif()

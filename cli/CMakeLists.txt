@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-lumeo_room(cli cli LINKS lumeo_remote lumeo_prometheus lumeo_config)
+lumeo_room(cli cli UNITS 2 LINKS lumeo_remote lumeo_prometheus lumeo_config)
 target_link_libraries(lumeo_cli PUBLIC lumeo_backup)
 # CLI11 tells of a wrong command line by an exception.
 set_source_files_properties(arguments.cc PROPERTIES COMPILE_OPTIONS -fexceptions

@@ -1,17 +1,19 @@
 # SPDX-License-Identifier: Apache-2.0
 lumeo_room(raft metad/raft LINKS lumeo_base)
 lumeo_room(placement metad/placement LINKS lumeo_base)
-lumeo_room(namespace metad/namespace LAYERS tables sqlite LINKS lumeo_base lumeo_wire PkgConfig::SQLITE3)
+lumeo_room(namespace metad/namespace UNITS 2 LAYERS tables sqlite LINKS lumeo_base lumeo_wire PkgConfig::SQLITE3)
 lumeo_room(consensus metad/consensus LINKS lumeo_raft lumeo_env lumeo_wire lumeo_rpc)
-lumeo_room(metad_service metad/service LAYERS repair sessions chunks leader
+lumeo_room(metad_service metad/service UNITS 4 LAYERS repair sessions chunks leader
     LINKS lumeo_consensus lumeo_namespace lumeo_placement lumeo_rpc)
 lumeo_room(metad_backup metad/backup LINKS lumeo_consensus lumeo_namespace lumeo_backup lumeo_admin)
-lumeo_room(metad_admin metad/admin LINKS lumeo_metad_service lumeo_metad_backup lumeo_admin)
+lumeo_room(metad_admin metad/admin UNITS 4 LINKS lumeo_metad_service lumeo_metad_backup lumeo_admin)
 lumeo_room(metad metad LINKS lumeo_metad_admin lumeo_config)
-add_executable(lumeofs-metad main.cc)
-target_link_libraries(lumeofs-metad PRIVATE lumeo_metad)
+add_library(lumeo_metad_main OBJECT main.cc)  # also for tests/system/upgrade
+target_link_libraries(lumeo_metad_main PUBLIC lumeo_metad)
+add_executable(lumeofs-metad)
+target_link_libraries(lumeofs-metad PRIVATE lumeo_metad_main)
 lumeo_speaks_messages(lumeo_namespace lumeo_consensus lumeo_metad_service lumeo_metad_admin lumeo_metad)
 lumeo_room(metad_tool metad/tool LINKS lumeo_metad lumeo_coding)
 add_executable(lumeofs-metad-tool tool/main.cc)
 target_link_libraries(lumeofs-metad-tool PRIVATE lumeo_metad_tool)
-lumeo_speaks_messages(lumeo_metad_backup lumeo_metad_tool lumeofs-metad-tool)
+lumeo_speaks_messages(lumeo_metad_backup lumeo_metad_main lumeo_metad_tool lumeofs-metad-tool)
