@@ -1,9 +1,12 @@
 # SPDX-License-Identifier: Apache-2.0
-# The style checks of the tree, and the tests of those checks.
+# The style checks of the tree, and the tests of those checks. Tests whose result depends on the
+# version of a tool have the label lint, which a user's test run leaves out.
 lumeo_test(tidy style COMMAND scripts/tidy)
-lumeo_test(format style COMMAND scripts/format --check)
-foreach(tool clang-tidy flake8 mypy shellcheck)
-    lumeo_test(lint_${tool} style COMMAND scripts/lint ${tool})
+lumeo_test(tidy_rules style COMMAND ${PYTEST} tests/tidy --ignore tests/tidy/test_lint.py)
+lumeo_test(format lint COMMAND scripts/format --check)
+foreach(tool flake8 mypy shellcheck)
+    lumeo_test(lint_${tool} lint COMMAND scripts/lint ${tool})
 endforeach()
-set_tests_properties(lint_clang-tidy PROPERTIES TIMEOUT 3600)  # it yields to the other suites
-lumeo_test(tidy_rules style COMMAND ${PYTEST} tests/tidy)
+lumeo_test(lint_clang-tidy lint SECONDS 100 NEEDS lumeo_wire COMMAND scripts/lint clang-tidy --changed)
+lumeo_test(lint_clang-tidy_all lint LONG lint NEEDS lumeo_wire COMMAND scripts/lint clang-tidy)
+lumeo_test(lint_rules lint COMMAND ${PYTEST} tests/tidy/test_lint.py)

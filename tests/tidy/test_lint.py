@@ -21,8 +21,8 @@ def sh(command):
     subprocess.run(command, shell=True, check=True)
 
 
-def lint(tool):
-    return subprocess.call([LINT, tool, "--root", ".", "--since", "release"])
+def lint(*arguments):
+    return subprocess.call([LINT, *arguments, "--root", ".", "--since", "release"])
 
 
 @pytest.fixture(autouse=True)
@@ -54,6 +54,20 @@ def test_a_moved_file_stays_old_after_a_rewrite():
     assert lint("flake8") == 0
     sh("echo 'import os' > old.py")
     assert lint("flake8") == 1
+
+
+def test_only_changed_files_are_checked_on_request():
+    sh(f"echo 'import os' > new.py && {COMMIT} && mkdir .ci && git rev-parse HEAD > .ci/linted")
+    assert (lint("flake8"), lint("flake8", "--changed")) == (1, 0)
+    sh("echo 'import os' > untracked.py")
+    assert lint("flake8", "--changed") == 1
+    sh(f"rm untracked.py && echo 'import re' >> new.py && {COMMIT} && touch later && {COMMIT}")
+    assert lint("flake8", "--changed") == 1
+
+
+def test_all_files_count_as_changed_without_the_recorded_commit():
+    sh(f"echo 'import os' > new.py && mkdir .ci && echo 0123abc > .ci/linted && {COMMIT}")
+    assert lint("flake8", "--changed") == 1
 
 
 def test_tests_need_no_annotations():

@@ -80,6 +80,8 @@ lumeo_planted(metad_service metad.cut_off_keeps_chunks CASE "who is cut off from
 lumeo_planted(metad_service metad.grants_begin_anew CASE "grants and recalls of a new leader*")
 lumeo_planted(metad_service metad.late_word_counts CASE "the repeat of an old acknowledgement*")
 lumeo_planted(metad_service metad.removed_is_not_told CASE "nobody but the removed is told*")
+lumeo_test(unit_metad_service_large unit LONG simulator
+    COMMAND $<TARGET_FILE:unit_metad_service> --no-skip "-tc=*1\\,000\\,000 chunks*")
 lumeo_unit(metad_admin metad/admin MESSAGES LINKS lumeo_metad_admin)
 lumeo_unit(store chunkd/store LINKS lumeo_store lumeo_simdisk)
 lumeo_planted(store store.shared_is_garbage store.write_does_not_reclaim store.holes_forgotten
@@ -165,6 +167,7 @@ lumeo_unit(fuse fuse MESSAGES LINKS lumeo_fuse)
 lumeo_unit(mirror mirror MESSAGES LINKS lumeo_mirror lumeo_client_fixture)
 lumeo_unit(restore restore MESSAGES LINKS lumeo_mirror lumeo_client_fixture)
 lumeo_unit(cli cli LINKS lumeo_cli)
+lumeo_unit(regressions regressions MESSAGES LINKS lumeo_client_fixture)
 
 # These have cases that call set_planted_bug and check the outcome themselves.
 if(LUMEO_PLANTED_BUGS)
@@ -177,7 +180,6 @@ endif()
 # These start threads, so ThreadSanitizer has something to check.
 set(threaded unit_env unit_rpc unit_namespace)
 set_property(TEST ${threaded} APPEND PROPERTY LABELS threads)
-add_custom_target(threaded_tests DEPENDS ${threaded})
 
 file(GLOB_RECURSE tests CONFIGURE_DEPENDS *_test.cc)
 get_property(built GLOBAL PROPERTY lumeo_unit_sources)
