@@ -14,6 +14,7 @@
 namespace lumeofs::metad {
 
 // Members of unions and enums are only appended, so the last of each stands for all before it.
+// A row with MAX is open. A released row names its members: packaging/check-release enforces that.
 struct FormatRow {
     wire::CommandOp last_command;
     wire::MutationOp last_mutation;
@@ -23,7 +24,9 @@ struct FormatRow {
 inline constexpr FormatRow kFormats[] = {
     {wire::CommandOp::ApplyAudit, wire::MutationOp::Purge, wire::DirectiveKind::keys},
     {wire::CommandOp::ApplyAudit, wire::MutationOp::MirrorStep, wire::DirectiveKind::followed},
-    // Not released yet: it includes every command.
+    {wire::CommandOp::ApplyRelink,
+     wire::MutationOp::MirrorStep,
+     wire::DirectiveKind::snapshot_schedule},
     {wire::CommandOp::MAX, wire::MutationOp::MAX, wire::DirectiveKind::MAX},
 };
 static_assert(std::size(kFormats) == kNewestFormat + 1 &&

@@ -42,13 +42,11 @@ Reply answer(const Moment& at, const wire::QueryT& query) {
 // all of them if a snapshot from before format 2 holds one.
 std::set<ChunkId> format_1_versions(Tables& t, const ChunkRow& row) {
     if (t.snapshots.all().empty()) return {};
-    const std::vector<DirectiveRow> directives = t.directives.all();
-    const auto format =
-        std::ranges::find(directives, wire::DirectiveKind::format, &DirectiveRow::kind);
-    if (format == directives.end() || format->amount < 2) return {};
+    const std::optional<Nanos> upgraded = t.directives.format_2_since();
+    if (!upgraded) return {};
     const auto is_old = [&](uint64_t id) {
         const std::optional<SnapshotRow> snapshot = t.snapshots.load(id);
-        return snapshot && snapshot->created < format->since;
+        return snapshot && snapshot->created < *upgraded;
     };
     if (!is_old(*t.snapshots.all().begin())) return {};
     const auto versions = t.chunks.old_versions(row.last_owner, row.index);

@@ -132,7 +132,11 @@ Reply direct(OpContext& ctx, const wire::ApplyDirectiveT& op) {
     if (op.withdraw) {
         ctx.t.directives.remove(op.kind, node, op.word);
     } else {
-        ctx.t.directives.save({op.kind, node, op.word, ctx.now_ns, op.until_ns, op.amount});
+        Nanos since = ctx.now_ns;
+        // This time identifies the snapshots of format 1, so later formats must not move it.
+        if (op.kind == Kind::format && op.amount > 2)
+            since = ctx.t.directives.format_2_since().value_or(since);
+        ctx.t.directives.save({op.kind, node, op.word, since, op.until_ns, op.amount});
     }
     ctx.t.state.nodes_version = ctx.index;
     return Reply();

@@ -35,6 +35,13 @@ uint64_t DirectiveTable::amount(wire::DirectiveKind kind) {
     return cursor.next() ? cursor.u64(0) : 0;
 }
 
+std::optional<Nanos> DirectiveTable::format_2_since() {
+    for (const DirectiveRow& row : all()) {
+        if (row.kind == wire::DirectiveKind::format && row.amount >= 2) return row.since;
+    }
+    return std::nullopt;
+}
+
 void DirectiveTable::save(const DirectiveRow& row) {
     settings_changed_ |= row.kind == wire::DirectiveKind::setting;
     replace_.run(

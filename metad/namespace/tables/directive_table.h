@@ -3,6 +3,7 @@
 // single-thread: the metad loop.
 #pragma once
 
+#include <optional>
 #include <utility>
 #include <vector>
 
@@ -21,6 +22,8 @@ public:
     bool has(wire::DirectiveKind kind, NodeId node);
     uint64_t amount(wire::DirectiveKind kind);                         // of its only row, or 0
     uint64_t format() { return amount(wire::DirectiveKind::format); }  // of the cluster
+    // When the cluster first had format 2 or a later one; nullopt before that.
+    std::optional<Nanos> format_2_since();
     void save(const DirectiveRow& row);
     void remove(wire::DirectiveKind kind, NodeId node, const std::string& word = "");
     // True if a setting was saved or removed since the last call.

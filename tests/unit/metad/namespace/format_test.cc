@@ -38,6 +38,35 @@ TEST_CASE("format: it never falls") {
     CHECK(fs.sm->directives()[0].amount == kNewestFormat);
 }
 
+TEST_CASE("format: later formats keep the time at which format 1 ended") {
+    Cluster fs;
+    REQUIRE(fs.command(format_order(1)).errc == 0);
+    const Nanos format_1_began = fs.sm->directives().at(0).since;
+    SUBCASE("through format 2") { REQUIRE(fs.command(format_order(2)).errc == 0); }
+    SUBCASE("past format 2") { REQUIRE(fs.command(format_order(3)).errc == 0); }
+    const Nanos format_1_ended = fs.sm->directives().at(0).since;
+    CHECK(format_1_ended > format_1_began);
+    REQUIRE(fs.command(format_order(kNewestFormat)).errc == 0);
+    CHECK(fs.sm->directives().at(0).amount == kNewestFormat);
+    CHECK(fs.sm->directives().at(0).since == format_1_ended);
+}
+
+TEST_CASE("format: a directive needs the format that introduced its kind") {
+    const auto needed_by = [](int kind) {
+        wire::ApplyDirectiveT directive;
+        directive.kind = static_cast<wire::DirectiveKind>(kind);
+        wire::CommandOpUnion op;
+        op.Set(std::move(directive));
+        return needed_format(op);
+    };
+    const int last_of_1 = static_cast<int>(wire::DirectiveKind::followed);
+    const int last_of_2 = static_cast<int>(wire::DirectiveKind::snapshot_schedule);
+    CHECK(needed_by(last_of_1) == 1);
+    CHECK(needed_by(last_of_1 + 1) == 2);
+    CHECK(needed_by(last_of_2) == 2);
+    CHECK(needed_by(last_of_2 + 1) > 2);
+}
+
 TEST_CASE("format: an entry of a later release is not passed over, nor is any behind it") {
     const Folder folder;
     StateMachineOptions options;
