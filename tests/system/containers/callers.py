@@ -45,7 +45,8 @@ def lost_lock(here, inside):
     with fails_with(errno.EIO):
         os.mkdir(f"{here}/guarded")
     os.close(lock)
-    until(lambda: sh(f"mkdir {here}/guarded; echo made"))
+    # The kernel reports the close to the client some time after the call has returned.
+    sh(f"mkdir {here}/guarded", retry_on="Input/output error")
 
 
 def set_id_bits(here):

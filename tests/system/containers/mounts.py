@@ -5,7 +5,7 @@ import json
 import os
 import signal
 import subprocess
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 
 from lab import BUILD, sh, until
@@ -31,7 +31,13 @@ def install(script=None):
 
 
 def children_of(pid):
-    return [int(one) for one in sh(f"pgrep -P {pid} -x lumeofs-fuse", status=None).split()]
+    children = []
+    for path in Path("/proc").glob("[0-9]*"):
+        with suppress(FileNotFoundError, ProcessLookupError):
+            name, rest = (path / "stat").read_bytes().rsplit(b")", 1)
+            if name.endswith(b"(lumeofs-fuse") and int(rest.split()[1]) == pid:
+                children.append(int(path.name))
+    return children
 
 
 def is_mounted(path):

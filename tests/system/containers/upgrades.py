@@ -10,15 +10,20 @@ from pathlib import Path
 from lab import BUILD, sh, until
 from mounts import FUSE, INSTALLED, Mount, fails_with, install, mount_in_pod, synced
 
+# Their listing is longer than the 32 KiB that readdir(3) fetches at once.
+MANY = [f"{number:0200}" for number in range(300)]
+
 
 class Programs:
     """Everything that a program can have on a mount."""
 
     def __init__(self, here):
         self.here, self.rounds = here, 0
-        sh(f"""mkdir -p {here}/up/{{cwd0,many,old}} bound; touch {here}/up/many/{{1..2000}}
+        sh(f"""mkdir -p {here}/up/{{cwd0,many,old}} bound
                echo past >{here}/up/old/file; mkdir {here}/up/old/.snap/first
                mount --bind {here}/up bound""")
+        for name in MANY:
+            os.mknod(f"{here}/up/many/{name}")
         self.appended = os.open(f"{here}/up/log", os.O_WRONLY | os.O_CREAT | os.O_APPEND)
         self.unlinked = synced(f"{here}/up/unlinked", b"u" * 100_000)
         os.unlink(f"{here}/up/unlinked")
@@ -59,7 +64,7 @@ class Programs:
 
     def end(self):
         self.listed += [entry.name for entry in self.listing]
-        assert sorted(map(int, self.listed)) == list(range(1, 2001))
+        assert sorted(self.listed) == MANY
         self.mapping.close()
         for file in (self.appended, self.mapped):
             os.fsync(file)
