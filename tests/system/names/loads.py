@@ -24,8 +24,9 @@ def prefix_of(names, place):
     return there
 
 
-def prepare():
-    for number in range(1000):
+def prepare(files):
+    Spool.MAILS = files * 6 // 10
+    for number in range(files):
         os.makedirs(f"source/{number // 25}", exist_ok=True)
         with open(f"source/{number // 25}/{number}", "wb") as file:
             file.write(content(number))
@@ -67,7 +68,7 @@ class Git:
 
 class Spool:
     """Mail goes from tmp to new, and some is removed. `last` is replaced, and never synced."""
-    MAILS = 600
+    MAILS = None  # set by prepare()
 
     def __init__(self):
         self.synced = multiprocessing.RawValue("q", -1)
