@@ -12,8 +12,8 @@ import struct
 import time
 from functools import partial
 
-PROCESSES = 8
-COUNTS = struct.Struct(f"{PROCESSES}q")
+MAX_PROCESSES = 8
+COUNTS = struct.Struct(f"{MAX_PROCESSES}q")
 
 
 def range_lock(command, file, on):
