@@ -8,9 +8,11 @@ target_include_directories(lfsx PRIVATE ${PROJECT_SOURCE_DIR})
 file(GLOB posix_conformance_sources CONFIGURE_DEPENDS conformance/*.cc)
 add_executable(posix_conformance ${posix_conformance_sources})
 target_include_directories(posix_conformance PRIVATE ${PROJECT_SOURCE_DIR})
-target_precompile_headers(posix_conformance PRIVATE conformance/framework.h)
+set_target_properties(posix_conformance PROPERTIES UNITY_BUILD ${LUMEO_ROOMS_AT_ONCE})
 lumeo_seldom_runs(posix_conformance)
 
 lumeo_test(posix_tools system COMMAND tests/posix/self_test)
-lumeo_cluster_test(posix 150 ROOT_OPTIONAL tests/support/with-cluster tests/posix/two_mounts --quick)
-set_tests_properties(posix PROPERTIES RUN_SERIAL ON)  # it syncs and drops the whole machine's caches
+lumeo_cluster_test(posix 60 ROOT_OPTIONAL
+    tests/support/with-cluster --metads 1 tests/posix/two_mounts --ci)
+lumeo_cluster_test(posix_long 200 LONG system
+    tests/support/with-cluster tests/posix/two_mounts --quick)

@@ -97,7 +97,7 @@ void append_beside_plain_writer() {
 
 void append_and_truncate() {
     int fd = open_or_fail("f", O_RDWR | O_APPEND | O_CREAT);
-    for (int i = 0; i < 100; ++i) {
+    for (int i = 0; i < sized(100, 15); ++i) {
         write_all(fd, pattern(3000, 1));
         expect_ok(truncate("f", 100), "truncate");
         write_all(fd, "end");
@@ -130,7 +130,7 @@ bool has_linux_6_6() {
 }
 
 void readers_follow() {
-    std::string data = pattern(500000, 9);
+    std::string data = pattern(static_cast<size_t>(sized(500000, 100000)), 9);
     int writing = open_or_fail("f", O_WRONLY | O_CREAT | O_APPEND);
     std::vector<pid_t> readers;
     for (int i = 0; i < 2 && has_linux_6_6(); ++i) readers.push_back(spawn([&] { follow(data); }));

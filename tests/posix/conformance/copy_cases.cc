@@ -21,7 +21,7 @@ void copy_all(int from, off_t from_offset, int to, off_t to_offset, size_t lengt
     }
 }
 
-void plain() {
+void copy_plain() {
     std::string data = pattern(1000000);
     write_file("a", data);
     int from = open_or_fail("a", O_RDONLY);
@@ -96,7 +96,7 @@ void same_file() {
     expect_text(data, read_file("a"), "content after the refusal");
 }
 
-void errors() {
+void copy_errors() {
     write_file("a", "abc");
     write_file("b", "");
     make_dir("d");
@@ -142,7 +142,7 @@ void holes() {
     expect_text("end", pread_some(to, 3, 3 << 20), "end of the copy");
 }
 
-void times() {
+void copy_times() {
     write_file("a", pattern(1000));
     write_file("b", "");
     timespec before = stat_of("b").st_mtim;
@@ -152,7 +152,7 @@ void times() {
     expect(earlier(before, stat_of("b").st_ctim), "ctime of the target is later");
 }
 
-void across_chunks() {
+void copy_across_chunks() {
     constexpr size_t kSize = 70 << 20;
     int from = open_or_fail("a", O_RDWR | O_CREAT);
     std::string piece = pattern(1 << 20);
@@ -188,16 +188,16 @@ void send_file() {
 void add_copy_cases(Cases& cases) {
     cases.insert(cases.end(),
                  {
-                     {"copy/plain", plain},
+                     {"copy/plain", copy_plain},
                      {"copy/with_offsets", with_offsets},
                      {"copy/file_offsets", file_offsets},
                      {"copy/short_source", short_source},
                      {"copy/same_file", same_file},
-                     {"copy/errors", errors},
+                     {"copy/errors", copy_errors},
                      {"copy/unsynced_source", unsynced_source},
                      {"copy/holes", holes},
-                     {"copy/times", times},
-                     {"copy/across_chunks", across_chunks, true},
+                     {"copy/times", copy_times},
+                     {"copy/across_chunks", copy_across_chunks, true},
                      {"copy/send_file", send_file},
                  });
 }

@@ -10,8 +10,6 @@
 namespace lumeofs::conformance {
 namespace {
 
-long long links(const std::string& path) { return static_cast<long long>(stat_of(path).st_nlink); }
-
 void make() {
     umask(022);
     make_dir("d", 0777);
@@ -86,7 +84,7 @@ void removed_working_directory() {
     expect_eq(0, static_cast<long long>(list_dir("d").size()), "entries of a new one of that name");
 }
 
-void times() {
+void dir_times() {
     make_dir("d");
     auto changes = [](const char* what, long result) {
         expect_ok(result, what);
@@ -179,7 +177,7 @@ void at_calls() {
 }
 
 void create_and_remove_again_and_again() {
-    for (int i = 0; i < 300; ++i) {
+    for (int i = 0; i < sized(300, 30); ++i) {
         make_dir("d");
         write_file("d/f", std::to_string(i));
         expect_text(std::to_string(i), read_file("d/f"), "content");
@@ -200,7 +198,7 @@ void add_dir_cases(Cases& cases) {
                      {"dir/remove", remove},
                      {"dir/remove_with_open_unlinked_file", remove_with_open_unlinked_file},
                      {"dir/removed_working_directory", removed_working_directory},
-                     {"dir/times", times},
+                     {"dir/times", dir_times},
                      {"dir/deep", deep},
                      {"dir/inode_numbers_are_stable", inode_numbers_are_stable},
                      {"dir/at_calls", at_calls},

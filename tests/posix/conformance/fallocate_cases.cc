@@ -126,7 +126,7 @@ void bad_arguments() {
     expect_text("abc", read_file("f"), "content");
 }
 
-void times() {
+void fallocate_times() {
     int fd = open_with(pattern(10000));
     timespec before = fstat_of(fd).st_mtim;
     wait_clock_past(before);
@@ -152,7 +152,7 @@ void seen_by_others() {
 
 void unsynced_data() {
     // Data written a moment ago must not come back over the hole.
-    for (int i = 0; i < 30; ++i) {
+    for (int i = 0; i < sized(30, 6); ++i) {
         int fd = open_with(pattern(200000, static_cast<unsigned>(i)));
         pwrite_all(fd, pattern(100000, 99), 50000);
         ok_or_skip(fallocate(fd, kPunch, 60000, 50000), "fallocate with PUNCH_HOLE");
@@ -186,7 +186,7 @@ void add_fallocate_cases(Cases& cases) {
                      {"fallocate/punch_behind_end", punch_behind_end},
                      {"fallocate/zero_range", zero_range},
                      {"fallocate/bad_arguments", bad_arguments},
-                     {"fallocate/times", times},
+                     {"fallocate/times", fallocate_times},
                      {"fallocate/seen_by_others", seen_by_others},
                      {"fallocate/unsynced_data", unsynced_data},
                      {"fallocate/across_chunks", across_chunks},

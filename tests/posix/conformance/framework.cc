@@ -206,6 +206,8 @@ struct stat fstat_of(int fd, Where where) {
     return out;
 }
 
+long long links(const std::string& path) { return static_cast<long long>(lstat_of(path).st_nlink); }
+
 void make_dir(const std::string& path, mode_t mode, Where where) {
     expect_ok(mkdir(path.c_str(), mode), "mkdir " + path.substr(0, 60), where);
 }

@@ -27,6 +27,8 @@ struct Case {
     bool alone = false;  // before all others, and with none beside it
 };
 
+constexpr size_t kPage = 4096;
+
 using Cases = std::vector<Case>;
 using Where = std::source_location;
 
@@ -59,7 +61,8 @@ void add_two_mount_cases(Cases& cases);
 void add_moved_directory_cases(Cases& cases);
 
 // The arguments of a case, from the command line.
-bool full_run();
+bool small_run();
+inline int sized(int usual, int small) { return small_run() ? small : usual; }
 const std::string& second_dir();  // the case's directory seen through another mount, or ""
 std::string there(const std::string& path);  // in it; skips the case if there is none
 
@@ -86,6 +89,7 @@ void expect_errno_of(std::initializer_list<int> allowed,
                      std::string_view what,
                      Where where = Where::current());
 // Like expect_ok, but the case ends as skipped if the file system says EOPNOTSUPP.
+// tests/posix/run fails a skip that is not in permitted_skips.py.
 long ok_or_skip(long result, std::string_view what, Where where = Where::current());
 
 int open_or_fail(const std::string& path,
@@ -100,6 +104,7 @@ std::string pread_some(int fd, size_t length, off_t offset, Where where = Where:
 struct stat stat_of(const std::string& path, Where where = Where::current());
 struct stat lstat_of(const std::string& path, Where where = Where::current());
 struct stat fstat_of(int fd, Where where = Where::current());
+long long links(const std::string& path);  // by lstat
 void make_dir(const std::string& path, mode_t mode = 0755, Where where = Where::current());
 bool exists(const std::string& path);  // lstat
 std::vector<std::string> list_dir(const std::string& path, Where where = Where::current());

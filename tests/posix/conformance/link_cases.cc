@@ -11,8 +11,6 @@
 namespace lumeofs::conformance {
 namespace {
 
-long long links(const std::string& path) { return static_cast<long long>(lstat_of(path).st_nlink); }
-
 void counts() {
     write_file("a", "x");
     timespec change = stat_of("a").st_ctim;
@@ -167,7 +165,7 @@ void make_links(int count) {
     expect_eq(count, static_cast<long long>(list_dir(".").size()), "entries");
 }
 
-void thousand_links() { make_links(1000); }
+void thousand_links() { make_links(sized(1000, 150)); }
 
 void sixty_five_thousand_links() { make_links(65000); }
 

@@ -2,15 +2,17 @@
 // posix_conformance: the cases of this folder against a directory of any file system. Each case
 // holds on ext4, which is the reference.
 //
-//   posix_conformance [--full] [--list] [--quiet] [--jobs N] [--seconds N] [--second DIR] DIR
-//   [PATTERN]
+//   posix_conformance [--full] [--small] [--list] [--quiet] [--jobs N] [--seconds N]
+//                     [--second DIR] DIR [PATTERN...]
 //
 // PATTERN is a part of the case name. --second names the same directory through another mount.
+// --full adds the slow cases. --small uses fewer files and rounds.
 // Prints `ok NAME`, `skip NAME: why` or `FAIL NAME: WHAT: expected X, found Y` and a last line
 // with totals; exit status 1 if a case failed, 2 if nothing could be run.
 // single-thread: main.
 #include <unistd.h>
 
+#include <algorithm>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
@@ -46,8 +48,8 @@ Cases all_cases() {
 
 [[noreturn]] void usage() {
     std::fprintf(stderr,
-                 "usage: posix_conformance [--full] [--list] [--quiet] [--jobs N] [--seconds N] "
-                 "[--second DIR] DIR [PATTERN]\n");
+                 "usage: posix_conformance [--full] [--small] [--list] [--quiet] [--jobs N] "
+                 "[--seconds N] [--second DIR] DIR [PATTERN...]\n");
     std::exit(2);
 }
 
@@ -67,12 +69,15 @@ std::string absolute(const char* path) {
 int main(int argc, char** argv) {
     RunOptions options;
     bool list = false;
+    bool full = false;
     std::vector<char*> rest;
     for (int i = 1; i < argc; ++i) {
         std::string word = argv[i];
         bool has_value = i + 1 < argc;
         if (word == "--full")
-            options.full = true;
+            full = true;
+        else if (word == "--small")
+            options.small = true;
         else if (word == "--list")
             list = true;
         else if (word == "--quiet")
@@ -88,13 +93,16 @@ int main(int argc, char** argv) {
         else
             rest.push_back(argv[i]);
     }
-    if (options.jobs == 0 || options.seconds == 0 || (!list && (rest.empty() || rest.size() > 2))) {
+    if (options.jobs == 0 || options.seconds == 0 || (!list && rest.empty())) {
         usage();
     }
-    std::string wanted = !list && rest.size() == 2 ? rest[1] : "";
     Cases chosen;
     for (const Case& test : all_cases()) {
-        if (test.name.find(wanted) != std::string_view::npos && (options.full || !test.slow)) {
+        const auto matches = [&](const char* part) {
+            return test.name.find(part) != std::string_view::npos;
+        };
+        const bool wanted = rest.size() < 2 || std::any_of(rest.begin() + 1, rest.end(), matches);
+        if (wanted && (full || !test.slow)) {
             chosen.push_back(test);
         }
     }
@@ -105,7 +113,7 @@ int main(int argc, char** argv) {
         return 0;
     }
     if (chosen.empty()) {
-        std::fprintf(stderr, "posix_conformance: no case has \"%s\" in its name\n", wanted.c_str());
+        std::fprintf(stderr, "posix_conformance: no case has \"%s\" in its name\n", rest[1]);
         return 2;
     }
     std::string own = "/conformance." + std::to_string(getpid());

@@ -15,8 +15,6 @@
 namespace lumeofs::conformance {
 namespace {
 
-constexpr size_t kPage = 4096;
-
 char* map_file(int fd, size_t length, int protection, int flags, off_t offset = 0) {
     void* map = mmap(nullptr, length, protection, flags, fd, offset);
     expect_ok(map == MAP_FAILED ? -1 : 0, "mmap");
@@ -154,7 +152,7 @@ void between_processes() {
     join(child);
 }
 
-void times() {
+void mmap_times() {
     write_file("f", pattern(kPage));
     timespec before = stat_of("f").st_mtim;
     wait_clock_past(stat_of("f").st_ctim);
@@ -262,7 +260,7 @@ void add_mmap_cases(Cases& cases) {
                      {"mmap/behind_the_end", behind_the_end},
                      {"mmap/truncated_mapping", truncated_mapping},
                      {"mmap/between_processes", between_processes},
-                     {"mmap/times", times},
+                     {"mmap/times", mmap_times},
                      {"mmap/large_and_random", large_and_random},
                      {"mmap/offset_mapping", offset_mapping},
                      {"mmap/program_runs", program_runs},

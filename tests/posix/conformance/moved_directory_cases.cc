@@ -4,6 +4,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <chrono>
 #include <climits>
 #include <cstdio>
 
@@ -36,40 +37,46 @@ void removed_under_us() {
 }
 
 // No name is looked up for it. "" stands for ENOENT.
-void expect_working_directory(const std::string& expected) {
+std::string working_directory() {
     char path[PATH_MAX];
-    expect_text(expected, getcwd(path, sizeof path) != nullptr ? path : "", "getcwd");
+    return getcwd(path, sizeof path) != nullptr ? path : "";
+}
+
+// getcwd follows before `change` returns, but the change waits only 0.5 s for that (docs/POSIX.md).
+// A small run shares a busy machine: there, getcwd may follow later if that wait has run out.
+void expect_followed(const std::string& expected, const std::function<long()>& change) {
+    using std::chrono::milliseconds, std::chrono::seconds, std::chrono::steady_clock;
+    const auto began = steady_clock::now();
+    expect_ok(change(), "change through the other mount");
+    if (small_run() && steady_clock::now() - began >= milliseconds(500)) {
+        while (working_directory() != expected && steady_clock::now() - began < seconds(60))
+            usleep(10000);
+    }
+    expect_text(expected, working_directory(), "getcwd");
 }
 
 void getcwd_follows() {
     for (const char* name : {"a", "b", "a/d", "a/d/sub", "b/empty"}) make_dir(name);
     char path[PATH_MAX];
     const std::string here = getcwd(path, sizeof path), other = there("");
-    const auto move = [&](const char* from, const char* to) {
-        expect_ok(rename((other + from).c_str(), (other + to).c_str()), "rename there");
+    const auto move = [&](const char* from, const char* to, unsigned flags = 0) {
+        return renameat2(AT_FDCWD, (other + from).c_str(), AT_FDCWD, (other + to).c_str(), flags);
     };
     expect_ok(chdir("a/d/sub"), "chdir");
-    move("a/d", "b/e");
-    make_dir(other + "a/d");
-    expect_working_directory(here + "/b/e/sub");
-    move("b/e/sub", "b/e/new");
-    expect_working_directory(here + "/b/e/new");
-    move("b/e/new", "b/empty");
-    expect_working_directory(here + "/b/empty");
-    for (const char* place : {"/a/d", "/b/empty"}) {
-        const std::string one = other + "a/d", two = other + "b/empty";
-        expect_ok(renameat2(AT_FDCWD, one.c_str(), AT_FDCWD, two.c_str(), RENAME_EXCHANGE),
-                  "exchange there");
-        expect_working_directory(here + place);
-    }
+    expect_followed(here + "/b/e/sub", [&] {
+        expect_ok(move("a/d", "b/e"), "rename there");
+        return mkdir((other + "a/d").c_str(), 0755);
+    });
+    expect_followed(here + "/b/e/new", [&] { return move("b/e/sub", "b/e/new"); });
+    expect_followed(here + "/b/empty", [&] { return move("b/e/new", "b/empty"); });
+    for (const char* place : {"/a/d", "/b/empty"})
+        expect_followed(here + place, [&] { return move("a/d", "b/empty", RENAME_EXCHANGE); });
     expect_ok(rename("../empty", "../own"), "rename here");
     const int held = open_or_fail(here + "/a/d", O_RDONLY | O_DIRECTORY);
-    move("a/d", "b/own");
-    expect_working_directory("");
+    expect_followed("", [&] { return move("a/d", "b/own"); });
     expect_ok(fchdir(held), "fchdir");
-    expect_working_directory(here + "/b/own");
-    expect_ok(rmdir((other + "b/own").c_str()), "rmdir there");
-    expect_working_directory("");
+    expect_text(here + "/b/own", working_directory(), "getcwd");
+    expect_followed("", [&] { return rmdir((other + "b/own").c_str()); });
 }
 
 // The other mount exchanges two directories of different parents. Both paths lead somewhere all the
@@ -89,7 +96,7 @@ void exchanged_beside_us() {
     for (const char* name : {"a/d/f", "b/d/f", "a/d/f", "b/d/f"}) {
         pids.push_back(spawn([name] {
             struct stat st {};
-            for (int i = 0; i < 500; ++i)
+            for (int i = 0; i < sized(500, 100); ++i)
                 expect_ok(stat(name, &st), "stat below an exchanged directory");
         }));
     }
@@ -104,9 +111,8 @@ void moved_beside_us() {
     for (const char* name : {"a", "b", "a/d", "a/d/sub"}) make_dir(name);
     write_file("a/d/sub/f", "x");
     open_or_fail("a/d/sub", O_RDONLY);  // the kernel keeps it
-    constexpr int kMoves = 300;
     pid_t mover = spawn([] {
-        for (int i = 0; i < kMoves; ++i) {
+        for (int i = 0; i < sized(300, 30); ++i) {
             const std::string a = there("a/d"), b = there("b/d");
             const bool back = i % 2 == 1;
             expect_ok(rename((back ? b : a).c_str(), (back ? a : b).c_str()), "rename there");
@@ -153,10 +159,10 @@ void getcwd_follows_on_a_busy_mount() {
     const std::string here = getcwd(path, sizeof path), other = there("");
     const std::vector<pid_t> pids = keep_busy();
     expect_ok(chdir("a/d/sub"), "chdir");
-    for (int i = 0; i < 40; ++i) {
+    for (int i = 0; i < sized(40, 10); ++i) {
         const std::string from = i % 2 == 0 ? "a/d" : "b/d", to = i % 2 == 0 ? "b/d" : "a/d";
-        expect_ok(rename((other + from).c_str(), (other + to).c_str()), "rename there");
-        expect_working_directory(here + "/" + to + "/sub");
+        expect_followed(here + "/" + to + "/sub",
+                        [&] { return rename((other + from).c_str(), (other + to).c_str()); });
     }
     write_file(here + "/end", "");
     join_all(pids);
@@ -170,7 +176,7 @@ void race_for_directory(unsigned flags) {
     std::vector<pid_t> pids;
     for (const std::string& top : {std::string(), there(""), std::string(), there("")}) {
         pids.push_back(spawn([a = top + "a/d", b = top + "b/d", flags] {
-            for (int i = 0; i < 300; ++i) {
+            for (int i = 0; i < sized(300, 30); ++i) {
                 const std::string &from = i % 2 == 0 ? a : b, &to = i % 2 == 0 ? b : a;
                 const int result = renameat2(AT_FDCWD, from.c_str(), AT_FDCWD, to.c_str(), flags);
                 if (result == 0 || (errno == ENOENT && flags != RENAME_EXCHANGE)) continue;

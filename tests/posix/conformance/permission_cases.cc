@@ -218,7 +218,7 @@ void foreign_parent() {
 
 // A create that finds the file needs only rights on the file.
 // It names no new owner, and is a chown all the same. A stranger may get EPERM.
-void chown_of_nothing() {
+void chown_of_nothing_permitted() {
     need_root();
     make_owned("f", kUser, kGroup, 06755);
     expect_ok(chmod(".", 0755), "chmod");
@@ -258,7 +258,7 @@ void add_permission_cases(Cases& cases) {
                      {"permission/truncate_needs_write", truncate_needs_write},
                      {"permission/descriptor_keeps_rights", descriptor_keeps_rights},
                      {"permission/foreign_parent", foreign_parent},
-                     {"permission/chown_of_nothing", chown_of_nothing},
+                     {"permission/chown_of_nothing", chown_of_nothing_permitted},
                      {"permission/create_of_existing", create_of_existing},
                  });
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Several processes want the same name: exactly one may get it.
 #include <fcntl.h>
-#include <sched.h>
+#include <pthread.h>
 #include <sys/mman.h>
 #include <unistd.h>
 
@@ -16,18 +16,25 @@ namespace lumeofs::conformance {
 namespace {
 
 constexpr int kProcesses = 4;
-constexpr int kRounds = 150;
+constexpr int kRoundsMax = 150;
+
+int rounds() { return sized(kRoundsMax, 25); }
 
 struct Shared {
-    std::atomic<int> arrived[kRounds];
-    std::atomic<int> winners[kRounds];
+    pthread_barrier_t start;
+    std::atomic<int> winners[kRoundsMax];
 };
 
 Shared* shared_memory() {
     void* memory =
         mmap(nullptr, sizeof(Shared), PROT_READ | PROT_WRITE, MAP_SHARED | MAP_ANONYMOUS, -1, 0);
     expect(memory != MAP_FAILED, "mmap");
-    return new (memory) Shared{};
+    auto* shared = new (memory) Shared{};
+    pthread_barrierattr_t between_processes;
+    pthread_barrierattr_init(&between_processes);
+    pthread_barrierattr_setpshared(&between_processes, PTHREAD_PROCESS_SHARED);
+    expect_eq(0, pthread_barrier_init(&shared->start, &between_processes, kProcesses), "barrier");
+    return shared;
 }
 
 // All processes start each round together; `attempt` returns what the call returned.
@@ -36,11 +43,8 @@ void race(long (*attempt)(const std::string& name, int process), int refused, co
     std::vector<pid_t> pids;
     for (int process = 0; process < kProcesses; ++process) {
         pids.push_back(spawn([=] {
-            for (int round = 0; round < kRounds; ++round) {
-                ++shared->arrived[round];
-                while (shared->arrived[round] < kProcesses) {
-                    sched_yield();
-                }
+            for (int round = 0; round < rounds(); ++round) {
+                pthread_barrier_wait(&shared->start);
                 long result = attempt("n" + std::to_string(round), process);
                 if (result >= 0) {
                     ++shared->winners[round];
@@ -51,7 +55,7 @@ void race(long (*attempt)(const std::string& name, int process), int refused, co
         }));
     }
     join_all(pids);
-    for (int round = 0; round < kRounds; ++round) {
+    for (int round = 0; round < rounds(); ++round) {
         expect_eq(1, shared->winners[round], std::string("winners of ") + what);
     }
 }
@@ -64,7 +68,7 @@ void exclusive_create() {
         },
         EEXIST,
         "create with O_EXCL");
-    expect_eq(kRounds, static_cast<long long>(list_dir(".").size()), "files");
+    expect_eq(rounds(), static_cast<long long>(list_dir(".").size()), "files");
 }
 
 void make_directory() {
@@ -93,7 +97,7 @@ void hard_link() {
     for (int process = 0; process < kProcesses; ++process) {
         links += static_cast<long long>(stat_of("own" + std::to_string(process)).st_nlink) - 1;
     }
-    expect_eq(kRounds, links, "links of all files together");
+    expect_eq(rounds(), links, "links of all files together");
 }
 
 void rename_no_replace() {
@@ -108,7 +112,7 @@ void rename_no_replace() {
 }
 
 void remove_file() {
-    for (int round = 0; round < kRounds; ++round) {
+    for (int round = 0; round < rounds(); ++round) {
         write_file("n" + std::to_string(round), "");
     }
     race([](const std::string& name, int) { return long{unlink(name.c_str())}; }, ENOENT, "unlink");
@@ -116,14 +120,14 @@ void remove_file() {
 }
 
 void remove_directory() {
-    for (int round = 0; round < kRounds; ++round) {
+    for (int round = 0; round < rounds(); ++round) {
         make_dir("n" + std::to_string(round));
     }
     race([](const std::string& name, int) { return long{rmdir(name.c_str())}; }, ENOENT, "rmdir");
 }
 
 void take_by_rename() {
-    for (int round = 0; round < kRounds; ++round) {
+    for (int round = 0; round < rounds(); ++round) {
         write_file("n" + std::to_string(round), "");
     }
     race(
@@ -132,12 +136,12 @@ void take_by_rename() {
         },
         ENOENT,
         "rename away");
-    expect_eq(kRounds, static_cast<long long>(list_dir(".").size()), "files");
+    expect_eq(rounds(), static_cast<long long>(list_dir(".").size()), "files");
 }
 
 // rmdir against a create in the directory: never both.
 void rmdir_against_create() {
-    for (int round = 0; round < kRounds; ++round) {
+    for (int round = 0; round < rounds(); ++round) {
         make_dir("d");
         pid_t creator = spawn([] {
             int fd = open("d/f", O_WRONLY | O_CREAT, 0644);
@@ -155,7 +159,7 @@ void rmdir_against_create() {
 
 void create_without_exclusive() {
     // All may succeed, and all must have the same file.
-    for (int round = 0; round < 50; ++round) {
+    for (int round = 0; round < sized(50, 10); ++round) {
         std::vector<pid_t> pids;
         for (int process = 0; process < kProcesses; ++process) {
             pids.push_back(spawn([process] {

@@ -27,6 +27,11 @@ void make_files(const std::string& dir, int count, const std::string& prefix = "
     }
 }
 
+// A small run has fewer files. With longer names, their listing still takes several requests.
+std::string padded(const std::string& prefix) {
+    return prefix + std::string(small_run() ? 240 : 0, '_');
+}
+
 void numbers_and_types() {
     make_dir("d");
     write_file("d/file", "");
@@ -75,18 +80,19 @@ void empty_and_errors() {
 }
 
 void ten_thousand() {
+    const int count = sized(10000, 600);
     make_dir("d");
-    make_files("d", 10000);
+    make_files("d", count, padded("f"));
     std::vector<std::string> names = list_dir("d");
-    expect_eq(10000, static_cast<long long>(names.size()), "entries");
-    expect_eq(10000,
+    expect_eq(count, static_cast<long long>(names.size()), "entries");
+    expect_eq(count,
               static_cast<long long>(std::set<std::string>(names.begin(), names.end()).size()),
               "different entries");
-    for (int i = 0; i < 10000; i += 2) {
-        expect_ok(unlink(("d/f" + std::to_string(i)).c_str()), "unlink");
+    for (int i = 0; i < count; i += 2) {
+        expect_ok(unlink((padded("d/f") + std::to_string(i)).c_str()), "unlink");
     }
     names = list_dir("d");
-    expect_eq(5000, static_cast<long long>(names.size()), "entries after removing half");
+    expect_eq(count / 2, static_cast<long long>(names.size()), "entries after removing half");
     for (const std::string& name : names) {
         expect_eq(1, (name.back() - '0') % 2, "only odd ones are left: last digit of " + name);
         expect_ok(unlink(("d/" + name).c_str()), "unlink");
@@ -96,8 +102,9 @@ void ten_thousand() {
 
 // As `rm -r` does it: each entry is removed as it is read.
 void remove_while_reading() {
+    const int count = sized(3000, 400);
     make_dir("d");
-    make_files("d", 3000);
+    make_files("d", count, padded("f"));
     DIR* dir = open_dir("d");
     int removed = 0;
     while (dirent* entry = readdir(dir)) {
@@ -107,36 +114,37 @@ void remove_while_reading() {
         }
     }
     closedir(dir);
-    expect_eq(3000, removed, "entries seen and removed");
+    expect_eq(count, removed, "entries seen and removed");
     expect_ok(rmdir("d"), "rmdir");
 }
 
 // Entries there all the time are listed exactly once, whatever comes and goes beside them.
 void stable_entries_once() {
+    const int staying = sized(1500, 300), going = staying / 3;
     make_dir("d");
-    make_files("d", 1500, "stay");
-    make_files("d", 500, "go");
+    make_files("d", staying, padded("stay"));
+    make_files("d", going, "go");
     DIR* dir = open_dir("d");
     std::map<std::string, int> seen;
     int step = 0;
     while (dirent* entry = readdir(dir)) {
         ++seen[entry->d_name];
-        if (step < 500) {
+        if (step < going) {
             expect_ok(unlink(("d/go" + std::to_string(step)).c_str()), "unlink");
             close(open_or_fail("d/new" + std::to_string(step), O_WRONLY | O_CREAT));
         }
         ++step;
     }
     closedir(dir);
-    for (int i = 0; i < 1500; ++i) {
+    for (int i = 0; i < staying; ++i) {
         expect_eq(1,
-                  seen["stay" + std::to_string(i)],
+                  seen[padded("stay") + std::to_string(i)],
                   "times that stay" + std::to_string(i) + " was listed");
     }
     for (const auto& [name, times] : seen) {
         expect(times <= 1, name + " is listed at most once");
     }
-    expect_eq(2000, static_cast<long long>(list_dir("d").size()), "entries at the end");
+    expect_eq(staying + going, static_cast<long long>(list_dir("d").size()), "entries at the end");
 }
 
 void tell_and_seek() {
@@ -215,21 +223,24 @@ void created_by_several_processes() {
     make_dir("d");
     std::vector<pid_t> pids;
     for (int p = 0; p < 4; ++p) {
-        pids.push_back(spawn([p] { make_files("d", 250, "p" + std::to_string(p) + "."); }));
+        pids.push_back(
+            spawn([p] { make_files("d", sized(250, 40), "p" + std::to_string(p) + "."); }));
     }
     join_all(pids);
-    expect_eq(1000, static_cast<long long>(list_dir("d").size()), "entries");
+    expect_eq(4LL * sized(250, 40), static_cast<long long>(list_dir("d").size()), "entries");
 }
 
 void listed_at_once_after_change() {
+    const int count = sized(100, 20);
     make_dir("d");
-    for (int i = 0; i < 100; ++i) {
+    for (int i = 0; i < count; ++i) {
         write_file("d/" + std::to_string(i), "");
         expect_eq(i + 1, static_cast<long long>(list_dir("d").size()), "entries after a create");
     }
-    for (int i = 0; i < 100; ++i) {
+    for (int i = 0; i < count; ++i) {
         expect_ok(unlink(("d/" + std::to_string(i)).c_str()), "unlink");
-        expect_eq(99 - i, static_cast<long long>(list_dir("d").size()), "entries after an unlink");
+        expect_eq(
+            count - 1 - i, static_cast<long long>(list_dir("d").size()), "entries after an unlink");
     }
 }
 

@@ -118,7 +118,7 @@ void bad_flags() {
     expect_errno(EINVAL, rename_with("a", "b", 1U << 10), "an unknown flag");
 }
 
-void times() {
+void rename_times() {
     make_dir("p");
     make_dir("q");
     write_file("p/a", "x");
@@ -135,7 +135,7 @@ void times() {
     expect(same_time(modify, stat_of("q/a").st_mtim), "mtime of the file is the same");
 }
 
-void sticky() {
+void rename_sticky() {
     need_root();
     make_dir("s");
     expect_ok(chmod("s", 01777), "chmod");
@@ -182,12 +182,12 @@ void atomic_replacement() {
     std::string second = pattern(3000, 2);
     write_file("t", first);
     pid_t reader = spawn([&] {
-        for (int i = 0; i < 1000; ++i) {
+        for (int i = 0; i < sized(1000, 200); ++i) {
             std::string now = read_file("t");
             expect(now == first || now == second, "the target is one of the two files, whole");
         }
     });
-    for (int i = 0; i < 300; ++i) {
+    for (int i = 0; i < sized(300, 60); ++i) {
         write_file("n", i % 2 == 0 ? second : first);
         expect_ok(rename("n", "t"), "rename");
     }
@@ -226,8 +226,8 @@ void add_rename_cases(Cases& cases) {
                      {"rename/exchange_files", exchange_files},
                      {"rename/exchange_kinds", exchange_kinds},
                      {"rename/bad_flags", bad_flags},
-                     {"rename/times", times},
-                     {"rename/sticky", sticky},
+                     {"rename/times", rename_times},
+                     {"rename/sticky", rename_sticky},
                      {"rename/no_rights", no_rights},
                      {"rename/descriptor_follows", descriptor_follows},
                      {"rename/atomic_replacement", atomic_replacement},

@@ -11,8 +11,6 @@
 namespace lumeofs::conformance {
 namespace {
 
-long long links(const char* path) { return static_cast<long long>(stat_of(path).st_nlink); }
-
 void onto_empty() {
     make_dir("a");
     write_file("a/f", "x");
@@ -143,7 +141,7 @@ void descriptor_and_deep_tree() {
 
 // Two processes move two directories into each other; never may both succeed (a loop).
 void no_loop_between_processes() {
-    for (int round = 0; round < 30; ++round) {
+    for (int round = 0; round < sized(30, 10); ++round) {
         make_dir("a");
         make_dir("b");
         std::vector<pid_t> pids;

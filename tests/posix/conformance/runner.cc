@@ -22,7 +22,7 @@ namespace lumeofs::conformance {
 namespace {
 
 int g_report_fd = -1;
-bool g_full = false;
+bool g_small = false;
 std::string g_second;
 
 struct Running {
@@ -30,6 +30,7 @@ struct Running {
     pid_t pid = -1;
     int pid_fd = -1;
     int report_fd = -1;
+    double started = 0;
     double deadline = 0;
     std::string dir;
 };
@@ -81,7 +82,7 @@ std::string dir_name(std::string_view case_name) {
                             int report_fd) {
     setpgid(0, 0);
     g_report_fd = report_fd;
-    g_full = options.full;
+    g_small = options.small;
     g_second = options.second.empty() ? "" : options.second + "/" + name;
     umask(022);
     std::string dir = options.dir + "/" + name;
@@ -111,7 +112,8 @@ Running start(const Case& test, const RunOptions& options) {
     close(ends[1]);
     running.report_fd = ends[0];
     running.pid_fd = static_cast<int>(syscall(SYS_pidfd_open, running.pid, 0));
-    running.deadline = seconds_now() + options.seconds * (test.slow ? 10 : 1);
+    running.started = seconds_now();
+    running.deadline = running.started + options.seconds * (test.slow ? 10 : 1);
     return running;
 }
 
@@ -126,7 +128,8 @@ std::string outcome(const Running& running, int status, bool late, unsigned seco
                " s, found still running";
     }
     if (WIFEXITED(status) && WEXITSTATUS(status) == 0) {
-        return "ok " + name;
+        std::snprintf(buffer, sizeof buffer, " (%.1f s)", seconds_now() - running.started);
+        return "ok " + name + buffer;
     }
     if (WIFEXITED(status) && WEXITSTATUS(status) == kExitSkipped) {
         return "skip " + name + ": " + said;
@@ -172,7 +175,7 @@ void report(const std::string& line) {
     }
 }
 
-bool full_run() { return g_full; }
+bool small_run() { return g_small; }
 
 const std::string& second_dir() { return g_second; }
 

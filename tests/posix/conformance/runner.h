@@ -19,8 +19,8 @@ struct RunOptions {
     std::string second;  // the same directory through another mount
     unsigned jobs = 2;
     unsigned seconds = 60;  // per case; slow cases have ten times that
-    bool full = false;
-    bool quiet = false;  // print only what is not ok
+    bool small = false;     // fewer files and rounds
+    bool quiet = false;     // print only what is not ok
 };
 
 struct Totals {

@@ -136,7 +136,7 @@ void run_processes(int processes, int rounds) {
     expect(!exists("journal"), "the journal is gone");
 }
 
-void two_writers_and_a_reader() { run_processes(2, 40); }
+void two_writers_and_a_reader() { run_processes(2, sized(40, 8)); }
 
 void four_writers_and_a_reader() { run_processes(4, 100); }
 

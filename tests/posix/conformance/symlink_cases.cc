@@ -19,7 +19,7 @@ std::string target_of(const char* path) {
     return buffer;
 }
 
-void plain() {
+void symlink_plain() {
     expect_ok(symlink("some/where", "l"), "symlink");
     expect_text("some/where", target_of("l"), "target");
     struct stat status = lstat_of("l");
@@ -51,7 +51,7 @@ void lengths() {
     expect_errno(ENAMETOOLONG, symlink(too_long.c_str(), "x"), "target of 4096 bytes");
 }
 
-void follow() {
+void symlink_follow() {
     write_file("f", "one");
     expect_ok(symlink("f", "l"), "symlink");
     expect_text("one", read_file("l"), "content through the link");
@@ -142,7 +142,7 @@ void strange_targets() {
 void target_replaced() {
     write_file("f", "one");
     expect_ok(symlink("f", "l"), "symlink");
-    for (int i = 0; i < 50; ++i) {
+    for (int i = 0; i < sized(50, 10); ++i) {
         expect_ok(unlink("l"), "unlink");
         std::string name = "f" + std::to_string(i);
         write_file(name, name);
@@ -157,9 +157,9 @@ void target_replaced() {
 void add_symlink_cases(Cases& cases) {
     cases.insert(cases.end(),
                  {
-                     {"symlink/plain", plain},
+                     {"symlink/plain", symlink_plain},
                      {"symlink/lengths", lengths},
-                     {"symlink/follow", follow},
+                     {"symlink/follow", symlink_follow},
                      {"symlink/through_directories", through_directories},
                      {"symlink/loops", loops},
                      {"symlink/own_attributes", own_attributes},

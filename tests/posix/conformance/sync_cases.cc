@@ -13,8 +13,6 @@
 namespace lumeofs::conformance {
 namespace {
 
-constexpr size_t kPage = 4096;
-
 char* aligned(size_t size) {
     void* memory = std::aligned_alloc(kPage, size);
     expect(memory != nullptr, "memory");

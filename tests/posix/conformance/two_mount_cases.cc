@@ -15,7 +15,7 @@ namespace lumeofs::conformance {
 namespace {
 
 void created_is_seen() {
-    for (int i = 0; i < 50; ++i) {
+    for (int i = 0; i < sized(50, 12); ++i) {
         std::string name = "f" + std::to_string(i);
         expect(!exists(there(name)), "the file is not there yet");  // may be remembered as missing
         write_file(name, name);
@@ -25,7 +25,7 @@ void created_is_seen() {
 }
 
 void removed_is_gone() {
-    for (int i = 0; i < 50; ++i) {
+    for (int i = 0; i < sized(50, 12); ++i) {
         write_file("f", "x");
         expect(exists(there("f")), "the file is there");
         expect_ok(unlink("f"), "unlink");
@@ -39,7 +39,7 @@ void removed_is_gone() {
 void written_is_read() {
     int here = open_or_fail("f", O_RDWR | O_CREAT);
     int other = open_or_fail(there("f"), O_RDWR);
-    for (unsigned i = 0; i < 100; ++i) {
+    for (unsigned i = 0; i < (small_run() ? 30 : 100); ++i) {
         std::string data = pattern(1000 + i * 13, i);
         pwrite_all(i % 2 == 0 ? here : other, data, i * 100);
         expect_text(
@@ -49,7 +49,7 @@ void written_is_read() {
 }
 
 void close_to_open() {
-    for (unsigned i = 0; i < 50; ++i) {
+    for (unsigned i = 0; i < (small_run() ? 12 : 50); ++i) {
         std::string data = pattern(100 + i * 1777, i);
         write_file(i % 2 == 0 ? "f" : there("f"), data);
         expect_text(data, read_file(i % 2 == 0 ? there("f") : "f"), "content after close and open");
@@ -58,7 +58,7 @@ void close_to_open() {
 
 void rename_is_seen() {
     write_file("a", "one");
-    for (int i = 0; i < 50; ++i) {
+    for (int i = 0; i < sized(50, 12); ++i) {
         expect_ok(rename("a", "b"), "rename");
         expect(!exists(there("a")), "the old name is gone there");
         expect_text("one", read_file(there("b")), "content by the new name there");
@@ -86,7 +86,7 @@ void attributes_are_seen() {
 
 // As tar and cp -p do it: all attributes between the last write and the close.
 void set_before_close_is_seen() {
-    for (unsigned i = 0; i < 30; ++i) {
+    for (unsigned i = 0; i < (small_run() ? 12 : 30); ++i) {
         const std::string name = "f" + std::to_string(i);
         const mode_t mode = i % 2 == 0 ? 0640 : 0444;
         int fd = open_or_fail(name, O_WRONLY | O_CREAT | O_EXCL, 0600);
@@ -169,7 +169,7 @@ void appends_after_fcntl() { append_from_both(O_RDWR, O_APPEND); }
 // end of the file is true meanwhile.
 void end_is_seen_while_pages_move() {
     const int fds[2] = {open_or_fail("f", O_RDWR | O_CREAT), open_or_fail(there("f"), O_RDWR)};
-    constexpr off_t kPage = 4096, kEnds = 2;  // the byte that tells them to end
+    constexpr off_t kEnds = 2;  // the byte that tells them to end
     expect_ok(ftruncate(fds[0], 2 * kPage), "ftruncate");
     std::vector<pid_t> pids;
     for (int side = 0; side < 2; ++side) {
@@ -185,7 +185,8 @@ void end_is_seen_while_pages_move() {
             }
         }));
     }
-    for (off_t end = 3 * kPage; end < 500 * kPage; end += kPage) {
+    for (int pages = 3; pages < sized(500, 50); ++pages) {
+        const auto end = static_cast<off_t>(pages * kPage);
         expect_ok(ftruncate(fds[0], end), "ftruncate");
         usleep(static_cast<useconds_t>(end * 7919 % 6007));  // to any moment of a move
         expect_eq(end, lseek(fds[1], 0, SEEK_END), "the end there");
@@ -197,7 +198,7 @@ void end_is_seen_while_pages_move() {
 // Programs on both mounts store into one page and sync it. Another one writes beside their bytes:
 // through the kernel's pages if it has opened the file first, else past them.
 void write_beside_stores(bool opens_first) {
-    constexpr off_t kPage = 4096, kEnds = 8, kWritten = 16;
+    constexpr off_t kEnds = 8, kWritten = 16;
     const int first = open_or_fail(opens_first ? there("f") : "f", O_RDWR | O_CREAT);
     expect_ok(ftruncate(first, 2 * kPage), "ftruncate");
     std::vector<pid_t> pids;
@@ -214,7 +215,7 @@ void write_beside_stores(bool opens_first) {
         }));
     }
     const int fd = opens_first ? first : open_or_fail(there("f"), O_RDWR);
-    for (unsigned i = 0; i < 500; ++i) {
+    for (unsigned i = 0; i < (small_run() ? 60 : 500); ++i) {
         pwrite_all(fd, pattern(8, i), kWritten);
         expect_text(pattern(8, i), pread_some(fd, 8, kWritten), "what was just written");
     }
@@ -226,7 +227,7 @@ void written_beside_stores() { write_beside_stores(false); }
 void written_through_beside_stores() { write_beside_stores(true); }
 
 void exclusive_create_from_both() {
-    for (int round = 0; round < 100; ++round) {
+    for (int round = 0; round < sized(100, 20); ++round) {
         std::string name = "n" + std::to_string(round);
         pid_t child = spawn([&] {
             if (open(there(name).c_str(), O_WRONLY | O_CREAT | O_EXCL, 0644) >= 0) {

@@ -10,7 +10,7 @@
 namespace lumeofs::conformance {
 namespace {
 
-mode_t mode_of(const char* path) { return lstat_of(path).st_mode & 07777; }
+mode_t own_mode_of(const char* path) { return lstat_of(path).st_mode & 07777; }
 
 void every_call() {
     for (mode_t mask : {0U, 022U, 077U, 0137U, 0777U}) {
@@ -20,11 +20,11 @@ void every_call() {
         expect_ok(mkfifo("p", 0666), "mkfifo");
         expect_ok(mknod("n", S_IFREG | 0666, 0), "mknod");
         expect_ok(symlink("x", "l"), "symlink");
-        expect_eq(0666 & ~mask, mode_of("f"), "mode of a file");
-        expect_eq(0777 & ~mask, mode_of("d"), "mode of a directory");
-        expect_eq(0666 & ~mask, mode_of("p"), "mode of a FIFO");
-        expect_eq(0666 & ~mask, mode_of("n"), "mode of a node");
-        expect_eq(0777, mode_of("l"), "mode of a link");
+        expect_eq(0666 & ~mask, own_mode_of("f"), "mode of a file");
+        expect_eq(0777 & ~mask, own_mode_of("d"), "mode of a directory");
+        expect_eq(0666 & ~mask, own_mode_of("p"), "mode of a FIFO");
+        expect_eq(0666 & ~mask, own_mode_of("n"), "mode of a node");
+        expect_eq(0777, own_mode_of("l"), "mode of a link");
         expect_ok(unlink("f") | rmdir("d") | unlink("p") | unlink("n") | unlink("l"), "removal");
     }
 }
@@ -32,9 +32,9 @@ void every_call() {
 void special_bits() {
     umask(0);
     close(open_or_fail("f", O_WRONLY | O_CREAT, 06755));
-    expect_eq(06755, mode_of("f"), "setuid and setgid at creation");
+    expect_eq(06755, own_mode_of("f"), "setuid and setgid at creation");
     make_dir("d", 01777);
-    expect_eq(01777, mode_of("d"), "sticky at creation");
+    expect_eq(01777, own_mode_of("d"), "sticky at creation");
 }
 
 void owner_of_new() {
@@ -63,8 +63,8 @@ void inherited_group() {
     for (const char* path : {"d/f", "d/sub", "d/l", "d/p"}) {
         expect_eq(kOtherGroup, lstat_of(path).st_gid, std::string("group of ") + path);
     }
-    expect_eq(02755, mode_of("d/sub"), "mode of a directory below");
-    expect_eq(0644, mode_of("d/f"), "mode of a file below");
+    expect_eq(02755, own_mode_of("d/sub"), "mode of a directory below");
+    expect_eq(0644, own_mode_of("d/f"), "mode of a file below");
     write_file("d/sub/f", "");
     expect_eq(kOtherGroup, lstat_of("d/sub/f").st_gid, "group two levels below");
 }
@@ -79,12 +79,12 @@ void no_foreign_setgid_file() {
         become(kUser, kGroup);
         close(open_or_fail("d/f", O_WRONLY | O_CREAT, 02775));
     }));
-    expect_eq(0775, mode_of("d/f"), "setgid is dropped for who is not in the group");
+    expect_eq(0775, own_mode_of("d/f"), "setgid is dropped for who is not in the group");
     join(spawn([] {
         become(kUser, kGroup, {kOtherGroup});
         close(open_or_fail("d/g", O_WRONLY | O_CREAT, 02775));
     }));
-    expect_eq(02775, mode_of("d/g"), "setgid is kept for a member of the group");
+    expect_eq(02775, own_mode_of("d/g"), "setgid is kept for a member of the group");
 }
 
 void moved_keeps_group() {

@@ -131,7 +131,7 @@ void kinds_of_files() {
         {EINVAL, EOPNOTSUPP, ERANGE}, put("f", "user.", "x"), "name of nothing but its space");
 }
 
-void rights() {
+void xattr_rights() {
     need_root();
     write_file("f", "");
     ok_or_skip(put("f", "user.a", "x"), "setxattr");
@@ -182,7 +182,7 @@ void add_xattr_cases(Cases& cases) {
                      {"xattr/list_and_remove", list_and_remove},
                      {"xattr/follows_the_file", follows_the_file},
                      {"xattr/kinds_of_files", kinds_of_files},
-                     {"xattr/rights", rights},
+                     {"xattr/rights", xattr_rights},
                      {"xattr/of_an_unlinked_file", of_an_unlinked_file},
                      {"xattr/trusted", trusted},
                  });

@@ -12,8 +12,8 @@ stream() { # FIRST_MIB COUNT
 import random, sys
 first, count = int(sys.argv[1]), int(sys.argv[2])
 for i in range(first, first + count):
-    sys.stdout.buffer.write(random.Random(i).randbytes(1 << 20))
-' "$1" "$2"
+    sys.stdout.buffer.write(random.Random(f"{sys.argv[3]} {i}").randbytes(1 << 20))
+' "$1" "$2" "$seed"
 }
 stream 0 "$mib" >"$dir/file"
 same $((mib << 20)) "$(stat -c %s "$dir/file")" "size"

@@ -5,8 +5,7 @@
 # that the case cannot run here.
 set -euo pipefail
 [ $# -eq 1 ] || { echo "usage: $0 EMPTY_DIRECTORY" >&2; exit 2; }
-# shellcheck disable=SC2034 # used by the cases
-dir=$1
+dir=$(realpath "$1")
 if [ -z "${SCRATCH:-}" ]; then
     SCRATCH=$(mktemp -d)
     trap 'rm -rf "$SCRATCH"' EXIT
@@ -23,10 +22,13 @@ need() {
 }
 # same EXPECTED FOUND WHAT
 same() { [ "$1" = "$2" ] || fail "$3: expected $1, found $2"; }
-# What is read next comes from the servers, as far as this user may ask for that.
-drop_caches() {
-    sync
-    if [ -w /proc/sys/vm/drop_caches ]; then
-        echo 3 >/proc/sys/vm/drop_caches
-    fi
+# The next reads below the case's directory reach the file system.
+evict=$(realpath "$(dirname "$0")/../evict")
+drop_caches() { "$evict" "$dir"; }
+seed=${LUMEO_SEED:-0}
+RANDOM=$seed
+echo "seed $seed"
+random_bytes() { # COUNT
+    python3 -c 'import random, sys
+sys.stdout.buffer.write(random.Random(sys.argv[1]).randbytes(int(sys.argv[2])))' "$seed" "$1"
 }

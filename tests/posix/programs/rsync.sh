@@ -7,11 +7,12 @@
 need rsync setfattr
 tree=$SCRATCH/tree
 mkdir -p "$tree/a/b/c" "$tree/empty"
-for ((i = 0; i < ${RSYNC_FILES:-500}; i++)); do
-    head -c $((i * 37 % 9000)) /dev/urandom >"$tree/a/f$i"
-done
-head -c 20000000 /dev/urandom >"$tree/a/b/large"
-truncate -s 50M "$tree/a/b/sparse"
+files=${RSYNC_FILES:-500} large_mb=${RSYNC_LARGE_MB:-20}
+random_bytes $((large_mb * 1000000)) >"$tree/a/b/large"
+for ((i = 0; i < files; i++)); do
+    head -c $((i * (18500 / files) % 9000)) >"$tree/a/f$i"
+done <"$tree/a/b/large"
+truncate -s $((large_mb * 5 / 2))M "$tree/a/b/sparse"
 echo tail >>"$tree/a/b/sparse"
 ln "$tree/a/f1" "$tree/a/b/hard"
 ln "$tree/a/f1" "$tree/hard2"

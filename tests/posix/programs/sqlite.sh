@@ -13,7 +13,7 @@ for mode in delete truncate wal; do
     for who in 1 2; do
         # One statement, one transaction: each line takes and gives back the locks.
         for ((i = 1; i <= rows; i++)); do
-            echo "INSERT INTO t VALUES($who, $i, hex(randomblob(300)));"
+            echo "INSERT INTO t VALUES($who, $i, replace(hex(zeroblob(60)), '00', '$RANDOM$RANDOM.'));"
         done >"$SCRATCH/$mode.$who.sql"
         sqlite3 -bail -cmd '.timeout 120000' "$db" <"$SCRATCH/$mode.$who.sql" >"$SCRATCH/out.$who" 2>&1 &
         pids+=($!)

@@ -5,7 +5,7 @@
 . "$(dirname "$0")/common.sh"
 need tar diff
 for tree in ${TAR_TREES:-/usr/include /usr/share/doc}; do
-    [ -d "$tree" ] || continue
+    [ -d "$tree" ] || { echo "$tree is missing"; exit 77; }
     name=$(basename "$tree")
     tar -C "$tree" -cf "$SCRATCH/$name.tar" .
     mkdir "$dir/$name"

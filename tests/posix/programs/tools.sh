@@ -28,7 +28,7 @@ same 0 "$(stat -c %s log)" "size after :>"
 truncate -s 1M sparse
 cp --sparse=always sparse sparse2
 cmp sparse sparse2
-dd if=/dev/urandom of=block bs=4k count=100 conv=fsync status=none
+random_bytes 409600 | dd of=block bs=4k iflag=fullblock conv=fsync status=none
 dd if=block of=block2 bs=64k status=none
 cmp block block2
 dd if=block of=block2 bs=4k oflag=direct conv=notrunc status=none
