@@ -1,7 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """The programs work, or name the cause, on hosts unlike the developers'. See README.md."""
 import os
-import re
 import shutil
 import tempfile
 from pathlib import Path
@@ -52,13 +51,6 @@ def test_a_cluster_on_one_disk_counts_it_once_and_names_its_http_port() -> None:
 def test_an_embedded_cluster_serves_and_refuses_a_live_upgrade():
     sh(f"{UP} --embedded; {WRITE_AND_READ}")
     sh("bin/lumeofs upgrade mount cluster/mnt", "it is an embedded cluster", 1)
-
-
-def test_writes_fit_the_buffer_with_large_pages():
-    sh(f"cc -shared -fPIC {Path(__file__).parent}/large_pages.c -o large_pages.so")
-    sh(f"LD_PRELOAD=$PWD/large_pages.so {UP}; {WRITE_AND_READ}")
-    sizes = re.search(r"buffer (\d+) max_write (\d+)", Path("cluster/mount.log").read_text())
-    assert int(sizes[2]) + 4096 <= int(sizes[1])
 
 
 @pytest.mark.parametrize("policy", ["MaxProtocol = TLSv1.2", "CipherString = DEFAULT@SECLEVEL=4"])

@@ -1,0 +1,56 @@
+# SPDX-License-Identifier: Apache-2.0
+"""The client takes the paths of other kernels when they are feigned, and conforms on them."""
+import subprocess
+
+import pytest
+from lab import TOP
+
+FUSE_INIT_EXT = 1 << 30
+FUSE_HEADERS_BYTES = 4096
+# Without direct mappings, writes go through the kernel's pages. Without expiry, names time out.
+BEFORE_6_4 = ["append/", "mmap/", "direct/", "two_mounts/", "second/coherence", "lfsx/two_mounts/"]
+CONFORMANCE = {
+    "6.1": BEFORE_6_4,
+    # The client also has to decide without the kernel's help who may keep set-ID bits.
+    "5.15": ["attr/", "umask/", "two_mounts/appends_", "two_mounts/written_is_read"],
+    # The kernel splits requests after 16 pages.
+    "64k": ["append/several", "direct/", "open/vectors", "mmap/shared", "lfsx/all/"],
+}
+
+
+def assert_old_kernel_noticed(client):
+    assert client.negotiated()["flags2"] == 0
+    client.await_log("a crashed client will not be restarted: that needs Linux 6.9")
+    client.await_log("no cache invalidation: names are cached for 50 ms")
+
+
+def assert_feigned(kernel, client):
+    init = client.negotiated()
+    if kernel == "6.1":
+        assert init["minor"] == 37
+        assert_old_kernel_noticed(client)
+    elif kernel == "5.15":
+        assert (init["minor"], init["request_bytes"]) == (34, 56)
+        assert not init["flags"] & FUSE_INIT_EXT
+        assert_old_kernel_noticed(client)
+    else:
+        assert init["page_bytes"] == 65536
+
+
+@pytest.mark.parametrize("kernel", CONFORMANCE)
+def test_conformance(mount, kernel):
+    first, second = mount(kernel), mount(kernel)
+    assert_feigned(kernel, first)
+    assert_feigned(kernel, second)
+    assert subprocess.call([f"{TOP}/tests/posix/run", "--ci", "--second", second.path, first.path,
+                            *CONFORMANCE[kernel]]) == 0
+
+
+def test_writes_fit_the_buffer_with_large_pages(mount):
+    client = mount("64k")
+    assert_feigned("64k", client)
+    init = client.negotiated()
+    assert init["max_write"] + FUSE_HEADERS_BYTES <= init["buffer_bytes"]
+    data = b"".join(b"%d\n" % number for number in range(500_000))
+    (client.path / "data").write_bytes(data)
+    assert (mount("64k").path / "data").read_bytes() == data
