@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Checks that the programs still parse a release's command lines and configuration files."""
+import functools
 import subprocess
 
 from stored_cluster import RELEASES
@@ -12,6 +13,7 @@ def lines_of(release, name):
     return [line for line in lines if line and not line.startswith("#")]
 
 
+@functools.cache  # releases share most of their inputs
 def run(*command):
     result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True,
                             timeout=60)

@@ -82,20 +82,23 @@ def start_mirror():
            lumeofs token create --mirror --volume second --dir {CLUSTER} >{FOLLOWER}/source.key""")
     until(lambda: sh(f"lumeofs mirror create - second --etc {FOLLOWER} --dir {FOLLOWER} "
                      f"<{FOLLOWER}/source.key"))
-    subprocess.Popen(["lumeofs-mirror", "--volume", "second", "--etc", FOLLOWER, "--key", "none"])
+    mirror = subprocess.Popen(["lumeofs-mirror", "--volume", "second", "--etc", FOLLOWER,
+                               "--key", "none"])
     until(lambda: sh(f"lumeofs cat /file --volume second --dir {FOLLOWER}"))
     until(lambda: "lumeofs_mirror_lag_seconds" in metrics())
+    return mirror
 
 
-def command_outputs(release):
-    sh("rm -rf downloaded extracted; echo text >local")
-    return {f"lumeofs {line}": set(json_keys(query(line)))
-            for line in lines_of(release, "queries.txt")}
+def command_outputs(releases):
+    """A command that several releases list runs once, in the order of the first."""
+    sh("echo text >local")
+    lines = dict.fromkeys(line for release in releases for line in lines_of(release, "queries.txt"))
+    return {f"lumeofs {line}": set(json_keys(query(line))) for line in lines}
 
 
-def all_outputs(release, build):
-    if release == "dbbb53f":  # it had no HTTP API, metrics or library
-        return command_outputs(release)
+def all_outputs(releases, build):
+    if releases == ["dbbb53f"]:  # it had no HTTP API, metrics or library
+        return command_outputs(releases)
     start_mirror()
     symbols = subprocess.check_output(
         ["nm", "-D", "--defined-only", "--format=just-symbols", f"{build}/sdk/liblumeofs.so.0"],
@@ -104,4 +107,4 @@ def all_outputs(release, build):
         file.write(file.read())
     sh(f"lumeofs sync {MOUNT}")
     return {"symbols": set(symbols.split()), "metrics": metrics(), **dict(routes()),
-            **dict(documented_responses()), **command_outputs(release)}
+            **dict(documented_responses()), **command_outputs(releases)}

@@ -3,6 +3,7 @@
 import hashlib
 import json
 import os
+import signal
 import stat
 import subprocess
 import sys
@@ -18,12 +19,36 @@ METADS = "127.0.0.1:19001,127.0.0.1:19002,127.0.0.1:19003"
 MOUNT = CLUSTER / "mnt"
 
 
+def versions():
+    """The recorded releases that are named by version, oldest first."""
+    return sorted((path.name for path in RELEASES.glob("*.*.*")),
+                  key=lambda name: [int(part) for part in name.split(".")])
+
+
+def read_record(release, name):
+    return json.loads((RELEASES / release / name).read_text())
+
+
+def write_record(release, name, entries):
+    lines = [f" {json.dumps(key)}: {json.dumps(entries[key])}" for key in sorted(entries)]
+    (RELEASES / release / name).write_text("{\n" + ",\n".join(lines) + "\n}\n")
+
+
+def future_clock(years=80):
+    """A library for LD_PRELOAD that moves the wall clock ahead."""
+    library = os.path.abspath(f"future_clock_{years}.so")
+    subprocess.run(["cc", "-shared", "-fPIC", f"-DYEARS={years}", "-o", library,
+                    HERE / "future_clock.c"], check=True)
+    return library
+
+
 def release_build(release):
     """Call before entering the lab; the environment carries the result inside."""
     result = subprocess.run([HERE / "build-release", release], stdout=subprocess.PIPE, text=True)
     if result.returncode != 0:
         sys.exit(result.returncode)
-    os.environ[f"LUMEO_BUILD_{release}"] = build = result.stdout.rstrip("\n")
+    build = result.stdout.rstrip("\n")
+    os.environ["LUMEO_BUILD_" + release.replace(".", "_")] = build
     return build
 
 
@@ -41,9 +66,27 @@ def query(command):
     return answer
 
 
-def unpack(release):
+def unpack(release, name="cluster"):
     sh(f"rm -rf {CLUSTER}; mkdir {CLUSTER}")
-    subprocess.run(["tar", "-xf", RELEASES / release / "cluster.tar.xz", "-C", CLUSTER], check=True)
+    subprocess.run(["tar", "-xf", RELEASES / release / f"{name}.tar.xz", "-C", CLUSTER], check=True)
+
+
+def pack(release, name="cluster"):
+    # Preallocated space must become holes, or every test would write it out as zeros.
+    sh(f"rm -f {CLUSTER}/{{*.log,*.pid,daemons.json}}; cp -a --sparse=always {CLUSTER} packed")
+    subprocess.run(["tar", "--sparse", "--sort=name", "-I", "xz -9", "-C", "packed",
+                    "-cf", RELEASES / release / f"{name}.tar.xz", "."], check=True)
+
+
+def crash():
+    """Kills the daemons, so that opening a fixture also replays their logs."""
+    for daemon in query("dev status")["daemons"]:
+        os.kill(daemon["pid"], signal.SIGKILL)
+    stop()
+
+
+def stop():
+    cli("dev down")
 
 
 def start():
@@ -96,7 +139,7 @@ def describe_tree(root, extra_fields=()):
 
 
 def describe_cluster():
-    """Reads the running 3cbf8ef fixture. The second volume is mounted with its own stored key."""
+    """Reads the running fixture. The second volume is mounted with its own stored key."""
     sh(f"lumeofs-fuse {METADS}:@second mnt -o key_file={CLUSTER}/second.key")
     trees = {"default": MOUNT, "snapshot": MOUNT / "project/.snap/before", "second": Path("mnt")}
     contents = {f"{label}:{name}": entry for label, root in trees.items()

@@ -1,0 +1,252 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Metadata that holds a directive of every kind, and the effect by which each one is observed.
+
+The archive has only one metad's data, so no chunkd or client can recreate or complete a directive.
+Two kinds stop all service; each has a further data directory.
+"""
+import lzma
+import os
+import re
+import signal
+import sqlite3
+import subprocess
+import sys
+import time
+from contextlib import closing, contextmanager
+from pathlib import Path
+
+import stored_cluster
+from lab import sh, until
+from observed_outputs import FOLLOWER, start_mirror
+from stored_cluster import CLUSTER, MOUNT, RELEASES, cli, query, read_record, sample_data
+
+DATA_DIR = CLUSTER / "metad1"
+STATES = CLUSTER / "states"
+SETTLED_SECONDS = 10  # longer than an election and the leases of earlier clients
+WRITE_AND_STOP_CLIENT = """
+import fcntl, os, signal, sys
+file = os.open(sys.argv[1] + "/" + sys.argv[1], os.O_WRONLY | os.O_CREAT)
+fcntl.flock(file, fcntl.LOCK_EX)
+os.fsync(file)
+os.write(file, b"unwritten")
+os.kill(int(sys.argv[2]), signal.SIGSTOP)
+print(flush=True)
+signal.pause()
+"""
+
+
+def fields(command, *keys):
+    """The values of `keys` in a command's answer, or in each of its items."""
+    answer = query(command)
+    values = [{key: item[key] for key in keys} for item in answer.get("items", [answer])]
+    return values if "items" in answer else values[0]
+
+
+def problems(*keys):
+    return {one["code"]: {key: one[key] for key in keys} for one in query("status")["problems"]}
+
+
+def speed_that_a_volume_follows():
+    cli("recovery speed fast")
+    until(lambda: query("recovery status --volume second")["speed"] == "fast")
+    return fields("recovery status --volume second", "speed")
+
+
+def session_that_waits_unlisted():
+    """A new leader lists and awaits every session that is not dormant."""
+    session = (CLUSTER / "dormant-session").read_text()
+    return {"listed": fields("client list", "id"),
+            "evicted": fields(f"client evict {session}", "state")}
+
+
+# By data directory and kind. An observation may change the state after it has read it.
+EFFECTS = {
+    "serving": {
+        "maintenance": lambda: fields("node show datanode-3", "state", "until_at"),
+        "decommission": lambda: fields("api GET /nodes/datanode-4/decommission-status",
+                                       "kind", "state"),
+        "removed": lambda: "node readmit" in cli("node show datanode-5", status=1),
+        "retired": lambda: fields("api GET /raft/status", "trouble"),
+        "mute": lambda: problems("muted_until_at").get("FILES_RECOVERED"),
+        "rebalance": lambda: fields("rebalance status", "state"),
+        "speed": lambda: fields("recovery status", "speed"),
+        "keys": lambda: fields("key", "current", "oldest"),
+        "format": lambda: fields("api GET /upgrade", "format"),
+        "backup": lambda: query("backup")["schedule"],
+        "write_fence": lambda: fields("synceronly", "enabled", "since_at"),
+        "mirror": lambda: fields("mirror status second", "role", "cut", "every_seconds"),
+        "map": lambda: fields("volume history", "version", "at", "what"),
+        "group": lambda: fields("dirstat / --volume second", "files", "bytes"),
+        "dormant": session_that_waits_unlisted,
+        "recovery": lambda: problems("count").get("FILES_RECOVERED"),
+        "setting": lambda: query("config get")["node_timeout"]["value"],
+        "snapshot_schedule": lambda: fields("snapshot schedule", "path", "every_seconds", "keep"),
+        "trash_clock": lambda: fields("trash list", "path", "removed_at", "until_at"),
+        "followed": speed_that_a_volume_follows,
+    },
+    "outdated": {"outdated": lambda: problems("severity").get("METADATA_OLD")},
+    "restored": {"adoption": lambda: fields("chunks", "epoch")},
+}
+
+
+@contextmanager
+def running(state):
+    os.rename(STATES / state, DATA_DIR)
+    with open(CLUSTER / f"{state}.log", "w") as log:
+        metad = subprocess.Popen(["lumeofs-metad", "-config", CLUSTER / "metad1.json"], stderr=log)
+    yield
+    metad.kill()
+    metad.wait()
+    os.rename(DATA_DIR, STATES / state)
+
+
+def stored_kinds():
+    """The numbers of the kinds in the unpacked archive, read without any program of LumeoFS."""
+    kinds = set()
+    for path in STATES.rglob("metad.db"):
+        sh(f"rm -f metad.db*; cp {path}* .")
+        with closing(sqlite3.connect("metad.db")) as database:
+            kinds.update(kind for kind, in database.execute("SELECT kind FROM directive"))
+    return kinds
+
+
+def unpack_complete(release):
+    """Checks the archive against the release's schema, and returns the names of its kinds."""
+    numbers = lzma.decompress((RELEASES / release / "numbers.xz").read_bytes()).decode()
+    kinds = {name: int(number) for number, name in
+             re.findall(r"^lumeofs.wire.DirectiveKind +(\d+) (\w+)$", numbers, re.M)}
+    stored_cluster.unpack(release, "directives")
+    stored = stored_kinds()
+    missing = [name for name, number in kinds.items() if number not in stored]
+    assert kinds and not missing, f"the record of {release} has no directive of kind {missing}"
+    return kinds.keys()
+
+
+def has_effect(kind, found, expected):
+    assert found == expected, f"directive {kind}: expected {expected}, found {found}"
+    return True
+
+
+def check(release):
+    expected = read_record(release, "directives.json")
+    assert unpack_complete(release) == expected.keys(), "each kind needs a recorded effect"
+    for state, effects in EFFECTS.items():
+        with running(state):
+            for kind in filter(expected.__contains__, effects):
+                until(lambda: has_effect(kind, effects[kind](), expected[kind]))
+
+
+def jump_ahead(years):
+    cli("dev down")
+    os.environ["LD_PRELOAD"] = stored_cluster.future_clock(years)
+    stored_cluster.start()
+
+
+def leave_trash_clock_behind():
+    """The clock then stays ahead, so that no recorded deadline passes in a test."""
+    cli("dev up --secure --chunkds 5")
+    sh(f"echo text >{MOUNT}/deleted; lumeofs sync {MOUNT}")
+    cli("trash time / 1d")
+    jump_ahead(40)  # the trash takes only files that are older than a minute
+    sh(f"rm {MOUNT}/deleted; lumeofs sync {MOUNT}")
+    cli("trash list", sees="/deleted")
+    jump_ahead(80)
+
+
+def order_servers():
+    cli("raft transfer master-1")
+    for number in (3, 2):
+        cli(f"raft remove master-{number}")
+        cli(f"dev stop metad{number}")
+    cli("volume create second")
+    cli("rebalance start --wait")
+    for number in (5, 4):
+        cli(f"node decommission datanode-{number} --wait")
+    cli("node remove datanode-5")
+    cli("recovery speed slow")
+    cli("config set node_timeout 2h")
+    cli("key rotate")
+
+
+@contextmanager
+def stalled_client(name):
+    """A mount that has stopped with a lock and unwritten data. Yields its process and session."""
+    os.mkdir(name)
+    guard = subprocess.Popen(["lumeofs-fuse", "127.0.0.1:19001", name, "-f", "-o",
+                              f"norestart,key_file={CLUSTER}/mount.key"])
+    until(lambda: os.path.ismount(name))
+    client = int(sh(f"pgrep -P {guard.pid}"))
+    writer = subprocess.Popen([sys.executable, "-c", WRITE_AND_STOP_CLIENT, name, str(client)],
+                              stdout=subprocess.PIPE)
+    writer.stdout.readline()
+    yield client, next(one["id"] for one in query("client list")["items"]
+                       if one["mount"].endswith(name))
+    writer.kill()
+
+
+def interrupt_clients():
+    with stalled_client("evicted") as (client, session):
+        cli(f"client evict {session}")
+        os.kill(client, signal.SIGCONT)
+        until(lambda: "FILES_RECOVERED" in problems())
+    until(lambda: sh("umount evicted") == "")
+    cli("mute FILES_RECOVERED --for 1d")
+    with stalled_client("dormant") as (client, session):
+        (CLUSTER / "dormant-session").write_text(session)
+        until(lambda: f"session {session} does not respond" in (CLUSTER / "metad1.log").read_text())
+        os.kill(client, signal.SIGKILL)
+    sh("umount --internal-only --no-canonicalize --lazy $PWD/dormant")
+
+
+def order_volumes():
+    Path("file").write_bytes(sample_data("file", 100))
+    for volume in ("default", "second"):
+        cli(f"upload file /file --volume {volume}")
+    mirror = start_mirror()
+    mirror.terminate()
+    mirror.wait()
+    sh(f"lumeofs dev down --dir {FOLLOWER}; mkdir {MOUNT}/scheduled {CLUSTER}/backups {STATES}")
+    cli("snapshot schedule /scheduled --every 1d --keep 7")
+    cli(f"backup now --to {CLUSTER}/backups")
+    cli(f"backup schedule --to {CLUSTER}/backups --daily 03:30 --keep 9d")
+
+
+def store_states():
+    cli("dev stop metad1")
+    sh(f"cp -a {DATA_DIR} old")
+    cli("dev start metad1")
+    until(lambda: query("status")["chunkds"]["online"] >= 3)
+    cli("node maintenance datanode-3 --hours 5")
+    cli("synceronly on")
+    sh(f"umount {MOUNT}")
+    cli("dev stop metad1")
+    # The chunkds have seen a later term than this copy has.
+    sh(f"mv {DATA_DIR} {STATES}/serving; mv old {DATA_DIR}")
+    cli("dev start metad1")
+    until(lambda: "METADATA_OLD" in problems())
+    cli("dev down")
+    sh(f"""cd {CLUSTER}; mv {DATA_DIR} {STATES}/outdated
+           lumeofs-metad-tool restore backups --config metad1.json
+           mv {DATA_DIR} {STATES}/restored; rm -r chunkd* metad[23]* backups/*""")
+
+
+def record(release):
+    leave_trash_clock_behind()
+    order_servers()
+    order_volumes()
+    interrupt_clients()
+    store_states()
+    del os.environ["LD_PRELOAD"]
+    stored_cluster.pack(release, "directives")
+    record_effects(release)
+
+
+def record_effects(release):
+    kinds, found = unpack_complete(release), {}
+    for state, effects in EFFECTS.items():
+        with running(state):
+            time.sleep(SETTLED_SECONDS)
+            found.update({kind: effects[kind]() for kind in effects if kind in kinds})
+    unobserved = [kind for kind in kinds if not found.get(kind)]
+    assert not unobserved, f"EFFECTS shows nothing for {unobserved}"
+    stored_cluster.write_record(release, "directives.json", found)
