@@ -14,3 +14,4 @@ target_compile_definitions(lumeo_formats PRIVATE LUMEO_SCHEMAS="${schemas}"
 lumeo_doctest(lumeo_formats MESSAGES)
 set_target_properties(lumeo_formats PROPERTIES UNITY_BUILD ${LUMEO_ROOMS_AT_ONCE})
 lumeo_test(formats unit COMMAND $<TARGET_FILE:lumeo_formats>)
+lumeo_test(releases unit COMMAND ${PYTEST} tests/formats/test_releases.py)
