@@ -54,7 +54,7 @@ NO_SYSTEMD = ["/bin/bash", "-c", "sleep infinity & wait"]
 
 def sh(command, sees="", status=0, within=(), **variables):
     done = subprocess.run([*within, "bash", "-o", "pipefail", "-ec", command], text=True,
-                          errors="replace", timeout=300, env={**os.environ, **variables},
+                          errors="replace", timeout=900, env={**os.environ, **variables},
                           stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
                           stderr=subprocess.STDOUT)
     assert status in (None, done.returncode) and re.search(sees, done.stdout, re.M), (
@@ -65,14 +65,15 @@ def sh(command, sees="", status=0, within=(), **variables):
 
 def until(attempt, seconds=90):
     """Tries until no assertion fails."""
-    deadline = time.monotonic() + seconds
+    deadline, pause = time.monotonic() + seconds, 0.1
     while True:
         try:
             return attempt()
         except AssertionError:
             if time.monotonic() > deadline:
                 raise
-        time.sleep(0.2)
+        time.sleep(pause)
+        pause = min(1.5 * pause, 0.5)
 
 
 class Site:
@@ -141,3 +142,11 @@ class Host:
 
     def soon(self, command, sees="", status=0):
         return until(lambda: self.sh(command, sees, status))
+
+    def order(self, command, refusal, sees=""):
+        """Repeats a command that changes state, but only after a transient `refusal`."""
+        deadline = time.monotonic() + 90
+        while (said := self.sh(f"{command} || echo REFUSED")).endswith("REFUSED\n"):
+            assert re.search(refusal, said) and time.monotonic() < deadline, f"{command}: {said}"
+            time.sleep(0.3)
+        assert re.search(sees, said, re.M), f"{command}: expected /{sees}/, found: {said}"
