@@ -5,6 +5,7 @@
 #include "metad/admin/gather.h"
 #include "metad/admin/volume_trouble.h"
 #include "metad/service/old_metadata.h"
+#include "metad/service/repair/mover.h"
 
 namespace lumeofs::metad {
 namespace {
