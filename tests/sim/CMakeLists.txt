@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-# The simulation. seeds.txt tells which seeds have found something.
+# The simulator, and the seeds that CI and the long tier run.
 add_executable(lumeo_sim sim_main.cc planted.cc run.cc trouble.cc trouble_kinds.cc trouble_disks.cc
     trouble_orders.cc checkers.cc promises.cc restore.cc workload_private.cc
     workload.cc workload_shared.cc workload_log.cc workload_clones.cc modes.cc private_file.cc history.cc
@@ -9,32 +9,66 @@ add_executable(lumeo_sim sim_main.cc planted.cc run.cc trouble.cc trouble_kinds.
 set_target_properties(lumeo_sim PROPERTIES UNITY_BUILD ${LUMEO_ROOMS_AT_ONCE})
 target_link_libraries(lumeo_sim PRIVATE lumeo_simcluster)
 set(sim $<TARGET_FILE:lumeo_sim>)
-# lumeo_seeds(NAME COUNT OPTIONS…): every change runs the first seeds, --full twice as many more.
-function(lumeo_seeds name count)
+
+# One run with either of these faults can take a minute, so only the long tier has them.
+set(bounded -long-life,-sparse-file)
+
+# lumeo_seeds(NAME COUNT LONG_COUNT [FAULTS]): CI runs seeds 1 to COUNT, the long tier the next ones.
+function(lumeo_seeds name count long_count)
+    string(JOIN "," faults ${ARGN} ${bounded})
+    math(EXPR seconds "3 * ${count}")
+    lumeo_test(sim_${name} sim SECONDS ${seconds} COMMAND ${sim} --jobs 1 --seeds ${count} --faults ${faults})
+    if(ARGN)
+        set(options --faults ${ARGN})
+    endif()
     math(EXPR next "${count} + 1")
-    math(EXPR more "${count} * 2")
-    lumeo_test(sim_${name} sim COMMAND ${sim} --seeds ${count} ${ARGN})
-    lumeo_test(sim_${name}_long sim LONG simulator COMMAND ${sim} --first ${next} --seeds ${more} ${ARGN})
+    math(EXPR seconds "5 * ${long_count}")
+    lumeo_test(sim_${name}_long sim LONG simulator SECONDS ${seconds}
+        COMMAND ${sim} --jobs 1 --first ${next} --seeds ${long_count} ${options})
 endfunction()
-lumeo_seeds(smoke 5)
-lumeo_seeds(wrong_row 1 --faults wrong-row,-all)
-lumeo_seeds(moves 1 --faults only-moves,-all)
-lumeo_seeds(coding 2 --faults coding)
-lumeo_seeds(locks 5 --faults only-lockers)
-lumeo_seeds(names 6 --faults only-namers)
-lumeo_seeds(keepers 4 --faults only-keepers)
-lumeo_seeds(owner_quotas 3 --faults only-keepers,owner-quotas)
-lumeo_seeds(outages 3 --faults outages)
-lumeo_seeds(restores 1 --faults restore,snapshots,clones,coding)
-lumeo_seeds(clones 3 --faults clones)
-lumeo_seeds(keys 3 --faults keys)
-lumeo_seeds(stripers 3 --faults only-sharers,appenders,pollers)
-lumeo_seeds(volumes 3 --faults volumes)
-lumeo_test(sim_deterministic sim COMMAND ${sim} --first 21 --seeds 1 --twice)
-lumeo_test(sim_deterministic_long sim LONG simulator COMMAND ${sim} --first 22 --seeds 2 --twice)
-lumeo_test(sim_recorded sim LONG simulator COMMAND tests/sim/replay)
+lumeo_seeds(smoke 8 100)
+lumeo_seeds(wrong_row 1 10 wrong-row,-all)
+lumeo_seeds(moves 2 10 only-moves,-all)
+lumeo_seeds(coding 3 30 coding)
+lumeo_seeds(locks 5 30 only-lockers)
+lumeo_seeds(names 6 30 only-namers)
+lumeo_seeds(keepers 4 30 only-keepers)
+lumeo_seeds(owner_quotas 3 20 only-keepers,owner-quotas)
+lumeo_seeds(outages 4 30 outages)
+lumeo_seeds(restores 2 20 restore,snapshots,clones,coding)
+lumeo_seeds(clones 3 30 clones)
+lumeo_seeds(keys 3 20 keys)
+lumeo_seeds(stripers 3 20 only-sharers,appenders,pollers)
+lumeo_seeds(volumes 3 40 volumes)
+
+# lumeo_commit_seeds(NAME TESTS FAULTS): TESTS times five seeds that are new with each commit.
+# Use only options that have passed thousands of seeds (docs/TESTING.md): a failure blocks a commit.
+function(lumeo_commit_seeds name tests faults)
+    foreach(number RANGE 1 ${tests})
+        lumeo_test(sim_commit_${name}_${number} sim SECONDS 15 COMMAND tests/sim/commit-seeds
+            ${name}_${number} ${sim} --jobs 1 --seeds 5 --faults ${faults})
+    endforeach()
+endfunction()
+lumeo_commit_seeds(features 6 snapshots,quotas,trash,clones,coding,${bounded})
+lumeo_commit_seeds(names 2 only-namers,${bounded})
+lumeo_commit_seeds(volumes 2 volumes)
+
+lumeo_test(sim_deterministic sim COMMAND ${sim} --first 21 --seeds 1 --twice --faults ${bounded})
+lumeo_test(sim_deterministic_long sim LONG simulator COMMAND ${sim} --jobs 1 --first 22 --seeds 10 --twice)
+lumeo_test(defect_guards style COMMAND tests/sim/check-defects)
+
 if(LUMEO_PLANTED_BUGS)
-    lumeo_test(sim_planted_bugs sim LONG planted-bugs COMMAND ${sim} --planted-bugs)
+    # One test for each row of planted.cc, so that they run in parallel.
+    set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS planted.cc)
+    file(READ planted.cc table)
+    string(REGEX MATCHALL "{\"[^\"]+" bugs "${table}")
+    list(TRANSFORM bugs REPLACE "^{\"" "")
+    if(NOT bugs)
+        message(FATAL_ERROR "No rows found in tests/sim/planted.cc")
+    endif()
+    foreach(bug ${bugs})
+        lumeo_test(sim_planted_bugs.${bug} sim LONG planted-bugs COMMAND ${sim} --planted-bugs --bug ${bug})
+    endforeach()
     add_dependencies(planted_bug_tests lumeo_sim)
 endif()
 lumeo_speaks_messages(lumeo_sim)

@@ -7,7 +7,7 @@
 //                       -all: no others
 //   --twice             every seed twice: the hashes of the events must be equal
 //   --planted-bugs      each planted bug that is known to be caught, or --bug NAME; --seeds: how
-//                       many are tried
+//                       many are tried if the recorded seed misses it
 // Exit status: 0 if all went as it should.
 #include <sys/time.h>
 #include <sys/wait.h>
@@ -19,6 +19,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <ctime>
 #include <map>
 #include <string>
 #include <vector>
@@ -41,6 +42,7 @@ struct Args {
     int minutes = 0;
     bool twice = false, planted = false, faults = true;
     std::string bug;
+    std::string options;  // those that a replay of one seed needs
     Wishes wishes;
     LogLevel log = LogLevel::off;
 };
@@ -50,12 +52,14 @@ struct Report {  // what a child writes into its pipe for each seed
     uint64_t hash = 0, events = 0, faults = 0, operations = 0, reads = 0, writes = 0, chunks = 0,
              leftovers = 0;
     int64_t virtual_time = 0;
+    double processor_seconds = 0;
     char violation[600] = {};
 };
 
 double hours(int64_t time) { return static_cast<double>(time) / 3.6e12; }
 
 Report run_one(uint64_t seed, const Args& args) {
+    const std::clock_t began = std::clock();
     const RunResult result = run_seed(seed, args.faults, args.wishes);
     Report report;
     report.seed = seed;
@@ -74,7 +78,27 @@ Report run_one(uint64_t seed, const Args& args) {
         violation = "not deterministic: two runs of this seed differ";
     }
     std::snprintf(report.violation, sizeof report.violation, "%s", violation.c_str());
+    report.processor_seconds = static_cast<double>(std::clock() - began) / CLOCKS_PER_SEC;
     return report;
+}
+
+void print(const Report& report, const Args& args) {
+    const auto seed = static_cast<unsigned long long>(report.seed);
+    const bool failed = report.violation[0] != 0;
+    std::printf("seed %llu hash %016llx events %llu processor %.2f s: %s%s\n",
+                seed,
+                static_cast<unsigned long long>(report.hash),
+                static_cast<unsigned long long>(report.events),
+                report.processor_seconds,
+                failed ? "VIOLATION: " : "ok",
+                report.violation);
+    if (failed) {
+        std::printf("  replay: %s --seed %llu%s\n",
+                    args.bug.empty() ? "scripts/dev sim" : "build-bugs/bin/lumeo_sim",
+                    seed,
+                    args.options.c_str());
+    }
+    std::fflush(stdout);
 }
 
 constexpr uint64_t kBatch = 16;  // they share a process and the memory that it has already touched
@@ -132,13 +156,16 @@ std::vector<Report> collect(const Child& child, int status, Child* left) {
 }
 
 struct Sum {
-    uint64_t seeds = 0, failed = 0, faults = 0, operations = 0, reads = 0, writes = 0, chunks = 0,
+    uint64_t seeds = 0, faults = 0, operations = 0, reads = 0, writes = 0, chunks = 0,
              leftovers = 0;
     int64_t virtual_time = 0;
+    double processor_seconds = 0;
+    std::vector<Report> failures;
 
     void add(const Report& report) {
         ++seeds;
-        failed += report.violation[0] == 0 ? 0 : 1;
+        if (report.violation[0] != 0) failures.push_back(report);
+        processor_seconds += report.processor_seconds;
         faults += report.faults;
         operations += report.operations;
         reads += report.reads;
@@ -149,7 +176,8 @@ struct Sum {
     }
 };
 
-Sum run_many(const Args& args, bool stop_at_first, std::string* first_violation) {
+// The search for a planted bug is silent, and stops at the first failure.
+Sum run_many(const Args& args) {
     const auto began = std::chrono::steady_clock::now();
     auto over = [&] {
         return args.minutes > 0 &&
@@ -161,9 +189,9 @@ Sum run_many(const Args& args, bool stop_at_first, std::string* first_violation)
     uint64_t next = args.first;
     const uint64_t end = args.seeds == 0 ? UINT64_MAX : args.first + args.seeds;
     const uint64_t jobs = static_cast<uint64_t>(args.jobs);
-    const uint64_t batch = stop_at_first ? 1 : std::clamp(args.seeds / jobs, uint64_t{1}, kBatch);
-    bool stop = false;
+    const uint64_t batch = args.planted ? 1 : std::clamp(args.seeds / jobs, uint64_t{1}, kBatch);
     while (true) {
+        const bool stop = args.planted && !sum.failures.empty();
         while (!stop && (next < end || !left.empty()) && !over() && children.size() < jobs) {
             Child child{-1, next, std::min(next + batch, end)};
             if (left.empty()) {
@@ -183,17 +211,7 @@ Sum run_many(const Args& args, bool stop_at_first, std::string* first_violation)
         Child rest;
         for (const Report& report : collect(found->second, status, &rest)) {
             sum.add(report);
-            if (report.violation[0] == 0) continue;
-            if (first_violation != nullptr && first_violation->empty()) {
-                *first_violation = "seed " + std::to_string(report.seed) + ": " + report.violation;
-            }
-            if (!args.planted) {
-                std::printf("VIOLATION seed %llu: %s\n",
-                            static_cast<unsigned long long>(report.seed),
-                            report.violation);
-                std::fflush(stdout);
-            }
-            if (stop_at_first) stop = true;
+            if (!args.planted) print(report, args);
         }
         children.erase(found);
         if (rest.first < rest.end) left.push_back(rest);
@@ -201,13 +219,17 @@ Sum run_many(const Args& args, bool stop_at_first, std::string* first_violation)
     return sum;
 }
 
-int report(const Sum& sum) {
+int report(const Sum& sum, const Args& args) {
+    if (sum.seeds > 1) {  // again, because a long output hides them
+        for (const Report& failure : sum.failures) print(failure, args);
+    }
     std::printf(
-        "%llu seeds, %llu failed, %.2f virtual hours, %llu faults fired, %llu operations, "
-        "%llu pages written and %llu read in shared files, %llu chunks compared, "
-        "%llu copies left over\n",
+        "%llu seeds, %zu failed, %.1f processor seconds, %.2f virtual hours, %llu faults fired, "
+        "%llu operations, %llu pages written and %llu read in shared files, "
+        "%llu chunks compared, %llu copies left over\n",
         static_cast<unsigned long long>(sum.seeds),
-        static_cast<unsigned long long>(sum.failed),
+        sum.failures.size(),
+        sum.processor_seconds,
         hours(sum.virtual_time),
         static_cast<unsigned long long>(sum.faults),
         static_cast<unsigned long long>(sum.operations),
@@ -215,40 +237,35 @@ int report(const Sum& sum) {
         static_cast<unsigned long long>(sum.reads),
         static_cast<unsigned long long>(sum.chunks),
         static_cast<unsigned long long>(sum.leftovers));
-    return sum.failed == 0 && sum.seeds > 0 ? 0 : 1;
+    return sum.failures.empty() && sum.seeds > 0 ? 0 : 1;
 }
 
 #if LUMEO_PLANTED_BUGS
-// First the seed that is known, then the others; one that fails without the bug does not count.
-// Returns the seed that caught it, 0 if none did.
-uint64_t catch_bug(const PlantedBug& bug, Args args, std::string* violation) {
+// Tries the recorded seed, then a range of others. A seed that fails without the bug does not count.
+// Returns a report with seed 0 if none catches the bug.
+Report catch_bug(const PlantedBug& bug, Args args) {
     if (args.wishes.empty()) Wishes::parse(bug.faults, &args.wishes);
-    auto seed_of = [](const std::string& text) {
-        return text.empty() ? 0 : std::strtoull(text.c_str() + std::strlen("seed "), nullptr, 10);
-    };
-    auto run = [&](const char* planted, uint64_t first, uint64_t seeds) {
-        Args some = args;
-        some.first = first;
-        some.seeds = seeds;
-        std::string found;
+    // The recorded seed was the first to catch the bug, so it indicates how rare a catch is.
+    const uint64_t count =
+        args.seeds != 0 ? args.seeds : std::clamp<uint64_t>(5 * bug.seed, 60, 400);
+    const uint64_t begin = args.first;
+    const auto failures = [&args](const char* planted, uint64_t first, uint64_t end) {
+        args.first = first;
+        args.seeds = end - first;
         set_planted_bug(planted);
-        run_many(some, true, &found);
-        return found;
+        return run_many(args).failures;
     };
-    const uint64_t end = args.first + args.seeds;
-    for (uint64_t first = bug.seed; first < end || first == bug.seed;) {
-        *violation = run(bug.name, first, first == bug.seed ? 1 : end - first);
-        const uint64_t seed = seed_of(*violation);
-        if (seed != 0 && run("", seed, 1).empty()) return seed;
-        if (first == bug.seed)
-            first = args.first;
-        else if (seed == 0)
-            break;
-        else
-            first = seed + 1;
-        if (first == bug.seed) ++first;
+    for (auto [next, end] : {std::pair{bug.seed, bug.seed + 1}, std::pair{begin, begin + count}}) {
+        while (next < end) {
+            const std::vector<Report> found = failures(bug.name, next, end);
+            if (found.empty()) break;
+            for (const Report& report : found) {
+                if (failures("", report.seed, report.seed + 1).empty()) return report;
+                next = std::max(next, report.seed + 1);
+            }
+        }
     }
-    return 0;
+    return {};
 }
 
 bool plant(const std::string& bug) {
@@ -256,20 +273,20 @@ bool plant(const std::string& bug) {
     return true;
 }
 
-int planted(Args args) {
+int planted(const Args& args) {
     constexpr int kMustCatch = 20;  // of the defects
-    if (args.seeds == 0) args.seeds = 20;
     int caught = 0, of_defects = 0, missed = 0;
     for (const PlantedBug& bug : planted_bugs()) {
         if (!args.bug.empty() && args.bug != bug.name) continue;
-        std::string violation;
-        const uint64_t seed = catch_bug(bug, args, &violation);
+        const Report found = catch_bug(bug, args);
+        const uint64_t seed = found.seed;
+        const std::string how = "seed " + std::to_string(seed) + ": " + found.violation;
         caught += seed != 0 ? 1 : 0;
         of_defects += seed != 0 && bug.defect != 0 ? 1 : 0;
         missed += seed == 0 ? 1 : 0;
         std::printf("%-32s %s%s\n",
                     bug.name,
-                    seed == 0 ? "NOT CAUGHT" : violation.c_str(),
+                    seed == 0 ? "NOT CAUGHT" : how.c_str(),
                     seed == 0 || seed == bug.seed ? "" : " (a new seed for tests/sim/planted.cc)");
         std::fflush(stdout);
     }
@@ -316,6 +333,8 @@ bool parse(int argc, char** argv, Args* args) {
             if (!parse_log_level(argv[++i], &args->log)) return false;
         } else
             return false;
+        if (name == "--twice" || name == "--no-faults") args->options += " " + name;
+        if (name == "--faults" || name == "--bug") args->options += " " + name + " " + argv[i];
     }
     return args->seed != 0 || args->seeds != 0 || args->minutes != 0 || args->planted;
 }
@@ -346,14 +365,10 @@ int main(int argc, char** argv) {
     }
     if (args.planted) return planted(args);
     if (!args.bug.empty() && !plant(args.bug)) return 1;
-    if (args.seed == 0) return report(run_many(args, false, nullptr));
+    if (args.seed == 0) return report(run_many(args), args);
     const Report one = run_one(args.seed, args);
-    std::printf("seed %llu hash %016llx events %llu: %s\n",
-                static_cast<unsigned long long>(one.seed),
-                static_cast<unsigned long long>(one.hash),
-                static_cast<unsigned long long>(one.events),
-                one.violation[0] == 0 ? "ok" : one.violation);
+    print(one, args);
     Sum sum;
     sum.add(one);
-    return report(sum);
+    return report(sum, args);
 }
