@@ -8,7 +8,9 @@ from lab import TOP
 FUSE_INIT_EXT = 1 << 30
 FUSE_HEADERS_BYTES = 4096
 # Without direct mappings, writes go through the kernel's pages. Without expiry, names time out.
-BEFORE_6_4 = ["append/", "mmap/", "direct/", "two_mounts/", "second/coherence", "lfsx/two_mounts/"]
+# append/readers_follow is left to QEMU: it asks uname(2) which guarantee it may expect.
+BEFORE_6_4 = ["append/several", "append/with_", "append/two_", "append/append_",
+              "mmap/", "direct/", "two_mounts/", "second/coherence", "lfsx/two_mounts/"]
 CONFORMANCE = {
     "6.1": BEFORE_6_4,
     # The client also has to decide without the kernel's help who may keep set-ID bits.
