@@ -12,6 +12,13 @@ namespace {
 
 constexpr Nanos kNextAddressAfter = 250 * kMillisecond;
 
+Status connect_failure(int rv, const std::string& address) {
+    const std::string what = "cannot connect to " + address;
+    if (rv != NNG_ECONNSHUT && rv != NNG_ECLOSED) return nng_status(rv, what);
+    // NNG does not say why the socket of a stream failed.
+    return {Errc::disconnected, what + ": Connection refused, or the host is unreachable"};
+}
+
 }  // namespace
 
 NngDial::NngDial(std::shared_ptr<NngHub> hub,
@@ -24,8 +31,7 @@ NngDial::NngDial(std::shared_ptr<NngHub> hub,
 
 NngDial::~NngDial() {
     hub_->remove(hub_id_);
-    for (const Attempt& attempt : attempts_)
-        used_->add(attempt.dialler, answered_ < attempts_.size());
+    for (const Attempt& attempt : attempts_) used_->add(attempt.dialler, attempt.was_aborted);
 }
 
 void NngDial::start(Result<Hosts> addresses) {
@@ -69,21 +75,38 @@ bool NngDial::begin(size_t index) {
     }
     nng_stream_dialer_set_bool(dialler, NNG_OPT_TCP_NODELAY, true);
     nng_stream_dialer_set_bool(dialler, NNG_OPT_TCP_KEEPALIVE, true);
-    auto on_end = [this, index](int rv, size_t, NngStreamPtr stream) {
-        ended(index, rv, std::move(stream));
+    auto on_end = [this, number = attempts_.size()](int rv, size_t, NngStreamPtr stream) {
+        Attempt& attempt = attempts_[number];
+        if (!attempt.stream) return dialled(attempt, rv, std::move(stream));
+        ended(attempt.index, rv, std::move(attempt.stream));
     };
-    attempts_.push_back({dialler, std::make_unique<NngAio>(hub_, on_end)});
+    attempts_.push_back({index, dialler, std::make_unique<NngAio>(hub_, on_end)});
     ++open_;
-    NngAio& aio = *attempts_.back().aio;
-    aio.begin(shared_from_this(),
-              std::max<Nanos>(handshake_.deadline - hub_->loop.now(), kMillisecond));
-    nng_stream_dialer_dial(dialler, aio.get());
+    nng_stream_dialer_dial(dialler, begin_operation(attempts_.back()));
     return true;
+}
+
+nng_aio* NngDial::begin_operation(Attempt& attempt) {
+    attempt.aio->begin(shared_from_this(),
+                       std::max<Nanos>(handshake_.deadline - hub_->loop.now(), kMillisecond));
+    return attempt.aio->get();
+}
+
+// NNG polls a socket before it calls connect(), and can take the hang-up that it then sees for the
+// end of the connect. An empty send completes only when the socket has really connected.
+void NngDial::dialled(Attempt& attempt, int rv, NngStreamPtr stream) {
+    attempt.was_aborted = rv == NNG_ETIMEDOUT || rv == NNG_ECANCELED;
+    nng_sockaddr peer{};
+    if (rv != 0 || is_over_ || nng_stream_get_addr(stream.get(), NNG_OPT_REMADDR, &peer) == 0)
+        return ended(attempt.index, rv, std::move(stream));
+    attempt.stream = std::move(stream);
+    const nng_iov nothing{nullptr, 0};
+    nng_aio_set_iov(attempt.aio->get(), 1, &nothing);
+    nng_stream_send(attempt.stream.get(), begin_operation(attempt));
 }
 
 void NngDial::ended(size_t index, int rv, NngStreamPtr stream) {
     --open_;
-    if (rv != NNG_ETIMEDOUT && rv != NNG_ECANCELED) ++answered_;
     if (is_over_) return;
     if (rv == 0) {
         shut();
@@ -93,7 +116,7 @@ void NngDial::ended(size_t index, int rv, NngStreamPtr stream) {
         addresses_[index] = std::move(mapped);
         if (begin(index)) return;
     }
-    if (index == 0) failure_ = nng_status(rv, "cannot connect to " + handshake_.peer_address);
+    if (index == 0) failure_ = connect_failure(rv, handshake_.peer_address);
     try_next();
 }
 

@@ -31,12 +31,17 @@ public:
 
 private:
     struct Attempt {
+        size_t index;  // in addresses_
         nng_stream_dialer* dialler;
         std::unique_ptr<NngAio> aio;
+        bool was_aborted = true;  // until the dial delivers a result of its own
+        NngStreamPtr stream{};    // while NNG has reported a connection that is not established yet
     };
 
     void try_next();
     bool begin(size_t index);
+    nng_aio* begin_operation(Attempt& attempt);
+    void dialled(Attempt& attempt, int rv, NngStreamPtr stream);
     void ended(size_t index, int rv, NngStreamPtr stream);
     void fail();
 
@@ -46,10 +51,9 @@ private:
     NngHandshake handshake_;
     Hosts addresses_;
     std::vector<Attempt> attempts_;
-    size_t next_ = 0;      // in addresses_
-    size_t open_ = 0;      // attempts
-    size_t answered_ = 0;  // attempts that ended without being aborted
-    Status failure_;       // of the first address; the system sorts those without a route last
+    size_t next_ = 0;  // in addresses_
+    size_t open_ = 0;  // attempts
+    Status failure_;   // of the first address; the system sorts those without a route last
     bool is_over_ = false;
 };
 

@@ -209,7 +209,7 @@ void NngTransport::dial(const std::string& address,
                         std::unique_ptr<Speaker> speaker,
                         Nanos deadline,
                         Done done) {
-    used_->free_all();
+    used_->free_if_worthwhile();
     NngHandshake handshake;
     handshake.dialler = true;
     handshake.number = hub_->next_id();

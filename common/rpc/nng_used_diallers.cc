@@ -8,6 +8,8 @@
 namespace lumeofs {
 namespace {
 
+constexpr size_t kDiallersPerRoundTrip = 32;  // an ended dialler holds no descriptor
+
 // The resolver completes lookups under one lock. Allocating a TCP listener makes a lookup, which
 // takes that lock whatever its result. No socket is opened.
 bool wait_for_nng_resolver() {
@@ -32,6 +34,10 @@ bool wait_for_nng_poller() {
 void UsedDiallers::add(nng_stream_dialer* dialler, bool was_aborted) {
     diallers_.push_back(dialler);
     has_aborted_ = has_aborted_ || was_aborted;
+}
+
+void UsedDiallers::free_if_worthwhile() {
+    if (!has_aborted_ || diallers_.size() >= kDiallersPerRoundTrip) free_all();
 }
 
 void UsedDiallers::free_all() {

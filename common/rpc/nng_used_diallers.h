@@ -30,6 +30,8 @@ public:
 
     // Requires: the dial's callback has run.
     void add(nng_stream_dialer* dialler, bool was_aborted);
+    // The round trip blocks the loop, so it is made only once for several aborted dials.
+    void free_if_worthwhile();
     // Keeps them for the next call if the process is out of memory or descriptors.
     void free_all();
     size_t size() const { return diallers_.size(); }

@@ -83,3 +83,12 @@ TEST_CASE("an aborted dialler is kept until NNG's poller can be waited for") {
     free_without_descriptors();
     CHECK(used.size() == 0);
 }
+
+TEST_CASE("aborted diallers do not pile up") {
+    UsedDiallers used;
+    for (int i = 0; i < 100; ++i) {
+        used.add(new_dialler(), true);
+        used.free_if_worthwhile();
+        CHECK(used.size() < 32);
+    }
+}

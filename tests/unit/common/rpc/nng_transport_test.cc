@@ -367,6 +367,8 @@ TEST_CASE("dials that time out leave nothing behind that is in use") {
                                    program.loop.now() + kMillisecond,
                                    [&](const Result<std::shared_ptr<Link>>& link) {
                                        CHECK(link.code() == Errc::timeout);
+                                       // Not in a handshake: that would end the other attempts.
+                                       CHECK(link.status().text().starts_with("cannot connect"));
                                        ended.add();
                                        program.loop.post(dial);
                                    });
