@@ -116,11 +116,14 @@ function(lumeo_doctest target)
     endif()
 endfunction()
 
-# lumeo_seldom_runs(TARGET…): test code is barely optimised, which saves a third of its compile time.
-# Installed code always has the optimisation level of the build type.
+# lumeo_seldom_runs(TARGET…): test code is barely optimised and has no line numbers, which saves a
+# third of its compile time. Installed code always has the optimisation level of the build type.
 function(lumeo_seldom_runs)
     foreach(target ${ARGN})
         target_compile_options(${target} PRIVATE $<$<NOT:$<CONFIG:Debug>>:-Og>)
+        if(NOT LUMEO_SANITIZE)
+            target_compile_options(${target} PRIVATE $<$<NOT:$<CONFIG:Debug>>:-g0>)
+        endif()
     endforeach()
 endfunction()
 

@@ -2,4 +2,4 @@
 lumeo_room(fuse fuse LINKS lumeo_client lumeo_config lumeo_admin lumeo_env PkgConfig::FUSE3)
 add_executable(lumeofs-fuse main.cc)
 target_link_libraries(lumeofs-fuse PRIVATE lumeo_fuse)
-lumeo_speaks_messages(lumeo_fuse lumeofs-fuse)
+lumeo_speaks_messages(lumeo_fuse)
