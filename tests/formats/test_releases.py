@@ -85,6 +85,13 @@ def test_a_suffix_marks_packages_that_are_no_release():
     assert complaints(TOP, "99.0.0~test") == ""
 
 
+def test_a_released_version_is_not_packaged_with_an_open_format(tree):
+    edit(tree / FORMAT_TABLE, rf"({ROW_2}).*?\}};", rf"\1\n{OPEN_ROW}\n}};")
+    assert "newest format in metad/namespace/format.h is open" in complaints(tree, "0.2.0")
+    assert "0.3 lacks release.json" in complaints(tree, "0.3")
+    assert complaints(tree, "0.2.0+dev") == ""
+
+
 @pytest.mark.parametrize("kind", ["deb", "dist"])
 def test_packaging_refuses_an_unrecorded_version(tmp_path, kind):
     refusal = run(TOP / "packaging/release", kind, "--build", tmp_path, "--version", "99.0.0",
