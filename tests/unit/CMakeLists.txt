@@ -155,6 +155,8 @@ lumeo_planted(leases metad.writer_ignores_readers metad.holder_skips_recall meta
     client.writes_outside_span client.locked_write_buffered client.cached_survives_attach
     client.appends_conflict metad.leases_not_inherited)
 lumeo_unit(erasure erasure MESSAGES LINKS lumeo_client_fixture)
+lumeo_test(unit_erasure_every_step unit LONG simulator SECONDS 180
+    COMMAND env LUMEO_LONG=1 $<TARGET_FILE:unit_erasure> "-tc=*between any two steps*")
 lumeo_unit(sharing sharing MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(sharing store.relatives_unshared metad.family_scatters chunkd.frozen_unsettled
     chunkd.only_known_writers_count)
@@ -176,6 +178,8 @@ if(LUMEO_PLANTED_BUGS)
         add_dependencies(planted_bug_tests unit_${name})
     endforeach()
 endif()
+
+set_tests_properties(unit_client unit_store unit_erasure PROPERTIES COST 60)  # they start first
 
 # These start threads, so ThreadSanitizer has something to check.
 set(threaded unit_env unit_rpc unit_namespace)

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Coded chunks in a whole cluster: made, read, damaged, repaired, moved, written and deleted.
 #include <algorithm>
+#include <cstdlib>
 
 #include "chunkd/replication/driver.h"
 #include "metad/namespace/state_machine.h"
@@ -355,6 +356,9 @@ TEST_CASE("writes and cuts make a coded chunk replicated, and it is coded again"
     CHECK(c.soon([&] { return c.objects() == 3; }));
 }
 
+// CI interrupts a job at every fifth event, and the long tier at every one.
+int step_distance() { return std::getenv("LUMEO_LONG") ? 1 : 5; }
+
 // Something happens after `step` events of a job. False: the job was over before.
 bool interrupt_job(Coded& c, int step, const std::function<void(InodeId, Bytes*)>& happens) {
     Bytes bytes = noise(uint64_t(step), 50'000);
@@ -380,7 +384,7 @@ TEST_CASE("a kill between any two steps of a conversion leaves no damage") {
             c.cluster.servers().crash(process, true);
             c.cluster.servers().start(process);
         })) {
-            ++step;
+            step += step_distance();
         }
         CHECK(step > 20);
         CHECK(c.soon([&] { return c.objects() == 0; }));
@@ -392,7 +396,7 @@ TEST_CASE("a write between any two steps of a conversion is kept [88]") {
     const auto write = [&](InodeId ino, Bytes* bytes) {
         c.overwrite(ino, bytes, 10, noise(0, 99));
     };
-    for (int step = 0; interrupt_job(c, step, write);) ++step;
+    for (int step = 0; interrupt_job(c, step, write);) step += step_distance();
 }
 
 TEST_CASE("a kill between any two steps of a move leaves no damage") {
@@ -401,7 +405,7 @@ TEST_CASE("a kill between any two steps of a move leaves no damage") {
     const InodeId ino = c.written(bytes);
     c.coded(ino);
     bool was_over = false;
-    for (int turn = 0; !was_over; ++turn) {
+    for (int turn = 0; !was_over; turn += step_distance()) {
         const NodeId old = c.stripe(ino)->nodes[0];
         const std::string path = "/nodes/" + old.to_string() + "/decommission";
         REQUIRE(c.cluster.admin({"POST", path}).is_ok());
