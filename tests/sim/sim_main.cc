@@ -241,7 +241,7 @@ int report(const Sum& sum, const Args& args) {
 }
 
 #if LUMEO_PLANTED_BUGS
-// Tries the recorded seed, then a range of others. A seed that fails without the bug does not count.
+// Tries the recorded seed, then a range of others. One that fails without the bug does not count.
 // Returns a report with seed 0 if none catches the bug.
 Report catch_bug(const PlantedBug& bug, Args args) {
     if (args.wishes.empty()) Wishes::parse(bug.faults, &args.wishes);

@@ -6,6 +6,10 @@
 #include <time.h>
 #include <unistd.h>
 
+#ifndef YEARS
+#define YEARS 80
+#endif
+
 int clock_gettime(clockid_t clock, struct timespec* now) {
     const int result = (int)syscall(SYS_clock_gettime, clock, now);
     if (result == 0 && clock == CLOCK_REALTIME) now->tv_sec += YEARS * 365L * 24 * 60 * 60;
