@@ -61,6 +61,8 @@ TEST_CASE("a power failure after a checkpoint leaves the state of that checkpoin
             for (int i = 0; i < 4; ++i) machine.file(kRoot, std::to_string(4 * round + i));
             REQUIRE(machine.sm->checkpoint_now().is_ok());
         }
+        // SQLite would not sync a truncation, and few power failures expose that.
+        CHECK(*(*host.disk.open(host.options.path + "-wal", {}))->size() > 0);
         const uint64_t digest = machine.digest();
         host.disk.power_cut(seed);
         machine.sm.reset();
@@ -80,7 +82,9 @@ TEST_CASE("a read error at any point of an allocation fails the command") {
     op.count = 3;
     REQUIRE(machine.allocate(op.ino, 2, 1).errc == 0);  // this chunk needs no placement
     op.truncate_generation = machine.attr(op.ino).truncate_generation;
-    const Bytes command = machine.encode_command(machine.mutation(op));
+    auto allocation = machine.mutation(op);
+    std::erase_if(allocation.placements, [](const auto& placed) { return placed->index == 2; });
+    const Bytes command = machine.encode_command(std::move(allocation));
     REQUIRE(machine.sm->checkpoint_now().is_ok());
     uint64_t reads = 0;
     for (;; ++reads) {
