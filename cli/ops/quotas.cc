@@ -17,7 +17,7 @@ constexpr std::string_view kLimitColumns =
     "HARD=limit_inodes STATE=state";
 
 std::string directory_quotas_text(const Json& items) {
-    return table_text(items, "PATH=path" + std::string(kLimitColumns));
+    return table_text(items, std::string("PATH=path").append(kLimitColumns));
 }
 
 std::string owner_quotas_text(const Json& items) {
