@@ -21,7 +21,7 @@ std::string directory_quotas_text(const Json& items) {
 }
 
 std::string owner_quotas_text(const Json& items) {
-    return table_text(items, "KIND=kind ID=id NAME=name" + std::string(kLimitColumns));
+    return table_text(items, std::string("KIND=kind ID=id NAME=name").append(kLimitColumns));
 }
 
 Json with_owner_name(Json quota) {
