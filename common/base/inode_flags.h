@@ -40,6 +40,10 @@ struct InodeFlags {
     static constexpr uint32_t kSnapshots = 0x400;  // a directory of which there are some
     static constexpr uint32_t kTrashed = 0x800;    // only the trash has it
     static constexpr uint32_t kIncomplete = 0x1000;  // its writer may have uncommitted data
+    // Format 3: a new file that may have been closed before its data was committed. Only its
+    // writer can open it, unless the open truncates.
+    static constexpr uint32_t kDataPending = 0x2000;
+    static constexpr uint32_t kMayLackData = kIncomplete | kDataPending;
 
     // The flag that says whether an inode has this extended attribute; 0: none does.
     static constexpr uint32_t of_xattr(std::string_view name) {
