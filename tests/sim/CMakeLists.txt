@@ -5,7 +5,7 @@ add_executable(lumeo_sim sim_main.cc planted.cc run.cc trouble.cc trouble_kinds.
     workload.cc workload_shared.cc workload_log.cc workload_clones.cc modes.cc private_file.cc history.cc
     kernel.cc lease_watch.cc lock_book.cc lockers.cc name_kernel.cc name_history.cc namers.cc nester.cc
     program.cc keepers.cc keepers_snapshots.cc depositor.cc stripers.cc appender.cc pollers.cc
-    volumes.cc)
+    volumes.cc pending_files.cc claimer.cc publisher.cc overwriter.cc)
 set_target_properties(lumeo_sim PROPERTIES UNITY_BUILD ${LUMEO_ROOMS_AT_ONCE})
 target_link_libraries(lumeo_sim PRIVATE lumeo_simcluster)
 set(sim $<TARGET_FILE:lumeo_sim>)
@@ -26,19 +26,21 @@ function(lumeo_seeds name count long_count)
     lumeo_test(sim_${name}_long sim LONG simulator SECONDS ${seconds}
         COMMAND ${sim} --jobs 1 --first ${next} --seeds ${long_count} ${options})
 endfunction()
-lumeo_seeds(smoke 8 100)
+lumeo_seeds(smoke 6 100)
 lumeo_seeds(wrong_row 1 10 wrong-row,-all)
 lumeo_seeds(moves 2 10 only-moves,-all)
 lumeo_seeds(coding 3 30 coding)
-lumeo_seeds(locks 5 30 only-lockers)
-lumeo_seeds(names 6 30 only-namers)
-lumeo_seeds(keepers 4 30 only-keepers)
+lumeo_seeds(locks 4 30 only-lockers)
+lumeo_seeds(names 5 30 only-namers)
+lumeo_seeds(keepers 3 30 only-keepers)
 lumeo_seeds(owner_quotas 3 20 only-keepers,owner-quotas)
 lumeo_seeds(outages 4 30 outages)
 lumeo_seeds(restores 2 20 restore,snapshots,clones,coding)
 lumeo_seeds(clones 3 30 clones)
 lumeo_seeds(keys 3 20 keys)
 lumeo_seeds(stripers 3 20 only-sharers,appenders,pollers)
+lumeo_seeds(publishers 4 60 only-publishers)
+lumeo_seeds(format_2 1 20 format-2,publishers,host-loss,cut-with-leader)
 lumeo_seeds(volumes 3 40 volumes)
 
 # lumeo_commit_seeds(NAME TESTS FAULTS): TESTS times five seeds that are new with each commit.

@@ -39,12 +39,12 @@ private:
             thread().may_be_writing = true;
             append(0);
         };
-        vfs_.create({},
-                    kRootInode,
-                    fmt::format("journal{}", cluster_.world.now() / kLogUsedFor),
-                    0644,
-                    1 | client::OpenMode::kAppend,
-                    then("open", opened));
+        const std::string name = fmt::format("journal{}", cluster_.world.now() / kLogUsedFor);
+        create_or_touch(cluster_,
+                        client_,
+                        {kRootInode, name},
+                        1 | client::OpenMode::kAppend,
+                        then("open", opened));
     }
 
     void end_call() { thread() = {thread().writes_finished.value_or(0) + 1, false, 0}; }

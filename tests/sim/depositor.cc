@@ -5,7 +5,8 @@
 // It creates, renames and appends to files in its own inbox and never syncs. While the other client
 // is away, it also uses that client's newest names. Nothing is removed or overwritten, and every
 // block is unique, so each acknowledged block must be found at the end. A file with an uncontested
-// name must be in place unless the session or a lock was lost.
+// name must be in place unless the session or a lock was lost, or a replay stopped at a conflict
+// before the file was committed.
 #include <cstring>
 #include <map>
 
@@ -25,8 +26,10 @@ private:
     static constexpr size_t kBlock = 1024;
     static constexpr uint64_t kLargeBlocks = 1'100;  // its first piece is sent before the close
     struct Block {
-        bool contested = false;   // its name
-        uint64_t locks_lost = 0;  // before its file was created
+        bool contested = false;     // its name
+        uint64_t locks_lost = 0;    // before its file was created
+        uint64_t changes_lost = 0;  // likewise
+        bool committed = false;
     };
     struct Unread {
         InodeId ino;
@@ -39,12 +42,20 @@ private:
     bool may_be_moved(const Block& block) const {
         const client::ClientStatus status = vfs_.status();
         return block.contested || status.session != session_ ||
-               status.locks_lost != block.locks_lost;
+               status.locks_lost != block.locks_lost ||
+               (!block.committed && status.changes_lost != block.changes_lost);
+    }
+    void note_commits() {
+        const client::ClientStatus status = vfs_.status();
+        if (status.changes_logged > 0) return;
+        for (auto& [stamp, block] : unseen_)
+            block.committed |= block.changes_lost == status.changes_lost;
     }
     static std::string inbox_name(size_t client) { return fmt::format("inbox{}", client); }
 
     void round() override {
         close(file_);
+        note_commits();
         if (inboxes_.size() < kClients) {
             return make_directory(kRootInode, inbox_name(inboxes_.size()), [this](InodeId dir) {
                 inboxes_.push_back(dir);
@@ -76,6 +87,7 @@ private:
     void deposit(InodeId dir, const std::string& name, const std::string& new_name) {
         const auto next = [this](const auto&) { soon(300 * kMillisecond, [this] { begin(); }); };
         const uint64_t locks_lost = vfs_.status().locks_lost;
+        const uint64_t changes_lost = vfs_.status().changes_lost;
         const uint64_t first = random_.next() / 2;
         const uint64_t blocks = random_.chance(1, 80) ? kLargeBlocks : random_.between(1, 8);
         const auto closed = [=, this](const Status& status) {
@@ -91,7 +103,8 @@ private:
         };
         const auto written = [=, this](const auto&) {
             for (uint64_t i = 0; i < blocks; ++i)
-                unseen_[first + i] = {name[0] != 'u' || !new_name.empty(), locks_lost};
+                unseen_[first + i] = {
+                    name[0] != 'u' || !new_name.empty(), locks_lost, changes_lost};
             if (blocks == kLargeBlocks) {
                 soon(100 * kMillisecond, [this] { shared_.isolate_client(client_); });
             } else if (random_.chance(1, name == "log" ? 3 : 15)) {
@@ -166,7 +179,7 @@ private:
 
     void scan_file(const Unread& file) {
         read_file(file.ino, {file.position, kMaxIoBytes}, [=, this](const Result<Bytes>& data) {
-            if (!data) return retry();
+            if (!data) return skip_if_pending(file.ino);
             std::array<uint8_t, kBlock> expected{};
             for (size_t at = 0; at + kBlock <= data->size(); at += kBlock) {
                 uint64_t stamp = 0;
@@ -180,6 +193,13 @@ private:
             if (data->size() == kMaxIoBytes)
                 unread_.push_back({file.ino, false, file.in_place, file.position + kMaxIoBytes});
             scan();
+        });
+    }
+
+    // Its writer was lost. Blocks that cannot be read here must be in the recovery directory.
+    void skip_if_pending(InodeId ino) {
+        vfs_.getattr({.check = true}, ino, 0, [this](const Result<client::Attr>& attr) {
+            attr&& is_pending(*attr) ? scan() : retry();
         });
     }
 

@@ -3,6 +3,7 @@
 
 #include "client/coherence/quotas.h"
 #include "metad/server.h"
+#include "tests/support/world/mount_mode.h"
 
 namespace lumeofs::sim {
 namespace {
@@ -42,7 +43,8 @@ private:
             file_ = file->handle;
             grow(file->attr.size, random_.between(1, 30));
         };
-        vfs_.create(member(), inside_, name, 0644, kReadWrite, then("create", opened, Errc::dquot));
+        const auto done = then("create", opened, Errc::dquot);
+        create_or_touch(cluster_, client_, {inside_, name}, kReadWrite, done, member());
     }
 
     void set_up() {
@@ -232,6 +234,18 @@ void Keeper::make_directory(InodeId parent, const std::string& name, const AtDir
     vfs_.mkdir({.check = true}, parent, name, 0755, then("mkdir", made, Errc::exist));
 }
 
+// Each client asks the leader about it, which ends the other's privacy.
+void Keeper::share_directory(const std::string& name, const AtDirectory& next) {
+    make_directory(kRootInode, name, [=, this](InodeId dir) {
+        const auto asked = [=, this](const auto&) {
+            kept_.visitors[dir].insert(client_);
+            if (kept_.visitors[dir].size() == kClients) return next(dir);
+            soon(300 * kMillisecond, [this] { begin(); });
+        };
+        vfs_.lookup({.check = true}, dir, "none", then("lookup", asked, Errc::noent));
+    });
+}
+
 void Keeper::set_rule(InodeId dir,
                       std::string_view name,
                       std::string_view value,
@@ -245,9 +259,8 @@ void Keeper::set_rule(InodeId dir,
 void Keeper::open_or_create(InodeId dir,
                             const std::string& name,
                             const std::function<void(Opened)>& next) {
-    vfs_.create({}, dir, name, 0644, kReadWrite, then("create", [=](const Result<Opened>& file) {
-                    next(*file);
-                }));
+    const auto opened = then("create", [=](const Result<Opened>& file) { next(*file); });
+    create_or_touch(cluster_, client_, {dir, name}, kReadWrite, opened);
 }
 
 void Keeper::find(const std::string& path, client::Done<Attr> done) {
@@ -317,6 +330,12 @@ void Keepers::start_programs(size_t client) {
         add(shared_.quotas, filler, kept_);
         const auto trasher = [](auto&&... all) { return std::make_unique<Trasher>(all...); };
         add(shared_.trash, trasher, kept_);
+        const client::Deferred mode = mount_mode(seed_, cluster_.client(client).id);
+        for (const auto make : {make_claimer, make_publisher, make_overwriter})
+            add(
+                shared_.publishers,
+                [&](auto&&... all) { return make(all..., shared_, mode); },
+                kept_);
     }
     add(shared_.stripers, make_striper, stripes_);
     add(shared_.appenders, make_appender, kept_);

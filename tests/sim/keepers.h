@@ -8,6 +8,7 @@
 //   Filler       runs into a quota of bytes and one of inodes; the leader's sums are watched (I22)
 //   Trasher      removes files, and restores them or keeps them open while they are purged (I23)
 //   Depositor    writes without syncing through long outages, and finds all its data again (R4)
+//   Claimer, Publisher and Overwriter check when changes are committed: see commit_book.h
 //
 // single-thread: the simulation.
 #pragma once
@@ -15,8 +16,10 @@
 #include <array>
 #include <map>
 #include <memory>
+#include <set>
 #include <vector>
 
+#include "tests/sim/commit_book.h"
 #include "tests/sim/pollers.h"
 #include "tests/sim/stripers.h"
 #include "tests/sim/workload.h"
@@ -43,6 +46,8 @@ struct Kept {
     std::vector<std::shared_ptr<Snapshot>> snapshots;
     std::array<uint64_t, kClients> last_deposit = {};  // the newest name in each inbox
     InodeId quota;                                     // its account, once both limits are set
+    std::map<InodeId, std::set<size_t>> visitors;  // the clients that have asked about a directory
+    CommitBook commits;
 };
 
 // Common steps.
@@ -53,6 +58,8 @@ protected:
     using AtDirectory = std::function<void(InodeId)>;
     // It is durable, and may be there.
     void make_directory(InodeId parent, const std::string& name, const AtDirectory& next);
+    // In the root, and private to nobody. Until it is so, the round ends here.
+    void share_directory(const std::string& name, const AtDirectory& next);
     void set_rule(InodeId dir, std::string_view name, std::string_view value, const Task& next);
     void open_or_create(InodeId dir,
                         const std::string& name,
@@ -73,10 +80,18 @@ std::unique_ptr<Program> make_depositor(
 
 std::unique_ptr<Program> make_appender(Cluster& cluster, size_t client, Prng random, Kept& kept);
 
+using MakeCommitChecker = std::unique_ptr<Program>(Cluster& cluster,
+                                                   size_t client,
+                                                   Prng random,
+                                                   Kept& kept,
+                                                   const Shared& shared,
+                                                   client::Deferred mode);
+MakeCommitChecker make_claimer, make_publisher, make_overwriter;
+
 class Keepers {
 public:
     Keepers(Cluster& cluster, const Shared& shared, uint64_t seed)
-        : cluster_(cluster), shared_(shared), random_(Prng(seed).fork("keepers")) {}
+        : cluster_(cluster), shared_(shared), seed_(seed), random_(Prng(seed).fork("keepers")) {}
 
     void tick();
     void finish() { finishing_ = true; }
@@ -92,6 +107,7 @@ private:
 
     Cluster& cluster_;
     const Shared& shared_;
+    const uint64_t seed_;
     Prng random_;
     Kept kept_;
     StripeBook stripes_;

@@ -159,10 +159,10 @@ private:
         find(dir, then("find", found));
     }
 
-    // 0: the file is not there, or empty.
+    // 0: the file is absent, empty or without its data.
     void read_number(const std::string& path, const std::function<void(uint64_t)>& next) {
         const auto found = [=, this](const Result<Attr>& file) {
-            if (!file || file->size == 0) return next(0);
+            if (!file || file->size == 0 || is_pending(*file)) return next(0);
             read_file(file->ino, {0, 8}, then("read", [=](const Result<Bytes>& bytes) {
                           next(get_le<uint64_t>(bytes->data()));
                       }));
@@ -249,6 +249,7 @@ private:
         };
         if (S_ISDIR(attr.mode)) return list(attr.ino, unless_gone(one, "list", listed));
         if (!S_ISREG(attr.mode)) return loop_.post([=, this] { read_next(all); });
+        if (is_pending(attr)) return open_pending(all, attr.ino);
         const auto summed = [=, this](const Result<Bytes>& bytes) {
             all->text += fmt::format("{:x} ", checksum_seeded(*bytes, 0));
             read_next(all);
@@ -256,6 +257,16 @@ private:
         const uint64_t offset =
             attr.version % 2 == 0 ? 0 : attr.size - std::min(attr.size, kBytesRead);
         read_file(attr.ino, {offset, kBytesRead}, unless_gone(one, "read", summed));
+    }
+
+    void open_pending(const std::shared_ptr<Reading>& all, InodeId ino) {
+        all->text += "pending ";
+        const auto opened = unless_gone(all->snapshot, "open", [=, this](const auto&) {
+            cluster_.fail("a file without its data opens in snapshot " + all->snapshot->path);
+        });
+        vfs_.open({}, ino, 0, [=, this](const Result<Opened>& file) {
+            file.code() == Errc::io ? read_next(all) : opened(file);
+        });
     }
 
     void remove(const SnapshotPtr& one) {

@@ -68,6 +68,12 @@ constexpr PlantedBug kPlanted[] = {
     {"client.log_not_flushed", 0, 1, "only-sharers,pollers,-all"},
     {"client.listing_endless", 0, 1, "only-sharers,pollers,-all"},
     {"client.append_call_split", 0, 1, "only-sharers,appenders,-all"},
+    // When a change is committed.
+    {"client.shared_directory_logged", 0, 1, "only-publishers,-all"},
+    {"client.every_close_early", 0, 1, "only-publishers,-all"},
+    {"client.pending_file_opens", 0, 1, "only-publishers,-all"},
+    {"client.removal_overtakes_data", 0, 1, "only-publishers,-all"},
+    {"client.overwrite_unannounced", 0, 1, "only-publishers,-all"},
     // Erasure coding.
     {"ns.job_is_unknown", 0, 5, "coding,kill,-all"},
     {"ns.stripe_id_reused", 0, 1, "coding,kill,-all"},

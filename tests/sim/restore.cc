@@ -144,6 +144,7 @@ private:
                 if (S_ISDIR(attr.mode)) LFS_TRY(read_tree(child, files));
                 if (!S_ISREG(attr.mode)) continue;
                 const Result<Bytes> tail = read_tail(attr);
+                if (is_pending(attr) && tail.code() == Errc::io) continue;
                 if (!tail) return tail.status().with_context(child + " before the backup");
                 (*files)[child] = {{dir.ino, entry.name}, attr, *tail};
             }

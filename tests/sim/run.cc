@@ -5,6 +5,7 @@
 #include <memory>
 #include <vector>
 
+#include "common/base/release.h"
 #include "tests/sim/checkers.h"
 #include "tests/sim/keepers.h"
 #include "tests/sim/lease_watch.h"
@@ -15,6 +16,21 @@
 #include "tests/sim/volumes.h"
 #include "tests/sim/workload.h"
 #include "tests/support/world/cluster.h"
+
+namespace lumeofs {
+namespace {
+
+Release& simulated_release() {
+    static Release release{"simulated", kOldestFormat, kNewestFormat};
+    return release;
+}
+
+}  // namespace
+
+// Replaces common/base/own_release.cc, so that a run can choose its cluster format.
+const Release& own_release() { return simulated_release(); }
+
+}  // namespace lumeofs
 
 namespace lumeofs::sim {
 
@@ -221,6 +237,7 @@ private:
 }  // namespace
 
 RunResult run_seed(uint64_t seed, bool faults, const Wishes& wishes) {
+    simulated_release().newest_format = Trouble::format(seed, wishes);
     if (wishes.forces("volumes")) return run_volumes(seed, faults);
     Run run(seed, faults, wishes);
     return run.run();

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "client/mount.h"
+#include "tests/sim/pending_files.h"
 
 namespace lumeofs::sim {
 namespace {
@@ -61,7 +62,7 @@ private:
         if (std::exchange(name_, name) == name && known)
             return vfs_.open({}, known, writes_ ? 2 : 0, opened);
         writes_ = true;
-        vfs_.create({}, kRootInode, name_, 0644, 2, opened);
+        create_or_touch(cluster_, client_, {kRootInode, name_}, 2, opened);
     }
 
     void release() {

@@ -7,6 +7,7 @@
 #include <cstring>
 
 #include "common/base/log.h"
+#include "common/base/release.h"
 #include "metad/consensus/driver.h"
 
 namespace lumeofs::sim {
@@ -57,6 +58,11 @@ size_t Trouble::chunkds(uint64_t seed, const Wishes& wishes) {
     return random.chance(2, 3) ? 3 : random.between(4, 5);
 }
 
+uint32_t Trouble::format(uint64_t seed, const Wishes& wishes) {
+    const bool drawn = !wishes.forbids("format-2") && Prng(seed).fork("format-2").chance(1, 8);
+    return drawn || wishes.forces("format-2") ? 2 : kNewestFormat;
+}
+
 Trouble::Trouble(Cluster& cluster,
                  Checkers& checkers,
                  uint64_t seed,
@@ -81,6 +87,7 @@ void Trouble::begin() {
             return kind.one_in > 0 &&
                    Prng(seed_).fork(kind.name).chance(1, static_cast<uint64_t>(kind.one_in));
         };
+        if (kind.begin == nullptr) continue;
         if (wishes_.forces(kind.name))
             chosen_.push_back(&kind);
         else if (wishes_.forbids(kind.name))

@@ -50,6 +50,8 @@ public:
     static std::vector<Row> with_programs(std::vector<Row> faults);
     // How many chunkds the run has.
     static size_t chunkds(uint64_t seed, const Wishes& wishes);
+    // Its cluster format: 2 in one run of eight.
+    static uint32_t format(uint64_t seed, const Wishes& wishes);
 
     Trouble(Cluster& cluster,
             Checkers& checkers,
@@ -77,6 +79,10 @@ private:
     void pause();
     void pause_leader();
     void leader_and_client();
+    void host_loss();
+    void cut_with_leader();
+    void lose_host(Process& mount);
+    void isolate_with_leader(const Process& mount);
     void cut_pair();
     void cut_one();
     void cut_halves();
@@ -112,6 +118,8 @@ private:
     void pollers();
     void only_sharers();
     void only_keepers();
+    void publishers();
+    void only_publishers();
     void lockers();
     void only_lockers();
     void namers();
@@ -164,6 +172,7 @@ private:
               const std::vector<ProcessId>& right,
               Nanos time,
               bool one_way);
+    void hang_up(ProcessId client);
     void later(Nanos delay, std::function<void()> what);  // unless everything was healed meanwhile
     Nanos downtime();
     Nanos some_seconds();

@@ -23,7 +23,10 @@ std::vector<Trouble::Row> Trouble::with_programs(std::vector<Row> faults) {
         {"pollers", 8, true, &Trouble::pollers, 0},
         {"only-sharers", kAlone, true, &Trouble::only_sharers, 0},  // on three clients
         {"only-keepers", kAlone, true, &Trouble::only_keepers, 0},
-        {"volumes", kAlone, true, nullptr, 0},  // a run of its own: volumes.h
+        {"publishers", 6, true, &Trouble::publishers, 0},
+        {"only-publishers", kAlone, true, &Trouble::only_publishers, 0},
+        {"format-2", kAlone, true, nullptr, 0},  // see format()
+        {"volumes", kAlone, true, nullptr, 0},   // a run of its own: volumes.h
         {"lockers", 4, true, &Trouble::lockers, 0},
         {"only-lockers", kAlone, true, &Trouble::only_lockers, 0},
         {"namers", 3, true, &Trouble::namers, 0},
@@ -47,6 +50,8 @@ const std::vector<Trouble::Row>& Trouble::kinds() {
         {"pause", kUsual, false, &Trouble::pause, 0},
         {"pause-leader", kUsual, false, &Trouble::pause_leader, 0},
         {"leader-and-client", kUsual, false, &Trouble::leader_and_client, 0},
+        {"host-loss", 8, false, &Trouble::host_loss, 0},
+        {"cut-with-leader", 8, false, &Trouble::cut_with_leader, 0},
         {"cut-pair", kUsual, false, &Trouble::cut_pair, 0},
         {"cut-one", kUsual, false, &Trouble::cut_one, 0},
         {"cut-halves", kUsual, false, &Trouble::cut_halves, 0},
@@ -148,6 +153,17 @@ void Trouble::leader_and_client() {
     if (!clients_too_) return;
     later(static_cast<Nanos>(random_.below(uint64_t{1500} * kMillisecond)),
           [this, dying = &client()] { crash(*dying, false); });
+}
+
+void Trouble::host_loss() {
+    if (clients_too_ || wishes_.forces("host-loss")) lose_host(client());
+}
+
+// A machine with a client, the leader and a chunkd loses power.
+void Trouble::lose_host(Process& mount) {
+    if (Process* leader = leading()) crash(*leader, true);
+    crash(chunkd(), true);
+    crash(mount, true);
 }
 
 // More than one chunkd can fail, but only one may stay away while its copies are not elsewhere.
@@ -300,12 +316,34 @@ void Trouble::kill_namers() {
 // With changes in its log. It looks dead, so others take its directories; then it comes back.
 void Trouble::cut_namers() {
     shared_.cut_client = [this](size_t client) {
-        later(0, [this, id = cluster_.client(client).id] {
-            const Nanos time = static_cast<Nanos>(random_.between(4, 16)) * kSecond;
-            cluster_.hung_up_until[id] = cluster_.world.now() + time;
-            for (size_t i = 0; i < kMetads; ++i) {
-                cluster_.network.reset_links(id, cluster_.metad(i).id);
-                part({id}, {cluster_.metad(i).id}, time, false);
+        later(0, [this, id = cluster_.client(client).id] { hang_up(id); });
+    };
+}
+
+void Trouble::hang_up(ProcessId client) {
+    const Nanos time = static_cast<Nanos>(random_.between(4, 16)) * kSecond;
+    cluster_.hung_up_until[client] = cluster_.world.now() + time;
+    for (size_t i = 0; i < kMetads; ++i) {
+        cluster_.network.reset_links(client, cluster_.metad(i).id);
+        part({client}, {cluster_.metad(i).id}, time, false);
+    }
+}
+
+void Trouble::publishers() { shared_.publishers = has_room(); }
+
+// The programs choose the moment of a fault: just after a call has returned.
+void Trouble::only_publishers() {
+    publishers();
+    shared_.actors_rest = true;
+    lasts_until_ = std::max(lasts_until_, cluster_.world.now() + 90 * kSecond);
+    shared_.disturb_client = [this](size_t client) {
+        const auto delay = static_cast<Nanos>(random_.below(uint64_t{2} * kMillisecond));
+        later(random_.chance(1, 2) ? 0 : delay, [this, &mount = cluster_.client(client)] {
+            switch (random_.below(8)) {
+                case 0: return lose_host(mount);
+                case 1: return isolate_with_leader(mount);
+                case 2: return hang_up(mount.id);
+                default: return crash(mount, false);
             }
         });
     };
@@ -384,6 +422,23 @@ void Trouble::cut_halves() {
         }
     }
     part(left, right, some_seconds(), random_.chance(1, 4));
+}
+
+void Trouble::cut_with_leader() {
+    if (clients_too_ || wishes_.forces("cut-with-leader")) isolate_with_leader(client());
+}
+
+// The client still reaches a leader, which can commit nothing, and perhaps a chunkd.
+void Trouble::isolate_with_leader(const Process& mount) {
+    const Process* leader = leading();
+    if (leader == nullptr) return;
+    const Process* beside = random_.chance(1, 2) ? &chunkd() : nullptr;
+    std::vector<ProcessId> inside, outside;
+    for (const auto& process : cluster_.processes()) {
+        const Process* one = process.get();
+        (one == &mount || one == leader || one == beside ? inside : outside).push_back(one->id);
+    }
+    part(inside, outside, 2 * kSecond + some_seconds(), false);
 }
 
 // Clients reach everybody, the servers do not reach each other.

@@ -24,6 +24,7 @@
 
 #include "tests/sim/history.h"
 #include "tests/sim/modes.h"
+#include "tests/sim/pending_files.h"
 #include "tests/sim/private_file.h"
 #include "tests/support/world/cluster.h"
 
@@ -64,6 +65,8 @@ struct Shared {
     bool snapshots = false, quotas = false, trash = false;  // keepers.h
     bool owner_quotas = false;  // the fillers run into a group's quota instead of a directory's
     bool stripers = false, appenders = false, pollers = false;
+    bool publishers = false;                            // and claimers
+    std::function<void(size_t client)> disturb_client;  // by any fault; may be unset
     std::function<void(size_t client)> kill_client;     // in a moment; may be unset
     std::function<void(size_t client)> cut_client;      // at once; likewise
     std::function<void(size_t client)> isolate_client;  // from all servers; set: depositors run
@@ -141,6 +144,11 @@ private:
     void write_every(
         client::HandleId handle, uint64_t step, uint64_t at, uint64_t count, Step then);
     void shared_read(int file, uint64_t page, uint64_t count);
+    void create_shared(const std::string& name,
+                       uint32_t flags,
+                       const client::Done<client::Opened>& done) {
+        create_or_touch(cluster_, client_, {shared_.directory, name}, flags, done);
+    }
     void open_shared(int file, uint32_t flags, std::function<void(client::HandleId)> then);
     void close_shared(int file, client::HandleId handle, Step then);
     void lock_step();

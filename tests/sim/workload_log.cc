@@ -54,48 +54,37 @@ void Actor::append_record() {
     const bool sync = aside_.chance(1, 2);
     const uint32_t how =
         aside_.chance(1, 2) ? client::OpenMode::kAppend : 0;  // else fcntl set it later
-    vfs().create({},
-                 shared_.directory,
-                 "log",
-                 0644,
-                 kReadWrite | how,
-                 want<client::Opened>([=, this](const client::Opened& open) {
-                     const uint64_t at = epoch();
-                     shared_.records.push_back({client_, at});
-                     const uint64_t number = shared_.records.size();
-                     const Buffer record = Buffer::copy_of(View(record_of(number)));
-                     vfs().write({},
-                                 open.handle,
-                                 open.attr.size,
-                                 record,
-                                 want<uint64_t>([=, this](uint64_t) {
-                                     LFS_LOG(debug, "actor {} appended record {}", number_, number);
-                                     auto end = [=, this] {
-                                         close(open.handle, [this] { done(); });
-                                     };
-                                     if (epoch() != at) return end();
-                                     shared_.records[number - 1].answered = cluster_.world.now();
-                                     if (!sync) return end();
-                                     vfs().fsync({}, open.handle, false, want_ok([=, this] {
-                                                     if (epoch() == at) {
-                                                         shared_.records[number - 1].durable = true;
-                                                     }
-                                                     end();
-                                                 }));
-                                 }),
-                                 client::Append::yes);
-                 }));
+    create_shared(
+        "log", kReadWrite | how, want<client::Opened>([=, this](const client::Opened& open) {
+            const uint64_t at = epoch();
+            shared_.records.push_back({client_, at});
+            const uint64_t number = shared_.records.size();
+            const Buffer record = Buffer::copy_of(View(record_of(number)));
+            vfs().write({},
+                        open.handle,
+                        open.attr.size,
+                        record,
+                        want<uint64_t>([=, this](uint64_t) {
+                            LFS_LOG(debug, "actor {} appended record {}", number_, number);
+                            auto end = [=, this] { close(open.handle, [this] { done(); }); };
+                            if (epoch() != at) return end();
+                            shared_.records[number - 1].answered = cluster_.world.now();
+                            if (!sync) return end();
+                            vfs().fsync({}, open.handle, false, want_ok([=, this] {
+                                            if (epoch() == at) {
+                                                shared_.records[number - 1].durable = true;
+                                            }
+                                            end();
+                                        }));
+                        }),
+                        client::Append::yes);
+        }));
 }
 
 void Actor::check_records(Step then) {
     const Nanos from = cluster_.world.now();
-    vfs().create(
-        {},
-        shared_.directory,
-        "log",
-        0644,
-        0,
-        want<client::Opened>([=, this](const client::Opened& open) {
+    create_shared(
+        "log", 0, want<client::Opened>([=, this](const client::Opened& open) {
             vfs().read({},
                        open.handle,
                        0,
@@ -141,13 +130,8 @@ void Actor::write_every(
 void Actor::write_sparse() {
     begin("sparse file");
     const uint64_t chunks = std::exchange(shared_.sparse_chunks, 0);
-    vfs().create(
-        {},
-        shared_.directory,
-        "sparse",
-        0644,
-        kReadWrite,
-        want<client::Opened>([=, this](const client::Opened& open) {
+    create_shared(
+        "sparse", kReadWrite, want<client::Opened>([=, this](const client::Opened& open) {
             write_every(open.handle, kChunkSize, 0, chunks, [=, this] {
                 vfs().fsync({}, open.handle, false, want_ok([=, this] {
                                 const uint64_t one = aside_.below(chunks);
@@ -174,11 +158,8 @@ void Actor::write_sparse() {
 void Actor::write_fields() {
     constexpr uint64_t kFields = 700;
     begin("fields");
-    vfs().create(
-        {},
-        shared_.directory,
+    create_shared(
         "fields" + std::to_string(number_),
-        0644,
         kReadWrite,
         want<client::Opened>([=, this](const client::Opened& open) {
             write_every(open.handle, kFieldStep, 0, kFields, [=, this] {

@@ -249,7 +249,7 @@ void Actor::rename_name(const std::string& name) {
         vfs().lookup(
             {.check = true}, home_, name, want<client::Attr>([=, this](const client::Attr& attr) {
                 const bool is_suspect = attr.size == 0 && attr.ctime_ns < dormancy;
-                if ((attr.flags & InodeFlags::kIncomplete) == 0 && !is_suspect)
+                if ((attr.flags & InodeFlags::kMayLackData) == 0 && !is_suspect)
                     cluster_.fail(state() + ": unexpected error: io");
                 done();
             }));
@@ -408,7 +408,9 @@ void Actor::read_whole(const std::string& name, bool after_loss, std::function<v
         vfs().fsync({}, open.handle, false, want_ok(read, {Errc::io}, again));
     };
     vfs().lookup({}, home_, name, want<client::Attr>([=, this](const client::Attr& attr) {
-                     vfs().open({}, attr.ino, 0, want<client::Opened>(opened));
+                     const auto done = want<client::Opened>(opened);
+                     after_loss ? open_or_touch(cluster_, client_, attr.ino, 0, done)
+                                : vfs().open({}, attr.ino, 0, done);
                  }));
 }
 

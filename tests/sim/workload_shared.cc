@@ -21,15 +21,12 @@ void Actor::open_shared(int file, uint32_t flags, std::function<void(client::Han
         kept_.erase(kept);
         return then(handle);
     }
-    vfs().create({},
-                 shared_.directory,
-                 "x" + std::to_string(file),
-                 0644,
-                 flags,
-                 want<client::Opened>([this, file, then](const client::Opened& open) {
-                     shared_.inodes[file] = open.attr.ino;
-                     then(open.handle);
-                 }));
+    create_shared("x" + std::to_string(file),
+                  flags,
+                  want<client::Opened>([this, file, then](const client::Opened& open) {
+                      shared_.inodes[file] = open.attr.ino;
+                      then(open.handle);
+                  }));
 }
 
 void Actor::close_shared(int file, client::HandleId handle, Step then) {

@@ -6,6 +6,7 @@
 #include "common/rpc/detour.h"
 #include "metad/consensus/driver.h"
 #include "metad/namespace/state_machine.h"
+#include "tests/support/world/mount_mode.h"
 
 namespace lumeofs::sim {
 
@@ -274,10 +275,7 @@ void Cluster::start_client(Process& process) {
     options.clone_min = 1;
     options.read_ahead_max = uint64_t{1} << 20;
     if (seed_ % 3 != 0) options.link_silence = static_cast<Nanos>(seed_ % 5 + 1) * kSecond / 2;
-    // One mount in four has dirsync, and one in four sync_close.
-    const uint64_t manner = Prng(seed_ + process.id).next();
-    options.deferred = [manner] { return client::Deferred{manner % 4 != 0, manner / 4 % 4 != 0}; };
-    options.confirms_lock_files = manner / 16 % 4 == 0;
+    options.deferred = [mode = mount_mode(seed_, process.id)] { return mode; };
     options.inspect_thread = [&process](int32_t thread, const auto& done) {
         done(process.threads[thread]);
     };
