@@ -78,6 +78,9 @@ using GatherDone = std::function<void(Result<wire::GatheredChunkT>)>;
 using ChunkAnswer = std::function<void(wire::ChunkReplyT, Buffer)>;
 using StatusDone = std::function<void(const Status&)>;
 
+// Why no member has a complete replica of a chunk.
+enum class Lack : uint8_t { none, disk_missing, lost };
+
 class ChunkReplica;
 class Outbox;
 class Relay;
@@ -129,8 +132,7 @@ public:
     virtual bool is_new(ChunkId chunk) const = 0;
     // Metad has had this start's report of the chunk, and has said so if we are out of it.
     virtual bool is_reported(ChunkId chunk) const = 0;
-    // Every copy of it is lost, or not any more.
-    virtual void note_lost(ChunkId chunk, bool lost) = 0;
+    virtual void note_lack(ChunkId chunk, Lack lack) = 0;  // for the heartbeat
     // As a client asks.
     virtual void read(const wire::ReadChunkT& request, Nanos deadline, ChunkAnswer answer) = 0;
     virtual void extents(const wire::ChunkExtentsT& request,

@@ -191,12 +191,10 @@ void Driver::report_progress(ChunkId chunk, const Responder& to) {
     });
 }
 
-void Driver::note_lost(ChunkId chunk, bool lost) {
-    if (lost) {
-        lost_.insert(chunk);
-    } else {
-        lost_.erase(chunk);
-    }
+void Driver::note_lack(ChunkId chunk, Lack lack) {
+    lost_.erase(chunk);
+    awaiting_disk_.erase(chunk);
+    if (lack != Lack::none) (lack == Lack::lost ? lost_ : awaiting_disk_).insert(chunk);
 }
 
 std::shared_ptr<void> Driver::waiting_place() {

@@ -53,6 +53,7 @@ public:
     void set_min_write_replicas(uint32_t least);
     void set_format(uint32_t format) { format_ = format; }
     const std::set<ChunkId>& lost_chunks() const { return lost_; }
+    const std::set<ChunkId>& chunks_awaiting_disk() const { return awaiting_disk_; }
 
     // --- clients (ChunkReply); `forwarded`: it came through another chunkd
     void write(wire::WriteChunkT request,
@@ -122,7 +123,7 @@ public:
     void wake(ChunkId chunk) override { table_.wake(chunk); }
     std::shared_ptr<void> waiting_place() override;
     void write_decided() override;
-    void note_lost(ChunkId chunk, bool lost) override;
+    void note_lack(ChunkId chunk, Lack lack) override;
     bool in_reach(NodeId node) const override;
     bool is_new(ChunkId chunk) const override { return !disk_lost_ && chunk > last_chunk_; }
     bool is_reported(ChunkId chunk) const override {
@@ -176,6 +177,7 @@ private:
     ChunkId reported_to_;              // by this start
     std::map<ChunkId, Epoch> behind_;  // their disk has not taken this epoch yet
     std::set<ChunkId> lost_;           // we are the primary, and nobody has all that was written
+    std::set<ChunkId> awaiting_disk_;  // the same, but a missing disk may have it
     std::set<SessionId> fenced_;
     std::map<NodeId, Incarnation> seen_;  // newest start of other chunkds
     std::set<NodeId> linked_;             // their links are up

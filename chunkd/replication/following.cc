@@ -185,6 +185,8 @@ void Following::on_gather(NodeId sender,
         return answer(std::move(reply));
     }
     if (sender == copy_.config().primary()) unsure_ = false;  // it compares itself with us now
+    // A refusal, because the answer "no replica" would count as evidence of a loss (loss.h).
+    if (copy_.may_be_on_missing_disk()) reply.errc = static_cast<uint16_t>(Errc::not_found);
     if (!copy_.has()) return answer(std::move(reply));
     // The list must be of durable records, and the epoch must be durable before it is promised.
     copy_.when_synced([this, self = replica_.shared_from_this(), answer, asker = followed_.name](

@@ -54,6 +54,9 @@ public:
     OwnFacts facts(SessionId session) const;
     std::unique_ptr<wire::ChunkGrantT> grant() const;  // null if we know of no members
 
+    bool may_be_on_missing_disk() const {
+        return !has() && !host_.is_new(chunk()) && host_.store().has_missing_disk();
+    }
     bool has() const { return has_; }
     bool whole() const { return has_ && complete_; }  // not a joiner's
     // It was whole, but its disk has lost something (store::Doubt::all).

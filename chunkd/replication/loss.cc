@@ -15,6 +15,10 @@ constexpr Nanos kLastCopyPatience = 30 * kSecond;
 constexpr Nanos kAskAgain = kSecond;
 constexpr Nanos kLossIsSure = 3 * kSecond;
 
+bool lacks_disk(const OtherCopy& member) {
+    return !member.gathered && member.last_error == Errc::not_found;
+}
+
 }  // namespace
 
 Nanos Loss::patience() const {
@@ -32,6 +36,16 @@ WriteName Loss::what_is_left() const {
     return left;
 }
 
+bool Loss::awaits_disk() const {
+    return copy_.may_be_on_missing_disk() || std::ranges::any_of(lead_.others(), lacks_disk);
+}
+
+// No member can tell whether writes were acknowledged that no commit names yet.
+bool Loss::are_all_absent() const {
+    return copy_.may_be_on_missing_disk() && found_.goes_on != copy_.config().epoch &&
+           std::ranges::none_of(lead_.others(), &OtherCopy::gathered);
+}
+
 bool Loss::nothing_committed() {
     return host_.is_new(copy_.chunk()) ||
            (confirmation_.reached().sequence == 0 && may_go_on(what_is_left()));
@@ -40,7 +54,7 @@ bool Loss::nothing_committed() {
 // Metad has agreed, for this epoch. A new chunk costs no question.
 bool Loss::may_go_on(const WriteName& left) {
     if (host_.is_new(copy_.chunk())) return true;
-    if (left < confirmation_.reached()) return false;
+    if (left < confirmation_.reached() || are_all_absent()) return false;
     if (found_.goes_on == copy_.config().epoch) return true;
     const Nanos now = host_.loop().now();
     if (asked_at_ == 0 || now - asked_at_ >= kAskAgain) {
@@ -54,7 +68,7 @@ bool Loss::may_go_on(const WriteName& left) {
 bool Loss::go_on_from_what_is_left() {
     const WriteName left = what_is_left();
     if (!may_go_on(left)) {
-        if (left < confirmation_.reached()) note();
+        if (left < confirmation_.reached() || are_all_absent()) note();
         return false;
     }
     const std::vector<OtherCopy>& others = lead_.others();
@@ -87,14 +101,14 @@ bool Loss::go_on_from_what_is_left() {
 // hear whom they wait for.
 void Loss::look() {
     if (lost_ || copy_.whole() || host_.is_new(copy_.chunk()) || !confirmation_.has_heard_metad() ||
-        what_is_left() >= confirmation_.reached()) {
+        (what_is_left() >= confirmation_.reached() && !are_all_absent())) {
         return;
     }
     const Nanos now = host_.loop().now();
     const std::vector<OtherCopy>& others = lead_.others();
     const bool hope = std::any_of(others.begin(), others.end(), [&](const OtherCopy& one) {
         return one.gathered ? one.has_data(confirmation_.reached())
-                            : !one.gone_for(kDownPatience, now);
+                            : !lacks_disk(one) && !one.gone_for(kDownPatience, now);
     });
     if (!hope) note();
 }
@@ -105,8 +119,6 @@ void Loss::note() {
     lead_.end_checks(Status());  // that nobody has a copy is what there was to find
 }
 
-// People hear of it a little later: a file that is being deleted looks like this,
-// too, and metad says so.
 void Loss::tick(Nanos now) {
     if (!lost_ || now - found_.looked_at < kAskAgain) return;
     found_.looked_at = now;
@@ -116,7 +128,9 @@ void Loss::tick(Nanos now) {
             return !one.gathered && one.gone_for(kDownPatience, now);
         });
     const bool all_here = lead_.recovery().all_gathered();
-    if (somebody_away) {
+    const bool disk_away = awaits_disk();
+    if (disk_away) found_.disk_awaited_at = now;
+    if (somebody_away || disk_away) {
         found_.agreed_since = 0;
     } else if (all_here && found_.agreed_since == 0) {
         found_.agreed_since = now;
@@ -124,18 +138,35 @@ void Loss::tick(Nanos now) {
     if (is_given_up()) lead_.requests().run_waiting();
     host_.outbox().ask_config(copy_.chunk());
     ask_joiner();
-    if (now - found_.since < kLossIsSure || std::exchange(found_.told, true)) return;
-    host_.note_lost(copy_.chunk(), true);
+    report(now);
+}
+
+// People hear of it a little later: a file that is being deleted looks like this,
+// too, and metad says so.
+void Loss::report(Nanos now) {
+    if (now - found_.since < kLossIsSure) return;
+    // A member whose disk has arrived needs a moment to register again and take over.
+    const bool waits = found_.disk_awaited_at != 0 && now - found_.disk_awaited_at < kLossIsSure;
+    const Lack lack = waits ? Lack::disk_missing : Lack::lost;
+    if (std::exchange(found_.told, lack) == lack) return;
+    host_.note_lack(copy_.chunk(), lack);
+    if (waits) {
+        LFS_LOG(warn,
+                "chunk {}: no mounted disk has a complete replica: programs wait until the missing "
+                "disks are mounted, or given up with `lumeofs disk remove`",
+                copy_.chunk().value);
+        return;
+    }
     LFS_LOG(error,
             "chunk {}: none of its members that are here has all that was written: {} until a node "
             "comes back with its disk",
             copy_.chunk().value,
-            all_here ? "it answers with an error" : "programs wait");
+            lead_.recovery().all_gathered() ? "it answers with an error" : "programs wait");
 }
 
 void Loss::forget() {
     lost_ = false;
-    if (found_.told) host_.note_lost(copy_.chunk(), false);
+    if (found_.told != Lack::none) host_.note_lack(copy_.chunk(), Lack::none);
     found_ = {};
 }
 
@@ -151,10 +182,10 @@ bool Loss::is_given_up() const {
 // that is whole leads. A member that is away may have more than that: writes that were acknowledged
 // since, and that no commit names yet.
 void Loss::ask_joiner() {
-    const bool awaited =
-        !lead_.recovery().all_gathered() && host_.loop().now() - found_.since < kLastCopyPatience;
+    const bool somebody_away = !lead_.recovery().all_gathered() || awaits_disk();
+    const bool awaited = somebody_away && host_.loop().now() - found_.since < kLastCopyPatience;
     const NodeId joiner = copy_.config().joiner;
-    if (!joiner || awaited) return;
+    if (!joiner || awaited || are_all_absent()) return;
     auto answered = [this, joiner](const Result<wire::GatheredChunkT>& answer) {
         if (!lost_ || !answer.is_ok()) return;
         const WriteName end = from_wire(answer->applied.get());

@@ -8,6 +8,11 @@
 // decision with the commits, not an answer that is out of date when it arrives.) In the second case
 // nobody gets old bytes, or zeros, for newer ones: it is an error until a node comes back that has
 // all of it, member or not.
+//
+// A member whose replica may be on a missing disk counts as absent until that disk is mounted or
+// removed. It refuses the gather with Errc::not_found. A primary with a complete replica then has
+// it replaced at once, and any other keeps asking; so does a primary of release 0.2.0.
+//
 // The findings last from primaryship to primaryship, until one serves or another node leads.
 // single-thread: the chunkd loop. Part of a Primaryship.
 #pragma once
@@ -48,7 +53,10 @@ public:
 private:
     WriteName what_is_left() const;
     bool may_go_on(const WriteName& left);
+    bool awaits_disk() const;
+    bool are_all_absent() const;
     void note();
+    void report(Nanos now);
     void ask_joiner();
 
     ReplicaHost& host_;
@@ -62,7 +70,8 @@ private:
         Nanos since = 0;         // also while they are asked anew; 0 = not lost
         Nanos agreed_since = 0;  // all members say so; 0 = one is away
         Nanos looked_at = 0;
-        bool told = false;  // to people
+        Nanos disk_awaited_at = 0;  // most recently; 0 = never
+        Lack told = Lack::none;     // to people
     } found_;
 };
 

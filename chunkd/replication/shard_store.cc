@@ -109,7 +109,11 @@ bool ShardStore::is_whole(const Stripe& stripe, uint32_t shard) {
 
 // A disk that has lost a part of its log may show holes where blocks were.
 Result<store::BlockData> ShardStore::read(const Stripe& stripe, const ShardRange& range) {
-    if (!is_whole(stripe, range.shard)) return Status(Errc::not_found, "no such shard is here");
+    if (!is_whole(stripe, range.shard)) {
+        if (store_.has_missing_disk())
+            return Status(Errc::unavailable, "the shard may be on a disk that is not mounted");
+        return Status(Errc::not_found, "no such shard is here");
+    }
     LFS_ASSIGN(store::BlockData blocks,
                store_.read(stripe.id, range.first * kBlockSize, range.count * kBlockSize));
     if (range.first >= stripe.part()) {

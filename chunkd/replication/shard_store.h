@@ -52,7 +52,8 @@ public:
     std::optional<uint32_t> shard(ChunkId id);
     void describe(wire::HeldChunkT* held);  // if it is a shard
     bool is_whole(const Stripe& stripe, uint32_t shard);
-    // not_found: it is not here, or not whole. corrupt: a block does not verify.
+    // not_found: it is not here, or not whole. unavailable: the same, but a disk is missing.
+    // corrupt: a block does not verify.
     Result<store::BlockData> read(const Stripe& stripe, const ShardRange& range);
 
     // exist: there is an object of that id.

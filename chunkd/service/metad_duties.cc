@@ -88,9 +88,13 @@ void MetadDuties::fill_heartbeat(wire::HeartbeatT* beat) {
     beat->nodes_version = nodes_version_;
     beat->used_bytes = space.used_bytes;
     beat->lost_chunks = driver_.lost_chunks().size();
-    for (ChunkId chunk : driver_.lost_chunks()) {
-        if (beat->lost.size() == kLostNamed) break;
-        beat->lost.push_back(chunk.value);
+    // A chunk that awaits a disk is named but not counted. The count raises CHUNKS_LOST; the name
+    // makes metad keep the replicas of former members, and search them.
+    for (const auto* chunks : {&driver_.lost_chunks(), &driver_.chunks_awaiting_disk()}) {
+        for (ChunkId chunk : *chunks) {
+            if (beat->lost.size() == kLostNamed) break;
+            beat->lost.push_back(chunk.value);
+        }
     }
 }
 

@@ -457,6 +457,10 @@ DiskSpaceInfo ChunkStore::space() const {
     return sum;
 }
 
+bool ChunkStore::has_missing_disk() const {
+    return std::ranges::any_of(disks_, [](const auto& disk) { return disk->is_missing(); });
+}
+
 bool ChunkStore::usable() const {
     return std::any_of(
         disks_.begin(), disks_.end(), [](const auto& disk) { return disk->health().ok(); });

@@ -97,6 +97,7 @@ public:
     Scrub& scrub() { return scrub_; }
     Space& space() { return space_; }
     const BadBlocks& bad_blocks() const { return bad_blocks_; }
+    bool is_missing() const { return claimed_.missing; }
     DiskInfo info();
     void add_up(StoreStats& stats) const;  // what is counted now, not as it happens
 
