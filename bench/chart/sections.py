@@ -31,6 +31,8 @@ COMPARE_WORKLOADS = {
     "tar_extract": "Extract a tar archive",
     "git_clone": "git clone",
     "rm_rf": "rm -rf",
+    "existing_create": "Create in an existing directory",
+    "existing_append_close": "Append a line and close",
 }
 RIG_FIGURES = {
     "write": "Sequential write",
@@ -68,10 +70,11 @@ def system_names(labels: Iterable[str]) -> dict[str, str]:
 
 
 def mean_rows(rows: list[Row], systems: list[str], reference: str) -> Iterator[Row]:
-    """Covers the workloads that all systems finished. A _remount one would repeat a _cold one."""
+    """Covers the workloads that all systems finished. A _remount one would repeat a _cold one,
+    and the group "existing" would make the mean incomparable between releases."""
     complete = [
         row for row in rows
-        if "_remount" not in row.workload
+        if "_remount" not in row.workload and not row.workload.startswith("existing_")
         and all(name in row.cells and row.cells[name].value for name in systems)
     ]
     if not complete or reference not in systems:

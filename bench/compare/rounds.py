@@ -15,7 +15,7 @@ from .machine import MachineLock, wait_until_idle
 from .results import read_results
 from .targets import Target, parse_target
 
-GROUPS = ("meta", "small", "data", "real")
+GROUPS = ("meta", "small", "data", "real", "existing")
 
 
 class Run(NamedTuple):

@@ -33,8 +33,16 @@ PEERS = {
     "ll-wb": Peer("limits", "ll-wb", "no replication; fsync: disk; close: kernel write-back"),
     "lumeofs": Peer(
         "lumeofs", "default",
-        "3 replicas, TLS; close: client's cache; fsync: disks of 3 chunkds; "
-        "metadata: client's memory, committed to the disks of 2 metads by fsync or within 0.1 s",
+        "3 replicas, TLS; close and fsync: disks of 3 chunkds; metadata: disks of 2 metads; "
+        "in a directory that the mount has just created, close and metadata: client's memory",
+    ),
+    "lumeofs-sole": Peer(
+        "lumeofs", "sole",
+        "like lumeofs, with sole_writer; in any directory, metadata and the close of a new or "
+        "appended file: client's memory",
+    ),
+    "lumeofs-other": Peer(
+        "lumeofs", "other", "depends on LUMEO_BIN and LUMEO_MOUNT_OPTIONS at its start"
     ),
     "moosefs": Peer(
         "moosefs", "default",

@@ -12,5 +12,6 @@ void run_metadata(const Options& options, const std::string& root);
 void run_small_files(const Options& options, const std::string& root);
 void run_large_files(const Options& options, const std::string& root);
 void run_applications(const Options& options, const std::string& root);
+void run_existing_trees(const Options& options, const std::string& root);
 
 }  // namespace lumeofs::fsbench

@@ -123,4 +123,10 @@ bool prepare(const Options& options, Cache state) {
     return true;
 }
 
+void age_directories(const Options& options) {
+    if (prepare(options, Cache::remount)) return;
+    sync();
+    idle_for(12 * kSecond);  // LumeoFS keeps an idle directory lease 5 s, and a write lease 10 s
+}
+
 }  // namespace lumeofs::fsbench

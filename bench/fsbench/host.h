@@ -38,5 +38,7 @@ bool can_drop_caches();
 void cool_down();
 // Returns false if the state is unavailable: cold needs root, and remount needs --remount.
 bool prepare(const Options& options, Cache state);
+// Makes the mount forget that it has created its directories: by --remount, or else by idling.
+void age_directories(const Options& options);
 
 }  // namespace lumeofs::fsbench

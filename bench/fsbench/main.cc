@@ -20,7 +20,8 @@ int main(int argc, char** argv) {
     for (const auto& [name, run_group] : {std::pair{"meta", &run_metadata},
                                           std::pair{"small", &run_small_files},
                                           std::pair{"data", &run_large_files},
-                                          std::pair{"real", &run_applications}}) {
+                                          std::pair{"real", &run_applications},
+                                          std::pair{"existing", &run_existing_trees}}) {
         if (!options.groups.contains(name)) continue;
         const std::string root = base + "/" + name;
         make_directory(root);

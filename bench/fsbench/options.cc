@@ -12,11 +12,12 @@ namespace lumeofs::fsbench {
 namespace {
 
 constexpr const char* kUsage = R"(usage: fsbench [OPTIONS] DIR
-  --groups LIST    workloads to run [meta,small,data,real]
+  --groups LIST    workloads to run [meta,small,data,real,existing]
   --quick          small sizes, about a minute in total; later options override it
   --files N        files in the metadata workloads [4000]
   --ls N           entries in the listed directory [10000]
   --small N        4 KiB files [2000]
+  --existing N     files in each workload of the group "existing" [1000]
   --size MIB       sequential data [1024]
   --rand N         random 4 KiB operations [8192]
   --append N       appends with fsync [1000]
@@ -25,7 +26,8 @@ constexpr const char* kUsage = R"(usage: fsbench [OPTIONS] DIR
   --cap SEC        time limit of a workload [8]
   --real-cap SEC   time limit of a command in the group "real" [60]
   --label NAME     name of the target in the output [the name of DIR]
-  --remount CMD    shell command that remounts DIR before the _cold and _remount workloads
+  --remount CMD    shell command that remounts DIR before the _cold and _remount workloads,
+                   and before the group "existing"
   --scratch DIR    local directory that caches the tree [/var/tmp/fsbench-scratch]
   --keep           do not delete the remaining files
   -v               report progress
@@ -58,6 +60,7 @@ void use_quick_sizes(Options& options) {
     options.metadata_files = 500;
     options.listed_files = 1000;
     options.small_files = 300;
+    options.existing_files = 200;
     options.data_mib = 64;
     options.random_operations = 1000;
     options.appends = 200;
@@ -72,6 +75,7 @@ void set_option(Options& options, const std::string& flag, const char* argument)
         {"--files", &options.metadata_files},
         {"--ls", &options.listed_files},
         {"--small", &options.small_files},
+        {"--existing", &options.existing_files},
         {"--size", &options.data_mib},
         {"--rand", &options.random_operations},
         {"--append", &options.appends},

@@ -12,10 +12,11 @@ struct Options {
     std::string label;
     std::string remount_command;
     std::string scratch = "/var/tmp/fsbench-scratch";
-    std::set<std::string> groups = {"meta", "small", "data", "real"};
+    std::set<std::string> groups = {"meta", "small", "data", "real", "existing"};
     size_t metadata_files = 4000;
     size_t listed_files = 10000;
     size_t small_files = 2000;
+    size_t existing_files = 1000;
     size_t data_mib = 1024;
     size_t random_operations = 8192;
     size_t appends = 1000;

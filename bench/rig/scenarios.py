@@ -46,6 +46,7 @@ SCENARIOS = {
         disk_ms=8, meta_on_disk=True, streams=8, mib=768, sick_ms=0,
     ),
     "tree": scenario(SmallFiles, SmallFiles.tree, rtt_ms=2),
+    "new-tree": scenario(SmallFiles, SmallFiles.new_tree, rtt_ms=2),
     "round-trips": scenario(SmallFiles, SmallFiles.round_trips, rtt_ms=20, files=15),
     "sharing": scenario(Sharing, Sharing.sharing, clients=2, seconds=1.5),
     "many-readers": scenario(Sharing, Sharing.many_readers, clients=11, files=500),

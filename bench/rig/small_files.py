@@ -66,6 +66,19 @@ class SmallFiles(Workload):
         yield rate("rm -rf, cold", partial(run, "rm", "-rf", tree))
         yield Figure("geometric mean", statistics.geometric_mean(rates), "files/s")
 
+    def new_tree(self) -> Iterator[Figure]:
+        """Untar, cp -r and git clone from a local disk, each into a new directory."""
+        source, mount = self.make_tree(), self.system.mounts[0]
+        archive, repository = source.with_suffix(".tar"), source.with_suffix(".git")
+        (source / ".git").rename(repository)
+        run("tar", "-C", source.parent, "-cf", archive, source.name)
+        for name, task in {
+            "untar": partial(run, "tar", "-C", mount, "-xf", archive),
+            "cp -r": partial(run, "cp", "-r", source, mount / "copy"),
+            "git clone": partial(run, "git", "clone", "--no-local", repository, mount / "clone"),
+        }.items():
+            yield Figure(name, self.load.files / self.measure_with_drain(task), "files/s")
+
     def round_trips(self) -> Iterator[Figure]:
         """Round trips per small file: its median latency divided by the round-trip time."""
 
