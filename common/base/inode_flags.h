@@ -44,6 +44,8 @@ struct InodeFlags {
     // writer can open it, unless the open truncates.
     static constexpr uint32_t kDataPending = 0x2000;
     static constexpr uint32_t kMayLackData = kIncomplete | kDataPending;
+    // Format 3: an unchanged recovery copy. Its holes count towards no quota.
+    static constexpr uint32_t kRecoveryCopy = 0x4000;
 
     // The flag that says whether an inode has this extended attribute; 0: none does.
     static constexpr uint32_t of_xattr(std::string_view name) {

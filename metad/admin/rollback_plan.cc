@@ -67,7 +67,7 @@ bool RollbackPlan::matches(const wire::AttrT& then, const wire::AttrT& now) cons
                           attr.mtime,
                           attr.is_inline,
                           S_ISDIR(attr.mode) ? 0 : attr.size,
-                          attr.flags & (InodeFlags::kOfChattr | InodeFlags::kIncomplete));
+                          attr.flags & (InodeFlags::kOfChattr | InodeFlags::kMayLackData));
     };
     if (fields(then) != fields(now)) return false;
     const std::optional<Bytes> contents = target.contents(then);

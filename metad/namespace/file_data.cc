@@ -207,6 +207,12 @@ bool tail_uncut(Tables& t, InodeId ino) {
     return state != kSessionLive && state != kSessionFenced;
 }
 
+void count_data_change(Tables& t, InodeRow& row) {
+    row.flags &= ~InodeFlags::kRecoveryCopy;
+    if (row.is_regular() && t.directives.format() >= 3 && !planted_bug("ns.changes_uncounted"))
+        ++row.data_version;
+}
+
 void cut_behind_end(OpContext& ctx, const ChunkRow& chunk) {
     const std::optional<InodeRow> owner = ctx.t.inodes.load_any(chunk.owner);
     const std::optional<MapRow> map = owner ? live_map(ctx.t, *owner, chunk.index) : std::nullopt;

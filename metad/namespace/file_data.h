@@ -70,6 +70,9 @@ void cut_tail(OpContext& ctx, InodeRow& row);
 // A grower of a session that is gone, not cut yet: no grants.
 bool tail_uncut(Tables& t, InodeId ino);
 
+// Every change of a file's contents calls this, so that a returning writer sees the conflict.
+void count_data_change(Tables& t, InodeRow& row);
+
 // Old metadata is adopted: the chunk may have bytes that were appended since.
 void cut_behind_end(OpContext& ctx, const ChunkRow& chunk);
 

@@ -23,6 +23,8 @@ void begin_replacement(OpContext& ctx, const InodeRow& from, InodeRow& to) {
     drop_capability(ctx, to);
     to.is_inline = from.is_inline;
     to.mode &= from.mode | ~uint32_t{S_ISUID | S_ISGID};
+    to.flags &= ~InodeFlags::kDataPending;
+    count_data_change(t, to);
     ++to.truncate_generation;
 }
 

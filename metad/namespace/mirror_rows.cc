@@ -117,7 +117,10 @@ bool attach_inode(OpContext& ctx, const wire::MirrorInodeT& sent) {
     row.is_inline = attr.is_inline;
     row.parent = parent;
     row.last_cookie = sent.last_cookie;
+    count_data_change(ctx.t, row);
     row.flags = (row.flags & kSiteFlags) | (attr.flags & kMirroredFlags);
+    if (ctx.t.directives.format() >= 3)
+        row.flags |= attr.flags & (InodeFlags::kDataPending | InodeFlags::kRecoveryCopy);
     save_mirrored(ctx, row);
     return true;
 }

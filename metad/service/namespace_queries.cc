@@ -181,9 +181,10 @@ void NamespaceService::answer_query(const Asked& asked, const wire::AttrT* shown
         if (directory && S_ISDIR(directory->mode) && asker &&
             !leader_.passes.is_limited(asker->credential) &&
             ExportGuard(leader_, session).check_data(InodeId{list->ino}, true).is_ok() &&
-            sessions_.directories().grant(session, *directory, list->cookie == 0)) {
+            sessions_.directories().grant(session, *directory, *list)) {
             reply = leader_.state.query(query);
             reply.lease = wire::LeaseMode::write;
+            reply.is_private = list->scope == wire::LeaseScope::only_private;
         }
     } else {
         reply = leader_.state.query(query);

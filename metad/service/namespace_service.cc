@@ -124,7 +124,7 @@ void NamespaceService::handle_mutation(const RpcPeer& peer, const RpcRequest& re
         if (auto* make = run->mutation.op.AsMake())
             make->open_flags |= static_cast<uint32_t>(wire::OpenFlags::write);
     }
-    if (leader_.format() < 2) strip_for_format_1(&run->mutation);
+    strip_for_format(leader_.format(), &run->mutation);
     confine_quota_exemption(leader_, &run->mutation);
     const char* name =
         run->mutation.batch ? "Batch" : wire::EnumNameMutationOp(run->mutation.op.type);
@@ -415,6 +415,10 @@ void NamespaceService::applied(const RunningPtr& run, Result<Bytes> reply) {
     }
     if (run->mutation.op.AsAllocate() && code == Errc::ok) {
         if (auto made = wire::decode<wire::MetaReply>(*reply)) announce_chunks(leader_, *made);
+    }
+    if (const auto* make = run->mutation.op.AsMake(); make && S_ISDIR(make->mode)) {
+        if (const auto made = wire::decode<wire::MetaReply>(*reply))
+            sessions_.directories().on_mkdir(run->session, *made);
     }
     Bytes full = with_volatile_parts(run, std::move(*reply));
     unblock(run);

@@ -119,6 +119,7 @@ static Reply clone(OpContext& ctx, const wire::CloneT& op) {
     drop_capability(ctx, to);
     if (op.clear_suid) to.mode = without_set_id(to.mode, in_group(ctx.caller, to.gid));
     to.mtime = FileTime::of(ctx.now_ns);
+    count_data_change(ctx.t, to);
     touch(to, ctx.now_ns);
     ctx.t.inodes.update(to);
     Reply reply = reply_attr(to);

@@ -78,6 +78,7 @@ static Reply commit_write(OpContext& ctx, const wire::CommitWriteT& op) {
         const uint32_t said = at < op.blocks.size() ? op.blocks[at] : UINT32_MAX;
         set_blocks(ctx.t, row, chunk.index, chunk.id, std::min<uint32_t>(said, kBlocksPerChunk));
     }
+    if (op.mtime != 0 || op.size > row.size || !op.written.empty()) count_data_change(ctx.t, row);
     set_size(ctx.t, row, std::max(row.size, op.size));
     if (op.cut && mine != nullptr && !row.is_inline) {
         cut_data(ctx, row, row.size);
@@ -105,6 +106,7 @@ static Reply commit_write(OpContext& ctx, const wire::CommitWriteT& op) {
         row.flags &= ~InodeFlags::kIncomplete;
         if (op.incomplete) row.flags |= InodeFlags::kIncomplete;
     }
+    if (!op.data_pending) row.flags &= ~InodeFlags::kDataPending;
     set_gathered(ctx, op.attrs.get(), row);
     touch_since(row, op.ctime_ns, ctx.now_ns);
     ctx.t.inodes.update(row);

@@ -54,6 +54,7 @@ InodeRow new_inode(OpContext& ctx, const wire::MakeT& op, const InodeRow& parent
         row.mode &= ~static_cast<uint32_t>(S_ISGID);
     }
     row.is_inline = row.is_regular();
+    if (op.data_pending && row.is_regular()) row.flags |= InodeFlags::kDataPending;
     row.taken = ctx.index;  // nobody had it before
     row.parent = parent.ino;
     if (!row.is_symlink()) inherit_acl(ctx, parent, row);

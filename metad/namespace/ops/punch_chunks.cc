@@ -21,6 +21,7 @@ static Reply punch_chunks(OpContext& ctx, const wire::PunchChunksT& op) {
         cut_tail(ctx, row);
     }
     row.mtime = FileTime::of(ctx.now_ns);
+    count_data_change(ctx.t, row);
     touch(row, ctx.now_ns);
     ctx.t.inodes.update(row);
     return reply_attr(row);

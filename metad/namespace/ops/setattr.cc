@@ -132,6 +132,7 @@ void resize(OpContext& ctx, InodeRow& row, const wire::SetAttrT& op) {
         set_blocks(ctx.t, row, last, map->chunk, std::min(map->blocks, op.blocks_left));
     if (row.is_inline) resize_inline(ctx, row, size);
     set_size(ctx.t, row, size);
+    count_data_change(ctx.t, row);
     drop_capability(ctx, row);
     row.mtime = FileTime::of(ctx.now_ns);
     drop_set_id(ctx.caller, row);
@@ -199,8 +200,10 @@ static Reply setattr(OpContext& ctx, const wire::SetAttrT& op) {
     if (has(op, Bits::atime_now)) row.atime = FileTime::of(ctx.now_ns);
     if (has(op, Bits::mtime_now)) row.mtime = FileTime::of(ctx.now_ns);
     if (has(op, Bits::size) || has(op, Bits::mtime) || has(op, Bits::mtime_now))
-        row.flags &= ~InodeFlags::kIncomplete;
+        row.flags &= ~InodeFlags::kMayLackData;
     if (has(op, Bits::flags)) row.flags = (row.flags & ~InodeFlags::kOfChattr) | op.flags;
+    if (ctx.caller.recovers && row.is_regular() && !row.is_inline && ctx.t.directives.format() >= 3)
+        row.flags |= InodeFlags::kRecoveryCopy;
     touch(row, ctx.now_ns);
     ctx.t.inodes.update(row);
     return reply_attr(row);

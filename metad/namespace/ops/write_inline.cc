@@ -54,6 +54,8 @@ static Reply write_inline(OpContext& ctx, const wire::WriteInlineT& op) {
     drop_capability(ctx, row);
     if (op.clear_suid) row.mode = without_set_id(row.mode, true);
     row.flags &= ~InodeFlags::kIncomplete;
+    if (!op.data_pending) row.flags &= ~InodeFlags::kDataPending;
+    count_data_change(ctx.t, row);
     set_gathered(ctx, op.attrs.get(), row);
     touch_since(row, op.ctime_ns, ctx.now_ns);
     ctx.t.inodes.update(row);

@@ -47,7 +47,7 @@ InodeRow InodeTable::read(const Statement::Cursor& cursor, int first) {
     row.truncate_generation = cursor.u64(column++);
     row.is_inline = cursor.flag(column++);
     row.parent = cursor.id<InodeId>(column++);
-    row.last_cookie = cursor.u64(column++);
+    (row.is_regular() ? row.data_version : row.last_cookie) = cursor.u64(column++);
     row.chunks = cursor.u64(column++);
     row.dead_ranges = cursor.u32(column++);
     row.taken = cursor.u64(column++);
@@ -97,7 +97,7 @@ void write_inode(Statement& statement, const InodeRow& row) {
                   row.truncate_generation,
                   row.is_inline,
                   row.parent,
-                  row.last_cookie,
+                  row.is_regular() ? row.data_version : row.last_cookie,
                   row.chunks,
                   row.dead_ranges,
                   row.taken,

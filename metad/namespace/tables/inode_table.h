@@ -43,6 +43,9 @@ struct InodeRow {
     uint64_t blocks = 0;       // of the map rows that are not hidden
     uint64_t born = 0;         // of this state of the row (history.h); the table sets it
     std::optional<Acl> acl;    // its xattr; only InodeTable::load() fills it
+    // Regular files, from format 3: counts changes of the contents. It shares the column of
+    // last_cookie, so that metads of format 2 can still exchange the database.
+    uint64_t data_version = 0;
 
     bool has(uint32_t any_flag) const { return (flags & any_flag) != 0; }
     bool is_dir() const;

@@ -22,6 +22,8 @@ TreeTable::TreeTable(Db& db, InodeTable& inodes)
 }
 
 Sums TreeTable::own(const InodeRow& row) {
+    if (row.has(InodeFlags::kRecoveryCopy))
+        return {1, 0, std::min(row.size, row.blocks * kBlockSize)};
     return row.is_dir() ? Sums{0, 1, 0} : Sums{1, 0, row.is_regular() ? row.size : 0};
 }
 

@@ -191,7 +191,7 @@ void LeaseTable::show(SessionId session, uint64_t look, const wire::AttrT& attr,
     const InodeId ino{attr.ino};
     if (held(session, ino) != Lease::write) return;
     Holder& holder = *find_holder(session, ino);
-    holder.recall.heard = now;
+    if (holder.recall.what == RecallWhat::show) holder.recall.heard = now;
     if (holder.recall.what == RecallWhat::show && holder.recall.look <= look) end_recall(holder);
     responded(session, ino, look, &attr, now);
 }

@@ -22,15 +22,16 @@ constexpr size_t kMarkedPerCommand = 100;
 
 bool changed_since(const wire::AttrT& attr, const wire::LoggedOpT& logged) {
     if (attr.ctime_ns - kOwnChangeMargin <= logged.time_ns) return false;
-    if (!S_ISDIR(attr.mode)) return true;
-    // New entries set both times of a directory, and are no conflict.
-    const bool sets_attributes = logged.op.AsSetAttr() || logged.op.AsSetXattr();
-    return sets_attributes && FileTime(attr.mtime) != FileTime::of(attr.ctime_ns);
+    if (!S_ISDIR(attr.mode) || logged.op.AsSetXattr()) return true;
+    // The entries of a directory are compared by name, and its times protect nothing.
+    using Bits = wire::SetAttrBits;
+    const auto* set = logged.op.AsSetAttr();
+    return set && (set->valid & static_cast<uint32_t>(Bits::mode | Bits::uid | Bits::gid)) != 0;
 }
 
 bool would_lose_data(const Leader& leader, const wire::AttrT& source, const wire::AttrT& target) {
     return may_be_incomplete(leader, source) && S_ISREG(target.mode) && target.size > 0 &&
-           (target.flags & InodeFlags::kIncomplete) == 0;
+           (target.flags & InodeFlags::kMayLackData) == 0;
 }
 
 }  // namespace
@@ -38,7 +39,7 @@ bool would_lose_data(const Leader& leader, const wire::AttrT& source, const wire
 // No leader knows the files of a session that went silent together with the previous leader. While
 // it is missing or dormant, all earlier empty files are suspect.
 bool may_be_incomplete(const Leader& leader, const wire::AttrT& file) {
-    if ((file.flags & InodeFlags::kIncomplete) != 0) return true;
+    if ((file.flags & InodeFlags::kMayLackData) != 0) return true;
     const Nanos elected = leader.loop.wall_now() - (leader.loop.now() - leader.since);
     if (!S_ISREG(file.mode) || file.size > 0 || file.ctime_ns > elected ||
         planted_bug("metad.unknown_writer_trusted"))
@@ -58,7 +59,7 @@ void keep_suspicion(Leader& leader, const std::vector<InodeId>& inodes) {
     std::vector<InodeId> suspect;
     for (const InodeId ino : inodes) {
         const auto attr = leader.state.inode(ino);
-        if (attr && (attr->flags & InodeFlags::kIncomplete) == 0 &&
+        if (attr && (attr->flags & InodeFlags::kMayLackData) == 0 &&
             may_be_incomplete(leader, *attr))
             suspect.push_back(ino);
     }
@@ -136,13 +137,15 @@ void mark_incomplete(Leader& leader, const std::vector<InodeId>& inodes) {
     }
 }
 
-void strip_for_format_1(wire::MutationT* mutation) {
-    const auto strip = [](wire::MutationOpUnion& op) {
-        if (auto* commit = op.AsCommitWrite()) commit->incomplete = false;
+void strip_for_format(uint64_t format, wire::MutationT* mutation) {
+    if (format >= 3) return;
+    const auto strip = [format](wire::MutationOpUnion& op) {
+        if (auto* make = op.AsMake()) make->data_pending = false;
+        if (auto* commit = op.AsCommitWrite(); commit && format < 2) commit->incomplete = false;
     };
     strip(mutation->op);
     if (!mutation->batch) return;
-    mutation->batch->replay = false;
+    if (format < 2) mutation->batch->replay = false;
     for (const auto& logged : mutation->batch->ops) strip(logged->op);
 }
 

@@ -34,7 +34,7 @@ void keep_suspicion(Leader& leader, const std::vector<InodeId>& inodes);
 // Flags the empty files among `inodes`, whose writer does not respond.
 void mark_incomplete(Leader& leader, const std::vector<InodeId>& inodes);
 
-// Clears the fields that format 1 would apply differently.
-void strip_for_format_1(wire::MutationT* mutation);
+// Clears the fields that metads of this format would apply differently.
+void strip_for_format(uint64_t format, wire::MutationT* mutation);
 
 }  // namespace lumeofs::metad

@@ -16,6 +16,7 @@ namespace {
 
 constexpr Nanos kPauseLeast = 2 * kSecond;
 constexpr Nanos kPauseMost = 64 * kSecond;
+constexpr size_t kCreatorsMax = 65'536;
 constexpr size_t kPausesMax = 64 * 1024;  // then all are forgotten
 // Beyond this, readers lose more by not caching than the writer gains. On slow disks, a poller
 // that sleeps between its queries already waits for more than half of its time.
@@ -36,6 +37,7 @@ bool DirectoryLeases::revoke_covers(SessionId session,
                                     const std::vector<InodeId>& inodes,
                                     Task again) {
     for (InodeId ino : inodes) {
+        note_request(session, ino);
         const InodeId directory = cover(session, ino);
         if (!directory) continue;
         pause(directory);
@@ -54,6 +56,7 @@ bool DirectoryLeases::flush_covers(SessionId session,
                                    std::set<InodeId>* flushed,
                                    Task again) {
     for (InodeId ino : inodes) {
+        note_request(session, ino);
         const InodeId directory = cover(session, ino);
         if (!directory || !flushed->insert(directory).second) continue;
         expire_flush_waits();
@@ -97,12 +100,35 @@ void DirectoryLeases::pause(InodeId directory) {
     pause.until = now + pause.length;
 }
 
-bool DirectoryLeases::grant(SessionId session, const wire::AttrT& directory, bool first_page) {
+void DirectoryLeases::on_mkdir(SessionId session, const wire::MetaReplyT& reply) {
+    if (!reply.attr) return;
+    const InodeId directory{reply.attr->ino};
+    if (reply.errc != 0) return note_request(session, directory);
+    if (creators_.size() >= kCreatorsMax) creators_.erase(creators_.begin());
+    creators_[directory] = session;
+}
+
+void DirectoryLeases::note_request(SessionId session, InodeId ino) {
+    if (creators_.empty() || planted_bug("metad.seen_directory_private")) return;
+    const auto created = creators_.find(leader_.state.directory_of(ino));
+    if (created != creators_.end() && created->second != session) creators_.erase(created);
+}
+
+bool DirectoryLeases::is_in_scope(SessionId session, InodeId directory, wire::LeaseScope scope) {
+    const auto created = creators_.extract(directory);
+    if (scope == wire::LeaseScope::only_private) return created && created.mapped() == session;
+    return scope == wire::LeaseScope::any_directory || leader_.format() < 3;
+}
+
+bool DirectoryLeases::grant(SessionId session,
+                            const wire::AttrT& directory,
+                            const wire::ReadDirT& op) {
     const InodeId ino{directory.ino};
     const Nanos now = leader_.loop.now();
     LeaseTable& leases = leader_.leases;
     if (leases.held(session, ino) != Lease::write) {
-        if (!first_page) return false;  // he has lost it, and his log may not know yet
+        if (op.cookie != 0) return false;  // he has lost it, and his log may not know yet
+        if (!is_in_scope(session, ino, op.scope)) return false;
         const auto pause = pauses_.find(ino);
         const bool paused = pause != pauses_.end() && now < pause->second.until;
         // While strangers may come, everything counts as open.

@@ -10,9 +10,12 @@
 //   N5  A batch touches only what its session has leased, and so it waits for no recall.
 //   N11 Another session's query is answered after the holder has committed all that it had logged
 //       when the query arrived. The answer grants no read lease on anything covered.
+//   N13 A private lease begins only for the session that made the directory, and only before
+//       another session has asked about the directory or one of its entries.
 //
-// The holder keeps its lease through such a flush. Changes, opens and too frequent queries revoke
-// it. Then it is not given for a while, and for longer each time that this recurs [39].
+// A flush ends a private lease; a `sole_writer` mount keeps its lease. Changes, opens and too
+// frequent queries revoke it. Then it is not given for a while, and for longer each time that this
+// recurs [39].
 // None is given below a quota, or while an owner has one: the leader counts each name.
 // single-thread: the metad loop.
 #pragma once
@@ -41,8 +44,10 @@ public:
                       std::set<InodeId>* flushed,
                       Task again);
 
+    // A mkdir outside a batch has been applied, or has found the name taken.
+    void on_mkdir(SessionId session, const wire::MetaReplyT& reply);
     // For a page of a listing, before read leases are given with it. True: he has the lease.
-    bool grant(SessionId session, const wire::AttrT& directory, bool first_page);
+    bool grant(SessionId session, const wire::AttrT& directory, const wire::ReadDirT& op);
     // After them: adds `alone`.
     void find_alone(const LiveSession& session, wire::MetaReplyT* page) const;
 
@@ -62,6 +67,8 @@ private:
     };
 
     InodeId cover(SessionId session, InodeId ino) const;  // the directory; 0: none
+    void note_request(SessionId session, InodeId ino);
+    bool is_in_scope(SessionId session, InodeId directory, wire::LeaseScope scope);
     void pause(InodeId directory);
     void expire_flush_waits();
     void count_flush(InodeId directory, Nanos began);
@@ -72,6 +79,7 @@ private:
 
     Leader& leader_;
     const Gates& gates_;
+    std::map<InodeId, SessionId> creators_;  // of directories that can still become private
     std::map<InodeId, Pause> pauses_;
     std::map<InodeId, Nanos> flush_waits_;  // of queries, in the current second
     Nanos flush_waits_since_ = 0;

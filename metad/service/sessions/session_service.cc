@@ -13,6 +13,7 @@
 namespace lumeofs::metad {
 namespace {
 
+constexpr uint64_t kNearlyFullBytes = kChunkSize;
 constexpr size_t kLostMax = kMaxBodyBytes / 16;  // that an answer has room for
 
 wire::MetaReplyT failed(Errc code, std::string_view text) {
@@ -24,6 +25,26 @@ wire::MetaReplyT failed(Errc code, std::string_view text) {
 
 wire::MetaReplyT failed(const Status& status) {
     return failed(status.code() == Errc::noent ? Errc::stale : status.code(), status.text());
+}
+
+// Offline chunkds make writes wait instead of failing, so they do not count as full.
+bool is_nearly_full(const Leader& leader) {
+    uint32_t full = 0, with_room = 0;
+    for (const auto& [id, node] : leader.nodes) {
+        if (leader.nodes.usable(id))
+            ++(node.full || node.free_bytes < kNearlyFullBytes ? full : with_room);
+    }
+    return !leader.consensus.has_room() ||
+           (full > 0 && with_room < std::max(1U, leader.state.cluster().min_write_replicas));
+}
+
+// A client that cannot reach an online chunkd makes no progress where another client would.
+void extend_recalls(Leader& leader, SessionId id, const wire::ObeyingT& op) {
+    for (size_t i = 0; i < op.inodes.size(); ++i) {
+        const NodeId node{i < op.unreachable.size() ? op.unreachable[i] : 0};
+        if (!leader.nodes.usable(node) || planted_bug("metad.stall_extends_recall"))
+            leader.leases.obeying(id, InodeId{op.inodes[i]}, leader.loop.now());
+    }
 }
 
 }  // namespace
@@ -140,9 +161,7 @@ void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
         if (shown->attr) show(id, shown->look, *shown->attr);
         answer({});
     } else if (const auto* obeying = request.op.AsObeying()) {
-        for (uint64_t ino : obeying->inodes) {
-            leader_.leases.obeying(id, InodeId{ino}, leader_.loop.now());
-        }
+        extend_recalls(leader_, id, *obeying);
         answer({});
     } else if (const auto* report = request.op.AsReportChunk()) {
         configs_.client_report(*report, id, [answer](const Result<wire::MetaReplyT>& reply) {
@@ -374,6 +393,7 @@ void SessionService::end_attach(SessionId id,
     reply.lease_time_ns = static_cast<uint64_t>(leader_.lease_lengths.granted_to_clients());
     reply.cluster_time_ns = leader_.cluster_time();
     reply.roomy = leader_.is_roomy();
+    reply.nearly_full = !reply.roomy && is_nearly_full(leader_);
     session->writer = writer_name(*leader_.state.session(id));
     reply.writer = session->writer.value;
     if (session->exported) reply.exported = std::make_unique<wire::ExportT>(*session->exported);
@@ -397,6 +417,7 @@ void SessionService::renew(LiveSession& session, const wire::RenewT& op, const A
     }
     reply.cluster_time_ns = leader_.cluster_time();
     reply.roomy = leader_.is_roomy();
+    reply.nearly_full = !reply.roomy && is_nearly_full(leader_);
     reply.nodes_version = leader_.state.nodes_version();
     if (op.nodes_version != reply.nodes_version) {
         reply.nodes = node_addresses(leader_, op.nodes_version);
