@@ -60,7 +60,7 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
           meta_,
           [this] { pages.on_read_leases_gone(); },
           [this](const auto& entries) { on_log_lost(entries); }),
-      directories_(loop_, meta_, known_names_),
+      directories_(loop_, meta_, known_names_, options_),
       flusher_(loop_,
                meta_,
                known_names_,
@@ -70,7 +70,7 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
                {[this](const InodePtr& inode) { leases_.acquire(inode); },
                 [this](const InodePtr& inode, bool back) { leases_.on_released(inode, back); },
                 [this](const InodePtr& inode) { leases_.advance(inode); },
-                [this](const Inode& inode) { salvage.on_no_space(inode); }}),
+                [this](Inode& inode, Errc why) { salvage.on_failure(inode, why); }}),
       quotas_(meta_, inodes_, flusher_),
       leases_(loop_,
               meta_,
@@ -85,7 +85,7 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
       tick_timer_(loop),
       tracker(loop, tracker_options(options_)),
       lost_locks(options_, inodes_),
-      changes(meta_, known_names_, directories_, inodes_, flusher_, lost_locks, options_),
+      changes(meta_, known_names_, directories_, inodes_, flusher_, lost_locks, acks_),
       locks(loop_, meta_, lost_locks, options_),
       pages(loop_, meta_, inodes_, leases_, flusher_),
       attributes(meta_, known_names_, changes, inodes_, leases_, flusher_, atimes_),
@@ -102,7 +102,7 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
             pages),
       names(meta_, known_names_, changes, inodes_, attributes, files, options_),
       reader(meta_, chunks_, leases_, options_),
-      writer(meta_, leases_, flusher_, pages, quotas_, locks, lost_locks),
+      writer(meta_, leases_, flusher_, acks_, pages, quotas_, locks, lost_locks),
       view_files(meta_, inodes_, reader, [this] { return status(); }),
       copier(known_names_,
              inodes_,
@@ -115,15 +115,14 @@ Mount::Mount(Loop& loop, Transport& transport, Prng prng, ClientOptions options)
       space(
           known_names_, chunks_, leases_, flusher_, pages, attributes, reader, quotas_, lost_locks),
       holes(loop_, meta_, chunks_, inodes_, flusher_, attributes) {
-    known_names_.log().set_replay_events(replay_events());
+    known_names_.log().on_replay([this] { forget_names(); });
 }
 
 MetaEvents Mount::meta_events() {
     MetaEvents on;
     on.before_attach = [this] {
         remember_paths();
-        known_names_.forget_all();  // the new leader counts on it [32]
-        directories_.give_all_back();
+        forget_names();  // the new leader counts on it [32]
         leases_.drop_expired();
         pages.on_read_leases_gone();
     };
@@ -143,7 +142,7 @@ MetaEvents Mount::meta_events() {
     };
     on.on_locks_lost = [this](const auto& inodes) { lock_fence.on_locks_lost(inodes); };
     on.on_lapsed = [this] { leases_.on_lapsed(); };
-    on.report_load = [this](auto* renewal) { report_load(tracker.stats(), inodes_, renewal); };
+    on.report_load = [this](auto* renewal) { report(renewal); };
     on.may_change = [this](int32_t pid) { return lost_locks.check(pid); };
     on.on_attached = [this] {
         quotas_.on_attached();
@@ -189,8 +188,7 @@ MetaEvents Mount::meta_events() {
 
 // All that is known may rest on these changes.
 void Mount::on_log_lost(const std::deque<NameLog::Entry>& entries) {
-    known_names_.forget_all();
-    directories_.give_all_back();
+    forget_names();
     salvage.add(entries);
     for (const NameLog::Entry& entry : entries) {
         on_change_failed(entry);
@@ -206,21 +204,27 @@ void Mount::on_change_failed(const NameLog::Entry& entry) {
     }
 }
 
-NameLog::ReplayEvents Mount::replay_events() {
-    NameLog::ReplayEvents on;
-    on.on_stale = [this] {
-        known_names_.forget_all();
-        directories_.give_all_back();
-    };
-    on.on_conflict = [this](const NameLog::Entry& entry) {
-        known_names_.forget_all();
-        salvage.on_conflict(entry);
-        on_change_failed(entry);
-    };
-    on.divert = [this](const Caller& owner, const Location& origin, Done<Location> done) {
-        recovery_paths_.prepare(owner, origin, std::move(done));
-    };
-    return on;
+void Mount::forget_names() {
+    known_names_.forget_all();
+    directories_.give_all_back();
+}
+
+void Mount::report(wire::RenewT* renewal) const {
+    report_load(tracker.stats(), inodes_, renewal);
+    renewal->unwritten_bytes = flusher_.dirty_bytes();
+    renewal->lost_in_crash = inodes_.untold().lost_in_crash();
+    for (const auto& [ino, inode] : inodes_.all()) {
+        const Unwritten& unwritten = inode->unwritten;
+        if (!inode->dirty() || unwritten.dirty_since == 0) continue;
+        const Nanos stalled =
+            loop_.now() - std::max(unwritten.dirty_since, unwritten.progressed_at);
+        if (stalled <= std::max(renewal->stalled_ns, kDirtyAgeMax)) continue;
+        // A write that only queues behind others is not stalled.
+        if (!unwritten.allocating && !unwritten.committing && chunks_.waits_for(ino).empty())
+            continue;
+        renewal->stalled_ns = stalled;
+        renewal->stalled_on = waits_for(ino);
+    }
 }
 
 // Before the name cache is dropped.
@@ -241,17 +245,7 @@ void Mount::sync_all(const Caller& caller, StatusDone done) {
     flush_all([this, caller, done = std::move(done)] { changes.sync(caller, {}, done); });
 }
 
-void Mount::flush_all(const Task& done) {
-    const auto left = std::make_shared<size_t>(1);
-    const StatusDone flushed = [left, done](const Status&) {
-        if (--*left == 0) done();
-    };
-    for (const auto& [ino, inode] : Inodes::Table(inodes_.all())) {
-        ++*left;
-        flusher_.flush(inode, flushed);
-    }
-    flushed(Status());
-}
+void Mount::flush_all(const Task& done) { flusher_.flush_each(Inodes::Table(inodes_.all()), done); }
 
 void Mount::on_recall(const wire::RecallT& recall) {
     using Kind = wire::RecallKind;
@@ -315,7 +309,11 @@ void Mount::connect() {
         flusher_.flush_late();
         files.tick();
         pages.tick();
+        for (const auto& [ino, inode] : inodes_.all()) {
+            if (inode->dirty()) directories_.keep(known_names_.cache().leased_under(ino));
+        }
         directories_.tick();
+        acks_.forget_committed();
         locks.tick();
         appends.tick();
         kernel().tick();

@@ -38,9 +38,6 @@ public:
     ClientStatus status() const;
     const wire::ExportT* exported() const { return meta_.exported(); }
     std::vector<OpStatus> waiting() const;
-    bool may_defer_close(InodeId ino) const {
-        return options_.deferred().close && !locks.has_any(ino);
-    }
     void flush_all(const Task& done);
     void sync_all(const Caller& caller, StatusDone done);
     void count_view(InodeId number, int64_t more) { meta_.views.count(number, more); }
@@ -59,7 +56,8 @@ private:
     void on_recall(const wire::RecallT& recall);
     void on_log_lost(const std::deque<NameLog::Entry>& entries);
     void on_change_failed(const NameLog::Entry& entry);
-    NameLog::ReplayEvents replay_events();
+    void report(wire::RenewT* renewal) const;
+    void forget_names();
     void remember_paths();
     ChunkEvents chunk_events();
     struct Stopping {
@@ -84,6 +82,7 @@ private:
     WrittenDirectories directories_;
     RecoveryPaths recovery_paths_{meta_, known_names_};
     Flusher flusher_;
+    EarlyAcks acks_{loop_, meta_, known_names_, flusher_, options_};
     Quotas quotas_;
     Leases leases_;
     Atimes atimes_;

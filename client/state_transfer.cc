@@ -124,6 +124,10 @@ void StateTransfer::resume(const wire::SavedClientT& state) {
     }
     mount_.names.set_root(InodeId{state.root});
     if (state.losses) mount_.inodes_.untold().restore(*state.losses);
+    if (state.losses && !state.session) {
+        const std::vector<InodeId> lost = mount_.inodes_.untold().inodes();
+        mount_.inodes_.untold().note_crash(std::set(lost.begin(), lost.end()).size());
+    }
     mount_.inodes_.skip_handles_to(state.last_handle);
     if (state.session) mount_.chunks_.skip_writes_to(state.session->write_number);
     mount_.connect();

@@ -429,7 +429,7 @@ void Vfs::flush(Caller caller, HandleId handle, StatusDone done) {
     if (!file->writer) return done(Status());  // nothing was written through it
     done = mount_->tracker.track_status(caller, "flush", file->ino, std::move(done));
     has_begun(caller.fate);  // the descriptor is closed, whatever the answer
-    mount_->writer.close(file, mount_->may_defer_close(file->ino), std::move(done));
+    mount_->writer.close(file, std::move(done));
 }
 
 void Vfs::fsync(Caller caller, HandleId handle, bool datasync, StatusDone done) {

@@ -156,7 +156,9 @@ unsigned long MountFlags::now() {
 
 client::Deferred deferred_by(unsigned long flags, const MountOptions& options) {
     if ((flags & MS_SYNCHRONOUS) != 0) return {};
-    return {.names = (flags & MS_DIRSYNC) == 0, .close = !options.sync_close};
+    return {.names = (flags & MS_DIRSYNC) == 0,
+            .close = !options.sync_close,
+            .sole_writer = options.sole_writer};
 }
 
 client::Atime atime_rule(unsigned long flags, bool directory) {

@@ -293,7 +293,6 @@ client::ClientOptions options_of_this_host(const MountOptions& options) {
     ours.is_dying = is_dying;
     ours.belongs_to = belongs_to;
     ours.waits_as_process = waits_as_process;
-    ours.confirms_lock_files = true;
     return ours;
 }
 

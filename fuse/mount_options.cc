@@ -125,8 +125,14 @@ constexpr Word kWords[] = {
      "make close wait until the data is durable",
      [](MountOptions& to) { to.sync_close = true; }},
     {"nosync_close",
-     "let close return before that (the default)",
+     "let the close of a new file in a private directory return early (the default)",
      [](MountOptions& to) { to.sync_close = false; }},
+    {"sole_writer",
+     "acknowledge changes from memory in existing directories too",
+     [](MountOptions& to) { to.sole_writer = true; }},
+    {"nosole_writer",
+     "do that only in directories that this mount has just created (the default)",
+     [](MountOptions& to) { to.sole_writer = false; }},
     {"remount",
      "change the mount(8) flags of an existing mount",
      [](MountOptions& to) { to.remount = true; }},
@@ -302,7 +308,8 @@ unsigned long flags_of(const std::string& line) {
 std::string options_in_force(const MountOptions& options) {
     auto all = options.said;
     all.insert({{"soft", "hard"}, {"acl", "acl"}, {"kernel_cache", "kernel_cache=1"}});
-    all.insert({{"restart", "restart"}, {"sync_close", "nosync_close"}});
+    all.insert(
+        {{"restart", "restart"}, {"sync_close", "nosync_close"}, {"sole_writer", "nosole_writer"}});
     all.insert({{"subdir", "subdir=" + options.client.subdir}, {"log_level", "log_level=info"}});
     for (const Number& number : kNumbers) {
         const auto get = [&](auto field) { return static_cast<uint64_t>(options.client.*field); };

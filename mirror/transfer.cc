@@ -319,7 +319,10 @@ Result<bool> is_mended(Line& line, Site& source, const Unreadable& what) {
     if (now.code() == Errc::timedout) return now.status();
     if (!now || now->nlink == 0) return true;
     LFS_ASSIGN(const client::Opened file,
-               line.call<client::Opened>(source, &Vfs::open, what.ino, client::OpenMode::kNoAtime));
+               line.call<client::Opened>(source,
+                                         &Vfs::open,
+                                         what.ino,
+                                         client::OpenMode::kNoAtime | client::OpenMode::kAsStored));
     const auto read = line.call<client::ReadData>(
         source, &Vfs::read, file.handle, what.range.offset, what.range.length);
     line.close(source, file.handle);

@@ -109,6 +109,7 @@ struct Attr {
     // was looked up or made; nobody else changes them meanwhile. Nanoseconds, 0 = it must ask.
     Nanos attr_time = 0;
     Nanos name_time = 0;
+    uint64_t data_version = 0;  // of the committed contents; 0 before cluster format 3
 };
 
 // The changes of a setattr: only the fields that are set. The *_now flags mean the cluster's time.
@@ -188,6 +189,8 @@ struct OpenMode {
     static constexpr uint32_t kNameless = 020000000;  // of O_TMPFILE
     // The mount's own open, which leaves a late write-back error for a program to get.
     static constexpr uint32_t kInternal = 1U << 30;
+    // Also opens a file that has InodeFlags::kDataPending. One such file must not stop a mirror.
+    static constexpr uint32_t kAsStored = 1U << 29;
 };
 // Files opened so are read and written past the kernel's pages; see Opened.
 inline bool opens_direct(uint32_t flags) {
@@ -237,10 +240,11 @@ struct KernelCaches {
         expire_names;
 };
 
-// These are answered before they are durable: changes of names, and the close of a file.
+// The calls that may return before they are durable (client/coherence/early_acks.h).
 struct Deferred {
     bool names = false;
     bool close = false;
+    bool sole_writer = false;  // every leased directory counts as private
 };
 
 // Another mount has removed a directory, or its rename has moved or replaced these.
@@ -272,8 +276,7 @@ struct ClientOptions {
     uint64_t dirty_limit = kClientDirtyBytesMax;
     uint64_t cache_limit = uint64_t{128} << 20;  // read-ahead blocks of all files together
     std::function<Deferred()> deferred = [] { return Deferred{}; };
-    bool confirms_lock_files = false;  // they are not deferred (client/names/lock_files.h)
-    bool soft = false;                 // give up with Errc::timedout after `timeo`
+    bool soft = false;  // give up with Errc::timedout after `timeo`
     Nanos timeo = 60 * kSecond;
     // A signal ends a waiting operation (Errc::intr) only when it has waited this long: programs do
     // not expect EINTR of files for every SIGALRM or SIGCHLD, but they must be killable. A change

@@ -18,6 +18,7 @@ namespace {
 
 constexpr size_t kFullPiecesInFlight = 64;
 constexpr Nanos kAllocateAgain = 100 * kMillisecond;
+constexpr Nanos kEarlyFlushAfter = 200 * kMillisecond;  // for marked and closed files
 constexpr Nanos kFlushMargin = 1 * kSecond;  // a flush takes time: begin before kDirtyAgeMax
 
 // An attribute that was set again since the commit was sent goes with the next one.
@@ -52,10 +53,35 @@ Flusher::Flusher(OwnLoop& loop,
 
 void Flusher::flush(const InodePtr& inode, bool data_only, StatusDone done) {
     if (inode->lost) return done(Status(Errc::io, "the session was ended"));
+    skip_empty_commit(*inode);
     if (!inode->dirty() && !inode->lease.releasing()) return done(ok_status());
+    inode->unwritten.end_mark();
     inode->unwritten.jobs.push_back({inode->last_change(), data_only, std::move(done)});
     pump(inode);
     names_.log().hurry(names_.log().position_of(inode->ino));
+}
+
+void Flusher::flush_each(const Inodes::Table& files, const Task& done) {
+    const auto left = std::make_shared<size_t>(files.size() + 1);
+    const StatusDone flushed = [left, done](const Status&) {
+        if (--*left == 0) done();
+    };
+    for (const auto& [ino, inode] : files) flush(inode, flushed);
+    flushed(Status());
+}
+
+void Flusher::skip_empty_commit(Inode& inode) {
+    Unwritten& changes = inode.unwritten;
+    if (!changes.has_only_mark() || inode.busy() || !names_.log().cancel_pending_mark(inode.ino))
+        return;
+    changes.end_mark();
+    changes.committed = inode.last_change();
+    changes.dirty_since = 0;
+}
+
+bool Flusher::is_short_of_space() const {
+    return meta_.nearly_full() ||
+           (!meta_.roomy() && has_failed_lately() && last_failure_ == Errc::nospc);
 }
 
 bool Flusher::send_ahead(const InodePtr& inode) {
@@ -118,6 +144,9 @@ void Flusher::pump(const InodePtr& at) {
     if (changes.cutting) return;
     // While an inline write is under way the move out must wait: slots keep no order.
     if (inode->held->moving.under_way && changes.committing && !inode->held->grower) return;
+    if (changes.last_in_place > changes.committed && !inode->held->mtime_committed &&
+        !planted_bug("client.overwrite_unannounced"))
+        return announce_overwrite(inode);
     send_pieces(inode, target > changes.committed ? target : 0);
     commit_if_due(inode);
 }
@@ -167,7 +196,8 @@ void Flusher::send_piece(const InodePtr& inode, const WriteBuffer::Piece& piece)
 void Flusher::piece_done(const InodePtr& inode,
                          const WriteBuffer::Piece& piece,
                          const Status& status) {
-    if (status.code() == Errc::nospc) events_.on_no_space(*inode);
+    if (!status.is_ok() && !inode->lost) events_.on_failure(*inode, status.code());
+    inode->unwritten.progressed_at = loop_.now();
     inode->unwritten.buffer.finish(piece.offset);
     Held* held = inode->held.get();
     if (held != nullptr && !inode->lost) {
@@ -322,78 +352,22 @@ void Flusher::commit_if_due(const InodePtr& inode) {
     send_commit(inode, covered);
 }
 
-Flusher::Commit Flusher::begin_commit(Inode& inode, uint64_t covered, bool release) {
-    const Held& held = *inode.held;
-    inode.unwritten.committing = true;
-    if (release) inode.lease.release();
-    Commit commit;
-    commit.covered = covered;
-    commit.gathered = held.gathered;
-    commit.sent_at = loop_.now();
-    commit.said.ino = inode.ino.value;
-    commit.said.mtime = held.mtime.bits();
-    commit.said.truncate_generation = held.truncate_generation;
-    commit.said.ctime_ns = held.ctime_ns();
-    commit.said.release = release;
-    commit.said.partial_lease = inode.lease.partial();
-    if (held.gathered != SetAttrs{}) {
-        commit.said.attrs = std::make_unique<wire::SetAttrT>(to_wire(inode.ino, held.gathered));
-    }
-    return commit;
+void Flusher::announce_overwrite(const InodePtr& inode) {
+    if (inode->unwritten.committing) return;
+    const Commit commit = begin_announcement(*inode);
+    names_.write_back(commit.said, committed(inode, commit));
 }
 
 void Flusher::send_commit(const InodePtr& inode, uint64_t covered) {
-    const Held& held = *inode->held;
-    Unwritten& changes = inode->unwritten;
-    const bool all = changes.buffer.empty();
-    // More chunks than one command may name [40]: a commit for each part of them goes ahead, and
-    // only the one that names the last makes anything visible.
-    const size_t most = planted_bug("ns.commands_unbounded") ? SIZE_MAX : kMaxWrittenPerCommit;
-    const bool partial = changes.chunks.size() > most;
-    const bool release = !partial && inode->lease.winding() && !inode->exclusive && all &&
-                         covered == inode->last_change();
-    Commit commit = begin_commit(*inode, covered, release);
-    commit.partial = partial;
-    wire::CommitWriteT& op = commit.said;
-    // Never beyond what was written: bytes whose write failed would be asked for as growth to which
-    // we have no right.
-    const uint64_t reached = std::max(held.attr.size, held.written_end);
-    op.size = all ? std::min(held.size, reached) : reached;
-    if (partial) op.size = std::min(op.size, held.attr.size);
-    if (!held.mtime_changed) op.mtime = 0;
-    const bool grows =
-        held.size > held.attr.size || (held.attr.flags & InodeFlags::kIncomplete) != 0;
-    op.incomplete = grows && (!all || partial);
-    inode->held->looks_complete = !op.incomplete && op.size > 0;
-    op.moved_out = held.moving.under_way && !partial;
-    op.cut = changes.cutting = held.tail_failed && all && !partial;
-    for (const auto& [chunk, one] : changes.chunks) {
-        if (op.written.size() == most) break;
-        op.written.emplace_back(chunk, one.since.value, to_wire(one.reached));
-        op.blocks.push_back(one.blocks);
-    }
-    inode->release_request = write_back(inode, wire::CommitWriteT(op), committed(inode, commit));
-    changes.in_log = inode->release_request == 0 && held.small() ? covered : 0;
+    const Commit commit = begin_size_commit(*inode, covered, loop_.now());
+    inode->release_request = write_back(inode, commit.said, committed(inode, commit));
+    inode->unwritten.in_log = inode->release_request == 0 && inode->held->small() ? covered : 0;
 }
 
 void Flusher::send_inline(const InodePtr& inode, uint64_t covered) {
-    Held& held = *inode->held;
-    if (held.inline_change.empty()) return send_commit(inode, covered);  // mtime only
-    const bool release = inode->lease.winding() && !inode->exclusive;
-    Commit commit = begin_commit(*inode, covered, release);
-    commit.inline_change = std::exchange(held.inline_change, {});
-    held.looks_complete = true;
-    const auto bytes = held.inline_data.begin();
+    if (inode->held->inline_change.empty()) return send_commit(inode, covered);  // mtime only
     wire::WriteInlineT op;
-    op.ino = inode->ino.value;
-    op.offset = commit.inline_change.from;
-    op.data.assign(bytes + static_cast<ptrdiff_t>(commit.inline_change.from),
-                   bytes + static_cast<ptrdiff_t>(commit.inline_change.to));
-    op.mtime = commit.said.mtime;
-    op.truncate_generation = commit.said.truncate_generation;
-    op.ctime_ns = commit.said.ctime_ns;
-    op.release = release;
-    op.attrs = std::move(commit.said.attrs);
+    const Commit commit = begin_inline_commit(*inode, covered, loop_.now(), &op);
     inode->release_request = write_back(inode, std::move(op), committed(inode, commit));
     inode->unwritten.in_log = inode->release_request == 0 ? covered : 0;
 }
@@ -423,7 +397,8 @@ void Flusher::on_committed(const InodePtr& inode, const Commit& commit, const Me
     if (code == Errc::recall || outdated || code == Errc::not_inline) {
         return commit_again(inode, commit, answer);
     }
-    if (code == Errc::nospc) events_.on_no_space(*inode);
+    if (!ok) events_.on_failure(*inode, code);
+    held.mtime_committed |= commit.partial;  // a refused announcement is not repeated
     if (!commit.partial || !ok) changes.committed = std::max(changes.committed, commit.covered);
     drop_gathered(held.gathered, commit.gathered);
     // The next try after a refusal needs the lease: a later commit gives it back.
@@ -508,8 +483,9 @@ void Flusher::record_error(Inode& inode, const Status& status) {
     ++inode.unwritten.error_count;
     ++writes_lost_;
     failed_until_ = loop_.now() + kMinute;
-    inodes_.untold().note(inode.unwritten.error);
-    if (inode.unwritten.closed_early) inodes_.untold().note_data(inode.ino, inode.unwritten.error);
+    last_failure_ = status.code();
+    inodes_.untold().note_data(inode.ino, inode.unwritten.error, inode.unwritten.closed_early);
+    if (inode.unwritten.closed_early) inode.unwritten.mark = PendingMark::kept;
 }
 
 // There were chunks for it, but no room in them. The leader drops them, with what was written
@@ -579,8 +555,10 @@ void Flusher::wait_for_room(Task task) {
 }
 
 bool Flusher::is_late(const Inode& inode) const {
-    const Nanos since = inode.unwritten.dirty_since;
-    return since != 0 && loop_.now() - since >= kDirtyAgeMax - kFlushMargin;
+    const Unwritten& changes = inode.unwritten;
+    const bool is_urgent = changes.closed_early || changes.mark == PendingMark::in_force;
+    const Nanos limit = is_urgent ? kEarlyFlushAfter : kDirtyAgeMax - kFlushMargin;
+    return changes.dirty_since != 0 && loop_.now() - changes.dirty_since >= limit;
 }
 
 void Flusher::flush_late() {

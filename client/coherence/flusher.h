@@ -2,6 +2,9 @@
 // Flusher: writes changes back. Bytes go to the chunkds in pieces, several in flight, then one
 // commit of size and times to the leader; a small file goes in one WriteInline.
 //
+//   A5  Before the first byte of a chunk is overwritten under a lease, a commit has advanced the
+//       file's version and times. Cached copies and backups notice the change even after a crash.
+//
 // All of it uses reserved slots and waits for no recall, as recalls wait for it [29]. pump() is
 // called whenever something has changed, and does what can be done. The lease is not its business:
 // it says when it needs one, and what has become of a commit that was to give it back.
@@ -12,6 +15,7 @@
 #include <functional>
 #include <vector>
 
+#include "client/inode/commit.h"
 #include "client/inode/inodes.h"
 #include "client/inode/spare_pool.h"
 #include "client/names/known_names.h"
@@ -28,8 +32,8 @@ struct FlusherEvents {
     std::function<void(const InodePtr&, bool given_back)> on_released;
     // Something that others may wait for has ended.
     std::function<void(const InodePtr&)> on_progress;
-    // The cluster is full, and changes are about to be dropped.
-    std::function<void(const Inode&)> on_no_space;
+    // A write-back has failed, and its changes are about to be dropped.
+    std::function<void(Inode&, Errc)> on_failure;
 };
 
 class Flusher {
@@ -45,12 +49,14 @@ public:
     // Answers when all that has been changed by now is committed; data_only: as fdatasync(2).
     void flush(const InodePtr& inode, StatusDone done) { flush(inode, false, std::move(done)); }
     void flush(const InodePtr& inode, bool data_only, StatusDone done);
+    void flush_each(const Inodes::Table& files, const Task& done);
     void pump(const InodePtr& inode);
     // Sends a small file with its name, and keeps the lease. True: all its changes are committed,
     // or stand in the name log.
     bool send_ahead(const InodePtr& inode);
-    // Sets InodeFlags::kIncomplete until the next commit. `done` is told whether it succeeded.
-    void mark_incomplete(const InodePtr& inode, const std::function<void(bool)>& done);
+    // A new file without changes needs no commit if its creation can still drop the mark.
+    void skip_empty_commit(Inode& inode);
+    bool is_short_of_space() const;
     bool has_failed_lately() const { return loop_.now() < failed_until_; }
     // The data has changed, without bytes of ours: its time goes with the next commit.
     void touch(Inode& inode);
@@ -73,16 +79,6 @@ public:
     uint64_t writes_lost() const { return writes_lost_; }
 
 private:
-    // A commit under way, and what it says, also if it went as a WriteInline.
-    struct Commit {
-        wire::CommitWriteT said;
-        uint64_t covered = 0;
-        bool partial = false;  // names a part of the chunks written; nothing is covered yet
-        SetAttrs gathered;
-        InlineChange inline_change;
-        Nanos sent_at = 0;
-    };
-
     void send_pieces(const InodePtr& inode, uint64_t target);
     void send_piece(const InodePtr& inode, const WriteBuffer::Piece& piece);
     void piece_done(const InodePtr& inode, const WriteBuffer::Piece& piece, const Status& status);
@@ -105,7 +101,7 @@ private:
 
     void commit_if_due(const InodePtr& inode);
     bool is_late(const Inode& inode) const;
-    Commit begin_commit(Inode& inode, uint64_t covered, bool release);
+    void announce_overwrite(const InodePtr& inode);
     void send_commit(const InodePtr& inode, uint64_t covered);
     void send_inline(const InodePtr& inode, uint64_t covered);
     MetaDone committed(const InodePtr& inode, Commit commit);
@@ -126,6 +122,7 @@ private:
     uint64_t tail_bytes_ = 0;  // of all files
     uint64_t writes_lost_ = 0;
     Nanos failed_until_ = 0;
+    Errc last_failure_ = Errc::ok;
     std::deque<Task> room_waiters_;
     SparePool spares_;
 };

@@ -227,6 +227,7 @@ void Leases::take(const InodePtr& inode, uint64_t times_given_back, const wire::
         return;
     }
     ++inode->serial;
+    inode->use.granted_at = loop_.now();
     inode->adopt_grant(reply, false);
 }
 
@@ -319,11 +320,13 @@ void Leases::on_recall(const wire::RecallT& recall) {
 void Leases::on_flush_recall(const InodePtr& inode, uint64_t number) {
     const bool nothing = !inode->lease.writes() || !inode->dirty();
     if (nothing && !inode->lease.releasing()) {
+        if (inode->held) inode->held->mtime_committed = false;
         return acknowledge(inode->ino, number, wire::RecallKind::flush);
     }
     if (!inode->flush_recalls.insert(number).second) return;  // being obeyed
     flusher_.flush(inode, [this, inode, number](const Status&) {
         inode->flush_recalls.erase(number);
+        if (inode->held) inode->held->mtime_committed = false;
         if (!inode->lost) acknowledge(inode->ino, number, wire::RecallKind::flush);
     });
 }
@@ -356,7 +359,10 @@ void Leases::say_obeying() {
         if (inode->revoked || !inode->flush_recalls.empty() || sweeps)
             op.inodes.push_back(ino.value);
     }
-    if (!op.inodes.empty()) meta_.tell(std::move(op));
+    if (op.inodes.empty()) return;
+    std::map<InodeId, uint64_t> unreachable = chunks_.unreachable();
+    for (const uint64_t ino : op.inodes) op.unreachable.push_back(unreachable[InodeId{ino}]);
+    meta_.tell(std::move(op));
 }
 
 // --- giving back
@@ -450,11 +456,11 @@ void Leases::on_lapsed() {
 void Leases::end_reclaim(const InodePtr& inode, const wire::MetaReplyT& grant) {
     Held& held = *inode->held;
     const wire::AttrT* now = grant.attr.get();
+    const bool permitted = now && held.has_same_permissions(*now);
     const bool unchanged =
-        now && now->size == held.attr.size && FileTime(now->mtime) == held.attr.mtime &&
-        now->is_inline == held.is_inline && (now->nlink > 0 || held.attr.nlink == 0);
+        permitted && held.has_same_contents(*now) && (now->nlink > 0 || held.attr.nlink == 0);
     const bool matters = inode->dirty() || inode->reclaim == Reclaim::all;
-    if (!unchanged && now && now->nlink > 0 && !planted_bug("client.appends_conflict") &&
+    if (!unchanged && permitted && now->nlink > 0 && !planted_bug("client.appends_conflict") &&
         append_again(inode, grant))
         return;
     if (!unchanged && matters && !planted_bug("client.reclaim_unchecked"))
@@ -474,7 +480,7 @@ bool Leases::append_again(const InodePtr& inode, const wire::MetaReplyT& grant) 
     const Held& old = *inode->held;
     if (!inode->lease.shared() || inode->reclaim != Reclaim::buffered ||
         changes.last_overwrite > changes.committed || old.size <= old.attr.size ||
-        old.gathered != SetAttrs{} || (grant.attr->flags & InodeFlags::kImmutable) != 0)
+        old.gathered != SetAttrs{})
         return false;
     const uint64_t start = old.attr.size, length = old.size - start;
     changes.requeue(old.tail_start());

@@ -8,10 +8,10 @@
 //   R4  Data that this client has acknowledged ends up in its file or in a recovery directory.
 //
 // If a write lease is lost with changes pending, the client *reclaims* the file: it waits for the
-// outcome of its requests, takes the lease again and compares size and mtime with the last commit.
-// If they match, it writes everything uncommitted again. Otherwise, or if the session has ended,
-// the data is salvaged and the file's handles return Errc::io. Appends to a shared file are
-// repeated at its new end instead.
+// outcome of its requests, takes the lease again and compares the change counter, owner, mode and
+// flags with the last commit. If they match, it writes everything uncommitted again. Otherwise, or
+// if the session has ended, the data is salvaged and the file's handles return Errc::io. Appends to
+// a shared file are repeated at its new end instead.
 // single-thread: the loop.
 #pragma once
 
@@ -87,8 +87,8 @@ public:
     // later leader knows of our leases on them.
     void drop_expired();
     std::vector<wire::OpenRecordT> declare() const;
-    // Each beat tells those who wait for us that we are at it, however long our chunkds take [28
-    // alive, and not answering].
+    // Each beat tells those who wait for us that we are at it, and which chunkds we cannot reach
+    // [28 alive, and not answering].
     void say_obeying();
 
     uint64_t files_lost() const { return files_lost_; }

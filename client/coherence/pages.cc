@@ -15,6 +15,9 @@ using Phase = KernelPages::Phase;
 constexpr Nanos kPagesKept = 2 * kMillisecond;
 constexpr Nanos kLastUse = kMillisecond / 2;  // from the answer to a read until its pages go
 constexpr Nanos kSweepPatience = 10 * kMillisecond;
+constexpr Nanos kIdleLeaseKept = 10 * kSecond;
+// Reads from the kernel's pages are invisible here. More than this is too costly to fetch again.
+constexpr uint64_t kIdlePagesMax = uint64_t{4} << 20;
 constexpr Nanos kReadPatience = kSecond;
 constexpr Nanos kOwnLockPatience = 50 * kMillisecond;
 constexpr size_t kRefillsNoted = 4'096;  // no write is overtaken by more reads
@@ -240,6 +243,23 @@ void Pages::on_lease_gone(const InodePtr& inode) {
 void Pages::tick() {
     for (const auto& [ino, inode] : inodes_.all()) {
         if (inode->has_pages_alone() && !inode->lease.held()) drop_stale(inode);
+    }
+}
+
+void Pages::return_idle_leases() {
+    std::vector<InodePtr> idle;
+    for (const auto& [ino, inode] : inodes_.all()) {
+        if (!leases_.may_write_now(*inode) || inode->dirty() || inode->busy() ||
+            inode->opens.handles == 0 || inode->opens.pending > 0 || inode->held->attr.nlink == 0)
+            continue;
+        const bool is_cached =
+            inode->has_pages_alone() && inode->opens.was_read && inode->held->size > kIdlePagesMax;
+        const Nanos used = std::max(inode->use.written_at, inode->use.granted_at);
+        if (!is_cached && loop_.now() - used > kIdleLeaseKept) idle.push_back(inode);
+    }
+    for (const InodePtr& inode : idle) {
+        const Task give_back = [this, inode] { leases_.wind_down(inode); };
+        inode->has_pages_alone() ? take_back(inode, give_back) : give_back();
     }
 }
 

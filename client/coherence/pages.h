@@ -83,6 +83,9 @@ public:
     void tick();
     void when_fresh(Task go);
 
+    // Returns write leases that are clean and unused, so that a suspended host delays nobody.
+    void return_idle_leases();
+
     // --- for a successor process (client/drain.h)
     void hold_reads(bool holds);  // those that would need a new lease
     static bool are_gone(const Inode& inode);

@@ -64,9 +64,7 @@ Quotas::Verdict Quotas::judge(const Inode& inode, uint64_t size, bool asked) con
 void Quotas::ask(const InodePtr& inode, uint64_t size, const Task& then) {
     const std::vector<InodeId> accounts = inode->held->quota_accounts;
     const uint64_t growth = size - inode->held->size;
-    const auto left = std::make_shared<size_t>(1);
-    const StatusDone flushed = [=, this](const Status&) {
-        if (--*left > 0) return;
+    const Task flushed = [=, this] {
         wire::StatFsT op;
         op.ino = inode->ino.value;
         op.growth = growth;
@@ -75,14 +73,13 @@ void Quotas::ask(const InodePtr& inode, uint64_t size, const Task& then) {
             then();
         });
     };
-    for (const auto& entry : Inodes::Table(inodes_.all())) {
+    Inodes::Table growing;
+    for (const auto& entry : inodes_.all()) {
         const InodePtr& other = entry.second;
         const auto grows = [&](InodeId account) { return growth_charged_to(account, *other) != 0; };
-        if (std::ranges::none_of(accounts, grows)) continue;
-        ++*left;
-        flusher_.flush(other, flushed);
+        if (std::ranges::any_of(accounts, grows)) growing.insert(entry);
     }
-    flushed(Status());
+    flusher_.flush_each(growing, flushed);
 }
 
 void Quotas::commit_if_due(const InodePtr& inode) {

@@ -67,9 +67,24 @@ void Held::written_by(const Caller& caller) {
         without_set_id(gathered.mode.value_or(attr.mode) & 07777, caller.is_member(attr.gid));
 }
 
+// Changes before cluster format 3 show only in the size and mtime.
+bool Held::has_same_contents(const wire::AttrT& now) const {
+    return now.data_version == attr.data_version && now.size == attr.size &&
+           FileTime(now.mtime) == attr.mtime && now.is_inline == is_inline;
+}
+
+bool Held::has_same_permissions(const wire::AttrT& now) const {
+    const auto same = [](uint32_t is, uint32_t was, std::optional<uint32_t> own, uint32_t bits) {
+        return (is & bits) == (was & bits) || (own && (is & bits) == (*own & bits));
+    };
+    return same(now.mode, attr.mode, requested.mode, 07777) &&
+           same(now.uid, attr.uid, requested.uid, UINT32_MAX) &&
+           same(now.gid, attr.gid, requested.gid, UINT32_MAX) &&
+           same(now.flags, attr.flags, requested.flags, InodeFlags::kOfChattr);
+}
+
 void Held::resized(const wire::MetaReplyT& reply) {
     size = written_end = attr.size;
-    looks_complete = size > 0;
     mtime = attr.mtime;
     mtime_changed = false;
     cut_inline();

@@ -85,9 +85,9 @@ struct Held {
     bool tail_failed = false;
     uint64_t written_end = 0;  // how far bytes are on the chunkds, or the size was set
 
-    // The committed file is, or is about to be, non-empty and without InodeFlags::kIncomplete.
-    bool looks_complete = false;
-    bool mtime_committed = false;  // under this lease
+    // A commit under this lease has set the mtime and version, and nobody has read the file since.
+    bool mtime_committed = false;
+    SetAttrs requested;  // by this mount, while the answer is missing from `attr`
 
     // If the lease is lost, the leader discards what the chunks hold from this offset on.
     uint64_t tail_start() const { return is_inline ? 0 : attr.size; }
@@ -123,6 +123,9 @@ struct Held {
     void resized(const wire::MetaReplyT& reply);
     void zero_inline(uint64_t from, uint64_t to);
     void written_by(const Caller& caller);  // set-id bits go
+    // Each compares the leader's present attributes with the last commit that is known here.
+    bool has_same_contents(const wire::AttrT& now) const;
+    bool has_same_permissions(const wire::AttrT& now) const;
     void cut_inline() { inline_data.resize(std::min(inline_data.size(), attr.size)); }
     int64_t ctime_ns() const { return std::max(attr.ctime_ns, changed_at); }
     void lay_over(uint64_t unwritten_bytes, Attr* attr) const;

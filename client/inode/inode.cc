@@ -50,7 +50,7 @@ void Inode::adopt_grant(const wire::MetaReplyT& reply, bool shared) {
     held->adopt_layout(reply);
     held->learn_quota(reply);
     if (was_partial) held->size = std::max(held->size, held->attr.size);
-    held->looks_complete = held->attr.size > 0 && !planted_bug("client.reopened_close_early");
+    held->mtime_committed = false;
     if (again) return;
     held->written_end = held->attr.size;
     if (held->is_inline) held->inline_data.assign(reply.data.begin(), reply.data.end());
@@ -111,7 +111,9 @@ void Inode::write(uint64_t offset, const Buffer& data, int64_t now_ns) {
         unwritten.touch();
     } else {
         unwritten.buffer.write(offset, data);
+        if (offset < held->tail_start()) unwritten.last_in_place = last_change();
     }
+    unwritten.salvaged = false;
     held->cache.drop(offset, data.size());
     held->size = std::max(held->size, end);
     held->modified(now_ns);

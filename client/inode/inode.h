@@ -45,6 +45,7 @@ struct Opens {
     bool wanted_elsewhere = false;  // its lease was recalled since it was opened last
     Attr attr;                      // as last known, for an open that brings no lease
     bool cacheable = false;         // its read lease may outlast the last close
+    bool created = false;           // by a handle that is still open
     bool was_read = false;
     bool was_appended = false;  // through a handle that is closed
     bool reopened = false;      // and then opened for appending again
@@ -153,6 +154,8 @@ struct Inode {
     // Its lease is about to change, or an operation counts on it: nobody else may touch it. All
     // work that makes it busy ends in Leases::advance().
     bool busy() const { return lease.busy() || exclusive || unwritten.committing; }
+    // Its writer has lost data that it may have closed. While it is dirty, that writer is here.
+    bool lacks_data() const { return !dirty() && (shown().flags & InodeFlags::kDataPending) != 0; }
     bool idle() const {
         return !opens.wanted() && !opens.asking && !lease.held() && !busy() && waiters.empty();
     }
@@ -204,7 +207,8 @@ struct Handle {
     InodeId ino;
     uint32_t flags = 0;  // OpenMode
     HandleId id = 0;
-    int32_t opener = 0;  // pid
+    int32_t opener = 0;            // pid
+    std::optional<Author> author;  // unknown after a handover
     bool writer = false;
     bool cached = false;  // reads go through the kernel's pages
     // How many failures of write-back an fsync has told, and how many a write has shown.

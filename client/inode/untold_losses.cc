@@ -19,9 +19,10 @@ void UntoldLosses::note(const Status& error) {
     users_told_.clear();
 }
 
-void UntoldLosses::note_data(InodeId ino, const Status& error) {
+void UntoldLosses::note_data(InodeId ino, const Status& error, bool closed_early) {
     if (data_.size() >= kInodesNoted) data_.erase(data_.begin());
-    data_[ino] = {error, {}};
+    const bool fails_open = closed_early || has_data(ino);
+    data_[ino] = {error, fails_open ? std::set<Use>() : std::set{Use::open}, !fails_open};
     note(error);
 }
 
@@ -45,8 +46,14 @@ Status UntoldLosses::tell_data(InodeId ino, Use use) {
     return lost->second.error;
 }
 
+bool UntoldLosses::fails_new_name(InodeId ino) const {
+    const auto lost = data_.find(ino);
+    return lost != data_.end() && !lost->second.told.contains(Use::new_name);
+}
+
 Status UntoldLosses::tell_fsync(InodeId ino, int32_t thread) {
     const Status data = tell_data(ino, Use::fsync);
+    if (!data.is_ok() && data_.at(ino).ends_at_fsync) data_.erase(ino);
     return touched_.erase(ino) + threads_.erase(thread) > 0 ? names_lost() : data;
 }
 

@@ -16,9 +16,11 @@ void Unwritten::discard() {
     committed = buffer.last_write();
 }
 
-void Unwritten::note_writer(int32_t pid) {
+void Unwritten::note_writer(int32_t pid, const std::optional<Author>& user) {
     constexpr size_t kWritersMax = 64;
-    if (!dirty()) writers.clear();
+    if (!dirty() || has_only_mark()) writers.clear();
+    if (writers.empty()) author = user;
+    if (author && (!user || user->uid != author->uid)) author.reset();
     if (writers.size() > kWritersMax || std::ranges::find(writers, pid) != writers.end()) return;
     writers.push_back(writers.size() < kWritersMax ? pid : 0);
 }

@@ -48,11 +48,30 @@ struct EarlyWrites {
     std::vector<Answered> answered;
 };
 
+// The user who opened a file for writing. A recovery copy belongs to that user.
+struct Author {
+    uint32_t uid = 0;
+    uint32_t gid = 0;
+    bool may_read = false;
+};
+
+// The states of a file that was created with InodeFlags::kDataPending.
+enum class PendingMark : uint8_t {
+    ending,    // the next complete commit clears the mark, if there is one
+    in_force,  // no commit was requested yet, so a close may return from memory
+    kept,      // data was lost after such a close
+};
+
+// Unwritten is large on purpose: it is the whole write-back state of a file.
 struct Unwritten {
     WriteBuffer buffer;
     uint64_t committed = 0;
     uint64_t last_overwrite = 0;  // the last write that was not an append
+    uint64_t last_in_place = 0;   // the last write to committed bytes of a chunk
+    bool salvaged = false;        // all its bytes were passed on for a recovery copy
+    PendingMark mark = PendingMark::ending;
     Nanos dirty_since = 0;
+    Nanos progressed_at = 0;                // when a chunkd last answered a write
     uint64_t accounted = 0;                 // of its bytes, in the sum of all files
     std::map<uint64_t, ChunkReach> chunks;  // by id
 
@@ -76,11 +95,17 @@ struct Unwritten {
 
     std::vector<int32_t> writers;  // process IDs since the file was last clean; 0: unknown
 
-    void note_writer(int32_t pid);   // before its write
+    std::optional<Author> author;  // since then; unset if unknown, or if there are several
+    void note_writer(int32_t pid, const std::optional<Author>& user);  // before its write
     void trim_tail(uint64_t start);  // forgets the bytes before this offset
     // Everything that is not committed must be written again. Requires: no piece is being sent.
     void requeue(uint64_t tail_start);
     bool dirty() const { return committed != buffer.last_write(); }
+    // The mark counts as the first change, so that every flush clears it.
+    bool has_only_mark() const { return mark == PendingMark::in_force && buffer.last_write() == 1; }
+    void end_mark() {
+        if (mark == PendingMark::in_force) mark = PendingMark::ending;
+    }
     // A local change without bytes.
     void touch() { buffer.write(0, {}); }
     // Nobody will take the changes any more.

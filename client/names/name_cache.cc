@@ -190,11 +190,16 @@ bool NameCache::writes(InodeId dir) const {
     return is_written(dir) && !is_changing(dir) && blind_removals_ == 0;
 }
 
-InodeId NameCache::cover(InodeId ino) const {
+InodeId NameCache::leased_under(InodeId ino) const {
     const auto found = inodes_.find(ino);
-    if (found == inodes_.end() || is_changing(ino)) return {};
+    if (found == inodes_.end()) return {};
     const InodeId dir = found->second.cover;
-    return writes(dir) && inodes_.at(dir).tenure == found->second.tenure ? dir : InodeId{};
+    return is_written(dir) && inodes_.at(dir).tenure == found->second.tenure ? dir : InodeId{};
+}
+
+InodeId NameCache::cover(InodeId ino) const {
+    const InodeId dir = leased_under(ino);
+    return dir && writes(dir) && !is_changing(ino) ? dir : InodeId{};
 }
 
 bool NameCache::is_alone(InodeId ino) const {
@@ -231,6 +236,7 @@ bool NameCache::learn_survey(const wire::MetaReplyT& page,
     bool& seen_elsewhere = inodes_.at(dir).seen_elsewhere;
     seen_elsewhere = (seen_elsewhere && !first) || !alone.contains(dir.value);
     inodes_.at(dir).complete |= page.at_end;
+    if (page.is_private) return true;  // its files may have been moved in
     for (const auto& entry : page.entries) {
         const InodeId ino{entry->ino};
         if (alone.contains(ino.value) && attr(ino) && child(dir, entry->name) == ino)

@@ -71,7 +71,8 @@ public:
     bool writes(InodeId dir) const;      // and may change it from memory now
     bool is_written(InodeId dir) const;  // whatever else goes on there
     InodeId cover(InodeId ino) const;    // the directory under which it may be changed so; 0: none
-    bool is_alone(InodeId ino) const;    // it may also be moved and removed
+    InodeId leased_under(InodeId ino) const;  // the same, whatever else goes on there
+    bool is_alone(InodeId ino) const;         // it may also be moved and removed
     bool is_empty(InodeId dir) const;
     bool has_room_for(const wire::SetXattrT& op) const;  // surely. Requires: it is known.
     // A page of a listing that came with the write lease. False: the directory is not written.

@@ -6,6 +6,7 @@
 #include "client/rpc/convert.h"
 #include "common/base/cluster_time.h"
 #include "common/base/log.h"
+#include "common/base/planted_bug.h"
 #include "common/wire/bounds.h"
 #include "common/wire/footprint.h"
 
@@ -60,10 +61,18 @@ Nanos NameLog::next_time() {
 
 void NameLog::append(Entry entry) {
     entry.bytes = bytes_of(entry.op.op);
+    entry.appended_at = loop_.now();
     bytes_ += entry.bytes;
     for (const auto& [ino, effect] : entry.touched) positions_[ino] = end() + 1;
     entries_.push_back(std::move(entry));
     send_if_due();
+}
+
+bool NameLog::cancel_pending_mark(InodeId ino) {
+    const uint64_t position = position_of(ino);
+    wire::MakeT* make =
+        position > sent_ ? entries_[position - answered_ - 1].op.op.AsMake() : nullptr;
+    return make != nullptr && std::exchange(make->data_pending, false);
 }
 
 // --- depending on it
@@ -139,6 +148,7 @@ void NameLog::send() {
         bytes += entry.bytes;
         batch.ops.push_back(std::make_unique<wire::LoggedOpT>(entry.op));
     }
+    sent_ = std::max(sent_, answered_ + batch.ops.size());
     replay_.sent = batch.replay;
     sending_ = ++last_batch_;
     meta_.send_batch(std::move(batch), [this, number = sending_](MetaAnswer answer) {
@@ -162,12 +172,7 @@ void NameLog::on_answer(MetaAnswer answer) {
     wire::MetaReplyT& reply = answer.reply;
     if (reply.first_inode != 0)
         ranges_.push_back({reply.first_inode, reply.first_inode + kInodesPerRange});
-    if (!answer.status.is_ok()) {
-        if (!replay_.sent) return end_batch(answer.status);
-        entries_.front().answered = true;
-        entries_.front().outcome = std::make_shared<MetaAnswer>(std::move(answer));
-        return retire_answered();
-    }
+    if (!answer.status.is_ok()) return end_batch(answer.status);
     auto next = reply.outcomes.begin();
     for (size_t i = 0; i < reply.changes && i < entries_.size(); ++i) {
         entries_[i].answered = true;
@@ -180,6 +185,16 @@ void NameLog::on_answer(MetaAnswer answer) {
     retire_answered();
 }
 
+bool NameLog::replay_after(const Status& failure) {
+    if (replay_.sent || failure.code() != Errc::recall || planted_bug("client.log_not_replayed"))
+        return false;
+    if (std::exchange(replay_.active, true)) return true;
+    LFS_LOG(warn, "a lease was lost: replaying {} logged changes", entries_.size());
+    ++replay_.count;
+    replay_.on_stale();
+    return true;
+}
+
 void NameLog::retire_answered() {
     Status failure;
     while (!entries_.empty() && entries_.front().answered) {
@@ -188,20 +203,13 @@ void NameLog::retire_answered() {
         first.answered = false;
         first.outcome.reset();
         if (first.must_succeed() && !outcome.status.is_ok()) {
-            const Remedy remedy = failure.is_ok() ? remedy_for(outcome.status) : Remedy::none;
-            if (remedy == Remedy::divert) return divert();
-            if (remedy == Remedy::resend) break;
-            if (remedy == Remedy::skip) {
-                outcome = {Status(Errc::recall), {}};
-            } else {
-                failure = outcome.status;
-                // The leader goes on behind a write-back that became vital after it was sent.
-                if (entries_.size() == 1 || !entries_[1].answered) break;
-            }
+            if (failure.is_ok() && replay_after(outcome.status)) break;
+            failure = outcome.status;
+            // The leader goes on behind a write-back that became vital after it was sent.
+            if (entries_.size() == 1 || !entries_[1].answered) break;
         }
         const Entry entry = pop();
         replay_.sent = false;
-        if (entry.diversions > 0) replay_.events.on_stale();
         wake(Status());
         lay_over(outcome.reply.attr.get());
         if (entry.done) entry.done(std::move(outcome));
@@ -211,7 +219,7 @@ void NameLog::retire_answered() {
 
 void NameLog::end_batch(const Status& failure) {
     if (!failure.is_ok()) drop_all(failure);
-    if (entries_.empty() && std::exchange(replay_.active, false)) replay_.events.on_stale();
+    if (entries_.empty() && std::exchange(replay_.active, false)) replay_.on_stale();
     sending_ = 0;
     for (const Task& then : std::exchange(wait_for_room_, {})) then();
     send_if_due();

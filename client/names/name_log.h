@@ -4,7 +4,9 @@
 //   N2  A change is in the log before it is answered. The log has the order of the answers.
 //   N3  The cluster always has a prefix of it: one batch is under way at a time, and when a change
 //       fails all that is behind it is dropped.
-//       Only a replay after the loss of a lease continues past a conflict (log_replay.cc).
+//
+// After the loss of a lease the log is *replayed*: its entries go to the leader one at a time, with
+// their original inode numbers and times, and the first conflict is such a failure.
 //
 // Entries have *positions*, which count from 1. A request that depends on one waits until the
 // leader has answered its position [68 a request overtakes the log]. Write-backs may travel with
@@ -40,23 +42,14 @@ public:
         MetaDone done;                                    // of a write-back
         int32_t thread = 0;                               // that was answered
         size_t bytes = 0;
-        bool of_directory = false;
+        Nanos appended_at = 0;
         bool answered = false;                // by the leader
         std::shared_ptr<MetaAnswer> outcome;  // null: plain success
-        int diversions = 0;                   // attempts to put it into the recovery directory
-        Location origin;                      // its destination before them
 
         bool must_succeed() const { return !done || op.vital; }
     };
     // Changes that were answered will never be carried out. Comes before any `done` of them.
     using Lost = std::function<void(const std::deque<Entry>&)>;
-
-    struct ReplayEvents {
-        Task on_stale;  // cached names and directory leases may be out of date
-        std::function<void(const Entry&)> on_conflict;
-        // Finds a free name in the caller's recovery directory.
-        std::function<void(const Caller&, const Location& origin, Done<Location>)> divert;
-    };
 
     NameLog(Loop& loop, MetaClient& meta, Lost on_lost)
         : loop_(loop), meta_(meta), on_lost_(std::move(on_lost)), timer_(loop) {}
@@ -71,10 +64,13 @@ public:
     InodeId next_inode();
     Nanos next_time();
     void append(Entry entry);
+    // Creates the file without InodeFlags::kDataPending. False: its creation has been sent.
+    bool cancel_pending_mark(InodeId ino);
 
     // --- depending on it
     bool empty() const { return entries_.empty(); }
     size_t size() const { return entries_.size(); }
+    Nanos age() const { return empty() ? 0 : loop_.now() - entries_.front().appended_at; }
     uint64_t end() const { return answered_ + entries_.size(); }  // its last position
     uint64_t position_of(InodeId ino) const;  // of the last entry that touches it; 0: none
     void hurry(uint64_t position);
@@ -85,7 +81,8 @@ public:
     // Attributes from the leader lack the changes that it does not have yet.
     void lay_over(wire::AttrT* attr) const;
 
-    void set_replay_events(ReplayEvents events) { replay_.events = std::move(events); }
+    // Called when a replay begins and ends: cached names and directory leases may be out of date.
+    void on_replay(Task on_stale) { replay_.on_stale = std::move(on_stale); }
     bool replaying() const { return replay_.active; }
     uint64_t replays() const { return replay_.count; }
     const std::deque<Entry>& entries() const { return entries_; }
@@ -102,12 +99,11 @@ private:
     };
 
     struct Replay {
-        ReplayEvents events;
+        Task on_stale;
         bool active = false;  // until the log is empty
         bool sent = false;    // the first entry was last sent without a lease
         uint64_t count = 0;
     };
-    enum class Remedy : uint8_t { resend, divert, skip, none };
 
     static std::string describe(const wire::MutationOpUnion& op);
     bool needs_inodes() const;
@@ -120,12 +116,7 @@ private:
     void drop_all(const Status& why);
     void wake(const Status& status);
 
-    // log_replay.cc; each concerns the first entry
-    Remedy remedy_for(const Status& failure);
-    void skip_dependents();
-    void report_conflict(const Status& failure, std::string_view consequence);
-    void divert();
-    void redirect(const Location& to);
+    bool replay_after(const Status& failure);  // of the first entry; false: it is final
 
     Loop& loop_;
     MetaClient& meta_;
@@ -133,6 +124,7 @@ private:
     std::deque<Entry> entries_;
     size_t bytes_ = 0;
     uint64_t answered_ = 0;  // position
+    uint64_t sent_ = 0;      // likewise
     uint64_t hurried_ = 0;   // likewise
     std::unordered_map<InodeId, uint64_t> positions_;
     std::multimap<uint64_t, StatusDone> waiting_;

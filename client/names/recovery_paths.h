@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // RecoveryPaths: finds the name under which a conflicting file is saved, and creates its parents.
 //
-// The name is the file's original path below its owner's recovery directory
+// The name is the file's original path below its writer's recovery directory
 // (common/wire/recovery.h). A component that is taken gets the suffix ~1, ~2 and so on.
-// All requests go ahead of the name log, whose replay may be waiting for them.
+// All requests go ahead of the name log.
 // single-thread: the loop.
 #pragma once
 

@@ -12,6 +12,7 @@ namespace {
 constexpr Nanos kKeptUnused = 5 * kSecond;
 constexpr Nanos kKeptAmongMany = 250 * kMillisecond;
 constexpr size_t kMany = 16 * 1024;
+constexpr Nanos kNewFor = kMinute;
 constexpr Nanos kAskAgain = kSecond;
 // The first change recalls the readers that caused a refusal, so a busy writer retries once early.
 constexpr uint32_t kChangesUntilRetry = 8;
@@ -21,7 +22,33 @@ constexpr uint32_t kSurveyPagesMax = 256;
 
 }  // namespace
 
+bool WrittenDirectories::wants_any() const {
+    return options_.deferred().sole_writer || planted_bug("client.shared_directory_logged");
+}
+
+void WrittenDirectories::created(InodeId dir) {
+    directories_[dir].new_until = loop_.now() + kNewFor;
+}
+
+void WrittenDirectories::keep(InodeId dir) {
+    const auto found = directories_.find(dir);
+    if (found != directories_.end() && !wants_any()) found->second.used = loop_.now();
+}
+
+// A job returns to the upper directories of its tree, and their privacy cannot be regained.
+void WrittenDirectories::keep_ancestors(const Directory& directory) {
+    for (auto up = directories_.find(directory.parent);
+         up != directories_.end() && up->second.used < directory.used;
+         up = directories_.find(up->second.parent))
+        up->second.used = directory.used;
+}
+
 bool WrittenDirectories::take(InodeId dir, Task then) {
+    const auto known = directories_.find(dir);
+    const bool may_be_private =
+        known != directories_.end() &&
+        (known->second.state == State::held || loop_.now() < known->second.new_until);
+    if (!may_be_private && !wants_any()) return false;
     Directory& directory = directories_[dir];
     if (directory.state > State::held) return false;
     if (loop_.now() < directory.refused_until && ++directory.changes_refused != kChangesUntilRetry)
@@ -47,6 +74,7 @@ void WrittenDirectories::survey(InodeId dir, Directory& directory) {
     op.cookie = directory.cookie;
     op.max_bytes = kSurveyBytes;
     op.plus = op.write = true;
+    op.scope = wants_any() ? wire::LeaseScope::any_directory : wire::LeaseScope::only_private;
     const uint64_t epoch = names_.cache().epoch(), lost = sessions_lost_;
     meta_.query({}, op, [=, this, first = directory.pages == 0](const MetaAnswer& answer) {
         if (lost == sessions_lost_) on_page(dir, answer, epoch, first);
@@ -63,8 +91,11 @@ void WrittenDirectories::on_page(InodeId dir,
     directory.used = loop_.now();
     const bool granted = answer.status.is_ok() && page.lease == wire::LeaseMode::write &&
                          !directory.void_grant && directory.state <= State::held;
+    directory.new_until = 0;
     if (granted) directory.state = State::held;
-    if (granted && names_.cache().learn_survey(page, epoch, dir, first)) {
+    if (granted && !page.is_private && !wants_any()) {
+        give_back(dir);  // a leader of release 0.2.0 ignores the scope
+    } else if (granted && names_.cache().learn_survey(page, epoch, dir, first)) {
         directory.refused_until = 0;
         directory.changes_refused = 0;
         names_.keep_listing(answer, directory.cookie);
@@ -82,6 +113,10 @@ void WrittenDirectories::on_page(InodeId dir,
 void WrittenDirectories::made(InodeId dir, InodeId parent) {
     Directory& directory = directories_[dir];
     directory.nesting = directories_.at(parent).nesting + 1;
+    if (!wants_any()) {
+        directory.parent = parent;
+        directory.top = directories_.at(parent).top ? directories_.at(parent).top : parent;
+    }
     directory.state = State::held;
     directory.used = loop_.now();
     directory.surveyed = true;
@@ -96,7 +131,7 @@ void WrittenDirectories::on_recall(const wire::RecallT& recall) {
     const Directory& directory = directories_[dir];
     const bool busy = directory.state == State::held && names_.cache().is_written(dir) &&
                       loop_.now() - directory.used < kKeptAgainstReaders;
-    if (recall.kind != wire::RecallKind::flush || !busy) return give_back(dir);
+    if (recall.kind != wire::RecallKind::flush || !busy || !wants_any()) return give_back(dir);
     // The reader's kernel must hear of a rename or removal, which only the leader can announce.
     if (!planted_bug("client.flushed_directory_alone")) names_.cache().show_elsewhere(dir);
     wire::RecallAckT ack;
@@ -155,11 +190,22 @@ void WrittenDirectories::tick() {
     const Nanos now = loop_.now();
     std::erase_if(directories_, [now](const auto& entry) {
         const Directory& one = entry.second;
-        return one.state == State::none && !one.asking && now >= one.refused_until;
+        return one.state == State::none && !one.asking &&
+               now >= std::max(one.refused_until, one.new_until);
     });
-    const Nanos kept = directories_.size() > kMany ? kKeptAmongMany : kKeptUnused;
+    size_t held = 0;
     for (const auto& [dir, directory] : directories_) {
-        if (directory.state == State::held && now - directory.used > kept) give_back(dir);
+        if (directory.state != State::held) continue;
+        ++held;
+        keep_ancestors(directory);
+    }
+    const Nanos kept = held > kMany ? kKeptAmongMany : kKeptUnused;
+    for (const auto& [dir, directory] : directories_) {
+        if (directory.state != State::held || now - directory.used <= kept) continue;
+        // rsync creates directories long before it fills them.
+        const auto top = directories_.find(directory.top);
+        const bool is_tree_busy = top != directories_.end() && now - top->second.used <= kept;
+        if (!is_tree_busy || held > kMany || now - directory.used > kNewFor) give_back(dir);
     }
 }
 

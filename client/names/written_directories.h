@@ -10,7 +10,10 @@
 //
 // The listing is a *survey*: the cache learns the names, and which files are ours alone. Each
 // further change there asks for one more page. After a refusal nobody asks for a moment.
-// A flush recall leaves a busy directory held, and gives an idle one back so that others can cache.
+//
+// By default a mount asks only for a directory that it has just created, and gives it back for good
+// at any recall: every held directory is *private*. With `sole_writer` it asks for any directory,
+// and a flush recall leaves a busy one held.
 // single-thread: the loop.
 #pragma once
 
@@ -23,12 +26,17 @@ namespace lumeofs::client {
 
 class WrittenDirectories {
 public:
-    WrittenDirectories(OwnLoop& loop, MetaClient& meta, KnownNames& names)
-        : loop_(loop), meta_(meta), names_(names) {}
+    WrittenDirectories(OwnLoop& loop,
+                       MetaClient& meta,
+                       KnownNames& names,
+                       const ClientOptions& options)
+        : loop_(loop), meta_(meta), names_(names), options_(options) {}
 
     // False: it is not to be had now. Else `then` is called when we have it, or were refused.
     bool take(InodeId dir, Task then);
-    void use(InodeId dir);  // for a change
+    void use(InodeId dir);      // for a change
+    void keep(InodeId dir);     // a file in it is being written
+    void created(InodeId dir);  // by a committed mkdir
     // In the log, just now.
     void made(InodeId dir, InodeId parent);
     void removed(InodeId dir);
@@ -48,6 +56,8 @@ private:
     struct Directory {
         State state = State::none;
         Nanos used = 0;
+        Nanos new_until = 0;  // until then, it is worth asking for as a private directory
+        InodeId parent, top;  // if it was made in the log
         Nanos refused_until = 0;
         uint32_t changes_refused = 0;  // since it was last held
         bool asking = false;
@@ -59,6 +69,8 @@ private:
         std::vector<Task> waiting;
     };
 
+    bool wants_any() const;
+    void keep_ancestors(const Directory& directory);
     void survey(InodeId dir, Directory& directory);
     void on_page(InodeId dir, const MetaAnswer& answer, uint64_t epoch, bool first);
     void close(InodeId dir, bool removed);
@@ -67,6 +79,7 @@ private:
     OwnLoop& loop_;
     MetaClient& meta_;
     KnownNames& names_;
+    const ClientOptions& options_;
     std::map<InodeId, Directory> directories_;
     std::vector<InodeId> to_give_back_;  // gathered for one message
     uint64_t sessions_lost_ = 0;

@@ -108,21 +108,19 @@ void Attributes::setattr(const Caller& caller,
                          Done<Attr> done) {
     if (attrs.size && *attrs.size > kFileSizeLimit) return done(Errc::fbig);
     if (attrs.atime || attrs.atime_now) atimes_.forget(ino);
-    const InodePtr inode = inodes_.find(ino);
-    // Under the lease even if it must be taken: a write that takes it meanwhile would count on the
-    // size and the layout of before.
-    const bool in_use =
-        inode && (inode->lease.writes() || inode->lease.forgotten() || inode->opens.wanted());
-    if (attrs.size && in_use) {
-        return resize(caller, inode, attrs, std::move(done));
-    }
     if (attrs.size) {
-        inodes_.begin_cut(ino);
-        return set(caller, ino, attrs, [this, ino, done = std::move(done)](const auto& attr) {
-            done(attr);
-            inodes_.end_cut(ino);
-        });
+        const Task go_on = [=, this, inode = inodes_.find(ino), losses = names_.log().losses()] {
+            changes_.acks().after_log([=, this] {
+                if (names_.log().losses() != losses ||
+                    (inode && inode->lost && inode->opens.handles > 0))
+                    return done(Status(Errc::io, "earlier changes were lost"));
+                set_size(caller, ino, attrs, done);
+            });
+        };
+        if (!changes_.acks().wait_for_closed_data({}, go_on)) go_on();
+        return;
     }
+    const InodePtr inode = inodes_.find(ino);
     if (!inode) return set(caller, ino, attrs, std::move(done));
     if (may_gather(caller, *inode, attrs)) {
         gather(inode, attrs);
@@ -137,7 +135,23 @@ void Attributes::setattr(const Caller& caller,
     });
 }
 
-// Attributes that are set while a file is being written go with its data, in one commit: tar and cp
+void Attributes::set_size(const Caller& caller,
+                          InodeId ino,
+                          const SetAttrs& attrs,
+                          Done<Attr> done) {
+    const InodePtr inode = inodes_.find(ino);
+    // Under the lease even if it must be taken: a write that takes it meanwhile would count on the
+    // size and the layout of before.
+    if (inode && (inode->lease.writes() || inode->lease.forgotten() || inode->opens.wanted()))
+        return resize(caller, inode, attrs, std::move(done));
+    inodes_.begin_cut(ino);
+    set(caller, ino, attrs, [this, ino, done = std::move(done)](const auto& attr) {
+        done(attr);
+        inodes_.end_cut(ino);
+    });
+}
+
+// Attributes that are set while a new file is written go with its data, in one commit: tar and cp
 // -p set mode, owner and times of each file before they close it. Nobody else sees the file without
 // taking our write lease, and so that commit, first. Mode and owner only as long as nothing of the
 // data is committed: a reader of bytes sees the mode that was set before they were written, even if
@@ -146,6 +160,7 @@ bool Attributes::may_gather(const Caller& caller, const Inode& inode, const SetA
     const bool ours = leases_.may_write_now(inode) && !inode.lease.shared();
     const bool is_written = inode.opens.writers > 0 && !inode.opens.maybe_closed;
     if (!ours || !is_written || caller.check || !inode.held->attr_known) return false;
+    if (!inode.opens.created && !changes_.acks().allowed().sole_writer) return false;
     const bool only_times = !attrs.mode && !attrs.uid && !attrs.gid;
     if (!only_times && (inode.held->attr.size > 0 || inode.unwritten.committing)) return false;
     return is_plain(inode.held->attr, attrs) && !inode.held->changes_quota(attrs);
@@ -165,12 +180,17 @@ void Attributes::gather(const InodePtr& inode, const SetAttrs& attrs) {
 
 void Attributes::set(const Caller& caller, InodeId ino, const SetAttrs& attrs, Done<Attr> done) {
     const bool cuts = attrs.size.has_value();
+    // A new mtime would clear the mark of a file whose loss nobody has heard of (A2).
+    if ((attrs.mtime || attrs.mtime_now) && inodes_.untold().has_data(ino))
+        return done(inodes_.untold().tell_data(ino, UntoldLosses::Use::open));
     auto void_data = [this, ino, cuts] {
         const InodePtr inode = inodes_.find(ino);
         if (inode && cuts && !inode->dirty()) inode->void_data();
     };
     void_data();
     if (attrs.flags) names_.kernel().forget_attr(ino);
+    if (const InodePtr inode = inodes_.find(ino); inode && inode->held)
+        inode->held->requested = attrs;
     changes_.carry_out(
         caller,
         to_wire(ino, attrs),
@@ -181,6 +201,7 @@ void Attributes::set(const Caller& caller, InodeId ino, const SetAttrs& attrs, D
             inodes_.learn(answer.reply);
             const InodePtr inode = inodes_.find(ino);
             if (inode && cuts && inode->held) inode->held->cut_inline();
+            if (inode && inode->lease.held()) inode->held->requested = {};
             // A commit of its data may have overtaken the answer.
             const bool newer = inode && !cuts && leases_.knows_attr(*inode);
             done(newer ? inode->shown() : inodes_.overlaid(*attr));

@@ -60,6 +60,7 @@ public:
 private:
     Nanos name_time(const Caller& caller, InodeId parent, const std::string& name, InodeId child);
     void set(const Caller& caller, InodeId ino, const SetAttrs& attrs, Done<Attr> done);
+    void set_size(const Caller& caller, InodeId ino, const SetAttrs& attrs, Done<Attr> done);
     void resize(const Caller& caller,
                 const InodePtr& inode,
                 const SetAttrs& attrs,

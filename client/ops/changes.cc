@@ -27,16 +27,6 @@ Attr newborn(const Attr& parent, const wire::MakeT& op, const wire::LoggedOpT& l
 
 }  // namespace
 
-void Changes::detect_lock(Change& change) {
-    const Nanos began = meta_.cluster_now();
-    change.is_lock = lock_files_.is_lock(change.op, change.caller, began);
-    if (!change.is_lock) return;
-    change.done = [this, began, done = std::move(change.done)](MetaAnswer answer) {
-        lock_files_.confirmed(std::min(meta_.cluster_now() - began, kRpcTimeout));
-        done(std::move(answer));
-    };
-}
-
 // A name that is replaced never shows less than was written before (N9) [69 an empty file takes
 // the name].
 void Changes::send_data(const ChangePtr& change) {
@@ -80,8 +70,28 @@ void Changes::after_data(const ChangePtr& change, InodeId ino, const Task& then)
 }
 
 bool Changes::may_log(const Caller& caller) const {
-    return names_.counts(caller) && meta_.ready() && meta_.responsive() && meta_.roomy() &&
-           !names_.log().replaying() && options_.deferred().names;
+    return names_.counts(caller) && acks_.may_log_names();
+}
+
+std::optional<LogPlan> Changes::plan_of(const Change& change) const {
+    const NameCache& cache = names_.cache();
+    std::optional<LogPlan> plan = plan_change(cache, change.op);
+    if (!plan) return plan;
+    if (const auto* make = change.op.AsMake()) {
+        if (S_ISDIR(make->mode) && !directories_.may_log_mkdir(InodeId{make->parent})) plan.reset();
+    } else if (cache.is_written(plan->subject) && !acks_.allowed().sole_writer) {
+        // The topmost private directory is itself an entry of a shared one.
+        if (!cache.is_written(InodeId{cache.wire_attr(plan->subject)->parent})) plan.reset();
+    }
+    return plan;
+}
+
+// True: the change goes on later (A4).
+bool Changes::wait_for_closed_data(const ChangePtr& change, InodeId victim) {
+    if (std::exchange(change->follows_closed_data, true)) return false;
+    const bool is_last_name = victim && names_.attr(victim)->nlink == 1;
+    return acks_.wait_for_closed_data(is_last_name ? victim : InodeId{},
+                                      [=, this] { go_on(change); });
 }
 
 std::vector<InodeId> Changes::directories_of(const wire::MutationOpUnion& op) const {
@@ -103,12 +113,10 @@ void Changes::go_on(const ChangePtr& change) {
         return change->done({Status(Errc::io, "earlier directory changes were lost"), {}});
     const auto again = [=, this] { go_on(change); };
     const auto* rename = change->op.AsRename();
-    const bool data_first =
-        !change->data_sent &&
-        (change->op.AsLink() || (rename && (rename->flags & wire::kRenameNoReplace) == 0));
+    const bool data_first = !change->data_sent && (change->op.AsLink() || rename);
     const std::vector<InodeId> dirs = directories_of(change->op);
     for (InodeId dir : dirs) names_.kernel().names_change(dir);
-    if (!change->is_lock && may_log(change->caller) && change->caller.waits()) {
+    if (may_log(change->caller) && change->caller.waits()) {
         const auto is_ours = [&cache](InodeId dir) { return cache.writes(dir); };
         while (change->asked < dirs.size()) {
             const InodeId dir = dirs[change->asked++];
@@ -119,10 +127,11 @@ void Changes::go_on(const ChangePtr& change) {
         for (InodeId dir : dirs) {
             if (is_ours(dir)) directories_.use(dir);
         }
-        std::optional<LogPlan> plan = plan_change(cache, change->op);
-        const auto* make = change->op.AsMake();
-        if (plan && (!make || !S_ISDIR(make->mode) || directories_.may_log_mkdir(dirs.front()))) {
-            if (data_first && (!rename || plan->victim)) return send_data(change);
+        if (std::optional<LogPlan> plan = plan_of(*change)) {
+            if (data_first &&
+                (!rename || plan->victim || inodes_.untold().fails_new_name(plan->subject)))
+                return send_data(change);
+            if (plan->victim && wait_for_closed_data(change, plan->victim)) return;
             if (log.full() || (change->op.AsMake() && !log.has_inodes()))
                 return log.wait_for_room(again);
             if (rename) names_.before_rename(*rename, [] {});  // both are leased: it asks nothing
@@ -130,10 +139,22 @@ void Changes::go_on(const ChangePtr& change) {
         }
     }
     if (data_first) return send_data(change);
-    const Task send = [=, this] {
-        names_.change(change->caller, std::move(change->op), std::move(change->done));
-    };
-    rename ? names_.before_rename(*rename, send) : send();
+    // A rename may publish a whole tree.
+    if ((rename || change->op.AsUnlink()) && wait_for_closed_data(change, {})) return;
+    rename ? names_.before_rename(*rename, [=, this] { commit(change); }) : commit(change);
+}
+
+void Changes::commit(const ChangePtr& change) {
+    MetaDone done = std::move(change->done);
+    if (const auto* make = change->op.AsMake();
+        make && S_ISDIR(make->mode) && acks_.allowed().names) {
+        done = [this, done = std::move(done)](MetaAnswer answer) {
+            if (answer.status.is_ok() && answer.reply.attr)
+                directories_.created(InodeId{answer.reply.attr->ino});
+            done(std::move(answer));
+        };
+    }
+    names_.change(change->caller, std::move(change->op), std::move(done));
 }
 
 // The cache and the log take it in one step. The caller finds both so.
@@ -164,6 +185,7 @@ void Changes::answer(Change& change, LogPlan plan) {
         const bool writer = (make->open_flags & static_cast<uint32_t>(wire::OpenFlags::write)) != 0;
         answer.reply.lease = writer ? wire::LeaseMode::write : wire::LeaseMode::read;
         answer.reply.grant_number = 1;
+        answer.data_pending = make->data_pending = writer && acks_.allowed().close;
     }
     for (const auto& [ino, effect] : plan.touched) {
         if (!effect) continue;
@@ -173,7 +195,6 @@ void Changes::answer(Change& change, LogPlan plan) {
     }
     answer.reply.attr = cache.wire_attr(plan.subject);
     logged.subject = change.op.AsRename() || change.op.AsLink() ? plan.subject.value : 0;
-    entry.of_directory = S_ISDIR(answer.reply.attr->mode);
     answer.logged = true;
     cache.follow(change.op, plan.subject, plan.victim);
     const bool removes_directory = change.op.AsUnlink() && change.op.AsUnlink()->directory;

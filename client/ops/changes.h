@@ -8,9 +8,8 @@
 
 #include <optional>
 
-#include "client/coherence/flusher.h"
+#include "client/coherence/early_acks.h"
 #include "client/coherence/lost_locks.h"
-#include "client/names/lock_files.h"
 #include "client/names/log_plan.h"
 #include "client/names/view_changes.h"
 #include "client/names/written_directories.h"
@@ -25,14 +24,14 @@ public:
             Inodes& inodes,
             Flusher& flusher,
             const LostLocks& lost_locks,
-            const ClientOptions& options)
+            EarlyAcks& acks)
         : meta_(meta),
           names_(names),
           directories_(directories),
           inodes_(inodes),
           flusher_(flusher),
           lost_locks_(lost_locks),
-          options_(options) {}
+          acks_(acks) {}
 
     // `op` is a Make, Link, Unlink, Rename, SetAttr, SetXattr or RemoveXattr.
     template <typename T>
@@ -42,9 +41,10 @@ public:
         if (names_view(change->op))
             return change_view(meta_, names_, caller, change->op, change->done);
         change->losses = names_.log().losses();
-        if (options_.confirms_lock_files) detect_lock(*change);
         go_on(change);
     }
+
+    EarlyAcks& acks() const { return acks_; }
 
     // A program begins to list it. If it is removing a tree, it is going to need the lease. The
     // listing comes with that, so `list` is called after it.
@@ -62,11 +62,10 @@ private:
         uint64_t losses = 0;  // of the log, when it began
         size_t asked = 0;     // for so many of its directories
         bool data_sent = false;
-        bool is_lock = false;
+        bool follows_closed_data = false;
     };
     using ChangePtr = std::shared_ptr<Change>;
 
-    void detect_lock(Change& change);
     void send_data(const ChangePtr& change);
     void after_data(const ChangePtr& change,
                     InodeId dir,
@@ -74,6 +73,9 @@ private:
                     const Task& then);
     void after_data(const ChangePtr& change, InodeId ino, const Task& then);
     void go_on(const ChangePtr& change);
+    bool wait_for_closed_data(const ChangePtr& change, InodeId victim);
+    void commit(const ChangePtr& change);
+    std::optional<LogPlan> plan_of(const Change& change) const;
     bool may_log(const Caller& caller) const;
     std::vector<InodeId> directories_of(const wire::MutationOpUnion& op) const;
     void answer(Change& change, LogPlan plan);
@@ -84,8 +86,7 @@ private:
     Inodes& inodes_;
     Flusher& flusher_;
     const LostLocks& lost_locks_;
-    const ClientOptions& options_;
-    LockFiles lock_files_;
+    EarlyAcks& acks_;
     Nanos removing_until_ = 0;  // cluster time
 };
 

@@ -57,7 +57,7 @@ void OpenFiles::open(const Caller& caller, InodeId ino, uint32_t flags, Done<Ope
     if ((flags & OpenMode::kTruncate) != 0) untold.forget_data(ino);
     const InodePtr inode = inodes_.obtain(ino);
     ++inode->opens.pending;
-    make_known(inode, wants_write(flags), [=, this](const Status& status) {
+    make_known(inode, flags, [=, this](const Status& status) {
         --inode->opens.pending;
         if (status.code() == Errc::no_session || inode->lost) {
             return open(caller, ino, flags, done);  // the next one
@@ -93,13 +93,15 @@ void OpenFiles::reopen(const InodePtr& inode, const StatusDone& done) {
 }
 
 // Makes sure that the leader knows of the open. Requires: the caller has raised `pending`.
-void OpenFiles::make_known(const InodePtr& inode, bool writer, StatusDone done) {
-    inode->opens.ask([this, inode, writer, done = std::move(done)] {
+void OpenFiles::make_known(const InodePtr& inode, uint32_t flags, StatusDone done) {
+    inode->opens.ask([this, inode, flags, done = std::move(done)] {
+        const bool writer = wants_write(flags);
         Opens& opens = inode->opens;
         // One that was only not yet released is opened anew if it has no lease: it may get one.
         const bool usable = opens.handles > 0 || inode->lease.writes() ||
                             (inode->lease.held() && meta_.lease_valid());
-        const bool known = opens.registered && usable && (!writer || opens.registered_writer);
+        const bool known = opens.registered && usable && (!writer || opens.registered_writer) &&
+                           !inode->lacks_data();
         if (inode->lost || known) {
             done(inode->lost ? Status(Errc::no_session, "the session was ended") : ok_status());
             return opens.answered();
@@ -108,20 +110,20 @@ void OpenFiles::make_known(const InodePtr& inode, bool writer, StatusDone done) 
         op.ino = inode->ino.value;
         op.flags = writer ? kOpenWrite : kOpen;
         op.shares = true;
-        meta_.session_request(op,
-                              [this, inode, writer, times = inode->lease.times_given_back(), done](
-                                  const MetaAnswer& answer) {
-                                  if (answer.status.is_ok() && !inode->lost) {
-                                      inode->opens.registered = true;
-                                      inode->opens.registered_writer |= writer;
-                                      inode->opens.cacheable = answer.reply.cacheable;
-                                      leases_.take(inode, times, answer.reply);
-                                      locks_.opened(inode->ino, answer.reply);
-                                  }
-                                  done(answer.status);
-                                  inode->opens.answered();
-                                  leases_.advance(inode);
-                              });
+        const uint64_t times = inode->lease.times_given_back();
+        meta_.session_request(op, [=, this, is_own = inode->dirty()](const MetaAnswer& answer) {
+            if (answer.status.is_ok() && !inode->lost) {
+                inode->opens.registered = true;
+                inode->opens.registered_writer |= writer;
+                inode->opens.cacheable = answer.reply.cacheable;
+                leases_.take(inode, times, answer.reply);
+                locks_.opened(inode->ino, answer.reply);
+            }
+            done(answer.status.is_ok() && !is_own ? check_complete(answer.reply, flags)
+                                                  : answer.status);
+            inode->opens.answered();
+            leases_.advance(inode);
+        });
     });
 }
 
@@ -135,6 +137,8 @@ void OpenFiles::add_handle(const InodePtr& inode,
     file->flags = flags;
     file->opener = caller.pid;
     file->writer = wants_write(flags);
+    file->author = Author{caller.uid, caller.gid, file->may_map()};
+    if (!file->writer && inode->held) inode->held->mtime_committed = false;  // it may be a backup
     file->errors_told = file->errors_shown = inode->unwritten.error_count;
     inode->opens.wanted_elsewhere = false;
     if (file->writer) inode->opens.maybe_closed = false;
@@ -255,7 +259,7 @@ void OpenFiles::create(const Caller& caller,
         // So is a file that others have open: only an Open tells its writer of the sharing (F5).
         const bool shared =
             existed && answer.reply.lease == wire::LeaseMode::none && !answer.reply.sole_opener;
-        if (in_doubt || shared) {
+        if (in_doubt || shared || !check_complete(answer.reply, rest).is_ok()) {
             return open(caller, ino, rest, [=, this](Result<Opened> opened) {
                 const bool removed = existed && opened.code() == Errc::stale;
                 removed ? create(caller, parent, name, mode, flags, done) : done(std::move(opened));
@@ -267,6 +271,13 @@ void OpenFiles::create(const Caller& caller,
         inode->opens.registered_writer = wants_write(flags);
         leases_.take(inode, inode->lease.times_given_back(), answer.reply);
         locks_.opened(ino, answer.reply);
+        inode->opens.created = !existed;
+        if (answer.data_pending) {
+            inode->unwritten.note_writer(caller.pid, {});
+            inode->unwritten.mark = PendingMark::in_force;
+            inode->unwritten.touch();
+            flusher_.account(inode);
+        }
         add_handle(inode, caller, rest, done);
     });
 }
@@ -282,7 +293,7 @@ void OpenFiles::release(HandleId id) {
     if (file->cached) --file->inode->opens.cached;
     if (file->writer && !file->cached) --file->inode->opens.past;
     --file->inode->opens.handles;
-    if (file->writer) --file->inode->opens.writers;
+    if (file->writer && --file->inode->opens.writers == 0) file->inode->opens.created = false;
     if (file->writer) file->inode->opens.was_appended = (file->flags & OpenMode::kAppend) != 0;
     if (file->may_map()) --file->inode->opens.mappers;
     // The next open decides about the pages that the kernel keeps.
@@ -303,6 +314,7 @@ void OpenFiles::close_if_unused(const InodePtr& inode) {
 // Changes are written back, the lease ends, the leader forgets the open.
 void OpenFiles::close(const InodePtr& inode, bool may_linger) {
     if (inodes_.find(inode->ino) == inode) inodes_.obtain(inode->ino);  // it is no longer cached
+    flusher_.skip_empty_commit(*inode);
     if (inode->lease.writes() && (inode->dirty() || inode->held->grower)) {
         // A log that is opened for each line is written back once per kLinger.
         if (may_linger && inode->opens.reopened) return linger(inode);
@@ -341,6 +353,7 @@ bool OpenFiles::may_cache(const Inode& inode) const {
 
 void OpenFiles::tick() {
     leases_.tick();
+    pages_.return_idle_leases();
     inodes_.evict_older(loop_.now() - kCachedFor);
 }
 

@@ -70,7 +70,7 @@ public:
     void stop() { timer_.stop(); }
 
 private:
-    void make_known(const InodePtr& inode, bool writer, StatusDone done);
+    void make_known(const InodePtr& inode, uint32_t flags, StatusDone done);
     void add_handle(const InodePtr& inode, const Caller& caller, uint32_t flags, Done<Opened> done);
     void prepare(const HandlePtr& file, const Caller& caller, StatusDone done);
     void close(const InodePtr& inode, bool may_linger);

@@ -24,7 +24,14 @@ constexpr const char* kReportName = "UNAPPLIED-CHANGES";
 void Salvage::add(const Inode& inode) {
     if (!inode.held || !inode.dirty() || inode.held->attr.nlink == 0) return;
     if (std::ranges::find(queue_, inode.ino, &File::copy) != queue_.end()) return;
-    File file{inode.shown(), inode.unwritten.tail, {}, {}, inode.unwritten.dirty_since};
+    File file{inode.shown(), inode.unwritten.tail, {}, {}};
+    // The copy of a small file includes its older contents.
+    const bool reveals = inode.held->is_inline && inode.held->attr.size > 0;
+    if (const auto& author = inode.unwritten.author;
+        author && author->uid != file.attr.uid && (author->may_read || !reveals)) {
+        file.attr.uid = author->uid;
+        file.attr.gid = author->gid;
+    }
     for (const WriteBuffer::Piece& piece : inode.unwritten.buffer.overlay(0, kFileSizeLimit))
         file.pieces.push_back(piece);
     if (inode.held->small() && !inode.held->inline_data.empty())
@@ -44,9 +51,7 @@ void Salvage::add(const std::deque<NameLog::Entry>& dropped) {
                             {InodeId{rename->new_parent}, rename->new_name});
         const auto* make = logged.op.AsMake();
         if (!make) continue;
-        paths_.remember(
-            InodeId{logged.ino},
-            entry.diversions > 0 ? entry.origin : Location{InodeId{make->parent}, make->name});
+        paths_.remember(InodeId{logged.ino}, {InodeId{make->parent}, make->name});
         // A file with data is saved when its inode is dropped.
         const InodeId ino{logged.ino};
         const InodePtr inode = inodes_.find(ino);
@@ -66,18 +71,10 @@ void Salvage::add(const std::deque<NameLog::Entry>& dropped) {
     for (const NameLog::Entry& entry : dropped) report(entry);
 }
 
-// A new name that is about to be diverted needs no report.
-void Salvage::on_conflict(const NameLog::Entry& entry) {
-    if (entry.diversions > 0 || entry.origin.name.empty()) report(entry);
-}
-
-void Salvage::on_no_space(const Inode& inode) {
-    const Unwritten& changes = inode.unwritten;
-    if (!changes.closed_early && changes.dirty_since >= outage_ended_) return;
-    const auto is_same = [&](const File& file) {
-        return file.attr.ino == inode.ino && file.dirty_since == changes.dirty_since;
-    };
-    if (std::ranges::none_of(queue_, is_same)) add(inode);
+void Salvage::on_failure(Inode& inode, Errc why) {
+    Unwritten& changes = inode.unwritten;
+    if (why == Errc::nospc && !changes.closed_early && changes.dirty_since >= outage_ended_) return;
+    if (!std::exchange(changes.salvaged, true)) add(inode);
 }
 
 void Salvage::report(const NameLog::Entry& entry) {
@@ -202,6 +199,7 @@ void Salvage::finish(const Status& status) {
                                  ? "the unwritten data of inode " + file.attr.ino.to_string()
                                  : kReportName;
     if (status.is_ok()) {
+        inodes_.untold().forget_data(file.copy);  // of earlier attempts
         LFS_LOG(warn, "saved {} in the recovery directory of user {}", what, file.attr.uid);
     } else {
         if (!refused_)

@@ -36,10 +36,9 @@ public:
     void add(const Inode& inode);
     // Reports a dropped log, saves what it created without data, and notes the other paths.
     void add(const std::deque<NameLog::Entry>& dropped);
-    void on_conflict(const NameLog::Entry& entry);
-    // Keeps data whose writer cannot be expected to handle ENOSPC: it has closed the file, or wrote
-    // before an outage.
-    void on_no_space(const Inode& inode);
+    // Keeps the data of a failed write-back. After ENOSPC it does so only if the writer cannot be
+    // expected to handle the error: it has closed the file, or wrote before an outage.
+    void on_failure(Inode& inode, Errc why);
     void on_outage_over() { outage_ended_ = loop_.now(); }
 
     size_t pending() const { return queue_.size(); }
@@ -51,8 +50,7 @@ private:
         Attr attr;
         std::vector<WriteBuffer::Piece> pieces;
         std::string link_target;
-        InodeId copy;  // once it is created
-        Nanos dirty_since = 0;
+        InodeId copy;                               // once it is created
         std::vector<UnappliedChange> changes = {};  // only a report has them
 
         Caller owner() const { return {.uid = attr.uid, .gid = attr.gid, .recovers = true}; }

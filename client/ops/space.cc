@@ -89,7 +89,13 @@ void Space::begin_step(const JobPtr& job) {
         if (job->has(kFallocatePunchHole) && job->end >= job->held().size)
             job->end = next_border(job->end, kBlockSize);
         job->step_end = std::min(job->end, next_border(job->from + 1, kChunkSize));
-        job->has(kFallocatePunchHole) ? punch(job) : check_quota(job, false);
+        const Task step = [=, this] {
+            job->has(kFallocatePunchHole) ? punch(job) : check_quota(job, false);
+        };
+        if (!zeros || job->from >= job->held().tail_start() || job->held().mtime_committed)
+            return step();
+        flusher_.touch(*job->inode);  // A5
+        flusher_.flush(job->inode, then(job, step));
     });
 }
 

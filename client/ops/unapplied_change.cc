@@ -44,21 +44,18 @@ UnappliedChange unapplied_change(const NameLog::Entry& entry) {
     const auto at = [](uint64_t ino, const std::string& name) {
         return Location{InodeId{ino}, name};
     };
-    const auto added = [&](uint64_t parent, const std::string& name) {
-        return entry.origin.name.empty() ? at(parent, name) : entry.origin;
-    };
     if (const auto* make = op.AsMake()) {
         return {S_ISDIR(make->mode) ? "mkdir" : "create",
-                {added(make->parent, make->name)},
+                {at(make->parent, make->name)},
                 fmt::format(" mode={:04o}", make->mode & 07777 & ~entry.op.caller->umask)};
     }
     if (const auto* link = op.AsLink())
-        return {"link", {at(link->ino, ""), added(link->new_parent, link->new_name)}, ""};
+        return {"link", {at(link->ino, ""), at(link->new_parent, link->new_name)}, ""};
     if (const auto* unlink = op.AsUnlink())
         return {unlink->directory ? "rmdir" : "unlink", {at(unlink->parent, unlink->name)}, ""};
     if (const auto* rename = op.AsRename()) {
         return {"rename",
-                {at(rename->parent, rename->name), added(rename->new_parent, rename->new_name)},
+                {at(rename->parent, rename->name), at(rename->new_parent, rename->new_name)},
                 ""};
     }
     if (const auto* set = op.AsSetAttr())

@@ -45,6 +45,7 @@ void ViewFiles::open(const Caller& caller,
     op.count = kChunksWithOpen;
     meta_.query(caller, op, [=, this](MetaAnswer answer) {
         if (const Result<Attr> attr = attr_of(answer); !attr) return done(attr.status());
+        if (Status whole = check_complete(answer.reply, flags); !whole.is_ok()) return done(whole);
         Opened opened = add_handle(std::move(answer.reply));
         opened.direct_io = opens_direct(flags);
         opened.keep_cache = wire::is_snapshot(seen.view);

@@ -58,6 +58,8 @@ void Writer::write(const Caller& caller,
 
 bool Writer::writes_through(const Handle& file, const WriteJob& job) const {
     const Inode& inode = *file.inode;
+    // The error must reach the call that has caused it.
+    if (job.way != Way::of_page && flusher_.is_short_of_space()) return true;
     if (!inode.lease.shared() || !file.may_map() || job.at_end) return false;
     if (job.way == Way::of_page && inode.may_store()) return false;  // a sweep's pages go together
     return locks_.holds_any() && !planted_bug("client.locked_write_buffered");
@@ -85,7 +87,7 @@ void Writer::admit(const Caller& caller,
         return quotas_.ask(inode, offset + size, [=, this] { write(caller, file, again, done); });
     }
     has_begun(caller.fate);
-    inode->unwritten.note_writer(job.way == Way::of_page ? 0 : caller.pid);
+    inode->unwritten.note_writer(job.way == Way::of_page ? 0 : caller.pid, file->author);
     held.written_by(caller);
     inode->opens.maybe_closed = false;
     inode->write(
@@ -113,25 +115,18 @@ void Writer::admit(const Caller& caller,
     quotas_.commit_if_due(inode);
 }
 
-void Writer::close(const HandlePtr& file, bool may_defer, StatusDone done) {
+void Writer::close(const HandlePtr& file, StatusDone done) {
     const InodePtr inode = file->inode;
     if (inode->lost || !inode->dirty()) return done(untold_error(*file));
-    // After a crash, nothing would show that the committed part is not the whole file (R3).
-    const bool hides_rest = inode->held && inode->held->looks_complete;
-    if (may_defer && (!hides_rest || inode->opens.reopened) && meta_.responsive() &&
-        leases_.may_write_now(*inode) && meta_.roomy() && !flusher_.has_failed_lately()) {
-        // A log that is opened for each line waits once per write-back.
-        if (hides_rest)
-            return flusher_.mark_incomplete(inode, [=, this](bool ok) { close(file, ok, done); });
-        inode->unwritten.closed_early = true;
+    if (!locks_.has_any(file->ino) && leases_.may_write_now(*inode) && acks_.close_early(*file))
         return done(untold_error(*file));
-    }
     const bool last =
         inode->opens.handles == 1 && inode->opens.pending == 0 && inode->waiters.empty();
-    // First, so that the commit carries the release. A mapping outlives the descriptor.
-    if (last && !inode->has_pages_alone()) leases_.wind_down(inode);
-    flusher_.flush(inode, [file, done = std::move(done)](const Status& status) {
-        done(status.is_ok() ? untold_error(*file) : status);
+    // First, so that the commit carries the release. A mapping outlives the descriptor, and a log
+    // that is opened for each line will need the lease again.
+    if (last && !inode->has_pages_alone() && !inode->opens.reopened) leases_.wind_down(inode);
+    flusher_.flush(inode, [this, file, done = std::move(done)](const Status& status) {
+        acks_.after_log([=] { done(status.is_ok() ? untold_error(*file) : status); });
     });
 }
 
@@ -140,6 +135,8 @@ void Writer::fsync(const Caller& caller, const HandlePtr& file, bool datasync, S
         const Status synced = status.is_ok() ? untold_error(*file) : status;
         if (is_waited_for(fate)) {
             file->errors_told = file->errors_shown = file->inode->unwritten.error_count;
+            file->inode->unwritten.mark =
+                PendingMark::ending;  // later synced data must be readable
         }
         done(synced);
     };

@@ -8,7 +8,7 @@
 // single-thread: the loop.
 #pragma once
 
-#include "client/coherence/flusher.h"
+#include "client/coherence/early_acks.h"
 #include "client/coherence/leases.h"
 #include "client/coherence/locks.h"
 #include "client/coherence/pages.h"
@@ -33,6 +33,7 @@ public:
     Writer(MetaClient& meta,
            Leases& leases,
            Flusher& flusher,
+           EarlyAcks& acks,
            Pages& pages,
            Quotas& quotas,
            const Locks& locks,
@@ -40,6 +41,7 @@ public:
         : meta_(meta),
           leases_(leases),
           flusher_(flusher),
+          acks_(acks),
           pages_(pages),
           quotas_(quotas),
           locks_(locks),
@@ -50,8 +52,8 @@ public:
                const WriteJob& job,
                Done<uint64_t> done);
     // close(2). The last handle's commit gives the lease back, so that the next open elsewhere need
-    // not recall it. `may_defer`: the file is written back after the answer.
-    void close(const HandlePtr& file, bool may_defer, StatusDone done);
+    // not recall it.
+    void close(const HandlePtr& file, StatusDone done);
     void fsync(const Caller& caller, const HandlePtr& file, bool datasync, StatusDone done);
 
 private:
@@ -64,6 +66,7 @@ private:
     MetaClient& meta_;
     Leases& leases_;
     Flusher& flusher_;
+    EarlyAcks& acks_;
     Pages& pages_;
     Quotas& quotas_;
     const Locks& locks_;

@@ -101,8 +101,9 @@ private:
     }
 
     Status replace(const Attr& old, uint64_t size, const std::function<Status(HandleId)>& fill) {
-        LFS_ASSIGN(const Opened target,
-                   keep_open(in_.call<Result<Opened>>(&Vfs::open, old.ino, kWrite)));
+        LFS_ASSIGN(
+            const Opened target,
+            keep_open(in_.call<Result<Opened>>(&Vfs::open, old.ino, kWrite | OpenMode::kAsStored)));
         LFS_ASSIGN(const std::optional<Opened> place, stage_for(old, size));
         if (!place) return rewrite_in_place(target, fill);
         const Opened& staged = *place;

@@ -142,7 +142,11 @@ void ChunkClient::learn_node(const wire::NodeAddressT& address) {
     node.connector->start_asleep();
 }
 
-void ChunkClient::link_failed(uint64_t id) { nodes_.at(id).avoid_until = loop_.now() + kSecond; }
+void ChunkClient::link_failed(uint64_t id) {
+    Node& node = nodes_.at(id);
+    node.link_failed_at = loop_.now();
+    node.avoid_until = loop_.now() + kSecond;
+}
 
 void ChunkClient::call(
     uint64_t id, uint16_t method, Bytes body, Buffer payload, Nanos timeout, Reply reply) {
@@ -268,6 +272,7 @@ uint64_t ChunkClient::add_write(Write write) {
         LFS_ASSERT(apart || planted_bug("client.overlapping_writes"));  // [10]
     }
     const uint64_t number = ++last_write_no_;
+    write.began = loop_.now();
     writes_.emplace(number, std::move(write));
     return number;
 }
@@ -329,6 +334,11 @@ void ChunkClient::on_written(uint64_t number,
     if (status.is_ok() && from_wire(reply.commit_point.get()) >= write.chunk->reached)
         write.chunk->blocks = reply.blocks;
     if (status.is_ok()) return finish_write(number, from_wire(reply.commit_point.get()));
+    if (reply.errc != 0) {
+        write.unreachable = 0;
+    } else if (nodes_.contains(node) && nodes_.at(node).link_failed_at >= write.began) {
+        write.unreachable = node;
+    }
     const bool hopeless =
         code != Errc::nospc || !may_find_room(node) || planted_bug("client.first_nospc_counts");
     if (is_final(code) && hopeless) return finish_write(number, status);
@@ -479,6 +489,14 @@ void ChunkClient::renew(
             call(now.status());
     };
     events_.fetch_grant(ino, chunk->grant.index, std::move(fetched));
+}
+
+std::map<InodeId, uint64_t> ChunkClient::unreachable() const {
+    std::map<InodeId, uint64_t> nodes;
+    for (const auto& [number, write] : writes_) {
+        if (write.unreachable != 0) nodes.emplace(write.ino, write.unreachable);
+    }
+    return nodes;
 }
 
 std::string ChunkClient::waits_for(InodeId ino) const {

@@ -109,6 +109,9 @@ public:
     uint64_t corrupt_replies() const { return corrupt_replies_; }
     // The node that an operation on the inode waits for, "" if none is known.
     std::string waits_for(InodeId ino) const;
+    // The files with a write whose link has failed, and which no chunkd has answered since, each
+    // with the chunkd of that link.
+    std::map<InodeId, uint64_t> unreachable() const;
 
 private:
     struct Node {
@@ -119,6 +122,7 @@ private:
         Nanos avoid_until = 0;                 // reads prefer others
         Nanos full_since = 0;  // it has said to all writes since that it has no room
         Nanos full_last = 0;
+        Nanos link_failed_at = 0;
         bool is_local = false;
         std::string zone;
     };
@@ -138,6 +142,8 @@ private:
         uint64_t newer = 0;  // writes to the chunk that were begun after this one
         int tries = 0;
         Nanos corrupt_since = 0;  // answered so since, and not otherwise
+        Nanos began = 0;
+        uint64_t unreachable = 0;  // see unreachable()
     };
     struct Read;
     using ReadPtr = std::shared_ptr<Read>;

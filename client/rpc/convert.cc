@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "client/rpc/convert.h"
 
+#include "common/base/inode_flags.h"
+#include "common/base/planted_bug.h"
+
 namespace lumeofs::client {
 
 Attr to_attr(const wire::AttrT& wire) {
@@ -18,6 +21,7 @@ Attr to_attr(const wire::AttrT& wire) {
     attr.ctime_ns = wire.ctime_ns;
     attr.btime_ns = wire.btime_ns;
     attr.version = wire.version;
+    attr.data_version = wire.data_version;
     attr.flags = wire.flags;
     return attr;
 }
@@ -36,6 +40,7 @@ void put_attr(const Attr& attr, wire::AttrT* into) {
     into->ctime_ns = attr.ctime_ns;
     into->btime_ns = attr.btime_ns;
     into->version = attr.version;
+    into->data_version = attr.data_version;
     into->flags = attr.flags;
 }
 
@@ -98,6 +103,14 @@ wire::SetAttrT to_wire(InodeId ino, const SetAttrs& attrs) {
     op.flags = attrs.flags.value_or(0);
     if (attrs.kill_suid) add(Bits::kill_suid);
     return op;
+}
+
+Status check_complete(const wire::MetaReplyT& opened, uint32_t flags) {
+    if (!opened.attr || (opened.attr->flags & InodeFlags::kDataPending) == 0 ||
+        (flags & (OpenMode::kTruncate | OpenMode::kAsStored)) != 0 ||
+        planted_bug("client.pending_file_opens"))
+        return {};
+    return Status(Errc::io, "the file is incomplete: its writer has not delivered the data");
 }
 
 }  // namespace lumeofs::client

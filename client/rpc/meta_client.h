@@ -52,8 +52,9 @@ namespace lumeofs::client {
 struct MetaAnswer {
     Status status;
     wire::MetaReplyT reply;
-    int tries = 1;        // more than one: an earlier try may have been carried out
-    bool logged = false;  // it comes from memory
+    int tries = 1;              // more than one: an earlier try may have been carried out
+    bool logged = false;        // it comes from memory
+    bool data_pending = false;  // and the new file will have InodeFlags::kDataPending
 };
 using MetaDone = std::function<void(MetaAnswer)>;
 
@@ -91,7 +92,7 @@ enum class Change {
     // Of a file whose write lease we hold. It ends with the session, and may use the reserved
     // slots, as a recall may wait for it [29].
     leased,
-    // Of the recovery directory. As `leased`, and ahead of the name log, which may wait for it.
+    // Of the recovery directory. As `leased`, and ahead of the name log.
     recovery,
 };
 
@@ -153,6 +154,7 @@ public:
     Nanos lease_until() const { return session_.lease_until; }
     bool ready() const { return phase_ == Phase::ready; }
     bool roomy() const { return session_.roomy; }  // as the leader has said last
+    bool nearly_full() const { return session_.nearly_full; }
     uint64_t session() const { return session_.number; }
     // The session's name at the chunkds.
     uint64_t writer() const { return session_.writer; }
@@ -190,6 +192,7 @@ private:
         uint64_t client_id_low = 0;
         Nanos lease_until = 0;
         bool roomy = false;
+        bool nearly_full = false;
 
         void extend(Nanos sent, const wire::MetaReplyT& reply);
     };

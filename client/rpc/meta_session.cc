@@ -297,6 +297,7 @@ MetaClient::Session MetaClient::new_session() {
 
 void MetaClient::Session::extend(Nanos sent, const wire::MetaReplyT& reply) {
     roomy = reply.roomy;
+    nearly_full = reply.nearly_full;
     if (reply.lease_time_ns == 0) return;  // it was not
     lease_until = std::max(lease_until, sent + shortened(static_cast<Nanos>(reply.lease_time_ns)));
 }

@@ -132,15 +132,20 @@ lumeo_unit(health health MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(health volumes.older_disk_votes CASE "a rolled-back disk loses its vote*")
 lumeo_unit(names names MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(names metad.query_revokes metad.covered_is_cached client.log_not_flushed
-    client.flushed_directory_alone client.listing_endless client.lock_file_logged
+    client.flushed_directory_alone client.listing_endless
     client.append_call_split client.no_directory_prefetch ns.rename_depth_unchecked
-    client.reopened_close_early metad.unknown_writer_trusted)
+    metad.unknown_writer_trusted)
 lumeo_planted(names client.spare_trusted ns.spare_of_another FILE "*spare_chunks_test.cc")
 lumeo_unit(outage outage MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(outage metad.declared_beside_writer metad.silent_is_ended metad.resumes_without_locks
     metad.replay_unchecked metad.incomplete_replaces client.log_not_replayed
     client.tail_not_kept client.reclaim_unchecked client.nothing_salvaged
     client.lost_lock_guards_nothing metad.lock_taken_unrecorded metad.abandoned_tail_stays)
+lumeo_planted(outage client.shared_directory_logged metad.seen_directory_private client.every_close_early
+    client.pending_file_opens client.backlog_unbounded client.removal_overtakes_data
+    FILE "*acknowledgement_test.cc")
+lumeo_planted(outage client.overwrite_unannounced ns.changes_uncounted metad.stall_extends_recall
+    FILE "*buffered_data_test.cc")
 lumeo_unit(handover handover MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(handover client.drain_keeps_pages client.drain_keeps_data client.handover_drops_locks
     client.take_back_reuses_numbers client.restart_ignores_writers client.ledger_forgets_locks

@@ -127,6 +127,7 @@ TEST_CASE("a refused commit that gives the lease back is made again, and then it
         const auto elsewhere = other.open(f.file.attr.ino);
         REQUIRE(elsewhere.is_ok());
         CHECK(*other.read(elsewhere->handle, kChunkSize, 5000) == pattern(3, 5000));
+        REQUIRE(f.client.turn([&] { return f.client.vfs->status().recovery_pending == 0; }));
         CHECK(f.client.vfs->status().dirty_bytes == 0);
         if (recalled) CHECK(f.client.close(f.file.handle).code() == Errc::io);
     }

@@ -449,7 +449,7 @@ TEST_CASE("a close that did not wait has its failure told by the next use of the
     Cluster cluster;
     Namer namer(cluster, 1);
     const InodeId good = *namer.file(kRootInode, "good", 100);
-    const Opened file = *namer.create_in(kRootInode, "new");
+    const Opened file = *namer.create("new", 2 | OpenMode::kAppend);
     REQUIRE(namer.fsync(file.handle).is_ok());
     REQUIRE(namer.write(file.handle, 0, pattern(1, 100'000)).is_ok());
     namer.cut_off();
@@ -504,9 +504,9 @@ TEST_CASE("a file whose data is lost does not replace another one") {
     SUBCASE("at the leader") { logged = false; }
     const Opened file = *one.create_in(dir, "new");
     REQUIRE(one.sync(dir).is_ok());
-    if (!logged) REQUIRE(other.mkdir(dir, "revokes the lease").is_ok());
     REQUIRE(one.write(file.handle, 0, pattern(1, 100)).is_ok());
-    REQUIRE(one.close(file.handle).is_ok());
+    REQUIRE(one.flush(file.handle).is_ok());
+    if (!logged) REQUIRE(other.mkdir(dir, "revokes the lease").is_ok());
     one.cut_off();
     std::optional<Status> renamed;
     one.vfs->rename(
@@ -539,7 +539,7 @@ TEST_CASE("where room is short, everything waits for its answer") {
     cluster.run_for(10 * kSecond);
     const Opened file = *namer.create_in(kRootInode, "f");
     CHECK(namer.logged() == 0);
-    REQUIRE(namer.write(file.handle, 0, pattern(1, 100'000)).is_ok());
+    CHECK(namer.write(file.handle, 0, pattern(1, 100'000)).code() == Errc::nospc);
     CHECK(namer.flush(file.handle).code() == Errc::nospc);
 }
 

@@ -6,15 +6,25 @@
 
 namespace lumeofs::client_test {
 
+// As a mount without options.
+inline ClientOptions default_mount() {
+    ClientOptions options;
+    options.deferred = [] { return Deferred{.names = true, .close = true}; };
+    return options;
+}
+
+// As a mount with `sole_writer`, or else with `dirsync,sync_close`.
 inline ClientOptions deferring(bool defers) {
     ClientOptions options;
-    options.deferred = [defers] { return Deferred{defers, defers}; };
+    options.deferred = [defers] { return Deferred{defers, defers, defers}; };
     return options;
 }
 
 struct Namer : TestClient {
     explicit Namer(Cluster& c, uint64_t seed, bool defers = true)
-        : TestClient(c, seed, deferring(defers)) {
+        : Namer(c, seed, deferring(defers)) {}
+    Namer(Cluster& c, uint64_t seed, ClientOptions options)
+        : TestClient(c, seed, std::move(options)) {
         start();
         c.run_for(2 * kBeat);  // until it has heard that there is room
     }

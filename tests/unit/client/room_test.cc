@@ -26,8 +26,8 @@ struct Rewritten {
         REQUIRE(client.write(file, 100, part).is_ok());
         std::copy(part.begin(), part.end(), content.begin() + 100);
     }
-    void cannot_grow() {
-        REQUIRE(client.write(file, 3'000, pattern(3, 10'000)).is_ok());
+    void cannot_grow(Errc at_write = Errc::ok) {
+        REQUIRE(client.write(file, 3'000, pattern(3, 10'000)).code() == at_write);
         CHECK(client.fsync(file).code() == Errc::nospc);
         CHECK(client.getattr(ino)->size == 3'000);
         CHECK(*client.read(file, 0, 20'000) == content);
@@ -113,7 +113,7 @@ TEST_CASE("a full cluster costs one line of the log for each file") {
 TEST_CASE_FIXTURE(Rewritten, "a small file that cannot grow for want of space is what it was") {
     cluster.fill_chunkds();
     cluster.run_for(kRoomKnown);
-    cannot_grow();
+    cannot_grow(Errc::nospc);
     grows_when_there_is_space();
 }
 
@@ -126,7 +126,7 @@ TEST_CASE("what the metads had no room for is not shown as if it were there") {
     auto file = client.open(ino);
     cluster.fill_metads();
     cluster.run_for(kRoomKnown);
-    REQUIRE(client.write(file->handle, 100, pattern(2, 3'500)).is_ok());
+    REQUIRE(client.write(file->handle, 100, pattern(2, 3'500)).code() == Errc::nospc);
     CHECK(client.fsync(file->handle).code() == Errc::nospc);
     auto later = client.open(ino);
     CHECK(*client.read(later->handle, 0, 5'000) == before);
@@ -172,7 +172,7 @@ TEST_CASE("a small file that was made very long stays so when there is no space 
     auto file = client.open(ino);
     cluster.fill_chunkds();
     cluster.run_for(kRoomKnown);
-    REQUIRE(client.write(file->handle, 5'000, pattern(3, 100)).is_ok());
+    REQUIRE(client.write(file->handle, 5'000, pattern(3, 100)).code() == Errc::nospc);
     CHECK(client.fsync(file->handle).code() == Errc::nospc);
     CHECK(client.getattr(ino)->size == kLong);
     CHECK(*client.read(file->handle, 0, 100) == before);

@@ -20,7 +20,7 @@ const Bytes kOneByte{1};
 
 ClientOptions writing_back() {
     ClientOptions options;
-    options.deferred = [] { return Deferred{true, true}; };
+    options.deferred = [] { return Deferred{true, true, true}; };
     options.is_dying = [](int32_t pid) { return is_unidentified(pid); };
     return options;
 }
@@ -287,7 +287,8 @@ TEST_CASE("after a crash only the handles that may have lost data fail (U3)") {
     Succession t;
     t.start_ledger();
     const Opened clean = t.recorded("clean"), dirty = t.recorded("dirty");
-    const Opened settled = t.recorded("settled"), closed = *t.mount->create("closed");
+    const Opened settled = t.recorded("settled"),
+                 closed = *t.mount->create("closed", 2 | OpenMode::kAppend);
     REQUIRE(t.mount->fsync(closed.handle).is_ok());
     t.ledger->opened(closed.handle);
     const auto write = [&t](const Opened& file) {

@@ -179,7 +179,7 @@ TEST_CASE("a recall costs one request per holder") {
 TEST_CASE("a log that is reopened for each line keeps its lease") {
     Hosts t;
     ClientOptions options;
-    options.deferred = [] { return Deferred{true, true}; };
+    options.deferred = [] { return Deferred{true, true, true}; };
     TestClient logger(t.cluster, 4, options);
     logger.start();
     const uint64_t requests = t.requests([&] {

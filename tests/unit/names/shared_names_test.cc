@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Directories and logs that several clients use: flushes, listings, lock files, appends, prefetch.
+// Directories and logs that several clients use: flushes, listings, appends, prefetch.
 #include <sys/stat.h>
 #include <cstdlib>
 
@@ -133,41 +133,6 @@ TEST_CASE_FIXTURE(TwoClients, "a listing ends while files are being created (N12
     CHECK(count(false) == files);
 }
 
-TEST_CASE_FIXTURE(TwoClients, "a client that is cut off does not share a lock file (N13)") {
-    ClientOptions options = deferring(true);
-    options.confirms_lock_files = true;
-    TestClient away(cluster, 3, options);
-    away.start();
-    cluster.run_for(2 * kBeat);
-    const auto mkdir = [&](InodeId parent, const std::string& name) {
-        return begin<Attr>(
-            [&](auto done) { away.vfs->mkdir(away.caller, parent, name, 0755, done); });
-    };
-    const auto made = [&](InodeId parent, const std::string& name) {
-        const auto answer = mkdir(parent, name);
-        REQUIRE(away.turn([&] { return answer->has_value(); }));
-        return (**answer)->ino;
-    };
-    const InodeId jobs = made(dir, "jobs");
-    for (int i = 0; i < 6; ++i) made(jobs, "block" + std::to_string(i));
-    CHECK(away.vfs->status().changes_logged > 0);  // a series is still deferred
-    std::string name = "mutex";
-    SUBCASE("by its name") { name = "index.lock"; }
-    SUBCASE("after a pause") { cluster.run_for(2 * kSecond); }
-    SUBCASE("of another user") { away.caller = {.uid = 7, .pid = 7}; }
-    SUBCASE("taken again") {
-        made(jobs, name);
-        REQUIRE(away.status([&](auto done) { away.vfs->rmdir({}, jobs, name, done); }).is_ok());
-    }
-    cluster.run_for(kSecond / 10);
-    away.cut_off();
-    const auto first = mkdir(jobs, name);
-    REQUIRE(reader.mkdir(jobs, name).is_ok());
-    away.join_again();
-    REQUIRE(away.turn([&] { return first->has_value(); }));
-    CHECK((**first).code() == Errc::exist);
-}
-
 TEST_CASE_FIXTURE(TwoClients, "an append call that the kernel splits stays in one piece (N14)") {
     ThreadState thread{0, true, 0};
     ClientOptions options;
@@ -243,31 +208,6 @@ TEST_CASE_FIXTURE(TwoClients, "files that are read in listing order are prefetch
     }
 }
 
-TEST_CASE_FIXTURE(TwoClients, "a reopened file replaces a good one only if it is complete (R3)") {
-    uint64_t size = 100;
-    int appends = 1;
-    bool crashes = true;
-    SUBCASE("once") {}
-    SUBCASE("repeatedly") { appends = 5; }
-    SUBCASE("repeatedly, in a chunk") { size = 9'000, appends = 5; }
-    SUBCASE("by a writer that lives") { appends = 5, crashes = false; }
-    REQUIRE(writer.file(dir, "good", 50).is_ok());
-    const InodeId file = *writer.file(dir, "new", size);
-    cluster.run_for(kSecond);
-    for (int i = 0; i < appends; ++i) {
-        const HandleId handle = writer.open(file, 1 | OpenMode::kAppend)->handle;
-        REQUIRE(writer.write(handle, size++, {1}).is_ok());
-        const Nanos before = cluster.now();
-        REQUIRE(writer.flush(handle).is_ok());
-        if (i >= 2) CHECK(cluster.now() == before);  // without a message
-        if (i + 1 == appends && crashes) writer.cut_off();
-        writer.vfs->release(handle, [](const Status&) {});
-    }
-    const bool complete = appends == 1 || !crashes;
-    CHECK(reader.rename(dir, "new", dir, "good").code() == (complete ? Errc::ok : Errc::io));
-    CHECK(reader.find(dir, "good")->size == (complete ? size : 50));
-}
-
 TEST_CASE_FIXTURE(TwoClients, "an empty file stays suspect if its writer died with the leader") {
     REQUIRE(writer.file(dir, "good", 50).is_ok());
     const Opened file = *writer.create_in(dir, "new");
@@ -280,7 +220,6 @@ TEST_CASE_FIXTURE(TwoClients, "an empty file stays suspect if its writer died wi
     SUBCASE("an old file, once the session is dormant") { cluster.run_for(61 * kMinute); }
     REQUIRE(writer.write(file.handle, 0, {1}).is_ok());
     writer.cut_off();
-    REQUIRE(writer.close(file.handle).is_ok());
     cluster.kill_metad(0);
     cluster.start_metad(0);
     cluster.run_for(waited);

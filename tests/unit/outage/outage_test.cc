@@ -1,21 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 // Long outages of a living client, and renames of files whose writer has disappeared.
-#include <sys/stat.h>
-#include <cstdlib>
-
-#include "common/base/planted_bug.h"
 #include "metad/server.h"
 #include "metad/service/metad_service.h"
 #include "metad/service/sessions/session_service.h"
-#include "tests/support/world/cluster.h"
-#include "tests/unit/client/namer.h"
+#include "tests/unit/outage/fixture.h"
 
 namespace lumeofs::client_test {
 namespace {
-
-constexpr int32_t kHolder = 77, kBystander = 88;
-
-Bytes data_of_size(uint64_t size) { return pattern(size, size); }
 
 Errc try_lock(TestClient& mount, HandleId handle, LockWish wish = LockWish::once) {
     const Lock lock{1, LockType::write, 0, Lock::kEnd, false, mount.caller.pid};
@@ -23,88 +14,12 @@ Errc try_lock(TestClient& mount, HandleId handle, LockWish wish = LockWish::once
         .code();
 }
 
-struct Outage {
-    Outage() {
-#if LUMEO_PLANTED_BUGS
-        set_planted_bug(std::getenv("LUMEO_BUG"));  // see tests/sim/PLANTED.md
-#endif
-        away.caller.uid = away.caller.gid = 1000;
-        away.caller.pid = kHolder;
-        dir = away.mkdir(kRootInode, "d")->ino;
-        REQUIRE(away.mkdir(dir, "first").is_ok());  // takes the lease
-        REQUIRE(away.rmdir(dir, "first").is_ok());
-        REQUIRE(away.sync_all().is_ok());
-    }
-    // Unlike cut_off(), this leaves the connection open.
-    void partition() {
-        cluster.network.block(away.id, 1);
-        cluster.network.block(1, away.id);
-    }
-    void wait_out() { cluster.run_for(kSessionTimeout + 3 * kSecond); }
-    void restart_leader() {
-        cluster.kill_metad(0);
-        cluster.start_metad(0);
-        cluster.leader();
-    }
-    void reconnect() {
-        away.join_again();
-        REQUIRE(away.turn([&] {
-            const ClientStatus now = away.vfs->status();
-            return now.lease_valid &&
-                   now.changes_logged + now.dirty_bytes + now.recovery_pending == 0;
-        }));
-    }
-    Result<Attr> stat(const std::string& path) {
-        return other.wait<Attr>(
-            [&](auto done) { other.vfs->resolve_path({}, kRootInode, path, false, done); });
-    }
-    bool holds(const std::string& path, const Bytes& expected) {
-        const Result<Attr> attr = stat(path);
-        if (!attr) return false;
-        const HandleId handle = other.open(attr->ino, 0)->handle;
-        const Bytes found = *other.read(handle, 0, expected.size() + 1);
-        return other.close(handle).is_ok() && found == expected;
-    }
-    void overwrite(const std::string& path, uint64_t size) {
-        const HandleId handle = other.open(stat(path)->ino, 2 | OpenMode::kTruncate)->handle;
-        REQUIRE(other.write(handle, 0, data_of_size(size)).is_ok());
-        REQUIRE(other.fsync(handle).is_ok());
-        REQUIRE(other.close(handle).is_ok());
-    }
-    // Full pieces reach the chunkds, and nothing is committed.
-    Opened unsynced(const std::string& name, uint64_t size) {
-        const Opened file = *away.create_in(dir, name);
-        REQUIRE(away.fsync(file.handle).is_ok());
-        REQUIRE(away.write(file.handle, 0, data_of_size(size)).is_ok());
-        cluster.run_for(kSecond / 2);
-        REQUIRE(cluster.committed(file.attr.ino).size == 0);
-        return file;
-    }
-    bool reported() {
-        cluster.run_for(3 * kSecond);
-        const ApiAnswer status = cluster.admin({"GET", "/cluster/status"});
-        REQUIRE(status.is_ok());
-        return std::ranges::any_of(status.json["problems"].items(), [](const Json& one) {
-            return one["code"].text() == "FILES_RECOVERED";
-        });
-    }
-    bool lists(const std::string& lines) {
-        return holds("lost+found-1000/UNAPPLIED-CHANGES", Bytes(lines.begin(), lines.end()));
-    }
-    bool resumed() const { return away.vfs->status().session == session; }
-
-    Cluster cluster;
-    Namer away{cluster, 1}, other{cluster, 2};
-    const uint64_t session = away.vfs->status().session;
-    InodeId dir;
-};
-
-constexpr uint64_t kLarge = (1 << 20) + 5'000;
-
 TEST_CASE_FIXTURE(Outage, "everything acknowledged before a long outage ends up in place") {
     const Opened open = unsynced("open", kLarge);
     REQUIRE(away.file(dir, "saved", 10).is_ok());
-    const Opened temporary = unsynced("tmp", 200);
+    const Opened temporary = *away.create_in(dir, "tmp");
+    REQUIRE(away.sync(dir).is_ok());
+    REQUIRE(away.write(temporary.handle, 0, data_of_size(200)).is_ok());
     bool restarts = false, looks = false;
     SUBCASE("partition") { partition(); }
     SUBCASE("connection reset") { away.cut_off(); }
@@ -123,7 +38,7 @@ TEST_CASE_FIXTURE(Outage, "everything acknowledged before a long outage ends up 
     if (restarts) restart_leader();
     if (looks) {
         CHECK(holds("d/open", {}));
-        CHECK(holds("d/tmp", {}));
+        CHECK(other.open(temporary.attr.ino, 0).code() == Errc::io);
         REQUIRE(other.file(dir, "theirs").is_ok());
         REQUIRE(other.sync_all().is_ok());
     }
@@ -152,7 +67,8 @@ TEST_CASE_FIXTURE(Outage,
     CHECK(away.sync_all().code() == Errc::io);
     CHECK(holds("d/same", data_of_size(7)));
     CHECK(holds("d/tmp", data_of_size(8)));
-    CHECK(holds("d/later", data_of_size(50)));
+    CHECK(stat("d/later").code() == Errc::noent);
+    CHECK(holds("lost+found-1000/d/later", data_of_size(50)));
     REQUIRE(holds("lost+found-1000/d/same", data_of_size(20'000)));
     CHECK(stat("lost+found-1000/d/same")->mode == (S_IFREG | 0640));
     CHECK(stat("lost+found-1000/d/same")->uid == 1000);
@@ -160,6 +76,8 @@ TEST_CASE_FIXTURE(Outage,
     restart_leader();
     CHECK(reported());
     REQUIRE(other.unlink(stat("lost+found-1000/d")->ino, "same").is_ok());
+    REQUIRE(other.unlink(stat("lost+found-1000/d")->ino, "later").is_ok());
+    REQUIRE(other.unlink(stat("lost+found-1000")->ino, "UNAPPLIED-CHANGES").is_ok());
     CHECK_FALSE(reported());
 }
 
@@ -276,7 +194,6 @@ TEST_CASE_FIXTURE(Outage, "an incomplete file does not replace a good one") {
         REQUIRE(away.turn([&] { return cluster.committed(file.attr.ino).size > 0; }));
     }
     away.cut_off();
-    REQUIRE(away.close(file.handle).is_ok());
     if (restarts) restart_leader();
     if (waits) wait_out();
     if (opens) REQUIRE(other.fsync(other.open(file.attr.ino)->handle).is_ok());
@@ -356,6 +273,7 @@ TEST_CASE_FIXTURE(Outage, "a session loses only the requested lock, and what its
     CHECK(holds("lost+found-1000/d/guarded", data_of_size(kLarge)));
     // The chunkds had its first piece, which must not show in a hole.
     const HandleId again = away.open(guarded.attr.ino)->handle;
+    CHECK(away.fsync(again).code() == Errc::io);  // nobody has heard of the loss yet
     REQUIRE(away.write(again, 9'999, {0}).is_ok());
     REQUIRE(away.fsync(again).is_ok());
     CHECK(holds("d/guarded", Bytes(10'000)));

@@ -1,0 +1,77 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/coherence/early_acks.h"
+
+#include "common/base/planted_bug.h"
+
+namespace lumeofs::client {
+namespace {
+
+constexpr Nanos kUnconfirmedMax = kSecond;
+
+}  // namespace
+
+bool EarlyAcks::Closed::is_settled() const {
+    return inode->unwritten.committed >= last_change ||
+           (inode->held && inode->held->attr.nlink == 0);
+}
+
+void EarlyAcks::forget_committed() {
+    while (!closed_.empty() && closed_.front().is_settled()) closed_.pop_front();
+}
+
+bool EarlyAcks::keeps_up() {
+    forget_committed();
+    const Nanos age =
+        std::max(names_.log().age(), closed_.empty() ? 0 : loop_.now() - closed_.front().at);
+    return meta_.responsive() && meta_.roomy() &&
+           (age <= kUnconfirmedMax || planted_bug("client.backlog_unbounded"));
+}
+
+bool EarlyAcks::may_log_names() {
+    return meta_.ready() && !names_.log().replaying() && keeps_up() && allowed().names;
+}
+
+bool EarlyAcks::close_early(const Handle& file) {
+    Unwritten& changes = file.inode->unwritten;
+    const Deferred deferred = allowed();
+    const bool is_new =
+        changes.mark == PendingMark::in_force && names_.cache().leased_under(file.ino);
+    const bool appended =
+        deferred.sole_writer && changes.last_overwrite <= changes.committed &&
+        (file.flags & (OpenMode::kAppend | OpenMode::kTruncate)) == OpenMode::kAppend;
+    if (!is_new && !appended && !planted_bug("client.every_close_early")) return false;
+    if (!deferred.close || !keeps_up() || flusher_.has_failed_lately()) return false;
+    if (changes.has_only_mark()) return true;
+    changes.closed_early = true;
+    closed_.push_back({file.inode, file.inode->last_change(), loop_.now()});
+    return true;
+}
+
+bool EarlyAcks::wait_for_closed_data(InodeId removed, const Task& then) {
+    if (planted_bug("client.removal_overtakes_data")) return false;
+    Inodes::Table unwritten;
+    std::erase_if(closed_, [&](const Closed& file) {
+        if (file.is_settled()) return true;
+        const InodeId ino = file.inode->ino;
+        if (ino == removed) return false;
+        const bool is_in_log = flusher_.send_ahead(file.inode);
+        if (is_in_log) {
+            names_.log().rest_on(ino);
+        } else {
+            unwritten[ino] = file.inode;
+        }
+        return is_in_log;
+    });
+    if (unwritten.empty()) return false;
+    flusher_.flush_each(unwritten, then);
+    return true;
+}
+
+void EarlyAcks::after_log(const Task& then) {
+    NameLog& log = names_.log();
+    const uint64_t end = log.end();
+    log.hurry(end);
+    log.when_answered(end, [then](const Status&) { then(); });
+}
+
+}  // namespace lumeofs::client

@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+// EarlyAcks: the rule for when a call may return before its change is committed.
+//
+//   A1  A close, directory operation or attribute change returns from memory only in a private
+//       directory (client/names/written_directories.h), and only for an entry created there.
+//   A2  Such a close concerns a file that has InodeFlags::kDataPending until its data is committed.
+//   A3  Nothing returns from memory while an earlier such call is over a second old.
+//   A4  A removal or truncation commits after the data of all files that were closed before it.
+//
+// With `sole_writer`, a close after pure appends returns from memory too.
+// single-thread: the loop.
+#pragma once
+
+#include <deque>
+
+#include "client/coherence/flusher.h"
+
+namespace lumeofs::client {
+
+class EarlyAcks {
+public:
+    EarlyAcks(Loop& loop,
+              MetaClient& meta,
+              KnownNames& names,
+              Flusher& flusher,
+              const ClientOptions& options)
+        : loop_(loop), meta_(meta), names_(names), flusher_(flusher), options_(options) {}
+
+    Deferred allowed() const { return options_.deferred(); }  // by the mount options
+    bool may_log_names();
+    // True if this close need not wait; it is then recorded. Requires: the write lease is usable.
+    bool close_early(const Handle& file);
+
+    // False if the data of all closed files is committed, or precedes further entries of the name
+    // log. Otherwise `then` is called when that is so. The data of `removed` does not count.
+    bool wait_for_closed_data(InodeId removed, const Task& then);
+    // Calls `then` when the present entries of the name log are committed or dropped.
+    void after_log(const Task& then);
+
+    void forget_committed();
+
+private:
+    struct Closed {
+        InodePtr inode;
+        uint64_t last_change = 0;
+        Nanos at = 0;
+
+        bool is_settled() const;
+    };
+
+    bool keeps_up();
+
+    Loop& loop_;
+    MetaClient& meta_;
+    KnownNames& names_;
+    Flusher& flusher_;
+    const ClientOptions& options_;
+    std::deque<Closed> closed_;  // oldest first
+};
+
+}  // namespace lumeofs::client

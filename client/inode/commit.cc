@@ -1,0 +1,97 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "client/inode/commit.h"
+
+#include "client/rpc/convert.h"
+#include "common/base/inode_flags.h"
+#include "common/base/planted_bug.h"
+
+namespace lumeofs::client {
+namespace {
+
+Commit begin_commit(Inode& inode, uint64_t covered, bool release, Nanos now) {
+    const Held& held = *inode.held;
+    inode.unwritten.committing = true;
+    if (release) inode.lease.release();
+    Commit commit;
+    commit.covered = covered;
+    commit.gathered = held.gathered;
+    commit.sent_at = now;
+    commit.said.ino = inode.ino.value;
+    commit.said.mtime = held.mtime.bits();
+    commit.said.truncate_generation = held.truncate_generation;
+    commit.said.ctime_ns = held.ctime_ns();
+    commit.said.release = release;
+    commit.said.data_pending = inode.unwritten.mark == PendingMark::kept;
+    inode.unwritten.end_mark();
+    commit.said.partial_lease = inode.lease.partial();
+    if (held.gathered != SetAttrs{}) {
+        commit.said.attrs = std::make_unique<wire::SetAttrT>(to_wire(inode.ino, held.gathered));
+    }
+    return commit;
+}
+
+}  // namespace
+
+Commit begin_size_commit(Inode& inode, uint64_t covered, Nanos now) {
+    const Held& held = *inode.held;
+    Unwritten& changes = inode.unwritten;
+    const bool all = changes.buffer.empty();
+    // More chunks than one command may name [40]: a commit for each part of them goes ahead, and
+    // only the one that names the last makes anything visible.
+    const size_t most = planted_bug("ns.commands_unbounded") ? SIZE_MAX : kMaxWrittenPerCommit;
+    const bool partial = changes.chunks.size() > most;
+    const bool release = !partial && inode.lease.winding() && !inode.exclusive && all &&
+                         covered == inode.last_change();
+    Commit commit = begin_commit(inode, covered, release, now);
+    commit.partial = partial;
+    wire::CommitWriteT& op = commit.said;
+    // Never beyond what was written: bytes whose write failed would be asked for as growth to which
+    // we have no right.
+    const uint64_t reached = std::max(held.attr.size, held.written_end);
+    op.size = all ? std::min(held.size, reached) : reached;
+    if (partial) op.size = std::min(op.size, held.attr.size);
+    if (!held.mtime_changed) op.mtime = 0;
+    const bool grows =
+        held.size > held.attr.size || (held.attr.flags & InodeFlags::kIncomplete) != 0;
+    op.incomplete = grows && (!all || partial);
+    op.data_pending |= partial;
+    op.moved_out = held.moving.under_way && !partial;
+    op.cut = changes.cutting = held.tail_failed && all && !partial;
+    for (const auto& [chunk, one] : changes.chunks) {
+        if (op.written.size() == most) break;
+        op.written.emplace_back(chunk, one.since.value, to_wire(one.reached));
+        op.blocks.push_back(one.blocks);
+    }
+    return commit;
+}
+
+Commit begin_inline_commit(Inode& inode, uint64_t covered, Nanos now, wire::WriteInlineT* request) {
+    Held& held = *inode.held;
+    const bool release = inode.lease.winding() && !inode.exclusive;
+    Commit commit = begin_commit(inode, covered, release, now);
+    commit.inline_change = std::exchange(held.inline_change, {});
+    const auto bytes = held.inline_data.begin();
+    wire::WriteInlineT& op = *request;
+    op.ino = inode.ino.value;
+    op.offset = commit.inline_change.from;
+    op.data.assign(bytes + static_cast<ptrdiff_t>(commit.inline_change.from),
+                   bytes + static_cast<ptrdiff_t>(commit.inline_change.to));
+    op.mtime = commit.said.mtime;
+    op.truncate_generation = commit.said.truncate_generation;
+    op.ctime_ns = commit.said.ctime_ns;
+    op.release = release;
+    op.data_pending = commit.said.data_pending;
+    op.attrs = std::move(commit.said.attrs);
+    return commit;
+}
+
+Commit begin_announcement(Inode& inode) {
+    const Unwritten& changes = inode.unwritten;
+    Commit commit = begin_commit(inode, changes.committed, false, changes.dirty_since);
+    commit.partial = true;
+    commit.said.incomplete = (inode.held->attr.flags & InodeFlags::kIncomplete) != 0;
+    if (!inode.held->mtime_changed) commit.said.mtime = 0;
+    return commit;
+}
+
+}  // namespace lumeofs::client
