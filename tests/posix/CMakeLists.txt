@@ -16,3 +16,16 @@ lumeo_cluster_test(posix 60 ROOT_OPTIONAL
     tests/support/with-cluster --metads 1 tests/posix/two_mounts --ci)
 lumeo_cluster_test(posix_long 200 LONG system
     tests/support/with-cluster tests/posix/two_mounts --quick)
+lumeo_cluster_test(posix_sole_writer 200 LONG system
+    tests/support/with-cluster tests/posix/two_mounts -o sole_writer --quick)
+# Most cases run in private directories. Here every call commits, as in an existing directory.
+lumeo_cluster_test(posix_committed 100 LONG system
+    tests/support/with-cluster tests/posix/two_mounts -o dirsync,sync_close --ci)
+
+set(LUMEO_PJDFSTEST "" CACHE PATH "A built pjdfstest, which the long tier then runs")
+if(LUMEO_PJDFSTEST)
+    foreach(option nosole_writer sole_writer)
+        lumeo_cluster_test(pjdfstest_${option} 300 LONG system env PJDFSTEST=${LUMEO_PJDFSTEST}
+            tests/support/with-cluster tests/posix/two_mounts -o ${option} --pjdfstest)
+    endforeach()
+endif()

@@ -52,11 +52,13 @@ def speed_that_a_volume_follows():
     return fields("recovery status --volume second", "speed")
 
 
-def session_that_waits_unlisted():
-    """A new leader lists and awaits every session that is not dormant."""
+def session_that_is_not_awaited():
+    """Without its directive, a new leader would list the session as live, and then time it out."""
     session = (CLUSTER / "dormant-session").read_text()
-    return {"listed": fields("client list", "id"),
-            "evicted": fields(f"client evict {session}", "state")}
+    awaited = [one for one in fields("client list", "id", "state")
+               if one != {"id": session, "state": "dormant"}]
+    assert f"session {session} does not respond" not in (CLUSTER / "serving.log").read_text()
+    return {"listed": awaited, "evicted": fields(f"client evict {session}", "state")}
 
 
 # By data directory and kind. An observation may change the state after it has read it.
@@ -77,7 +79,7 @@ EFFECTS = {
         "mirror": lambda: fields("mirror status second", "role", "cut", "every_seconds"),
         "map": lambda: fields("volume history", "version", "at", "what"),
         "group": lambda: fields("dirstat / --volume second", "files", "bytes"),
-        "dormant": session_that_waits_unlisted,
+        "dormant": session_that_is_not_awaited,
         "recovery": lambda: problems("count").get("FILES_RECOVERED"),
         "setting": lambda: query("config get")["node_timeout"]["value"],
         "snapshot_schedule": lambda: fields("snapshot schedule", "path", "every_seconds", "keep"),

@@ -45,15 +45,15 @@ def waits_in_fuse(process):
 
 def losses(lab):
     mount = Mount("crashing")
-    sh("""mkdir -p crashing/c/{old,names,cwd} bound; echo past >crashing/c/old/file
+    sh("""mkdir -p crashing/c/{old,cwd} bound; echo past >crashing/c/old/file
           mkdir crashing/c/old/.snap/first; mount --bind crashing/c bound""")
     clean = synced("bound/clean", b"c" * 100_000)
     mapping = mmap.mmap(clean, 4_096)
     unlinked = synced("bound/unlinked", b"u" * 100_000)
     os.unlink("bound/unlinked")
     past = os.open("bound/old/.snap/first", os.O_RDONLY)
-    names, cwd = os.open("bound/names", os.O_RDONLY), os.open("bound/cwd", os.O_RDONLY)
-    dirty = synced("bound/dirty", b"synced")
+    cwd = os.open("bound/cwd", os.O_RDONLY)
+    os.close(synced("bound/rewritten", b"old"))
     holder = subprocess.Popen([sys.executable, "-c", HOLDER], stdin=subprocess.PIPE,
                               stdout=subprocess.PIPE)
     assert holder.stdout.readline() == b"locked\n"
@@ -62,10 +62,15 @@ def losses(lab):
     assert bystander.stdout.readline() == b"open\n"
     sh("lumeofs sync crashing")
     mapping[0] = ord("m")  # only the kernel has it
+    client = mount.client()
+    # Idle leases are returned, so those that must serve without the metads are taken last.
+    dirty = synced("bound/dirty", b"synced")
+    os.mkdir("bound/names")  # private
+    names = os.open("bound/names", os.O_RDONLY)
     for name in ("first", "second"):
         os.close(os.open(name, os.O_WRONLY | os.O_CREAT, dir_fd=names))
     os.fsync(names)
-    client = mount.client()
+    Path("bound/rewritten").write_bytes(b"new")
     # No process may start now: it would close our descriptors, and that waits for the cluster.
     signal_metads(lab, signal.SIGSTOP)
     os.write(dirty, b" and not")
@@ -89,7 +94,9 @@ def losses(lab):
             call()
     assert Path("bound/dirty").read_bytes().startswith(b"synced")
     assert {"first", "second"} <= set(os.listdir("mnt/c/names"))
+    assert Path("mnt/c/rewritten").read_bytes() == b"new"
     sh("lumeofs sync crashing", "were lost", 1)
+    until(lambda: "CHANGES_LOST" in lab.problems())
     sh("timeout 60 flock mnt/c/lock true")
     bystander.communicate(b"\n", timeout=60)
     assert bystander.returncode == 0

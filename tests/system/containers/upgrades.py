@@ -2,6 +2,7 @@
 """A live upgrade is invisible to programs, and a failed one changes nothing."""
 import errno
 import fcntl
+import json
 import mmap
 import os
 import subprocess
@@ -43,12 +44,13 @@ class Programs:
         self.rounds += 1
         os.write(self.appended, b"x" * 5_000)
         self.mapping[0] = self.rounds
-        Path(f"bound/new{self.rounds}").write_text("unsynced")
+        os.mkdir(f"bound/new{self.rounds}")  # private, so that the file stays in memory
+        Path(f"bound/new{self.rounds}/file").write_text("unsynced")
 
     def check(self):
         assert Path("mnt/up/log").stat().st_size == 5_000 * self.rounds
         assert Path("mnt/up/mapped").read_bytes()[0] == self.rounds
-        assert Path(f"mnt/up/new{self.rounds}").read_text() == "unsynced"
+        assert Path(f"mnt/up/new{self.rounds}/file").read_text() == "unsynced"
         assert os.pread(self.unlinked, 200_000, 0) == b"u" * 100_000
         assert os.pread(self.past, 9, 0) == b"past\n"
         with open("mnt/up/mapped", "r+b") as other:
@@ -116,6 +118,32 @@ def permissions(mount):
     sh("lumeofs upgrade mount /var/log", "not a LumeoFS mount", 1)
 
 
+def returns_from_memory(mount, directory):
+    """Whether any of several new names is still uncommitted when its call has returned."""
+    for _ in range(10):
+        os.mknod(f"{mount.path}/{directory}/{os.urandom(8).hex()}")
+        if json.loads(os.getxattr(mount.path, "system.lumeofs.stats"))["changes_logged"] > 0:
+            return True
+    return False
+
+
+def sole_writer():
+    def in_new_directory():
+        os.mkdir(f"sole/{(name := os.urandom(8).hex())}")
+        return returns_from_memory(mount, name)
+
+    os.mkdir("mnt/existing")
+    mount = Mount("sole", "sole_writer")
+    until(lambda: returns_from_memory(mount, "existing"))
+    mount.upgrade("--options nosole_writer")
+    assert not returns_from_memory(mount, "existing")
+    until(in_new_directory)
+    mount.upgrade("--options sole_writer")
+    until(lambda: returns_from_memory(mount, "existing"))
+    assert b"sole_writer" in os.getxattr("sole", "system.lumeofs.options").split()
+    mount.unmount()
+
+
 def upgrade(_, count):
     mount = Mount("live")
     programs = Programs("live")
@@ -139,6 +167,7 @@ def upgrade(_, count):
     assert sh("lumeofs client list | grep /live").split()[0] == session
     programs.end()
     mount.unmount()
+    sole_writer()
 
     pod = mount_in_pod("upgraded")
     with open("pod/upgraded/from-outside", "wb", 0) as file:

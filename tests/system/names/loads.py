@@ -1,5 +1,6 @@
 # SPDX-License-Identifier: Apache-2.0
 """Loads that make many names. Each judges what is left after its end, or after a kill."""
+import errno
 import itertools
 import multiprocessing
 import os
@@ -16,6 +17,25 @@ def content(number):
 def read(path):
     with open(path, "rb") as file:
         return file.read()
+
+
+def read_unless_incomplete(path):
+    """None if the file cannot be opened because its writer died before it stored the data."""
+    try:
+        file = open(path, "rb")
+    except OSError as error:
+        assert error.errno == errno.EIO, error
+        return None
+    with file:
+        return file.read()
+
+
+def check_copies(names, place):
+    """A closed file is whole or fails to open. Only the last one may have been open at the kill."""
+    for name in names:
+        if os.path.isfile(f"source/{name}"):
+            whole, found = read(f"source/{name}"), read_unless_incomplete(f"{place}/{name}")
+            assert found in (whole, None) or (name == names[-1] and whole.startswith(found)), name
 
 
 def prefix_of(names, place):
@@ -44,10 +64,7 @@ class Tar:
     def check_prefix(self, place):
         with tarfile.open("source.tar") as archive:
             names = archive.getnames()
-        there = prefix_of(names, place)
-        for name in itertools.compress(names, there):
-            if os.path.isfile(f"source/{name}"):
-                assert read(f"source/{name}").startswith(read(f"{place}/{name}")), name
+        check_copies(list(itertools.compress(names, prefix_of(names, place))), place)
 
 
 class Git:
@@ -61,6 +78,7 @@ class Git:
         """Git syncs its pack, checks files out in the order of their names, and ends its index."""
         names = sh("git -C source ls-files").split()
         there = prefix_of(names, place)
+        check_copies(list(itertools.compress(names, there)), place)
         assert there[-1] or not os.path.exists(f"{place}/.git/index")
         if there[0]:
             sh(f"git verify-pack {place}/.git/objects/pack/*.idx")
@@ -100,8 +118,8 @@ class Spool:
         kept = [mail for mail in range(end) if mail % 3 != 1 or (mail >= end - 2 and mail in mails)]
         assert mails == kept, sorted(set(mails) ^ set(kept))
         for mail in mails:
-            found = read(f"{place}/new/{mail}")
-            assert found == content(mail) or (mail % 20 != 0 and not found), mail
+            found = read_unless_incomplete(f"{place}/new/{mail}")
+            assert found == content(mail) or (mail % 20 != 0 and found is None), mail
         if end > 2:
             assert read(f"{place}/new/last") in (content(end - 1), content(end - 2)), end
         return mails
