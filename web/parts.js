@@ -85,7 +85,8 @@ export const step = (text, line) =>
   h("div.step", h("span", prose(capital(text))), line && command(line));
 
 export function problem(one) {
-  const files = one.code.startsWith("CHUNKS_") ? one.subjects : [];
+  const namesFiles = one.code.startsWith("CHUNKS_") || one.code === "FILES_INCOMPLETE";
+  const files = namesFiles ? one.subjects : [];
   return h(`article.card.problem.${problemTone(one)}`,
     h("header",
       h("h2", one.title),

@@ -24,6 +24,8 @@ function clientTable({ items, count, silent_volumes }, status) {
       State: (one) => [
         one.connected ? state(one.state) : state("not connected", "warn"),
         one.last_heard_ms > 3000 && h("div.small", `seen ${ago(one.last_heard_ms)}`),
+        one.connected && one.stalled_ms > 3000 &&
+          h("div.small", `write-back stalled for ${span(one.stalled_ms / 1000)}`),
         one.owes && h("div.small", "blocks others on", path(one.owes))],
       Release: release,
       "#Read MB/s": rate("read_mbps", figure),

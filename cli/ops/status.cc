@@ -116,6 +116,17 @@ std::string wrapped(std::string_view label, std::string_view text) {
     return end >= text.size() ? line : line + wrapped("", text.substr(end + 1));
 }
 
+constexpr size_t kIncompleteShown = 10;
+
+std::string file_lines(const Json& files, size_t limit) {
+    std::string text;
+    for (const Json& file : files.items()) {
+        if (limit-- == 0) return text + wrapped("", "`lumeofs status --json` lists more");
+        text += format("  file     {}\n", printable(file.text()));
+    }
+    return text;
+}
+
 }  // namespace
 
 std::string problems_text(const Json& problems) {
@@ -136,10 +147,8 @@ std::string problems_text(const Json& problems) {
         if (!one["age_seconds"].is_null())
             text += wrapped("since", age_text(one["age_seconds"]) + " ago" + date);
         text += wrapped("impact", one["impact"].text());
-        for (const Json& file : one["subjects"].items()) {
-            if (code.starts_with("CHUNKS_"))
-                text += format("  file     {}\n", printable(file.text()));
-        }
+        if (code.starts_with("CHUNKS_")) text += file_lines(one["subjects"], SIZE_MAX);
+        if (code == "FILES_INCOMPLETE") text += file_lines(one["subjects"], kIncompleteShown);
         if (!one["task"].is_null()) text += wrapped("now", task_text(one["task"]));
         for (const Json& step : one["next"].items()) {
             const std::string command = step["command"].text();
@@ -234,7 +243,8 @@ int list_clients(Call& call) {
     return call.tell(
         "GET /sessions",
         as_table("SESSION=id HOST=host MOUNT=mount KEY=key STATE=state CONNECTED=connected "
-                 "OPEN=open_files OPS/S=ops_per_s SILENT=last_heard_ms OWES=owes RELEASE=release"));
+                 "OPEN=open_files OPS/S=ops_per_s SILENT=last_heard_ms OWES=owes RELEASE=release "
+                 "UNWRITTEN=unwritten_bytes STALLED=stalled_ms"));
 }
 
 int evict_client(Call& call) { return call.tell("DELETE /sessions/*", record_text); }

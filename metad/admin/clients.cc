@@ -74,7 +74,11 @@ Json traffic_json(const ClientTraffic& traffic, Nanos now) {
             {"file_ops_per_s", known(std::llround(traffic.operations.rate.per_second(now)))},
             {"bytes_read", known(traffic.read.total)},
             {"bytes_written", known(traffic.written.total)},
-            {"file_ops", known(traffic.operations.total)}};
+            {"file_ops", known(traffic.operations.total)},
+            {"unwritten_bytes", known(traffic.unwritten_bytes)},
+            {"stalled_ms", traffic.stalled > 0 ? Json(traffic.stalled / kMillisecond) : Json()},
+            {"stalled_on", Json::unless_empty(traffic.stalled_on)},
+            {"lost_in_crash", known(traffic.lost_in_crash)}};
 }
 
 void list_all_clients(Office& at, const ApiRequest& request, const ApiDone& done) {

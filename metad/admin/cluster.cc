@@ -287,13 +287,19 @@ void list_sessions(Office& at, const ApiRequest& request, const ApiDone& done) {
         owed.emplace(recall.session, recall.ino);
     Paths paths(leader.state);
     std::vector<Json> items;
-    for (auto it = leader.sessions.first_after(SessionId{after}); it != leader.sessions.end();
-         ++it) {
+    const auto& parked = at.parts.sessions.parked();
+    std::map<SessionId, const LiveSession*> sessions;
+    for (auto it = leader.sessions.first_after(SessionId{after}); it != leader.sessions.end(); ++it)
+        sessions.emplace(it->first, &it->second);
+    for (auto it = parked.upper_bound(SessionId{after}); it != parked.end(); ++it)
+        sessions.emplace(it->first, &it->second);
+    for (const auto& [id, session] : sessions) {
         if (items.size() == limit) return done(api_list(items, items.back()["id"].number()));
-        const auto& [id, live] = *it;
+        const LiveSession& live = *session;
         const auto row = leader.state.session(id);
         if (!row) continue;
-        const char* state = leader.leases.is_dormant(id) ? "dormant" : "live";
+        const char* state =
+            leader.leases.is_dormant(id) || parked.contains(id) ? "dormant" : "live";
         // The leader's own count includes the closed files that a client caches.
         const bool is_reported = !live.traffic.release.empty();
         const wire::CredentialT* key = leader.cluster->state.credential(row->credential);

@@ -558,6 +558,7 @@ std::vector<Problem> diagnose(const Facts& facts) {
     look_at_conversions(facts, found);
     look_at_places(facts, found);
     look_at_clients(facts, found);
+    diagnose_writers(facts.writers, found);
     diagnose_mirror(facts, found);
     diagnose_settings(facts, found);
     diagnose_quotas(facts, found);

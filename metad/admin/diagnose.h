@@ -3,8 +3,8 @@
 // whether a node may be stopped or emptied. PURE.
 #pragma once
 
-#include "common/admin/problem_table.h"
 #include "metad/admin/facts.h"
+#include "metad/admin/problem_kinds.h"
 
 namespace lumeofs::metad {
 
@@ -30,6 +30,7 @@ std::vector<Problem> diagnose(const Facts& facts);
 void diagnose_mirror(const Facts& facts, std::vector<Problem>& found);   // mirrors.cc
 void diagnose_restore(const Facts& facts, std::vector<Problem>& found);  // backups.cc
 void diagnose_settings(const Facts& facts, std::vector<Problem>& found);
+void diagnose_writers(const WriterFacts& facts, std::vector<Problem>& found);
 // snapshot_routes.cc
 void diagnose_snapshots(const Facts& facts, std::vector<Problem>& found);
 // "damaged", "degraded" or "healthy", by the gravest problem that is not muted.

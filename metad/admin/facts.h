@@ -8,6 +8,7 @@
 
 #include "common/admin/api.h"
 #include "common/wire/messages.h"
+#include "metad/admin/writer_facts.h"
 #include "metad/placement/hosts.h"
 #include "metad/service/leader/disk_room.h"
 #include "metad/service/leader/volume_map.h"
@@ -170,6 +171,7 @@ struct Facts {
     std::optional<MirrorFacts> mirror;
     std::vector<SnapshotTrouble> snapshots;
     std::vector<StuckClient> stuck_clients;
+    WriterFacts writers;
     std::vector<std::string> recovery_directories;  // that contain files
     FullQuotas full_quotas;
 

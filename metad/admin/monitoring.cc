@@ -9,6 +9,22 @@
 namespace lumeofs::metad {
 namespace {
 
+void add_writer_metrics(const WriterFacts& writers, Metrics& out) {
+    uint64_t lost = 0;
+    for (const WriterFacts::Client& client : writers.crashed) lost += client.count;
+    out.gauge("client_unwritten_bytes",
+              "Bytes that connected clients have buffered",
+              writers.unwritten_bytes);
+    out.gauge("stuck_writers", "Clients whose write-back makes no progress", writers.stuck.size());
+    out.gauge(
+        "dormant_writers", "Dormant clients that were writing", writers.dormant_writers.size());
+    out.gauge("incomplete_files",
+              "New files whose writer did not store all data",
+              writers.incomplete.count);
+    out.gauge(
+        "crash_lost_inodes", "Inodes that lost changes in client crashes of the last hour", lost);
+}
+
 // Only the leader gives these, from its last report.
 void add_cluster_metrics(const Report& report, Metrics& out) {
     const Facts& facts = report.facts;
@@ -47,6 +63,7 @@ void add_cluster_metrics(const Report& report, Metrics& out) {
     }
     for (const auto& [kind, chunks] : left)
         out.gauge("task_left", "Chunks that a task has yet to copy", chunks, {{"kind", kind}});
+    add_writer_metrics(facts.writers, out);
 }
 
 // Of so many quotas; `lumeofs quota list` has all.

@@ -39,6 +39,8 @@ void Office::tick() {
     if (!parts.old.stops_clients()) {
         rollbacks.tick();
         schedules.tick();
+        writers_.tick();
+        incomplete_.tick();
     }
     if (!may_hear_more()) census_.ask(false);
 }
@@ -143,6 +145,8 @@ void Office::counted(const ChunkCount& count) {
         report.facts.unknown_copies = unknown.copies;
         report.facts.unknown_bytes = unknown.bytes;
     }
+    report.facts.writers = writers_.facts();
+    report.facts.writers.incomplete = incomplete_.facts();
     rollbacks.add_trouble(&report.facts.snapshots);
     schedules.add_trouble(&report.facts.snapshots);
     report.problems = diagnose(report.facts);

@@ -12,10 +12,12 @@
 #include "metad/admin/chunk_census.h"
 #include "metad/admin/diagnose.h"
 #include "metad/admin/here.h"
+#include "metad/admin/incomplete_files.h"
 #include "metad/admin/review.h"
 #include "metad/admin/snapshot_schedules.h"
 #include "metad/admin/upgrade.h"
 #include "metad/admin/volume_desk.h"
+#include "metad/admin/writer_watch.h"
 
 namespace lumeofs::metad {
 
@@ -76,6 +78,8 @@ private:
 
     ChunkCensus census_;
     DamagedFiles damaged_{leader};
+    WriterWatch writers_{parts};
+    IncompleteFiles incomplete_{parts};
     AddressWatch addresses_{here.asker, leader};
     std::vector<std::function<void(const Report&)>> waiting_;
     std::optional<Report> last_;

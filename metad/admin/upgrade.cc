@@ -57,6 +57,8 @@ Json restart_trouble(uint64_t format, const Json& said) {
 Json other_clients_json(const AllClients& all) {
     std::vector<Json> clients;
     for (const Json& one : all.items) {
+        // The process of such a session has most likely ended, so there is nothing to upgrade.
+        if (one["state"].text() == "dormant" && !one["connected"].flag()) continue;
         if (!one["release"].is_null() && one["release"].text() != own_release().name)
             clients.push_back(one);
     }

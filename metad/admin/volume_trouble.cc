@@ -32,7 +32,7 @@ bool is_of_one_volume(const ProblemKind& kind) {
 Problem problem_of(const Json& said, const ProblemKind& kind, const VolumeFacts& volume) {
     const std::string& name = volume.volume.name;
     Problem one{"VOLUME_DOWN", "@" + name, "volume " + name + ": " + said["title"].text()};
-    one.kind.row = static_cast<size_t>(&kind - kProblemKinds);
+    one.kind.row = static_cast<size_t>(&kind - std::data(kProblemKinds));
     if (!said["about"].text().empty()) one.about += " " + said["about"].text();
     for (const Json& step : said["next"].items()) {
         one.next.push_back({sentence_for_volume(step["text"].text(), name),

@@ -320,6 +320,18 @@ bool ChunkReads::is_garbage(ChunkId chunk) { return tables().garbage.contains(ch
 std::vector<InodeId> FileReads::orphans(InodeId after, uint32_t limit) {
     return tables().orphans.page(after, limit);
 }
+std::vector<InodeId> FileReads::flagged_inodes(uint32_t flag, InodeId* below, uint32_t limit) {
+    Statement page(tables().db,
+                   "SELECT ino, flags FROM inode WHERE ino<?1 ORDER BY ino DESC LIMIT ?2");
+    std::vector<InodeId> found;
+    uint32_t rows = 0;
+    for (Statement::Cursor cursor = page.start(*below, limit); cursor.next(); ++rows) {
+        *below = cursor.id<InodeId>(0);
+        if ((cursor.u32(1) & flag) != 0) found.push_back(*below);
+    }
+    if (rows < limit) *below = {};
+    return found;
+}
 std::set<ChunkId> FileReads::take_truncated() { return std::exchange(tables().truncated, {}); }
 
 bool FileReads::is_dropping_chunks() {

@@ -113,6 +113,9 @@ public:
     std::optional<wire::AttrT> inode(InodeId ino);
     InodeId last_inode() const;                  // the newest that was ever given
     std::optional<Place> place_of(InodeId ino);  // one of its names
+    // Those with this flag among the next `limit` inodes under *below, descending: no index leads
+    // to them. Moves *below on, to 0 at the end.
+    std::vector<InodeId> flagged_inodes(uint32_t flag, InodeId* below, uint32_t limit);
     // A directory itself; of anything else, the one that it is charged to. 0: it is gone.
     InodeId directory_of(InodeId ino);
     bool has_inode_numbers(SessionId session);

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-// ClientTraffic: the release and the load that a client reports with each renewal of its session.
+// ClientTraffic: the release, load and write-back state that a client reports with each renewal.
 // Plain value; thread-compatible.
 #pragma once
 
+#include <algorithm>
 #include <string>
 
+#include "common/base/text.h"
 #include "common/wire/messages.h"
 #include "metad/service/leader/reported_rate.h"
 
@@ -20,9 +22,16 @@ struct ClientTraffic {
     std::string release;        // empty: 3cbf8ef or older, which sends no counters either
     Counter read, written, operations;
     uint64_t open_files = 0;  // by programs
+    uint64_t unwritten_bytes = 0;
+    Nanos stalled = 0;           // the write-back of some file has made no progress for so long
+    std::string stalled_on;      // escaped
+    uint64_t lost_in_crash = 0;  // files and directories
+    Nanos loss_reported_at = 0;  // first, to this leader
 
     void note(const wire::RenewT& renewal, Nanos now) {
         constexpr size_t kReleaseMax = 64;
+        constexpr size_t kCauseMax = 120;
+        constexpr uint64_t kCountMax = uint64_t{1} << 48;  // sums over all sessions cannot overflow
         const auto advance = [now](Counter& counter, uint64_t total) {
             counter.rate.note(total, now);
             counter.total = total;
@@ -31,6 +40,12 @@ struct ClientTraffic {
         advance(written, renewal.bytes_written);
         advance(operations, renewal.operations);
         open_files = renewal.open_files;
+        unwritten_bytes = std::min(renewal.unwritten_bytes, kCountMax);
+        stalled = std::clamp<Nanos>(renewal.stalled_ns, 0, 365 * kDay);
+        stalled_on = excerpt(renewal.stalled_on, kCauseMax);
+        const uint64_t lost = std::min(renewal.lost_in_crash, kCountMax);
+        if (lost != lost_in_crash) loss_reported_at = now;
+        lost_in_crash = lost;
         release = renewal.release.substr(0, kReleaseMax);
         has_reported = true;
     }

@@ -245,7 +245,8 @@ void SessionService::watch_dormant() {
     std::vector<SessionId> obsolete;
     std::vector<std::pair<Nanos, SessionId>> asleep;
     for (const DirectiveRow& row : leader_.directives()) {
-        if (row.kind != Directive::dormant) continue;
+        // Rows with a word are notes for operators (metad/admin/writer_watch.h).
+        if (row.kind != Directive::dormant || !row.word.empty()) continue;
         const SessionId id{row.node.value};
         const LiveSession* session = leader_.sessions.find(id);
         if (parked_.contains(id) || leader_.leases.is_dormant(id)) {

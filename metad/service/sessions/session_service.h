@@ -77,6 +77,10 @@ public:
     // Ends a dormant session unless its client may have unwritten changes (Errc::notempty).
     // Errc::unavailable while that is under way. Other sessions are left alone.
     Status end_if_dormant(const SessionRow& row, const std::string& reason);
+    const DirectiveRow* dormancy(SessionId id) const;  // null: it is neither asleep nor waking
+    bool is_asleep(SessionId id) const;
+    // The dormant sessions that are not in the leader's registry.
+    const std::map<SessionId, LiveSession>& parked() const { return parked_; }
     // The answer for a session that is not active.
     Status why_inactive(SessionId id) const;
     LockService& locks() { return locks_; }
@@ -147,8 +151,6 @@ private:
     void settle_data();
 
     // session_dormancy.cc
-    const DirectiveRow* dormancy(SessionId id) const;
-    bool is_asleep(SessionId id) const;
     void record_dormancy(SessionId id, uint64_t phase);
     void on_silent(SessionId id);
     std::vector<InodeId> written_by(SessionId id) const;

@@ -137,6 +137,11 @@ const std::map<std::string_view, void (*)(Facts&)> kCauses = {
     {"CLIENTS_ATTACH", [](Facts& f) { f.clients_attach = true; }},
     {"FILES_RECOVERED", [](Facts& f) { f.recovery_directories = {"/lost+found-0"}; }},
     {"CLIENT_STUCK", [](Facts& f) { f.stuck_clients.emplace_back(); }},
+    {"WRITEBACK_STUCK", [](Facts& f) { f.writers.stuck.emplace_back(); }},
+    {"WRITER_DORMANT", [](Facts& f) { f.writers.dormant_writers.emplace_back(); }},
+    {"CLIENT_DORMANT", [](Facts& f) { f.writers.dormant_unknown.emplace_back(); }},
+    {"CHANGES_LOST", [](Facts& f) { f.writers.crashed.emplace_back(); }},
+    {"FILES_INCOMPLETE", [](Facts& f) { f.writers.incomplete.count = 1; }},
 };
 
 }  // namespace
@@ -154,6 +159,14 @@ TEST_CASE("each row of the table of problems is found by its cause, and first") 
         for (Problem& one : found) one.muted_until = 1;
         CHECK(health_of(found) == "healthy");
     }
+}
+
+TEST_CASE("a fault that stalls all clients names only the first ones") {
+    Facts facts = all_well();
+    facts.writers.stuck.resize(500);
+    const std::vector<Problem> found = diagnose(facts);
+    REQUIRE(found.size() == 10);
+    CHECK(found.back().title.ends_with("(and 490 more like it)"));
 }
 
 TEST_CASE("a volume whose leader is heard by its followers is not down") {
