@@ -5,6 +5,8 @@
 
 #include <list>
 
+#include "tests/sim/program.h"
+
 namespace lumeofs::sim {
 
 class Lockers::Program {
@@ -177,11 +179,17 @@ private:
 
     void stored(uint64_t number) {
         if (number == 0 || random_.chance(3, 4)) return go_on();
-        kernel_.fsync(*numbers_, then("fsync", [=, this](const auto&) {
+        const auto synced = then("fsync", [=, this](const auto&) {
             book_.synced(number);
             go_on();
-        }));
+        });
+        kernel_.fsync(*numbers_, [=, this, before = late_errors()](const Status& status) {
+            const bool is_late = !status.is_ok() && late_errors() != before;
+            is_late&& life_ == book_.life_of(life_.client) ? go_on() : synced(status);
+        });
     }
+
+    uint64_t late_errors() const { return excused_late_errors(all_.cluster_, vfs_.status()); }
 
     Lockers& all_;
     LockBook& book_;

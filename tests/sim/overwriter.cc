@@ -59,7 +59,9 @@ private:
                      [=, this] { vfs_.fsync({}, handle_, false, then("fsync", synced)); });
             };
             Bytes piece(kPieceBytes, 1);
-            put_le(piece.data(), random_.next());
+            // The space bound expects an overwrite to change every block.
+            for (size_t at = 0; at < kPieceBytes; at += kBlockSize)
+                put_le(&piece[at], random_.next());
             vfs_.write({}, handle_, 0, Buffer::copy_of(piece), then("write", written));
         });
     }

@@ -69,9 +69,9 @@ constexpr PlantedBug kPlanted[] = {
     {"client.listing_endless", 0, 1, "only-sharers,pollers,-all"},
     {"client.append_call_split", 0, 1, "only-sharers,appenders,-all"},
     // When a change is committed.
-    {"client.shared_directory_logged", 0, 1, "only-publishers,-all"},
+    {"client.shared_directory_logged", 0, 6, "only-publishers,-all"},
     {"client.every_close_early", 0, 1, "only-publishers,-all"},
-    {"client.pending_file_opens", 0, 1, "only-publishers,-all"},
+    {"client.pending_file_opens", 0, 2, "only-publishers,-all"},
     {"client.removal_overtakes_data", 0, 1, "only-publishers,-all"},
     {"client.overwrite_unannounced", 0, 1, "only-publishers,-all"},
     // Erasure coding.

@@ -3,6 +3,12 @@
 
 namespace lumeofs::sim {
 
+uint64_t excused_late_errors(const Cluster& cluster, const client::ClientStatus& status) {
+    const bool has_reason =
+        status.sessions_lost > 0 || (cluster.excuses & (kWentOn | kNoRoom)) != 0;
+    return has_reason ? status.late_errors : 0;
+}
+
 Program::Program(Cluster& cluster, size_t client, Prng random)
     : cluster_(cluster),
       client_(client),
@@ -20,7 +26,8 @@ void Program::begin() {
 
 uint64_t Program::losses() const {
     const client::ClientStatus status = vfs_.status();
-    return status.sessions_lost + ((cluster_.excuses & kWentOn) != 0 ? status.writes_lost : 0);
+    return status.sessions_lost + excused_late_errors(cluster_, status) +
+           ((cluster_.excuses & kWentOn) != 0 ? status.writes_lost : 0);
 }
 
 void Program::fail(const std::string& what) {

@@ -12,6 +12,10 @@
 
 namespace lumeofs::sim {
 
+// The errors of earlier write-backs that calls have returned, however much later. They count only
+// once a write-back of this mount has had a reason to fail.
+uint64_t excused_late_errors(const Cluster& cluster, const client::ClientStatus& status);
+
 class Program {
 public:
     Program(Cluster& cluster, size_t client, Prng random);

@@ -194,6 +194,10 @@ void Trouble::older_metad() {
         const Process& one = cluster_.metad(i);
         if (one.loop == nullptr || !one.up || one.power_lost || one.loop->paused()) return;
         if (one.metad->raft().term() != leader->metad->raft().term()) return;
+        // The leader may not have noticed a partition yet.
+        if (cluster_.network.is_blocked(leader->id, one.id) ||
+            cluster_.network.is_blocked(one.id, leader->id))
+            return;
     }
     Process& process = metad();
     older_image(process);

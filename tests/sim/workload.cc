@@ -6,6 +6,7 @@
 #include <algorithm>
 
 #include "common/base/log.h"
+#include "tests/sim/program.h"
 
 namespace lumeofs::sim {
 
@@ -37,8 +38,8 @@ uint64_t Actor::epoch() {
     if (me.vfs) {
         const client::ClientStatus status = me.vfs->status();
         const bool no_room = (cluster_.excuses & kNoRoom) != 0;
-        const uint64_t lost =
-            status.sessions_lost + status.late_errors + (no_room ? status.writes_lost : 0);
+        const uint64_t lost = status.sessions_lost + excused_late_errors(cluster_, status) +
+                              (no_room ? status.writes_lost : 0);
         const bool failed = std::exchange(me.lost.writes, status.writes_lost) != status.writes_lost;
         if (lost != me.lost.counted || (failed && (cluster_.excuses & kWentOn) != 0)) {
             me.lost.counted = lost;
