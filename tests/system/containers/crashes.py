@@ -70,7 +70,7 @@ def losses(lab):
     for name in ("first", "second"):
         os.close(os.open(name, os.O_WRONLY | os.O_CREAT, dir_fd=names))
     os.fsync(names)
-    Path("bound/rewritten").write_bytes(b"new")
+    Path("bound/rewritten").write_bytes(b"n" * 100_000)
     # No process may start now: it would close our descriptors, and that waits for the cluster.
     signal_metads(lab, signal.SIGSTOP)
     os.write(dirty, b" and not")
@@ -94,7 +94,7 @@ def losses(lab):
             call()
     assert Path("bound/dirty").read_bytes().startswith(b"synced")
     assert {"first", "second"} <= set(os.listdir("mnt/c/names"))
-    assert Path("mnt/c/rewritten").read_bytes() == b"new"
+    assert Path("mnt/c/rewritten").read_bytes() == b"n" * 100_000
     sh("lumeofs sync crashing", "were lost", 1)
     until(lambda: "CHANGES_LOST" in lab.problems())
     sh("timeout 60 flock mnt/c/lock true")
