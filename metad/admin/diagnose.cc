@@ -272,16 +272,16 @@ void look_at_chunks(const Facts& facts, Problems& found) {
     }
     const uint64_t missing = facts.count.with_fewer_than(1);
     if (missing > 0) {
-        found.push_back(
-            {"CHUNKS_MISSING",
-             "",
-             chunks_title(facts.count.whole,
-                          {missing - facts.count.coded_missing, "no replica online"},
-                          {facts.count.coded_missing, "too few shards online"}),
-             {{"start a chunk server that holds them", "lumeofs chunks --state missing"}},
-             "",
-             missing,
-             facts.missing_files});
+        found.push_back({"CHUNKS_MISSING",
+                         "",
+                         chunks_title(facts.count.whole,
+                                      {missing - facts.count.coded_missing, "no replica online"},
+                                      {facts.count.coded_missing, "too few shards online"}),
+                         {{"start a chunk server that holds them, or mount its missing disk",
+                           "lumeofs chunks --state missing"}},
+                         "",
+                         missing,
+                         facts.missing_files});
         for (const auto& [id, of] : facts.count.nodes) {
             if (of.last_copies == 0 || facts.chunkd(id) != nullptr) continue;
             found.back().next.push_back(

@@ -3,8 +3,8 @@
 // whether a node may be stopped or emptied. PURE.
 #pragma once
 
+#include "common/admin/problem_table.h"
 #include "metad/admin/facts.h"
-#include "metad/admin/problem_kinds.h"
 
 namespace lumeofs::metad {
 

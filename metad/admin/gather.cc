@@ -170,6 +170,17 @@ std::set<ChunkId> unreadable_chunks(const Leader& leader, const std::map<std::st
     return found;
 }
 
+// A primary names these among its lost chunks, but does not count them as lost.
+void count_chunks_on_missing_disks(const Leader& leader, Facts* facts) {
+    uint64_t waiting = 0;
+    for (const auto& [id, node] : leader.nodes) {
+        if (leader.nodes.usable(id) && node.lost.size() > node.lost_chunks)
+            waiting += node.lost.size() - node.lost_chunks;
+    }
+    if (waiting > 0) facts->count.by_copies[0] += waiting;
+    facts->doubted_chunks += waiting;
+}
+
 void name_damaged_files(const LeaderParts& at, DamagedFiles& damaged, Paths& paths, Facts* facts) {
     std::set<ChunkId> lost = at.leader.nodes.lost_chunks();
     lost.insert(at.shards.lost().begin(), at.shards.lost().end());
@@ -274,6 +285,7 @@ Facts gather(const LeaderParts& at,
     for (const auto& [id, node] : leader.nodes)
         facts.doubted_chunks += leader.nodes.usable(id) ? node.damaged_copies : 0;
     facts.count = count;
+    count_chunks_on_missing_disks(leader, &facts);
     facts.seen = seen;
     name_damaged_files(at, damaged, paths, &facts);
     facts.repair = repair_of(leader, count, repair_due_since);

@@ -42,7 +42,8 @@ bool StrayCopies::is_complete(const ChunkRow& row) const {
         const LiveNode& node = leader_.nodes.at(id);
         if (leader_.loop.now() - node.here_since < kStrayKept) return false;
         // A heartbeat counts damaged replicas but does not name them all.
-        return node.holdings_reported && node.lost_chunks == 0 && node.damaged_copies == 0;
+        return node.holdings_reported && node.lost_chunks == 0 && node.lost.empty() &&
+               node.damaged_copies == 0;
     });
     if (!holders_have_reported) return false;
     if (row.stripe) return shards_.is_complete(*row.stripe);

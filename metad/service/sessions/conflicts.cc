@@ -29,6 +29,11 @@ bool changed_since(const wire::AttrT& attr, const wire::LoggedOpT& logged) {
     return set && (set->valid & static_cast<uint32_t>(Bits::mode | Bits::uid | Bits::gid)) != 0;
 }
 
+// A row with a word is a note for operators.
+bool is_dormancy(const DirectiveRow& row) {
+    return row.kind == Directive::dormant && row.word.empty();
+}
+
 bool would_lose_data(const Leader& leader, const wire::AttrT& source, const wire::AttrT& target) {
     return may_be_incomplete(leader, source) && S_ISREG(target.mode) && target.size > 0 &&
            (target.flags & InodeFlags::kMayLackData) == 0;
@@ -46,13 +51,12 @@ bool may_be_incomplete(const Leader& leader, const wire::AttrT& file) {
         return false;
     if (leader.leases.expects_strangers() && leader.format() >= 2) return true;
     return std::ranges::any_of(leader.directives(), [&](const DirectiveRow& row) {
-        return row.kind == Directive::dormant && row.amount != Dormancy::kAsleepMarked &&
+        return is_dormancy(row) && row.amount != Dormancy::kAsleepMarked &&
                row.since > file.ctime_ns;
     });
 }
 
 void keep_suspicion(Leader& leader, const std::vector<InodeId>& inodes) {
-    const auto is_dormancy = [](const DirectiveRow& row) { return row.kind == Directive::dormant; };
     if (!leader.leases.expects_strangers() &&
         std::ranges::none_of(leader.directives(), is_dormancy))
         return;
