@@ -254,7 +254,8 @@ void Pages::return_idle_leases() {
             continue;
         const bool is_cached =
             inode->has_pages_alone() && inode->opens.was_read && inode->held->size > kIdlePagesMax;
-        const Nanos used = std::max(inode->use.written_at, inode->use.granted_at);
+        const Nanos used =
+            std::max({inode->use.written_at, inode->use.read_at, inode->use.granted_at});
         if (!is_cached && loop_.now() - used > kIdleLeaseKept) idle.push_back(inode);
     }
     for (const InodePtr& inode : idle) {

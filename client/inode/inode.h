@@ -73,6 +73,7 @@ struct LeaseUse {
     Nanos granted_at = 0;
     Nanos turn_until = 0;  // a busy writer defers a revoke until then
     Nanos written_at = 0;
+    Nanos read_at = 0;
     uint64_t bytes_written = 0;  // under this lease
     bool scattered = false;      // the last partial lease was of little use
     uint64_t version_read = 0;   // by the last read without a lease

@@ -109,7 +109,13 @@ void Attributes::setattr(const Caller& caller,
     if (attrs.size && *attrs.size > kFileSizeLimit) return done(Errc::fbig);
     if (attrs.atime || attrs.atime_now) atimes_.forget(ino);
     if (attrs.size) {
-        const Task go_on = [=, this, inode = inodes_.find(ino), losses = names_.log().losses()] {
+        const Task go_on = [=,
+                            this,
+                            inode = inodes_.find(ino),
+                            losses = names_.log().losses(),
+                            failures = flusher_.writes_lost()] {
+            if (flusher_.writes_lost() != failures)
+                return done(Status(Errc::io, "the write-back of an earlier file has failed"));
             changes_.acks().after_log([=, this] {
                 if (names_.log().losses() != losses ||
                     (inode && inode->lost && inode->opens.handles > 0))

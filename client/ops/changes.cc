@@ -90,8 +90,11 @@ std::optional<LogPlan> Changes::plan_of(const Change& change) const {
 bool Changes::wait_for_closed_data(const ChangePtr& change, InodeId victim) {
     if (std::exchange(change->follows_closed_data, true)) return false;
     const bool is_last_name = victim && names_.attr(victim)->nlink == 1;
-    return acks_.wait_for_closed_data(is_last_name ? victim : InodeId{},
-                                      [=, this] { go_on(change); });
+    const Task written = [=, this, failures = flusher_.writes_lost()] {
+        if (flusher_.writes_lost() == failures) return go_on(change);
+        change->done({Status(Errc::io, "the write-back of an earlier file has failed"), {}});
+    };
+    return acks_.wait_for_closed_data(is_last_name ? victim : InodeId{}, written);
 }
 
 std::vector<InodeId> Changes::directories_of(const wire::MutationOpUnion& op) const {

@@ -82,6 +82,7 @@ void Reader::read(const Caller& caller,
                   DataRange range,
                   Done<ReadData> done) {
     file->inode->opens.was_read = true;
+    leases_.note_read(*file->inode);
     attempt(std::make_shared<Read>(Read{caller, file, range, std::move(done)}));
 }
 

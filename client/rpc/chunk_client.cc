@@ -9,6 +9,7 @@
 #include "common/base/assert.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
+#include "common/base/words.h"
 #include "common/wire/chunk_state.h"
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
@@ -503,7 +504,7 @@ std::string ChunkClient::waits_for(InodeId ino) const {
     for (const auto& [number, write] : writes_) {
         if (write.ino != ino || write.tries < 2) continue;
         const uint64_t node = write.node != 0 ? write.node : write.chunk->grant.members.front();
-        return "chunkd " + std::to_string(node) + " to take chunk " +
+        return chunkd_name(NodeId{node}) + " to take chunk " +
                std::to_string(write.chunk->grant.chunk);
     }
     for (const auto& [serial, read] : reads_) {

@@ -194,9 +194,8 @@ TEST_CASE_FIXTURE(TwoTrees, "a client saves its data inside an export whose root
     REQUIRE(mount->write(mount->open(file)->handle, 0, pattern(1, 50)).is_ok());
     mount->lose_session();
     c.run_for(15 * kSecond);
-    const auto saved = owner->wait<client::Attr>([&](auto done) {
-        owner->vfs->resolve_path({}, top, "lost+found-65534/file", false, done);
-    });
+    const auto saved = owner->wait<client::Attr>(
+        [&](auto done) { owner->vfs->resolve_path({}, top, "lost+found-0/file", false, done); });
     REQUIRE(saved.is_ok());
     CHECK(saved->size == 50);
 

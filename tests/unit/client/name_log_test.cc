@@ -505,7 +505,7 @@ TEST_CASE("a file whose data is lost does not replace another one") {
     const Opened file = *one.create_in(dir, "new");
     REQUIRE(one.sync(dir).is_ok());
     REQUIRE(one.write(file.handle, 0, pattern(1, 100)).is_ok());
-    REQUIRE(one.flush(file.handle).is_ok());
+    REQUIRE((logged ? one.close(file.handle) : one.flush(file.handle)).is_ok());
     if (!logged) REQUIRE(other.mkdir(dir, "revokes the lease").is_ok());
     one.cut_off();
     std::optional<Status> renamed;

@@ -193,6 +193,16 @@ TEST_CASE_FIXTURE(Outage, "a removal waits for the data that was closed before i
     CHECK(cluster.committed(copy).size == 9'000);
 }
 
+TEST_CASE_FIXTURE(Outage, "a removal fails if the data that it waits for cannot be written (A4)") {
+    const InodeId original = *away.file(kRootInode, "original", 100);
+    cluster.fill_chunkds();
+    REQUIRE(away.file(dir, "copy", 900'000).is_ok());
+    SUBCASE("unlink") { CHECK(away.unlink(kRootInode, "original").code() == Errc::io); }
+    SUBCASE("truncate") { CHECK(away.truncate(original, 0).code() == Errc::io); }
+    CHECK(holds("original", data_of_size(100)));
+    CHECK(away.unlink(kRootInode, "original").is_ok());  // space can still be freed
+}
+
 TEST_CASE_FIXTURE(Outage,
                   "a replay stops at a conflicting chmod, before the file that it protects") {
     const InodeId sub = away.mkdir(dir, "sub")->ino;

@@ -109,7 +109,8 @@ TEST_CASE_FIXTURE(OwnedCluster, "owner quota: changes acknowledged before it was
     }));
     for (const char* path : {"d/a", "d/b", conflicts ? "lost+found-1000/d/c" : "d/c"})
         CHECK(contents(root, path) == pattern(20'000, 20'000));
-    CHECK(quota("uid", 1000)["used_bytes"].number() == 60'000);
+    const size_t list = conflicts ? contents(root, "lost+found-1000/UNAPPLIED-CHANGES").size() : 0;
+    CHECK(quota("uid", 1000)["used_bytes"].number() == 60'000 + list);
     CHECK(anna.sync_all().is_ok() == !conflicts);
     CHECK(anna.file(dir, "more").code() == Errc::dquot);
 }
