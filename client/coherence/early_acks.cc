@@ -48,7 +48,7 @@ bool EarlyAcks::close_early(const Handle& file) {
 }
 
 bool EarlyAcks::wait_for_closed_data(InodeId removed, const Task& then) {
-    if (planted_bug("client.removal_overtakes_data")) return false;
+    if (planted_any("client.removal_overtakes_data", "client.name_before_data")) return false;
     Inodes::Table unwritten;
     std::erase_if(closed_, [&](const Closed& file) {
         if (file.is_settled()) return true;

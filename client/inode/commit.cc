@@ -4,6 +4,8 @@
 #include "client/rpc/convert.h"
 #include "common/base/inode_flags.h"
 #include "common/base/planted_bug.h"
+#include "common/wire/bounds.h"
+#include "common/wire/write_name.h"
 
 namespace lumeofs::client {
 namespace {

@@ -44,7 +44,7 @@ constexpr PlantedBug kPlanted[] = {
     {"client.own_cookies", 0, 1, "only-namers,-all"},
     {"client.name_before_data", 0, 5, "only-namers,kill-namers,-all"},
     {"client.open_victim_is_freed", 0, 1, "only-namers,sessions-live,-all"},
-    {"client.sync_without_names", 0, 3, "only-namers,kill-namers,-all"},
+    {"client.sync_without_names", 0, 42, "only-namers,kill-namers,-all"},
     {"metad.files_not_covered", 0, 2, "only-namers,-all"},
     {"metad.victim_not_recalled", 0, 1, "only-namers,sessions-live,-all"},
     {"metad.links_are_alone", 0, 2, "only-namers,sessions-live,-all"},

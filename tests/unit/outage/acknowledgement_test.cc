@@ -196,7 +196,7 @@ TEST_CASE_FIXTURE(Outage, "a removal waits for the data that was closed before i
 TEST_CASE_FIXTURE(Outage, "a removal fails if the data that it waits for cannot be written (A4)") {
     const InodeId original = *away.file(kRootInode, "original", 100);
     cluster.fill_chunkds();
-    REQUIRE(away.file(dir, "copy", 900'000).is_ok());
+    REQUIRE(away.file(dir, "copy", 20 << 20).is_ok());
     SUBCASE("unlink") { CHECK(away.unlink(kRootInode, "original").code() == Errc::io); }
     SUBCASE("truncate") { CHECK(away.truncate(original, 0).code() == Errc::io); }
     CHECK(holds("original", data_of_size(100)));

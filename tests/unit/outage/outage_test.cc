@@ -218,6 +218,16 @@ TEST_CASE_FIXTURE(Outage,
     CHECK(cluster.run_until([&] { return !leader.readers.has(reader.id, dir); }, 3 * kSecond));
 }
 
+TEST_CASE_FIXTURE(Outage, "a mount of release 0.2.0 gets no directory lease in format 3") {
+    const wire::AttrT made = cluster.committed(away.mkdir(kRootInode, "new")->ino);
+    metad::DirectoryLeases& leases =
+        cluster.leading().service().leadership()->sessions.directories();
+    wire::ReadDirT request;
+    CHECK_FALSE(leases.grant(SessionId{session}, made, request));
+    request.scope = wire::LeaseScope::any_directory;
+    CHECK(leases.grant(SessionId{session}, made, request));
+}
+
 TEST_CASE_FIXTURE(Outage, "a file can be rotated while its own mount is writing it") {
     REQUIRE(away.file(dir, "log.1", 100).is_ok());
     const Opened file = unsynced("log", 9'000);

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Data that was written under cluster format 1, before and after the upgrade.
 #include "common/base/release.h"
+#include "tests/unit/client/namer.h"
 #include "tests/unit/sharing/fixture.h"
 
 namespace lumeofs {
@@ -47,6 +48,20 @@ struct OldImage : Format1, Image {
         return sum;
     }
 };
+
+TEST_CASE_FIXTURE(Format1, "format 2 stores neither the pending mark nor a change count") {
+    simulated_release().newest_format = 2;
+    Cluster cluster;
+    Namer mount(cluster, 1, default_mount());
+    const InodeId dir = mount.mkdir(kRootInode, "d")->ino;
+    const Opened file = *mount.create_in(dir, "f");
+    REQUIRE(mount.logged() > 0);
+    REQUIRE(mount.sync(dir).is_ok());
+    CHECK(cluster.committed(file.attr.ino).flags == 0);
+    REQUIRE(mount.write(file.handle, 0, pattern(1, 100)).is_ok());
+    REQUIRE(mount.fsync(file.handle).is_ok());
+    CHECK(cluster.committed(file.attr.ino).data_version == 0);
+}
 
 TEST_CASE("format 1: snapshot versions stay shared through repair, moves and coding") {
     OldImage f(9);
