@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "fuse/convert.h"
 
+#include "common/base/inode_flags.h"
+
 namespace lumeofs::fusefs {
 namespace {
 
@@ -21,7 +23,9 @@ struct stat to_stat(const client::Attr& attr) {
     out.st_uid = attr.uid;
     out.st_gid = attr.gid;
     out.st_rdev = attr.rdev;
-    out.st_size = static_cast<off_t>(attr.size);
+    // tar does not open empty files, so it would not notice that the data is lost.
+    const bool lacks_data = (attr.flags & InodeFlags::kDataPending) != 0;
+    out.st_size = static_cast<off_t>(lacks_data && attr.size == 0 ? 1 : attr.size);
     out.st_blksize = 4096;
     out.st_blocks = static_cast<blkcnt_t>((attr.allocated + 511) / 512);
     out.st_atim = to_timespec(attr.atime);

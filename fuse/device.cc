@@ -13,6 +13,7 @@
 #include <sys/sysmacros.h>
 #include "common/admin/mount_upgrade.h"
 #include "common/base/log.h"
+#include "fuse/convert.h"
 
 namespace lumeofs::fusefs {
 namespace {
@@ -145,7 +146,7 @@ Bytes statx_reply(const client::Attr& attr) {
     out.stx_gid = attr.gid;
     out.stx_mode = static_cast<uint16_t>(attr.mode);
     out.stx_ino = attr.ino.value;
-    out.stx_size = attr.size;
+    out.stx_size = static_cast<uint64_t>(to_stat(attr).st_size);
     out.stx_blocks = (attr.allocated + 511) / 512;
     out.stx_atime = to_timestamp(attr.atime);
     out.stx_btime = to_timestamp(FileTime::of(attr.btime_ns));

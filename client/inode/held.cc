@@ -94,6 +94,7 @@ void Held::resized(const wire::MetaReplyT& reply) {
 
 void Held::lay_over(uint64_t unwritten_bytes, Attr* shown) const {
     shown->size = size;
+    shown->flags &= ~InodeFlags::kDataPending;  // its data is here
     if (mtime_changed) shown->mtime = mtime;
     if (gathered.mode) shown->mode = (shown->mode & ~07777u) | *gathered.mode;
     shown->uid = gathered.uid.value_or(shown->uid);

@@ -51,7 +51,7 @@ Problem dormant_client(const WriterFacts::Client& client) {
 Problem lost_changes(const WriterFacts::Client& client) {
     return {"CHANGES_LOST",
             "",
-            fmt::format("the client of {} crashed and lost unsynced changes to {} {}",
+            fmt::format("the client of {} crashed and may have lost unsynced changes to {} {}",
                         client.name,
                         client.count,
                         client.count == 1 ? "file or directory" : "files or directories"),

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "common/base/inode_flags.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 #include "common/wire/footprint.h"
@@ -150,6 +151,7 @@ bool NamespaceService::waits_for_logs(const std::shared_ptr<Asked>& asked, Inode
 // Lays over the attributes that the holder of the write lease has changed and not committed yet.
 void NamespaceService::lay_over(const wire::AttrT& shown, wire::AttrT* attr) {
     if (shown.mode == 0) return merge_shown(shown, attr);
+    attr->flags &= ~InodeFlags::kDataPending;  // its writer responds
     attr->size = shown.size;
     attr->allocated = shown.allocated;
     attr->mode = shown.mode;

@@ -25,6 +25,7 @@ def read_unless_incomplete(path):
         file = open(path, "rb")
     except OSError as error:
         assert error.errno == errno.EIO, error
+        assert os.stat(path).st_size > 0, "tar would archive it as empty"
         return None
     with file:
         return file.read()

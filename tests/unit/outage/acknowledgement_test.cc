@@ -149,7 +149,11 @@ TEST_CASE_FIXTURE(Outage,
         REQUIRE(away.sync(dir).is_ok());
         REQUIRE(away.turn([&] { return cluster.committed(file.attr.ino).size > 0; }));
     }
-    SUBCASE("open") { cluster.run_for(kSecond); }
+    SUBCASE("open") {
+        REQUIRE(away.sync(dir).is_ok());
+        CHECK(other.getattr(file.attr.ino)->flags == 0);  // the mark shows only after a loss
+        cluster.run_for(kSecond);
+    }
     crash();
     CHECK(holds("d/f", expected));
 }
