@@ -268,7 +268,11 @@ ChunkEvents Mount::chunk_events() {
     ChunkEvents on;
     on.hello = [this] { return meta_.hello(); };
     on.writer = [this] { return meta_.writer(); };
-    on.is_in_snapshot = [this](InodeId ino) { return meta_.views.is_in_snapshot(ino); };
+    on.reads_settled = [this](InodeId ino) {
+        const InodePtr inode =
+            planted_bug("client.overwrites_unsettled") ? nullptr : inodes_.find(ino);
+        return meta_.views.is_in_snapshot(ino) || (inode && inode->unsettled);
+    };
     on.report = [this](const wire::ReportChunkT& report,
                        std::function<void(Result<wire::ChunkGrantT>)> done) {
         meta_.session_request(report, [done = std::move(done)](const MetaAnswer& answer) {

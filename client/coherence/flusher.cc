@@ -144,7 +144,7 @@ void Flusher::pump(const InodePtr& at) {
     if (changes.cutting) return;
     // While an inline write is under way the move out must wait: slots keep no order.
     if (inode->held->moving.under_way && changes.committing && !inode->held->grower) return;
-    if (changes.last_in_place > changes.committed && !inode->held->mtime_committed &&
+    if (changes.last_in_place > changes.committed && !inode->held->may_overwrite() &&
         !planted_bug("client.overwrite_unannounced"))
         return announce_overwrite(inode);
     send_pieces(inode, target > changes.committed ? target : 0);
@@ -337,7 +337,7 @@ void Flusher::commit_if_due(const InodePtr& inode) {
     const MovingOut& moving = held.moving;
     if (moving.under_way && (moving.refused || covered < moving.change)) return;
     const bool to_release = winding && !inode->exclusive && changes.buffer.empty();
-    if (covered <= changes.committed && !(to_release && held.grower)) return;
+    if (covered <= changes.committed && !(to_release && held.ends_with_commit())) return;
     const bool new_chunks = std::any_of(changes.chunks.begin(),
                                         changes.chunks.end(),
                                         [](const auto& one) { return one.second.first; });
@@ -398,7 +398,7 @@ void Flusher::on_committed(const InodePtr& inode, const Commit& commit, const Me
         return commit_again(inode, commit, answer);
     }
     if (!ok) events_.on_failure(*inode, code);
-    held.mtime_committed |= commit.partial;  // a refused announcement is not repeated
+    if (commit.announces) held.announced = held.mtime_committed = true;  // also if it is refused
     if (!commit.partial || !ok) changes.committed = std::max(changes.committed, commit.covered);
     drop_gathered(held.gathered, commit.gathered);
     // The next try after a refusal needs the lease: a later commit gives it back.

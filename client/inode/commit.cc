@@ -90,7 +90,7 @@ Commit begin_inline_commit(Inode& inode, uint64_t covered, Nanos now, wire::Writ
 Commit begin_announcement(Inode& inode) {
     const Unwritten& changes = inode.unwritten;
     Commit commit = begin_commit(inode, changes.committed, false, changes.dirty_since);
-    commit.partial = true;
+    commit.partial = commit.announces = true;
     commit.said.incomplete = (inode.held->attr.flags & InodeFlags::kIncomplete) != 0;
     if (!inode.held->mtime_changed) commit.said.mtime = 0;
     return commit;

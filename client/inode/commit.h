@@ -13,6 +13,7 @@ struct Commit {
     wire::CommitWriteT said;  // also if it goes as a WriteInline
     uint64_t covered = 0;
     bool partial = false;  // it precedes the commit of the data, so nothing is covered yet
+    bool announces = false;
     SetAttrs gathered;
     InlineChange inline_change;
     Nanos sent_at = 0;

@@ -87,6 +87,9 @@ struct Held {
 
     // A commit under this lease has set the mtime and version, and nobody has read the file since.
     bool mtime_committed = false;
+    bool announced = false;  // overwrites, under this lease
+    bool may_overwrite() const { return announced && mtime_committed; }
+    bool ends_with_commit() const { return grower || announced; }
     SetAttrs requested;  // by this mount, while the answer is missing from `attr`
 
     // If the lease is lost, the leader discards what the chunks hold from this offset on.

@@ -51,6 +51,7 @@ void Inode::adopt_grant(const wire::MetaReplyT& reply, bool shared) {
     held->learn_quota(reply);
     if (was_partial) held->size = std::max(held->size, held->attr.size);
     held->mtime_committed = false;
+    unsettled = (held->attr.flags & InodeFlags::kOverwriting) != 0;
     if (again) return;
     held->written_end = held->attr.size;
     if (held->is_inline) held->inline_data.assign(reply.data.begin(), reply.data.end());

@@ -129,6 +129,7 @@ struct Inode {
     const std::shared_ptr<CacheBudget> cache_budget;
     bool lost = false;  // its session has ended: everything answers Errc::io [21]
 
+    bool unsettled = false;  // another writer has left InodeFlags::kOverwriting
     Opens opens;
     Lease lease;
     LeaseUse use;
@@ -151,12 +152,14 @@ struct Inode {
     bool dirty() const { return unwritten.dirty(); }
     uint64_t last_change() const { return unwritten.buffer.last_write(); }
     // Only a commit ends it.
-    bool unsaved() const { return dirty() || unwritten.committing || (held && held->grower); }
+    bool unsaved() const {
+        return dirty() || unwritten.committing || (held && held->ends_with_commit());
+    }
     // Its lease is about to change, or an operation counts on it: nobody else may touch it. All
     // work that makes it busy ends in Leases::advance().
     bool busy() const { return lease.busy() || exclusive || unwritten.committing; }
     // Its writer has lost data that it may have closed. While it is dirty, that writer is here.
-    bool lacks_data() const { return !dirty() && (shown().flags & InodeFlags::kDataPending) != 0; }
+    bool lacks_data() const { return (shown().flags & InodeFlags::kDataPending) != 0; }
     bool idle() const {
         return !opens.wanted() && !opens.asking && !lease.held() && !busy() && waiters.empty();
     }

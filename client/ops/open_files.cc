@@ -315,10 +315,10 @@ void OpenFiles::close_if_unused(const InodePtr& inode) {
 void OpenFiles::close(const InodePtr& inode, bool may_linger) {
     if (inodes_.find(inode->ino) == inode) inodes_.obtain(inode->ino);  // it is no longer cached
     flusher_.skip_empty_commit(*inode);
-    if (inode->lease.writes() && (inode->dirty() || inode->held->grower)) {
+    if (inode->lease.writes() && (inode->dirty() || inode->held->ends_with_commit())) {
         // A log that is opened for each line is written back once per kLinger.
         if (may_linger && inode->opens.reopened) return linger(inode);
-        if (may_linger && !inode->held->grower && flusher_.send_ahead(inode)) return;
+        if (may_linger && !inode->held->ends_with_commit() && flusher_.send_ahead(inode)) return;
         return leases_.wind_down(inode);
     }
     // Each of them ends in advance(), which comes back.

@@ -194,6 +194,7 @@ void Reader::read_unleased(const ReadPtr& read, Done<ReadData> done) {
         if (!answer.status.is_ok()) return done(answer.status);
         if (!answer.reply.attr) return done(Status(Errc::corrupt, "a layout without attributes"));
         const wire::AttrT& attr = *answer.reply.attr;
+        inode->unsettled = (attr.flags & InodeFlags::kOverwriting) != 0;
         leases_.note_unleased_read(inode, attr.version);
         if (offset >= attr.size) return done(ReadData{});
         const uint64_t size = std::min(read->range.length, attr.size - offset);

@@ -92,9 +92,10 @@ void Space::begin_step(const JobPtr& job) {
         const Task step = [=, this] {
             job->has(kFallocatePunchHole) ? punch(job) : check_quota(job, false);
         };
-        if (!zeros || job->from >= job->held().tail_start() || job->held().mtime_committed)
+        if (!zeros || job->from >= job->held().tail_start() || job->held().may_overwrite())
             return step();
         flusher_.touch(*job->inode);  // A5
+        job->inode->unwritten.last_in_place = job->inode->last_change();
         flusher_.flush(job->inode, then(job, step));
     });
 }

@@ -60,7 +60,8 @@ struct ChunkEvents {
     std::function<void(InodeId, uint32_t index, Done<wire::ChunkGrantT>)> fetch_grant;
     // A chunkd says that our session is fenced or unknown.
     std::function<void()> doubt_session;
-    std::function<bool(InodeId)> is_in_snapshot = [](InodeId) { return false; };
+    // Reads must wait until the writes of crashed clients are decided [100].
+    std::function<bool(InodeId)> reads_settled = [](InodeId) { return false; };
     Nanos link_silence = 0;  // 0: links are kept
     std::string zone = {};   // this and the next: see ClientOptions
     std::function<bool(const std::string&)> is_local = {};

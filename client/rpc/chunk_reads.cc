@@ -74,7 +74,7 @@ ChunkClient::ReadPtr ChunkClient::new_read(InodeId ino,
     read->done = std::move(done);
     // The same megabytes go to the same member, which may have them in memory.
     read->start = read->chunk->grant.chunk + range.offset / (uint64_t{4} << 20);
-    read->settled = events_.is_in_snapshot(ino) && !read->chunk->grant.stripe;
+    read->settled = events_.reads_settled(ino) && !read->chunk->grant.stripe;
     if (read->settled) read->start = 0;
     hedge_bytes_ = std::min(hedge_bytes_ + range.length / kHedgeShare, kHedgeBurstBytes);
     read->serial = ++read_count_;
@@ -350,7 +350,7 @@ void ChunkClient::ask_extents(InodeId ino,
     request.offset = what.range.offset;
     request.length = what.range.length;
     request.reserved_too = what.reserved_too;
-    request.settled = events_.is_in_snapshot(ino);
+    request.settled = events_.reads_settled(ino);
     call(node,
          static_cast<uint16_t>(Method::chunk_extents),
          wire::encode<wire::ChunkExtents>(request),

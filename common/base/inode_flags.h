@@ -46,6 +46,9 @@ struct InodeFlags {
     static constexpr uint32_t kMayLackData = kIncomplete | kDataPending;
     // Format 3: an unchanged recovery copy. Its holes count towards no quota.
     static constexpr uint32_t kRecoveryCopy = 0x4000;
+    // Format 3: a writer has announced overwrites and has not returned its lease. If it has
+    // crashed, only the primaries know the outcome of its last writes [100].
+    static constexpr uint32_t kOverwriting = 0x8000;
 
     // The flag that says whether an inode has this extended attribute; 0: none does.
     static constexpr uint32_t of_xattr(std::string_view name) {

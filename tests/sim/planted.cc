@@ -37,7 +37,6 @@ constexpr PlantedBug kPlanted[] = {
     {"client.sweep_holds_reads", 0, 20, "only-lockers,-all"},
     // Names.
     {"client.kernel_keeps_names", 0, 1, "only-namers,-all"},
-    {"client.lent_not_declared", 0, 10, "only-namers,reset,-all"},
     {"client.change_overtakes_log", 0, 1, "only-namers,-all"},
     {"client.listing_overtakes_log", 0, 1, "only-namers,-all"},
     {"client.listing_outlives_change", 0, 1, "only-namers,-all"},

@@ -135,6 +135,7 @@ lumeo_planted(names metad.query_revokes metad.covered_is_cached client.log_not_f
     client.flushed_directory_alone client.listing_endless
     client.append_call_split client.no_directory_prefetch ns.rename_depth_unchecked
     metad.unknown_writer_trusted)
+lumeo_planted(names client.lent_not_declared FILE "*kernel_recalls_test.cc")
 lumeo_planted(names client.spare_trusted ns.spare_of_another FILE "*spare_chunks_test.cc")
 lumeo_unit(outage outage MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(outage metad.declared_beside_writer metad.silent_is_ended metad.resumes_without_locks
@@ -145,7 +146,7 @@ lumeo_planted(outage client.shared_directory_logged metad.seen_directory_private
     client.pending_file_opens client.backlog_unbounded client.removal_overtakes_data
     FILE "*acknowledgement_test.cc")
 lumeo_planted(outage client.overwrite_unannounced ns.changes_uncounted metad.stall_extends_recall
-    FILE "*buffered_data_test.cc")
+    client.overwrites_unsettled FILE "*buffered_data_test.cc")
 lumeo_unit(handover handover MESSAGES LINKS lumeo_client_fixture)
 lumeo_planted(handover client.drain_keeps_pages client.drain_keeps_data client.handover_drops_locks
     client.take_back_reuses_numbers client.restart_ignores_writers client.ledger_forgets_locks

@@ -106,6 +106,10 @@ static Reply commit_write(OpContext& ctx, const wire::CommitWriteT& op) {
         row.flags &= ~InodeFlags::kIncomplete;
         if (op.incomplete) row.flags |= InodeFlags::kIncomplete;
     }
+    // A commit that states no size announces overwrites.
+    if (op.size == 0 && row.size > 0 && !row.is_inline && ctx.t.directives.format() >= 3)
+        row.flags |= InodeFlags::kOverwriting;
+    if (op.release) row.flags &= ~InodeFlags::kOverwriting;
     if (!op.data_pending) row.flags &= ~InodeFlags::kDataPending;
     set_gathered(ctx, op.attrs.get(), row);
     touch_since(row, op.ctime_ns, ctx.now_ns);

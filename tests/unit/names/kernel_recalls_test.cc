@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 // A recall of names that a kernel has cached ends promptly, and not only when the names expire.
+#include <cstdlib>
+
 #include "client/names/kernel_view.h"
+#include "common/base/planted_bug.h"
 #include "tests/unit/client/namer.h"
 
 namespace lumeofs::client_test {
@@ -59,6 +62,22 @@ TEST_CASE_FIXTURE(TwoKernels, "two kernels that lock one directory do not wait f
     CHECK(one.waited_out() + two.waited_out() == 0);
     CHECK(one.list(dir).size() == 3);
     CHECK(two.list(dir).size() == 3);
+}
+
+TEST_CASE_FIXTURE(TwoKernels, "names that a kernel has cached are recalled after a reconnection") {
+#if LUMEO_PLANTED_BUGS
+    set_planted_bug(std::getenv("LUMEO_BUG"));  // see tests/sim/PLANTED.md
+#endif
+    const InodeId dir = two.mkdir(kRootInode, "d")->ino;
+    REQUIRE(two.mkdir(dir, "old").is_ok());
+    cluster.run_for(10 * kSecond);
+    REQUIRE(one.caches(dir, "old"));
+    const uint64_t attaches = cluster.traffic.attaches;
+    cluster.network.reset_links(1, one.id);
+    cluster.run_for(KernelView::kTime / 2);
+    REQUIRE(cluster.traffic.attaches > attaches);
+    REQUIRE(two.rmdir(dir, "old").is_ok());
+    CHECK(one.expired == 1);
 }
 
 TEST_CASE_FIXTURE(TwoKernels, "a busy writer with many cached names obeys a recall promptly") {

@@ -89,6 +89,32 @@ TEST_CASE_FIXTURE(Outage, "an overwrite by a client that crashes advances versio
     CHECK((after.mtime > before.mtime));
 }
 
+TEST_CASE_FIXTURE(Outage,
+                  "an overwrite that is lost with client and primary reads the same everywhere") {
+    const InodeId file = *away.file(kRootInode, "f", kLarge);
+    const std::vector<uint64_t> members = cluster.chunks(file).at(0).members;
+    const auto server = [&](size_t i) { return cluster.servers().of(members[i])->id; };
+    size_t behind = 1;
+    SUBCASE("the second replica lacks it") {}
+    SUBCASE("the third replica lacks it") { behind = 2; }
+    cluster.run_for(3 * kSecond);
+    cluster.network.block(server(0), server(behind));
+    REQUIRE(away.write(away.open(file, 1)->handle, 0, Bytes(1 << 20, 'N')).is_ok());
+    cluster.run_for(kSecond / 20);
+    crash();
+    cluster.kill_chunkd(members[0] - Cluster::chunkd_id(0));
+    const Bytes first = *other.read(other.open(file, 0)->handle, 0, 8);
+
+    Namer later(cluster, 3);
+    const HandleId handle = later.open(file)->handle;
+    REQUIRE(later.write(handle, kLarge - 1, {1}).is_ok());  // makes the replicas agree
+    REQUIRE(later.fsync(handle).is_ok());
+    CHECK(*later.read(handle, 0, 8) == first);
+    REQUIRE(later.close(handle).is_ok());
+    cluster.run_for(kSecond);
+    CHECK((cluster.committed(file).flags & InodeFlags::kOverwriting) == 0);
+}
+
 TEST_CASE_FIXTURE(Outage, "a late write conflicts with any foreign change of data or permissions") {
     Bytes expected = data_of_size(9'000);
     const InodeId file = *away.file(kRootInode, "f", expected.size());
