@@ -96,9 +96,11 @@ TEST_CASE("reports: st_blocks includes what a lost client has written into holes
     constexpr uint64_t kWritten = 4 << 20, kCounted = 2 * kBlockSize;
     const auto client = site.mount();
     const Opened file = *client->create("sparse");
-    for (const uint64_t offset : {4 * kWritten, uint64_t{0}})
+    for (const uint64_t offset : {4 * kWritten, uint64_t{0}}) {
+        // The second write announces overwrites, which a client that is cut off cannot do.
         REQUIRE(client->write(file.handle, offset, pattern(1, kBlockSize)).is_ok());
-    REQUIRE(client->fsync(file.handle).is_ok());
+        REQUIRE(client->fsync(file.handle).is_ok());
+    }
     const wire::AttrT before = site.committed(file.attr.ino);
     REQUIRE(before.allocated == kCounted);
     client->cut_off();
