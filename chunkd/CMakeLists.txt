@@ -1,6 +1,7 @@
 # SPDX-License-Identifier: Apache-2.0
-lumeo_room(store chunkd/store UNITS 2 LINKS lumeo_base lumeo_env)
-lumeo_room(replication chunkd/replication UNITS 2 LINKS lumeo_store lumeo_wire lumeo_rpc lumeo_coding)
+lumeo_room(store chunkd/store UNITS 2 LAYERS moves disk chunks files LINKS lumeo_base lumeo_env)
+lumeo_room(replication chunkd/replication UNITS 2 LAYERS shards roles copies base
+    LINKS lumeo_store lumeo_wire lumeo_rpc lumeo_coding)
 lumeo_room(chunkd_service chunkd/service LINKS lumeo_replication lumeo_store lumeo_rpc)
 lumeo_room(chunkd_admin chunkd/admin LINKS lumeo_chunkd_service lumeo_admin)
 lumeo_room(chunkd chunkd LINKS lumeo_chunkd_admin lumeo_config)

@@ -20,7 +20,7 @@
 
 #include "chunkd/live_settings.h"
 #include "chunkd/metads_file.h"
-#include "chunkd/replication/context.h"
+#include "chunkd/replication/base/context.h"
 #include "common/base/prng.h"
 #include "common/env/file_system.h"
 #include "common/env/loop.h"

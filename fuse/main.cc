@@ -30,8 +30,8 @@
 #include "common/env/local_address.h"
 #include "common/rpc/detour.h"
 #include "common/rpc/nng_transport.h"
-#include "fuse/guard.h"
-#include "fuse/kernel_mount.h"
+#include "fuse/guard/guard.h"
+#include "fuse/kernel/kernel_mount.h"
 #include "fuse/reach.h"
 #include "fuse/takeover.h"
 

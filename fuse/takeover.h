@@ -4,8 +4,8 @@
 #pragma once
 
 #include "common/env/real_loop.h"
-#include "fuse/guard_link.h"
-#include "fuse/session.h"
+#include "fuse/guard/guard_link.h"
+#include "fuse/serving/session.h"
 
 namespace lumeofs::fusefs {
 

@@ -5,8 +5,8 @@
 
 #include <sstream>
 
-#include "chunkd/replication/restore_hints.h"
-#include "chunkd/replication/shard_store.h"
+#include "chunkd/replication/base/restore_hints.h"
+#include "chunkd/replication/shards/shard_store.h"
 #include "chunkd/store/remains.h"
 
 namespace lumeofs::chunkd {

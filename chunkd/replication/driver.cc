@@ -4,8 +4,8 @@
 #include <algorithm>
 #include <utility>
 
-#include "chunkd/replication/primaryship.h"
-#include "chunkd/store/sharing.h"
+#include "chunkd/replication/roles/primaryship.h"
+#include "chunkd/store/disk/sharing.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"

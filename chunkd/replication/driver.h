@@ -18,12 +18,12 @@
 #include <string>
 #include <vector>
 
-#include "chunkd/replication/block_repair.h"
+#include "chunkd/replication/copies/outbox.h"
+#include "chunkd/replication/copies/relay.h"
 #include "chunkd/replication/inbox.h"
-#include "chunkd/replication/outbox.h"
-#include "chunkd/replication/relay.h"
 #include "chunkd/replication/replica_table.h"
-#include "chunkd/replication/shards.h"
+#include "chunkd/replication/roles/block_repair.h"
+#include "chunkd/replication/shards/shards.h"
 #include "common/env/fair_queue.h"
 
 namespace lumeofs::replication {

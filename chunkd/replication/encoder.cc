@@ -5,7 +5,7 @@
 #include <numeric>
 
 #include "chunkd/replication/driver.h"
-#include "chunkd/store/sharing.h"
+#include "chunkd/store/disk/sharing.h"
 #include "common/base/planted_bug.h"
 #include "common/coding/code.h"
 #include "common/wire/codec.h"

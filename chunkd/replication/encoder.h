@@ -11,7 +11,7 @@
 // single-thread: the chunkd loop.
 #pragma once
 
-#include "chunkd/replication/shards.h"
+#include "chunkd/replication/shards/shards.h"
 
 namespace lumeofs::replication {
 

@@ -7,7 +7,7 @@
 #include <deque>
 #include <map>
 
-#include "chunkd/replication/context.h"
+#include "chunkd/replication/base/context.h"
 
 namespace lumeofs::replication {
 

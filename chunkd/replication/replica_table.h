@@ -13,8 +13,8 @@
 #include <unordered_map>
 #include <vector>
 
-#include "chunkd/replication/chunk_replica.h"
 #include "chunkd/replication/removed_chunks.h"
+#include "chunkd/replication/roles/chunk_replica.h"
 
 namespace lumeofs::replication {
 

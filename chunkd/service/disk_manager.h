@@ -17,7 +17,7 @@
 #include "chunkd/service/disk_check.h"
 #include "chunkd/service/disks_file.h"
 #include "chunkd/store/disk_set.h"
-#include "chunkd/store/mover.h"
+#include "chunkd/store/moves/mover.h"
 
 namespace lumeofs::chunkd {
 

@@ -3,7 +3,7 @@
 
 #include <utility>
 
-#include "chunkd/replication/shard_store.h"
+#include "chunkd/replication/shards/shard_store.h"
 #include "common/wire/holdings.h"
 #include "common/wire/write_name.h"
 

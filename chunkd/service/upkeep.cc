@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "chunkd/service/upkeep.h"
 
-#include "chunkd/store/trash_delay.h"
+#include "chunkd/store/disk/trash_delay.h"
 
 namespace lumeofs::chunkd {
 namespace {

@@ -5,9 +5,9 @@
 #include <algorithm>
 #include <tuple>
 
-#include "chunkd/store/disk.h"
-#include "chunkd/store/identity.h"
-#include "chunkd/store/move_gate.h"
+#include "chunkd/store/disk/disk.h"
+#include "chunkd/store/files/identity.h"
+#include "chunkd/store/moves/move_gate.h"
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
 

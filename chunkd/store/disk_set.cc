@@ -3,7 +3,7 @@
 
 #include <fmt/format.h>
 
-#include "chunkd/store/disk.h"
+#include "chunkd/store/disk/disk.h"
 #include "common/base/assert.h"
 #include "common/base/planted_bug.h"
 

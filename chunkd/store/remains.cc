@@ -4,7 +4,7 @@
 #include <algorithm>
 #include <optional>
 
-#include "chunkd/store/disk.h"
+#include "chunkd/store/disk/disk.h"
 
 namespace lumeofs::store {
 namespace {

@@ -2,7 +2,7 @@
 // lumeofs-embedded: a whole small cluster in one process: a metad, chunkds, the client and the
 // mount on one loop, joined by the in-process transport. Started by `lumeofs dev up --embedded`.
 //
-// It is the one program that may include metad/server.h, chunkd/server.h and fuse/session.h
+// It is the one program that may include metad/server.h, chunkd/server.h and fuse/serving/session.h
 // together; nothing may include it. Data and promises are those of the separate daemons (which can
 // be started on the same directories later); only questions of the command line come over the
 // network.
@@ -19,9 +19,9 @@
 #include "common/env/await.h"
 #include "common/env/daemon.h"
 #include "common/env/posix_file_system.h"
-#include "fuse/guard.h"
-#include "fuse/kernel_mount.h"
-#include "fuse/session.h"
+#include "fuse/guard/guard.h"
+#include "fuse/kernel/kernel_mount.h"
+#include "fuse/serving/session.h"
 
 using namespace lumeofs;
 using embedded::Cluster;

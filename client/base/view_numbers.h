@@ -30,7 +30,7 @@ struct Seen {
 
 class ViewNumbers {
 public:
-    // The upper half of the group is left to fuse/known_nodes.h.
+    // The upper half of the group is left to fuse/nodes/known_nodes.h.
     static constexpr uint64_t kFirst = make_id(1023, 0, 0), kCount = uint64_t{1} << 53;
     static bool is_view(InodeId number) { return number.value - kFirst < kCount; }
 

@@ -6,7 +6,7 @@
 #include "common/admin/figures.h"
 #include "common/admin/mount_upgrade.h"
 #include "common/base/cluster_id.h"
-#include "fuse/callers.h"
+#include "fuse/callers/callers.h"
 #include "fuse/ops/ops.h"
 
 namespace lumeofs::fusefs {

@@ -3,7 +3,7 @@
 #include <sys/stat.h>
 
 #include "client/base/view_numbers.h"
-#include "fuse/callers.h"
+#include "fuse/callers/callers.h"
 #include "fuse/ops/ops.h"
 
 namespace lumeofs::fusefs {

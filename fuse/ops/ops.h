@@ -2,7 +2,7 @@
 // The handlers, by topic. Each reads its arguments, calls the client, and answers once.
 #pragma once
 
-#include "fuse/session.h"
+#include "fuse/serving/session.h"
 
 namespace lumeofs::fusefs {
 

@@ -2,15 +2,15 @@
 // Samples of what a chunkd keeps: a disk as the store leaves it, read through the store; the
 // records on it one by one, whose bytes are compared; and who the chunkd is.
 // single-thread: the test.
-#include "chunkd/replication/configuration.h"
-#include "chunkd/replication/shard_store.h"
-#include "chunkd/replication/version_vector.h"
+#include "chunkd/replication/base/configuration.h"
+#include "chunkd/replication/base/version_vector.h"
+#include "chunkd/replication/shards/shard_store.h"
 #include "chunkd/service/identity.h"
-#include "chunkd/store/chunk.h"
-#include "chunkd/store/identity.h"
-#include "chunkd/store/index_log.h"
-#include "chunkd/store/wal.h"
-#include "chunkd/store/witness.h"
+#include "chunkd/store/chunks/chunk.h"
+#include "chunkd/store/files/identity.h"
+#include "chunkd/store/files/index_log.h"
+#include "chunkd/store/files/wal.h"
+#include "chunkd/store/files/witness.h"
 #include "common/coding/code.h"
 #include "tests/formats/formats.h"
 #include "tests/unit/chunkd/store/fixture.h"
@@ -370,18 +370,21 @@ const Format kChunkdIdentity = {"chunkd_identity",
                                 read_identity_file};
 const Format kChunkdDisk = {"chunkd_disk",
                             kDiskRevision,
-                            "kDiskRevision (chunkd/store/index_format.h)",
+                            "kDiskRevision (chunkd/store/files/index_format.h)",
                             write_disk,
                             read_disk,
                             false};
 const Format kChunkdFamilies = {"chunkd_families",
                                 kFamilyDiskRevision,
-                                "kFamilyDiskRevision (chunkd/store/index_format.h)",
+                                "kFamilyDiskRevision (chunkd/store/files/index_format.h)",
                                 write_family_disk,
                                 read_family_disk,
                                 false};
-const Format kShards = {
-    "shards", 1, "kShardRevision (chunkd/replication/shard_store.cc)", write_shards, read_shards};
+const Format kShards = {"shards",
+                        1,
+                        "kShardRevision (chunkd/replication/shards/shard_store.cc)",
+                        write_shards,
+                        read_shards};
 const Format kChunkdRecords = {
     "chunkd_records", kDiskRevision, kChunkdDisk.constant, write_records, read_records};
 

@@ -10,8 +10,8 @@
 #include <iterator>
 #include <utility>
 
-#include "chunkd/store/index_format.h"
-#include "chunkd/store/log_record.h"
+#include "chunkd/store/files/index_format.h"
+#include "chunkd/store/files/log_record.h"
 #include "common/env/transport.h"
 #include "common/wire/method.h"
 #include "metad/consensus/log_format.h"

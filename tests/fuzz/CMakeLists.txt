@@ -13,5 +13,5 @@ endforeach()
 target_link_libraries(fuzz_backup PRIVATE lumeo_backup)
 target_link_libraries(fuzz_input PRIVATE lumeo_config)
 if(LUMEO_FUZZ)  # the two files, not all of a chunkd
-    target_sources(fuzz_grant PRIVATE ../../chunkd/service/admission.cc ../../chunkd/replication/configuration.cc)
+    target_sources(fuzz_grant PRIVATE ../../chunkd/service/admission.cc ../../chunkd/replication/base/configuration.cc)
 endif()

@@ -2,7 +2,7 @@
 // Any bytes as a client's grant at a chunkd with keys. None gives more than metad has sealed (I26).
 //
 // The fuzzer cannot find a seal. So the input may also be changes to the bytes of a true request.
-#include "chunkd/replication/configuration.h"
+#include "chunkd/replication/base/configuration.h"
 #include "chunkd/service/admission.h"
 #include "common/auth/capability.h"
 #include "common/auth/derive.h"

@@ -5,8 +5,8 @@
 
 #include <algorithm>
 
-#include "chunkd/replication/chunk_replica.h"
 #include "chunkd/replication/driver.h"
+#include "chunkd/replication/roles/chunk_replica.h"
 #include "chunkd/store/chunk_store.h"
 #include "metad/consensus/driver.h"
 #include "metad/namespace/state_machine.h"

@@ -6,8 +6,8 @@
 #include <map>
 #include <set>
 
-#include "chunkd/store/geometry.h"
-#include "chunkd/store/sharing.h"
+#include "chunkd/store/disk/sharing.h"
+#include "chunkd/store/files/geometry.h"
 #include "metad/namespace/state_machine.h"
 
 namespace lumeofs::sim {

@@ -5,7 +5,7 @@
 
 #include <algorithm>
 
-#include "chunkd/replication/shard_store.h"
+#include "chunkd/replication/shards/shard_store.h"
 #include "common/coding/code.h"
 #include "metad/namespace/state_machine.h"
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fuse/callers.h"
+#include "fuse/callers/callers.h"
 
 #include <doctest/doctest.h>
 #include <sys/wait.h>

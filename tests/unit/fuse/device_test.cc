@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fuse/device.h"
+#include "fuse/kernel/device.h"
 
 #include <doctest/doctest.h>
 #include <sys/socket.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fuse/file_user_lookup.h"
+#include "fuse/callers/file_user_lookup.h"
 
 #include <doctest/doctest.h>
 #include <sys/fsuid.h>

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fuse/known_nodes.h"
+#include "fuse/nodes/known_nodes.h"
 
 #include <doctest/doctest.h>
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fuse/mount_options.h"
+#include "fuse/kernel/mount_options.h"
 
 #include <doctest/doctest.h>
 
-#include "fuse/kernel_mount.h"
+#include "fuse/kernel/kernel_mount.h"
 
 namespace lumeofs::fusefs {
 namespace {

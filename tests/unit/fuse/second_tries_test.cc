@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "fuse/second_tries.h"
+#include "fuse/nodes/second_tries.h"
 
 #include <doctest/doctest.h>
 

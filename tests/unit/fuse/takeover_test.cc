@@ -13,9 +13,9 @@
 #include <thread>
 
 #include "common/base/prng.h"
-#include "fuse/client_process.h"
-#include "fuse/device.h"
-#include "fuse/mount_options.h"
+#include "fuse/guard/client_process.h"
+#include "fuse/kernel/device.h"
+#include "fuse/kernel/mount_options.h"
 
 namespace lumeofs::fusefs {
 namespace {

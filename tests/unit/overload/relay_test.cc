@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Payloads that members pass on to each other (chunkd/replication/relay.h).
+// Payloads that members pass on to each other (chunkd/replication/copies/relay.h).
 #include "common/auth/one_time_seal.h"
 #include "common/wire/codec.h"
 #include "tests/unit/overload/streams.h"

@@ -3,8 +3,8 @@
 // Fails with LUMEO_BUG=store.relatives_unshared or metad.family_scatters.
 #include <cstdlib>
 
-#include "chunkd/store/geometry.h"
-#include "chunkd/store/sharing.h"
+#include "chunkd/store/disk/sharing.h"
+#include "chunkd/store/files/geometry.h"
 #include "common/base/planted_bug.h"
 #include "tests/unit/sharing/fixture.h"
 

@@ -6,8 +6,8 @@
 #include <cstdlib>
 
 #include "chunkd/store/disk_set.h"
-#include "chunkd/store/geometry.h"
-#include "chunkd/store/mover.h"
+#include "chunkd/store/files/geometry.h"
+#include "chunkd/store/moves/mover.h"
 #include "chunkd/store/remains.h"
 #include "common/base/planted_bug.h"
 #include "tests/unit/chunkd/store/fixture.h"

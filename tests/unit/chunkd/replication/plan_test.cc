@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 #include <doctest/doctest.h>
 
-#include "chunkd/replication/version_vector.h"
-#include "chunkd/replication/write_plan.h"
+#include "chunkd/replication/base/version_vector.h"
+#include "chunkd/replication/copies/write_plan.h"
 #include "common/base/limits.h"
 #include "common/wire/pieces.h"
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "chunkd/replication/role_plan.h"
+#include "chunkd/replication/copies/role_plan.h"
 
 #include <doctest/doctest.h>
 

@@ -4,7 +4,7 @@
 
 #include <algorithm>
 
-#include "chunkd/store/chunk.h"
+#include "chunkd/store/chunks/chunk.h"
 #include "common/base/prng.h"
 
 namespace lumeofs::store {

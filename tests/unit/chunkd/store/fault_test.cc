@@ -2,7 +2,7 @@
 // Disks that fail or are full, and directories that belong to somebody else.
 #include <doctest/doctest.h>
 
-#include "chunkd/store/index_format.h"
+#include "chunkd/store/files/index_format.h"
 #include "common/base/checksum.h"
 #include "tests/unit/chunkd/store/oracle.h"
 

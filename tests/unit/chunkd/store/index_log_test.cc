@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 // Index files that are larger than the buffer through which they are read.
-#include "chunkd/store/index_log.h"
+#include "chunkd/store/files/index_log.h"
 
 #include <doctest/doctest.h>
 
-#include "chunkd/store/file_window.h"
+#include "chunkd/store/files/file_window.h"
 #include "tests/unit/chunkd/store/fixture.h"
 
 namespace lumeofs::store {

@@ -5,7 +5,7 @@
 // store.holes_forgotten.
 #include <doctest/doctest.h>
 
-#include "chunkd/store/geometry.h"
+#include "chunkd/store/files/geometry.h"
 #include "tests/unit/chunkd/store/fixture.h"
 
 namespace lumeofs::store {

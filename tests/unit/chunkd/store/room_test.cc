@@ -8,8 +8,8 @@
 #include <fstream>
 #include <set>
 
-#include "chunkd/store/home.h"
-#include "chunkd/store/trash_delay.h"
+#include "chunkd/store/disk/trash_delay.h"
+#include "chunkd/store/files/home.h"
 #include "common/base/log.h"
 #include "common/env/posix_file_system.h"
 #include "tests/unit/chunkd/store/fixture.h"

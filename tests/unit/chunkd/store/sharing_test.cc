@@ -8,7 +8,7 @@
 
 #include <cstdlib>
 
-#include "chunkd/store/geometry.h"
+#include "chunkd/store/files/geometry.h"
 #include "tests/unit/chunkd/store/oracle.h"
 
 namespace lumeofs::store {

@@ -1,0 +1,302 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fuse/callers/callers.h"
+
+#include <fcntl.h>
+#include <linux/capability.h>
+#include <sched.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+#include <algorithm>
+#include <csignal>
+#include <filesystem>
+#include <fstream>
+#include <set>
+#include <sstream>
+#include <vector>
+
+namespace lumeofs::fusefs {
+namespace {
+
+constexpr int kLooksUntilAsleep = 5'000;  // about 10 us each
+
+// One of another PID namespace shows other processes under the same numbers.
+bool is_proc_ours() {
+    static const bool ours = [] {
+        std::error_code missing;
+        return std::filesystem::read_symlink("/proc/self", missing) == std::to_string(getpid());
+    }();
+    return ours;
+}
+
+std::ifstream about(pid_t pid, const char* what) {
+    if (pid <= 0 || !is_proc_ours()) return std::ifstream("");
+    return std::ifstream("/proc/" + std::to_string(pid) + "/" + what);
+}
+
+constexpr uint64_t bit_of(int signal) { return uint64_t{1} << (signal - 1); }
+
+// Those that end no program by themselves.
+constexpr uint64_t kHarmless = bit_of(SIGCHLD) | bit_of(SIGCONT) | bit_of(SIGSTOP) |
+                               bit_of(SIGTSTP) | bit_of(SIGTTIN) | bit_of(SIGTTOU) |
+                               bit_of(SIGURG) | bit_of(SIGWINCH);
+
+// "PID (COMMAND) STATE PPID PGRP SESSION TTY TPGID FLAGS …"; a command may contain anything.
+bool has_ended(pid_t pid) {
+    constexpr uint64_t kExiting = 4;  // PF_EXITING
+    std::string stat;
+    std::ifstream file = about(pid, "stat");
+    std::getline(file, stat, '\0');
+    std::istringstream fields(stat.substr(stat.rfind(')') + 1));
+    std::string skipped;
+    for (int i = 0; i < 6; ++i) fields >> skipped;
+    uint64_t flags = kExiting;
+    fields >> flags;
+    return (flags & kExiting) != 0;
+}
+
+// The process of a thread, its parent, and so on; but for init.
+std::vector<pid_t> line_of(pid_t pid) {
+    std::vector<pid_t> processes;
+    while (pid > 1 && processes.size() < 64) {
+        std::ifstream status = about(pid, "status");
+        pid = 0;
+        for (std::string line; std::getline(status, line);) {
+            if (line.starts_with("Tgid:")) processes.push_back(std::stoi(line.substr(5)));
+            if (line.starts_with("PPid:")) pid = std::stoi(line.substr(5));
+        }
+    }
+    return processes;
+}
+
+// By /proc alone: a look at the file itself would ask this very thread.
+bool has_descriptor(pid_t pid, dev_t device, uint64_t ino) {
+    const std::string our = std::to_string(major(device)) + ":" + std::to_string(minor(device));
+    std::set<std::string> ours;  // numbers of mounts
+    std::ifstream mounts = about(pid, "mountinfo");
+    for (std::string line; std::getline(mounts, line);) {
+        std::string mount, above, its;
+        std::istringstream(line) >> mount >> above >> its;
+        if (its == our) ours.insert(mount);
+    }
+    std::error_code gone;
+    std::filesystem::directory_iterator at("/proc/" + std::to_string(pid) + "/fdinfo", gone);
+    for (; at != std::filesystem::directory_iterator(); at.increment(gone)) {
+        std::ifstream info(at->path());
+        std::string skipped, mount, number;  // "pos: N flags: N mnt_id: N ino: N"
+        for (int i = 0; i < 5; ++i) info >> skipped;
+        info >> mount >> skipped >> number;
+        if (ours.contains(mount) && number == std::to_string(ino)) return true;
+    }
+    return false;
+}
+
+}  // namespace
+
+int32_t caller_id(pid_t pid, uid_t uid) {
+    static const bool hides_others = geteuid() != 0 && !about(1, "status");  // hidepid
+    if (pid > 0 && is_proc_ours() && (!hides_others || about(pid, "status"))) return pid;
+    const bool is_own_thread = pid > 0 && syscall(SYS_tgkill, getpid(), pid, 0) == 0;
+    return is_own_thread ? pid : client::unidentified_pid(uid);
+}
+
+std::optional<FileUser> file_user_of(pid_t pid) {
+    FileUser user = {};
+    const auto last_of = [](const std::string& line) {
+        return static_cast<uid_t>(std::stoul(line.substr(line.rfind('\t'))));
+    };
+    std::ifstream status = about(pid, "status");
+    for (std::string line; std::getline(status, line);) {
+        if (line.starts_with("Uid:")) user.uid = last_of(line);
+        if (line.starts_with("Gid:")) user.gid = last_of(line);
+        if (line.starts_with("VmSize:")) return user;  // a thread of the kernel has no memory
+    }
+    return std::nullopt;
+}
+
+bool shares_our_files(pid_t pid) {
+    const auto identity = [](const std::string& path) {
+        struct statx found = {};
+        statx(AT_FDCWD, path.c_str(), AT_STATX_DONT_SYNC, STATX_INO, &found);
+        return std::tuple(found.stx_ino, found.stx_dev_major, found.stx_dev_minor);
+    };
+    const auto is_same = [&](const std::string& what) {
+        const auto ours = identity("/proc/self/" + what);
+        return std::get<0>(ours) != 0 &&
+               ours == identity("/proc/" + std::to_string(pid) + "/" + what);
+    };
+    return pid > 0 && is_proc_ours() && is_same("ns/mnt") && is_same("root");
+}
+
+// "NUMBER ARGUMENT …", or "running" if it has not fallen asleep yet.
+SystemCall call_of(pid_t pid) {
+    SystemCall call;
+    for (int tries = 0; tries < kLooksUntilAsleep; ++tries, sched_yield()) {
+        std::ifstream line = about(pid, "syscall");
+        if (line.peek() == 'r') continue;
+        if (!(line >> call.number)) return {};
+        for (uint64_t& argument : call.arguments) line >> std::hex >> argument;
+        break;
+    }
+    return call;
+}
+
+std::string command_of(pid_t pid) {
+    std::string name;
+    std::ifstream comm = about(pid, "comm");
+    std::getline(comm, name);
+    return name;
+}
+
+// A signal waits for the program to come back from its call, and will end it then; or it has ended,
+// and closes its files.
+bool is_dying(pid_t pid) {
+    std::ifstream status = about(pid, "status");
+    if (!status) return true;
+    uint64_t pending = 0, handled = 0;
+    for (std::string line; std::getline(status, line);) {
+        const std::string field = line.substr(0, 7);
+        const auto mask = [&line] { return std::stoull(line.substr(7), nullptr, 16); };
+        if (field == "SigPnd:" || field == "ShdPnd:") pending |= mask();
+        if (field == "SigBlk:" || field == "SigIgn:" || field == "SigCgt:") handled |= mask();
+    }
+    return (pending & ~handled & ~kHarmless) != 0 || has_ended(pid);
+}
+
+bool belongs_to(pid_t pid, pid_t process) {
+    const std::vector<pid_t> its = line_of(process);
+    return !its.empty() && std::ranges::count(line_of(pid), its.front()) > 0;
+}
+
+bool has_open(pid_t pid, dev_t device, uint64_t ino) {
+    return std::ranges::any_of(line_of(pid),
+                               [=](pid_t one) { return has_descriptor(one, device, ino); });
+}
+
+// "NUMBER DESCRIPTOR COMMAND …", or "running" if it has not fallen asleep yet. An unknown caller
+// counts as a process, because a needless EDEADLK does less harm than a wait without end.
+bool waits_as_process(pid_t pid) {
+    std::string number, descriptor;
+    int command = 0;
+    about(pid, "syscall") >> number >> descriptor >> std::hex >> command;
+    return command != F_OFD_SETLKW;
+}
+
+bool changes_data(const SystemCall& call) {
+    constexpr long kCalls[] = {SYS_fallocate,
+                               SYS_write,
+                               SYS_writev,
+                               SYS_pwrite64,
+                               SYS_pwritev,
+                               SYS_pwritev2,
+                               SYS_sendfile,
+                               SYS_splice,
+                               SYS_io_submit,
+                               SYS_copy_file_range};
+    return std::ranges::count(kCalls, call.number) > 0;
+}
+
+client::ThreadState thread_state(pid_t pid) {
+    constexpr long kWrites[] = {SYS_write, SYS_writev, SYS_pwrite64, SYS_pwritev, SYS_pwritev2};
+    client::ThreadState state;
+    // /proc/PID/io would sum up all threads of the process.
+    std::ifstream io = about(pid, ("task/" + std::to_string(pid) + "/io").c_str());
+    std::string field;
+    for (uint64_t value = 0; io >> field >> value;) {
+        if (field == "syscw:") state.writes_finished = value;
+    }
+    std::ifstream call = about(pid, "syscall");
+    if (long number = 0; call.peek() == 'r') {
+        state.may_be_writing = true;
+    } else if (call >> number) {
+        state.may_be_writing = std::ranges::count(kWrites, number) > 0;
+    }
+    about(pid, "schedstat") >> state.processor_time;
+    return state;
+}
+
+bool is_renaming(const SystemCall& call) {
+#ifdef SYS_rename
+    if (call.number == SYS_rename) return true;
+#endif
+    return call.number == SYS_renameat || call.number == SYS_renameat2;
+}
+
+bool passes_through(const SystemCall& call) {
+    // clang-format off
+    constexpr long kPassing[] = {
+        SYS_renameat, SYS_renameat2, SYS_newfstatat, SYS_statx, SYS_statfs, SYS_faccessat,
+        SYS_faccessat2, SYS_readlinkat, SYS_mkdirat, SYS_mknodat, SYS_unlinkat, SYS_linkat,
+        SYS_symlinkat, SYS_fchmodat, SYS_fchownat, SYS_utimensat, SYS_truncate, SYS_execve,
+        SYS_getxattr, SYS_lgetxattr, SYS_setxattr, SYS_lsetxattr, SYS_listxattr, SYS_llistxattr,
+        SYS_removexattr, SYS_lremovexattr, SYS_bind, SYS_connect, SYS_execveat,
+        452, 463, 464, 465, 466,  // fchmodat2 and the four *xattrat, which older headers lack
+#ifdef SYS_rename
+        SYS_rename, SYS_stat, SYS_lstat, SYS_readlink, SYS_mkdir, SYS_rmdir, SYS_mknod,
+        SYS_unlink, SYS_link, SYS_symlink, SYS_chmod, SYS_chown, SYS_lchown, SYS_creat,
+        SYS_utime, SYS_utimes, SYS_futimesat,
+#endif
+    };
+    // clang-format on
+    const auto opens_file = [](uint64_t flags) {
+        return (flags & O_PATH) == 0 && (flags & O_TMPFILE) != O_DIRECTORY;
+    };
+#ifdef SYS_open
+    // A 32-bit program mounts by this number.
+    if (call.number == SYS_access) return call.arguments[1] <= (R_OK | W_OK | X_OK);
+    if (call.number == SYS_open) return opens_file(call.arguments[1]);
+#endif
+    if (call.number == SYS_openat) return opens_file(call.arguments[2]);
+    return std::ranges::count(kPassing, call.number) > 0;
+}
+
+bool lacks_fsetid(pid_t pid) {
+    std::ifstream status = about(pid, "status");
+    for (std::string line; std::getline(status, line);) {
+        if (line.starts_with("CapEff:"))
+            return (std::stoull(line.substr(7), nullptr, 16) >> CAP_FSETID & 1) == 0;
+    }
+    return true;
+}
+
+InUse working_directories(dev_t device, const std::set<pid_t>& threads) {
+    InUse found;
+    const auto stands_here = [&](const std::string& pid) {
+        ++found.processes;
+        struct statx its = {};
+        const std::string link = "/proc/" + pid + "/cwd";
+        const int flags = AT_STATX_DONT_SYNC | AT_NO_AUTOMOUNT;
+        const bool here = statx(AT_FDCWD, link.c_str(), flags, STATX_INO, &its) == 0 &&
+                          makedev(its.stx_dev_major, its.stx_dev_minor) == device;
+        std::error_code unknown;
+        if (here && found.inodes.insert(its.stx_ino).second &&
+            std::filesystem::read_symlink(link, unknown).native().ends_with(" (deleted)")) {
+            found.nameless.insert(its.stx_ino);
+        }
+        return here;
+    };
+    std::error_code gone;
+    std::filesystem::directory_iterator at("/proc", gone);
+    for (; at != std::filesystem::directory_iterator(); at.increment(gone)) {
+        const std::string name = at->path().filename();
+        if (std::isdigit(name[0]) != 0) stands_here(name);
+    }
+    for (pid_t thread : threads) {
+        if (stands_here(std::to_string(thread))) found.threads.insert(thread);
+    }
+    return found;
+}
+
+bool has_group(pid_t pid, gid_t group) {
+    std::ifstream status = about(pid, "status");
+    for (std::string line; std::getline(status, line);) {
+        if (line.starts_with("Gid:") && line.ends_with("\t" + std::to_string(group))) return true;
+        if (line.starts_with("Groups:\t"))
+            return (" " + line.substr(8)).find(" " + std::to_string(group) + " ") !=
+                   std::string::npos;
+    }
+    return false;
+}
+
+}  // namespace lumeofs::fusefs

@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+// ClientProcess: a child of the guard that serves the mount, or is about to. Move-only.
+// single-thread: the guard, which has no other threads and so may fork.
+#pragma once
+
+#include <sys/types.h>
+
+#include <functional>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "common/base/limits.h"
+#include "fuse/guard/guard_link.h"
+#include "fuse/guard/shared_memory.h"
+
+namespace lumeofs::fusefs {
+
+// An open program file stays the same when a package replaces it.
+struct ClientProgram {
+    OwnedFd file;
+    std::vector<std::string> arguments;  // with the program's name
+};
+
+class ClientProcess {
+public:
+    // The child calls `run` with its end of the link, and exits with the result.
+    static Result<ClientProcess> fork_to(const std::function<int(OwnedFd)>& run);
+    static Result<ClientProcess> execute(const ClientProgram& program);
+
+    pid_t pid() const { return pid_; }
+    GuardLink& link() { return link_; }
+    int life_sign() const { return life_.fd(); }
+    Nanos age() const;
+
+    void signal(int number) const;
+    void reaped(int wait_status) { status_ = wait_status; }
+    // Its main thread has ended. Others may still wait in the kernel.
+    bool has_ended();
+    // Waits until it has ended, and briefly for its exit. Without one its connections are cut.
+    void await_end();
+    // Requires: it waits for no FUSE request. As a shell reports it: 128 plus a signal number.
+    int await_exit();
+    bool was_killed() const;
+    std::string cause_of_end() const;  // "exited with status 1"
+
+private:
+    bool reap_within(Nanos patience);
+
+    pid_t pid_ = 0;
+    GuardLink link_;
+    LifeSign life_;
+    Nanos started_ = 0;
+    std::optional<int> status_;
+};
+
+}  // namespace lumeofs::fusefs

@@ -1,0 +1,338 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fuse/guard/guard.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <sys/auxv.h>
+#include <sys/file.h>
+#include <sys/prctl.h>
+#include <sys/signalfd.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <csignal>
+#include <cstdio>
+#include <cstring>
+#include <filesystem>
+
+#include "common/base/log.h"
+#include "fuse/guard/client_process.h"
+#include "fuse/kernel/kernel_connection.h"
+#include "fuse/kernel/kernel_mount.h"
+
+namespace lumeofs::fusefs {
+namespace {
+
+using Kind = wire::GuardKind;
+
+constexpr int kLifeCheckMs = 250;
+constexpr Nanos kSuccessorPatience = 10 * kSecond;  // to start, and again to attach
+constexpr int kEarlyCrashesMax = 5;                 // in a row
+constexpr Nanos kEarlyCrash = 30 * kSecond;
+constexpr Nanos kEarlyKill = kSecond / 2;  // SIGKILL comes from outside, and is no bug that recurs
+
+class Guard {
+public:
+    Guard(MountOptions options, ClientProgram program, ClientProcess first, const sigset_t& signals)
+        : options_(std::move(options)),
+          signals_(signalfd(-1, &signals, SFD_NONBLOCK | SFD_CLOEXEC)),
+          program_(std::move(program)),
+          client_(std::move(first)) {}
+
+    int run();
+
+private:
+    struct Successor {
+        ClientProgram program;
+        ClientProcess process;
+        Nanos due = kSuccessorPatience;  // by its age; 0: it waits for the old client
+    };
+
+    void introduce(ClientProcess& process, Kind kind, const std::string& text);
+    void wait_for_events();
+    void take_signals();
+    void on_client(GuardPacket packet);
+    Status mount(unsigned long flags);
+    void start_upgrade(const std::string& options);
+    void watch_successor();
+    void on_successor(GuardPacket packet);
+    void cancel_upgrade(const std::string& why);
+    bool restart();
+    int give_up();
+
+    MountOptions options_;
+    const OwnedFd signals_;
+    OwnedFd covered_;  // with `bg`: the directory below the mount
+    std::unique_ptr<KernelConnection> connection_;
+    ClientProgram program_;
+    ClientProcess client_;
+    std::optional<Successor> successor_;
+    std::optional<GuardPacket> serving_;  // the last such message, with the ledger
+    std::string failure_;                 // the last words of a client that could not start
+    bool is_detached_ = false;
+    bool is_stopping_ = false;
+    int early_crashes_ = 0;
+};
+
+int Guard::run() {
+    prctl(PR_SET_NAME, "lumeofs-guard");
+    if (options_.waits_in_background)
+        covered_ = OwnedFd(open(options_.mount_point.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+    introduce(client_, Kind::start_first, "");
+    for (;;) {
+        wait_for_events();
+        take_signals();
+        const bool has_ended = client_.has_ended();
+        while (auto packet = client_.link().receive_now()) on_client(std::move(*packet));
+        if (has_ended && !restart()) return give_up();
+        watch_successor();
+    }
+}
+
+void Guard::introduce(ClientProcess& process, Kind kind, const std::string& text) {
+    wire::GuardMessageT message;
+    message.kind = kind;
+    message.text = text;
+    message.mount_point = options_.mount_point;
+    if (!connection_) return process.link().send(message, {{kLifeSlot, process.life_sign()}});
+    message.number = connection_->number();
+    if (serving_) {
+        message.init_request = serving_->message.init_request;
+        message.init_reply = serving_->message.init_reply;
+    }
+    const int ledger = kind == Kind::start_after_crash ? serving_->fds[kStateSlot].get() : -1;
+    process.link().send(message,
+                        {{kLifeSlot, kind == Kind::mounted ? -1 : process.life_sign()},
+                         {kDeviceSlot, connection_->device()},
+                         {kAbortSlot, connection_->abort_file()},
+                         {kLifelineSlot, connection_->lifeline()},
+                         {kStateSlot, ledger}});
+}
+
+void Guard::wait_for_events() {
+    pollfd sources[] = {{signals_.get(), POLLIN, 0},
+                        {client_.link().fd(), POLLIN, 0},
+                        {successor_ ? successor_->process.link().fd() : -1, POLLIN, 0}};
+    poll(sources, std::size(sources), kLifeCheckMs);
+    // Also replaced clients, and the orphans of a container whose first process this is.
+    int status = 0;
+    for (pid_t pid = 0; (pid = waitpid(-1, &status, WNOHANG)) > 0;) {
+        if (pid == client_.pid()) client_.reaped(status);
+        if (successor_ && pid == successor_->process.pid()) successor_->process.reaped(status);
+    }
+}
+
+void Guard::take_signals() {
+    signalfd_siginfo taken = {};
+    while (read(signals_.get(), &taken, sizeof taken) == sizeof taken) {
+        const auto number = static_cast<int>(taken.ssi_signo);
+        if (number == SIGCHLD) continue;
+        if (number != SIGUSR1 && number != SIGUSR2) {
+            is_stopping_ = true;
+            cancel_upgrade("the mount is being stopped");
+        }
+        client_.signal(number);
+    }
+}
+
+void Guard::on_client(GuardPacket packet) {
+    const Kind kind = packet.message.kind;
+    GuardLink& link = client_.link();
+    if (kind == Kind::mount) {
+        const Status mounted = mount(packet.message.number);
+        if (mounted.is_ok()) return introduce(client_, Kind::mounted, "");
+        link.send(Kind::failed, std::string(mounted.text()));
+    } else if (kind == Kind::detach) {
+        setsid();
+        leave_terminal(options_.log);
+        is_detached_ = true;
+        link.send(Kind::done);
+    } else if (kind == Kind::serving) {
+        serving_ = std::move(packet);
+        link.send(Kind::done);
+    } else if (kind == Kind::stopping) {
+        is_stopping_ = true;
+        cancel_upgrade("the mount is being stopped");
+    } else if (kind == Kind::unmount) {
+        if (connection_) connection_->unmount();
+        link.send(Kind::done);
+    } else if (kind == Kind::upgrade) {
+        start_upgrade(packet.message.text);
+    } else if (kind == Kind::state && successor_) {
+        successor_->due = successor_->process.age() + kSuccessorPatience;
+        successor_->process.link().send(kind, "", {{kStateSlot, packet.fds[kStateSlot].get()}});
+    } else if (kind == Kind::failed) {
+        failure_ = successor_ ? "" : packet.message.text;
+        cancel_upgrade(packet.message.text);
+    }
+}
+
+// After repeated `mount -a`, several processes wait for one mount point. They take turns by a lock
+// on the covered directory; since any user can hold that, the wait is bounded.
+Status Guard::mount(unsigned long flags) {
+    options_.mount_flags = flags;
+    const OwnedFd covered = std::move(covered_);
+    for (int i = 0; covered && i < 100; ++i) {
+        if (flock(covered.get(), LOCK_EX | LOCK_NB) == 0 || errno != EWOULDBLOCK) break;
+        poll(nullptr, 0, 50);
+    }
+    if (is_detached_ && is_mounted(options_))
+        return {Errc::exist, options_.mount_point + " was mounted meanwhile"};
+    LFS_ASSIGN(connection_, KernelConnection::mount(options_));
+    return {};
+}
+
+// --- live upgrade
+
+void Guard::start_upgrade(const std::string& options) {
+    if (is_stopping_) return client_.link().send(Kind::failed, "the mount is being stopped");
+    ClientProgram program{OwnedFd(open(installed_program().c_str(), O_PATH | O_CLOEXEC)),
+                          program_.arguments};
+    if (!program.file) {
+        const std::string why = std::strerror(errno);
+        return client_.link().send(Kind::failed, "cannot open " + installed_program() + ": " + why);
+    }
+    if (!options.empty()) program.arguments.insert(program.arguments.end(), {"-o", options});
+    Result<ClientProcess> process = ClientProcess::execute(program);
+    if (!process) return client_.link().send(Kind::failed, std::string(process.status().text()));
+    successor_ = Successor{std::move(program), std::move(*process)};
+    introduce(successor_->process, Kind::start_successor, options);
+}
+
+void Guard::watch_successor() {
+    const bool has_ended = successor_ && successor_->process.has_ended();
+    while (successor_) {
+        std::optional<GuardPacket> packet = successor_->process.link().receive_now();
+        if (!packet) break;
+        if (!has_ended || packet->message.kind == Kind::failed) on_successor(std::move(*packet));
+    }
+    if (!successor_) return;
+    if (has_ended) {
+        successor_->process.await_end();
+        cancel_upgrade(installed_program() + " " + successor_->process.cause_of_end());
+    } else if (successor_->due != 0 && successor_->process.age() > successor_->due) {
+        cancel_upgrade("the new process has not taken over within 10 s; see `lumeofs status`");
+    }
+}
+
+void Guard::on_successor(GuardPacket packet) {
+    if (packet.message.kind == Kind::failed) {
+        cancel_upgrade(packet.message.text);
+    } else if (packet.message.kind == Kind::ready) {
+        successor_->due = 0;
+        packet.message.descriptors = 0;
+        client_.link().send(packet.message);
+    } else if (packet.message.kind == Kind::serving) {
+        client_.link().send(Kind::replaced, packet.message.text);
+        client_ = std::move(successor_->process);
+        program_ = std::move(successor_->program);
+        successor_.reset();
+        on_client(std::move(packet));
+    }
+}
+
+void Guard::cancel_upgrade(const std::string& why) {
+    if (!successor_) return;
+    successor_->process.signal(SIGKILL);
+    successor_->process.await_end();
+    successor_.reset();
+    client_.link().send(Kind::failed, why);
+}
+
+// --- the end of a client
+
+bool Guard::restart() {
+    cancel_upgrade("");
+    if (is_stopping_ || !serving_ || !serving_->fds[kStateSlot] || connection_->is_closed())
+        return false;
+    const Nanos age = client_.age();
+    client_.await_end();
+    const bool is_early = age < (client_.was_killed() ? kEarlyKill : kEarlyCrash);
+    early_crashes_ = is_early ? early_crashes_ + 1 : 0;
+    if (early_crashes_ == kEarlyCrashesMax) return false;
+    Result<ClientProcess> next = ClientProcess::execute(program_);
+    if (!next) {
+        failure_ = next.status().text();
+        return false;
+    }
+    failure_.clear();
+    introduce(*next, Kind::start_after_crash, client_.cause_of_end());
+    client_ = std::move(*next);
+    return true;
+}
+
+int Guard::give_up() {
+    if (connection_) {
+        // fusermount3 3.14 overlooks a dead mount that root may not enter.
+        serving_ && !options_.auto_unmount ? connection_->abort() : connection_->unmount();
+    }
+    const int status = client_.await_exit();
+    if (!serving_ || (is_stopping_ && status < 128)) return status;
+    if (!is_detached_ || !options_.log.file.empty()) init_log(options_.log);
+    LFS_LOG(error,
+            "the client of {} {} and is not restarted{}{}: unmount it and mount again",
+            options_.mount_point,
+            client_.cause_of_end(),
+            early_crashes_ == kEarlyCrashesMax ? " after repeated crashes" : "",
+            failure_.empty() ? "" : " (" + failure_ + ")");
+    return status;
+}
+
+}  // namespace
+
+int run_guard(const MountOptions& options,
+              std::vector<std::string> arguments,
+              const std::function<int(OwnedFd)>& client,
+              const std::function<void()>& forked) {
+    sigset_t signals;
+    sigemptyset(&signals);
+    for (const int number : {SIGTERM, SIGINT, SIGHUP, SIGUSR1, SIGUSR2, SIGCHLD})
+        sigaddset(&signals, number);
+    sigprocmask(SIG_BLOCK, &signals, nullptr);
+    signal(SIGCHLD, SIG_DFL);  // an inherited SIG_IGN would discard exit statuses
+    signal(SIGPIPE, SIG_IGN);
+    signal(SIGXFSZ, SIG_IGN);
+    Result<ClientProcess> first = ClientProcess::fork_to(client);
+    if (!first) {
+        std::fprintf(stderr, "lumeofs-fuse: %s\n", std::string(first.status().text()).c_str());
+        return kExitMountFailed;
+    }
+    forked();
+    // Later clients start in another working directory.
+    if (!options.status_file.empty())
+        arguments.insert(arguments.end(), {"-o", "status_file=\"" + options.status_file + "\""});
+    OwnedFd self(open("/proc/self/exe", O_PATH | O_CLOEXEC));
+    if (!self) self = OwnedFd(open(installed_program().c_str(), O_PATH | O_CLOEXEC));
+    return Guard(options, {std::move(self), std::move(arguments)}, std::move(*first), signals)
+        .run();
+}
+
+std::optional<GuardPacket> meet_guard(GuardLink& guard) {
+    auto start = guard.await({Kind::start_first, Kind::start_successor, Kind::start_after_crash});
+    if (start) LifeSign::hold(std::move(start->fds[kLifeSlot]));
+    return start;
+}
+
+const std::string& installed_program() {
+    static const std::string path = [] {
+        // NOLINTNEXTLINE(performance-no-int-to-ptr)
+        const auto* started_as = reinterpret_cast<const char*>(getauxval(AT_EXECFN));
+        std::error_code unknown;
+        return std::filesystem::absolute(started_as ? started_as : "", unknown).string();
+    }();
+    return path;
+}
+
+void leave_terminal(LogOptions log) {
+    if (log.file.empty()) {
+        log.file = "syslog:";
+        init_log(log);
+    }
+    const int null = open("/dev/null", O_RDWR | O_CLOEXEC);
+    if (null < 0) return;
+    for (const int standard : {0, 1, 2}) dup2(null, standard);
+    if (null > 2) close(null);
+}
+
+}  // namespace lumeofs::fusefs

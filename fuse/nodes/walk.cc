@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fuse/nodes/walk.h"
+
+#include <fcntl.h>
+#include <linux/openat2.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <sys/sysmacros.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstdio>
+#include <filesystem>
+#include <thread>
+
+namespace lumeofs::fusefs {
+namespace {
+
+constexpr int kWalks = 4;  // in a row, while the kernel does not move a directory
+
+constexpr uint64_t kInside = RESOLVE_BENEATH | RESOLVE_NO_XDEV;
+
+int open_path(int from, const std::string& path, uint64_t resolve) {
+    open_how how = {O_PATH | O_CLOEXEC, 0, resolve | RESOLVE_NO_SYMLINKS};
+    return static_cast<int>(syscall(SYS_openat2, from, path.c_str(), &how, sizeof how));
+}
+
+// Root walks in a copy of the mount, so that umount(8) does not find it busy.
+int open_root(const std::string& mount_point) {
+    const int root = open_path(AT_FDCWD, mount_point, 0);
+    if (root < 0) return root;
+    const int copy = open_tree(root, "", AT_EMPTY_PATH | OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC);
+    if (copy >= 0) close(root);
+    return copy >= 0 ? copy : root;
+}
+
+bool is_on(int descriptor, dev_t device) {
+    struct statx its = {};
+    return statx(descriptor, "", AT_EMPTY_PATH | AT_STATX_DONT_SYNC, 0, &its) == 0 &&
+           makedev(its.stx_dev_major, its.stx_dev_minor) == device;
+}
+
+struct NodeHandle {  // the file_handle of a FUSE node
+    uint32_t bytes = 12, type = 0x81;
+    uint32_t high = 0, low = 0, generation = 0;
+};
+
+// Wherever the kernel has it. Only root may.
+int open_node(int mount, uint64_t number) {
+    NodeHandle handle{.high = static_cast<uint32_t>(number >> 32),
+                      .low = static_cast<uint32_t>(number)};
+    return static_cast<int>(syscall(SYS_open_by_handle_at, mount, &handle, O_PATH | O_DIRECTORY));
+}
+
+uint64_t number_of(int descriptor) {
+    NodeHandle handle;
+    int mount = 0;
+    syscall(SYS_name_to_handle_at, descriptor, "", &handle, &mount, AT_EMPTY_PATH);
+    return uint64_t{handle.high} << 32 | handle.low;
+}
+
+// If the kernel has dropped the name, " (deleted)" ends it. So it is not in a successor's way.
+std::string name_in_kernel(int descriptor) {
+    std::error_code unknown;
+    const std::string link = "/proc/thread-self/fd/" + std::to_string(descriptor);
+    return std::filesystem::read_symlink(link, unknown).filename();
+}
+
+}  // namespace
+
+// The kernel ends a mount when /dev/fuse is closed. After kill -9 a thread that waits for the mount
+// would keep it open for ever, if the Guard was killed too. So this one has descriptors of its own.
+int Walk::run(const std::string& mount_point, dev_t device, const std::string& path) {
+    int error = 0;
+    std::thread([&] {
+        close_range(STDERR_FILENO + 1, ~0U, CLOSE_RANGE_UNSHARE);
+        thread_ = gettid();
+        error = go(mount_point, device, path);
+    }).join();
+    return error;
+}
+
+// Users make these paths, and we may be root: the walk follows no link, and stays in our mount.
+int Walk::go(const std::string& mount_point, dev_t device, const std::string& path) {
+    const int root = open_root(mount_point);
+    if (root < 0) return ENODEV;
+    int error = is_on(root, device) ? ESTALE : ENODEV;
+    for (int walks = 0; error == ESTALE && walks < kWalks; ++walks) {
+        if (walks > 0) replay(root, last_step());
+        const int end = open_path(root, "." + path, kInside);
+        error = end < 0 ? errno : 0;
+        if (end >= 0) close(end);
+    }
+    close(root);
+    return error;
+}
+
+// The next walk shows whether it has helped. There is a step only if the handlers know this thread,
+// so the rename cannot be taken for a program's.
+void Walk::replay(int root, const Step& step) {
+    if (!step.directory) return;
+    const int mount = openat(root, ".", O_RDONLY | O_DIRECTORY);
+    const int directory = open_node(mount, step.directory.value);
+    // A user opens no handle. His paths lead there unless the parents have moved, too.
+    const bool by_handle = directory >= 0;
+    const std::filesystem::path old_path = "." + step.old_path;
+    const int from = by_handle ? open_path(directory, "..", RESOLVE_NO_XDEV)
+                               : open_path(root, old_path.parent_path(), kInside);
+    const int to = by_handle ? open_node(mount, step.parent_number)
+                             : open_path(root, "." + step.parent_path, kInside);
+    const std::string name = by_handle ? name_in_kernel(directory) : old_path.filename().string();
+    take_step(step);  // the thread may have passed other directories
+    // The kernel may have it there by now, and a path may lead to another directory.
+    const uint64_t old_parent = number_of(from);
+    replays_ = number_of(to) == step.parent_number && old_parent != step.parent_number &&
+               (by_handle || old_parent == step.old_parent_number);
+    if (replays_) renameat2(from, name.c_str(), to, step.place.name.c_str(), RENAME_NOREPLACE);
+    replays_ = found_old_name_ = false;
+    for (int descriptor : {mount, directory, from, to}) close(descriptor);
+}
+
+bool Walk::is_old_name(const Place& place) const { return replays_ && place != last_step().place; }
+
+void Walk::finds_old_name(std::optional<Place> place) {
+    found_old_name_ = place.has_value();
+    old_name_ = std::move(place);
+}
+
+bool Walk::needs_room_for(InodeId directory) const {
+    return replays_ && directory == last_step().directory;
+}
+
+Walk::Step Walk::last_step() const {
+    std::lock_guard lock(mutex_);
+    return last_;
+}
+
+void Walk::take_step(Step step) {
+    std::lock_guard lock(mutex_);
+    if (!replays_) last_ = std::move(step);
+}
+
+}  // namespace lumeofs::fusefs

@@ -1,0 +1,173 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fuse/serving/live_upgrade.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstring>
+#include <utility>
+
+#include "client/state_transfer.h"
+#include "common/base/log.h"
+#include "fuse/serving/session.h"
+
+namespace lumeofs::fusefs {
+namespace {
+
+constexpr Nanos kUpgradePoll = kMillisecond;
+constexpr Nanos kPreparedAtLeast = 100 * kMillisecond;  // also the service between two attempts
+constexpr Nanos kWriteBackPatience = 30 * kSecond;
+constexpr Nanos kFirstDrain = kSecond, kLastDrain = 8 * kSecond;
+constexpr Nanos kAppendInspected = 5 * kMillisecond;
+
+fuse_in_header header_of(View request) {
+    fuse_in_header header = {};
+    std::memcpy(&header, request.data(), sizeof header);
+    return header;
+}
+
+}  // namespace
+
+LiveUpgrade::LiveUpgrade(Loop& loop, Session& session, GuardLink& guard)
+    : loop_(loop), session_(session), guard_(guard), drain_(session.vfs()), timer_(loop) {}
+
+void LiveUpgrade::start(const std::string& options, Answer answer) {
+    if (!session_.options().upgrades) return answer({{"error", "it is an embedded cluster"}});
+    if (phase_ != Phase::idle) return answer({{"error", "another upgrade is in progress"}});
+    answer_ = std::move(answer);
+    patience_ = kFirstDrain;
+    guard_.send(GuardLink::Kind::upgrade, options);
+    enter(Phase::starting);
+    timer_.repeat(kUpgradePoll, [this] { poll(); });
+}
+
+void LiveUpgrade::enter(Phase phase) {
+    phase_ = phase;
+    phase_since_ = loop_.now();
+    if (phase == Phase::preparing) drain_.prepare();
+}
+
+void LiveUpgrade::poll() {
+    if (const std::optional<GuardPacket> packet = guard_.receive_now()) {
+        if (packet->message.kind == GuardLink::Kind::failed) return fail(packet->message.text);
+        if (packet->message.kind != GuardLink::Kind::ready) return;
+        if (packet->message.number < wire::kSavedMountVersion)
+            return cancel("the installed release is too old to take over; mount again instead");
+        enter(Phase::preparing);
+    }
+    const Nanos spent = loop_.now() - phase_since_;
+    if (phase_ == Phase::preparing && drain_.stalled_for() > kWriteBackPatience)
+        return cancel(
+            "write-back has not reduced the unwritten data for 30 s; see `lumeofs status`");
+    if (phase_ == Phase::preparing && spent > kPreparedAtLeast && drain_.is_prepared())
+        enter(Phase::draining);
+    if (phase_ == Phase::draining) drain();
+}
+
+// --- the pause
+
+bool LiveUpgrade::holds(View request) {
+    if (phase_ != Phase::draining) return false;
+    const fuse_in_header header = header_of(request);
+    if (header.opcode == FUSE_FORGET || header.opcode == FUSE_BATCH_FORGET) return false;
+    if (header.opcode == FUSE_INTERRUPT) {
+        const auto target = get_le<uint64_t>(request.data() + sizeof header);
+        const auto is_target = [target](const Held& one) {
+            return header_of(one.request).unique == target;
+        };
+        if (std::ranges::none_of(held_, is_target)) return false;
+    } else if (session_.is_own_walk(static_cast<pid_t>(header.pid)) ||
+               drain_.needs_request(session_.inode(header.nodeid))) {
+        return false;
+    }
+    held_.push_back({Bytes(request.begin(), request.end()), loop_.now()});
+    return true;
+}
+
+void LiveUpgrade::serve_needed() {
+    for (Held& one : std::exchange(held_, {})) {
+        const fuse_in_header header = header_of(one.request);
+        const InodeId ino = session_.inode(header.nodeid);
+        const bool continues_append = header.opcode == FUSE_WRITE &&
+                                      loop_.now() - one.since >= kAppendInspected &&
+                                      drain_.may_be_appending(ino);
+        if (continues_append || drain_.needs_request(ino)) {
+            session_.dispatch(one.request);
+        } else {
+            held_.push_back(std::move(one));
+        }
+    }
+}
+
+void LiveUpgrade::serve_held() {
+    for (Held& one : std::exchange(held_, {})) session_.dispatch(one.request);
+}
+
+void LiveUpgrade::drain() {
+    serve_needed();
+    std::string awaited = drain_.step();
+    // The request for this upgrade is the one that may stay.
+    if (awaited.empty() && session_.unrepeatable_requests() > 1) awaited = "a request to finish";
+    if (awaited.empty() && session_.has_walks()) awaited = "the kernel to follow a moved directory";
+    if (awaited.empty()) return hand_over();
+    if (loop_.now() - phase_since_ < patience_) return;
+    if (patience_ >= kLastDrain) return cancel("the mount kept waiting for " + awaited);
+    LFS_LOG(info, "the upgrade waits for {}, and tries again", awaited);
+    patience_ *= 2;
+    enter(Phase::preparing);
+    drain_.end_pause();
+    serve_held();
+}
+
+void LiveUpgrade::hand_over() {
+    client::StateTransfer transfer(session_.vfs());
+    wire::SavedMountT state;
+    state.version = wire::kSavedMountVersion;
+    state.client = std::make_unique<wire::SavedClientT>(transfer.save());
+    state.nodes = std::make_unique<wire::SavedNodesT>();
+    session_.known_nodes().save(state.nodes.get());
+    for (Bytes& request : session_.repeatable_requests())
+        wire::append(state.requests).bytes = std::move(request);
+    for (const Held& one : held_) wire::append(state.requests).bytes = one.request;
+    const Bytes bytes = wire::encode_local(state);
+    const Result<SharedMemory> memory = SharedMemory::create("lumeofs-state", bytes.size());
+    if (!memory) return cancel(std::string(memory.status().text()));
+    std::ranges::copy(bytes, memory->bytes().begin());
+    guard_.send(GuardLink::Kind::state, "", {{kStateSlot, memory->fd()}});
+
+    const auto verdict = guard_.await({GuardLink::Kind::replaced, GuardLink::Kind::failed});
+    if (!verdict || verdict->message.kind == GuardLink::Kind::failed) {
+        transfer.take_back();
+        return fail(verdict ? verdict->message.text : "the guard process has died");
+    }
+    const Nanos pause_ms = (loop_.now() - phase_since_) / kMillisecond;
+    LFS_LOG(
+        info, "release {} has taken over after a pause of {} ms", verdict->message.text, pause_ms);
+    answer_({{"release", verdict->message.text}, {"pause_ms", pause_ms}});
+    _exit(0);  // any clean-up would act on the successor's session and mount
+}
+
+// --- failures
+
+void LiveUpgrade::cancel(const std::string& why) {
+    guard_.send(GuardLink::Kind::failed, why);
+    guard_.await({GuardLink::Kind::failed});
+    fail(why);
+}
+
+void LiveUpgrade::fail(const std::string& why) {
+    LFS_LOG(warn, "the upgrade has failed, and this process continues: {}", why);
+    const Answer answer = std::exchange(answer_, nullptr);
+    end();
+    drain_.cancel();
+    serve_held();
+    answer({{"error", why}});
+}
+
+void LiveUpgrade::end() {
+    phase_ = Phase::idle;
+    timer_.stop();
+    answer_ = nullptr;
+}
+
+}  // namespace lumeofs::fusefs

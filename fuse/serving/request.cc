@@ -1,0 +1,186 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "fuse/serving/request.h"
+
+#include <fcntl.h>
+#include <sys/statvfs.h>
+
+#include "common/base/log.h"
+#include "fuse/callers/callers.h"
+#include "fuse/callers/file_user_lookup.h"
+#include "fuse/serving/session.h"
+
+namespace lumeofs::fusefs {
+
+namespace {
+
+constexpr uid_t kNoUid = static_cast<uid_t>(-1);  // FUSE_INVALID_UIDGID
+constexpr uid_t kNobody = 65'534;
+
+// An export may begin to squash later. An unknown caller then counts as root, whom it confines.
+FileUser user_of(Session& session, const fuse_ctx& context) {
+    if (context.uid != kNoUid) return {context.uid, context.gid};
+    const wire::ExportT* exported = session.vfs().exported();
+    const bool squashes = exported != nullptr && exported->ids;
+    const FileUser unknown = squashes ? FileUser{0, 0} : FileUser{kNobody, kNobody};
+    const RawFacts& facts = session.raw();
+    const bool is_in_view = client::ViewNumbers::is_view(session.inode(facts.node));
+    if (!squashes && !facts.depends_on_user && (!is_in_view || facts.is_repeatable))
+        return {kNobody, kNoUid};
+    static FileUserLookup users;
+    return users.of(context.pid).value_or(unknown);
+}
+
+}  // namespace
+
+Request::Request(Session& session, fuse_req_t req, const char* name)
+    : session_(session), req_(req), name_(name), facts_(session.raw()) {
+    const fuse_ctx* context = fuse_req_ctx(req);
+    const FileUser user = user_of(session, *context);
+    caller_.uid = local_uid_ = user.uid;
+    caller_.gid = user.gid;
+    // With id mapping, one thread's requests name different users.
+    caller_.pid = caller_id(context->pid, session.maps_ids() ? 0 : user.uid);
+    caller_.has_fsetid = facts_.has_fsetid;
+    caller_.umask = context->umask;
+    caller_.has_group = has_group;
+    caller_.lacks_fsetid = lacks_fsetid;
+    caller_.op = session.vfs().new_op();
+    caller_ = session.vfs().as_exported(std::move(caller_));
+}
+
+Request::~Request() {
+    if (!req_) return;
+    if (!session_.stopping()) {
+        LFS_LOG(error, "{}: the request was dropped without an answer", name_);
+    }
+    error(Status(Errc::io));
+}
+
+fuse_req_t Request::take() {
+    LFS_ASSERT(req_ != nullptr);
+    session_.record(*this);
+    session_.answering(req_);
+    return std::exchange(req_, nullptr);
+}
+
+void Request::error(const Status& status) {
+    if (is_internal(status.code())) {
+        LFS_LOG(error, "{}: internal error came to the edge: {}", name_, status.to_string());
+    }
+    if (status.code() == Errc::stale) session_.stale_retries().failed(caller_.pid);
+    fuse_reply_err(take(), to_errno(status.code()));
+}
+
+void Request::none() { fuse_reply_none(take()); }
+
+void Request::entry(const client::Attr& attr, const Place& place) {
+    fuse_entry_param param = to_entry(attr);
+    param.ino = session_.number(attr.ino);
+    param.attr.st_ino = session_.vfs().shown_number(attr.ino).value;
+    if (KnownNodes::is_stand_in(place.parent)) param.entry_timeout = 0;  // no order finds it
+    if (fuse_reply_entry(take(), &param) == 0) session_.named(attr, place);
+}
+
+void Request::stand_in(const client::Attr& attr, const Place& place) {
+    KnownNodes& known = session_.known_nodes();
+    fuse_entry_param param = to_entry(attr);
+    param.attr.st_ino = session_.vfs().shown_number(attr.ino).value;
+    param.attr_timeout = param.entry_timeout = 0;
+    param.ino = known.add_stand_in(attr.ino, place).value;
+    if (fuse_reply_entry(take(), &param) != 0) known.forget(InodeId{param.ino}, 1);
+}
+
+void Request::trial_entry(uint64_t node) {
+    fuse_entry_param param = {};
+    param.ino = param.attr.st_ino = node;
+    param.attr.st_mode = S_IFIFO;
+    param.attr.st_nlink = 1;
+    param.entry_timeout = to_seconds(kMinute);
+    fuse_reply_entry(take(), &param);
+}
+
+void Request::attr(const client::Attr& attr) {
+    session_.known_nodes().seen(attr);
+    client::Attr shown = attr;
+    shown.ino = session_.vfs().shown_number(attr.ino);
+    if (facts_.statx) return bytes(statx_reply(shown));
+    const struct stat st = to_stat(shown);
+    fuse_reply_attr(take(), &st, to_seconds(attr.attr_time));
+}
+
+namespace {
+
+void fill_info(Session& session, const client::Opened& opened, fuse_file_info* info) {
+    const bool may_map = (info->flags & O_ACCMODE) != O_WRONLY;
+    info->fh = opened.handle;
+    const bool direct = opened.direct_io || opened.written_past;
+    info->direct_io = direct && (session.maps_direct() || !may_map) ? 1 : 0;
+    if (opened.written_past && info->direct_io == 0) {
+        session.vfs().reads_through_pages(opened.handle);
+    }
+    info->keep_cache = opened.keep_cache ? 1 : 0;
+    if (client::CrashLedger* ledger = session.ledger()) ledger->opened(opened.handle);
+}
+
+}  // namespace
+
+// An open whose answer did not get there (the caller was interrupted) is released here: the
+// kernel will not do it.
+void Request::opened(const client::Opened& opened, fuse_file_info info) {
+    session_.stale_retries().finished(caller_.pid);
+    fill_info(session_, opened, &info);
+    if (fuse_reply_open(take(), &info) != 0) session_.release(opened.handle);
+}
+
+void Request::created(const client::Opened& opened, fuse_file_info info) {
+    session_.stale_retries().finished(caller_.pid);
+    fill_info(session_, opened, &info);
+    fuse_entry_param param = to_entry(opened.attr);
+    // The kernel takes a link away from what it has made without a name.
+    if ((info.flags & client::OpenMode::kNameless) != 0) param.attr.st_nlink = 1;
+    if (fuse_reply_create(take(), &param, &info) != 0) session_.release(opened.handle);
+}
+
+void Request::written(uint64_t count) { fuse_reply_write(take(), count); }
+
+void Request::bytes(View data) {
+    fuse_reply_buf(take(), reinterpret_cast<const char*>(data.data()), data.size());
+}
+
+void Request::data(const client::ReadData& data, size_t requested) {
+    session_.reply_to_read(take(), data, requested);
+}
+
+void Request::text(const std::string& text) { fuse_reply_readlink(take(), text.c_str()); }
+void Request::size(size_t size) { fuse_reply_xattr(take(), size); }
+void Request::offset(uint64_t offset) { fuse_reply_lseek(take(), static_cast<off_t>(offset)); }
+
+void Request::ioctl(View data) { fuse_reply_ioctl(take(), 0, data.data(), data.size()); }
+
+void Request::lock(const Lock& found) {
+    struct flock out = {};
+    out.l_type = found.type == LockType::write  ? F_WRLCK
+                 : found.type == LockType::read ? F_RDLCK
+                                                : F_UNLCK;
+    out.l_start = static_cast<off_t>(found.from);
+    out.l_len = found.to == Lock::kEnd ? 0 : static_cast<off_t>(found.to - found.from + 1);
+    out.l_pid = client::is_unidentified(found.pid) ? 0 : found.pid;
+    fuse_reply_lock(take(), &out);
+}
+
+void Request::statfs(const client::StatFs& info) {
+    struct statvfs st = {};
+    st.f_bsize = 4096;
+    st.f_frsize = 4096;
+    st.f_blocks = info.total_bytes / 4096;
+    st.f_bfree = info.free_bytes / 4096;
+    st.f_bavail = st.f_bfree;
+    // Inodes are bounded by the disks of the metads only; as many as the free space could name.
+    st.f_ffree = info.files_max != 0 ? info.files_max - info.files : info.free_bytes / 4096;
+    st.f_favail = st.f_ffree;
+    st.f_files = info.files + st.f_ffree;
+    st.f_namemax = kMaxNameBytes;
+    fuse_reply_statfs(take(), &st);
+}
+
+}  // namespace lumeofs::fusefs

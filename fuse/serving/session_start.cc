@@ -1,0 +1,172 @@
+// SPDX-License-Identifier: Apache-2.0
+// The part of Session that connects to the kernel, as a mount's first client or as a successor.
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+#include <string>
+#include <utility>
+
+#include "common/base/log.h"
+#include "common/base/release.h"
+#include "fuse/kernel/kernel_connection.h"
+#include "fuse/kernel/kernel_mount.h"
+#include "fuse/serving/session.h"
+
+namespace lumeofs::fusefs {
+
+std::span<client::CrashLedger::Record> ledger_records(const SharedMemory& memory) {
+    using Record = client::CrashLedger::Record;
+    return {reinterpret_cast<Record*>(memory.bytes().data()),
+            memory.bytes().size() / sizeof(Record)};
+}
+
+Status Session::mount() {
+    wire::GuardMessageT message;
+    message.kind = GuardLink::Kind::mount;
+    message.number = options_.mount_flags;
+    guard_.send(message);
+    auto mounted = guard_.await({GuardLink::Kind::mounted, GuardLink::Kind::failed});
+    if (!mounted) return {Errc::io, "the guard process has died"};
+    if (mounted->message.kind == GuardLink::Kind::failed) return {Errc::io, mounted->message.text};
+    return connect(*mounted);
+}
+
+void Session::unmount() {
+    guard_.send(GuardLink::Kind::unmount);
+    if (!guard_.await({GuardLink::Kind::done})) abort();
+}
+
+Status Session::connect(GuardPacket& packet) {
+    if (!packet.fds[kDeviceSlot]) return {Errc::io, "the guard process has sent no connection"};
+    device_ = static_cast<dev_t>(packet.message.number);
+    abort_file_ = std::move(packet.fds[kAbortSlot]);
+    lifeline_ = std::move(packet.fds[kLifelineSlot]);
+    init_request_ = packet.message.init_request;
+    init_reply_ = packet.message.init_reply;
+    LFS_ASSIGN(session_, new_libfuse_session(options_, operations(), this));
+    fuse_custom_io io = {};  // libfuse copies it; newer releases have more members
+    io.writev = write_reply;
+    io.read = read_request;
+    if (fuse_session_custom_io(session_, &io, packet.fds[kDeviceSlot].release()) != 0)
+        return {Errc::io, "libfuse rejected the custom I/O functions"};
+    LFS_TRY(initialize());
+    start_notifier();
+    return {};
+}
+
+// libfuse serves nothing before an INIT. A successor shows it the old one, and drops the reply.
+Status Session::initialize() {
+    const bool is_first = init_request_.empty();
+    if (is_first) {
+        Bytes first(kReceiveBytes);
+        const ssize_t size = read(fuse_session_fd(session_), first.data(), first.size());
+        if (size < static_cast<ssize_t>(sizeof(fuse_in_header)))
+            return {Errc::io, std::string("cannot read /dev/fuse: ") + std::strerror(errno)};
+        init_request_.assign(first.begin(), first.begin() + size);
+    }
+    Bytes request = init_request_;
+    init_flags_.offered(*reinterpret_cast<const fuse_in_header*>(request.data()), request.size());
+    loop_.run_and_wait([&] { dispatch(request); });
+    if (init_reply_.empty() || fuse_session_exited(session_) != 0)
+        return {Errc::io, "libfuse and the kernel have not agreed on a protocol"};
+    if (is_first && options_.idmap && !maps_ids())
+        LFS_LOG(warn, "idmap has no effect: it needs Linux 6.12, allow_other and no squashing");
+    return {};
+}
+
+// The first reply is INIT's.
+ssize_t Session::write_reply(int fd, iovec* parts, int count, void* user) {
+    auto* self = static_cast<Session*>(user);
+    const bool is_first = !self->init_answered_;
+    if (is_first) self->init_answered_ = true;  // later, other threads read it
+    if (!is_first || count < 2) return send_reply(fd, parts, count);
+    if (!self->init_reply_.empty()) {
+        self->init_flags_.agreed(self->init_reply_);
+        return static_cast<ssize_t>(parts[0].iov_len + parts[1].iov_len);
+    }
+    // allow_root and squashing both depend on the user of every request.
+    const MountOptions& options = self->options_;
+    const wire::ExportT* exported = self->vfs_.exported();
+    const bool idmap = options.idmap && options.allow_other && !options.allow_root &&
+                       (exported == nullptr || !exported->ids);
+    self->init_flags_.add_to(
+        static_cast<fuse_init_out*>(parts[1].iov_base), parts[1].iov_len, idmap);
+    const auto* reply = static_cast<const uint8_t*>(parts[1].iov_base);
+    self->init_reply_.assign(reply, reply + parts[1].iov_len);
+    return send_reply(fd, parts, count);
+}
+
+// Only if a thread that waits in the kernel can be set free: root has `umount -f` for that, too.
+void Session::start_notifier() {
+    if (!abort_file_ && !can_mount(options_)) {
+        LFS_LOG(warn,
+                "mmap will not see other clients' writes: as root, run mount -t fusectl none "
+                "/sys/fs/fuse/connections");
+        return;
+    }
+    loop_.run_and_wait([&] {
+        telling_ = std::make_unique<Telling>(loop_, *this, device_);
+        vfs_.set_kernel(
+            [this](InodeId ino, auto ranges, auto done) {
+                telling_->notifier.sweep(
+                    number(ino), std::move(ranges), after_earlier(std::move(done)));
+            },
+            [this](InodeId ino, auto ranges, auto done) {
+                telling_->notifier.forget_pages(
+                    number(ino), std::move(ranges), after_earlier(std::move(done)));
+            });
+    });
+}
+
+Status Session::request_resend() {
+    if (resend_requests(fuse_session_fd(session_))) return {};
+    return {Errc::io, std::string("the kernel does not repeat requests: ") + std::strerror(errno)};
+}
+
+void Session::restore(wire::SavedMountT& state) {
+    is_successor_ = true;
+    alive_at_ = state.client->alive_at_ns;
+    if (state.nodes) known_nodes_.restore(*state.nodes);
+    for (const auto& request : state.requests) {
+        if (request->bytes.size() >= sizeof(fuse_in_header))
+            inherited_.push_back(std::move(request->bytes));
+    }
+}
+
+void Session::start_ledger() {
+    using Ledger = client::CrashLedger;
+    if (!options_.restarts || options_.auto_unmount) return;
+    Result<SharedMemory> memory =
+        init_flags_.resends()
+            ? SharedMemory::create("lumeofs-ledger", Ledger::kFirstRecords * sizeof(Ledger::Record))
+            : Status(Errc::nosys, "that needs Linux 6.9");
+    if (!memory) {
+        LFS_LOG(info, "a crashed client will not be restarted: {}", memory.status().text());
+        return;
+    }
+    ledger_memory_ = std::move(*memory);
+    const auto grow = [this](size_t count) {
+        const bool grown = ledger_memory_.grow(count * sizeof(Ledger::Record)).is_ok();
+        return grown ? ledger_records(ledger_memory_) : std::span<Ledger::Record>();
+    };
+    ledger_ = std::make_unique<Ledger>(loop_, vfs_, grow, alive_at_);
+}
+
+bool Session::announce() {
+    loop_.run_and_wait([this] { start_ledger(); });
+    wire::GuardMessageT message;
+    message.kind = GuardLink::Kind::serving;
+    message.text = own_release().name;
+    message.init_request = init_request_;
+    message.init_reply = init_reply_;
+    guard_.send(message, {{kStateSlot, ledger_memory_.fd()}});
+    return guard_.await({GuardLink::Kind::done}).has_value();
+}
+
+void Session::abort() {
+    if (!abort_file_) return;
+    [[maybe_unused]] const ssize_t written = write(abort_file_.get(), "1", 1);
+}
+
+}  // namespace lumeofs::fusefs
