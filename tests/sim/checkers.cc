@@ -247,6 +247,13 @@ std::string Checkers::unrest() {
     return {};
 }
 
+uint64_t metadata_digest(Cluster& cluster) {
+    metad::MetadServer* server = cluster.leader();
+    if (server == nullptr) return 0;
+    const Result<uint64_t> digest = server->state().digest();
+    return digest ? *digest : 0;
+}
+
 void Checkers::quiet() {
     metad::MetadServer* server = cluster_.leader();
     if (server == nullptr) return cluster_.fail("no leader at the end");

@@ -60,4 +60,7 @@ private:
     uint64_t leftover_copies_ = 0;
 };
 
+// The digest of the leader's metadata, for comparing two builds; 0 if there is no leader.
+uint64_t metadata_digest(Cluster& cluster);
+
 }  // namespace lumeofs::sim

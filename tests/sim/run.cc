@@ -88,6 +88,7 @@ public:
         result.violation = cluster_.violation();
         result.hash = cluster_.world.hash();
         result.events = cluster_.world.events();
+        result.digest = metadata_digest(cluster_);
         result.faults = trouble_.fired() + cluster_.network.faults_fired();
         result.virtual_time = cluster_.world.now() - began;
         result.reads = shared_.history.reads();

@@ -18,6 +18,7 @@ namespace lumeofs::sim {
 struct RunResult {
     std::string violation;  // "" = none
     uint64_t hash = 0;      // of all events
+    uint64_t digest = 0;    // of the final metadata
     uint64_t events = 0;
     uint64_t faults = 0;
     uint64_t operations = 0;

@@ -64,6 +64,7 @@ Report run_one(uint64_t seed, const Args& args) {
     Report report;
     report.seed = seed;
     report.hash = result.hash;
+    report.digest = result.digest;
     report.events = result.events;
     report.faults = result.faults;
     report.operations = result.operations;
@@ -85,9 +86,10 @@ Report run_one(uint64_t seed, const Args& args) {
 void print(const Report& report, const Args& args) {
     const auto seed = static_cast<unsigned long long>(report.seed);
     const bool failed = report.violation[0] != 0;
-    std::printf("seed %llu hash %016llx events %llu processor %.2f s: %s%s\n",
+    std::printf("seed %llu hash %016llx digest %016llx events %llu processor %.2f s: %s%s\n",
                 seed,
                 static_cast<unsigned long long>(report.hash),
+                static_cast<unsigned long long>(report.digest),
                 static_cast<unsigned long long>(report.events),
                 report.processor_seconds,
                 failed ? "VIOLATION: " : "ok",

@@ -3,6 +3,7 @@
 
 #include "common/base/words.h"
 #include "metad/replica.h"
+#include "tests/sim/checkers.h"
 #include "tests/sim/workload.h"
 
 namespace lumeofs::sim {
@@ -55,6 +56,7 @@ public:
         result.violation = cluster_.violation();
         result.hash = cluster_.world.hash();
         result.events = cluster_.world.events();
+        result.digest = metadata_digest(cluster_);
         result.faults = fired_;
         result.virtual_time = now() - began;
         for (const Shared& one : shared_)
