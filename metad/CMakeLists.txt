@@ -7,7 +7,9 @@ lumeo_room(consensus metad/consensus LINKS lumeo_raft lumeo_env lumeo_wire lumeo
 lumeo_room(metad_service metad/service UNITS 4 LAYERS repair sessions chunks leader
     LINKS lumeo_consensus lumeo_namespace lumeo_placement lumeo_rpc)
 lumeo_room(metad_backup metad/backup LINKS lumeo_consensus lumeo_namespace lumeo_backup lumeo_admin)
-lumeo_room(metad_admin metad/admin UNITS 4 LINKS lumeo_metad_service lumeo_metad_backup lumeo_admin)
+lumeo_room(metad_jobs metad/jobs UNITS 2 LAYERS restore snapshots volumes base
+    LINKS lumeo_metad_service lumeo_admin)
+lumeo_room(metad_admin metad/admin UNITS 4 LAYERS routes health LINKS lumeo_metad_jobs lumeo_metad_backup)
 lumeo_room(metad metad LINKS lumeo_metad_admin lumeo_config)
 add_library(lumeo_metad_main OBJECT main.cc)  # also for tests/system/upgrade
 target_link_libraries(lumeo_metad_main PUBLIC lumeo_metad)
@@ -17,4 +19,4 @@ lumeo_speaks_messages(lumeo_namespace lumeo_consensus lumeo_metad_service lumeo_
 lumeo_room(metad_tool metad/tool LINKS lumeo_metad lumeo_coding)
 add_executable(lumeofs-metad-tool tool/main.cc)
 target_link_libraries(lumeofs-metad-tool PRIVATE lumeo_metad_tool)
-lumeo_speaks_messages(lumeo_metad_backup lumeo_metad_main lumeo_metad_tool lumeofs-metad-tool)
+lumeo_speaks_messages(lumeo_metad_jobs lumeo_metad_backup lumeo_metad_main lumeo_metad_tool lumeofs-metad-tool)

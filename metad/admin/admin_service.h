@@ -7,9 +7,9 @@
 #include "common/admin/router.h"
 #include "common/env/own_loop.h"
 #include "metad/admin/audit.h"
-#include "metad/admin/block_recount.h"
+#include "metad/admin/health/repair_events.h"
 #include "metad/admin/here.h"
-#include "metad/admin/repair_events.h"
+#include "metad/jobs/block_recount.h"
 
 namespace lumeofs::metad {
 

@@ -9,8 +9,8 @@
 #include "common/admin/asker.h"
 #include "common/base/log.h"
 #include "common/env/http_companion.h"
-#include "metad/admin/series.h"
-#include "metad/admin/settings.h"
+#include "metad/admin/health/series.h"
+#include "metad/admin/routes/settings.h"
 #include "metad/service/metad_service.h"
 
 namespace lumeofs::backup {

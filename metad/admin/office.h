@@ -8,16 +8,16 @@
 // single-thread: the metad loop.
 #pragma once
 
-#include "metad/admin/address_watch.h"
-#include "metad/admin/chunk_census.h"
-#include "metad/admin/diagnose.h"
+#include "metad/admin/health/chunk_census.h"
+#include "metad/admin/health/diagnose.h"
+#include "metad/admin/health/upgrade.h"
 #include "metad/admin/here.h"
-#include "metad/admin/incomplete_files.h"
-#include "metad/admin/review.h"
-#include "metad/admin/snapshot_schedules.h"
-#include "metad/admin/upgrade.h"
-#include "metad/admin/volume_desk.h"
-#include "metad/admin/writer_watch.h"
+#include "metad/jobs/address_watch.h"
+#include "metad/jobs/incomplete_files.h"
+#include "metad/jobs/restore/review.h"
+#include "metad/jobs/snapshots/snapshot_schedules.h"
+#include "metad/jobs/volumes/volume_desk.h"
+#include "metad/jobs/writer_watch.h"
 
 namespace lumeofs::metad {
 

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // After a restore, the leader names the files with newer or lost data, and only those.
-#include "metad/admin/file_pages.h"
+#include "metad/jobs/restore/file_pages.h"
 #include "metad/namespace/restore_words.h"
 #include "tests/unit/restore/restored_cluster.h"
 

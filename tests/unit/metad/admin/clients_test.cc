@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "metad/admin/clients.h"
+#include "metad/admin/routes/clients.h"
 
 #include <doctest/doctest.h>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "metad/admin/diagnose.h"
+#include "metad/admin/health/diagnose.h"
 
 #include <doctest/doctest.h>
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-#include "metad/admin/series.h"
+#include "metad/admin/health/series.h"
 
 #include <doctest/doctest.h>
 

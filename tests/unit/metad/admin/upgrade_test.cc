@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // When the format of the cluster rises, and which commands wait for it.
-#include "metad/admin/upgrade.h"
+#include "metad/admin/health/upgrade.h"
 
 #include "common/base/release.h"
 #include "tests/unit/metad/service/one_chunk.h"

@@ -1,0 +1,590 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/admin/health/diagnose.h"
+
+#include <fmt/format.h>
+
+#include "common/base/words.h"
+#include "metad/admin/health/chunk_titles.h"
+#include "metad/admin/health/quota_states.h"
+#include "metad/admin/health/volume_trouble.h"
+#include "metad/service/repair/planner.h"
+
+namespace lumeofs::metad {
+namespace {
+
+using Problems = std::vector<Problem>;
+using fmt::format;
+using wire::NodeState;
+
+Problem::Step look_at_host(const std::string& address, std::string_view role) {
+    return {"start it if it is stopped",
+            format("ssh {} systemctl start lumeofs-{}", host_of(address), role)};
+}
+
+// --- chunkds -------------------------------------------------------------------------------------
+
+std::string impact_of_absence(const Facts& facts, const ChunkdFacts& node) {
+    std::string text =
+        format("the cluster has {} with too few replicas{}, of {} in total",
+               chunks_text(facts, facts.count.all_short()),
+               facts.count.coded_short + facts.count.coded_missing > 0 ? " or shards" : "",
+               facts.chunks);
+    if (node.waited_for > 0 && facts.chunkds_online() >= facts.wanted)
+        text += "; repair begins in " + time_text(node.waited_for);
+    std::vector<std::string> needed;
+    for (const auto& [id, of] : facts.count.nodes) {
+        if (of.needed > 0) needed.push_back(chunkd_name(id));
+    }
+    if (needed.size() > 4) return text + "; do not stop another chunk server now";
+    return needed.empty() ? text
+                          : format("{}; do not stop {} now", text, fmt::join(needed, " or "));
+}
+
+void look_at_absent(const Facts& facts, const ChunkdFacts& node, Problems& found) {
+    const std::string name = chunkd_name(node.id);
+    const std::string place =
+        format("{} ({}{}{})", name, node.address, node.zone.empty() ? "" : ", ", node.zone);
+    const bool emptied = node.decommissioning && node.migration->state == "done";
+    if (!node.refused.empty()) {
+        found.push_back({"NODE_REFUSED",
+                         name,
+                         node.refused,
+                         {{"if its disk is lost", "lumeofs node readmit " + name}}});
+    }
+    if (emptied || !node.refused.empty()) return;
+    Problem problem{"NODE_DOWN",
+                    name,
+                    place + " does not respond",
+                    {look_at_host(node.address, "chunkd"),
+                     {"if it is permanently lost", "lumeofs node remove " + name + " --lost"}},
+                    impact_of_absence(facts, node)};
+    problem.age = node.silent;
+    if (node.state == NodeState::suspect)
+        problem.told_after = kBeat;  // it may have just registered
+    if (node.state == NodeState::maintenance) {
+        problem.kind = "MAINTENANCE";
+        problem.title = place + " was stopped";
+        problem.next = {
+            {"to extend the maintenance", "lumeofs node maintenance " + name + " --hours 4"}};
+    }
+    found.push_back(std::move(problem));
+}
+
+void look_at_online(const Facts& facts, const ChunkdFacts& node, Problems& found) {
+    const std::string name = chunkd_name(node.id);
+    if (!node.duplicate.empty()) {
+        found.push_back({"NODE_REFUSED",
+                         name,
+                         node.duplicate,
+                         {{"check which one is in use", "lumeofs node show " + name}},
+                         "the second server has exited; this notice stays for an hour"});
+    }
+    if (node.only_sends) {
+        found.push_back(
+            {"NODE_DOWN",
+             name,
+             format(
+                 "{} sends heartbeats but does not accept connections at {}", name, node.address),
+             {{"check its firewall and address", "lumeofs doctor"}},
+             "its replicas may be unreachable; do not stop another chunk server now"});
+    }
+    if (node.full) {
+        found.push_back(
+            {"NODE_FULL", name, format("{} is full: {} free", name, size_text(node.free_bytes))});
+    } else if (node.used_percent() >= 80 || node.free_bytes < kChunkSize) {
+        found.push_back({"SPACE_LOW",
+                         name,
+                         format("{} has {} free and stores {} of chunks",
+                                name,
+                                size_text(node.free_bytes),
+                                size_text(node.used_bytes))});
+    }
+    std::vector<std::string> failed;
+    for (const auto& disk : node.disks) {
+        if (disk.failed) failed.push_back(disk.path);
+    }
+    if (!failed.empty()) {
+        found.push_back(
+            {"DISK_FAILED",
+             name,
+             format("{}: disk {} failed and was taken offline", name, fmt::join(failed, ", "))});
+    }
+    if (node.maintenance_until == 0) return;
+    const std::string why = why_not_stop(facts, node);
+    found.push_back(
+        {"MAINTENANCE",
+         name,
+         format(
+             "{} is running and in maintenance until {}", name, date_text(node.maintenance_until)),
+         {{"when the work is done", "lumeofs node maintenance " + name + " --end"}},
+         why.empty() ? "it may be stopped now" : "do not stop it yet: " + why});
+}
+
+void look_at_chunkds(const Facts& facts, Problems& found) {
+    for (const ChunkdFacts& node : facts.chunkds) {
+        (node.online() ? look_at_online : look_at_absent)(facts, node, found);
+        if (!node.decommissioning) continue;
+        const std::string name = chunkd_name(node.id);
+        if (node.migration->state == "done") {
+            found.push_back({"DRAINING",
+                             name,
+                             name + " is empty",
+                             {{"remove it", "lumeofs node remove " + name}},
+                             "none"});
+        } else {
+            found.push_back({"DRAINING",
+                             name,
+                             name + " is being drained",
+                             {{"to cancel", "lumeofs node decommission " + name + " --stop"}}});
+            found.back().task = node.migration;
+            if (node.migration->state == "stuck") found.back().kind = "MOVE_STUCK";
+        }
+    }
+    for (const auto& [one, other] : facts.broken_links) {
+        const std::string pair = chunkd_name(one) + " and " + chunkd_name(other);
+        found.push_back({"LINK_BROKEN",
+                         pair,
+                         pair + " cannot reach each other",
+                         {{"check all links", "lumeofs doctor"}}});
+    }
+}
+
+// A cluster that runs entirely on one host is not expected to survive that host.
+void look_at_spread(const Facts& facts, Problems& found) {
+    std::set<std::string> hosts;
+    for (const ChunkdFacts& node : facts.chunkds) {
+        if (!node.decommissioning) hosts.insert(host_of(node.address));
+    }
+    const bool is_one_host =
+        hosts.size() == 1 && std::ranges::all_of(facts.group.members, [&](const auto& metad) {
+            return hosts.contains(host_of(metad.address));
+        });
+    if (const size_t zones = count_zones(facts, {}); zones < facts.wanted) {
+        found.push_back({"ZONE_SHORT",
+                         "",
+                         format("{} replicas share {}", facts.wanted, count_text(zones, "zone"))});
+    } else if (hosts.size() < facts.wanted && !is_one_host) {
+        found.push_back(
+            {"ZONE_SHORT",
+             "",
+             format("{} replicas share {}", facts.wanted, count_text(hosts.size(), "host"))});
+    } else if (facts.crowded_chunks > 0) {
+        found.push_back({"ZONE_SHORT",
+                         "",
+                         count_text(facts.crowded_chunks, "chunk") +
+                             " with too many replicas or shards in one zone or host",
+                         {{"they move automatically; to include old snapshot versions and servers "
+                           "over 70% full",
+                           "lumeofs rebalance start"}},
+                         "",
+                         facts.crowded_chunks});
+    } else if (facts.exposed_chunks > 0) {
+        found.push_back({"ZONE_SHORT",
+                         "",
+                         count_text(facts.exposed_chunks, "erasure-coded chunk") +
+                             " would not survive the loss of one zone or host",
+                         {{"add chunk servers in other zones, so that none needs more than M of a "
+                           "chunk's K+M shards",
+                           "lumeofs nodes"}},
+                         "while that zone or host is offline, these chunks cannot be read",
+                         facts.exposed_chunks});
+    }
+}
+
+// Are there enough chunkds, and can enough of them take a new chunk?
+void look_at_places(const Facts& facts, Problems& found) {
+    const size_t online = facts.chunkds_online();
+    const auto roomy = std::ranges::count_if(facts.chunkds, [](const ChunkdFacts& node) {
+        return node.online() && node.free_bytes >= kChunkSize;
+    });
+    const uint64_t frozen = facts.count.with_fewer_than(facts.least) -
+                            facts.count.with_fewer_than(1) - facts.count.coded_few;
+    if (online < facts.least) {
+        found.push_back(
+            {"WRITES_WAIT",
+             "",
+             format("{} online; writing needs {}", count_text(online, "chunk server"), facts.least),
+             {{"start the servers that are down", "lumeofs nodes"}}});
+        if (facts.chunkds.empty()) {
+            found.back().next = {
+                {"in a new cluster, start a chunk server. If the cluster held files, the metadata "
+                 "servers have started on empty disks: stop them and restore a backup (BACKUP.md)",
+                 "lumeofs backup restore DIR"}};
+        }
+    } else if (frozen > 0) {
+        found.push_back(
+            {"WRITES_WAIT",
+             "",
+             chunks_text(facts, frozen) + " can be read but not written",
+             {{"start the chunk servers that are down, or repair now", "lumeofs recovery start"}},
+             "",
+             frozen});
+    }
+    if (online >= facts.least && roomy < facts.least) {
+        found.push_back(
+            {"SPACE_FULL",
+             "",
+             format(
+                 "{} of {} with space for a chunk, but new data needs {}: writes fail with ENOSPC",
+                 roomy,
+                 count_text(online, "chunk server"),
+                 facts.least),
+             {{"add disks or chunk servers, or delete files or snapshots", "lumeofs nodes"}}});
+    }
+    if (online >= facts.wanted) look_at_spread(facts, found);
+    if (facts.wanted == 1) found.push_back({"ONE_COPY", "", "each chunk has only one replica"});
+}
+
+// --- chunks --------------------------------------------------------------------------------------
+
+Problem lost_chunks(const Facts& facts) {
+    std::vector<Problem::Step> next = {
+        {"reattach a disk that held them; to list the files", "lumeofs chunks --state lost"},
+        {"if no such disk is left, delete the files and restore them", "lumeofs rm FILE"}};
+    if (facts.generation > 0) {
+        next.insert(next.begin(),
+                    {"delete the files and snapshots that had been deleted after the restore point",
+                     "lumeofs snapshot list"});
+    }
+    return {"CHUNKS_LOST",
+            "",
+            chunks_title(true,
+                         {facts.lost_chunks - facts.lost_coded_chunks, "no complete replica"},
+                         {facts.lost_coded_chunks, "too few intact shards"}),
+            next,
+            "",
+            facts.lost_chunks,
+            facts.lost_files};
+}
+
+void look_at_chunks(const Facts& facts, Problems& found) {
+    if (facts.lost_chunks > 0) found.push_back(lost_chunks(facts));
+    if (const auto& files = facts.corrupt_files; !files.empty()) {
+        found.push_back({"CHUNKS_CORRUPT",
+                         "",
+                         count_text(files.size(), "file") +
+                             " with a block that is corrupt in every online replica" +
+                             (facts.has_corrupt_shards ? " or in too many shards" : ""),
+                         {},
+                         "",
+                         files.size(),
+                         files});
+    }
+    const uint64_t missing = facts.count.with_fewer_than(1);
+    if (missing > 0) {
+        found.push_back({"CHUNKS_MISSING",
+                         "",
+                         chunks_title(facts.count.whole,
+                                      {missing - facts.count.coded_missing, "no replica online"},
+                                      {facts.count.coded_missing, "too few shards online"}),
+                         {{"start a chunk server that holds them, or mount its missing disk",
+                           "lumeofs chunks --state missing"}},
+                         "",
+                         missing,
+                         facts.missing_files});
+        for (const auto& [id, of] : facts.count.nodes) {
+            if (of.last_copies == 0 || facts.chunkd(id) != nullptr) continue;
+            found.back().next.push_back(
+                {"a removed server holds some of them; if its disk is available",
+                 "lumeofs node readmit " + chunkd_name(id)});
+        }
+        found.back().next.push_back(
+            {"if all their disks are lost, delete the files and restore them", "lumeofs rm FILE"});
+    }
+    const uint64_t few = facts.count.all_short() - missing - facts.count.planned;
+    if (few > 0) {
+        Problem problem{"CHUNKS_SHORT",
+                        "",
+                        short_chunks_title(facts, few),
+                        {{"watch the repair", "lumeofs recovery status"}},
+                        "",
+                        few,
+                        {},
+                        facts.repair};
+        if (facts.count.homeless > 0)
+            problem.next = {{"start or add a chunk server, or free up space", "lumeofs nodes"}};
+        if (facts.repair.state == "stuck") {
+            problem.kind = "REPAIR_STUCK";
+            problem.next.clear();
+        }
+        found.push_back(std::move(problem));
+    }
+    if (facts.rebalance.state != "idle" && facts.rebalance.state != "done") {
+        found.push_back({"REBALANCING",
+                         "",
+                         "chunks are moving to emptier chunk servers",
+                         {{"to stop", "lumeofs rebalance stop"}}});
+        found.back().task = facts.rebalance;
+        if (facts.rebalance.state == "stuck") found.back().kind = "MOVE_STUCK";
+    }
+}
+
+void look_at_conversions(const Facts& facts, Problems& found) {
+    for (const auto& [what, chunks] : facts.to_convert) {
+        const std::string title =
+            format("{} to be erasure-coded, waiting for {}", count_text(chunks, "chunk"), what);
+        if (what == Planner::kTurn) found.push_back({"CONVERTING", "", title, {}, "", chunks});
+        if (what == Planner::kNodes)
+            found.push_back({"CONVERSION_BLOCKED", "", title, {}, "", chunks});
+    }
+}
+
+// --- metads --------------------------------------------------------------------------------------
+
+// A restore has begun a generation without it. It takes nothing from that leader.
+bool has_other_history(const Facts& facts, const std::string& metad) {
+    const auto seen = facts.seen.find(metad);
+    if (seen == facts.seen.end() || !seen->second.fresh) return false;
+    const Json own = seen->second.status["apart_in_generation"];
+    return !own.is_null() && own.number() != facts.generation;
+}
+
+Problem metad_down(const ConsensusStatus::Member& member,
+                   const std::string& place,
+                   const std::string& impact) {
+    const std::string name = metad_name(member.node);
+    Problem problem{"METAD_DOWN",
+                    name,
+                    place + "does not respond",
+                    {look_at_host(member.address, "metad"),
+                     {"if it is permanently lost", "lumeofs raft remove " + name}},
+                    impact};
+    problem.age = member.silent_for;
+    if (member.only_sends) {
+        problem.title += ", although its own messages arrive";
+        problem.next = {{"open its port in the firewall, and check its address and log", ""}};
+    }
+    return problem;
+}
+
+void look_at_metads(const Facts& facts, Problems& found) {
+    if (!facts.group_has_room) {
+        found.push_back(
+            {"METADATA_FULL", "", "the metadata disks are full: nothing can be created"});
+    }
+    if (!facts.group.trouble.empty()) found.push_back({"METAD_TROUBLE", "", facts.group.trouble});
+    if (facts.leaders_fall_silent) {
+        found.push_back({"LEADER_UNSTABLE",
+                         "",
+                         "three leaders stopped responding within 15 min",
+                         {{"check disks and links", "lumeofs doctor"}}});
+    }
+    const std::string impact =
+        spare_metads(facts) == 0
+            ? "do not stop another metadata server now: all file operations would block"
+            : "";
+    for (const auto& member : facts.group.members) {
+        const std::string name = metad_name(member.node);
+        const std::string place = name + " (" + member.address + ") ";
+        if (member.disk_full) {
+            found.push_back({"METADATA_LOW", name, "the disk of " + name + " is full"});
+        } else if (member.node == facts.group.leader && facts.leader_disk.scarce()) {
+            found.push_back({"METADATA_LOW",
+                             name,
+                             format("the disk of {} has {} left, and counts as full below {}",
+                                    name,
+                                    size_text(facts.leader_disk.usable()),
+                                    size_text(facts.leader_disk.kept_bytes))});
+        }
+        if (member.came_back_empty) {
+            found.push_back(
+                {"METAD_REPLACED",
+                 name,
+                 place + "restarted with a different disk and cannot vote",
+                 {{"if the old disk is permanently lost", "lumeofs raft readmit " + name}},
+                 impact});
+        } else if (const auto seen = facts.seen.find(name);
+                   (answers(member) || member.only_sends) && seen != facts.seen.end() &&
+                   seen->second.refuses_key) {
+            found.push_back(
+                {"METAD_TROUBLE",
+                 name,
+                 place + "cannot replicate: its cluster.key predates a `lumeofs key rotate`",
+                 {{"copy the key from another metadata server and restart it",
+                   format("scp /etc/lumeofs/cluster.key {}:/etc/lumeofs/",
+                          host_of(member.address))}},
+                 impact});
+        } else if (member.learner && has_other_history(facts, name)) {
+            found.push_back(
+                {"METAD_TROUBLE",
+                 name,
+                 place + "still has the metadata from before the restore and cannot vote",
+                 {{"stop it, set its metadata aside and start it again",
+                   "lumeofs-metad-tool set-aside DATA_DIR"},
+                  {"if the restore was a mistake, see docs/BACKUP.md", ""}},
+                 impact});
+        } else if (!answers(member)) {
+            found.push_back(metad_down(member, place, impact));
+        } else if (!member.learner && member.behind) {
+            found.push_back({"METAD_FILLING", name, place + "is behind the leader", {}, impact});
+        } else if (member.learner && !member.standby) {
+            found.push_back(
+                {"METAD_FILLING", name, place + "is catching up and cannot vote yet", {}, impact});
+        }
+    }
+}
+
+// --- what the daemons say of themselves ----------------------------------------------------------
+
+void look_at_daemon(const std::string& name,
+                    const Seen& seen,
+                    const Json& leader,
+                    Problems& found) {
+    const Json& own = seen.status;
+    if (!own["http_trouble"].is_null()) {
+        found.push_back(
+            {"HTTP_DOWN", name, name + " is not serving HTTP: " + own["http_trouble"].text()});
+    }
+    if (const Json why = own["backup"]["trouble"]; !why.is_null())
+        found.push_back({"BACKUP_FAILED", name, name + " cannot write a backup: " + why.text()});
+    if (own["backup"]["is_late"].flag())
+        found.push_back({"BACKUP_OLD", name, name + " has written no backup for over 26 hours"});
+    if (std::abs(seen.clock_ahead) > kSecond) {
+        found.push_back({"CLOCK_SKEW",
+                         name,
+                         format("the clock of {} is {} {} the leader's",
+                                name,
+                                time_text(std::abs(seen.clock_ahead)),
+                                seen.clock_ahead > 0 ? "ahead of" : "behind")});
+    }
+    if (const std::string stalling(own["stalling"].text()); !stalling.empty()) {
+        found.push_back(
+            {"DISK_SLOW", name, format("{} has recently stalled on {}", name, stalling)});
+    } else if (own["io_latency_ms"].real() > 1'000) {
+        found.push_back(
+            {"DISK_SLOW",
+             name,
+             format("a disk of {} takes {:.0f} ms (p99)", name, own["io_latency_ms"].real())});
+    }
+    if (const uint64_t bad = own["bad_blocks"].number(); bad > 0) {
+        found.push_back({"BLOCKS_CORRUPT",
+                         name,
+                         format("{} has {}", name, count_text(bad, "bad block")),
+                         {{"verify and repair its data", "lumeofs scrub start " + name}},
+                         "",
+                         bad});
+    }
+    if (own["is_open"].flag())
+        found.push_back({"AUTH_OFF", name, name + " accepts unauthenticated connections"});
+    if (own["debug_log"].flag()) {
+        found.push_back({"DEBUG_LOG", name, name + " has debug logging enabled"});
+        found.back().told_after = kHour;
+    }
+    if (own["restart_needed"].flag()) {
+        found.push_back({"RESTART_NEEDED",
+                         name,
+                         name + " needs a restart to run the installed program",
+                         {{"restart the nodes one at a time", "lumeofs upgrade"}}});
+    }
+    if (leader.is_null()) return;
+    if (own["release"].text() != leader["release"].text()) {
+        found.push_back({"VERSIONS_MIXED",
+                         name,
+                         format("{} runs {}, the leader {}",
+                                name,
+                                own["release"].text(),
+                                leader["release"].text())});
+        found.back().told_after = kDay;
+    }
+    for (const std::string& key : own["config"].keys()) {
+        const std::string here = own["config"][key].text(), there = leader["config"][key].text();
+        if (here == there || leader["settings"][key]["is_set"].flag()) continue;
+        found.push_back({"CONFIG_DIFFERS",
+                         name,
+                         format("{} has {} {}, the leader {}", name, key, here, there)});
+        break;
+    }
+}
+
+void look_at_clients(const Facts& facts, Problems& found) {
+    if (!facts.recovery_directories.empty()) {
+        found.push_back(
+            {"FILES_RECOVERED",
+             "",
+             format("files from a client outage need review in {}",
+                    fmt::join(facts.recovery_directories, ", ")),
+             {{"move or delete them; for details", "lumeofs explain FILES_RECOVERED"}}});
+    }
+    if (facts.clients_attach)
+        found.push_back(
+            {"CLIENTS_ATTACH", "", "the new leader is waiting for clients to reconnect"});
+    for (const StuckClient& client : facts.stuck_clients) {
+        const std::string id = client.session.to_string();
+        found.push_back(
+            {"CLIENT_STUCK",
+             "session " + id,
+             format("{} has blocked access to {} for {}",
+                    client.who,
+                    client.file,
+                    time_text(client.since)),
+             {{"if losing its buffered writes is acceptable", "lumeofs client evict " + id}}});
+        found.back().age = client.since;
+    }
+}
+
+}  // namespace
+
+std::vector<Problem> diagnose(const Facts& facts) {
+    Problems found;
+    if (!facts.group.leader) {
+        const std::string& why = facts.group.trouble;
+        return {{"NO_LEADER",
+                 "",
+                 why.empty() ? "there is no metadata leader" : why,
+                 {{"show the state of each metadata server", "lumeofs raft"}}}};
+    }
+    // The chunkds are kept out: nothing is known of them, or of chunks.
+    if (facts.adopting)
+        return {{"METADATA_OLD",
+                 "",
+                 "an earlier state of the metadata is being adopted",
+                 {{"no action is needed; to watch progress", "lumeofs status --watch"}}}};
+    if (facts.metadata_old) {
+        return {{"METADATA_OLD",
+                 "",
+                 "the metadata is older than the state that the chunk servers last saw",
+                 {{"see the recovery options", "lumeofs explain METADATA_OLD"}}}};
+    }
+    look_at_metads(facts, found);
+    look_at_chunkds(facts, found);
+    look_at_chunks(facts, found);
+    if (facts.purged_early > 0) {
+        found.push_back({"TRASH_PURGED",
+                         "",
+                         format("the trash was purged early to free space: {}",
+                                count_text(facts.purged_early, "item"))});
+    }
+    diagnose_restore(facts, found);
+    look_at_conversions(facts, found);
+    look_at_places(facts, found);
+    look_at_clients(facts, found);
+    diagnose_writers(facts.writers, found);
+    diagnose_mirror(facts, found);
+    diagnose_settings(facts, found);
+    diagnose_quotas(facts, found);
+    diagnose_snapshots(facts, found);
+    const auto leader = facts.seen.find(metad_name(facts.group.leader));
+    for (const auto& [name, seen] : facts.seen) {
+        if (seen.fresh)
+            look_at_daemon(
+                name, seen, leader == facts.seen.end() ? Json() : leader->second.status, found);
+    }
+    look_at_volumes(facts, found);
+    Problems sorted;
+    for (Severity severity : {Severity::critical, Severity::warning, Severity::info}) {
+        for (const Problem& one : found) {
+            if (one.kind->severity == severity) sorted.push_back(one);
+        }
+    }
+    return sorted;
+}
+
+std::string_view health_of(const std::vector<Problem>& problems) {
+    for (const Problem& one : problems) {
+        if (one.muted_until != 0 || one.kind->severity == Severity::info) continue;
+        return one.kind->severity == Severity::critical ? "damaged" : "degraded";
+    }
+    return "healthy";
+}
+
+}  // namespace lumeofs::metad

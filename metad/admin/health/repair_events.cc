@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/admin/health/repair_events.h"
+
+#include "common/base/words.h"
+#include "metad/admin/health/facts.h"
+
+namespace lumeofs::metad {
+
+void RepairEvents::follow(Here& here, const Facts& facts) {
+    for (const auto& [name, seen] : facts.seen) {
+        const uint64_t blocks = seen.status["repaired_blocks"].number();
+        Reported& last = reported_[name];
+        if (const std::string start = seen.status["start"].text();
+            start != last.start || blocks < last.blocks)
+            last = {start, 0, 0};
+        if (blocks == last.blocks || here.loop.now() < last.quiet_until) continue;
+        last.blocks = blocks;
+        last.quiet_until = here.loop.now() + kMinute;
+        here.note(LogLevel::warn,
+                  "BLOCKS_REPAIRED",
+                  name,
+                  fmt::format("{} has repaired {} since it started: check its disks",
+                              name,
+                              count_text(blocks, "corrupt block")));
+    }
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,109 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/admin/routes/clients.h"
+
+#include <cmath>
+
+#include "common/base/words.h"
+#include "metad/admin/routes.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr Nanos kClientsPatience = 2 * kSecond;
+constexpr uint64_t kSessionsPerPage = 1'000;
+
+struct ClientSurvey {
+    AllClients found;
+    std::set<std::string> awaited;  // volumes
+    std::function<void(const AllClients&)> then;
+
+    void end() {
+        for (const std::string& name : std::exchange(awaited, {}))
+            found.silent_volumes.emplace_back(name);
+        if (const auto tell = std::exchange(then, nullptr)) tell(found);
+    }
+};
+
+void ask_sessions(Office& at,
+                  const std::shared_ptr<ClientSurvey>& survey,
+                  const Volume& volume,
+                  uint64_t after) {
+    const ApiRequest request{"GET", "/sessions", {{"limit", kSessionsPerPage}, {"after", after}}};
+    const ApiDone answered = at.leader.guarded([=, &at](const ApiAnswer& page) {
+        if (!survey->then) return;
+        for (Json one : page.json["items"].items())
+            survey->found.items.push_back(one.set("volume", volume.name));
+        if (const uint64_t next = page.json["next"].number(); next > after)
+            return ask_sessions(at, survey, volume, next);
+        if (!page.is_ok()) survey->found.silent_volumes.emplace_back(volume.name);
+        survey->awaited.erase(volume.name);
+        if (survey->awaited.empty()) survey->end();
+    });
+    if (volume.group == 0) return list_sessions(at, request, answered);
+    ask_volume(at.here, volume, request, answered);
+}
+
+// An operation counts as 4 kB of data, so that a stream outranks a light loop of small calls.
+double load_of(const Json& client) {
+    constexpr double kMegabytesPerOperation = 0.004;
+    return client["read_mbps"].real() + client["write_mbps"].real() +
+           kMegabytesPerOperation *
+               std::max(client["file_ops_per_s"].real(), client["ops_per_s"].real());
+}
+
+}  // namespace
+
+void gather_clients(Office& at, std::function<void(const AllClients&)> then) {
+    std::vector<Volume> volumes = at.leader.cluster->map().living();
+    volumes.emplace_back().name = kDefaultVolume;
+    const auto survey = std::make_shared<ClientSurvey>();
+    survey->then = std::move(then);
+    for (const Volume& volume : volumes) survey->awaited.insert(volume.name);
+    for (const Volume& volume : volumes) ask_sessions(at, survey, volume, 0);
+    if (survey->then)
+        at.leader.loop.after(kClientsPatience, at.leader.guarded([survey] { survey->end(); }));
+}
+
+Json traffic_json(const ClientTraffic& traffic, Nanos now) {
+    const bool counts = !traffic.release.empty();
+    const auto known = [counts](const Json& value) { return counts ? value : Json(); };
+    const Json unnamed = traffic.has_reported ? Json("3cbf8ef or older") : Json();
+    return {{"release", counts ? Json(traffic.release) : unnamed},
+            {"read_mbps", known(as_mbps(traffic.read.rate.per_second(now)))},
+            {"write_mbps", known(as_mbps(traffic.written.rate.per_second(now)))},
+            {"file_ops_per_s", known(std::llround(traffic.operations.rate.per_second(now)))},
+            {"bytes_read", known(traffic.read.total)},
+            {"bytes_written", known(traffic.written.total)},
+            {"file_ops", known(traffic.operations.total)},
+            {"unwritten_bytes", known(traffic.unwritten_bytes)},
+            {"stalled_ms", traffic.stalled > 0 ? Json(traffic.stalled / kMillisecond) : Json()},
+            {"stalled_on", Json::unless_empty(traffic.stalled_on)},
+            {"lost_in_crash", known(traffic.lost_in_crash)}};
+}
+
+void list_all_clients(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const uint64_t limit, request.limit());
+    gather_clients(at, [limit, done](const AllClients& all) {
+        double read = 0, written = 0;
+        uint64_t unmeasured = 0;
+        // Clients that block others come first, so that no limit hides them.
+        std::multimap<std::pair<bool, double>, Json, std::greater<>> ranked;
+        for (const Json& one : all.items) {
+            read += one["read_mbps"].real();
+            written += one["write_mbps"].real();
+            if (!one["release"].is_null() && one["write_mbps"].is_null()) ++unmeasured;
+            ranked.emplace(std::pair(!one["owes"].is_null(), load_of(one)), one);
+        }
+        std::vector<Json> items;
+        for (auto one = ranked.begin(); one != ranked.end() && items.size() < limit; ++one)
+            items.push_back(one->second);
+        done({200,
+              api_list(items).json.merge({{"count", all.items.size()},
+                                          {"read_mbps", read},
+                                          {"write_mbps", written},
+                                          {"unmeasured", unmeasured},
+                                          {"silent_volumes", all.silent_volumes}})});
+    });
+}
+
+}  // namespace lumeofs::metad

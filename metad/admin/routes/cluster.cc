@@ -1,0 +1,337 @@
+// SPDX-License-Identifier: Apache-2.0
+// The cluster in one look: status, health, events, clients.
+#include "common/admin/judge_group.h"
+#include "common/admin/process_routes.h"
+#include "common/base/release.h"
+#include "common/base/words.h"
+#include "metad/admin/health/volume_trouble.h"
+#include "metad/admin/routes.h"
+#include "metad/admin/routes/clients.h"
+#include "metad/admin/routes/legacy_fields.h"
+#include "metad/admin/routes/node_names.h"
+#include "metad/jobs/base/paths.h"
+#include "metad/service/leader/shared_disks.h"
+#include "metad/service/sessions/session_service.h"
+
+namespace lumeofs::metad {
+namespace {
+
+Json problem_json(const Problem& one, Nanos wall) {
+    std::vector<Json> subjects(one.files.begin(), one.files.end());
+    if (!one.about.empty() && (subjects.empty() || !one.about.starts_with('@')))
+        subjects.emplace_back(one.about);
+    std::vector<Json> next;
+    for (const auto& step : one.next)
+        next.push_back({{"text", step.text}, {"command", Json::unless_empty(step.command)}});
+    if (next.empty()) next.push_back({{"text", one.kind->help}, {"command", Json()}});
+    return {{"code", one.kind->code},
+            {"severity", severity_name(one.kind->severity)},
+            {"title", one.title},
+            {"since_at", date_text(wall - one.age)},
+            {"age_seconds", one.age / kSecond},
+            {"count", one.count},
+            {"subjects", subjects},
+            {"cause", one.kind->cause},
+            {"impact", one.impact.empty() ? one.kind->impact : one.impact},
+            {"task", one.task ? one.task->json() : Json()},
+            {"next", next},
+            {"muted_until_at", one.muted_until == 0 ? Json() : Json(date_text(one.muted_until))}};
+}
+
+Json health_json(const Report& report, Nanos wall) {
+    const Facts& facts = report.facts;
+    std::vector<Json> problems;
+    for (const Problem& one : report.problems) problems.push_back(problem_json(one, wall));
+    return {{"health", health_of(report.problems)},
+            {"can_read",
+             facts.group.leader && facts.corrupt_files.empty() &&
+                 facts.lost_chunks + facts.count.with_fewer_than(1) == 0 &&
+                 facts.of_volumes("lost") + facts.of_volumes("missing") == 0 &&
+                 std::ranges::none_of(
+                     report.problems,
+                     [](const Problem& one) { return one.kind->code == "VOLUME_DOWN"; })},
+            {"can_write",
+             !facts.fenced_for &&
+                 (problems.empty() || report.problems[0].kind->severity != Severity::critical)},
+            {"problems", problems}};
+}
+
+Json capacity_json(const Facts& facts) {
+    uint64_t total = 0, free = 0, used = 0;
+    std::vector<uint64_t> sizes, rooms;
+    const auto counts = [](const ChunkdFacts& node) {
+        return node.online() && !node.decommissioning;
+    };
+    SharedDisks shared;
+    for (const ChunkdFacts& node : facts.chunkds) {
+        if (counts(node)) shared.add(node.address, node.disks);
+    }
+    for (const ChunkdFacts& node : facts.chunkds) {
+        if (!counts(node)) continue;
+        const NodeSpace own =
+            shared.share_of(node.address, node.disks, {node.total_bytes, node.free_bytes});
+        sizes.push_back(node.used_bytes + own.free);
+        rooms.push_back(own.free);
+        total += own.total;
+        free += own.free;
+        used += node.used_bytes;
+    }
+    return {{"total_bytes", total},
+            {"free_bytes", free},
+            {"usable_bytes", after_copies(facts, sizes)},
+            {"usable_free_bytes", after_copies(facts, rooms)},
+            {"used_percent", percent(used, used + free)}};
+}
+
+Json tasks_json(const Facts& facts) {
+    std::vector<Json> tasks;
+    const auto add = [&tasks](const Progress& task, const Json& node) {
+        if (task.state != "idle" && task.state != "done")
+            tasks.push_back(task.json().set("id", node));
+    };
+    add(facts.repair, {});
+    add(facts.rebalance, {});
+    for (const ChunkdFacts& node : facts.chunkds) {
+        if (node.migration) add(*node.migration, chunkd_name(node.id));
+    }
+    return tasks;
+}
+
+Json status_json(const Leader& leader, const Report& report) {
+    const Facts& facts = report.facts;
+    const ClusterRow cluster = leader.state.cluster();
+    const Totals totals = leader.state.totals();
+    const bool stable =
+        facts.doubted_chunks == 0 &&
+        std::ranges::all_of(facts.volumes,
+                            [](const VolumeFacts& one) {
+                                return one.volume.settled && one.share["is_counted"].flag();
+                            }) &&
+        std::ranges::all_of(report.problems, [](const Problem& one) {
+            return one.kind->concern == Concern::advice;
+        });
+    uint64_t corrupt = 0;
+    for (const auto& [name, seen] : facts.seen)
+        corrupt += seen.fresh ? seen.status["bad_blocks"].number() : 0;
+    Json out = health_json(report, leader.loop.wall_now());
+    out.set("stable", stable);
+    size_t spare = spare_metads(facts);
+    for (const VolumeFacts& one : facts.volumes) spare = std::min(spare, spare_seats(one));
+    out.set("volumes", facts.volumes.size() + 1);
+    out.set("tolerates", {{"metads", spare}, {"chunkds", spare_chunkds(facts)}});
+    out.set("tasks", tasks_json(facts));
+    out.set("cluster",
+            {{"id", fmt::format("{:016x}{:016x}", cluster.cluster_id_high, cluster.cluster_id_low)},
+             {"release", own_release().name},
+             {"copies", facts.wanted}});
+    out.set("raft",
+            {{"leader_id", metad_name(facts.group.leader)},
+             {"term", leader.term.value},
+             {"leads_seconds", (leader.loop.now() - leader.since) / kSecond}});
+    out.set("metads",
+            {{"total", facts.group.members.size()},
+             {"online", std::ranges::count_if(facts.group.members, answers)}});
+    out.set("chunkds", {{"total", facts.chunkds.size()}, {"online", facts.chunkds_online()}});
+    out.set("capacity", capacity_json(facts));
+    const Sums trash = leader.state.in_trash();
+    out.set("trash", {{"files", trash.inodes()}, {"bytes", trash.bytes}});
+    out.set("snapshots", leader.state.snapshot_count());
+    out.set("restored_to_at", restored_to(leader));
+    out.set("data",
+            {{"files",
+              totals.inodes - trash.inodes() - 1 + facts.of_volumes("files")},  // the root is none
+             {"bytes", totals.bytes - trash.bytes + facts.of_volumes("bytes")},
+             {"chunks", totals.chunks + facts.of_volumes("chunks")},
+             {"short", facts.count.all_short() + facts.of_volumes("short")},
+             {"missing", facts.count.with_fewer_than(1) + facts.of_volumes("missing")},
+             {"lost", facts.lost_chunks + facts.of_volumes("lost")},
+             {"corrupt", corrupt}});
+    out.set("clients",
+            {{"total", leader.sessions.size() + facts.of_volumes("clients")},
+             {"waiting", facts.stuck_clients.size()}});
+    out.set("raft", legacy_leader_fields(leader).merge(out["raft"]));
+    out.merge(legacy_status_fields(leader, facts));
+    return out.set("as_of", date_text(leader.loop.wall_now()));
+}
+
+// All members are asked, so that the problem names those who are missing, as `lumeofs status` does.
+void report_without_leader(Here& here,
+                           const Facts& facts,
+                           const std::function<void(const Report&)>& tell) {
+    std::vector<std::string> others;
+    for (const auto& member : facts.group.members) {
+        if (member.node != here.self()) others.push_back(member.address);
+    }
+    const ApiRequest own{"GET", "/raft/status"};
+    here.asker.ask_all(others, own, kSecond, [=, &here](std::vector<ApiAnswer> answers) {
+        for (size_t i = 0; i < answers.size(); ++i) answers[i].json.set("address", others[i]);
+        group_status(here, own, [&answers](const ApiAnswer& mine) { answers.push_back(mine); });
+        const Json judged = judge_group(answers)["problems"].items()[0];
+        Report report{facts, diagnose(facts)};
+        Problem& problem = report.problems[0];
+        problem.title = judged["title"].text();
+        problem.age = static_cast<uint32_t>(judged["age_seconds"].number()) * kSecond;
+        std::vector<Problem::Step> steps;
+        for (const Json& step : judged["next"].items())
+            steps.push_back({step["text"].text(), step["command"].text()});
+        problem.next.insert(problem.next.begin(), steps.begin(), steps.end());
+        tell(report);
+    });
+}
+
+}  // namespace
+
+// Problems name files and hosts, which a mount may not be meant to know.
+void cluster_status(Office& at, const ApiRequest& request, const ApiDone& done) {
+    const bool is_brief = request.from.role == Role::client &&
+                          (request.from.login.is_set() || !at.leader.settings.exports->empty());
+    at.report([&at, done, is_brief](const Report& report) {
+        const Json all = status_json(at.leader, report);
+        Json brief;
+        for (const char* key : {"health", "can_read", "can_write"}) brief.set(key, all[key]);
+        done({200, is_brief ? brief : all});
+    });
+}
+
+// Answered without a leader, too: that there is none is the answer then.
+void cluster_health(Here& here, const ApiRequest& request, const ApiDone& done) {
+    const auto tell =
+        [&here, done, strict = request.arguments["strict"].flag()](const Report& report) {
+            const bool refused = strict && health_of(report.problems) != "healthy";
+            done({refused ? 503 : 200, health_json(report, here.loop.wall_now())});
+        };
+    if (Office* office = here.office()) return office->report(tell);
+    Facts facts;
+    facts.group = here.consensus.status();
+    const NodeId leader = std::exchange(facts.group.leader, {});
+    const auto& members = facts.group.members;
+    const bool outside =
+        std::ranges::count(members, here.self(), &ConsensusStatus::Member::node) == 0;
+    if (outside || (leader && leader != here.self()))
+        return done(not_leader(here.consensus.leader_address()));
+    report_without_leader(here, facts, tell);
+}
+
+void own_health(Here& here, const ApiRequest&, const ApiDone& done) {
+    const bool led = static_cast<bool>(here.consensus.leader());
+    const bool serving = led && !here.state.has_directive(Directive::outdated, {});
+    done({serving ? 200 : 503,
+          {{"status",
+            serving ? "ok"
+            : led   ? "metadata_old"
+                    : "no_leader"},
+           {"node_id", metad_name(here.self())},
+           {"serving", serving},
+           {"release", own_release().name}}});
+}
+
+void own_status(Here& here, const ApiRequest&, const ApiDone& done) {
+    Json ages = Json::object();
+    for (const auto& [key, since] : here.problems_since)
+        ages.set(key, (here.loop.now() - since) / kSecond);
+    const auto& keys = here.service.settings().keys;
+    const Histogram syncs = here.consensus.figures().syncs.times.lately(here.loop.now());
+    const bool is_apart = here.state.is_bootstrapped() && !here.consensus.leader();
+    done({200,
+          process_json(metad_name(here.self()), here.loop, here.http)
+              .merge({{"role", "metad"},
+                      {"io_latency_ms", as_ms(syncs.quantile(0.99))},
+                      {"backup", own_backups(here)},
+                      {"apart_in_generation", is_apart ? here.state.cluster().generation : Json()},
+                      {"config", here.config},
+                      {"settings", own_settings(here)},
+                      {"request_p99_ms", as_ms(here.service.requests().lately().quantile(0.99))},
+                      {"is_open", here.is_open},
+                      {"key_generation", keys ? Json(keys->current().generation) : Json()},
+                      {"problem_ages_seconds", ages}})});
+}
+
+// Each metad knows the events of its own leaderships, so all are asked.
+void list_events(Here& here, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const uint64_t limit, request.limit());
+    std::multimap<uint64_t, Json, std::greater<>> found;
+    for (const Event& event : here.events) {
+        if (found.size() == limit) break;
+        found.emplace(event.wall / kMillisecond,
+                      Json{{"at", date_text(event.wall)},
+                           {"clock_ms", event.wall / kMillisecond},
+                           {"code", event.code},
+                           {"text", event.text},
+                           {"subject", Json::unless_empty(event.subject)}});
+    }
+    std::vector<std::string> others;
+    for (const auto& member : here.consensus.status().members) {
+        if (member.node != here.self() && !request.arguments["own"].flag())
+            others.push_back(member.address);
+    }
+    const ApiRequest own{"GET", "/events", {{"limit", limit}, {"own", true}}};
+    here.asker.ask_all(others, own, kSecond, [=](const std::vector<ApiAnswer>& answers) mutable {
+        for (const ApiAnswer& answer : answers) {
+            for (const Json& event : answer.json["items"].items())
+                found.emplace(event["clock_ms"].number(), event);
+        }
+        std::vector<Json> items;
+        for (auto at = found.begin(); at != found.end() && items.size() < limit; ++at)
+            items.push_back(at->second);
+        done(api_list(items));
+    });
+}
+
+void list_sessions(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const uint64_t limit, request.limit());
+    LFS_OR_ANSWER(const uint64_t after, request.after());
+    Leader& leader = at.leader;
+    const Nanos now = leader.loop.now();
+    std::map<SessionId, InodeId> owed;
+    for (const PendingRecall& recall : leader.leases.pending())
+        owed.emplace(recall.session, recall.ino);
+    Paths paths(leader.state);
+    std::vector<Json> items;
+    const auto& parked = at.parts.sessions.parked();
+    std::map<SessionId, const LiveSession*> sessions;
+    for (auto it = leader.sessions.first_after(SessionId{after}); it != leader.sessions.end(); ++it)
+        sessions.emplace(it->first, &it->second);
+    for (auto it = parked.upper_bound(SessionId{after}); it != parked.end(); ++it)
+        sessions.emplace(it->first, &it->second);
+    for (const auto& [id, session] : sessions) {
+        if (items.size() == limit) return done(api_list(items, items.back()["id"].number()));
+        const LiveSession& live = *session;
+        const auto row = leader.state.session(id);
+        if (!row) continue;
+        const char* state =
+            leader.leases.is_dormant(id) || parked.contains(id) ? "dormant" : "live";
+        // The leader's own count includes the closed files that a client caches.
+        const bool is_reported = !live.traffic.release.empty();
+        const wire::CredentialT* key = leader.cluster->state.credential(row->credential);
+        items.push_back(
+            {{"id", id.to_string()},
+             {"host", row->host},
+             {"mount", row->mount},
+             {"address", live.peer ? Json(live.peer->address()) : Json()},
+             {"key", key ? Json(key->name) : Json()},
+             {"state", live.ending ? "fenced" : state},
+             {"connected", live.peer != nullptr},
+             {"last_heard_ms", (now - live.last_renewed) / kMillisecond},
+             {"session", id.value},
+             {"silent_ms", (now - live.last_renewed) / kMillisecond},
+             {"open_files",
+              is_reported ? live.traffic.open_files : leader.leases.opened_by(id).size()},
+             {"ops_per_s", static_cast<uint64_t>(live.operations.per_second(now))},
+             {"owes", owed.contains(id) ? Json(paths.called(owed[id])) : Json()}});
+        items.back().merge(traffic_json(live.traffic, now));
+    }
+    done(api_list(items));
+}
+
+void evict_session(Office& at, const ApiRequest& request, const ApiDone& done) {
+    const SessionId id{parse_number(request.subject).value_or(0)};
+    if (!at.leader.state.session(id)) {
+        return done(api_error(
+            404, "not_found", "there is no session " + request.subject, "lumeofs client list"));
+    }
+    at.parts.sessions.evict(id, [=] {
+        done({200, {{"id", id.to_string()}, {"state", "fenced"}}});
+    });
+}
+
+}  // namespace lumeofs::metad

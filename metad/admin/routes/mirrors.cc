@@ -1,0 +1,285 @@
+// SPDX-License-Identifier: Apache-2.0
+// The mirror as one site sees it, and the orders that need no other (docs/MIRROR.md).
+// A planned change needs both sites: it is a wish here, which lumeofs-mirror carries out.
+#include "common/base/volume_words.h"
+#include "metad/admin/health/gather.h"
+#include "metad/admin/routes.h"
+#include "metad/admin/routes/tree_orders.h"
+#include "metad/service/leader/exports.h"
+#include "metad/service/mirror_service.h"
+
+namespace lumeofs::metad {
+namespace {
+
+using wire::MirrorRole;
+
+constexpr Nanos kMirrorTroubleTold = 15 * kSecond;
+
+std::string volume_of(const Leader& leader) {
+    return name_of_group(*leader.cluster, leader.settings.group);
+}
+
+Json mirror_json(Office& at) {
+    const wire::MirrorStateT mirror = at.leader.state.mirror();
+    const MirrorFacts facts = mirror_facts(at.parts).value_or(MirrorFacts());
+    const MirrorService& service = at.parts.mirror;
+    const bool is_heard = service.hears_program(), has_cut = mirror.common.number() != 0;
+    const bool is_clean = mirror.pending.snapshot() == 0 || facts.serves;
+    const bool is_fenced = facts.serves ? at.leader.directive(Directive::write_fence) != nullptr
+                                        : is_heard && service.report().other_is_fenced;
+    return {{"volume", volume_of(at.leader)},
+            {"role", wire::EnumNameMirrorRole(mirror.role)},
+            {"state",
+             mirror.role == MirrorRole::none                                         ? "idle"
+             : facts.is_split                                                        ? "split"
+             : mirror.pass != wire::MirrorPass::none                                 ? "applying"
+             : !facts.trouble.empty()                                                ? "stopped"
+             : !is_clean                                                             ? "returning"
+             : mirror.stage != 0 || (facts.serves && mirror.pending.snapshot() != 0) ? "copying"
+                                                                                     : "waiting"},
+            {"why", Json::unless_empty(facts.trouble)},
+            {"cut", mirror.common.number()},
+            {"cut_at", has_cut ? Json(date_text(mirror.common.taken_ns())) : Json()},
+            {"is_final", is_fenced && is_clean && mirror.common.fence_ns() != 0},
+            {"lag_seconds", facts.lag / kSecond},
+            {"every_seconds", facts.every / kSecond},
+            {"left_bytes", facts.left_bytes},
+            {"copied_bytes", service.report().copied_bytes},
+            {"cut_stall_ms", as_ms(facts.cut_stall)},
+            {"runs_on", is_heard ? Json(service.report().host) : Json()}};
+}
+
+// False: the request is answered, or has gone to the leader of its volume.
+bool has_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
+    if (at.here.group() == 0 && request.subject != kDefaultVolume) {
+        ApiRequest passed = request;
+        passed.volume = request.subject;
+        ask_named_volume(at, passed, done);
+        return false;
+    }
+    if (at.leader.state.mirror().role != MirrorRole::none) return true;
+    done(api_error(404,
+                   "not_found",
+                   fmt::format("the volume {} has no mirror: see docs/MIRROR.md to create one",
+                               request.subject),
+                   "lumeofs mirror"));
+    return false;
+}
+
+// Those of further volumes are as the last survey has found them.
+std::vector<Json> all_mirrors(Office& at) {
+    std::vector<Json> all = {mirror_if_any(at)};
+    for (const VolumeFacts& one : at.volumes.facts()) all.push_back(one.share["mirror"]);
+    std::erase_if(all, [](const Json& one) { return one.is_null(); });
+    return all;
+}
+
+// A cut that is being applied is finished first (M1).
+void order_mirror(Office& at, wire::MirrorVerb verb, const ApiDone& done) {
+    if (at.parts.sessions.holds_back([=, &at] { order_mirror(at, verb, done); })) return;
+    at.parts.mirror.order(verb, [=, &at](const wire::MetaReplyT& reply) {
+        if (reply.errc == 0) return done({200, mirror_json(at)});
+        if (at.leader.directive(Directive::mirror)) return order_mirror(at, verb, done);
+        done(refusal(reply, "the mirror"));
+    });
+}
+
+// A report may be a moment old, so a refusal waits for the next ones.
+void wish_to_serve(Office& at, wire::MirrorWish wish, const ApiDone& done, bool waited = false) {
+    const MirrorFacts facts = mirror_facts(at.parts).value_or(MirrorFacts());
+    const auto refuse = [&](const std::string& why, const std::string& next) {
+        if (waited)
+            return done(
+                api_error(409, "conflict", why, command_for_volume(next, volume_of(at.leader))));
+        at.leader.loop.after(2 * kSecond,
+                             at.leader.guarded([=, &at] { wish_to_serve(at, wish, done, true); }));
+    };
+    if (facts.is_split) return refuse("the sites are split", "lumeofs explain MIRROR_SPLIT");
+    if (facts.serves) return done({200, mirror_json(at)});
+    if (!facts.trouble.empty()) {
+        return refuse(facts.trouble + ". `mirror promote --force` is only for a site that is lost",
+                      "lumeofs explain MIRROR_STOPPED");
+    }
+    if (!at.parts.mirror.lost_pieces().empty()) {
+        return refuse(
+            "this site has lost data. The next mirror snapshots restore it if the other site has "
+            "it",
+            "lumeofs status");
+    }
+    const wire::MirrorReportT& report = at.parts.mirror.report();
+    if (wish == wire::MirrorWish::promote && !report.other_is_fenced)
+        return refuse("the other site accepts writes", "lumeofs mirror switch");
+    at.parts.mirror.wish(wish);
+    done({202, mirror_json(at)});
+}
+
+// A report may be a beat old, so only a count that rises after that shows a living site.
+void promote_if_other_is_gone(Office& at, const ApiDone& done) {
+    const MirrorService& service = at.parts.mirror;
+    const auto decide = [done, &at, &service](uint64_t answers_before) {
+        if (service.report().other_answers <= answers_before)
+            return order_mirror(at, wire::MirrorVerb::force, done);
+        done(api_error(409,
+                       "conflict",
+                       "the other site is running and accepts writes, and a switch loses nothing. "
+                       "To leave its latest changes behind, add --anyway",
+                       command_for_volume("lumeofs mirror switch", volume_of(at.leader))));
+    };
+    at.leader.loop.after(kBeat, at.leader.guarded([decide, &at, &service] {
+        const uint64_t answers = service.report().other_answers;
+        at.leader.loop.after(kBeat, at.leader.guarded([decide, answers] { decide(answers); }));
+    }));
+}
+
+// Of a deposed site. Format 1 cannot record a merge.
+bool has_unmerged_changes(Leader& leader) {
+    const wire::MirrorStateT mirror = leader.state.mirror();
+    if (mirror.merged || leader.format() < 2) return false;
+    const auto page =
+        leader.state.difference(mirror.common.snapshot(), mirror.pending.snapshot(), {});
+    return !page || page->rest || wire::rows_of(*page) > page->inodes.size() ||
+           std::ranges::any_of(page->inodes, [](const auto& inode) { return inode->is_edited; });
+}
+
+}  // namespace
+
+std::optional<MirrorFacts> mirror_facts(const LeaderParts& at) {
+    const wire::MirrorStateT mirror = at.leader.state.mirror();
+    if (mirror.role == MirrorRole::none) return std::nullopt;
+    const bool is_heard = at.mirror.hears_program();
+    const wire::MirrorReportT report = is_heard ? at.mirror.report() : wire::MirrorReportT();
+    const Nanos since = mirror.common.number() != 0 ? mirror.common.taken_ns() : mirror.since_ns;
+    MirrorFacts facts;
+    facts.serves = mirror.role == MirrorRole::serving;
+    facts.is_deposed = mirror.role == MirrorRole::deposed;
+    facts.is_split = facts.is_deposed || (facts.serves && report.is_split);
+    facts.every = mirror.every_ns;
+    facts.lag = std::max<Nanos>(0, at.leader.loop.wall_now() - since);
+    facts.trouble = is_heard ? sentence_for_volume(report.trouble, volume_of(at.leader))
+                             : "lumeofs-mirror is not reporting";
+    if (!facts.trouble.empty() && mirror.common.snapshot() == 0 && mirror.common.number() != 0)
+        facts.trouble += "; its snapshots were deleted to free space, so it will resync";
+    facts.trouble_for = is_heard ? 0 : std::min(at.mirror.silent_for(), facts.lag);
+    facts.left_bytes = report.left_bytes;
+    facts.cut_stall = report.cut_stall_ns;
+    return facts;
+}
+
+void diagnose_mirror(const Facts& facts, std::vector<Problem>& found) {
+    const MirrorFacts mirror = facts.mirror.value_or(MirrorFacts());
+    if (facts.fenced_for) {
+        const bool follows = facts.mirror && !mirror.serves;
+        found.push_back({"SYNCER_ONLY",
+                         "",
+                         follows ? "the other site is the primary for this volume"
+                                 : "the volume is read-only for clients"});
+        found.back().age = *facts.fenced_for;
+        if (follows && !mirror.is_deposed)
+            found.back().next = {{"no action is needed; to see the mirror", "lumeofs mirror"}};
+        if (mirror.is_deposed)
+            found.back().next = {{"see the recovery steps", "lumeofs explain MIRROR_SPLIT"}};
+    }
+    if (mirror.is_split) {
+        found.push_back({"MIRROR_SPLIT",
+                         "",
+                         mirror.is_deposed ? "the other site was promoted to replace this one"
+                                           : "the former primary site is back online"});
+    } else if (!mirror.trouble.empty()) {
+        found.push_back(
+            {"MIRROR_STOPPED",
+             "",
+             fmt::format("the mirror is {} behind: {}", time_text(mirror.lag), mirror.trouble)});
+        found.back().age = mirror.trouble_for;
+        found.back().told_after = kMirrorTroubleTold;
+    } else if (mirror.lag > 2 * mirror.every + kMinute) {
+        found.push_back({"MIRROR_LATE",
+                         "",
+                         fmt::format("the mirror is {} behind, with up to {} to copy",
+                                     time_text(mirror.lag),
+                                     size_text(mirror.left_bytes))});
+    }
+}
+
+Json mirror_if_any(Office& at) {
+    return at.leader.state.mirror().role == MirrorRole::none ? Json() : mirror_json(at);
+}
+
+void add_mirror_metrics(Office& at, Metrics& out) {
+    for (const Json& mirror : all_mirrors(at)) {
+        const Json of = {{"volume", mirror["volume"]}};
+        const bool serves = mirror["role"].text() == "serving";
+        out.gauge("mirror_serves", "1 at the primary site", serves ? 1 : 0, of);
+        for (const auto& [figure, help] :
+             {std::pair("lag_seconds", "Age of the last mirror snapshot that both sites have"),
+              {"left_bytes",
+               "Upper bound on the bytes left to copy for the current mirror snapshot"},
+              {"cut_stall_ms",
+               "Upper bound on the write stall caused by the last mirror snapshot"}})
+            out.gauge(std::string("mirror_") + figure, help, mirror[figure], of);
+    }
+}
+
+void list_mirrors(Office& at, const ApiRequest&, const ApiDone& done) {
+    at.volumes.survey([&at, done] { done(api_list(all_mirrors(at))); });
+}
+
+void show_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
+    if (has_mirror(at, request, done)) done({200, mirror_json(at)});
+}
+
+void switch_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
+    if (has_mirror(at, request, done)) wish_to_serve(at, wire::MirrorWish::take_over, done);
+}
+
+void promote_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
+    if (!has_mirror(at, request, done)) return;
+    if (!request.arguments["force"].flag())
+        return wish_to_serve(at, wire::MirrorWish::promote, done);
+    if (mirror_facts(at.parts)->serves) return done({200, mirror_json(at)});
+    if (at.leader.state.mirror().role == MirrorRole::following && at.parts.mirror.hears_program() &&
+        !request.arguments["anyway"].flag())
+        return promote_if_other_is_gone(at, done);
+    order_mirror(at, wire::MirrorVerb::force, done);
+}
+
+void rejoin_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
+    if (!has_mirror(at, request, done)) return;
+    const MirrorRole role = at.leader.state.mirror().role;
+    const bool resyncs = request.arguments["resync"].flag();
+    if (const std::string trouble = mirror_facts(at.parts)->trouble;
+        !resyncs && role == MirrorRole::deposed && at.parts.mirror.hears_program() &&
+        !trouble.empty())
+        return done(api_error(409, "conflict", "this site cannot mirror the other: " + trouble));
+    if (role == MirrorRole::deposed && !request.arguments["anyway"].flag() &&
+        has_unmerged_changes(at.leader)) {
+        return done(api_error(
+            409,
+            "conflict",
+            "this site has changes that the other lacks, and they cannot be merged "
+            "after a rejoin. To keep them only in a snapshot here, add --anyway",
+            command_for_volume("lumeofs mirror conflicts --apply", volume_of(at.leader))));
+    }
+    if (resyncs && at.leader.format() < 2)
+        return done(
+            api_error(Status(Errc::nosys, "this needs the next format: lumeofs upgrade finish")));
+    if (resyncs && role != MirrorRole::serving)
+        return order_mirror(at, wire::MirrorVerb::resync, done);
+    if (role == MirrorRole::deposed) return order_mirror(at, wire::MirrorVerb::rejoin, done);
+    if (role == MirrorRole::following) return done({200, mirror_json(at)});
+    done(api_error(409,
+                   "conflict",
+                   "this site is the primary. Only a former primary can rejoin, after "
+                   "lumeofs-mirror has reached both sites and demoted it"));
+}
+
+void delete_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
+    if (!has_mirror(at, request, done)) return;
+    if (at.leader.state.mirror().common.number() == 0 || request.arguments["for_good"].flag())
+        return order_mirror(at, wire::MirrorVerb::forget, done);
+    done(api_error(409,
+                   "conflict",
+                   "this cannot be undone: a new mirror copies everything again into an empty "
+                   "volume. To confirm, add --for-good"));
+}
+
+}  // namespace lumeofs::metad

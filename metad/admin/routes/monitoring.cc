@@ -1,0 +1,226 @@
+// SPDX-License-Identifier: Apache-2.0
+// Figures: metrics, the times of requests, and the targets for Prometheus.
+#include "common/admin/figures.h"
+#include "common/base/words.h"
+#include "metad/admin/health/gather.h"
+#include "metad/admin/routes.h"
+#include "metad/jobs/base/paths.h"
+
+namespace lumeofs::metad {
+namespace {
+
+void add_writer_metrics(const WriterFacts& writers, Metrics& out) {
+    uint64_t lost = 0;
+    for (const WriterFacts::Client& client : writers.crashed) lost += client.count;
+    out.gauge("client_unwritten_bytes",
+              "Bytes that connected clients have buffered",
+              writers.unwritten_bytes);
+    out.gauge("stuck_writers", "Clients whose write-back makes no progress", writers.stuck.size());
+    out.gauge(
+        "dormant_writers", "Dormant clients that were writing", writers.dormant_writers.size());
+    out.gauge("incomplete_files",
+              "New files whose writer did not store all data",
+              writers.incomplete.count);
+    out.gauge(
+        "crash_lost_inodes", "Inodes that lost changes in client crashes of the last hour", lost);
+}
+
+// Only the leader gives these, from its last report.
+void add_cluster_metrics(const Report& report, Metrics& out) {
+    const Facts& facts = report.facts;
+    for (const ProblemKind& kind : kProblemKinds) {
+        for (const bool muted : {false, true}) {
+            const auto count = std::ranges::count_if(report.problems, [&](const Problem& one) {
+                return one.kind->code == kind.code && (one.muted_until != 0) == muted;
+            });
+            if (muted && count == 0) continue;
+            out.gauge("problem",
+                      "Current problems by code; see lumeofs explain CODE",
+                      count,
+                      {{"code", kind.code},
+                       {"severity", severity_name(kind.severity)},
+                       {"muted", muted}});
+        }
+    }
+    const uint64_t few = facts.count.all_short(), missing = facts.count.with_fewer_than(1);
+    const std::pair<const char*, uint64_t> states[] = {
+        {"ok", facts.chunks - std::min(facts.chunks, few + facts.lost_chunks)},
+        {"short", few - missing},
+        {"missing", missing},
+        {"lost", facts.lost_chunks}};
+    for (const auto& [state, chunks] : states)
+        out.gauge("chunks", "Chunks by their state", chunks, {{"state", state}});
+    std::map<std::string_view, uint64_t> left = {{"repair", facts.repair.left},
+                                                 {"rebalance", facts.rebalance.left},
+                                                 {"decommission", 0},
+                                                 {"maintenance", 0}};
+    for (const ChunkdFacts& node : facts.chunkds) {
+        if (node.migration) left[node.migration->kind] += node.migration->left;
+        out.gauge("datanode_up",
+                  "1 while the leader receives heartbeats from this chunk server",
+                  node.online() ? 1 : 0,
+                  {{"datanode", chunkd_name(node.id)}});
+    }
+    for (const auto& [kind, chunks] : left)
+        out.gauge("task_left", "Chunks that a task has yet to copy", chunks, {{"kind", kind}});
+    add_writer_metrics(facts.writers, out);
+}
+
+// Of so many quotas; `lumeofs quota list` has all.
+void add_tree_metrics(StateMachine& state, Metrics& out) {
+    constexpr uint32_t kQuotasShown = 1'000;
+    out.gauge("snapshots", "Snapshots of all directories", state.snapshot_count());
+    out.gauge("trash_bytes", "Total size of the files in the trash", state.in_trash().bytes);
+    Paths paths(state, 5 * kQuotasShown);
+    for (const RuleRow& rule : state.quotas({}, kQuotasShown)) {
+        if (!state.inode(rule.ino)) continue;
+        const Sums used = state.sums_below(rule.ino);
+        const Json labels = {{"path", paths.called(rule.ino)}};
+        out.gauge("quota_current_bytes", "Bytes counted against a quota", used.bytes, labels);
+        out.gauge("quota_current_inodes", "Inodes counted against a quota", used.inodes(), labels);
+        out.gauge(
+            "quota_limit_bytes", "Hard limit of the quota; 0 for none", rule.bytes.hard, labels);
+        out.gauge(
+            "quota_limit_inodes", "Hard limit of the quota; 0 for none", rule.inodes.hard, labels);
+    }
+}
+
+Json writes_json(const WriteFigures& writes) {
+    return {{"value_size_stats", std::vector<Json>(writes.sizes.begin(), writes.sizes.end())},
+            {"write_latency_stats",
+             std::vector<Json>(writes.latencies.begin(), writes.latencies.end())}};
+}
+
+// `stats` is the chunkd's answer to GET /stats.
+void add_disk_stats(const ChunkdFacts& node, const Json& stats, std::vector<Json>* items) {
+    std::map<std::string, Json> measured;
+    for (const Json& disk : stats["disks"].items()) measured[disk["path"].text()] = disk;
+    for (const wire::DiskInfoT& disk : node.disks) {
+        const char* state = disk.failed ? "failed" : disk.slow ? "slow" : "ok";
+        Json item = {{"node_id", chunkd_name(node.id)},
+                     {"host", host_of(node.address)},
+                     {"path", disk.path},
+                     {"state", node.online() ? state : "unknown"},
+                     {"total_bytes", disk.total_bytes},
+                     {"free_bytes", disk.free_bytes},
+                     {"chunks", disk.chunks}};
+        for (const char* key : {"reads", "writes", "p50_ms", "p99_ms"})
+            item.set(key, measured[disk.path][key]);
+        items->push_back(item);
+    }
+}
+
+}  // namespace
+
+void metrics(Here& here, const ApiRequest&, const ApiDone& done) {
+    const ConsensusStatus raft = here.consensus.status();
+    const ConsensusFigures& figures = here.consensus.figures();
+    const Totals totals = here.state.totals();
+    Office* office = here.office();
+    Metrics out(metad_name(here.self()), here.service.requests());
+    out.gauge("raft_is_leader", "1 on the metadata leader", office != nullptr ? 1 : 0);
+    out.gauge("raft_term", "Current Raft term", raft.term.value);
+    out.gauge("raft_commit_index", "Index of the last committed Raft entry", raft.commit.value);
+    out.gauge("raft_last_index", "Index of the last Raft log entry", raft.last.value);
+    out.gauge("raft_log_bytes", "Size of the Raft log", raft.log_bytes);
+    out.counter("elections_total", "Leaders that this metad has seen", figures.elections);
+    out.histogram("raft_sync_duration_seconds",
+                  "Time to write and sync the Raft log",
+                  figures.syncs.times.ever());
+    out.histogram("raft_commit_duration_seconds",
+                  "Time from a Raft proposal to its result",
+                  figures.commits.times.ever());
+    out.gauge("metadata_count", "Inodes", totals.inodes);
+    out.gauge("backup_last_success_seconds",
+              "Unix time of this server's last full backup; 0 for never",
+              last_backup(here) / kSecond);
+    out.gauge("clients", "Sessions", office ? office->leader.sessions.size() : totals.sessions);
+    out.gauge(
+        "garbage_copies", "Replicas of deleted chunks not yet moved to the trash", totals.garbage);
+    out.gauge("api_latency_ms",
+              "p99 request latency over the last minute",
+              as_ms(here.service.requests().lately().quantile(0.99)));
+    if (office != nullptr && office->last_report())
+        add_cluster_metrics(*office->last_report(), out);
+    if (office != nullptr) add_tree_metrics(here.state, out);
+    if (office != nullptr) add_mirror_metrics(*office, out);
+    done(out.answer());
+}
+
+// The leader's, as it answers all requests; with `own` those of the metad that is asked.
+void stats(Here& here, const ApiRequest& request, const ApiDone& done) {
+    if (here.office() == nullptr && !request.arguments["own"].flag())
+        return done(not_leader(here.consensus.leader_address()));
+    const ConsensusFigures& figures = here.consensus.figures();
+    const Json volume = {{"name", "default"},
+                         {"db_write_stats", writes_json(figures.syncs)},
+                         {"cluster_write_stats", writes_json(figures.commits)}};
+    done({200,
+          stats_json(here.service.requests())
+              .merge(
+                  {{"id", metad_name(here.self())}, {"ns_stats", std::vector<Json>(1, volume)}})});
+}
+
+void stats_series(Here& here, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const uint64_t after, request.after());
+    if (const Json node = request.arguments["node"]; !node.is_null()) {
+        if (!parse_node_name(node.text()))
+            return done(api_error(400, "bad_request", "node must be a name such as datanode-1"));
+        return done(api_list(here.series.of_server(node.text(), after)));
+    }
+    // Followers copy whole points, and always say from when.
+    const bool is_whole = !request.arguments["after"].is_null();
+    done(api_list(is_whole ? here.series.after(after) : here.series.of_cluster(after)));
+}
+
+// A chunkd that does not answer in time is listed as its last heartbeat described it.
+void disk_stats(Office& at, const ApiRequest&, const ApiDone& done) {
+    at.report([&at, done](const Report& report) {
+        std::vector<std::string> addresses;
+        for (const ChunkdFacts& node : report.facts.chunkds) {
+            if (node.online()) addresses.push_back(node.address);
+        }
+        const auto answered = [done, nodes = report.facts.chunkds](const auto& answers) {
+            std::vector<Json> items;
+            size_t next = 0;
+            for (const ChunkdFacts& node : nodes)
+                add_disk_stats(node, node.online() ? answers[next++].json : Json(), &items);
+            done(api_list(items));
+        };
+        at.here.asker.ask_all(addresses, {"GET", "/stats"}, kSecond, answered);
+    });
+}
+
+void slow_requests(Office& at, const ApiRequest&, const ApiDone& done) {
+    Paths paths(at.leader.state);
+    std::vector<Json> items;
+    for (const RequestStats::Slow& slow : at.here.service.requests().slow()) {
+        items.push_back(
+            slow_json(slow).merge({{"path", Json::unless_empty(paths.of(slow.trace.ino))},
+                                   {"client", client_name(at.leader.state, slow.trace.session)}}));
+    }
+    done(api_list(items));
+}
+
+// For Prometheus' http_sd_configs. A node that is down stays a target; one that was removed goes.
+void scrape_targets(Office& at, const ApiRequest&, const ApiDone& done) {
+    at.report([&at, done](const Report& report) {
+        std::vector<Json> groups;
+        const auto add = [&groups](const std::string& address, const char* role) {
+            if (address.empty() || address.ends_with(":0")) return;
+            groups.push_back(
+                {{"targets", std::vector<Json>(1, address)}, {"labels", {{"role", role}}}});
+        };
+        for (const auto& member : report.facts.group.members) {
+            const auto seen = report.facts.seen.find(metad_name(member.node));
+            if (seen != report.facts.seen.end())
+                add(seen->second.status["http_address"].text(), "metad");
+        }
+        for (const NodeRow& row : at.leader.node_rows()) {
+            if (report.facts.chunkd(row.id) != nullptr) add(row.http_address, "chunkd");
+        }
+        done({200, groups});
+    });
+}
+
+}  // namespace lumeofs::metad

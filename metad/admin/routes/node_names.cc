@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/admin/routes/node_names.h"
+
+#include <fmt/format.h>
+
+#include "common/base/words.h"
+
+namespace lumeofs::metad {
+namespace {
+
+Result<NamedNode> find_among(const Leader& leader, const std::string& text, bool metads) {
+    const NodeId number = parse_node_name(text);
+    std::vector<NamedNode> found;
+    const auto look = [&](NamedNode node, const std::string& address) {
+        const bool other_role = !parse_number(text) && text.starts_with('m') != node.is_metad;
+        if (number ? node.id == number && !other_role
+                   : text == address || text == host_of(address)) {
+            found.push_back(node);
+        }
+    };
+    for (const NodeRow& row : leader.node_rows()) {
+        if (leader.nodes.contains(row.id)) look({row.id, false}, row.address);
+    }
+    for (const auto& member : leader.consensus.status().members) {
+        if (metads) look({member.node, true}, member.address);
+    }
+    if (found.size() == 1) return found[0];
+    if (!found.empty())
+        return Status(Errc::inval,
+                      "several nodes are at " + text + ": name one of `lumeofs nodes`");
+    return Status(Errc::noent,
+                  fmt::format("there is no {} '{}': `lumeofs nodes` lists them{}",
+                              metads ? "node" : "chunkd",
+                              text,
+                              metads ? "" : "; for metads see `lumeofs raft --help`"));
+}
+
+}  // namespace
+
+Result<NamedNode> find_node(const Leader& leader, const std::string& text) {
+    return find_among(leader, text, true);
+}
+
+Result<NodeId> find_chunkd(const Leader& leader, const std::string& text) {
+    LFS_ASSIGN(const NamedNode node, find_among(leader, text, false));
+    return node.id;
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,334 @@
+// SPDX-License-Identifier: Apache-2.0
+// The trash: list, restore, purge. Each request does a bounded part, and says where to go on.
+//
+// With `prepare`, a restore changes nothing until it has put its first entry into `next`. A request
+// that is repeated after a lost reply then neither fails nor goes on to an earlier removal.
+//
+// `rm -r` removes a directory after all that was in it. So a tree is restored in the reverse order
+// of its removal, and every entry finds its directory. It is purged in the order of its removal.
+#include <sys/stat.h>
+
+#include <sstream>
+
+#include "common/base/quantities.h"
+#include "common/base/text.h"
+#include "common/base/words.h"
+#include "metad/admin/routes.h"
+#include "metad/admin/routes/tree_orders.h"
+#include "metad/jobs/base/paths.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr uint32_t kEntriesLookedAt = 1'000;  // in one task
+constexpr Nanos kTimePerRequest = kSecond;
+constexpr uint64_t kNewest = INT64_MAX;
+// Removals that follow each other more closely are one.
+constexpr auto kPauseWithinRemoval = static_cast<uint64_t>(kMinute);
+
+// The paths that entries had. One whose directory was purged begins with a question mark.
+class OldPaths {
+public:
+    explicit OldPaths(TreeReads& trees) : trees_(trees) {}
+
+    std::string of(const TrashRow& entry) { return of(entry.parent) + "/" + entry.name; }
+    bool is_at_or_below(const TrashRow& entry, const std::string& path) {
+        return path == "/" || (of(entry) + "/").starts_with(path + "/");
+    }
+
+private:
+    const std::string& of(InodeId dir) {
+        const auto [known, is_new] = paths_.try_emplace(dir);
+        std::string& path = known->second;
+        for (InodeId at = dir; is_new && at != kRootInode;) {
+            const auto place =
+                path.size() < kMaxPathBytes ? trees_.last_place_of(at) : std::nullopt;
+            path.insert(0, place ? "/" + place->name : "?");
+            at = place ? place->parent : kRootInode;
+        }
+        return path;
+    }
+
+    TreeReads& trees_;
+    std::map<InodeId, std::string> paths_;
+};
+
+// By live names, or else by the last that were removed. Empty: a name is neither.
+struct Step {
+    InodeId ino;
+    std::optional<TrashRow> entry;
+};
+std::vector<Step> way_to(StateMachine& state, const std::vector<std::string>& names) {
+    std::vector<Step> way{{kRootInode, {}}};
+    for (const std::string& name : names) {
+        const std::optional<InodeId> live = state.resolve(way.back().ino, name);
+        const auto entry = live ? std::nullopt : state.last_trashed(way.back().ino, name);
+        if (!live && !entry) return {};
+        way.push_back({live ? *live : entry->ino, entry});
+    }
+    return way;
+}
+
+void with_way(Office& at,
+              const ApiRequest& request,
+              const ApiDone& done,
+              const std::function<void(const std::vector<std::string>&)>& then) {
+    LFS_OR_ANSWER(const auto names, names_in(request, "path"));
+    after_logs(at, names, [=, &at] {
+        if (!way_to(at.leader.state, names).empty()) return then(names);
+        done(api_error(404,
+                       "not_found",
+                       std::string(inode_of(at.leader.state, request).status().text()) +
+                           "; nor is it in the trash, which is off by default and skips files "
+                           "younger than a minute",
+                       "lumeofs trash list"));
+    });
+}
+
+void add_entry(wire::RestoreT* op, const TrashRow& entry, const Place& place) {
+    auto& one = *op->entries.emplace_back(std::make_unique<wire::RestoredT>());
+    one.entry = entry.entry;
+    one.ino = entry.ino.value;
+    one.parent = place.parent.value;
+    one.name = place.name;
+}
+
+// One request that restores or purges.
+struct Work : std::enable_shared_from_this<Work> {
+    Work(Office& office, ApiDone done_in) : at(office), done(std::move(done_in)) {}
+
+    void answer(bool at_end) const {
+        if (at_end && last == 0 && otherwise) return done(*otherwise);
+        Json out = {{"done", count}, {"left_out", left_out}, {"why", Json::unless_empty(why)}};
+        done({200, out.set("next", at_end ? Json() : Json(fmt::format("{}:{}", cursor, last)))});
+    }
+    void answer_prepared(const TrashRow& first, uint64_t before, uint64_t since_entry) const {
+        const std::string next =
+            fmt::format("{}:{}:{}:{}", before, since_entry, first.entry, first.ino.value);
+        done({200, {{"done", 0}, {"left_out", left_out}, {"why", Json()}, {"next", next}}});
+    }
+    bool was_first_restored() const;
+    void go_on(void (Work::*step)(), Nanos rest = 0) {
+        if (at.leader.loop.now() > until) return answer(false);
+        at.leader.loop.after(
+            std::max<Nanos>(rest, 0),
+            at.leader.guarded([self = shared_from_this(), step] { (*self.*step)(); }));
+    }
+    Status read_cursor(const ApiRequest& request);
+    void restore_way(std::vector<Step> way, const std::optional<Place>& to);
+    void restore_below();
+    void purge();
+
+    Office& at;
+    const ApiDone done;
+    const Nanos until = at.leader.loop.now() + kTimePerRequest;
+    std::string path;
+    InodeId top;
+    uint64_t cursor = 0;  // the last entry that was looked at
+    uint64_t last = 0;    // that was restored
+    uint64_t since = 0;   // 0: the last removal alone
+    bool prepares = false;
+    uint64_t first_entry = 0;  // of a prepared restore
+    InodeId first_inode;
+    uint64_t count = 0, left_out = 0;
+    std::string why;
+    std::optional<ApiAnswer> otherwise;  // the answer if nothing can be restored
+};
+
+Status Work::read_cursor(const ApiRequest& request) {
+    const std::string given = request.arguments["after"].text();
+    if (given.empty()) return Status();
+    std::vector<uint64_t> fields;
+    std::istringstream parts(given);
+    for (std::string part; std::getline(parts, part, ':');)
+        fields.push_back(parse_number(part).value_or(UINT64_MAX));
+    if ((fields.size() != 2 && fields.size() != 4) || std::ranges::max(fields) > kNewest)
+        return Status(Errc::inval, "after must be the `next` value of the previous response");
+    fields.resize(4);
+    cursor = fields[0];
+    last = fields[1];
+    first_entry = fields[2];
+    first_inode = InodeId{fields[3]};
+    return Status();
+}
+
+bool Work::was_first_restored() const {
+    if (first_entry == 0) return false;
+    const std::vector<TrashRow> entries = at.leader.state.trash_after(first_entry - 1, 1);
+    return (entries.empty() || entries[0].entry != first_entry) &&
+           at.leader.state.inode(first_inode).value_or(wire::AttrT()).nlink != 0;
+}
+
+// The entry at the path, and the directories above it that were removed. With `to` that one alone.
+void Work::restore_way(std::vector<Step> way, const std::optional<Place>& to) {
+    if (to) way.erase(way.begin(), way.end() - 1);
+    top = way.back().ino;
+    const auto gone = std::ranges::find_if(way, [](const Step& step) { return bool(step.entry); });
+    if (gone == way.end()) return restore_below();
+    if (prepares) return answer_prepared(way.back().entry.value_or(*gone->entry), cursor, last);
+    const TrashRow entry = *std::exchange(gone->entry, std::nullopt);
+    wire::RestoreT op;
+    add_entry(&op, entry, to.value_or(Place{entry.parent, entry.name}));
+    carry_out(
+        at, std::move(op), [=, this, self = shared_from_this()](const wire::MetaReplyT& reply) {
+            if (reply.errc != 0) return done(refusal(reply, "restoring " + path));
+            ++count;
+            cursor = last = entry.entry;
+            restore_way(way, std::nullopt);
+        });
+}
+
+void Work::restore_below() {
+    StateMachine& state = at.leader.state;
+    if (!S_ISDIR(state.inode(top).value_or(wire::AttrT()).mode)) return answer(true);
+    const std::vector<TrashRow> entries = state.trash_before(cursor, kEntriesLookedAt);
+    bool at_end = entries.empty();
+    std::map<InodeId, bool> below;
+    std::set<InodeId> coming;
+    std::set<std::pair<InodeId, std::string>> names;
+    wire::RestoreT op;
+    for (const TrashRow& entry : entries) {
+        at_end = entry.entry + (since != 0 ? 0 : kPauseWithinRemoval) < (since != 0 ? since : last);
+        if (at_end || op.entries.size() == kMaxTrashPerRequest) break;
+        cursor = entry.entry;
+        if (!state.is_below(entry.parent, top, &below)) continue;
+        const bool has_place = coming.contains(entry.parent) ||
+                               state.inode(entry.parent).value_or(wire::AttrT()).nlink != 0;
+        if (!has_place || state.resolve(entry.parent, entry.name) ||
+            !names.emplace(entry.parent, entry.name).second) {
+            ++left_out;
+            continue;
+        }
+        if (prepares) return answer_prepared(entry, entry.entry + 1, entry.entry);
+        coming.insert(entry.ino);
+        last = entry.entry;
+        add_entry(&op, entry, {entry.parent, entry.name});
+    }
+    const size_t asked = op.entries.size();
+    if (asked == 0) return at_end ? answer(true) : go_on(&Work::restore_below);
+    carry_out(
+        at, std::move(op), [=, this, self = shared_from_this()](const wire::MetaReplyT& reply) {
+            if (is_failure(static_cast<Errc>(reply.errc)))
+                return done(refusal(reply, "restoring " + path));
+            count += reply.changes;
+            left_out += asked - reply.changes;
+            if (reply.changes < asked && why.empty()) why = reply.text;
+            at_end ? answer(true) : go_on(&Work::restore_below);
+        });
+}
+
+void Work::purge() {
+    const std::vector<TrashRow> entries = at.leader.state.trash_after(cursor, kPurgedPerCommand);
+    if (entries.empty()) return answer(true);
+    OldPaths paths(at.leader.state);
+    wire::PurgeT op;
+    for (const TrashRow& entry : entries) {
+        if (paths.is_at_or_below(entry, path)) op.entries.push_back(entry.entry);
+    }
+    cursor = entries.back().entry;
+    if (op.entries.empty()) return go_on(&Work::purge);
+    const Nanos next = at.leader.loop.now() + kPurgeEvery;
+    carry_out(at, op, [=, this, self = shared_from_this()](const wire::MetaReplyT& reply) {
+        if (reply.errc != 0) return done(refusal(reply, "purging " + path));
+        count += reply.changes;
+        if (reply.changes < op.entries.size()) cursor = op.entries[reply.changes] - 1;
+        go_on(&Work::purge, next - at.leader.loop.now());
+    });
+}
+
+// The place that `to` names.
+Result<std::optional<Place>> new_place(StateMachine& state, const ApiRequest& request) {
+    if (request.arguments["to"].is_null()) return std::optional<Place>();
+    LFS_ASSIGN(auto names, names_in(request, "to"));
+    if (names.empty()) return Status(Errc::inval, "to must name something below the root");
+    const std::string name = names.back();
+    names.pop_back();
+    LFS_ASSIGN(const InodeId dir, inode_of(state, {"GET", "", {{"path", path_text(names)}}}));
+    return std::optional(Place{dir, name});
+}
+
+}  // namespace
+
+// The newest first.
+void list_trash(Office& at, const ApiRequest& given, const ApiDone& done) {
+    LFS_OR_ANSWER(const uint64_t limit, given.limit());
+    LFS_OR_ANSWER(const uint64_t after, given.after());
+    ApiRequest request = given;
+    if (request.arguments["path"].is_null()) request.arguments.set("path", "/");
+    with_way(at, request, done, [=, &at](const std::vector<std::string>& names) {
+        StateMachine& state = at.leader.state;
+        const auto entries = state.trash_before(after != 0 ? after : kNewest, kEntriesLookedAt / 2);
+        const std::string path = path_text(names);
+        OldPaths paths(state);
+        std::vector<Json> items;
+        uint64_t next = 0;
+        for (auto entry = entries.begin(); entry != entries.end() && items.size() < limit;
+             ++entry) {
+            next = entry->entry;
+            if (!paths.is_at_or_below(*entry, path)) continue;
+            const wire::AttrT attr = state.any_inode(entry->ino).value_or(wire::AttrT());
+            items.push_back({{"inode", entry->ino.value},
+                             {"path", paths.of(*entry) + (S_ISDIR(attr.mode) ? "/" : "")},
+                             {"size", attr.size},
+                             {"uid", attr.uid},
+                             {"removed_at", date_text(static_cast<Nanos>(entry->entry))},
+                             {"until_at", date_text(entry->until)}});
+        }
+        done(api_list(items, next != 0 && !state.trash_before(next, 1).empty() ? next : 0));
+    });
+}
+
+void restore_trash(Office& at, const ApiRequest& given, const ApiDone& done) {
+    const auto work = std::make_shared<Work>(at, done);
+    work->cursor = kNewest;
+    if (Status read = work->read_cursor(given); !read.is_ok()) return done(api_error(read));
+    if (const Json since = given.arguments["since"]; !since.is_null()) {
+        LFS_OR_ANSWER(const Nanos span, parse_duration(since.text()));
+        work->since = static_cast<uint64_t>(std::max<Nanos>(at.leader.cluster_time() - span, 1));
+    }
+    work->prepares = given.arguments["prepare"].flag() && work->last == 0 && work->first_entry == 0;
+    const bool is_repeat = work->was_first_restored();
+    if (is_repeat) {
+        work->count = 1;
+        work->cursor = work->last = work->first_entry;
+    }
+    ApiRequest request = given;
+    if (work->cursor != kNewest && !given.arguments["to"].is_null())
+        request.arguments.set("path", given.arguments["to"]).set("to", Json());
+    with_way(at, request, done, [=, &at](const std::vector<std::string>& names) {
+        StateMachine& state = at.leader.state;
+        LFS_OR_ANSWER(const std::optional<Place> to, new_place(state, request));
+        std::vector<Step> way = way_to(state, names);
+        work->path = path_text(names);
+        // Its name is in use again, or a rename has replaced it.
+        const auto older = names.empty() || way.back().entry
+                               ? std::nullopt
+                               : state.last_trashed(way[way.size() - 2].ino, names.back());
+        if (older && to) way.back() = {older->ino, older};
+        const bool is_file = !S_ISDIR(state.any_inode(way.back().ino).value_or(wire::AttrT()).mode);
+        const ApiAnswer in_use = api_error(
+            409,
+            "conflict",
+            work->path + " exists, and " +
+                (older ? "an earlier one is in the trash" : "none of that name is in the trash"),
+            older ? fmt::format("lumeofs trash restore {0} --to {0}.old", shell_word(work->path))
+                  : "");
+        if (older && !to) work->otherwise = in_use;
+        way.back().entry || is_repeat || (!to && !is_file) ? work->restore_way(way, to)
+                                                           : done(in_use);
+    });
+}
+
+void purge_trash(Office& at, const ApiRequest& request, const ApiDone& done) {
+    const auto work = std::make_shared<Work>(at, done);
+    if (Status read = work->read_cursor(request); !read.is_ok()) return done(api_error(read));
+    const auto purge = [work](const std::vector<std::string>& names) {
+        work->path = path_text(names);
+        work->purge();
+    };
+    if (work->cursor == 0) return with_way(at, request, done, purge);
+    LFS_OR_ANSWER(const auto names, names_in(request, "path"));
+    purge(names);
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,355 @@
+// SPDX-License-Identifier: Apache-2.0
+// Trees: their sums, policies, quotas and snapshots.
+#include <sys/stat.h>
+
+#include "common/base/inode_flags.h"
+#include "common/base/rule_values.h"
+#include "common/base/words.h"
+#include "metad/admin/health/quota_states.h"
+#include "metad/admin/routes.h"
+#include "metad/admin/routes/tree_orders.h"
+#include "metad/jobs/base/paths.h"
+#include "metad/jobs/base/tree_view.h"
+#include "metad/service/repair/planner.h"
+
+namespace lumeofs::metad {
+namespace {
+
+// An xattr `lumeofs.*` and its new value; null: it is removed.
+using Settings = std::vector<std::pair<std::string, Json>>;
+
+// One after the other. To remove what is not set is no error.
+void set_rules(Office& at,
+               InodeId ino,
+               const std::string& path,
+               Settings left,
+               const ApiDone& done,
+               const Task& then) {
+    if (left.empty()) return then();
+    for (const auto& later : left) {  // a mistyped value must not leave the others half set
+        const auto valid = canonical_rule_value(later.first, later.second.text());
+        if (!later.second.is_null() && !valid) return done(api_error(valid.status()));
+    }
+    const auto [name, value] = left.back();
+    left.pop_back();
+    const auto changed = [=, &at](const wire::MetaReplyT& reply) {
+        const auto code = static_cast<Errc>(reply.errc);
+        if (code != Errc::ok && code != Errc::nodata) return done(refusal(reply, path));
+        set_rules(at, ino, path, left, done, then);
+    };
+    if (value.is_null()) {
+        wire::RemoveXattrT op;
+        op.ino = ino.value;
+        op.name = name;
+        return carry_out(at, op, changed);
+    }
+    LFS_OR_ANSWER(const std::string text, canonical_rule_value(name, value.text()));
+    wire::SetXattrT op;
+    op.ino = ino.value;
+    op.name = name;
+    op.value.assign(text.begin(), text.end());
+    carry_out(at, op, changed);
+}
+
+bool is_directory(Office& at, InodeId ino) {
+    return S_ISDIR(at.leader.state.inode(ino).value_or(wire::AttrT()).mode);
+}
+
+Json policy_json(Office& at, InodeId ino, const std::string& path) {
+    const Policy policy = at.leader.state.policy_of(ino);
+    std::vector<Json> waiting;
+    for (const auto& [what, chunks] : at.parts.planner.waiting()) {
+        if (policy.is_coded()) waiting.push_back({{"chunks", chunks}, {"for", what}});
+    }
+    return {{"path", path},
+            {"policy", policy.text()},
+            {"inherited", !at.leader.state.rule(ino).policy},
+            {"cold_seconds", policy.is_coded() ? Json(policy.cold / kSecond) : Json()},
+            {"waiting", waiting}};
+}
+
+// `prefix`: of the xattrs that hold the limits.
+Result<Settings> quota_settings(const ApiRequest& request, std::string_view prefix) {
+    Settings settings;
+    for (const auto& [field, key] :
+         {std::pair{"grace", "grace"}, {"inodes", "limit_inodes"}, {"bytes", "limit_bytes"}}) {
+        if (request.method == "DELETE" || !request.arguments[key].is_null())
+            settings.emplace_back(std::string(prefix) + field, request.arguments[key]);
+    }
+    if (!settings.empty()) return settings;
+    return Status(Errc::inval, "give a byte limit, an inode limit or a grace period");
+}
+
+// The accounts of the arguments `uid` and `gid`.
+Result<std::vector<InodeId>> named_owners(const ApiRequest& request) {
+    std::vector<InodeId> accounts;
+    for (const Owner::Kind kind : {Owner::Kind::user, Owner::Kind::group}) {
+        const char* key = kind == Owner::Kind::user ? "uid" : "gid";
+        if (request.arguments[key].is_null()) continue;
+        LFS_ASSIGN(const uint64_t id, request.number(key, 0, 0, UINT32_MAX - 1));
+        accounts.push_back(Owner{kind, static_cast<uint32_t>(id)}.account());
+    }
+    return accounts;
+}
+
+ApiAnswer owners_need_format() {
+    return api_error(409,
+                     "conflict",
+                     "quotas and usage of users and groups need cluster format 2",
+                     "lumeofs upgrade finish");
+}
+
+Json snapshot_json(const SnapshotRow& row, const std::string& path) {
+    return {{"id", row.id},
+            {"name", row.name},
+            {"path", path},
+            {"created_at", date_text(row.created)},
+            {"files", row.sums.files},
+            {"dirs", row.sums.dirs},
+            {"bytes", row.sums.bytes},
+            {"own_bytes", row.holds}};
+}
+
+// A list of all, or of the one path that is given. Its paths may take so many rows.
+constexpr uint32_t kRowsForPaths = 20'000;
+void for_all_or_one(Office& at, const ApiRequest& request, const ApiDone& done, const Found& then) {
+    request.arguments["path"].is_null() ? then({}, "") : with_path(at, request, done, then);
+}
+
+// The stored `holds` includes data that a rollback has brought back. It is subtracted in small
+// steps, up to a limit beyond which the figures stay upper bounds.
+struct SnapshotListing : std::enable_shared_from_this<SnapshotListing> {
+    static constexpr uint32_t kPiecesPerStep = 500;
+
+    void correct_holds(Leader& leader) {
+        for (uint32_t left = kPiecesPerStep; next < rows.size() && left > 0;) {
+            SnapshotRow& row = rows[next];
+            const auto shared = row.holds == 0 ? StateMachine::SharedHolds()
+                                               : leader.state.shared_holds(row.id, after, left);
+            row.holds -= std::min(row.holds, shared.bytes);
+            after = shared.pieces == left ? shared.last : 0;
+            if (after == 0) ++next;
+            left -= std::max(shared.pieces, 1U);
+        }
+        if (next == rows.size() || --steps_left == 0) return then(rows);
+        leader.loop.after(kMillisecond, leader.guarded([&leader, self = shared_from_this()] {
+            self->correct_holds(leader);
+        }));
+    }
+
+    std::vector<SnapshotRow> rows;
+    std::function<void(const std::vector<SnapshotRow>&)> then;
+    size_t next = 0;
+    uint64_t after = 0;
+    uint32_t steps_left = 200;
+};
+
+// Adds one page of those in the directory's .snap that belong to directories above it, with their
+// names there. Returns the start of the next page, or 0.
+uint64_t find_inherited(StateMachine& state,
+                        InodeId dir,
+                        uint64_t after,
+                        uint64_t limit,
+                        std::vector<SnapshotRow>* rows,
+                        std::vector<std::string>* entries) {
+    const wire::MetaReplyT page = TreeView(state, wire::kSnapshotsView).page(dir, after);
+    for (const auto& entry : page.entries) {
+        if (rows->size() == limit) return after;
+        after = entry->cookie;
+        for (const SnapshotRow& row : state.snapshots(entry->view - 1, 1)) {
+            if (row.root == dir) continue;
+            rows->push_back(row);
+            entries->push_back(entry->name);
+        }
+    }
+    return page.at_end || page.entries.empty() ? 0 : after;
+}
+
+// `op` gets the directory and the name.
+template <typename Op>
+void change_snapshot(
+    Office& at, const ApiRequest& request, const ApiDone& done, Op op, const char* did) {
+    op.name = request.arguments["name"].text();
+    const auto is_name = [](const std::string& name) {
+        return !name.empty() && name != "." && name != ".." && name.find('/') == std::string::npos;
+    };
+    const Json to = request.arguments["to"];
+    if (!is_name(op.name) || (!to.is_null() && !is_name(to.text())))
+        return done(api_error(Status(Errc::inval, "a snapshot needs a name, without a slash")));
+    with_path(at, request, done, [=, &at](InodeId dir, const std::string& path) mutable {
+        op.dir = dir.value;
+        const std::string what = fmt::format("snapshot '{}' of {}", op.name, path);
+        carry_out(at, op, [=, &at](const wire::MetaReplyT& reply) {
+            if (reply.errc != 0)
+                return done(refusal(reply, to.is_null() ? what : what + " to '" + to.text() + "'"));
+            Json out = {{"message", what + " is " + did}};
+            for (const SnapshotRow& made : at.leader.state.snapshots(reply.changes - 1, 1))
+                out.merge(snapshot_json(made, path));
+            done({200, out});
+        });
+    });
+}
+
+}  // namespace
+
+void show_sums(Office& at, const ApiRequest& request, const ApiDone& done) {
+    with_path(at, request, done, [=, &at](InodeId ino, const std::string& path) {
+        if (!is_directory(at, ino))
+            return done(api_error(Status(Errc::inval, path + " is not a directory")));
+        const Sums sums = at.leader.state.sums_below(ino);
+        done({200,
+              {{"path", path}, {"files", sums.files}, {"dirs", sums.dirs}, {"bytes", sums.bytes}}});
+    });
+}
+
+void show_or_set_policy(Office& at, const ApiRequest& request, const ApiDone& done) {
+    Settings settings;
+    if (request.method == "PUT")
+        settings = {{std::string(kPolicyName), request.arguments["policy"].text()}};
+    if (request.method == "DELETE") settings = {{std::string(kPolicyName), Json()}};
+    with_path(at, request, done, [=, &at](InodeId ino, const std::string& path) {
+        set_rules(at, ino, path, settings, done, [=, &at] {
+            done({200, policy_json(at, ino, path)});
+        });
+    });
+}
+
+// With a path: the quotas that hold there.
+void list_quotas(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const uint64_t limit, request.limit());
+    LFS_OR_ANSWER(const uint64_t after, request.after());
+    for_all_or_one(at, request, done, [=, &at](InodeId ino, const std::string&) {
+        StateMachine& state = at.leader.state;
+        const std::vector<RuleRow> rules =
+            ino ? state.quotas_over(state.directory_of(ino))
+                : state.quotas(InodeId{after}, static_cast<uint32_t>(limit));
+        Paths paths(state, kRowsForPaths);
+        std::vector<Json> items;
+        for (const RuleRow& rule : rules) {
+            if (state.inode(rule.ino))
+                items.push_back(
+                    quota_json(at.leader, rule.ino, {{"path", paths.called(rule.ino)}}));
+        }
+        done(api_list(items, !ino && rules.size() == limit ? rules.back().ino.value : 0));
+    });
+}
+
+void set_quota(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const Settings settings, quota_settings(request, kQuotaPrefix));
+    with_path(at, request, done, [=, &at](InodeId ino, const std::string& path) {
+        set_rules(at, ino, path, settings, done, [=, &at] {
+            done({200, quota_json(at.leader, ino, {{"path", path}})});
+        });
+    });
+}
+
+// With a path: the user and the group of that inode.
+void list_owner_quotas(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const uint64_t limit, request.limit());
+    LFS_OR_ANSWER(const uint64_t after, request.after());
+    LFS_OR_ANSWER(const std::vector<InodeId> named, named_owners(request));
+    const bool only_limited = request.arguments["limited"].flag();
+    for_all_or_one(at, request, done, [=, &at](InodeId ino, const std::string&) {
+        StateMachine& state = at.leader.state;
+        std::vector<InodeId> accounts = named;
+        if (const auto attr = ino ? state.inode(ino) : std::nullopt)
+            std::ranges::copy(Owner::accounts(attr->uid, attr->gid), std::back_inserter(accounts));
+        const bool lists_all = accounts.empty();
+        if (lists_all) {
+            accounts = state.owner_accounts(
+                InodeId{kBeforeOwners.value + after}, static_cast<uint32_t>(limit), only_limited);
+        }
+        std::vector<Json> items;
+        for (const InodeId account : accounts) {
+            const bool is_known = lists_all ? state.sums_below(account) != Sums()
+                                            : state.accounting() != Accounting::off;
+            if (state.rule(account).has_quota() || (is_known && !only_limited))
+                items.push_back(owner_quota_json(at.leader, account));
+        }
+        const bool has_more = lists_all && accounts.size() == limit;
+        ApiAnswer list =
+            api_list(items, has_more ? accounts.back().value - kBeforeOwners.value : 0);
+        list.json.set("accounting", accounting_text(state.accounting()));
+        done(list);
+    });
+}
+
+void set_owner_quota(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const std::vector<InodeId> named, named_owners(request));
+    if (named.size() != 1)
+        return done(api_error(Status(Errc::inval, "give either one user or one group")));
+    const Owner owner = Owner::of(named.front());
+    const std::string prefix = fmt::format("{}{}.{}.", kQuotaPrefix, owner.kind_text(), owner.id);
+    LFS_OR_ANSWER(const Settings settings, quota_settings(request, prefix));
+    if (at.leader.format() < 2) return done(owners_need_format());
+    set_rules(at, kRootInode, owner.text(), settings, done, [=, &at] {
+        done({200, owner_quota_json(at.leader, owner.account())});
+    });
+}
+
+void start_owner_count(Office& at, const ApiRequest& /*request*/, const ApiDone& done) {
+    if (at.leader.format() < 2) return done(owners_need_format());
+    const Settings settings = {{std::string(kAccountingName), "on"}};
+    set_rules(at, kRootInode, "/", settings, done, [=, &at] {
+        done({200, {{"accounting", accounting_text(at.leader.state.accounting())}}});
+    });
+}
+
+void show_or_set_trash_time(Office& at, const ApiRequest& request, const ApiDone& done) {
+    Settings settings;
+    const Json keep = request.arguments["keep"];
+    if (request.is_order())
+        settings = {{std::string(kTrashName), keep.text() == "inherit" ? Json() : keep.text()}};
+    with_path(at, request, done, [=, &at](InodeId ino, const std::string& path) {
+        set_rules(at, ino, path, settings, done, [=, &at] {
+            const Nanos kept =
+                at.leader.state.trash_time_of(ino).value_or(at.leader.settings.trash);
+            done({200,
+                  {{"path", path},
+                   {"keep_seconds", kept / kSecond},
+                   {"inherited", !at.leader.state.rule(ino).trash}}});
+        });
+    });
+}
+
+void list_snapshots(Office& at, const ApiRequest& request, const ApiDone& done) {
+    LFS_OR_ANSWER(const uint64_t limit, request.limit());
+    LFS_OR_ANSWER(const uint64_t after, request.after());
+    for_all_or_one(at, request, done, [=, &at](InodeId ino, const std::string&) {
+        const auto listing = std::make_shared<SnapshotListing>();
+        std::vector<std::string> entries;
+        uint64_t next = 0;
+        if (request.arguments["inherited"].flag()) {
+            next = find_inherited(at.leader.state, ino, after, limit, &listing->rows, &entries);
+        } else {
+            listing->rows = at.leader.state.snapshots(after, static_cast<uint32_t>(limit), ino);
+            if (listing->rows.size() == limit) next = listing->rows.back().id;
+        }
+        listing->then = [=, &at](const std::vector<SnapshotRow>& rows) {
+            Paths paths(at.leader.state, kRowsForPaths);
+            std::vector<Json> items;
+            for (const SnapshotRow& row : rows)
+                items.push_back(snapshot_json(row, paths.called(row.root)));
+            for (size_t i = 0; i < entries.size(); ++i) items[i].set("entry", entries[i]);
+            done(api_list(items, next));
+        };
+        if (at.rollbacks.json()["state"].text() == "none") return listing->then(listing->rows);
+        listing->correct_holds(at.leader);
+    });
+}
+
+void make_snapshot(Office& at, const ApiRequest& request, const ApiDone& done) {
+    change_snapshot(at, request, done, wire::MakeSnapshotT(), "taken");
+}
+
+void remove_snapshot(Office& at, const ApiRequest& request, const ApiDone& done) {
+    change_snapshot(at, request, done, wire::RemoveSnapshotT(), "deleted");
+}
+
+void rename_snapshot(Office& at, const ApiRequest& request, const ApiDone& done) {
+    wire::RenameSnapshotT op;
+    op.new_name = request.arguments["to"].text();
+    change_snapshot(at, request, done, op, "renamed");
+}
+
+}  // namespace lumeofs::metad

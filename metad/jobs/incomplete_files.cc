@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/jobs/incomplete_files.h"
+
+#include <algorithm>
+
+#include "common/base/inode_flags.h"
+#include "metad/jobs/base/paths.h"
+#include "metad/service/sessions/session_service.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr uint32_t kInodesPerPage = 1'000;
+constexpr Nanos kFastScanPause = 5 * kMillisecond;    // 5 s for a million inodes
+constexpr Nanos kSlowScanPause = 200 * kMillisecond;  // 200 s
+constexpr size_t kIncompleteKept = 10'000;
+constexpr size_t kIncompleteCheckedPerBeat = 500;
+constexpr size_t kIncompleteNamed = 100;
+constexpr uint32_t kRowsForIncompleteNames = 400;
+
+}  // namespace
+
+void IncompleteFiles::tick() {
+    if (leader_.format() < 3 || sessions_.recovering()) return;
+    fenced_.clear();
+    for (const auto& [id, session] : leader_.sessions) {
+        if (session.ending || session.lapse == Lapse::committed) fenced_.push_back(id);
+    }
+    const bool was_full = found_.size() == kIncompleteKept;
+    drop_resolved();
+    if (was_full && found_.size() < kIncompleteKept) scanned_losses_.reset();
+    // A fast pass is never restarted, so that it reaches the oldest inodes.
+    if (pass_ == Pass::fast) return;
+    const std::pair losses(leader_.state.last_fence(), leader_.leases.expects_strangers());
+    const std::pair activity(leader_.state.last_now_ns(), leader_.leases.count());
+    const bool is_urgent = losses != scanned_losses_;
+    if (!is_urgent && (pass_ == Pass::slow || activity == scanned_activity_)) return;
+    scanned_losses_ = losses;
+    scanned_activity_ = activity;
+    pass_ = is_urgent ? Pass::fast : Pass::slow;
+    next_page_.start(kFastScanPause, [this] { scan_page(InodeId{INT64_MAX}); });
+}
+
+void IncompleteFiles::scan_page(InodeId below) {
+    for (const InodeId ino :
+         leader_.state.flagged_inodes(InodeFlags::kDataPending, &below, kInodesPerPage)) {
+        if (found_.size() < kIncompleteKept && is_incomplete(ino)) found_.insert(ino);
+    }
+    if (!below) {
+        pass_ = Pass::none;
+        return;
+    }
+    next_page_.start(pass_ == Pass::fast ? kFastScanPause : kSlowScanPause,
+                     [this, below] { scan_page(below); });
+}
+
+void IncompleteFiles::drop_resolved() {
+    auto next = found_.upper_bound(checked_up_to_);
+    for (size_t i = 0; i < kIncompleteCheckedPerBeat && next != found_.end(); ++i) {
+        checked_up_to_ = *next;
+        next = is_incomplete(*next) ? std::next(next) : found_.erase(next);
+    }
+    if (next == found_.end()) checked_up_to_ = {};
+}
+
+bool IncompleteFiles::has_writer(InodeId ino) const {
+    if (leader_.leases.written(ino).empty()) return leader_.leases.stranger_may_hold(ino);
+    return std::ranges::none_of(
+        fenced_, [&](SessionId id) { return leader_.leases.held(id, ino) == Lease::write; });
+}
+
+bool IncompleteFiles::is_incomplete(InodeId ino) const {
+    if (has_writer(ino)) return false;
+    const auto file = leader_.state.inode(ino);
+    return file && file->nlink > 0 && (file->flags & InodeFlags::kDataPending) != 0;
+}
+
+WriterFacts::Files IncompleteFiles::facts() const {
+    WriterFacts::Files files{found_.size(), pass_ != Pass::fast && found_.size() < kIncompleteKept};
+    Paths paths(leader_.state, kRowsForIncompleteNames);
+    size_t looked_up = 0;
+    for (const InodeId ino : found_) {
+        if (++looked_up > kIncompleteNamed) break;
+        // Operators delete what is listed, so a file that was just completed must not appear.
+        if (is_incomplete(ino)) {
+            files.first.push_back(paths.called(ino));
+        } else {
+            --files.count;
+        }
+    }
+    return files;
+}
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,49 @@
+// SPDX-License-Identifier: Apache-2.0
+// IncompleteFiles: finds the files with InodeFlags::kDataPending that no responsive client writes.
+//
+// No index leads to them, so it scans the inodes in pages, the newest first. A fast pass follows an
+// election or a fence. A client whose write-back fails returns its lease without either, so slow
+// passes repeat while the metadata or the leases change. An idle volume is not scanned.
+// Files that only a snapshot or the trash has are ignored.
+// single-thread: the metad loop.
+#pragma once
+
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "metad/jobs/writer_facts.h"
+#include "metad/service/metad_service.h"
+
+namespace lumeofs::metad {
+
+class IncompleteFiles {
+public:
+    explicit IncompleteFiles(const LeaderParts& parts)
+        : leader_(parts.leader), sessions_(parts.sessions), next_page_(leader_.loop) {}
+
+    void tick();  // every beat
+    WriterFacts::Files facts() const;
+
+private:
+    enum class Pass : uint8_t { none, slow, fast };
+    void scan_page(InodeId below);
+    void drop_resolved();
+    bool is_incomplete(InodeId ino) const;
+    bool has_writer(InodeId ino) const;
+
+    Leader& leader_;
+    const SessionService& sessions_;
+    Timer next_page_;
+    Pass pass_ = Pass::none;
+    // When the last pass began: the last fence and whether unknown sessions could still attach,
+    std::optional<std::pair<uint64_t, bool>> scanned_losses_;
+    // and the time of the last command and the number of leases.
+    std::pair<Nanos, size_t> scanned_activity_;
+    std::vector<SessionId> fenced_;  // they may still hold leases
+    std::set<InodeId> found_;
+    InodeId checked_up_to_;
+};
+
+}  // namespace lumeofs::metad

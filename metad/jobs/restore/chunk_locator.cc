@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/jobs/restore/chunk_locator.h"
+
+#include "metad/namespace/restore_words.h"
+#include "metad/service/old_metadata.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr Nanos kOfflineNodePatience = 4 * kBeat;
+constexpr Nanos kSearchAgain = 5 * kSecond;
+
+}  // namespace
+
+ChunkLocator::Nodes ChunkLocator::settled_nodes() const {
+    Nodes nodes;
+    for (const auto& [id, node] : leader_.nodes) {
+        if (leader_.nodes.usable(id) || leader_.directive(Directive::removed, id))
+            nodes[id] = node.incarnation;
+    }
+    return nodes;
+}
+
+bool ChunkLocator::is_busy() const {
+    if (!leader_.directive(Directive::backup, {}, kUnlocated)) return false;
+    return search_ || !searched_ || !std::ranges::includes(*searched_, settled_nodes());
+}
+
+void ChunkLocator::tick() {
+    if (parts_.old.stops_service()) {
+        search_.reset();
+        searched_.reset();
+        start_at_ = 0;
+        has_searched_ = found_all_ = false;
+        return;
+    }
+    if (has_searched_ && !parts_.old.stops_clients()) withdraw(kLocating);  // they waited too long
+    if (search_ || !is_busy()) return;
+    const Nanos now = leader_.loop.now();
+    if (start_at_ == 0) start_at_ = now + kBeat;  // for chunkds that the metadata does not know
+    const Nodes nodes = settled_nodes();
+    const bool has_all = std::ranges::all_of(
+        leader_.nodes, [&nodes](const auto& node) { return nodes.contains(node.first); });
+    if (now < start_at_ + (has_all ? 0 : kOfflineNodePatience)) return;
+    start_at_ = 0;
+    searched_ = nodes;
+    had_nodes_ = parts_.old.has_chunkd();
+    const ChunkId last{leader_.directive(Directive::backup, {}, kUnlocated)->amount};
+    search_ = std::make_shared<ChunkSearch>(asker_, parts_, last);
+    search_->start([this](const ChunkSearch::Outcome& outcome) { ended(outcome); });
+}
+
+void ChunkLocator::ended(const ChunkSearch::Outcome& outcome) {
+    search_.reset();
+    if (parts_.old.stops_service()) return;
+    if (outcome.relinked > 0) {
+        LFS_LOG(info, "{} chunks were relinked after the restore", outcome.relinked);
+        relinked_(outcome.newer);
+    }
+    is_undecided_ = outcome.undecided;
+    has_searched_ |= outcome.failed ? !parts_.old.stops_clients() : had_nodes_ || outcome.found_all;
+    found_all_ = !outcome.failed && outcome.found_all;
+    if (outcome.failed) {
+        searched_.reset();
+        start_at_ = leader_.loop.now() + kSearchAgain;
+    }
+}
+
+bool ChunkLocator::is_after_restore_point(ChunkId id) const {
+    const DirectiveRow* unlocated = leader_.directive(Directive::backup, {}, kUnlocated);
+    return unlocated && id.value > unlocated->amount;
+}
+
+void ChunkLocator::finish() {
+    if (is_busy()) return;
+    if (has_searched_ || !leader_.directive(Directive::backup, {}, kUnlocated)) withdraw(kLocating);
+    if (found_all_) withdraw(kUnlocated);
+}
+
+void ChunkLocator::withdraw(const char* word) {
+    if (!leader_.directive(Directive::backup, {}, word)) return;
+    const auto done = [this](const Status& status) {
+        if (!status.is_ok()) searched_.reset();
+    };
+    leader_.direct({Directive::backup, {}, word}, done, true);
+}
+
+}  // namespace lumeofs::metad

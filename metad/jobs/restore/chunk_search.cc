@@ -1,0 +1,404 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/jobs/restore/chunk_search.h"
+
+#include "common/base/planted_bug.h"
+#include "common/base/words.h"
+#include "common/wire/write_name.h"
+#include "metad/namespace/restore_words.h"
+#include "metad/service/old_metadata.h"
+#include "metad/service/repair/shard_keeper.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr uint32_t kSearchRowsPerTask = 500;
+constexpr size_t kDescribedAtOnce = 32;  // each may cost the chunkd a seek
+constexpr size_t kUndeletedAtOnce = 128;
+constexpr size_t kRelinkedAtOnce = 64;
+constexpr Nanos kInventoryTimeout = 10 * kSecond;
+
+FoundCopy found_copy_in(NodeId node, const Json& item) {
+    FoundCopy copy;
+    copy.node = node;
+    copy.at = item["at"].text();
+    copy.id = ChunkId{item["id"].number()};
+    copy.deleted = item["deleted"].flag();
+    copy.complete = item["complete"].flag();
+    copy.applied = write_name_in(item["write"]);
+    copy.empty_write = write_name_in(item["empty_write"]);
+    copy.same_as = write_name_in(item["same_as"]);
+    copy.family = ChunkId{item["family"].number()};
+    copy.shrink_epoch = Epoch{item["shrink_epoch"].number()};
+    copy.position = {InodeId{item["inode"].number()},
+                     static_cast<uint32_t>(item["index"].number())};
+    if (const Json shard = item["shard"]; !shard.is_null()) {
+        copy.shard = static_cast<uint32_t>(shard["number"].number());
+        Stripe& stripe = copy.stripe.emplace();
+        stripe.id = copy.id;
+        stripe.k = static_cast<uint32_t>(shard["k"].number());
+        stripe.blocks = static_cast<uint32_t>(shard["blocks"].number());
+        stripe.nodes.resize(std::min<uint64_t>(shard["width"].number(), kMaxShards));
+        stripe.chunk = ChunkId{shard["chunk"].number()};
+        stripe.sealed = Epoch{shard["sealed"].number()};
+    }
+    return copy;
+}
+
+wire::ApplyRelinkT relink_command(ChunkId chunk, ChunkId replaces, const ChunkSource& source) {
+    wire::ApplyRelinkT command;
+    command.chunk = chunk.value;
+    command.replaces = replaces.value;
+    command.family = source.copies[0].family.value;
+    command.ino = source.position.ino.value;
+    command.index = source.position.index;
+    for (const NodeId node : source.stale) command.stale.push_back(node.value);
+    if (source.stripe) {
+        // The writes of an encoded chunk are unknown, but it does hold data.
+        command.reached = to_wire_ptr(WriteName{{}, {}, 1});
+        command.stripe = to_wire_ptr(*source.stripe);
+        return command;
+    }
+    command.reached = to_wire_ptr(source.copies[0].applied);
+    for (const FoundCopy& copy : source.copies) command.members.push_back(copy.node.value);
+    return command;
+}
+
+}  // namespace
+
+WriteName write_name_in(const Json& name) {
+    return {Epoch{name["epoch"].number()},
+            Incarnation{name["incarnation"].number()},
+            name["sequence"].number()};
+}
+
+ChunkSearch::ChunkSearch(Asker& asker, const LeaderParts& parts, ChunkId last_restored)
+    : asker_(asker),
+      parts_(parts),
+      leader_(parts.leader),
+      last_restored_(last_restored),
+      first_new_{make_id(leader_.settings.group, leader_.state.cluster().generation, 0)},
+      is_first_(leader_.directive(Directive::backup, {}, kLocating) != nullptr) {}
+
+// --- requests ------------------------------------------------------------------------------------
+
+template <typename F>
+auto ChunkSearch::guarded(F callback) {
+    return leader_.guarded(
+        [weak = weak_from_this(), callback = std::move(callback)](const auto&... arguments) {
+            if (const auto alive = weak.lock()) callback(arguments...);
+        });
+}
+
+void ChunkSearch::later(Stage stage) {
+    leader_.loop.after(kMillisecond, guarded([this, stage] { (this->*stage)(); }));
+}
+
+// The caller counts as one request, and ends it when it has sent the others.
+void ChunkSearch::begin_requests(Stage then) {
+    next_stage_ = then;
+    pending_ = 1;
+}
+
+void ChunkSearch::end_request() {
+    if (--pending_ == 0) later(next_stage_);
+}
+
+void ChunkSearch::ask(NodeId node,
+                      const ApiRequest& request,
+                      const std::function<void(const Json&)>& take,
+                      int tries_left) {
+    const auto answered = [=, this](const ApiAnswer& answer) {
+        if (answer.is_ok() && answer.json["id"].text() == chunkd_name(node)) {
+            take(answer.json);
+        } else if (tries_left > 0) {
+            leader_.loop.after(kBeat, guarded([=, this] {
+                                   ask(node, request, take, tries_left - 1);
+                                   end_request();
+                               }));
+            return;
+        } else {
+            LFS_LOG(warn, "cannot locate chunks on {}: {}", chunkd_name(node), answer.error_text());
+            responding_.erase(node);
+            outcome_.failed = true;
+        }
+        end_request();
+    };
+    ++pending_;
+    asker_.ask(leader_.state.node(node).value_or(NodeRow()).address,
+               request,
+               kInventoryTimeout,
+               guarded(answered));
+}
+
+void ChunkSearch::send_queued(NodeId node,
+                              const ApiRequest& request,
+                              size_t batch,
+                              const Items& take) {
+    std::vector<std::string>& queue = queued_[node];
+    if (queue.empty()) return;
+    // One disk per request, so that the chunkd blocks only briefly.
+    const std::string disk = queue.back().substr(0, queue.back().find(':') + 1);
+    std::string addresses;
+    for (size_t i = 0; i < batch && !queue.empty() && queue.back().starts_with(disk);
+         ++i, queue.pop_back())
+        addresses += (i == 0 ? "" : ",") + queue.back();
+    ask(node, {request.method, request.path, {{"at", addresses}}}, [=, this](const Json& page) {
+        for (const Json& item : page["items"].items()) take(node, item);
+        send_queued(node, request, batch, take);
+    });
+}
+
+// --- missing chunks ------------------------------------------------------------------------------
+
+void ChunkSearch::start(std::function<void(const Outcome&)> done) {
+    done_ = std::move(done);
+    begin_requests(&ChunkSearch::scan);
+    for (const auto& [id, node] : leader_.nodes) {
+        if (!leader_.nodes.usable(id)) continue;
+        responding_.insert(id);
+        list(id, "");
+    }
+    end_request();
+}
+
+void ChunkSearch::list(NodeId node, const std::string& from) {
+    const ApiRequest request{
+        "GET", "/backup/inventory", {{"group", leader_.settings.group}, {"from", from}}};
+    ask(node, request, [this, node](const Json& page) {
+        for (const Json& item : page["items"].items()) note_listed(node, item);
+        if (!page["next"].is_null()) list(node, page["next"].text());
+    });
+}
+
+void ChunkSearch::note_listed(NodeId node, const Json& item) {
+    const ChunkId id{item["id"].number()};
+    if (id >= first_new_) return;
+    const std::optional<ChunkRow> row = leader_.state.any_chunk(id);
+    if (!row) {
+        if (id > last_restored_ || leader_.state.stripe(id))
+            candidates_.emplace(ChunkId{}, std::pair(node, item["at"].text()));
+        return;
+    }
+    const WriteName applied = write_name_in(item["write"]);
+    if (!row->stripe && applied > row->reached && may_mix_times(*row)) advanced_.insert(id);
+    const bool has_data =
+        row->stripe
+            ? id == row->stripe->id && item["epoch"].number() == kShardWhole.value
+            : applied >= row->reached && (row->reached.sequence != 0 || applied.sequence != 0);
+    const bool is_in_place =
+        has_data && !item["deleted"].flag() && std::ranges::count(row->holders(), node) != 0;
+    if (is_in_place) ++in_place_[row->id];
+    if (row->origin || is_missing(*row) || may_lack_uncommitted(*row) || advanced_.contains(id)) {
+        candidates_.emplace(row->id, std::pair(node, item["at"].text()));
+    } else {
+        candidates_.erase(row->id);
+    }
+}
+
+// If the chunk was overwritten, the other chunks of its file may be older.
+bool ChunkSearch::may_mix_times(const ChunkRow& row) const {
+    const auto file = is_first_ ? leader_.state.inode(row.owner) : std::nullopt;
+    return file && file->size > kChunkSize;
+}
+
+// A chunk that was written or encoded since the restore is the business of the ordinary repair.
+bool ChunkSearch::is_missing(const ChunkRow& row) const {
+    if (row.origin) return missing_.contains(row.origin);
+    const auto found = in_place_.find(row.id);
+    const uint32_t in_place = found == in_place_.end() ? 0 : found->second;
+    if (row.stripe) return row.stripe->id < first_new_ && in_place < row.stripe->k;
+    return in_place == 0 && row.reached.sequence != 0 &&
+           generation_of(row.reached.epoch) < leader_.state.cluster().generation;
+}
+
+// Writes within a file's size are readable before their commit, and a writer may die without one.
+// Such a chunk counts as empty, so its members would serve zeros if its data has gone elsewhere.
+bool ChunkSearch::may_lack_uncommitted(const ChunkRow& row) const {
+    return is_first_ && !row.stripe && !row.origin && row.reached.sequence == 0 && row.length > 0 &&
+           !in_place_.contains(row.id) && !leader_.leases.is_open(row.owner);
+}
+
+// Otherwise the chunk may be intact on the nodes that are offline.
+bool ChunkSearch::can_decide(const ChunkRow& row) const {
+    const auto silent = static_cast<size_t>(std::ranges::count_if(row.holders(), [this](NodeId id) {
+        return !responding_.contains(id) && !leader_.directive(Directive::removed, id);
+    }));
+    if (!row.stripe) return 2 * silent <= row.members.size();
+    return silent + (in_place_.contains(row.id) ? in_place_.at(row.id) : 0) < row.stripe->k;
+}
+
+void ChunkSearch::scan() {
+    const std::vector<ChunkRow> rows = leader_.state.chunks(scanned_to_, kSearchRowsPerTask);
+    for (const ChunkRow& row : rows) {
+        scanned_to_ = row.id;
+        if (row.id < first_new_ && is_missing(row)) missing_.insert(row.id);
+        if (row.id < first_new_ && may_lack_uncommitted(row)) uncommitted_.insert(row.id);
+    }
+    later(rows.empty() || scanned_to_ >= first_new_ ? &ChunkSearch::describe : &ChunkSearch::scan);
+}
+
+// --- their sources -------------------------------------------------------------------------------
+
+void ChunkSearch::describe() {
+    if (missing_.empty() && uncommitted_.empty() && advanced_.empty()) return done_(outcome_);
+    for (auto& [chunk, copy] : std::exchange(candidates_, {})) {
+        if (!chunk || missing_.contains(chunk) || uncommitted_.contains(chunk) ||
+            advanced_.contains(chunk))
+            queued_[copy.first].push_back(std::move(copy.second));
+    }
+    for (auto& [node, addresses] : queued_) std::ranges::sort(addresses);
+    const Items take = [this](NodeId node, const Json& item) {
+        const FoundCopy copy = found_copy_in(node, item);
+        found_[copy.stripe ? copy.stripe->chunk : copy.id].push_back(copy);
+    };
+    begin_requests(&ChunkSearch::choose_sources);
+    for (const NodeId node : responding_)
+        send_queued(node, {"GET", "/backup/inventory"}, kDescribedAtOnce, take);
+    end_request();
+}
+
+// In ascending order, so that the newest successor of a piece wins.
+void ChunkSearch::choose_sources() {
+    std::vector<NodeId> nodes;
+    for (const auto& [id, node] : leader_.nodes) nodes.push_back(id);
+    std::stable_partition(
+        nodes.begin(), nodes.end(), [this](NodeId id) { return responding_.contains(id); });
+    for (uint32_t i = 0; i < kSearchRowsPerTask && !found_.empty(); ++i) {
+        const auto one = found_.extract(found_.begin());
+        const ChunkId id = one.key();
+        const std::optional<ChunkRow> row = leader_.state.any_chunk(id);
+        if (row) choose_source_of(*row, one.mapped(), nodes);
+        if (row || id <= last_restored_) continue;
+        ChunkRow unknown;
+        unknown.id = id;
+        unknown.wanted = leader_.state.cluster().default_replicas;
+        const auto source = choose_source(one.mapped(), unknown, nodes);
+        if (source && source->position.ino) successors_[source->position] = {id, {}, *source};
+    }
+    later(found_.empty() ? &ChunkSearch::choose_successors : &ChunkSearch::choose_sources);
+}
+
+void ChunkSearch::choose_source_of(const ChunkRow& row,
+                                   const std::vector<FoundCopy>& copies,
+                                   const std::vector<NodeId>& nodes) {
+    const WriteName changed = last_change(copies);
+    if (advanced_.contains(row.id) && changed > row.reached &&
+        generation_of(changed.epoch) < leader_.state.cluster().generation)
+        overwritten_.insert(row.owner);
+    if (!missing_.contains(row.id) && !(uncommitted_.contains(row.id) && may_lack_uncommitted(row)))
+        return;
+    const auto source = choose_source(copies, row, nodes);
+    if (!source) return;
+    // The nodes that it has left may have been switched off for good.
+    const bool has_moved = std::ranges::any_of(source->copies, [&row](const FoundCopy& copy) {
+        return !copy.deleted && std::ranges::count(row.absent, copy.node) == 0;
+    });
+    if (!has_moved && !can_decide(row)) return;
+    // Shards do not tell whether it was written before it was encoded.
+    if (source->stripe && !row.stripe && changed.sequence == 0 && may_mix_times(row))
+        overwritten_.insert(row.owner);
+    links_.push_back({row.id, {}, *source});
+    missing_.erase(row.id);
+}
+
+void ChunkSearch::choose_successors() {
+    if (planted_bug("restore.ignores_successors")) successors_.clear();
+    for (uint32_t rows = 0; rows < kSearchRowsPerTask && !successors_.empty();) {
+        const InodeId ino = successors_.begin()->first.ino;
+        std::vector<Link> of_file;
+        bool has_changed = overwritten_.contains(ino);
+        for (; !successors_.empty() && successors_.begin()->first.ino == ino; ++rows) {
+            Link link = std::move(successors_.extract(successors_.begin()).mapped());
+            const auto old = leader_.state.chunk_at(ino, link.source.position.index);
+            if (!old || old->id > last_restored_) continue;
+            const bool is_gone = missing_.contains(old->origin ? old->origin : old->id);
+            const bool is_in_use =
+                leader_.leases.is_open(ino) ||
+                generation_of(old->reached.epoch) == leader_.state.cluster().generation;
+            outcome_.undecided |= is_gone && !can_decide(*old);
+            if (is_gone ? !can_decide(*old) : is_in_use || !is_first_) continue;
+            has_changed |= is_gone;
+            link.replaces = old->id;
+            for (const NodeId node : old->members) {
+                if (!responding_.contains(node)) link.source.stale.push_back(node);
+            }
+            of_file.push_back(std::move(link));
+        }
+        // The intact chunks go first: an interrupted pass must still find the file incomplete.
+        std::stable_partition(of_file.begin(), of_file.end(), [this](const Link& link) {
+            return !missing_.contains(link.replaces);
+        });
+        if (has_changed) links_.insert(links_.end(), of_file.begin(), of_file.end());
+    }
+    later(successors_.empty() ? &ChunkSearch::undelete : &ChunkSearch::choose_successors);
+}
+
+// --- changes -------------------------------------------------------------------------------------
+
+void ChunkSearch::undelete() {
+    for (const Link& link : links_) {
+        for (const FoundCopy& copy : link.source.copies) {
+            if (copy.deleted && !planted_bug("restore.ignores_trash"))
+                queued_[copy.node].push_back(copy.at);
+        }
+    }
+    for (auto& [node, addresses] : queued_) std::ranges::sort(addresses);
+    const Items take = [this](NodeId node, const Json& item) {
+        undeleted_.emplace(node, ChunkId{item["id"].number()});
+    };
+    begin_requests(&ChunkSearch::commit);
+    for (const NodeId node : responding_)
+        send_queued(node, {"POST", "/backup/undelete"}, kUndeletedAtOnce, take);
+    end_request();
+}
+
+void ChunkSearch::commit() {
+    if (links_.empty()) {
+        outcome_.found_all = missing_.empty();
+        return done_(outcome_);
+    }
+    begin_requests(&ChunkSearch::commit);
+    for (size_t i = 0; i < kRelinkedAtOnce && !links_.empty(); ++i, links_.pop_front()) {
+        // A client may be writing to the empty chunk by now.
+        if (uncommitted_.contains(links_.front().chunk) && !parts_.old.stops_clients()) continue;
+        ChunkSource& source = links_.front().source;
+        std::erase_if(source.copies, [this](const FoundCopy& copy) {
+            return copy.deleted && !undeleted_.contains({copy.node, copy.id});
+        });
+        if (source.copies.size() < (source.stripe ? source.stripe->k : 1)) {
+            outcome_.failed = true;
+            continue;
+        }
+        wire::CommandOpUnion op;
+        op.Set(relink_command(links_.front().chunk, links_.front().replaces, source));
+        const auto applied = [this, link = links_.front()](const Result<wire::MetaReplyT>& reply) {
+            const bool is_linked = reply && reply->changes > 0;
+            if (is_linked) committed(link);
+            outcome_.failed |= !is_linked;
+            end_request();
+        };
+        ++pending_;
+        leader_.propose(std::move(op), guarded(applied));
+    }
+    end_request();
+}
+
+void ChunkSearch::committed(const Link& link) {
+    ++outcome_.relinked;
+    if (link.replaces && !leader_.state.any_chunk(link.replaces)) missing_.erase(link.replaces);
+    const std::optional<ChunkRow> row = leader_.state.any_chunk(link.chunk);
+    if (!row) return;
+    if (link.replaces || (row->stripe && row->stripe->id > last_restored_))
+        outcome_.newer.insert(row->id);
+    for (const NodeId id : row->absent) {
+        if (LiveNode* node = leader_.nodes.find(id))
+            node->removals[row->id] = {row->epoch, node->lease_until};
+    }
+    if (!row->stripe) return;
+    for (const NodeId node : row->stripe->nodes) {
+        if (std::ranges::count(link.source.copies, node, &FoundCopy::node) == 0)
+            parts_.shards.doubt(row->stripe->id, node);
+    }
+}
+
+}  // namespace lumeofs::metad
