@@ -1,5 +1,5 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Ask the built programs for their commands, mount options and configuration keys."""
+"""Ask the programs for their commands, problem codes, mount options and configuration keys."""
 import functools
 import json
 import os
@@ -45,6 +45,10 @@ def commands(name=(), group=""):
             for word in words:
                 found.update(commands((*name, word), group or heading))
     return found
+
+
+def problems():
+    return json.loads(run("lumeofs", "explain", "--json", check=True).stdout)["items"]
 
 
 def mount_options():

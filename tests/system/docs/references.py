@@ -2,16 +2,21 @@
 """Compare the manual's reference tables and examples with the programs."""
 import re
 
+import metrics
 import programs
 from links import FENCED, pages
 
-GENERATED = "<!-- Generated from --help by tests/system/docs/run --write. -->\n"
+GENERATED = " by tests/system/docs/run --write. -->\n"
 COMMON_OPTIONS = ("-h,--help", "--metads LIST", "--dir DIR", "--key FILE", "--json")
+
+
+def introduction(page):
+    return page[:page.index(GENERATED)] + GENERATED
 
 
 def command_reference(page):
     """The page with its generated part brought up to date."""
-    text, group = page[:page.index(GENERATED)] + GENERATED, ""
+    text, group = introduction(page), ""
     for name, command in programs.commands().items():
         if not name:
             continue
@@ -21,6 +26,32 @@ def command_reference(page):
         options = ", ".join(f"`{one}`" for one in command.options if one not in COMMON_OPTIONS)
         text += f"| `{' '.join([*name, *command.arguments])}` | {command.summary} | {options} |\n"
     return text
+
+
+def with_links(text, tree):
+    """Turn the pages that a message names into links from docs/."""
+    def link(found):
+        return f"[{found[1]}]({'' if 'docs/' + found[1] in tree else '../'}{found[1]})"
+    return re.sub(r"(?:docs/)?([A-Z]+\.md)", link, text)
+
+
+def problem_reference(page, tree):
+    sections = {"critical": "", "warning": "", "info": ""}
+    for problem in sorted(programs.problems(), key=lambda one: one["code"]):
+        entry = "\n### {code}\n\n{cause}\n\n- **Impact:** {impact}\n- **Action:** {help}\n"
+        sections[problem["severity"]] += with_links(entry.format(**problem), tree)
+    return introduction(page) + "".join(
+        f"\n## {severity.title()}\n{entries}" for severity, entries in sections.items())
+
+
+def metric_reference(page, tree):
+    sections = dict.fromkeys(metrics.EXPORTERS.values(), "")
+    for one in metrics.defined_in(tree):
+        labels = ", ".join(f"`{label}`" for label in one.labels)
+        sections[one.exporter] += f"| `{one.name}` | {one.type} | {labels} | {one.help} |\n"
+    return introduction(page) + "".join(
+        f"\n## {exporter}\n\n| Metric | Type | Labels | Meaning |\n|---|---|---|---|\n{rows}"
+        for exporter, rows in sections.items())
 
 
 def section(page, heading):
