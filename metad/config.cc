@@ -186,11 +186,6 @@ std::string peers_file_text(const std::vector<PeerConfig>& peers) {
     return fmt::format("{{\"peers\": [\n{}\n]}}\n", fmt::join(lines, ",\n"));
 }
 
-Result<MetadConfig> parse_metad_config(const std::string& text, const std::string& file_name) {
-    LFS_ASSIGN(auto json, JsonConfig::parse(text, file_name));
-    return read(std::move(json));
-}
-
 SettingValues settings_in(const MetadConfig& config) {
     const auto count = [](Nanos time, Nanos unit) { return static_cast<uint64_t>(time / unit); };
     return {{setting::kDefaultReplicas.key, config.default_replicas},

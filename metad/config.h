@@ -54,7 +54,6 @@ struct MetadConfig {
 
 Result<MetadConfig> load_metad_config(FileSystem& fs, const std::string& path);
 std::string peers_file_text(const std::vector<PeerConfig>& peers);
-Result<MetadConfig> parse_metad_config(const std::string& text, const std::string& file_name);
 
 // The values of the cluster-wide keys.
 SettingValues settings_in(const MetadConfig& config);

@@ -162,9 +162,7 @@ Status Replica::open_raft() {
     options.hello = shelter_.hello;
     options.on_failure = env_.on_failure;
     options.on_put_back = place_.on_put_back;
-    options.is_retired = [this](NodeId node) {
-        return state_->has_directive(Directive::retired, node);
-    };
+    options.is_retired = [this](NodeId node) { return state_->is_retired(node); };
     options.copied = [this] { return backups_ ? backups_->copied() : std::nullopt; };
     options.on_no_room = [this] {
         ignore(remove_damaged_state(files_, state_file()), "tried again with the next state");

@@ -10,6 +10,7 @@
 #include "common/base/words.h"
 #include "common/wire/frame.h"
 #include "common/wire/method.h"
+#include "metad/service/leader/cluster_settings.h"
 #include "metad/service/leader/porter.h"
 #include "metad/volumes.h"
 
@@ -194,7 +195,7 @@ Status MetadServer::start() {
     LFS_TRY(check_key());
     LFS_TRY(check_first_start());
     const SettingValues configured = settings_in(config_);
-    override_at_start(stored_settings(state().directives()), &config_);
+    override_at_start(stored_settings(state().records()), &config_);
     LFS_TRY(first_->open());
     use_local_settings(first_->admin().here(),
                        {config_.given_settings, configured, settings_in(config_)});

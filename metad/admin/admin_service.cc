@@ -35,7 +35,27 @@ void copy_series(Here& here) {
                    });
 }
 
+LocalReplicas local_replicas(Here& here) {
+    const auto last_group = [&here] {
+        const auto all = here.volumes->all();
+        return all.empty() ? 0 : all.rbegin()->first;
+    };
+    return {[&here](uint32_t group) { return here.volumes->found(group); }, last_group};
+}
+
 }  // namespace
+
+// Destroyed when this metad stops leading.
+struct AdminService::Leadership {
+    Leadership(Here& here, const JobContext& context, BlockRecount::Backlog& recounts)
+        : jobs(context, local_replicas(here), recounts),
+          health(context, jobs, here.series, here.problems_since),
+          office{here, context.parts, jobs, health} {}
+
+    LeaderJobs jobs;
+    HealthMonitor health;
+    Office office;
+};
 
 AdminService::AdminService(const Parts& parts)
     : loop_(parts.loop),
@@ -89,10 +109,10 @@ std::string AdminService::state_line() {
                            now.term.value);
     }
     const Office* open = office();
-    const bool knows = open != nullptr && open->last_report();
+    const bool knows = open != nullptr && open->health.last_report();
     return fmt::format("leader of term {}, {}",
                        now.term.value,
-                       knows ? health_of(open->last_report()->problems) : "taking over");
+                       knows ? health_of(open->health.last_report()->problems) : "taking over");
 }
 
 void AdminService::tick() {
@@ -101,9 +121,13 @@ void AdminService::tick() {
     if (!here_.consensus.leader()) return;
     const Nanos now = here_.leader_known_at = loop_.now();
     if (Office* open = office()) {
-        recount_.tick(*open);
-        if (open->last_report()) repair_events_.follow(here_, open->last_report()->facts);
-        return open->tick();
+        open->jobs.tick_before_survey();
+        if (const auto& report = open->health.last_report())
+            repair_events_.follow(report->facts, now, event_sink());
+        open->health.tick_survey();
+        open->jobs.tick();
+        open->health.tick_report();
+        return;
     }
     if (now - copied_at_ < kSurveyEvery || here_.group() != 0) return;
     copied_at_ = now;
@@ -125,12 +149,15 @@ void AdminService::tick() {
 Office* AdminService::office() {
     const auto parts = here_.service.leadership();
     if (!parts) return nullptr;
-    std::shared_ptr<Office> open = office_.lock();
-    if (!open || &open->leader != &parts->leader) {
-        office_ = open = std::make_shared<Office>(here_, *parts);
+    std::shared_ptr<Leadership> open = leadership_.lock();
+    if (!open || &open->office.leader != &parts->leader) {
+        const JobContext context{*parts, asker_, event_sink()};
+        leadership_ = open = std::make_shared<Leadership>(here_, context, recounts_);
         here_.service.keep_with_leadership(open);
     }
-    return open.get();
+    return &open->office;
 }
+
+EventSink AdminService::event_sink() { return std::bind_front(&Here::note, &here_); }
 
 }  // namespace lumeofs::metad

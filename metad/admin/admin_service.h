@@ -35,7 +35,10 @@ public:
     std::string state_line();  // "leader of term 7, healthy"
 
 private:
+    struct Leadership;
+
     Office* office();
+    EventSink event_sink();
     Router::Noted note(const ApiRequest& request, const std::string& what);
     void tick();
 
@@ -43,9 +46,9 @@ private:
     Asker asker_;
     Here here_;
     Router router_;
-    std::weak_ptr<Office> office_;
+    std::weak_ptr<Leadership> leadership_;
     std::optional<AuditFile> audit_;
-    BlockRecount recount_;
+    BlockRecount::Backlog recounts_;
     RepairEvents repair_events_;
     Timer ticker_;
     Nanos copied_at_ = 0;

@@ -11,6 +11,7 @@
 #include "common/env/http_companion.h"
 #include "metad/admin/health/series.h"
 #include "metad/admin/routes/settings.h"
+#include "metad/jobs/base/polling.h"
 #include "metad/service/metad_service.h"
 
 namespace lumeofs::backup {
@@ -18,10 +19,6 @@ class Keeper;
 }
 
 namespace lumeofs::metad {
-
-inline constexpr Nanos kLookAgain = 200 * kMillisecond;  // for a handler that waits
-
-inline constexpr Nanos kSurveyEvery = 5 * kSecond;  // daemons are asked for their status
 
 struct Event {
     Nanos wall = 0;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // THE TABLE of the questions and orders that a metad answers. To add one: its row, its function in
-// the file of its kind, and its answer in docs/api/openapi.json.
+// its file in routes/, and its answer in docs/api/openapi.json.
 //
 //   AskHere    each metad answers for itself, also without a leader
 //   AskLeader  only the leader knows; it is asked after a read barrier. Others name the leader
@@ -56,7 +56,7 @@ AskLeader show_write_fence, set_write_fence;
 AskLeader list_mirrors, show_mirror, switch_mirror, promote_mirror, rejoin_mirror, delete_mirror;
 Json mirror_if_any(Office& at);
 void add_mirror_metrics(Office& at, Metrics& out);
-// upgrade.cc: releases, and the format of the cluster
+// upgrade_routes.cc: releases, and the format of the cluster
 AskLeader upgrade_status, finish_upgrade;
 // backups.cc: copies of the metadata
 AskHere show_or_write_backup, open_backup_stream, read_backup_stream;

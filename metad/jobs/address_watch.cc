@@ -5,17 +5,18 @@
 
 #include "common/base/log.h"
 #include "common/base/words.h"
+#include "metad/namespace/records/nodes.h"
 
 namespace lumeofs::metad {
 
-AddressWatch::AddressWatch(Asker& asker, Leader& leader) : asker_(asker), leader_(leader) {
+AddressWatch::AddressWatch(const JobContext& context)
+    : asker_(context.asker), leader_(context.parts.leader) {
     has_metad_moved();
 }
 
 void AddressWatch::tick() {
     probe_suspects();
-    // Withdrawing a directive that does not exist changes only the version.
-    if (has_metad_moved()) leader_.direct({.kind = Directive::retired}, {}, true);
+    if (has_metad_moved()) leader_.propose(record::raise_nodes_version());
 }
 
 void AddressWatch::probe_suspects() {

@@ -13,17 +13,16 @@
 #include <map>
 #include <string>
 
-#include "common/admin/asker.h"
-#include "metad/service/leader/leader.h"
+#include "metad/jobs/base/job.h"
 
 namespace lumeofs::metad {
 
-class AddressWatch {
+class AddressWatch final : public Job {
 public:
     static constexpr uint32_t kProbes = 3;
 
-    AddressWatch(Asker& asker, Leader& leader);
-    void tick();  // every beat
+    explicit AddressWatch(const JobContext& context);
+    void tick() override;
 
 private:
     struct Suspect {

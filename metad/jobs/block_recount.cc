@@ -6,7 +6,7 @@
 
 #include "common/base/inode_flags.h"
 #include "common/wire/write_name.h"
-#include "metad/admin/office.h"
+#include "metad/jobs/base/chunkd_queries.h"
 #include "metad/service/sessions/session_service.h"
 
 namespace lumeofs::metad {
@@ -26,70 +26,67 @@ uint64_t counted_length(const wire::AttrT& file,
 
 }  // namespace
 
-void BlockRecount::tick(Office& at) {
-    for (const InodeId ino : at.parts.sessions.take_interrupted()) {
-        if (at.leader.format() >= 2) files_.push_back({ino});
+void BlockRecount::tick() {
+    for (const InodeId ino : sessions_.fencing().take_interrupted()) {
+        if (leader_.format().has(Feature::block_recount)) backlog_.files.push_back({ino});
     }
-    if (busy_in_ != at.leader.term) count_next(at);
+    if (backlog_.busy_in != leader_.term) count_next();
 }
 
-void BlockRecount::count_next(Office& at) {
-    Leader& leader = at.leader;
-    busy_in_ = files_.empty() ? Term{} : leader.term;
-    if (files_.empty()) return;
-    File file = files_.front();
-    files_.pop_front();
-    wire::MetaReplyT layout = leader.state.layout(file.ino, file.index, 1, {}, false);
+void BlockRecount::count_next() {
+    backlog_.busy_in = backlog_.files.empty() ? Term{} : leader_.term;
+    if (backlog_.files.empty()) return;
+    File file = backlog_.files.front();
+    backlog_.files.pop_front();
+    wire::MetaReplyT layout = leader_.state.layout(file.ino, file.index, 1, {}, false);
     if (layout.grants.empty())  // a hole, or the end
-        layout = leader.state.layout(file.ino, file.index, UINT32_MAX - file.index, {}, false);
+        layout = leader_.state.layout(file.ino, file.index, UINT32_MAX - file.index, {}, false);
     if (static_cast<Errc>(layout.errc) == Errc::unavailable ||
-        !at.parts.sessions.data_settled(file.ino))
+        !sessions_.fencing().data_settled(file.ino))
         return retry_later(file);
     if (!layout.attr || layout.grants.empty())
-        return leader.loop.post(leader.guarded([this, &at] { count_next(at); }));
+        return leader_.loop.post(leader_.guarded([this] { count_next(); }));
     const wire::ChunkGrantT& piece = *layout.grants.front();
     file.index = piece.index;
-    const ChunkRow chunk = leader.state.chunk(ChunkId{piece.chunk}).value_or(ChunkRow());
+    const ChunkRow chunk = leader_.state.chunk(ChunkId{piece.chunk}).value_or(ChunkRow());
     const uint64_t length = counted_length(*layout.attr, piece, chunk);
-    if (length == 0) return proceed(at, file);
-    const auto counted = [=, this, &at, recorded = piece.blocks](const ApiAnswer& answer) {
-        if (!answer.is_ok() && answer.status != 404) return retry_later(file);
-        const auto blocks = static_cast<uint32_t>(
-            std::min<uint64_t>(answer.json["blocks"].number(), kBlocksPerChunk));
-        if (!answer.is_ok() || blocks == recorded) return proceed(at, file);
-        correct(
-            at, file, {file.ino.value, chunk.id.value, to_wire(chunk.reached), file.index, blocks});
+    if (length == 0) return proceed(file);
+    const auto counted = [=, this, recorded = piece.blocks](const ApiAnswer& answer) {
+        const Result<BlockCountReply> count = parse_block_count(answer);
+        if (!count) return retry_later(file);
+        const uint32_t blocks = count->blocks.value_or(recorded);
+        if (blocks == recorded) return proceed(file);
+        correct(file, {file.ino.value, chunk.id.value, to_wire(chunk.reached), file.index, blocks});
     };
-    at.here.asker.ask(leader.state.node(chunk.members.front()).value_or(NodeRow()).address,
-                      {"GET", "/login/blocks/" + chunk.id.to_string(), {{"length", length}}},
-                      kRpcTimeout,
-                      leader.guarded(counted));
+    asker_.ask(leader_.state.node(chunk.members.front()).value_or(NodeRow()).address,
+               block_count_query(chunk.id, length),
+               kRpcTimeout,
+               leader_.guarded(counted));
 }
 
-void BlockRecount::correct(Office& at, File file, const wire::Recount& count) {
-    Leader& leader = at.leader;
-    leader.readers.block(file.ino);
-    leader.readers.recall_others({}, file.ino, leader.loop.now(), [=, this, &at] {
+void BlockRecount::correct(File file, const wire::Recount& count) {
+    leader_.readers.block(file.ino);
+    leader_.readers.recall_others({}, file.ino, leader_.loop.now(), [=, this] {
         wire::ApplyTakeT command;
         command.recounted = std::make_unique<wire::Recount>(count);
         wire::CommandOpUnion op;
         op.Set(std::move(command));
-        at.leader.propose(std::move(op), [=, this, &at](const Result<wire::MetaReplyT>& reply) {
-            at.leader.readers.unblock(file.ino);
-            reply ? proceed(at, file) : retry_later(file);
+        leader_.propose(std::move(op), [=, this](const Result<wire::MetaReplyT>& reply) {
+            leader_.readers.unblock(file.ino);
+            reply ? proceed(file) : retry_later(file);
         });
     });
 }
 
 // Files take turns, so that a huge one delays no other. The pause bounds the leader's load.
-void BlockRecount::proceed(Office& at, const File& file) {
-    if (file.index < UINT32_MAX - 1) files_.push_back({file.ino, file.index + 1});
-    at.leader.loop.after(kPurgeEvery, at.leader.guarded([this, &at] { count_next(at); }));
+void BlockRecount::proceed(const File& file) {
+    if (file.index < UINT32_MAX - 1) backlog_.files.push_back({file.ino, file.index + 1});
+    leader_.loop.after(kPurgeEvery, leader_.guarded([this] { count_next(); }));
 }
 
 void BlockRecount::retry_later(File file) {
-    if (++file.failures < kRecountFailuresMax) files_.push_back(file);
-    busy_in_ = {};
+    if (++file.failures < kRecountFailuresMax) backlog_.files.push_back(file);
+    backlog_.busy_in = {};
 }
 
 }  // namespace lumeofs::metad

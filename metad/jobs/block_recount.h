@@ -10,28 +10,41 @@
 
 #include "common/base/ids.h"
 #include "common/wire/messages.h"
+#include "metad/jobs/base/job.h"
 
 namespace lumeofs::metad {
 
-class Office;
-
-class BlockRecount {
+class BlockRecount final : public Job {
 public:
-    void tick(Office& at);  // every beat, while this metad leads
-
-private:
     struct File {
         InodeId ino;
         uint32_t index = 0;  // the next piece
         uint32_t failures = 0;
     };
-    void count_next(Office& at);
-    void correct(Office& at, File file, const wire::Recount& count);
-    void proceed(Office& at, const File& file);
+    // The queue is not replicated, but this metad continues with it if it leads again.
+    struct Backlog {
+        std::deque<File> files;
+        Term busy_in;  // a step of this leadership is under way
+    };
+
+    BlockRecount(const JobContext& context, Backlog& backlog)
+        : asker_(context.asker),
+          leader_(context.parts.leader),
+          sessions_(context.parts.sessions),
+          backlog_(backlog) {}
+
+    void tick() override;
+
+private:
+    void count_next();
+    void correct(File file, const wire::Recount& count);
+    void proceed(const File& file);
     void retry_later(File file);
 
-    std::deque<File> files_;
-    Term busy_in_;  // a step of this leadership is under way
+    Asker& asker_;
+    Leader& leader_;
+    SessionService& sessions_;
+    Backlog& backlog_;
 };
 
 }  // namespace lumeofs::metad

@@ -21,7 +21,7 @@ constexpr uint32_t kRowsForIncompleteNames = 400;
 }  // namespace
 
 void IncompleteFiles::tick() {
-    if (leader_.format() < 3 || sessions_.recovering()) return;
+    if (!leader_.format().has(Feature::data_pending) || sessions_.recovery().is_running()) return;
     fenced_.clear();
     for (const auto& [id, session] : leader_.sessions) {
         if (session.ending || session.lapse == Lapse::committed) fenced_.push_back(id);

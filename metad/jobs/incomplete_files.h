@@ -13,17 +13,19 @@
 #include <utility>
 #include <vector>
 
+#include "metad/jobs/base/job.h"
 #include "metad/jobs/writer_facts.h"
-#include "metad/service/metad_service.h"
 
 namespace lumeofs::metad {
 
-class IncompleteFiles {
+class IncompleteFiles final : public Job {
 public:
-    explicit IncompleteFiles(const LeaderParts& parts)
-        : leader_(parts.leader), sessions_(parts.sessions), next_page_(leader_.loop) {}
+    explicit IncompleteFiles(const JobContext& context)
+        : leader_(context.parts.leader),
+          sessions_(context.parts.sessions),
+          next_page_(leader_.loop) {}
 
-    void tick();  // every beat
+    void tick() override;
     WriterFacts::Files facts() const;
 
 private:

@@ -4,7 +4,6 @@
 #include <algorithm>
 
 #include "common/base/text.h"
-#include "metad/service/sessions/conflicts.h"
 #include "metad/service/sessions/session_service.h"
 
 namespace lumeofs::metad {
@@ -16,23 +15,19 @@ constexpr size_t kSessionsReadPerBeat = 500;
 constexpr size_t kInspectionsPerBeat = 4;  // each walks all write leases
 constexpr size_t kNotesPerBeat = 16;
 constexpr size_t kMountTextMax = 256;
-constexpr std::string_view kIdleNote = "idle", kWritingNote = "writing";
-
-std::string loss_note(const ClientTraffic& traffic) {
-    return traffic.lost_in_crash == 0 ? "" : "lost " + std::to_string(traffic.lost_in_crash);
-}
 
 }  // namespace
 
 void WriterWatch::tick() {
     follow_sessions();
     inspect_leases();
-    if (leader_.format() >= 3 && proposals_ == 0) update_notes();
+    if (leader_.format().has(Feature::writer_notes) && proposals_ == 0) update_notes();
 }
 
 const LiveSession* WriterWatch::find(SessionId id) const {
-    const auto parked = sessions_.parked().find(id);
-    return parked != sessions_.parked().end() ? &parked->second : leader_.sessions.active(id);
+    const auto parked = sessions_.dormant().parked().find(id);
+    return parked != sessions_.dormant().parked().end() ? &parked->second
+                                                        : leader_.sessions.active(id);
 }
 
 void WriterWatch::follow_sessions() {
@@ -52,7 +47,7 @@ void WriterWatch::follow_sessions() {
         watched_.at(std::min(newest->second, id)).remounted_at = leader_.loop.now();
         newest->second = std::max(newest->second, id);
     };
-    for (const auto& [id, session] : sessions_.parked()) watch(id);
+    for (const auto& [id, session] : sessions_.dormant().parked()) watch(id);
     for (const auto& [id, session] : leader_.sessions) watch(id);
 }
 
@@ -74,78 +69,70 @@ void WriterWatch::inspect_leases() {
     }
 }
 
-const DirectiveRow* WriterWatch::note(SessionId id, std::string_view word) const {
-    return leader_.directive(Directive::dormant, NodeId{id.value}, word);
-}
-
-std::string_view WriterWatch::verdict(const LiveSession& session) const {
-    if (!sessions_.is_asleep(session.id)) return "";
+std::optional<WriterWatch::Verdict> WriterWatch::verdict(const LiveSession& session) const {
+    if (!sessions_.dormant().is_asleep(session.id)) return std::nullopt;
     const Watched& watched = watched_.at(session.id);
-    if (watched.remounted_at && *watched.remounted_at >= session.last_renewed) return kIdleNote;
-    for (const std::string_view word : {kIdleNote, kWritingNote}) {
-        const DirectiveRow* noted = note(session.id, word);
-        if (noted && noted->since >= sessions_.dormancy(session.id)->since) return word;
+    if (watched.remounted_at && *watched.remounted_at >= session.last_renewed) return Verdict::idle;
+    for (const Verdict one : {Verdict::idle, Verdict::writing}) {
+        const auto noted = record::DormancyVerdict::load(leader_.records(), session.id, one);
+        if (noted && noted->since >= sessions_.dormant().find(session.id)->since) return one;
     }
-    if (session.traffic.unwritten_bytes > 0) return kWritingNote;
+    if (session.traffic.unwritten_bytes > 0) return Verdict::writing;
     if (session.outage.was_writing || watched.held_write_lease.value_or(false))
-        return session.outage.hung_up ? "" : kWritingNote;
-    return watched.held_write_lease.has_value() ? kIdleNote : "";
+        return session.outage.hung_up ? std::nullopt : std::optional(Verdict::writing);
+    return watched.held_write_lease.has_value() ? std::optional(Verdict::idle) : std::nullopt;
 }
 
-bool WriterWatch::is_obsolete(const DirectiveRow& row) const {
-    const SessionId id{row.node.value};
+bool WriterWatch::is_obsolete(const record::WriterNote& note) const {
+    const SessionId id = note.session;
     const LiveSession* session = find(id);
     if (!session) return true;
     if (!watched_.contains(id)) return false;
-    if (row.word == kIdleNote || row.word == kWritingNote)
-        return row.word != verdict(*session) || row.since < sessions_.dormancy(id)->since;
-    return session->traffic.has_reported && row.word != loss_note(session->traffic);
+    if (note.verdict)
+        return note.verdict != verdict(*session) ||
+               note.since < sessions_.dormant().find(id)->since;
+    return session->traffic.has_reported && note.lost_inodes != session->traffic.lost_in_crash;
 }
 
 // A proposal that fails is repeated in the next beat.
 void WriterWatch::update_notes() {
-    std::vector<std::pair<DirectiveRow, bool>> changes;  // true: withdraw it
+    const Records& records = leader_.records();
+    std::vector<RecordChange> changes;
     for (const auto& [id, watched] : watched_) {
         const LiveSession& session = *find(id);
-        for (const std::string& word :
-             {std::string(verdict(session)), loss_note(session.traffic)}) {
-            if (word.empty() || note(id, word)) continue;
-            changes.emplace_back(DirectiveRow{.kind = Directive::dormant,
-                                              .node = NodeId{id.value},
-                                              .word = word,
-                                              .amount = Dormancy::kAsleepMarked},
-                                 false);
-        }
+        if (const auto found = verdict(session);
+            found && !record::DormancyVerdict::load(records, id, *found))
+            changes.push_back(record::DormancyVerdict{id, *found}.save());
+        const uint64_t lost = session.traffic.lost_in_crash;
+        if (lost != 0 && !record::LostChanges::load(records, id, lost))
+            changes.push_back(record::LostChanges{id, lost}.save());
     }
-    for (const DirectiveRow& row : leader_.directives()) {
-        if (row.kind == Directive::dormant && !row.word.empty() && is_obsolete(row))
-            changes.emplace_back(row, true);
+    for (const record::WriterNote& note : record::WriterNote::load_all(records)) {
+        if (is_obsolete(note)) changes.push_back(note.erasure);
     }
     // Withdrawals go first, so that clients whose reports keep changing cannot pile up notes.
     std::ranges::reverse(changes);
-    changes.resize(std::min(changes.size(), kNotesPerBeat));
-    for (const auto& [row, withdraws] : changes) {
+    for (size_t i = 0; i < std::min(changes.size(), kNotesPerBeat); ++i) {
         ++proposals_;
-        leader_.direct(
-            row, [this](const Status&) { --proposals_; }, withdraws);
+        leader_.propose(changes[i], [this](const Status&) { --proposals_; });
     }
 }
 
 WriterFacts WriterWatch::facts() const {
     WriterFacts facts;
-    const auto age_of = [this](const DirectiveRow& row) {
-        return std::max<Nanos>(0, leader_.loop.wall_now() - row.since);
+    const auto age_of = [this](const auto& saved) {
+        return std::max<Nanos>(0, leader_.loop.wall_now() - saved.since);
     };
     for (const auto& [id, watched] : watched_) {
         const LiveSession* session = find(id);
         if (!session) continue;
         const ClientTraffic& traffic = session->traffic;
-        if (sessions_.is_asleep(id)) {
-            if (const std::string_view word = verdict(*session); word != kIdleNote) {
-                (word.empty() ? facts.dormant_unknown : facts.dormant_writers)
+        if (sessions_.dormant().is_asleep(id)) {
+            if (const auto found = verdict(*session); found != Verdict::idle) {
+                (found ? facts.dormant_writers : facts.dormant_unknown)
                     .push_back({id,
                                 watched.name,
-                                age_of(*sessions_.dormancy(id)),
+                                age_of(*sessions_.dormant().find(id)),
                                 traffic.unwritten_bytes});
             }
         } else if (session->peer) {
@@ -159,7 +146,7 @@ WriterFacts WriterWatch::facts() const {
             }
         }
         if (traffic.lost_in_crash == 0) continue;
-        const DirectiveRow* noted = note(id, loss_note(traffic));
+        const auto noted = record::LostChanges::load(leader_.records(), id, traffic.lost_in_crash);
         const Nanos age = noted ? age_of(*noted) : leader_.loop.now() - traffic.loss_reported_at;
         if (age < kCrashReportedFor)
             facts.crashed.push_back({id, watched.name, age, traffic.lost_in_crash});

@@ -8,33 +8,33 @@
 //   its connection closed, and its last report had nothing unwritten  unknown
 //   otherwise                                                         writing
 //
-// In format 3, later leaders learn of this from *notes*: directives `dormant` that have a word.
-//   "idle", "writing"   the verdict, until the session wakes
-//   "lost N"            when the loss of N inodes in a crash was first reported
-// Their amount is Dormancy::kAsleepMarked, so that they make no file suspect.
+// With Feature::writer_notes, later leaders learn of this from two records, the *notes*:
+//   DormancyVerdict   the verdict, until the session wakes
+//   LostChanges       when the loss of inodes in a crash was first reported
 // single-thread: the metad loop.
 #pragma once
 
 #include <map>
 #include <optional>
 #include <string>
-#include <string_view>
 #include <tuple>
 
+#include "metad/jobs/base/job.h"
 #include "metad/jobs/writer_facts.h"
-#include "metad/service/metad_service.h"
+#include "metad/namespace/records/sessions.h"
 
 namespace lumeofs::metad {
 
-class WriterWatch {
+class WriterWatch final : public Job {
 public:
-    explicit WriterWatch(const LeaderParts& parts)
-        : leader_(parts.leader), sessions_(parts.sessions) {}
+    explicit WriterWatch(const JobContext& context)
+        : leader_(context.parts.leader), sessions_(context.parts.sessions) {}
 
-    void tick();                // every beat
+    void tick() override;
     WriterFacts facts() const;  // without the incomplete files
 
 private:
+    using Verdict = record::DormancyVerdict::Verdict;
     using MountPoint = std::tuple<std::string, std::string, uint64_t>;  // host, path, credential
     struct Watched {
         std::string name;
@@ -44,9 +44,8 @@ private:
     const LiveSession* find(SessionId id) const;  // also a parked one
     void follow_sessions();
     void inspect_leases();
-    const DirectiveRow* note(SessionId id, std::string_view word) const;
-    std::string_view verdict(const LiveSession& session) const;  // "": unknown, or not dormant
-    bool is_obsolete(const DirectiveRow& row) const;
+    std::optional<Verdict> verdict(const LiveSession& session) const;  // none: unknown, or awake
+    bool is_obsolete(const record::WriterNote& note) const;
     void update_notes();
 
     Leader& leader_;

@@ -76,6 +76,23 @@ class TidyTest(unittest.TestCase):
             self.fires({**tree, "client/base/bad.cc": SOURCE + f'#include "{above}"\n'},
                        "client/base/bad.cc", 3, "must not include the higher layer")
 
+    def test_jobs_and_health_do_not_depend_on_routes(self):
+        source = SOURCE + '#include "metad/admin/office.h"\n'
+        for path in ("metad/jobs/restore/bad.cc", "metad/admin/health/bad.cc"):
+            self.fires({path: source}, path, 3, "must not include")
+
+    def test_raw_directive_rows(self):
+        for line in ("DirectiveRow row;", "auto kind = wire::DirectiveKind::mute;",
+                     "wire::ApplyDirectiveT command;",
+                     '#include "metad/namespace/records/row_access.h"'):
+            source = SOURCE + line + "\n"
+            self.fires({"metad/jobs/bad.cc": source}, "metad/jobs/bad.cc", 3, "use a typed record")
+            self.silent({"metad/namespace/records/good.cc": source})
+
+    def test_private_callback_guard(self):
+        self.fires({"chunkd/store/bad.cc": SOURCE + "std::shared_ptr<char> alive;\n"},
+                   "chunkd/store/bad.cc", 3, "common/base/lifetime.h")
+
     def test_include_circle(self):
         self.fires({"common/base/status.h": HEADER + '#include "common/base/a.h"\n',
                     "common/base/a.h": HEADER + '#include "common/base/status.h"\n'},

@@ -17,8 +17,7 @@ ChunkCensus::Watched ChunkCensus::watched_now() const {
     const bool none_spare = cluster.default_replicas <= cluster.min_write_replicas;
     Watched watched;
     for (const auto& [id, node] : leader_.nodes) {
-        const bool leaves = none_spare ? leader_.is_drained(id)
-                                       : leader_.directive(Directive::decommission, id) != nullptr;
+        const bool leaves = none_spare ? leader_.is_drained(id) : leader_.is_decommissioning(id);
         if (leaves || !leader_.nodes.usable(id)) watched[id] = leader_.state_of(id);
     }
     return watched;
@@ -48,7 +47,7 @@ void ChunkCensus::begin() {
     node_ = watched_.empty() ? NodeId{} : watched_.begin()->first;
     members_ = 1;
     shards_ = false;
-    after_ = {};
+    scan_.restart();
     next_.stop();
     count_page();
 }
@@ -58,7 +57,7 @@ void ChunkCensus::count_page() {
     for (uint32_t left = kCountedPerTask; node_ || members_ < kMaxReplicas;) {
         left -= shards_ ? count_stripes(left) : count_copies(left);
         if (left == 0) return next_.start(kPause, [this] { count_page(); });
-        after_ = {};
+        scan_.restart();
         shards_ = node_ && !shards_;
         if (shards_) continue;
         if (node_) {
@@ -75,20 +74,20 @@ void ChunkCensus::count_page() {
 }
 
 uint32_t ChunkCensus::count_copies(uint32_t most) {
-    const auto rows = node_ ? leader_.state.chunks_of_node(node_, after_, most)
-                            : leader_.state.under_replicated(members_, after_, most);
-    for (const ChunkRow& row : rows) count(row);
-    if (!rows.empty()) after_ = rows.back().id;
-    return static_cast<uint32_t>(rows.size());
+    const auto page = node_ ? scan_.of_node(leader_.state, node_, most)
+                            : scan_.under_replicated(leader_.state, members_, most);
+    for (const ChunkRow& row : page.rows) count(row);
+    scan_.advance(page);
+    return static_cast<uint32_t>(page.rows.size());
 }
 
 uint32_t ChunkCensus::count_stripes(uint32_t most) {
-    const auto ids = leader_.state.stripes_of_node(node_, after_, most);
-    for (ChunkId id : ids) {
+    const auto page = scan_.stripes_of_node(leader_.state, node_, most);
+    for (ChunkId id : page.rows) {
         if (const auto row = leader_.state.any_chunk(id)) count(*row);
-        after_ = id;
     }
-    return static_cast<uint32_t>(ids.size());
+    scan_.advance(page);
+    return static_cast<uint32_t>(page.rows.size());
 }
 
 bool ChunkCensus::is_away(NodeId node) const {

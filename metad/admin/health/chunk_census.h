@@ -9,6 +9,7 @@
 #pragma once
 
 #include "metad/admin/health/facts.h"
+#include "metad/service/leader/chunk_scan.h"
 #include "metad/service/leader/leader.h"
 
 namespace lumeofs::metad {
@@ -51,7 +52,7 @@ private:
     NodeId node_;
     bool shards_ = false;  // of that node, after its copies
     uint32_t members_ = 0;
-    ChunkId after_;
+    ChunkScan scan_;
 };
 
 }  // namespace lumeofs::metad

@@ -5,6 +5,7 @@
 
 #include "common/admin/problem_table.h"
 #include "metad/admin/health/facts.h"
+#include "metad/jobs/base/polling.h"
 
 namespace lumeofs::metad {
 
@@ -27,16 +28,14 @@ struct Problem {
 
 // The gravest first.
 std::vector<Problem> diagnose(const Facts& facts);
-void diagnose_mirror(const Facts& facts, std::vector<Problem>& found);   // mirrors.cc
-void diagnose_restore(const Facts& facts, std::vector<Problem>& found);  // backups.cc
+void diagnose_mirror(const Facts& facts, std::vector<Problem>& found);
+void diagnose_restore(const Facts& facts, std::vector<Problem>& found);
 void diagnose_settings(const Facts& facts, std::vector<Problem>& found);
 void diagnose_writers(const WriterFacts& facts, std::vector<Problem>& found);
-// snapshot_routes.cc
 void diagnose_snapshots(const Facts& facts, std::vector<Problem>& found);
 // "damaged", "degraded" or "healthy", by the gravest problem that is not muted.
 std::string_view health_of(const std::vector<Problem>& problems);
 
-bool answers(const ConsensusStatus::Member& metad);
 // How many more may fail: metads while the cluster serves, chunkds without a loss.
 size_t spare_metads(const Facts& facts);
 size_t spare_chunkds(const Facts& facts);

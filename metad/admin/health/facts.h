@@ -8,10 +8,10 @@
 
 #include "common/admin/api.h"
 #include "common/wire/messages.h"
+#include "metad/jobs/snapshots/snapshot_trouble.h"
+#include "metad/jobs/volumes/volume_facts.h"
 #include "metad/jobs/writer_facts.h"
-#include "metad/placement/hosts.h"
 #include "metad/service/leader/disk_room.h"
-#include "metad/service/leader/volume_map.h"
 
 namespace lumeofs::metad {
 
@@ -72,6 +72,11 @@ struct ChunkdFacts {
     double used_percent() const { return percent(used_bytes, used_bytes + free_bytes); }
 };
 
+struct Daemon {
+    std::string name, address;
+    bool is_metad = false;
+};
+
 // A daemon's account of itself (GET /status).
 struct Seen {
     Json status;
@@ -94,19 +99,6 @@ struct NewerFiles {
     std::vector<std::string> first;
 };
 
-// A volume besides `default`.
-struct VolumeFacts {
-    Volume volume;
-    Json share;                       // what its leader says (volume_ways.cc); null: nobody leads
-    std::map<NodeId, Json> replicas;  // what each metad says that has files of it
-
-    NodeId leader() const { return NodeId{share["leader"].number()}; }
-    // As its followers say. It may serve, though it has not answered the survey.
-    NodeId followed() const;
-    std::vector<NodeId> not_empty() const;  // a replica that is not open may have anything
-    std::vector<Seat> seats() const;
-};
-
 struct MirrorFacts {
     bool serves = false, is_deposed = false, is_split = false;
     Nanos every = 0;
@@ -127,11 +119,6 @@ struct FullQuotas {
     };
     size_t count = 0;
     std::vector<One> first = {};
-};
-
-struct SnapshotTrouble {
-    bool is_rollback = false;  // else a schedule
-    std::string about, title, command;
 };
 
 // Facts is large on purpose: it has a field for each thing that can be wrong.

@@ -6,6 +6,10 @@
 #include "common/base/words.h"
 #include "metad/admin/health/quota_states.h"
 #include "metad/jobs/base/paths.h"
+#include "metad/namespace/records/nodes.h"
+#include "metad/namespace/records/restore.h"
+#include "metad/namespace/records/upkeep.h"
+#include "metad/namespace/records/write_fence.h"
 #include "metad/service/chunks/copy_checks.h"
 #include "metad/service/old_metadata.h"
 #include "metad/service/repair/mover.h"
@@ -57,15 +61,21 @@ Progress repair_of(const Leader& leader, const ChunkCount& count, Nanos due_sinc
     return task;
 }
 
-Progress drain_of(const LeaderParts& at, const DirectiveRow& asked, const ChunkCount& count) {
-    const bool for_good = asked.kind == Directive::decommission;
+struct DrainOrder {
+    NodeId node;
+    Nanos since = 0;
+    std::optional<uint64_t> chunks_at_start = {};  // of a decommission; none: a maintenance
+};
+
+Progress drain_of(const LeaderParts& at, const DrainOrder& asked, const ChunkCount& count) {
+    const bool for_good = asked.chunks_at_start.has_value();
     const Purpose purpose{Purpose::drain, asked.node};
     Progress task = progress_of(at.leader, for_good ? "decommission" : "maintenance", purpose);
     const ChunkCount::OfNode of = count.of(asked.node);
     task.started = asked.since;
     task.left = for_good ? of.held : of.needed;
     task.bytes_left = of.bytes * (task.left == 0 ? 0 : 1);
-    if (for_good && count.whole) task.done = std::max(asked.amount, of.held) - of.held;
+    if (for_good && count.whole) task.done = std::max(*asked.chunks_at_start, of.held) - of.held;
     if (task.left == 0 && count.whole) {
         task.state = "done";
     } else if (!at.leader.pace.is_under_way(purpose)) {
@@ -77,14 +87,14 @@ Progress drain_of(const LeaderParts& at, const DirectiveRow& asked, const ChunkC
 }
 
 Progress rebalance_of(const LeaderParts& at) {
-    const DirectiveRow* asked = at.leader.directive(Directive::rebalance);
-    if (asked == nullptr) return {"rebalance"};
+    const auto asked = record::Rebalance::load(at.leader.records());
+    if (!asked) return {"rebalance"};
     const Balancer& balancer = at.mover.balancer();
-    if (asked->until != 0) {
+    if (!asked->is_running()) {
         const char* why = balancer.loads().is_even()
                               ? ""
                               : "as balanced as chunk sizes, zones and free space allow";
-        return {"rebalance", "done", why, asked->amount};
+        return {"rebalance", "done", why, asked->chunks_moved};
     }
     Progress task = progress_of(at.leader, "rebalance", {Purpose::rebalance});
     task.started = asked->since;
@@ -134,14 +144,15 @@ ChunkdFacts chunkd_of(const LeaderParts& at,
     node.incarnation = row.incarnation.value;
     node.pending_orders = live.orders.size();
     node.sent_heartbeat = live.last_beat != 0;
-    if (const DirectiveRow* asked = leader.directive(Directive::maintenance, row.id)) {
+    if (const auto asked =
+            record::Maintenance::load(leader.records(), row.id, leader.loop.wall_now())) {
         node.maintenance_until = asked->until;
         node.waited_for = asked->until - leader.loop.wall_now();
-        node.migration = drain_of(at, *asked, count);
+        node.migration = drain_of(at, {row.id, asked->since}, count);
     }
-    if (const DirectiveRow* asked = leader.directive(Directive::decommission, row.id)) {
+    if (const auto asked = record::Decommission::load(leader.records(), row.id)) {
         node.decommissioning = true;
-        node.migration = drain_of(at, *asked, count);
+        node.migration = drain_of(at, {row.id, asked->since, asked->chunks_at_start}, count);
     }
     return node;
 }
@@ -248,8 +259,7 @@ Facts gather(const LeaderParts& at,
     facts.wanted = leader.state.cluster().default_replicas;
     facts.least = leader.state.cluster().min_write_replicas;
     for (const NodeRow& row : leader.node_rows()) {
-        if (!leader.nodes.contains(row.id) || leader.directive(Directive::removed, row.id))
-            continue;
+        if (!leader.nodes.contains(row.id) || leader.is_removed(row.id)) continue;
         facts.chunkds.push_back(chunkd_of(at, row, count, seen));
         if (leader.nodes.usable(row.id)) facts.lost_chunks += leader.nodes.at(row.id).lost_chunks;
     }
@@ -265,7 +275,7 @@ Facts gather(const LeaderParts& at,
     facts.group = leader.consensus.status();
     facts.group.leader = leader.consensus.leader();
     facts.leader_disk = leader.disk;
-    facts.metadata_old = leader.directive(Directive::outdated) != nullptr;
+    facts.metadata_old = record::OutdatedMetadata::exists(leader.records());
     facts.generation = leader.state.cluster().generation;
     facts.adopting = at.old.is_adopting();
     facts.group_has_room = leader.consensus.has_room();
@@ -290,11 +300,11 @@ Facts gather(const LeaderParts& at,
     name_damaged_files(at, damaged, paths, &facts);
     facts.repair = repair_of(leader, count, repair_due_since);
     facts.rebalance = rebalance_of(at);
-    if (const DirectiveRow* fence = leader.directive(Directive::write_fence))
+    if (const auto fence = record::WriteFence::load(leader.records()))
         facts.fenced_for = std::max<Nanos>(0, leader.loop.wall_now() - fence->since);
     facts.mirror = mirror_facts(at);
     facts.full_quotas = gather_full_quotas(at.leader);
-    facts.clients_attach = at.sessions.recovering();
+    facts.clients_attach = at.sessions.recovery().is_running();
     facts.stuck_clients = stuck_clients(leader, paths);
     for (InodeId dir : recovery_directories_with_files(at.leader)) {
         if (facts.recovery_directories.size() < kFilesNamed)

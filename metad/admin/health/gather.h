@@ -4,6 +4,7 @@
 #pragma once
 
 #include "metad/admin/health/facts.h"
+#include "metad/admin/health/file_finder.h"
 #include "metad/jobs/restore/review.h"
 #include "metad/service/metad_service.h"
 
@@ -15,7 +16,8 @@ Facts gather(const LeaderParts& at,
              const std::map<std::string, Seen>& seen,
              Nanos repair_due_since,
              DamagedFiles& damaged);
-std::optional<MirrorFacts> mirror_facts(const LeaderParts& at);  // mirrors.cc
+std::optional<MirrorFacts> mirror_facts(const LeaderParts& at);  // mirror_health.cc
+std::string volume_of(const Leader& leader);                     // its name
 // Chunks that repair cannot help now, by the reason.
 std::vector<std::pair<std::string, uint64_t>> blocked_repairs(const ChunkCount& count);
 std::string client_name(ClusterReads& state, SessionId session);  // "web1:/mnt"

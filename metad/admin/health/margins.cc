@@ -43,10 +43,6 @@ size_t count_zones(const Facts& facts, NodeId without) {
     return zones.size();
 }
 
-bool answers(const ConsensusStatus::Member& metad) {
-    return !metad.came_back_empty && metad.silent_for <= kElectionTimeoutMax;
-}
-
 size_t spare_metads(const Facts& facts) {
     return static_cast<size_t>(std::max(0, beyond_majority(facts, {})));
 }

@@ -6,22 +6,22 @@
 
 namespace lumeofs::metad {
 
-void RepairEvents::follow(Here& here, const Facts& facts) {
+void RepairEvents::follow(const Facts& facts, Nanos now, const EventSink& report_event) {
     for (const auto& [name, seen] : facts.seen) {
         const uint64_t blocks = seen.status["repaired_blocks"].number();
         Reported& last = reported_[name];
         if (const std::string start = seen.status["start"].text();
             start != last.start || blocks < last.blocks)
             last = {start, 0, 0};
-        if (blocks == last.blocks || here.loop.now() < last.quiet_until) continue;
+        if (blocks == last.blocks || now < last.quiet_until) continue;
         last.blocks = blocks;
-        last.quiet_until = here.loop.now() + kMinute;
-        here.note(LogLevel::warn,
-                  "BLOCKS_REPAIRED",
-                  name,
-                  fmt::format("{} has repaired {} since it started: check its disks",
-                              name,
-                              count_text(blocks, "corrupt block")));
+        last.quiet_until = now + kMinute;
+        report_event(LogLevel::warn,
+                     "BLOCKS_REPAIRED",
+                     name,
+                     fmt::format("{} has repaired {} since it started: check its disks",
+                                 name,
+                                 count_text(blocks, "corrupt block")));
     }
 }
 

@@ -8,7 +8,7 @@
 #include <map>
 #include <string>
 
-#include "metad/admin/here.h"
+#include "metad/jobs/base/job.h"
 
 namespace lumeofs::metad {
 
@@ -16,7 +16,7 @@ struct Facts;
 
 class RepairEvents {
 public:
-    void follow(Here& here, const Facts& facts);
+    void follow(const Facts& facts, Nanos now, const EventSink& report_event);
 
 private:
     struct Reported {

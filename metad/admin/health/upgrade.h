@@ -6,10 +6,12 @@
 // way back: both hold it up. It rises by itself when nothing has done so for kFormatPatience of one
 // leadership, or by order. All nodes are asked again just before. One that goes back in the moment
 // between is told by its next start that it is too late.
-// Pure.
+// Pure, except for FormatWatch, which runs on the metad loop.
 #pragma once
 
 #include "common/admin/api.h"
+#include "metad/admin/health/facts.h"
+#include "metad/jobs/base/job.h"
 
 namespace lumeofs::metad {
 
@@ -19,6 +21,8 @@ struct NodeRelease {
     std::string name;
     Json said;  // its answer to GET /release or GET /status; null: none
 };
+
+using Releases = std::vector<NodeRelease>;
 
 struct FormatOutlook {
     uint64_t newest = 0;         // that the cluster has, or any node can work in
@@ -40,6 +44,27 @@ public:
 
 private:
     std::optional<Nanos> since_;
+};
+
+class FormatWatch {
+public:
+    using ReleasesDone = std::function<void(const std::vector<Daemon>&, const Releases&)>;
+
+    explicit FormatWatch(const JobContext& context)
+        : leader_(context.parts.leader),
+          asker_(context.asker),
+          report_event_(context.report_event) {}
+
+    void tick(const std::map<std::string, Seen>& surveyed);  // every beat
+    void raise(const ApiDone& done);
+    void ask_releases(const ReleasesDone& then);  // also of the daemons that are offline
+    std::optional<Nanos> time_left() const { return clock_.left(leader_.loop.now()); }
+
+private:
+    Leader& leader_;
+    Asker& asker_;
+    const EventSink report_event_;
+    FormatClock clock_;
 };
 
 }  // namespace lumeofs::metad

@@ -3,7 +3,6 @@
 
 #include "common/base/planted_bug.h"
 #include "common/base/volume_words.h"
-#include "metad/jobs/volumes/volume_desk.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -165,29 +164,6 @@ void look_at_replicas(const VolumeFacts& one, bool was_restored, std::vector<Pro
 }
 
 }  // namespace
-
-NodeId VolumeFacts::followed() const {
-    for (const auto& [node, said] : replicas) {
-        if (const NodeId other{said["follows"].number()}) return other;
-    }
-    return {};
-}
-
-std::vector<NodeId> VolumeFacts::not_empty() const {
-    std::vector<NodeId> metads;
-    for (const auto& [node, said] : replicas) {
-        if (said["last_index"].is_null() || said["last_index"].number() != 0)
-            metads.push_back(node);
-    }
-    return metads;
-}
-
-std::vector<Seat> VolumeFacts::seats() const {
-    std::vector<Seat> all;
-    for (const Json& one : share["seats"].items())
-        all.push_back({NodeId{one["node"].number()}, one["votes"].flag(), one["well"].flag()});
-    return all;
-}
 
 std::string add_counts(const std::vector<VolumeFacts>& volumes,
                        const Watched& nodes,

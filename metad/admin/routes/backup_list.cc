@@ -45,7 +45,7 @@ void list_backup_files(Here& here, const ApiRequest& request, const ApiDone& don
         names.push_back(metad_name(member.node));
         addresses.push_back(member.address);
     }
-    const auto schedule = backup::schedule_in(here.state.directives());
+    const auto schedule = backup::schedule_in(here.state.records());
     const Json plan = schedule ? schedule->json() : Json();
     const ApiRequest own{"GET", "/backups", {{"limit", limit}, {"own", true}}};
     here.asker.ask_all(addresses, own, kSecond, [=](const std::vector<ApiAnswer>& answers) mutable {

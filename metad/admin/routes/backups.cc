@@ -2,8 +2,10 @@
 // Backups of the metadata: the schedule, a file on this metad's host, or a stream to the asker.
 // And what a restore leaves to people: newer data, and copies that nobody knows.
 #include "common/base/words.h"
+#include "metad/admin/health/file_finder.h"
 #include "metad/admin/routes.h"
 #include "metad/backup/keeper.h"
+#include "metad/namespace/records/backup_schedule.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -14,19 +16,19 @@ Result<backup::Keeper*> keeper_of(const Here& here) {
 }
 
 Json schedule_json(const Here& here) {
-    const auto schedule = backup::schedule_in(here.state.directives());
+    const auto schedule = backup::schedule_in(here.state.records());
     return schedule ? schedule->json() : Json();
 }
 
 // One after the other; the newest one last, so that no older one comes into force.
 void withdraw_schedules(Office& at, const std::string& kept, const ApiDone& done) {
-    std::optional<DirectiveRow> oldest;
-    for (const DirectiveRow& row : at.leader.state.directives()) {
-        if (backup::is_schedule(row) && row.word != kept && (!oldest || row.since < oldest->since))
-            oldest = row;
+    std::optional<record::BackupSchedule> oldest;
+    for (const auto& one : record::BackupSchedule::load_all(at.leader.state.records())) {
+        if (one.definition != kept && (!oldest || one.since < oldest->since)) oldest = one;
     }
     if (!oldest) return done({200, {{"schedule", schedule_json(at.here)}}});
-    at.direct(*oldest, true, done, [=, &at] { withdraw_schedules(at, kept, done); });
+    at.leader.propose(oldest->erase(),
+                      on_success(done, [=, &at] { withdraw_schedules(at, kept, done); }));
 }
 
 Json review_json(const Review& review, bool is_wanted) {
@@ -41,42 +43,11 @@ ApiAnswer still_looking(std::string_view next) {
         409, "busy", "the chunk servers are still being queried: nothing has changed", next);
 }
 
-void look_at_newer(const Facts& facts, std::vector<Problem>& found) {
-    if (facts.newer.count == 0) return;
-    found.push_back({"CHUNKS_NEWER",
-                     "",
-                     fmt::format("{}{} whose data may be newer than the restored metadata",
-                                 facts.newer.whole ? "" : "at least ",
-                                 count_text(facts.newer.count, "file")),
-                     {{"list the files", "lumeofs backup newer"},
-                      {"when they are checked or replaced", "lumeofs backup newer --accept"}},
-                     "",
-                     facts.newer.count,
-                     facts.newer.first});
-}
-
-void look_at_unknown(const Facts& facts, std::vector<Problem>& found) {
-    if (facts.unknown_copies == 0) return;
-    found.push_back({"CHUNKS_UNKNOWN",
-                     "",
-                     fmt::format("{} ({}) from after the restore point",
-                                 count_text(facts.unknown_copies, "unreferenced replica"),
-                                 size_text(facts.unknown_bytes)),
-                     {{"review and free them", "lumeofs gc resume"}},
-                     "",
-                     facts.unknown_copies});
-}
-
 }  // namespace
-
-void diagnose_restore(const Facts& facts, std::vector<Problem>& found) {
-    look_at_newer(facts, found);
-    look_at_unknown(facts, found);
-}
 
 Json own_backups(const Here& here) { return here.backups ? here.backups->status() : Json(); }
 Nanos last_backup(const Here& here) { return here.backups ? here.backups->last_success() : 0; }
-Json restored_to(const Leader& leader) { return backup::restored_to(leader.directives()); }
+Json restored_to(const Leader& leader) { return backup::restored_to(leader.records()); }
 
 void show_or_write_backup(Here& here, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(backup::Keeper* const keeper, keeper_of(here));
@@ -95,9 +66,8 @@ void set_backup_schedule(Office& at, const ApiRequest& request, const ApiDone& d
     if (request.method == "DELETE") return withdraw_schedules(at, "", done);
     LFS_OR_ANSWER(const auto schedule, backup::Schedule::parse(request.arguments));
     const std::string word = schedule.json().compact();
-    at.direct({backup::kDirective, {}, word}, false, done, [=, &at] {
-        withdraw_schedules(at, word, done);
-    });
+    at.leader.propose(record::BackupSchedule{word}.save(),
+                      on_success(done, [=, &at] { withdraw_schedules(at, word, done); }));
 }
 
 void open_backup_stream(Here& here, const ApiRequest&, const ApiDone& done) {
@@ -119,7 +89,7 @@ void read_backup_stream(Here& here, const ApiRequest& request, const ApiDone& do
 void list_newer(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const uint64_t limit, request.limit());
     LFS_OR_ANSWER(uint64_t next, request.after());
-    const Review& review = at.review;
+    const Review& review = at.jobs.review;
     const bool is_open = review.is_open();
     const size_t count = is_open ? review.files().size() : 0;
     std::vector<Json> items;
@@ -136,16 +106,16 @@ void list_newer(Office& at, const ApiRequest& request, const ApiDone& done) {
 }
 
 void accept_newer(Office& at, const ApiRequest&, const ApiDone& done) {
-    if (!at.review.is_open()) return done({200, {{"message", "there is nothing to accept"}}});
-    if (!at.review.is_done()) return done(still_looking("lumeofs backup newer"));
-    if (const auto away = at.review.not_asked(); !away.empty()) {
+    if (!at.jobs.review.is_open()) return done({200, {{"message", "there is nothing to accept"}}});
+    if (!at.jobs.review.is_done()) return done(still_looking("lumeofs backup newer"));
+    if (const auto away = at.jobs.review.not_asked(); !away.empty()) {
         return done(api_error(409,
                               "conflict",
                               away[0] + " may know of more files: start it, or remove it",
                               "lumeofs status"));
     }
-    const std::string files = count_text(at.review.most_files(), "file");
-    at.review.accept([=](const Status& status) {
+    const std::string files = count_text(at.jobs.review.most_files(), "file");
+    at.jobs.review.accept([=](const Status& status) {
         if (!status.is_ok()) return done(api_error(status));
         done({200, {{"message", "accepted: " + files + " with newer data, marked as checked"}}});
     });
@@ -154,12 +124,13 @@ void accept_newer(Office& at, const ApiRequest&, const ApiDone& done) {
 // The order repeats the number that a person has seen.
 void show_or_free_unknown(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const uint64_t agreed, request.number("copies", 0, 0, INT64_MAX));
-    at.review.look_for_unknown();
-    const auto [copies, bytes] = at.review.unknown();
-    const Json found = review_json(at.review, true).merge({{"copies", copies}, {"bytes", bytes}});
+    at.jobs.review.look_for_unknown();
+    const auto [copies, bytes] = at.jobs.review.unknown();
+    const Json found =
+        review_json(at.jobs.review, true).merge({{"copies", copies}, {"bytes", bytes}});
     if (!request.is_order()) return done({200, found});
-    if (!at.review.is_done()) return done(still_looking("lumeofs gc resume"));
-    if (at.review.may_relink_unknown()) {
+    if (!at.jobs.review.is_done()) return done(still_looking("lumeofs gc resume"));
+    if (at.jobs.review.may_relink_unknown()) {
         return done(api_error(409,
                               "conflict",
                               "restored files may need some of these replicas: first start the "
@@ -175,7 +146,7 @@ void show_or_free_unknown(Office& at, const ApiRequest& request, const ApiDone& 
                         agreed),
             "lumeofs gc resume"));
     }
-    at.review.free_unknown([=](const Status& status) {
+    at.jobs.review.free_unknown([=](const Status& status) {
         done(status.is_ok() ? ApiAnswer{200, found} : api_error(status));
     });
 }

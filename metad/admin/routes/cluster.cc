@@ -185,7 +185,7 @@ void report_without_leader(Here& here,
 void cluster_status(Office& at, const ApiRequest& request, const ApiDone& done) {
     const bool is_brief = request.from.role == Role::client &&
                           (request.from.login.is_set() || !at.leader.settings.exports->empty());
-    at.report([&at, done, is_brief](const Report& report) {
+    at.health.report([&at, done, is_brief](const Report& report) {
         const Json all = status_json(at.leader, report);
         Json brief;
         for (const char* key : {"health", "can_read", "can_write"}) brief.set(key, all[key]);
@@ -200,7 +200,7 @@ void cluster_health(Here& here, const ApiRequest& request, const ApiDone& done) 
             const bool refused = strict && health_of(report.problems) != "healthy";
             done({refused ? 503 : 200, health_json(report, here.loop.wall_now())});
         };
-    if (Office* office = here.office()) return office->report(tell);
+    if (Office* office = here.office()) return office->health.report(tell);
     Facts facts;
     facts.group = here.consensus.status();
     const NodeId leader = std::exchange(facts.group.leader, {});
@@ -214,7 +214,7 @@ void cluster_health(Here& here, const ApiRequest& request, const ApiDone& done) 
 
 void own_health(Here& here, const ApiRequest&, const ApiDone& done) {
     const bool led = static_cast<bool>(here.consensus.leader());
-    const bool serving = led && !here.state.has_directive(Directive::outdated, {});
+    const bool serving = led && !here.state.is_outdated();
     done({serving ? 200 : 503,
           {{"status",
             serving ? "ok"
@@ -287,7 +287,7 @@ void list_sessions(Office& at, const ApiRequest& request, const ApiDone& done) {
         owed.emplace(recall.session, recall.ino);
     Paths paths(leader.state);
     std::vector<Json> items;
-    const auto& parked = at.parts.sessions.parked();
+    const auto& parked = at.parts.sessions.dormant().parked();
     std::map<SessionId, const LiveSession*> sessions;
     for (auto it = leader.sessions.first_after(SessionId{after}); it != leader.sessions.end(); ++it)
         sessions.emplace(it->first, &it->second);

@@ -4,6 +4,7 @@
 #include "metad/admin/health/volume_trouble.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/legacy_fields.h"
+#include "metad/namespace/records/nodes.h"
 #include "metad/service/old_metadata.h"
 
 namespace lumeofs::metad {
@@ -84,9 +85,7 @@ Status check_hosts_are_members(Here& here) {
         if (may_host) hosts.insert(metad);
     }
     for (const NodeId metad : hosts) {
-        if (!cluster.address_of(metad).empty() ||
-            cluster.state.has_directive(Directive::retired, metad))
-            continue;
+        if (!cluster.address_of(metad).empty() || cluster.state.is_retired(metad)) continue;
         return Status(Errc::conflict,
                       fmt::format("{0} may have a newer replica of this volume, but is no longer a "
                                   "member: run `lumeofs raft add {0} --learner` first. If it is "
@@ -148,7 +147,8 @@ void take_in(Here& here, const GroupOrder& order, const ApiDone& done) {
         }
         Office* office = answer.is_ok() ? here.office() : nullptr;
         if (office == nullptr) return done(answer);
-        office->direct({Directive::retired, order.node}, true, done, [=] { done(answer); });
+        office->leader.propose(record::RetiredMetad{order.node}.erase(),
+                               on_success(done, [=] { done(answer); }));
     });
 }
 
@@ -222,24 +222,24 @@ void remove_member(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const NodeId id, metad_named(request.subject));
     const auto members = at.here.consensus.status().members;
     if (std::ranges::count(members, id, &ConsensusStatus::Member::node) == 0 &&
-        !at.leader.directive(Directive::retired, id)) {
+        !record::RetiredMetad::exists(at.leader.records(), id)) {
         return done(api_error(
             404, "not_found", metad_name(id) + " is not a member", "lumeofs raft members"));
     }
     // Not from inside the apply of the directive.
     const Task remove = [=, &at] {
         at.leader.loop.post(at.leader.guarded([=, &at] {
-            at.hear_metads(at.leader.loop.now(), [=, &at] {
+            at.health.hear_metads(at.leader.loop.now(), [=, &at] {
                 order_group(at.here, {GroupOrder::remove, id}, done);
             });
         }));
     };
-    at.volumes.survey([=, &at] {
+    at.jobs.volumes.survey([=, &at] {
         Facts facts;
-        facts.volumes = at.volumes.facts();
+        facts.volumes = at.jobs.volumes.facts();
         if (const std::string why = why_volumes_need(facts, id); !why.empty())
             return done(api_error(409, "conflict", "without it " + why, "lumeofs volume query"));
-        at.direct({Directive::retired, id}, false, done, remove);
+        at.leader.propose(record::RetiredMetad{id}.save(), on_success(done, remove));
     });
 }
 

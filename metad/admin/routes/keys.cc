@@ -6,6 +6,7 @@
 #include "common/wire/codec.h"
 #include "common/wire/frame.h"
 #include "metad/admin/routes.h"
+#include "metad/namespace/records/cluster.h"
 #include "metad/service/leader/porter.h"
 
 namespace lumeofs::metad {
@@ -13,10 +14,6 @@ namespace {
 
 constexpr size_t kHoldersNamed = 20;
 constexpr size_t kReconnectsAtOnce = 100;  // that a metad takes without a noticeable pause
-
-DirectiveRow generation_row(const char* word, uint16_t generation) {
-    return {Directive::keys, {}, word, 0, 0, generation};
-}
 
 // `then` gets a sentence for each of the other metads whose answer is not good.
 void ask_other_metads(Office& at,
@@ -66,7 +63,7 @@ void find_behind(Office& at, const std::function<void(const std::vector<std::str
             if (row && key && key->generation == current && live.key_generation < current)
                 behind.push_back(fmt::format("{}:{}{}", row->host, row->mount, advice));
         }
-        for (const VolumeFacts& one : at.volumes.facts()) {
+        for (const VolumeFacts& one : at.jobs.volumes.facts()) {
             for (const Json& used : one.share["keys"].items()) {
                 const wire::CredentialT* key = leader.state.credential(used["id"].number());
                 if (key && key->generation == current && used["generation"].number() < current)
@@ -80,10 +77,10 @@ void find_behind(Office& at, const std::function<void(const std::vector<std::str
 // Tokens that were given out in an older generation, and of which one copy is renewed. Nobody can
 // know of further copies.
 std::vector<Json> find_copied(Leader& leader) {
-    const DirectiveRow* rotation = leader.directive(Directive::keys, {}, "current");
+    const auto rotation = record::KeyGeneration::load(leader.records(), record::KeyStage::current);
     std::vector<Json> names;
     for (const auto& [id, key] : leader.state.credentials()) {
-        if (rotation && key.made_ns < rotation->since && key.generation >= rotation->amount &&
+        if (rotation && key.made_ns < rotation->since && key.generation >= rotation->generation &&
             key.node == 0 && !leader.passes.has_ended(id))
             names.emplace_back(name_of(key));
     }
@@ -93,9 +90,9 @@ std::vector<Json> find_copied(Leader& leader) {
 // How long retiring should wait for KeyRenewal, because too many would reconnect at once.
 Nanos renewal_left(Office& at) {
     Leader& leader = at.leader;
-    const DirectiveRow* rotation = leader.directive(Directive::keys, {}, "current");
+    const auto rotation = record::KeyGeneration::load(leader.records(), record::KeyStage::current);
     const size_t connections =
-        leader.sessions.size() + (at.volumes.facts().size() + 1) * leader.nodes.size();
+        leader.sessions.size() + (at.jobs.volumes.facts().size() + 1) * leader.nodes.size();
     if (!rotation || connections <= kReconnectsAtOnce) return 0;
     constexpr Nanos kWhole = KeyRenewal::kDelay + KeyRenewal::kDuration + 5 * kBeat;
     return std::clamp<Nanos>(rotation->since + kWhole - leader.cluster_time(), 0, kWhole);
@@ -111,11 +108,15 @@ Json generations_json(Office& at, const std::vector<std::string>& behind) {
             {"retire_after_ms", renewal_left(at) / kMillisecond}};
 }
 
-void commit_generation(Office& at, const char* word, uint16_t generation, const ApiDone& done) {
-    at.direct(generation_row(word, generation), false, done, [=, &at] {
-        const Status kept = follow_generations(at.leader.state, *at.leader.settings.keys);
-        kept.is_ok() ? show_keys(at, {}, done) : done(api_error(kept));
-    });
+void commit_generation(Office& at,
+                       record::KeyStage stage,
+                       uint16_t generation,
+                       const ApiDone& done) {
+    at.leader.propose(record::KeyGeneration{stage, generation}.save(), on_success(done, [=, &at] {
+                          const Status kept =
+                              follow_generations(at.leader.state, *at.leader.settings.keys);
+                          kept.is_ok() ? show_keys(at, {}, done) : done(api_error(kept));
+                      }));
 }
 
 void spread(Office& at, const auth::Token& key, const ApiDone& done) {
@@ -123,7 +124,8 @@ void spread(Office& at, const auth::Token& key, const ApiDone& done) {
         return done(api_error(kept));
     const ApiRequest hold{"POST", "/login/hold", {{"key", auth::token_line(key)}}};
     const auto then = [=, &at](const std::vector<std::string>& lacking) {
-        if (lacking.empty()) return commit_generation(at, "current", key.generation, done);
+        if (lacking.empty())
+            return commit_generation(at, record::KeyStage::current, key.generation, done);
         done(api_error(409,
                        "busy",
                        fmt::format("nothing has changed: every metadata server must accept the new "
@@ -148,7 +150,7 @@ void show_keys(Office& at, const ApiRequest&, const ApiDone& done) {
 void rotate_key(Office& at, const ApiRequest&, const ApiDone& done) {
     LFS_OR_ANSWER(auth::ClusterKeys* const keys, keys_of(at.here));
     const uint16_t newest =
-        std::max(generation_called(at.leader.state, "newest"),
+        std::max(generation_called(at.leader.state, record::KeyStage::newest),
                  std::ranges::max(keys->tokens(), {}, &auth::Token::generation).generation);
     if (at.is_rotating || newest == UINT16_MAX)
         return done(api_error(409, "busy", "a rotation is in progress", "lumeofs key"));
@@ -160,9 +162,8 @@ void rotate_key(Office& at, const ApiRequest&, const ApiDone& done) {
     auth::Token key = keys->current();
     key.generation = static_cast<uint16_t>(newest + 1);
     key.secret = auth::Secret::random();
-    at.direct(generation_row("newest", key.generation), false, ended, [=, &at] {
-        spread(at, key, ended);
-    });
+    at.leader.propose(record::KeyGeneration{record::KeyStage::newest, key.generation}.save(),
+                      on_success(ended, [=, &at] { spread(at, key, ended); }));
 }
 
 void retire_keys(Office& at, const ApiRequest&, const ApiDone& done) {
@@ -170,7 +171,7 @@ void retire_keys(Office& at, const ApiRequest&, const ApiDone& done) {
     if (const Status kept = follow_generations(at.leader.state, *keys); !kept.is_ok())
         return done(api_error(kept));
     find_behind(at, [=, &at, current = keys->current().generation](const auto& behind) {
-        if (behind.empty()) return commit_generation(at, "oldest", current, done);
+        if (behind.empty()) return commit_generation(at, record::KeyStage::oldest, current, done);
         const std::span named(behind.begin(), std::min(behind.size(), kHoldersNamed));
         done(api_error(409,
                        "busy",

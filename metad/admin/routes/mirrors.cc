@@ -5,6 +5,7 @@
 #include "metad/admin/health/gather.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/tree_orders.h"
+#include "metad/namespace/records/write_fence.h"
 #include "metad/service/leader/exports.h"
 #include "metad/service/mirror_service.h"
 
@@ -13,19 +14,13 @@ namespace {
 
 using wire::MirrorRole;
 
-constexpr Nanos kMirrorTroubleTold = 15 * kSecond;
-
-std::string volume_of(const Leader& leader) {
-    return name_of_group(*leader.cluster, leader.settings.group);
-}
-
 Json mirror_json(Office& at) {
     const wire::MirrorStateT mirror = at.leader.state.mirror();
     const MirrorFacts facts = mirror_facts(at.parts).value_or(MirrorFacts());
     const MirrorService& service = at.parts.mirror;
     const bool is_heard = service.hears_program(), has_cut = mirror.common.number() != 0;
     const bool is_clean = mirror.pending.snapshot() == 0 || facts.serves;
-    const bool is_fenced = facts.serves ? at.leader.directive(Directive::write_fence) != nullptr
+    const bool is_fenced = facts.serves ? record::WriteFence::exists(at.leader.records())
                                         : is_heard && service.report().other_is_fenced;
     return {{"volume", volume_of(at.leader)},
             {"role", wire::EnumNameMirrorRole(mirror.role)},
@@ -69,17 +64,18 @@ bool has_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
 // Those of further volumes are as the last survey has found them.
 std::vector<Json> all_mirrors(Office& at) {
     std::vector<Json> all = {mirror_if_any(at)};
-    for (const VolumeFacts& one : at.volumes.facts()) all.push_back(one.share["mirror"]);
+    for (const VolumeFacts& one : at.jobs.volumes.facts()) all.push_back(one.share["mirror"]);
     std::erase_if(all, [](const Json& one) { return one.is_null(); });
     return all;
 }
 
 // A cut that is being applied is finished first (M1).
 void order_mirror(Office& at, wire::MirrorVerb verb, const ApiDone& done) {
-    if (at.parts.sessions.holds_back([=, &at] { order_mirror(at, verb, done); })) return;
+    if (at.parts.sessions.hold_back().defers([=, &at] { order_mirror(at, verb, done); })) return;
     at.parts.mirror.order(verb, [=, &at](const wire::MetaReplyT& reply) {
         if (reply.errc == 0) return done({200, mirror_json(at)});
-        if (at.leader.directive(Directive::mirror)) return order_mirror(at, verb, done);
+        if (record::MirrorApplying::exists(at.leader.records()))
+            return order_mirror(at, verb, done);
         done(refusal(reply, "the mirror"));
     });
 }
@@ -134,7 +130,7 @@ void promote_if_other_is_gone(Office& at, const ApiDone& done) {
 // Of a deposed site. Format 1 cannot record a merge.
 bool has_unmerged_changes(Leader& leader) {
     const wire::MirrorStateT mirror = leader.state.mirror();
-    if (mirror.merged || leader.format() < 2) return false;
+    if (mirror.merged || !leader.format().has(Feature::mirror_resync)) return false;
     const auto page =
         leader.state.difference(mirror.common.snapshot(), mirror.pending.snapshot(), {});
     return !page || page->rest || wire::rows_of(*page) > page->inodes.size() ||
@@ -142,63 +138,6 @@ bool has_unmerged_changes(Leader& leader) {
 }
 
 }  // namespace
-
-std::optional<MirrorFacts> mirror_facts(const LeaderParts& at) {
-    const wire::MirrorStateT mirror = at.leader.state.mirror();
-    if (mirror.role == MirrorRole::none) return std::nullopt;
-    const bool is_heard = at.mirror.hears_program();
-    const wire::MirrorReportT report = is_heard ? at.mirror.report() : wire::MirrorReportT();
-    const Nanos since = mirror.common.number() != 0 ? mirror.common.taken_ns() : mirror.since_ns;
-    MirrorFacts facts;
-    facts.serves = mirror.role == MirrorRole::serving;
-    facts.is_deposed = mirror.role == MirrorRole::deposed;
-    facts.is_split = facts.is_deposed || (facts.serves && report.is_split);
-    facts.every = mirror.every_ns;
-    facts.lag = std::max<Nanos>(0, at.leader.loop.wall_now() - since);
-    facts.trouble = is_heard ? sentence_for_volume(report.trouble, volume_of(at.leader))
-                             : "lumeofs-mirror is not reporting";
-    if (!facts.trouble.empty() && mirror.common.snapshot() == 0 && mirror.common.number() != 0)
-        facts.trouble += "; its snapshots were deleted to free space, so it will resync";
-    facts.trouble_for = is_heard ? 0 : std::min(at.mirror.silent_for(), facts.lag);
-    facts.left_bytes = report.left_bytes;
-    facts.cut_stall = report.cut_stall_ns;
-    return facts;
-}
-
-void diagnose_mirror(const Facts& facts, std::vector<Problem>& found) {
-    const MirrorFacts mirror = facts.mirror.value_or(MirrorFacts());
-    if (facts.fenced_for) {
-        const bool follows = facts.mirror && !mirror.serves;
-        found.push_back({"SYNCER_ONLY",
-                         "",
-                         follows ? "the other site is the primary for this volume"
-                                 : "the volume is read-only for clients"});
-        found.back().age = *facts.fenced_for;
-        if (follows && !mirror.is_deposed)
-            found.back().next = {{"no action is needed; to see the mirror", "lumeofs mirror"}};
-        if (mirror.is_deposed)
-            found.back().next = {{"see the recovery steps", "lumeofs explain MIRROR_SPLIT"}};
-    }
-    if (mirror.is_split) {
-        found.push_back({"MIRROR_SPLIT",
-                         "",
-                         mirror.is_deposed ? "the other site was promoted to replace this one"
-                                           : "the former primary site is back online"});
-    } else if (!mirror.trouble.empty()) {
-        found.push_back(
-            {"MIRROR_STOPPED",
-             "",
-             fmt::format("the mirror is {} behind: {}", time_text(mirror.lag), mirror.trouble)});
-        found.back().age = mirror.trouble_for;
-        found.back().told_after = kMirrorTroubleTold;
-    } else if (mirror.lag > 2 * mirror.every + kMinute) {
-        found.push_back({"MIRROR_LATE",
-                         "",
-                         fmt::format("the mirror is {} behind, with up to {} to copy",
-                                     time_text(mirror.lag),
-                                     size_text(mirror.left_bytes))});
-    }
-}
 
 Json mirror_if_any(Office& at) {
     return at.leader.state.mirror().role == MirrorRole::none ? Json() : mirror_json(at);
@@ -220,7 +159,7 @@ void add_mirror_metrics(Office& at, Metrics& out) {
 }
 
 void list_mirrors(Office& at, const ApiRequest&, const ApiDone& done) {
-    at.volumes.survey([&at, done] { done(api_list(all_mirrors(at))); });
+    at.jobs.volumes.survey([&at, done] { done(api_list(all_mirrors(at))); });
 }
 
 void show_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
@@ -259,7 +198,7 @@ void rejoin_mirror(Office& at, const ApiRequest& request, const ApiDone& done) {
             "after a rejoin. To keep them only in a snapshot here, add --anyway",
             command_for_volume("lumeofs mirror conflicts --apply", volume_of(at.leader))));
     }
-    if (resyncs && at.leader.format() < 2)
+    if (resyncs && !at.leader.format().has(Feature::mirror_resync))
         return done(
             api_error(Status(Errc::nosys, "this needs the next format: lumeofs upgrade finish")));
     if (resyncs && role != MirrorRole::serving)

@@ -140,8 +140,8 @@ void metrics(Here& here, const ApiRequest&, const ApiDone& done) {
     out.gauge("api_latency_ms",
               "p99 request latency over the last minute",
               as_ms(here.service.requests().lately().quantile(0.99)));
-    if (office != nullptr && office->last_report())
-        add_cluster_metrics(*office->last_report(), out);
+    if (office != nullptr && office->health.last_report())
+        add_cluster_metrics(*office->health.last_report(), out);
     if (office != nullptr) add_tree_metrics(here.state, out);
     if (office != nullptr) add_mirror_metrics(*office, out);
     done(out.answer());
@@ -175,7 +175,7 @@ void stats_series(Here& here, const ApiRequest& request, const ApiDone& done) {
 
 // A chunkd that does not answer in time is listed as its last heartbeat described it.
 void disk_stats(Office& at, const ApiRequest&, const ApiDone& done) {
-    at.report([&at, done](const Report& report) {
+    at.health.report([&at, done](const Report& report) {
         std::vector<std::string> addresses;
         for (const ChunkdFacts& node : report.facts.chunkds) {
             if (node.online()) addresses.push_back(node.address);
@@ -204,7 +204,7 @@ void slow_requests(Office& at, const ApiRequest&, const ApiDone& done) {
 
 // For Prometheus' http_sd_configs. A node that is down stays a target; one that was removed goes.
 void scrape_targets(Office& at, const ApiRequest&, const ApiDone& done) {
-    at.report([&at, done](const Report& report) {
+    at.health.report([&at, done](const Report& report) {
         std::vector<Json> groups;
         const auto add = [&groups](const std::string& address, const char* role) {
             if (address.empty() || address.ends_with(":0")) return;

@@ -4,22 +4,23 @@
 #include "common/base/words.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/node_names.h"
+#include "metad/namespace/records/upkeep.h"
 
 namespace lumeofs::metad {
 namespace {
 
 // Without a node, the mutes of all nodes end. With one, a mute for all nodes still covers it.
-void end_mutes(Office& at, const DirectiveRow& asked, uint64_t ended, const ApiDone& done) {
-    for (const DirectiveRow& row : at.leader.directives()) {
-        if (row.kind != asked.kind || row.word != asked.word ||
-            (asked.node && row.node != asked.node))
-            continue;
+void end_mutes(Office& at, const record::Mute& asked, uint64_t ended, const ApiDone& done) {
+    for (const record::Mute& row : record::Mute::load_all(at.leader.records())) {
+        if (row.code != asked.code || (asked.node && row.node != asked.node)) continue;
         const uint64_t count = ended + (row.until > at.leader.loop.wall_now() ? 1 : 0);
-        return at.direct(row, true, done, [=, &at] { end_mutes(at, asked, count, done); });
+        return at.leader.propose(row.erase(),
+                                 on_success(done, [=, &at] { end_mutes(at, asked, count, done); }));
     }
-    const DirectiveRow* left = at.leader.directive(Directive::mute, {}, asked.word);
+    const auto left =
+        record::Mute::load(at.leader.records(), {}, asked.code, at.leader.loop.wall_now());
     done({200,
-          {{"code", asked.word},
+          {{"code", asked.code},
            {"muted_until_at", left ? Json(date_text(left->until)) : Json()},
            {"ended", ended}}});
 }
@@ -31,7 +32,7 @@ void mute(Office& at, const ApiRequest& request, const ApiDone& done) {
         return done(api_error(
             404, "not_found", "unknown problem code " + request.subject, "lumeofs explain"));
     }
-    DirectiveRow row{Directive::mute, {}, request.subject};
+    record::Mute row{.code = request.subject};
     if (const Json named = request.arguments["node"]; !named.is_null()) {
         LFS_OR_ANSWER(const NamedNode node, find_node(at.leader, named.text()));
         row.node = node.id;
@@ -46,9 +47,10 @@ void mute(Office& at, const ApiRequest& request, const ApiDone& done) {
     }
     row.until = at.leader.loop.wall_now() + *time;
     if (request.method == "DELETE") return end_mutes(at, row, 0, done);
-    at.direct(row, false, done, [=] {
-        done({200, {{"code", row.word}, {"muted_until_at", date_text(row.until)}}});
-    });
+    at.leader.propose(
+        row.save(), on_success(done, [=] {
+            done({200, {{"code", row.code}, {"muted_until_at", date_text(row.until)}}});
+        }));
 }
 
 }  // namespace lumeofs::metad

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The life of a node: its record, maintenance, decommission, removal, and its way back.
+#include "metad/namespace/records/nodes.h"
 #include "common/base/words.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/legacy_fields.h"
@@ -94,7 +95,7 @@ void with_chunkd(Office& at,
                  const ApiDone& done,
                  std::function<void(const Facts&, const ChunkdFacts&)> then) {
     LFS_OR_ANSWER(const NodeId id, find_chunkd(at.leader, text));
-    at.report([=](const Report& report) {
+    at.health.report([=](const Report& report) {
         if (const ChunkdFacts* node = report.facts.chunkd(id)) return then(report.facts, *node);
         done(api_error(404,
                        "not_found",
@@ -174,8 +175,9 @@ void readmit(Office& at, NodeId id, const ApiDone& done) {
                  "automatically; run `lumeofs rebalance start` to move other data to it. Do not "
                  "wipe the old disk until the cluster is healthy: it may hold the last replica of "
                  "a chunk, and can be readmitted"}}};
-    if (leader.directive(Directive::removed, id)) {
-        return at.direct({Directive::removed, id}, true, done, [=] { done(taken); });
+    if (leader.is_removed(id)) {
+        return at.leader.propose(record::RemovedChunkd{id}.erase(),
+                                 on_success(done, [=] { done(taken); }));
     }
     const LiveNode& node = leader.nodes.at(id);
     if (leader.nodes.may_serve(id) && (node.last_beat == 0 || !node.refused.empty())) {
@@ -214,7 +216,7 @@ void list_nodes(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const std::string state,
                   request.choice(
                       "state", {"online", "suspect", "offline", "maintenance", "decommissioning"}));
-    at.report([=, &at](const Report& report) {
+    at.health.report([=, &at](const Report& report) {
         const Facts& facts = report.facts;
         const size_t metads = facts.group.members.size();
         std::vector<Json> items;
@@ -238,17 +240,17 @@ void show_node(Office& at, const ApiRequest& request, const ApiDone& done) {
         }
         done(api_error(404, "not_found", metad_name(node.id) + " was removed"));
     };
-    at.hear_metads(at.leader.loop.now(), [=, &at] { at.report(tell); });
+    at.health.hear_metads(at.leader.loop.now(), [=, &at] { at.health.report(tell); });
 }
 
 void set_maintenance(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const uint64_t hours, request.number("hours", 4, 1, 7 * 24));
     with_chunkd(at, request.subject, done, [=, &at](const Facts&, const ChunkdFacts& node) {
-        DirectiveRow row{Directive::maintenance, node.id};
+        record::Maintenance row{node.id};
         row.until = at.leader.loop.wall_now() + static_cast<Nanos>(hours) * kHour;
         if (!node.migration) at.leader.pace.forget({Purpose::drain, node.id});
-        at.direct(
-            row, request.method == "DELETE", done, [=, &at] { tell_record(at, row.node, done); });
+        at.leader.propose(request.method == "DELETE" ? row.erase() : row.save(),
+                          on_success(done, [=, &at] { tell_record(at, row.node, done); }));
     });
 }
 
@@ -259,10 +261,8 @@ void set_decommission(Office& at, const ApiRequest& request, const ApiDone& done
         if (stops != node.decommissioning) return tell();
         const std::string why = stops ? "" : why_not_decommission(facts, node);
         if (!why.empty()) return done(api_error(409, "would_lose_data", why));
-        at.direct({.kind = Directive::decommission, .node = node.id, .amount = node.chunks},
-                  stops,
-                  done,
-                  tell);
+        const record::Decommission order{node.id, node.chunks};
+        at.leader.propose(stops ? order.erase() : order.save(), on_success(done, tell));
     });
 }
 
@@ -285,12 +285,13 @@ void remove_node(Office& at, const ApiRequest& request, const ApiDone& done) {
                                   (request.arguments["chunks"].is_null()
                                        ? ""
                                        : ". `lumeofs status` lists the lost files")}}};
-    if (at.leader.directive(Directive::removed, id)) return done(removed);
+    if (at.leader.is_removed(id)) return done(removed);
     with_chunkd(at, name, done, [=, &at](const Facts& facts, const ChunkdFacts& node) {
         if (const auto refusal = refusal_to_remove(at, facts, node, request.arguments))
             return done(*refusal);
         at.leader.nodes.at(id).taken_out = false;
-        at.direct({Directive::removed, id}, false, done, [=] { done(removed); });
+        at.leader.propose(record::RemovedChunkd{id}.save(),
+                          on_success(done, [=] { done(removed); }));
     });
 }
 

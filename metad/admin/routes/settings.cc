@@ -5,11 +5,11 @@
 #include "common/base/text.h"
 #include "common/base/words.h"
 #include "metad/admin/routes.h"
+#include "metad/namespace/records/settings.h"
+#include "metad/service/leader/cluster_settings.h"
 
 namespace lumeofs::metad {
 namespace {
-
-constexpr uint64_t kSettingsFormat = 2;
 
 uint64_t value_or_default(const SettingValues& values, const SettingSpec& spec) {
     const auto found = values.find(spec.key);
@@ -17,16 +17,17 @@ uint64_t value_or_default(const SettingValues& values, const SettingSpec& spec) 
 }
 
 // The value that this metad would start with, or that the group's replicas are to reach.
-uint64_t target_of(Here& here, const std::vector<DirectiveRow>& rows, const SettingSpec& spec) {
+uint64_t target_of(Here& here, const Records& records, const SettingSpec& spec) {
     if (setting::counts_replicas(spec)) {
-        const ReplicaGoal goal = replica_goal(rows, here.state.cluster(), here.service.settings());
+        const ReplicaGoal goal =
+            replica_goal(records, here.state.cluster(), here.service.settings());
         return spec.key == setting::kDefaultReplicas.key ? goal.usual : goal.least;
     }
-    const auto stored = stored_setting(rows, spec);
+    const auto stored = record::Setting::load(records, spec);
     const uint64_t value =
         stored ? stored->value : value_or_default(here.settings.configured, spec);
     if (spec.key != setting::kHeartbeatInterval.key) return value;
-    return std::min(value, target_of(here, rows, setting::kElectionTimeout) / 4);
+    return std::min(value, target_of(here, records, setting::kElectionTimeout) / 4);
 }
 
 // --- reading -------------------------------------------------------------------------------------
@@ -57,7 +58,7 @@ std::string pending_note(const SettingSpec& spec, uint64_t value, uint64_t targe
 
 Json describe_setting(Office& at, const Facts& facts, const SettingSpec& spec) {
     const std::map<std::string, Json> accounts = accounts_of(at, facts, spec);
-    const auto stored = stored_setting(at.leader.directives(), spec);
+    const auto stored = record::Setting::load(at.leader.records(), spec);
     const bool is_set = stored && !stored->is_from_file;
     // A surveyed account may be older than the last change, but its file is not.
     const auto next_of = [&](const Json& account) {
@@ -147,7 +148,7 @@ Result<uint64_t> parse_setting(const SettingSpec& spec, const Json& given) {
 
 // The rules of the files that relate two keys.
 Status check_against_others(Office& at, const SettingSpec& spec, uint64_t value) {
-    const std::vector<DirectiveRow>& rows = at.leader.directives();
+    const Records& records = at.leader.records();
     const auto conflict = [&](std::string_view rule, std::string_view other, uint64_t has) {
         return Status(Errc::inval,
                       fmt::format("{0} cannot be {1}: it must be {2} {3}, which is {4}. Change {3} "
@@ -160,19 +161,19 @@ Status check_against_others(Office& at, const SettingSpec& spec, uint64_t value)
     };
     if (spec.key == setting::kDefaultReplicas.key) {
         // While a cluster grows by itself, its goal for writes follows the new number.
-        const auto stored = stored_setting(rows, setting::kMinWriteReplicas);
+        const auto stored = record::Setting::load(records, setting::kMinWriteReplicas);
         const uint64_t least =
             stored ? stored->value : at.leader.state.cluster().min_write_replicas;
         if (value < least) return conflict("at least", setting::kMinWriteReplicas.key, least);
     } else if (spec.key == setting::kMinWriteReplicas.key) {
-        const uint64_t usual = target_of(at.here, rows, setting::kDefaultReplicas);
+        const uint64_t usual = target_of(at.here, records, setting::kDefaultReplicas);
         if (value > usual) return conflict("at most", setting::kDefaultReplicas.key, usual);
     } else if (spec.key == setting::kElectionTimeout.key) {
-        const uint64_t beat = target_of(at.here, rows, setting::kHeartbeatInterval);
+        const uint64_t beat = target_of(at.here, records, setting::kHeartbeatInterval);
         if (value < 4 * beat)
             return conflict("at least four times", setting::kHeartbeatInterval.key, beat);
     } else if (spec.key == setting::kHeartbeatInterval.key) {
-        const uint64_t timeout = target_of(at.here, rows, setting::kElectionTimeout);
+        const uint64_t timeout = target_of(at.here, records, setting::kElectionTimeout);
         if (4 * value > timeout)
             return conflict("at most a quarter of", setting::kElectionTimeout.key, timeout);
     }
@@ -187,8 +188,7 @@ Status check_against_cluster(const Leader& leader, const SettingSpec& spec, uint
                                   spec.fallback));
     }
     const auto chunkds = static_cast<uint64_t>(std::ranges::count_if(leader.nodes, [&](auto& node) {
-        return !leader.directive(Directive::removed, node.first) &&
-               !leader.directive(Directive::decommission, node.first);
+        return !leader.is_removed(node.first) && !leader.is_decommissioning(node.first);
     }));
     const ClusterRow now = leader.state.cluster();
     const uint32_t has =
@@ -204,7 +204,7 @@ Status check_against_cluster(const Leader& leader, const SettingSpec& spec, uint
 std::string consequence_of(Office& at, const SettingSpec& spec, uint64_t before, uint64_t target) {
     if (!setting::counts_replicas(spec) || before == target) return "";
     const ReplicaGoal goal =
-        replica_goal(at.leader.directives(), at.leader.state.cluster(), at.leader.settings);
+        replica_goal(at.leader.records(), at.leader.state.cluster(), at.leader.settings);
     std::string text;
     if (spec.key == setting::kDefaultReplicas.key) {
         text = target > before ? ". Existing files without a policy get more replicas"
@@ -227,7 +227,7 @@ void answer_change(
         }));
         return;
     }
-    at.report([=, &at](const Report& report) {
+    at.health.report([=, &at](const Report& report) {
         Json out = describe_setting(at, report.facts, spec);
         std::string unit(spec.unit);
         const size_t noun = std::min(unit.find(' '), unit.size());
@@ -255,13 +255,13 @@ void use_local_settings(Here& here, LocalSettings local) {
 Json own_settings(Here& here) {
     Json out = Json::object();
     if (!here.state.is_bootstrapped()) return out;
-    const std::vector<DirectiveRow> rows = here.state.directives();
+    const Records records = here.state.records();
     const ClusterRow cluster = here.state.cluster();
     const LocalSettings& local = here.settings;
     for (const SettingSpec& spec : setting::kAll) {
         if (spec.daemon != SettingSpec::metad) continue;
-        const auto stored = stored_setting(rows, spec);
-        const uint64_t target = target_of(here, rows, spec);
+        const auto stored = record::Setting::load(records, spec);
+        const uint64_t target = target_of(here, records, spec);
         uint64_t value = target;
         if (spec.effect == SettingSpec::at_start) value = value_or_default(local.at_start, spec);
         if (spec.key == setting::kDefaultReplicas.key) value = cluster.default_replicas;
@@ -276,7 +276,7 @@ Json own_settings(Here& here) {
 }
 
 void cluster_config(Office& at, const ApiRequest&, const ApiDone& done) {
-    at.report([&at, done](const Report& report) {
+    at.health.report([&at, done](const Report& report) {
         Json out;
         for (const SettingSpec& spec : setting::kAll)
             out.set(spec.key, describe_setting(at, report.facts, spec));
@@ -302,31 +302,30 @@ void change_setting(Office& at, const ApiRequest& request, const ApiDone& done) 
     LFS_OR_ANSWER(const uint64_t value,
                   unsets ? Result<uint64_t>(value_or_default(at.here.settings.configured, spec))
                          : parse_setting(spec, request.arguments["value"]));
-    if (at.leader.format() < kSettingsFormat) {
+    if (!at.leader.format().has(Feature::cluster_settings)) {
         return done(api_error(409,
                               "conflict",
                               fmt::format("cluster-wide settings need cluster format {}, but the "
                                           "cluster has format {}: finish the upgrade first",
-                                          kSettingsFormat,
-                                          at.leader.format()),
+                                          first_format_with(Feature::cluster_settings),
+                                          at.leader.format().number),
                               "lumeofs upgrade status"));
     }
-    const uint64_t before = target_of(at.here, at.leader.directives(), spec);
-    const auto stored = stored_setting(at.leader.directives(), spec);
+    const uint64_t before = target_of(at.here, at.leader.records(), spec);
+    const auto stored = record::Setting::load(at.leader.records(), spec);
     if (unsets && (!stored || stored->is_from_file))
         return answer_change(at, spec, before, 0, done);
     Status valid = check_against_others(at, spec, value);
     if (valid.is_ok() && !unsets) valid = check_against_cluster(at.leader, spec, value);
     if (!valid.is_ok()) return done(api_error(valid));
 
-    const DirectiveRow row{.kind = Directive::setting,
-                           .word = std::string(spec.key),
-                           .amount = unsets ? value | kSettingFromFile : value};
-    at.direct(row, unsets && !setting::counts_replicas(spec), done, [=, &at] {
-        apply_settings(at.leader, at.here.service.settings());
-        if (spec.daemon == SettingSpec::chunkd) at.leader.call_all();
-        answer_change(at, spec, before, at.leader.loop.now() + kSecond, done);
-    });
+    const record::Setting changed{spec.key, value, unsets};
+    const bool erases = unsets && !setting::counts_replicas(spec);
+    at.leader.propose(erases ? changed.erase() : changed.save(), on_success(done, [=, &at] {
+                          apply_settings(at.leader, at.here.service.settings());
+                          if (spec.daemon == SettingSpec::chunkd) at.leader.call_all();
+                          answer_change(at, spec, before, at.leader.loop.now() + kSecond, done);
+                      }));
 }
 
 }  // namespace lumeofs::metad

@@ -9,6 +9,7 @@
 #include "metad/admin/routes/tree_orders.h"
 #include "metad/jobs/base/paths.h"
 #include "metad/jobs/base/tree_view.h"
+#include "metad/namespace/records/write_fence.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -18,12 +19,12 @@ constexpr Nanos kLongestSnapshotInterval = 366 * kDay;
 
 // True: `done` has the refusal.
 bool refuses_snapshot_order(Office& at, InodeId dir, const std::string& path, const ApiDone& done) {
-    if (at.leader.format() < 2) {
+    if (!at.leader.format().has(Feature::snapshot_schedules)) {
         done(api_error(501,
                        "not_available",
                        fmt::format("snapshot schedules and rollback need cluster format 2, but "
                                    "the cluster has {}",
-                                   at.leader.format()),
+                                   at.leader.format().number),
                        "lumeofs upgrade status"));
         return true;
     }
@@ -81,9 +82,10 @@ void end_schedules(Office& at,
                    const ApiAnswer& answer,
                    const ApiDone& done) {
     if (left.empty()) return done(answer);
-    const DirectiveRow row = left.back().directive();
+    const SnapshotSchedule last = left.back();
     left.pop_back();
-    at.direct(row, true, done, [=, &at] { end_schedules(at, left, answer, done); });
+    at.leader.propose(last.erase(),
+                      on_success(done, [=, &at] { end_schedules(at, left, answer, done); }));
 }
 
 }  // namespace
@@ -92,12 +94,12 @@ void list_snapshot_schedules(Office& at, const ApiRequest& request, const ApiDon
     LFS_OR_ANSWER(const uint64_t limit, request.limit());
     LFS_OR_ANSWER(const uint64_t after, request.after());
     const auto list = [=, &at](InodeId dir, const std::string&) {
-        std::vector<SnapshotSchedule> all = at.schedules.all();
+        std::vector<SnapshotSchedule> all = at.jobs.schedules.all();
         std::erase_if(all, [dir](const SnapshotSchedule& one) { return dir && one.dir != dir; });
         Paths paths(at.leader.state, 20'000);
         std::vector<Json> items;
         for (size_t i = after; i < all.size() && items.size() < limit; ++i)
-            items.push_back(at.schedules.json(all[i], paths.called(all[i].dir)));
+            items.push_back(at.jobs.schedules.json(all[i], paths.called(all[i].dir)));
         done(api_list(items, after + limit < all.size() ? after + limit : 0));
     };
     request.arguments["path"].is_null() ? list({}, "") : with_path(at, request, done, list);
@@ -110,7 +112,7 @@ void set_snapshot_schedule(Office& at, const ApiRequest& request, const ApiDone&
         if (refuses_snapshot_order(at, dir, path, done)) return;
         SnapshotSchedule schedule{dir, every, keep, at.leader.state.applied().value};
         size_t others = 0;
-        for (const SnapshotSchedule& old : at.schedules.all()) {
+        for (const SnapshotSchedule& old : at.jobs.schedules.all()) {
             if (old.dir == dir && old.every == every) {
                 schedule.after = old.after;
             } else {
@@ -119,10 +121,10 @@ void set_snapshot_schedule(Office& at, const ApiRequest& request, const ApiDone&
         }
         if (others >= kSchedulesPerVolume)
             return done(api_error(Status(Errc::conflict, "a volume can have 1000 schedules")));
-        at.direct(schedule.directive(), false, done, [=, &at] {
-            done({200, at.schedules.json(schedule, path)});
-            at.schedules.tick();
-        });
+        at.leader.propose(schedule.save(), on_success(done, [=, &at] {
+                              done({200, at.jobs.schedules.json(schedule, path)});
+                              at.jobs.schedules.tick();
+                          }));
     });
 }
 
@@ -132,7 +134,7 @@ void end_snapshot_schedule(Office& at, const ApiRequest& request, const ApiDone&
                   request.arguments["every"].is_null() ? Result<Nanos>(Nanos{0})
                                                        : snapshot_interval(request));
     with_scheduled_directory(at, request, done, [=, &at](InodeId dir, const std::string& path) {
-        std::vector<SnapshotSchedule> ending = at.schedules.all();
+        std::vector<SnapshotSchedule> ending = at.jobs.schedules.all();
         std::erase_if(ending, [&](const SnapshotSchedule& one) {
             return one.dir != dir || (every != 0 && one.every != every);
         });
@@ -147,7 +149,7 @@ void end_snapshot_schedule(Office& at, const ApiRequest& request, const ApiDone&
 }
 
 void show_or_cancel_rollback(Office& at, const ApiRequest& request, const ApiDone& done) {
-    request.is_order() ? at.rollbacks.cancel(done) : done({200, at.rollbacks.json()});
+    request.is_order() ? at.jobs.rollbacks.cancel(done) : done({200, at.jobs.rollbacks.json()});
 }
 
 // The name is looked up in the directory's .snap, so it may be that of an ancestor's snapshot.
@@ -163,26 +165,10 @@ void start_rollback(Office& at, const ApiRequest& request, const ApiDone& done) 
                                   fmt::format("no snapshot '{}' contains {}", name, path),
                                   "lumeofs snapshot list"));
         }
-        if (at.leader.directive(Directive::write_fence))
+        if (record::WriteFence::exists(at.leader.records()))
             return done(api_error(409, "conflict", "the volume is read-only", "lumeofs status"));
-        at.rollbacks.start(dir, root->view, done);
+        at.jobs.rollbacks.start(dir, root->view, done);
     });
-}
-
-void diagnose_snapshots(const Facts& facts, std::vector<Problem>& found) {
-    for (const SnapshotTrouble& one : facts.snapshots) {
-        Problem problem{"SNAPSHOT_SCHEDULE", one.about, one.title};
-        if (!one.is_rollback) {
-            problem.next = {{"fix the cause, or end the schedule", one.command}};
-        } else {
-            problem.kind = "SNAPSHOT_ROLLBACK";
-            if (!one.command.empty())
-                problem.next.push_back({"fix the cause and repeat it", one.command});
-            problem.next.push_back(
-                {"to accept the tree as it is", "lumeofs snapshot rollback --cancel"});
-        }
-        found.push_back(std::move(problem));
-    }
 }
 
 }  // namespace lumeofs::metad

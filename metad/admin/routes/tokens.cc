@@ -252,12 +252,12 @@ Result<NodeId> node_to_enrol(Leader& leader, const ApiRequest& request) {
 // Answers when no session of the key is left that could write. The leader of a volume that is cut
 // off from group 0 does not know of the revocation: so each one must be heard.
 void end_sessions_of(Office& at, uint64_t credential, Nanos patient_until, const ApiDone& done) {
-    at.volumes.survey([=, &at] {
+    at.jobs.volumes.survey([=, &at] {
         bool is_used = std::ranges::any_of(at.leader.sessions, [credential](const auto& one) {
             return one.second.credential == credential && !one.second.ending;
         });
         std::string unheard;
-        for (const VolumeFacts& volume : at.volumes.facts()) {
+        for (const VolumeFacts& volume : at.jobs.volumes.facts()) {
             if (!volume.leader()) unheard = volume.volume.name;
             for (const Json& key : volume.share["keys"].items())
                 is_used |= key["id"].number() == credential;

@@ -26,8 +26,8 @@ std::string path_text(const std::vector<std::string>& names) {
 }
 
 void after_logs(Office& at, const std::vector<std::string>& names, const Task& then) {
-    at.parts.sessions.when_recovered(at.leader.guarded([=, &at] {
-        if (at.parts.sessions.holds_back([=, &at] { after_logs(at, names, then); })) return;
+    at.parts.sessions.recovery().when_done(at.leader.guarded([=, &at] {
+        if (at.parts.sessions.hold_back().defers([=, &at] { after_logs(at, names, then); })) return;
         std::vector<InodeId> way{kRootInode};
         for (const std::string& name : names) {
             const std::optional<InodeId> next = at.leader.state.resolve(way.back(), name);

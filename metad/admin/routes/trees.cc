@@ -281,14 +281,14 @@ void set_owner_quota(Office& at, const ApiRequest& request, const ApiDone& done)
     const Owner owner = Owner::of(named.front());
     const std::string prefix = fmt::format("{}{}.{}.", kQuotaPrefix, owner.kind_text(), owner.id);
     LFS_OR_ANSWER(const Settings settings, quota_settings(request, prefix));
-    if (at.leader.format() < 2) return done(owners_need_format());
+    if (!at.leader.format().has(Feature::owner_quotas)) return done(owners_need_format());
     set_rules(at, kRootInode, owner.text(), settings, done, [=, &at] {
         done({200, owner_quota_json(at.leader, owner.account())});
     });
 }
 
 void start_owner_count(Office& at, const ApiRequest& /*request*/, const ApiDone& done) {
-    if (at.leader.format() < 2) return done(owners_need_format());
+    if (!at.leader.format().has(Feature::owner_quotas)) return done(owners_need_format());
     const Settings settings = {{std::string(kAccountingName), "on"}};
     set_rules(at, kRootInode, "/", settings, done, [=, &at] {
         done({200, {{"accounting", accounting_text(at.leader.state.accounting())}}});
@@ -333,7 +333,7 @@ void list_snapshots(Office& at, const ApiRequest& request, const ApiDone& done) 
             for (size_t i = 0; i < entries.size(); ++i) items[i].set("entry", entries[i]);
             done(api_list(items, next));
         };
-        if (at.rollbacks.json()["state"].text() == "none") return listing->then(listing->rows);
+        if (at.jobs.rollbacks.json()["state"].text() == "none") return listing->then(listing->rows);
         listing->correct_holds(at.leader);
     });
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // Work on the whole cluster: repair, rebalance, garbage, and shortening the logs.
+#include "metad/namespace/records/upkeep.h"
 #include "common/base/words.h"
 #include "metad/admin/health/gather.h"
 #include "metad/admin/routes.h"
@@ -103,26 +104,26 @@ ApiAnswer shards_answer(const Office& at, const Facts& facts, bool any_coded, No
 }  // namespace
 
 void recovery_status(Office& at, const ApiRequest& request, const ApiDone& done) {
-    at.report([=, &at](const Report& report) {
+    at.health.report([=, &at](const Report& report) {
         const ChunkCount& count = report.facts.count;
         std::vector<Json> by_copies, blocked;
         for (const auto& [copies, chunks] : count.by_copies)
             by_copies.push_back({{"copies", copies}, {"chunks", chunks}});
         for (const auto& [why, chunks] : blocked_repairs(count))
             blocked.push_back({{"why", why}, {"chunks", chunks}});
-        const DirectiveRow* speed = at.leader.directive(Directive::speed);
+        const uint8_t speed = record::RepairSpeed::load(at.leader.records()).speed;
         done({request.is_order() ? 202 : 200,
               report.facts.repair.json().merge(
                   {{"one_copy_left", count.with_fewer_than(2) - count.with_fewer_than(1)},
                    {"by_copies", by_copies},
                    {"blocked", blocked},
-                   {"speed", kSpeeds[speed ? speed->amount % std::size(kSpeeds) : 0]}})});
+                   {"speed", kSpeeds[speed % std::size(kSpeeds)]}})});
     });
 }
 
 // Nobody who is away is waited for any longer, but for a maintenance that was asked for.
 void start_recovery(Office& at, const ApiRequest& request, const ApiDone& done) {
-    at.report([=, &at](const Report& report) {
+    at.health.report([=, &at](const Report& report) {
         for (const ChunkdFacts& node : report.facts.chunkds) {
             if (!node.online() || node.late) at.leader.nodes.at(node.id).given_up = true;
         }
@@ -132,7 +133,7 @@ void start_recovery(Office& at, const ApiRequest& request, const ApiDone& done) 
 
 // As start_recovery, for the chunkds that hold shards. Their plain copies are made anew, too.
 void rebuild_shards(Office& at, const ApiRequest&, const ApiDone& done) {
-    at.report([=, &at](const Report& before) {
+    at.health.report([=, &at](const Report& before) {
         bool any_coded = false;
         NodeId silent;
         for (const ChunkdFacts& node : before.facts.chunkds) {
@@ -143,7 +144,7 @@ void rebuild_shards(Office& at, const ApiRequest&, const ApiDone& done) {
             if (may_be_away) at.leader.nodes.at(node.id).given_up = true;
             if (node.late) silent = node.id;
         }
-        at.report([=, &at](const Report& report) {
+        at.health.report([=, &at](const Report& report) {
             done(shards_answer(at, report.facts, any_coded, silent));
         });
     });
@@ -154,14 +155,12 @@ void set_speed(Office& at, const ApiRequest& request, const ApiDone& done) {
         std::find(std::begin(kSpeeds), std::end(kSpeeds), request.arguments["speed"].text());
     if (speed == std::end(kSpeeds))
         return done(api_error(400, "bad_request", "speed must be slow, normal or fast"));
-    at.direct({.kind = Directive::speed, .amount = static_cast<uint64_t>(speed - kSpeeds)},
-              false,
-              done,
-              [=, &at] { recovery_status(at, request, done); });
+    at.leader.propose(record::RepairSpeed{static_cast<uint8_t>(speed - kSpeeds)}.save(),
+                      on_success(done, [=, &at] { recovery_status(at, request, done); }));
 }
 
 void rebalance_status(Office& at, const ApiRequest& request, const ApiDone& done) {
-    at.report([=, &at](const Report& report) {
+    at.health.report([=, &at](const Report& report) {
         // By the rebalance's own count if there is one: moved copies keep their space for a day.
         Loads loads = at.parts.mover.balancer().loads();
         if (loads.nodes().empty() || report.facts.rebalance.state == "idle") {
@@ -181,19 +180,19 @@ void rebalance_status(Office& at, const ApiRequest& request, const ApiDone& done
 void start_rebalance(Office& at, const ApiRequest& request, const ApiDone& done) {
     if (at.parts.mover.balancer().is_wanted()) return rebalance_status(at, request, done);
     at.leader.pace.forget({Purpose::rebalance});
-    at.direct(
-        {Directive::rebalance}, false, done, [=, &at] { rebalance_status(at, request, done); });
+    at.leader.propose(record::Rebalance().save(),
+                      on_success(done, [=, &at] { rebalance_status(at, request, done); }));
 }
 
 void stop_rebalance(Office& at, const ApiRequest& request, const ApiDone& done) {
-    at.direct(
-        {Directive::rebalance}, true, done, [=, &at] { rebalance_status(at, request, done); });
+    at.leader.propose(record::Rebalance().erase(),
+                      on_success(done, [=, &at] { rebalance_status(at, request, done); }));
 }
 
 // Deleted chunks wait in the trash of their chunkds: each gets the same question, or order.
 void ask_about_garbage(Office& at, const ApiRequest& request, const ApiDone& done) {
     std::vector<std::string> addresses;
-    for (const Daemon& daemon : at.daemons()) {
+    for (const Daemon& daemon : at.health.daemons()) {
         if (!daemon.is_metad) addresses.push_back(daemon.address);
     }
     at.here.asker.ask_all(
@@ -215,7 +214,7 @@ void ask_about_garbage(Office& at, const ApiRequest& request, const ApiDone& don
 void optimize(Office& at, const ApiRequest& request, const ApiDone& done) {
     if (request.is_order() && at.optimizing.state != "running") {
         at.optimizing = {.kind = "optimize", .started = at.leader.loop.wall_now()};
-        optimize_next(at, at.daemons());
+        optimize_next(at, at.health.daemons());
     }
     done({request.is_order() ? 202 : 200, at.optimizing.json()});
 }

@@ -5,6 +5,7 @@
 #include "common/base/words.h"
 #include "metad/admin/admin_service.h"
 #include "metad/admin/routes.h"
+#include "metad/namespace/records/nodes.h"
 #include "metad/service/cluster_follower.h"
 
 namespace lumeofs::metad {
@@ -96,10 +97,10 @@ Json share_of(const Leader& leader) {
     for (const auto& [id, node] : leader.nodes) {
         if (leader.nodes.usable(id)) online.emplace_back(id.value);
     }
-    for (const DirectiveRow& row : leader.directives()) {
-        if (row.kind == Directive::decommission) leaving.emplace_back(row.node.value);
-        if (row.kind == Directive::maintenance) resting.emplace_back(row.node.value);
-    }
+    for (const auto& order : record::Decommission::load_all(leader.records()))
+        leaving.emplace_back(order.node.value);
+    for (const auto& order : record::Maintenance::load_all(leader.records()))
+        resting.emplace_back(order.node.value);
     const Totals totals = leader.state.totals();
     const Sums trash = leader.state.in_trash();
     return {{"leader", leader.settings.self.value},
@@ -140,7 +141,7 @@ void tell_of_volumes(Here& here, const ApiRequest& request, const ApiDone& done)
             if (!leads.is_ok()) return all->said();
             all->replicas[group].set(
                 "share", share_of(office->leader).set("mirror", mirror_if_any(*office)));
-            office->report([=](const Report& report) {
+            office->health.report([=](const Report& report) {
                 all->replicas[group].set("share",
                                          share_of(office->leader)
                                              .merge(counts_of(report))

@@ -4,6 +4,7 @@
 
 #include "common/base/words.h"
 #include "metad/admin/routes.h"
+#include "metad/namespace/records/volumes.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -44,7 +45,7 @@ Result<NodeId> metad_called(const Leader& leader, const std::string& text) {
 }
 
 Result<std::vector<NodeId>> hosts_named(Office& at, const VolumeMap& map, const std::string& list) {
-    const std::vector<Host> hosts = at.volumes.hosts(map);
+    const std::vector<Host> hosts = at.jobs.volumes.hosts(map);
     std::vector<NodeId> named;
     for (size_t from = 0; from < list.size();) {
         const std::string word = list.substr(from, list.find(',', from) - from);
@@ -142,9 +143,9 @@ void with_volume(Office& at,
                  const ApiDone& done,
                  const std::function<void(const VolumeFacts&)>& then) {
     if (name == kDefaultVolume) return then(default_volume(at.leader));
-    at.volumes.survey([=, &at] {
+    at.jobs.volumes.survey([=, &at] {
         LFS_OR_ANSWER(const Volume volume, at.leader.cluster->map().named(name));
-        for (const VolumeFacts& one : at.volumes.facts()) {
+        for (const VolumeFacts& one : at.jobs.volumes.facts()) {
             if (one.volume.group == volume.group) return then(one);
         }
     });
@@ -156,7 +157,7 @@ void change_volume(Office& at,
                    int status,
                    const ApiDone& done,
                    const VolumeDesk::Change& make) {
-    at.volumes.change(request.caller, make, [=, &at](const Result<wire::MapChangeT>& made) {
+    at.jobs.volumes.change(request.caller, make, [=, &at](const Result<wire::MapChangeT>& made) {
         if (!made) return done(api_error(made.status()));
         with_volume(at, made->name, done, [=, &at](const VolumeFacts& one) {
             done({status, volume_json(at, one)});
@@ -177,7 +178,7 @@ std::optional<ApiAnswer> refusal_to_delete(const Office& at,
                                          metad_name(one.followed())),
                              "lumeofs status");
         const Status heard =
-            check_all_heard(name, at.leader.consensus.status(), at.volumes.answered());
+            check_all_heard(name, at.leader.consensus.status(), at.jobs.volumes.answered());
         if (!heard.is_ok()) return api_error(heard);
         if (const std::vector<NodeId> left = one.not_empty(); !left.empty())
             return api_error(409,
@@ -242,7 +243,7 @@ void delete_when_unmounted(Office& at,
             volume.state = VolumeState::deleted;
             return Result(change_of(volume, volume.name + " is deleted"));
         };
-        at.volumes.change(request.caller, make, [done](const Result<wire::MapChangeT>& made) {
+        at.jobs.volumes.change(request.caller, make, [done](const Result<wire::MapChangeT>& made) {
             if (!made) return done(api_error(made.status()));
             done({200,
                   {{"message", made->what + "; `lumeofs gc` shows when its space is reclaimed"}}});
@@ -258,14 +259,14 @@ void list_volumes(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const uint64_t version, request.number("version", newest, oldest, newest));
     if (!request.arguments["version"].is_null()) {
         std::vector<Json> items;
-        for (const Volume& volume :
-             VolumeMap::of(at.leader.cluster->directives(), version).living())
+        for (const Volume& volume : VolumeMap::of(at.leader.cluster->records(), version).living())
             items.push_back(volume_json(at, {volume, {}, {}}, false));
         return done({200, api_list(items).json.set("version", version)});
     }
-    at.volumes.survey([done, &at] {
+    at.jobs.volumes.survey([done, &at] {
         std::vector<Json> items(1, volume_json(at, default_volume(at.leader)));
-        for (const VolumeFacts& one : at.volumes.facts()) items.push_back(volume_json(at, one));
+        for (const VolumeFacts& one : at.jobs.volumes.facts())
+            items.push_back(volume_json(at, one));
         done({200, api_list(items).json.set("version", at.leader.cluster->map().version)});
     });
 }
@@ -279,13 +280,13 @@ void show_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
 void list_map_changes(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const uint64_t limit, request.limit());
     std::vector<Json> items;
-    for (const DirectiveRow& row : at.leader.cluster->directives()) {
-        const auto change = VolumeMap::change_in(row);
-        if (!change || row.node.value + limit <= at.leader.cluster->map().version) continue;
-        items.push_back({{"version", row.node.value},
-                         {"at", date_text(row.since)},
-                         {"who", change->who},
-                         {"what", change->what}});
+    for (const auto& [version, change, since] :
+         record::MapVersion::load_all(at.leader.cluster->records())) {
+        if (version + limit <= at.leader.cluster->map().version) continue;
+        items.push_back({{"version", version},
+                         {"at", date_text(since)},
+                         {"who", change.who},
+                         {"what", change.what}});
     }
     done(api_list(items));
 }
@@ -294,7 +295,7 @@ void create_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
     if (at.here.volumes == nullptr) return done(api_error(Status(Errc::nosys)));
     // A new leader has not heard the chunkds yet.
     if (at.leader.loop.now() - at.leader.since < 2 * kBeat &&
-        !at.volumes.next_group(at.leader.cluster->map())) {
+        !at.jobs.volumes.next_group(at.leader.cluster->map())) {
         at.leader.loop.after(kBeat / 10,
                              at.leader.guarded([=, &at] { create_volume(at, request, done); }));
         return;
@@ -302,9 +303,9 @@ void create_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
     const std::string name = request.arguments["name"].text();
     const auto make = [=, &at](const VolumeMap& map) -> Result<wire::MapChangeT> {
         LFS_TRY(check_volume_name(map, name));
-        LFS_ASSIGN(const uint32_t group, at.volumes.next_group(map));
+        LFS_ASSIGN(const uint32_t group, at.jobs.volumes.next_group(map));
         Volume volume{group, name, VolumeState::creating, {}};
-        const std::vector<Host> hosts = at.volumes.hosts(map);
+        const std::vector<Host> hosts = at.jobs.volumes.hosts(map);
         volume.wanted = choose_hosts(hosts, {});
         if (const Json on = request.arguments["on"]; !on.is_null()) {
             LFS_ASSIGN(volume.wanted, hosts_named(at, map, on.text()));
@@ -321,7 +322,7 @@ void create_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
         at.leader.call_all();
         done({202, volume_json(at, {*at.leader.cluster->map().find(made->group), {}, {}}, false)});
     };
-    at.volumes.survey([=, &at] { at.volumes.change(request.caller, make, found); });
+    at.jobs.volumes.survey([=, &at] { at.jobs.volumes.change(request.caller, make, found); });
 }
 
 void rename_volume(Office& at, const ApiRequest& request, const ApiDone& done) {
@@ -353,12 +354,12 @@ void set_hosting(Office& at, const ApiRequest& request, const ApiDone& done) {
     const bool joins = request.method == "PUT";
     const std::string what = metad_name(id) + (joins ? " hosts volumes" : " hosts no volumes");
     std::vector<Json> names;
-    for (const VolumeFacts& one : at.volumes.facts()) {
+    for (const VolumeFacts& one : at.jobs.volumes.facts()) {
         const bool is_member = std::ranges::count(one.seats(), id, &Seat::node) != 0;
         if ((one.volume.wants(id) || is_member) && !joins) names.emplace_back(one.volume.name);
     }
     const auto make = [=, &at](const VolumeMap& map) -> Result<wire::MapChangeT> {
-        const std::vector<Host> hosts = at.volumes.hosts(map);
+        const std::vector<Host> hosts = at.jobs.volumes.hosts(map);
         if ((std::ranges::count(hosts, id, &Host::node) != 0) == joins) return Status(Errc::exist);
         const auto is_left = [id](const Host& one) { return one.node != id && one.answers; };
         if (const auto left = std::ranges::count_if(hosts, is_left);
@@ -375,14 +376,16 @@ void set_hosting(Office& at, const ApiRequest& request, const ApiDone& done) {
         change.what = what;
         return change;
     };
-    at.volumes.change(request.caller, make, [=, &at](const Result<wire::MapChangeT>& made) {
+    at.jobs.volumes.change(request.caller, make, [=, &at](const Result<wire::MapChangeT>& made) {
         if (!made && made.code() != Errc::exist) return done(api_error(made.status()));
         const std::string rest =
             joins ? ": it is preferred for new volumes; use `lumeofs volume move` for existing ones"
             : names.empty() ? ""
                             : fmt::format(" once {} moved: `lumeofs volume` shows it",
                                           count_text(names.size(), "volume"));
-        at.volumes.survey([=] { done({200, {{"message", what + rest}, {"volumes", names}}}); });
+        at.jobs.volumes.survey([=] {
+            done({200, {{"message", what + rest}, {"volumes", names}}});
+        });
     });
 }
 

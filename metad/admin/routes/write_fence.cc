@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The write fence, `synceronly`. metad/namespace/ops/write_fence.cc says what it promises.
+#include "metad/namespace/records/write_fence.h"
 #include "common/base/words.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/tree_orders.h"
@@ -7,9 +8,9 @@
 namespace lumeofs::metad {
 
 void show_write_fence(Office& at, const ApiRequest&, const ApiDone& done) {
-    const DirectiveRow* fence = at.leader.directive(Directive::write_fence);
+    const auto fence = record::WriteFence::load(at.leader.records());
     done({200,
-          {{"enabled", fence != nullptr},
+          {{"enabled", fence.has_value()},
            {"since_at", fence ? Json(date_text(fence->since)) : Json()},
            {"refused_writes", at.leader.refused_writes}}});
 }
@@ -19,7 +20,7 @@ void set_write_fence(Office& at, const ApiRequest& request, const ApiDone& done)
     if (enable.empty()) return done(api_error(400, "bad_request", "enable must be true or false"));
     wire::SetWriteFenceT op;
     op.enable = enable == "true";
-    if (op.enable && !at.leader.directive(Directive::write_fence)) at.leader.refused_writes = 0;
+    if (op.enable && !record::WriteFence::exists(at.leader.records())) at.leader.refused_writes = 0;
     carry_out(at, op, [=, &at](const wire::MetaReplyT& reply) {
         reply.errc == 0 ? show_write_fence(at, request, done) : done(refusal(reply, "synceronly"));
     });

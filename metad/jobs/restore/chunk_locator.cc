@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/jobs/restore/chunk_locator.h"
 
-#include "metad/namespace/restore_words.h"
+#include "metad/namespace/records/restore.h"
 #include "metad/service/old_metadata.h"
 
 namespace lumeofs::metad {
@@ -15,14 +15,13 @@ constexpr Nanos kSearchAgain = 5 * kSecond;
 ChunkLocator::Nodes ChunkLocator::settled_nodes() const {
     Nodes nodes;
     for (const auto& [id, node] : leader_.nodes) {
-        if (leader_.nodes.usable(id) || leader_.directive(Directive::removed, id))
-            nodes[id] = node.incarnation;
+        if (leader_.nodes.usable(id) || leader_.is_removed(id)) nodes[id] = node.incarnation;
     }
     return nodes;
 }
 
 bool ChunkLocator::is_busy() const {
-    if (!leader_.directive(Directive::backup, {}, kUnlocated)) return false;
+    if (!record::UnlocatedChunks::exists(leader_.records())) return false;
     return search_ || !searched_ || !std::ranges::includes(*searched_, settled_nodes());
 }
 
@@ -34,7 +33,7 @@ void ChunkLocator::tick() {
         has_searched_ = found_all_ = false;
         return;
     }
-    if (has_searched_ && !parts_.old.stops_clients()) withdraw(kLocating);  // they waited too long
+    if (has_searched_ && !parts_.old.stops_clients()) end_first_search();  // they waited too long
     if (search_ || !is_busy()) return;
     const Nanos now = leader_.loop.now();
     if (start_at_ == 0) start_at_ = now + kBeat;  // for chunkds that the metadata does not know
@@ -45,7 +44,7 @@ void ChunkLocator::tick() {
     start_at_ = 0;
     searched_ = nodes;
     had_nodes_ = parts_.old.has_chunkd();
-    const ChunkId last{leader_.directive(Directive::backup, {}, kUnlocated)->amount};
+    const ChunkId last = record::UnlocatedChunks::load(leader_.records())->last_restored;
     search_ = std::make_shared<ChunkSearch>(asker_, parts_, last);
     search_->start([this](const ChunkSearch::Outcome& outcome) { ended(outcome); });
 }
@@ -67,22 +66,26 @@ void ChunkLocator::ended(const ChunkSearch::Outcome& outcome) {
 }
 
 bool ChunkLocator::is_after_restore_point(ChunkId id) const {
-    const DirectiveRow* unlocated = leader_.directive(Directive::backup, {}, kUnlocated);
-    return unlocated && id.value > unlocated->amount;
+    const auto unlocated = record::UnlocatedChunks::load(leader_.records());
+    return unlocated && id > unlocated->last_restored;
 }
 
 void ChunkLocator::finish() {
     if (is_busy()) return;
-    if (has_searched_ || !leader_.directive(Directive::backup, {}, kUnlocated)) withdraw(kLocating);
-    if (found_all_) withdraw(kUnlocated);
+    if (has_searched_ || !record::UnlocatedChunks::exists(leader_.records())) end_first_search();
+    if (found_all_ && record::UnlocatedChunks::exists(leader_.records()))
+        withdraw(record::UnlocatedChunks().erase());
 }
 
-void ChunkLocator::withdraw(const char* word) {
-    if (!leader_.directive(Directive::backup, {}, word)) return;
+void ChunkLocator::end_first_search() {
+    if (record::FirstSearch::exists(leader_.records())) withdraw(record::FirstSearch::erase());
+}
+
+void ChunkLocator::withdraw(const RecordChange& erasure) {
     const auto done = [this](const Status& status) {
         if (!status.is_ok()) searched_.reset();
     };
-    leader_.direct({Directive::backup, {}, word}, done, true);
+    leader_.propose(erasure, done);
 }
 
 }  // namespace lumeofs::metad

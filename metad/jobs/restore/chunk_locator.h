@@ -6,7 +6,7 @@
 // exists on the online chunkds or in their trash.
 //
 // Clients wait for the first pass (chunk_search.h) and its review. While chunks are missing,
-// another pass runs whenever a chunkd comes online or is removed. Directives let the next leader
+// another pass runs whenever a chunkd comes online or is removed. Records let the next leader
 // continue.
 // single-thread: the metad loop.
 #pragma once
@@ -27,7 +27,7 @@ public:
     bool awaits_nodes() const { return is_undecided_; }  // unknown chunks may yet be relinked
     // False once all chunks are found.
     bool is_after_restore_point(ChunkId id) const;
-    // The review has saved its findings: withdraws the directives that the passes have settled.
+    // The review has saved its findings: withdraws the records that the passes have settled.
     void finish();
 
 private:
@@ -35,7 +35,8 @@ private:
 
     Nodes settled_nodes() const;
     void ended(const ChunkSearch::Outcome& outcome);
-    void withdraw(const char* word);
+    void end_first_search();
+    void withdraw(const RecordChange& erasure);
 
     Asker& asker_;
     const LeaderParts parts_;

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/jobs/restore/chunk_search.h"
 
+#include "common/base/lifetime.h"
 #include "common/base/planted_bug.h"
 #include "common/base/words.h"
 #include "common/wire/write_name.h"
-#include "metad/namespace/restore_words.h"
+#include "metad/namespace/records/restore.h"
 #include "metad/service/old_metadata.h"
 #include "metad/service/repair/shard_keeper.h"
 
@@ -16,33 +17,6 @@ constexpr size_t kDescribedAtOnce = 32;  // each may cost the chunkd a seek
 constexpr size_t kUndeletedAtOnce = 128;
 constexpr size_t kRelinkedAtOnce = 64;
 constexpr Nanos kInventoryTimeout = 10 * kSecond;
-
-FoundCopy found_copy_in(NodeId node, const Json& item) {
-    FoundCopy copy;
-    copy.node = node;
-    copy.at = item["at"].text();
-    copy.id = ChunkId{item["id"].number()};
-    copy.deleted = item["deleted"].flag();
-    copy.complete = item["complete"].flag();
-    copy.applied = write_name_in(item["write"]);
-    copy.empty_write = write_name_in(item["empty_write"]);
-    copy.same_as = write_name_in(item["same_as"]);
-    copy.family = ChunkId{item["family"].number()};
-    copy.shrink_epoch = Epoch{item["shrink_epoch"].number()};
-    copy.position = {InodeId{item["inode"].number()},
-                     static_cast<uint32_t>(item["index"].number())};
-    if (const Json shard = item["shard"]; !shard.is_null()) {
-        copy.shard = static_cast<uint32_t>(shard["number"].number());
-        Stripe& stripe = copy.stripe.emplace();
-        stripe.id = copy.id;
-        stripe.k = static_cast<uint32_t>(shard["k"].number());
-        stripe.blocks = static_cast<uint32_t>(shard["blocks"].number());
-        stripe.nodes.resize(std::min<uint64_t>(shard["width"].number(), kMaxShards));
-        stripe.chunk = ChunkId{shard["chunk"].number()};
-        stripe.sealed = Epoch{shard["sealed"].number()};
-    }
-    return copy;
-}
 
 wire::ApplyRelinkT relink_command(ChunkId chunk, ChunkId replaces, const ChunkSource& source) {
     wire::ApplyRelinkT command;
@@ -65,32 +39,23 @@ wire::ApplyRelinkT relink_command(ChunkId chunk, ChunkId replaces, const ChunkSo
 
 }  // namespace
 
-WriteName write_name_in(const Json& name) {
-    return {Epoch{name["epoch"].number()},
-            Incarnation{name["incarnation"].number()},
-            name["sequence"].number()};
-}
-
 ChunkSearch::ChunkSearch(Asker& asker, const LeaderParts& parts, ChunkId last_restored)
     : asker_(asker),
       parts_(parts),
       leader_(parts.leader),
       last_restored_(last_restored),
       first_new_{make_id(leader_.settings.group, leader_.state.cluster().generation, 0)},
-      is_first_(leader_.directive(Directive::backup, {}, kLocating) != nullptr) {}
+      is_first_(record::FirstSearch::exists(leader_.records())) {}
 
 // --- requests ------------------------------------------------------------------------------------
 
 template <typename F>
-auto ChunkSearch::guarded(F callback) {
-    return leader_.guarded(
-        [weak = weak_from_this(), callback = std::move(callback)](const auto&... arguments) {
-            if (const auto alive = weak.lock()) callback(arguments...);
-        });
+auto ChunkSearch::while_running(F callback) {
+    return leader_.guarded(guarded_by(weak_from_this(), std::move(callback)));
 }
 
 void ChunkSearch::later(Stage stage) {
-    leader_.loop.after(kMillisecond, guarded([this, stage] { (this->*stage)(); }));
+    leader_.loop.after(kMillisecond, while_running([this, stage] { (this->*stage)(); }));
 }
 
 // The caller counts as one request, and ends it when it has sent the others.
@@ -105,47 +70,40 @@ void ChunkSearch::end_request() {
 
 void ChunkSearch::ask(NodeId node,
                       const ApiRequest& request,
-                      const std::function<void(const Json&)>& take,
+                      const TakeReply& take,
                       int tries_left) {
     const auto answered = [=, this](const ApiAnswer& answer) {
-        if (answer.is_ok() && answer.json["id"].text() == chunkd_name(node)) {
-            take(answer.json);
-        } else if (tries_left > 0) {
-            leader_.loop.after(kBeat, guarded([=, this] {
+        const Status taken = take(answer);
+        if (taken.is_ok()) return end_request();
+        if (tries_left > 0) {
+            leader_.loop.after(kBeat, while_running([=, this] {
                                    ask(node, request, take, tries_left - 1);
                                    end_request();
                                }));
             return;
-        } else {
-            LFS_LOG(warn, "cannot locate chunks on {}: {}", chunkd_name(node), answer.error_text());
-            responding_.erase(node);
-            outcome_.failed = true;
         }
+        LFS_LOG(warn, "cannot locate chunks on {}: {}", chunkd_name(node), taken.text());
+        responding_.erase(node);
+        outcome_.failed = true;
         end_request();
     };
     ++pending_;
     asker_.ask(leader_.state.node(node).value_or(NodeRow()).address,
                request,
                kInventoryTimeout,
-               guarded(answered));
+               while_running(answered));
 }
 
-void ChunkSearch::send_queued(NodeId node,
-                              const ApiRequest& request,
-                              size_t batch,
-                              const Items& take) {
+// Requires: the queue of the node is not empty.
+std::string ChunkSearch::dequeue_addresses(NodeId node, size_t batch) {
     std::vector<std::string>& queue = queued_[node];
-    if (queue.empty()) return;
     // One disk per request, so that the chunkd blocks only briefly.
     const std::string disk = queue.back().substr(0, queue.back().find(':') + 1);
     std::string addresses;
     for (size_t i = 0; i < batch && !queue.empty() && queue.back().starts_with(disk);
          ++i, queue.pop_back())
         addresses += (i == 0 ? "" : ",") + queue.back();
-    ask(node, {request.method, request.path, {{"at", addresses}}}, [=, this](const Json& page) {
-        for (const Json& item : page["items"].items()) take(node, item);
-        send_queued(node, request, batch, take);
-    });
+    return addresses;
 }
 
 // --- missing chunks ------------------------------------------------------------------------------
@@ -162,34 +120,34 @@ void ChunkSearch::start(std::function<void(const Outcome&)> done) {
 }
 
 void ChunkSearch::list(NodeId node, const std::string& from) {
-    const ApiRequest request{
-        "GET", "/backup/inventory", {{"group", leader_.settings.group}, {"from", from}}};
-    ask(node, request, [this, node](const Json& page) {
-        for (const Json& item : page["items"].items()) note_listed(node, item);
-        if (!page["next"].is_null()) list(node, page["next"].text());
-    });
+    const auto take = [this, node](const ApiAnswer& answer) -> Status {
+        LFS_ASSIGN(const InventoryPage page, parse_inventory(node, answer));
+        for (const InventoryItem& item : page.items) note_listed(node, item);
+        if (page.next) list(node, *page.next);
+        return {};
+    };
+    ask(node, inventory_query(leader_.settings.group, from), take);
 }
 
-void ChunkSearch::note_listed(NodeId node, const Json& item) {
-    const ChunkId id{item["id"].number()};
+void ChunkSearch::note_listed(NodeId node, const InventoryItem& item) {
+    const ChunkId id = item.id;
     if (id >= first_new_) return;
     const std::optional<ChunkRow> row = leader_.state.any_chunk(id);
     if (!row) {
         if (id > last_restored_ || leader_.state.stripe(id))
-            candidates_.emplace(ChunkId{}, std::pair(node, item["at"].text()));
+            candidates_.emplace(ChunkId{}, std::pair(node, item.at));
         return;
     }
-    const WriteName applied = write_name_in(item["write"]);
+    const WriteName applied = item.applied;
     if (!row->stripe && applied > row->reached && may_mix_times(*row)) advanced_.insert(id);
-    const bool has_data =
-        row->stripe
-            ? id == row->stripe->id && item["epoch"].number() == kShardWhole.value
-            : applied >= row->reached && (row->reached.sequence != 0 || applied.sequence != 0);
+    const bool has_data = row->stripe ? id == row->stripe->id && item.epoch == kShardWhole
+                                      : applied >= row->reached &&
+                                            (row->reached.sequence != 0 || applied.sequence != 0);
     const bool is_in_place =
-        has_data && !item["deleted"].flag() && std::ranges::count(row->holders(), node) != 0;
+        has_data && !item.deleted && std::ranges::count(row->holders(), node) != 0;
     if (is_in_place) ++in_place_[row->id];
     if (row->origin || is_missing(*row) || may_lack_uncommitted(*row) || advanced_.contains(id)) {
-        candidates_.emplace(row->id, std::pair(node, item["at"].text()));
+        candidates_.emplace(row->id, std::pair(node, item.at));
     } else {
         candidates_.erase(row->id);
     }
@@ -221,20 +179,21 @@ bool ChunkSearch::may_lack_uncommitted(const ChunkRow& row) const {
 // Otherwise the chunk may be intact on the nodes that are offline.
 bool ChunkSearch::can_decide(const ChunkRow& row) const {
     const auto silent = static_cast<size_t>(std::ranges::count_if(row.holders(), [this](NodeId id) {
-        return !responding_.contains(id) && !leader_.directive(Directive::removed, id);
+        return !responding_.contains(id) && !leader_.is_removed(id);
     }));
     if (!row.stripe) return 2 * silent <= row.members.size();
     return silent + (in_place_.contains(row.id) ? in_place_.at(row.id) : 0) < row.stripe->k;
 }
 
 void ChunkSearch::scan() {
-    const std::vector<ChunkRow> rows = leader_.state.chunks(scanned_to_, kSearchRowsPerTask);
-    for (const ChunkRow& row : rows) {
-        scanned_to_ = row.id;
+    const auto page = scan_.all(leader_.state, kSearchRowsPerTask);
+    scan_.advance(page);
+    for (const ChunkRow& row : page.rows) {
         if (row.id < first_new_ && is_missing(row)) missing_.insert(row.id);
         if (row.id < first_new_ && may_lack_uncommitted(row)) uncommitted_.insert(row.id);
     }
-    later(rows.empty() || scanned_to_ >= first_new_ ? &ChunkSearch::describe : &ChunkSearch::scan);
+    later(page.rows.empty() || scan_.has_passed(first_new_) ? &ChunkSearch::describe
+                                                            : &ChunkSearch::scan);
 }
 
 // --- their sources -------------------------------------------------------------------------------
@@ -247,14 +206,21 @@ void ChunkSearch::describe() {
             queued_[copy.first].push_back(std::move(copy.second));
     }
     for (auto& [node, addresses] : queued_) std::ranges::sort(addresses);
-    const Items take = [this](NodeId node, const Json& item) {
-        const FoundCopy copy = found_copy_in(node, item);
-        found_[copy.stripe ? copy.stripe->chunk : copy.id].push_back(copy);
-    };
     begin_requests(&ChunkSearch::choose_sources);
-    for (const NodeId node : responding_)
-        send_queued(node, {"GET", "/backup/inventory"}, kDescribedAtOnce, take);
+    for (const NodeId node : responding_) describe_queued(node);
     end_request();
+}
+
+void ChunkSearch::describe_queued(NodeId node) {
+    if (queued_[node].empty()) return;
+    const auto take = [this, node](const ApiAnswer& answer) -> Status {
+        LFS_ASSIGN(const auto copies, parse_details(node, answer));
+        for (const FoundCopy& copy : copies)
+            found_[copy.stripe ? copy.stripe->chunk : copy.id].push_back(copy);
+        describe_queued(node);
+        return {};
+    };
+    ask(node, details_query(dequeue_addresses(node, kDescribedAtOnce)), take);
 }
 
 // In ascending order, so that the newest successor of a piece wins.
@@ -343,13 +309,20 @@ void ChunkSearch::undelete() {
         }
     }
     for (auto& [node, addresses] : queued_) std::ranges::sort(addresses);
-    const Items take = [this](NodeId node, const Json& item) {
-        undeleted_.emplace(node, ChunkId{item["id"].number()});
-    };
     begin_requests(&ChunkSearch::commit);
-    for (const NodeId node : responding_)
-        send_queued(node, {"POST", "/backup/undelete"}, kUndeletedAtOnce, take);
+    for (const NodeId node : responding_) undelete_queued(node);
     end_request();
+}
+
+void ChunkSearch::undelete_queued(NodeId node) {
+    if (queued_[node].empty()) return;
+    const auto take = [this, node](const ApiAnswer& answer) -> Status {
+        LFS_ASSIGN(const auto ids, parse_undeleted(node, answer));
+        for (const ChunkId id : ids) undeleted_.emplace(node, id);
+        undelete_queued(node);
+        return {};
+    };
+    ask(node, undelete_query(dequeue_addresses(node, kUndeletedAtOnce)), take);
 }
 
 void ChunkSearch::commit() {
@@ -378,7 +351,7 @@ void ChunkSearch::commit() {
             end_request();
         };
         ++pending_;
-        leader_.propose(std::move(op), guarded(applied));
+        leader_.propose(std::move(op), while_running(applied));
     }
     end_request();
 }

@@ -12,12 +12,11 @@
 
 #include <deque>
 
-#include "metad/admin/here.h"
+#include "metad/jobs/base/job.h"
 #include "metad/jobs/restore/chunk_sources.h"
+#include "metad/service/leader/chunk_scan.h"
 
 namespace lumeofs::metad {
-
-WriteName write_name_in(const Json& name);  // as a chunkd describes it
 
 class ChunkSearch : public std::enable_shared_from_this<ChunkSearch> {
 public:
@@ -35,37 +34,36 @@ public:
 
 private:
     using Stage = void (ChunkSearch::*)();
-    using Items = std::function<void(NodeId, const Json& item)>;
+    using TakeReply = std::function<Status(const ApiAnswer&)>;  // an error repeats the request
     struct Link {
         ChunkId chunk, replaces;
         ChunkSource source;
     };
 
     template <typename F>
-    auto guarded(F callback);
+    auto while_running(F callback);
     void later(Stage stage);
     void begin_requests(Stage then);
     void end_request();
-    void ask(NodeId node,
-             const ApiRequest& request,
-             const std::function<void(const Json&)>& take,
-             int tries_left = 2);
-    void send_queued(NodeId node, const ApiRequest& request, size_t batch, const Items& take);
+    void ask(NodeId node, const ApiRequest& request, const TakeReply& take, int tries_left = 2);
+    std::string dequeue_addresses(NodeId node, size_t batch);
 
     void list(NodeId node, const std::string& from);
-    void note_listed(NodeId node, const Json& item);
+    void note_listed(NodeId node, const InventoryItem& item);
     bool may_mix_times(const ChunkRow& row) const;
     void scan();
     bool is_missing(const ChunkRow& row) const;
     bool may_lack_uncommitted(const ChunkRow& row) const;
     bool can_decide(const ChunkRow& row) const;
     void describe();
+    void describe_queued(NodeId node);
     void choose_sources();
     void choose_source_of(const ChunkRow& row,
                           const std::vector<FoundCopy>& copies,
                           const std::vector<NodeId>& nodes);
     void choose_successors();
     void undelete();
+    void undelete_queued(NodeId node);
     void commit();
     void committed(const Link& link);
 
@@ -85,7 +83,7 @@ private:
     std::set<ChunkId> advanced_;            // by a write or a repair
     std::set<InodeId> overwritten_;         // files of several chunks that were written in place
     std::multimap<ChunkId, std::pair<NodeId, std::string>> candidates_;
-    ChunkId scanned_to_;
+    ChunkScan scan_;
     std::set<ChunkId> missing_;
     std::set<ChunkId> uncommitted_;  // relinked if data is found, but not missing without it
     std::map<ChunkId, std::vector<FoundCopy>> found_;

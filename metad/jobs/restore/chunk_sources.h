@@ -6,24 +6,10 @@
 #include <optional>
 #include <string>
 
+#include "metad/jobs/base/chunkd_queries.h"
 #include "metad/namespace/tables/rows.h"
 
 namespace lumeofs::metad {
-
-struct FoundCopy {
-    NodeId node;
-    std::string at;        // its address on that node
-    ChunkId id;            // of the chunk, or of the stripe
-    bool deleted = false;  // it is in the trash
-    bool complete = false;
-    WriteName applied;
-    WriteName empty_write, same_as;  // see EmptyWrites
-    Epoch shrink_epoch;
-    ChunkId family;
-    FilePosition position;
-    std::optional<Stripe> stripe;  // of a shard; its nodes are 0
-    uint32_t shard = 0;
-};
 
 // Identical replicas, or enough shards of one stripe, on distinct nodes.
 struct ChunkSource {

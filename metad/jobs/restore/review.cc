@@ -3,7 +3,8 @@
 
 #include "common/base/words.h"
 #include "common/wire/empty_writes.h"
-#include "metad/jobs/restore/file_pages.h"
+#include "metad/namespace/records/file_page.h"
+#include "metad/namespace/records/restore.h"
 #include "metad/service/old_metadata.h"
 
 namespace lumeofs::metad {
@@ -18,7 +19,7 @@ static_assert(2 * kFreedAtOnce < kMaxRowsPerCommand);
 
 // Writes and cuts of this generation are those that the metadata has ordered itself. Those before
 // the generation `reviewed` were told then.
-bool has_gone_further(const Json& copy,
+bool has_gone_further(const OldCopy& copy,
                       const ChunkRow& row,
                       uint64_t reviewed,
                       uint64_t generation) {
@@ -26,11 +27,9 @@ bool has_gone_further(const Json& copy,
         return generation_of(epoch) >= reviewed && generation_of(epoch) < generation;
     };
     EmptyWrites repairs;
-    repairs.add(write_name_in(copy["empty_write"]), write_name_in(copy["same_as"]));
-    const WriteName last = repairs.last_change({Epoch{copy["write_epoch"].number()},
-                                                Incarnation{copy["write_incarnation"].number()},
-                                                copy["write_sequence"].number()});
-    const Epoch cut{copy["shrink_epoch"].number()};
+    repairs.add(copy.empty_write, copy.same_as);
+    const WriteName last = repairs.last_change(copy.applied);
+    const Epoch cut = copy.shrink_epoch;
     const Epoch known_cut = row.marks.empty() ? Epoch{} : row.marks.back().epoch;
     return (last.sequence != 0 && last > row.reached && is_news(last.epoch)) ||
            (cut > known_cut && is_news(cut));
@@ -38,19 +37,13 @@ bool has_gone_further(const Json& copy,
 
 }  // namespace
 
-std::string Review::word(std::string_view what) const {
-    return fmt::format("{} {}", what, leader_.state.cluster().generation);
-}
-
 bool Review::is_open() const {
-    return leader_.state.cluster().generation > 0 &&
-           !leader_.directive(Directive::backup, {}, word("reviewed"));
+    return generation() > 0 && !record::RestoreReviewed::exists(leader_.records(), generation());
 }
 
 bool Review::needs_listings() const {
     return is_open() || wants_unknown_ ||
-           (leader_.state.cluster().generation > 0 &&
-            !leader_.directive(Directive::backup, {}, word("freed")));
+           (generation() > 0 && !record::UnknownFreed::exists(leader_.records(), generation()));
 }
 
 bool Review::has_told(NodeId node) const {
@@ -75,8 +68,7 @@ bool Review::is_done() const {
 std::vector<std::string> Review::not_asked() const {
     std::vector<std::string> names;
     for (const auto& [id, node] : leader_.nodes) {
-        if (!has_told(id) && !leader_.directive(Directive::removed, id))
-            names.push_back(chunkd_name(id));
+        if (!has_told(id) && !leader_.is_removed(id)) names.push_back(chunkd_name(id));
     }
     return names;
 }
@@ -89,11 +81,10 @@ void Review::relinked(const std::set<ChunkId>& newer) {
 
 void Review::tick() {
     locator_.tick();
-    const bool was_restored = leader_.state.cluster().generation > 0;
+    const bool was_restored = generation() > 0;
     if (parts_.old.stops_service() || !(was_restored || wants_unknown_)) return;
-    for (uint64_t one = 1; one < leader_.state.cluster().generation; ++one) {
-        if (leader_.directive(Directive::backup, {}, fmt::format("reviewed {}", one)))
-            reviewed_ = one;
+    for (uint64_t one = 1; one < generation(); ++one) {
+        if (record::RestoreReviewed::exists(leader_.records(), one)) reviewed_ = one;
     }
     if (!std::exchange(is_loaded_, true)) load_files();
     if (locator_.is_busy()) return;
@@ -121,28 +112,28 @@ void Review::ask(const NodeRow& node) {
     if (listing.start != start) listing = {start};
     if (listing.is_whole || std::exchange(listing.is_asked, true)) return;
     const uint32_t group = leader_.settings.group;
-    const uint64_t after = std::max(listing.after.value, make_id(group, 0, 0));
-    const uint64_t below = make_id(group, generation_of(start), 0);
-    auto answered = [this, node, start, from = listing.after](const ApiAnswer& page) {
+    const ChunkId after{std::max(listing.after.value, make_id(group, 0, 0))};
+    const ChunkId below{make_id(group, generation_of(start), 0)};
+    auto answered = [this, node, start, from = listing.after](const ApiAnswer& answer) {
         Listing& same = listings_[node.id];
         if (same.start != start || same.after != from || same.is_whole) return;
         same.is_asked = false;
-        // Another chunkd may have got that address.
-        if (page.json["id"].text() != chunkd_name(node.id)) return;  // again in the next beat
-        for (const Json& copy : page.json["items"].items()) judge(copy, &same);
-        same.after = ChunkId{page.json["next"].number()};
+        const Result<OldCopiesPage> page = parse_old_copies(node.id, answer);
+        if (page.code() == Errc::protocol && !std::exchange(same.has_warned, true))
+            LFS_LOG(warn, "cannot review {}: {}", chunkd_name(node.id), page.status().text());
+        if (!page) return;  // again in the next beat
+        for (const OldCopy& copy : page->items) judge(copy, &same);
+        same.after = page->next;
         same.is_whole = !same.after;
         same.is_whole ? tick() : ask(node);
     };
-    here_.asker.ask(node.address,
-                    {"GET", "/backup/copies", {{"after", after}, {"below", below}}},
-                    kRpcTimeout,
-                    leader_.guarded(answered));
+    asker_.ask(
+        node.address, old_copies_query(after, below), kRpcTimeout, leader_.guarded(answered));
 }
 
-void Review::judge(const Json& copy, Listing* listing) {
+void Review::judge(const OldCopy& copy, Listing* listing) {
     StateMachine& state = leader_.state;
-    const ChunkId id{copy["id"].number()};
+    const ChunkId id = copy.id;
     // An earlier leader may have relinked it, and then lost its list.
     if (const auto relinked =
             locator_.is_after_restore_point(id) ? state.any_chunk(id) : std::nullopt) {
@@ -156,11 +147,11 @@ void Review::judge(const Json& copy, Listing* listing) {
     if (!state.is_unknown(id) || state.is_garbage(id)) return;
     // The shards of a chunk that was coded since are all that is left of it (shard_keeper.h). They
     // do not tell whether it was written before.
-    if (const auto coded = state.chunk(ChunkId{copy["shard_of"].number()})) {
+    if (const auto coded = state.chunk(copy.shard_of)) {
         newer_.insert(coded->id);
         return;
     }
-    listing->unknown.push_back({id, Epoch{copy["epoch"].number()}, copy["length_bytes"].number()});
+    listing->unknown.push_back({id, copy.epoch, copy.length_bytes});
     listing->unknown_bytes += listing->unknown.back().bytes;
 }
 
@@ -175,7 +166,7 @@ Review::Unknown Review::unknown() const {
 
 void Review::free_unknown(const std::function<void(Status)>& done) {
     // The release before would apply the command, and pass these copies over.
-    if (leader_.format() == 0)
+    if (!leader_.format().has(Feature::restore_review))
         return done(Status(Errc::nosys, "this needs the next format: lumeofs upgrade finish"));
     const auto some = std::ranges::find_if(
         listings_, [](const auto& one) { return !one.second.unknown.empty(); });
@@ -202,10 +193,9 @@ void Review::free_unknown(const std::function<void(Status)>& done) {
 
 // Also those of an earlier restore that nobody has accepted.
 void Review::load_files() {
-    for (const DirectiveRow& row : leader_.directives()) {
-        if (row.kind != Directive::backup || !is_file_page(row.word) || row.amount <= reviewed_)
-            continue;
-        for (const FileVersion& file : decode_file_page(row.word)) {
+    for (const record::FilePage& page : record::FilePage::load_all(leader_.records())) {
+        if (page.generation() <= reviewed_) continue;
+        for (const FileVersion& file : page.files()) {
             if (found_.insert(file).second) files_.push_back(file);
         }
     }
@@ -222,58 +212,55 @@ void Review::find_files() {
 }
 
 uint64_t Review::most_files() const {
-    const DirectiveRow* noted = leader_.directive(Directive::backup, {}, word("newer"));
-    return std::max<uint64_t>(noted ? noted->amount : 0, files_.size());
+    const auto noted = record::NewerFileCount::load(leader_.records(), generation());
+    return std::max<uint64_t>(noted ? noted->files : 0, files_.size());
 }
 
-std::optional<DirectiveRow> Review::next_note() const {
-    const auto note = [](std::string text, uint64_t amount = 0) {
-        return DirectiveRow{.kind = Directive::backup, .word = std::move(text), .amount = amount};
-    };
+std::optional<Review::Note> Review::next_note() const {
     const bool has_all_lists = is_done() && not_asked().empty();
     if (is_open()) {
-        const DirectiveRow* noted = leader_.directive(Directive::backup, {}, word("newer"));
-        if (files_.size() > (noted ? noted->amount : 0)) return note(word("newer"), files_.size());
-        const auto pages = static_cast<size_t>(
-            std::ranges::count_if(leader_.directives(), is_file_page, &DirectiveRow::word));
-        if (!unsaved_.empty() && pages < kFilePagesMax && has_found_files())
-            return note(encode_file_page(unsaved_), leader_.state.cluster().generation);
-        if (!noted && has_all_lists) return note(word("reviewed"));
+        const auto noted = record::NewerFileCount::load(leader_.records(), generation());
+        if (files_.size() > (noted ? noted->files : 0))
+            return Note{record::NewerFileCount{generation(), files_.size()}.save()};
+        if (!unsaved_.empty() &&
+            record::FilePage::load_all(leader_.records()).size() < kFilePagesMax &&
+            has_found_files()) {
+            const record::FilePage page(generation(), unsaved_);
+            return Note{page.save(), page.files()};
+        }
+        if (!noted && has_all_lists) return Note{record::RestoreReviewed{generation()}.save()};
     }
     if (has_all_lists && unknown().copies == 0 &&
-        !leader_.directive(Directive::backup, {}, word("freed")))
-        return note(word("freed"));
+        !record::UnknownFreed::exists(leader_.records(), generation()))
+        return Note{record::UnknownFreed{generation()}.save()};
     return std::nullopt;
 }
 
 // The first format has no such directives: each of its leaders looks anew.
 void Review::conclude() {
-    if (proposes_ || leader_.format() == 0 || parts_.old.stops_service()) return;
-    std::optional<DirectiveRow> row = next_note();
-    const bool withdraws = !row;
-    if (withdraws) {
+    if (proposes_ || !leader_.format().has(Feature::restore_review) || parts_.old.stops_service())
+        return;
+    std::optional<Note> note = next_note();
+    if (!note) {
         if (has_found_files() || !needs_listings()) locator_.finish();
-        const uint64_t accepted = is_open() ? reviewed_ : leader_.state.cluster().generation;
-        for (const DirectiveRow& one : leader_.directives()) {
-            if (one.kind == Directive::backup && is_file_page(one.word) && one.amount <= accepted)
-                row = one;
+        const uint64_t accepted = is_open() ? reviewed_ : generation();
+        for (const record::FilePage& page : record::FilePage::load_all(leader_.records())) {
+            if (page.generation() <= accepted) note = Note{page.erase()};
         }
-        if (!row) return;
+        if (!note) return;
     }
     proposes_ = true;
-    const auto done = [this, withdraws, text = row->word](const Status& status) {
+    const auto done = [this, saved = note->saves](const Status& status) {
         proposes_ = false;
         if (!status.is_ok()) return;  // again in the next beat
-        if (!withdraws && is_file_page(text)) {
-            for (const FileVersion& file : decode_file_page(text)) unsaved_.erase(file);
-        }
+        for (const FileVersion& file : saved) unsaved_.erase(file);
         conclude();
     };
-    leader_.direct(*row, done, withdraws);
+    leader_.propose(note->change, done);
 }
 
 void Review::accept(std::function<void(Status)> done) {
-    leader_.direct({Directive::backup, {}, word("reviewed")}, std::move(done));
+    leader_.propose(record::RestoreReviewed{generation()}.save(), std::move(done));
 }
 
 }  // namespace lumeofs::metad

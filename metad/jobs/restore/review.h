@@ -8,29 +8,29 @@
 //   unknown  no row has its id. It takes space until a person frees it.
 //
 // A chunk that is written or coded again no longer shows that it was newer. Clients and the planner
-// therefore wait (chunk_locator.h) until the files are saved in directives, for G the generation:
-//   "newer G"     how many files were found; it also counts those beyond the last page
-//   "files ..."   a page of them (file_pages.h), with G as its amount
-//   "reviewed G"  none was found, or a person has accepted them; the pages are then withdrawn
-//   "freed G"     no unknown copy is left, so later leaders need not ask for lists
+// therefore wait (chunk_locator.h) until the files are saved in records: their NewerFileCount, and
+// the FilePages that name them. The pages are erased once the restore is RestoreReviewed.
 // single-thread: the metad loop.
 #pragma once
 
-#include "metad/admin/health/file_finder.h"
+#include "metad/jobs/base/job.h"
 #include "metad/jobs/restore/chunk_locator.h"
 
 namespace lumeofs::metad {
 
-class Review {
+class Review final : public Job {
 public:
     struct Unknown {
         uint64_t copies = 0, bytes = 0;
     };
 
-    Review(Here& here, const LeaderParts& parts)
-        : here_(here), parts_(parts), leader_(parts.leader), next_(leader_.loop) {}
+    explicit Review(const JobContext& context)
+        : asker_(context.asker),
+          parts_(context.parts),
+          leader_(parts_.leader),
+          next_(leader_.loop) {}
 
-    void tick();  // every beat
+    void tick() override;
     // A generation was begun, and nobody has accepted what is newer.
     bool is_open() const;
     // All chunkds that are online have told all, and the files are found.
@@ -57,23 +57,27 @@ private:
     struct Listing {  // of one start of a chunkd
         Incarnation start;
         ChunkId after = {};
-        bool is_asked = false, is_whole = false;
+        bool is_asked = false, is_whole = false, has_warned = false;
         std::vector<Copy> unknown = {};
         uint64_t unknown_bytes = 0;
     };
-    std::string word(std::string_view what) const;
+    struct Note {
+        RecordChange change;
+        std::vector<FileVersion> saves = {};  // the files of a page
+    };
+    uint64_t generation() const { return leader_.state.cluster().generation; }
     bool needs_listings() const;
     bool has_told(NodeId node) const;
     bool has_found_files() const;
     void load_files();
     void ask(const NodeRow& node);
-    void judge(const Json& copy, Listing* listing);
+    void judge(const OldCopy& copy, Listing* listing);
     void find_files();
-    std::optional<DirectiveRow> next_note() const;
+    std::optional<Note> next_note() const;
     void conclude();
     void relinked(const std::set<ChunkId>& newer);
 
-    Here& here_;
+    Asker& asker_;
     const LeaderParts parts_;
     Leader& leader_;
     Timer next_;
@@ -85,7 +89,7 @@ private:
     PieceWalk walk_{PieceWalk::ended};
     std::vector<FileVersion> files_;
     std::set<FileVersion> found_, unsaved_;
-    ChunkLocator locator_{here_.asker, parts_, [this](const auto& newer) { relinked(newer); }};
+    ChunkLocator locator_{asker_, parts_, [this](const auto& newer) { relinked(newer); }};
 };
 
 }  // namespace lumeofs::metad

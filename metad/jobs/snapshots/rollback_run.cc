@@ -5,6 +5,7 @@
 
 #include <set>
 
+#include "common/base/lifetime.h"
 #include "common/base/planted_bug.h"
 #include "metad/jobs/base/paths.h"
 
@@ -34,9 +35,9 @@ RollbackRun::RollbackRun(Leader& leader,
       ended_(std::move(ended)) {}
 
 void RollbackRun::later(Nanos delay, Task task) {
-    Task guarded = leader_.guarded([weak = weak_from_this(), task = std::move(task)] {
-        if (const auto self = weak.lock(); self && self->ended_) task();
-    });
+    Task guarded = leader_.guarded(guarded_by(weak_from_this(), [this, task = std::move(task)] {
+        if (ended_) task();
+    }));
     if (delay == 0) return leader_.loop.post(std::move(guarded));
     leader_.loop.after(delay, std::move(guarded));
 }

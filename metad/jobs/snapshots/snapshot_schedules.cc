@@ -11,8 +11,6 @@
 namespace lumeofs::metad {
 namespace {
 
-constexpr int kKeepBits = 12;
-static_assert(SnapshotSchedule::kKeepMax < (1U << kKeepBits));
 constexpr Nanos kScheduleRetryAfter = kMinute;
 constexpr Nanos kScheduleStuckAfter = 5 * kMinute;
 
@@ -43,38 +41,12 @@ std::string snapshot_time_text(Nanos wall) {
     return text;
 }
 
-std::string SnapshotSchedule::interval() const {
-    for (const auto& [unit, letter] : {std::pair{kDay, 'd'}, {kHour, 'h'}, {kMinute, 'm'}}) {
-        if (every % unit == 0) return fmt::format("{}{}", every / unit, letter);
-    }
-    return fmt::format("{}s", every / kSecond);
-}
-
-DirectiveRow SnapshotSchedule::directive() const {
-    return {.kind = Directive::snapshot_schedule,
-            .node = NodeId{dir.value},
-            .word = interval(),
-            .amount = after << kKeepBits | keep};
-}
-
 std::vector<SnapshotSchedule> SnapshotSchedules::all() const {
-    std::vector<SnapshotSchedule> found;
-    for (const DirectiveRow& row : leader_.directives()) {
-        if (row.kind != Directive::snapshot_schedule || !row.node) continue;
-        const Result<Nanos> every = parse_duration(row.word);
-        const uint64_t keep = row.amount % (1U << kKeepBits);
-        if (every && *every > 0 && keep > 0)
-            found.push_back({InodeId{row.node.value}, *every, keep, row.amount >> kKeepBits});
-    }
-    std::ranges::sort(
-        found, {}, [](const SnapshotSchedule& one) { return Key(one.dir, one.every); });
-    return found;
+    return SnapshotSchedule::load_all(leader_.records());
 }
 
 bool SnapshotSchedules::is_current(const SnapshotSchedule& schedule) const {
-    const DirectiveRow wanted = schedule.directive();
-    const DirectiveRow* row = leader_.directive(wanted.kind, wanted.node, wanted.word);
-    return row != nullptr && row->amount == wanted.amount;
+    return SnapshotSchedule::load(leader_.records(), schedule.dir, schedule.every) == schedule;
 }
 
 std::vector<SnapshotRow> SnapshotSchedules::own_snapshots(const SnapshotSchedule& schedule) const {
@@ -148,8 +120,7 @@ void SnapshotSchedules::tick() {
 void SnapshotSchedules::look_at(const SnapshotSchedule& schedule, bool may_take) {
     State& state = states_[{schedule.dir, schedule.every}];
     const Nanos now = leader_.loop.now(), wall = leader_.loop.wall_now();
-    const std::pair<int64_t, uint64_t> standing(period_at(wall, schedule.every),
-                                                schedule.directive().amount);
+    const std::pair standing(period_at(wall, schedule.every), schedule);
     if (state.busy_since || now < state.rests_until || state.settled == standing) return;
     if (leader_.state.inode(schedule.dir).value_or(wire::AttrT()).nlink == 0) return;
     const std::vector<SnapshotRow> own = own_snapshots(schedule);

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 // SnapshotSchedules: takes and expires the scheduled snapshots of one volume.
 //
-// A schedule is a directive: the node is the directory's inode, the word is the interval ("1h"),
-// and the amount packs `keep` and `after`. It has no other durable state: the name of its newest
-// snapshot says when the next is due, so a new leader neither repeats nor skips one.
+// A schedule has no durable state besides its record: the name of its newest snapshot says when
+// the next is due, so a new leader neither repeats nor skips one.
 //
 // Retention counts snapshots and ignores their age, and a leader whose clock has jumped waits a
 // full interval of monotonic time. A wrong clock therefore cannot wipe the history.
@@ -12,41 +11,33 @@
 
 #include <map>
 
+#include "metad/jobs/base/job.h"
 #include "metad/jobs/snapshots/rollbacks.h"
+#include "metad/namespace/records/snapshot_schedule.h"
 
 namespace lumeofs::metad {
 
 std::string snapshot_time_text(Nanos wall);  // "20270131T140000Z"
 
-struct SnapshotSchedule {
-    static constexpr uint64_t kKeepMax = 4'000;
+using record::SnapshotSchedule;
 
-    InodeId dir = {};
-    Nanos every = 0;
-    uint64_t keep = 0;
-    uint64_t after = 0;  // the log index of its creation: no earlier snapshot is its own
-
-    std::string interval() const;  // "90m"
-    DirectiveRow directive() const;
-};
-
-class SnapshotSchedules {
+class SnapshotSchedules final : public Job {
 public:
-    SnapshotSchedules(const LeaderParts& parts, const Rollbacks& rollbacks)
-        : leader_(parts.leader), names_(parts.names), rollbacks_(rollbacks) {}
+    SnapshotSchedules(const JobContext& context, const Rollbacks& rollbacks)
+        : leader_(context.parts.leader), names_(context.parts.names), rollbacks_(rollbacks) {}
 
     std::vector<SnapshotSchedule> all() const;
     Json json(const SnapshotSchedule& schedule, const std::string& path) const;
     void add_trouble(std::vector<SnapshotTrouble>* found) const;
-    void tick();
+    void tick() override;
 
 private:
     using Key = std::pair<InodeId, Nanos>;
     struct State {
         std::optional<Nanos> busy_since;
         Nanos rests_until = 0;
-        std::optional<std::pair<int64_t, uint64_t>> settled;  // for this period and amount
-        std::optional<std::pair<Nanos, Nanos>> taken;         // monotonic and wall clock
+        std::optional<std::pair<int64_t, SnapshotSchedule>> settled;  // for this period
+        std::optional<std::pair<Nanos, Nanos>> taken;                 // monotonic and wall clock
         std::string trouble;
     };
     std::vector<SnapshotRow> own_snapshots(const SnapshotSchedule& schedule) const;  // oldest first

@@ -2,8 +2,9 @@
 #include "metad/jobs/volumes/volume_desk.h"
 
 #include "common/base/words.h"
-#include "common/wire/codec.h"
-#include "metad/admin/health/diagnose.h"
+#include "metad/jobs/base/polling.h"
+#include "metad/namespace/records/restore.h"
+#include "metad/namespace/records/volumes.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -29,20 +30,10 @@ wire::MapChangeT change_of(const Volume& volume, const std::string& what) {
     return change;
 }
 
-std::string names_of(const std::vector<NodeId>& metads) {
-    std::vector<std::string> names;
-    for (NodeId node : metads) names.push_back(metad_name(node));
-    return fmt::format("{}", fmt::join(names, ","));
-}
-
 std::string metads_of(const ConsensusStatus& cluster) {
     std::vector<NodeId> metads;
     for (const auto& member : cluster.members) metads.push_back(member.node);
     return names_of(metads);
-}
-
-std::pair<uint64_t, uint64_t> end_of_log(const Json& replica) {
-    return {replica["last_term"].number(), replica["last_index"].number()};
 }
 
 Status check_all_heard(const std::string& volume,
@@ -101,8 +92,7 @@ void VolumeDesk::ask_metads() {
         is_asking_ = false;
         if (!waiting_.empty()) ask_metads();
     };
-    here_.asker.ask_all(
-        addresses, {"GET", "/login/volumes"}, kRpcTimeout, leader_.guarded(answered));
+    asker_.ask_all(addresses, {"GET", "/login/volumes"}, kRpcTimeout, leader_.guarded(answered));
 }
 
 void VolumeDesk::take(NodeId metad, const Json& said) {
@@ -149,11 +139,11 @@ std::vector<Host> VolumeDesk::hosts(const VolumeMap& map) const {
 Result<uint32_t> VolumeDesk::next_group(const VolumeMap& map) const {
     uint32_t last = map.volumes.empty() ? 0 : map.volumes.rbegin()->first;
     if (!heard_.empty()) last = std::max(last, heard_.rbegin()->first);
-    for (const auto& [group, own] : here_.volumes->all()) last = std::max(last, group);
+    last = std::max(last, local_.last_group());
     std::vector<uint32_t> told;
     size_t silent = 0;
     for (const auto& [id, node] : leader_.nodes) {
-        if (leader_.directive(Directive::removed, id)) continue;
+        if (leader_.is_removed(id)) continue;
         const bool has_beaten = node.total_bytes != 0;
         has_beaten ? told.push_back(node.last_volume) : void(++silent);
     }
@@ -208,8 +198,8 @@ std::optional<wire::MapChangeT> VolumeDesk::resume_creation(const VolumeMap& map
     }
     const auto since = leaderless_since_.find(volume.group);
     const bool is_map_current = leader_.state.cluster().generation == 0 &&
-                                !leader_.directive(Directive::outdated) &&
-                                !leader_.directive(Directive::adoption);
+                                !record::OutdatedMetadata::exists(leader_.records()) &&
+                                !record::Adoption::exists(leader_.records());
     if (since == leaderless_since_.end() || surveyed_at_ - since->second < kCreatePatience ||
         !is_map_current || retries >= kCreateRetries)
         return std::nullopt;
@@ -276,9 +266,9 @@ void VolumeDesk::keep_up() {
             change && change->state == wire::VolumeState::creating && !map.find(change->group);
         return change ? Result(*change) : Status(Errc::noent);
     };
-    change(metad_name(here_.self()), make, [this, is_new](const auto& made) {
+    change(metad_name(leader_.settings.self), make, [this, is_new](const auto& made) {
         if (made && *is_new)
-            ignore(here_.volumes->found(made->group), "it stays leaderless and is reported");
+            ignore(local_.create(made->group), "it stays leaderless and is reported");
         if (made) leader_.loop.post(leader_.guarded([this] { keep_up(); }));
     });
 }
@@ -301,12 +291,11 @@ void VolumeDesk::change_next() {
     if (!change) return end(change);
     change->who = who.substr(0, kWordsMax);
     change->what.resize(std::min(change->what.size(), kWordsMax));
-    const std::string word(as_text(wire::encode<wire::MapChange>(*change)));
-    leader_.direct({Directive::map, NodeId{version}, word}, [=, this](const Status& status) {
+    leader_.propose(record::MapVersion{version, *change}.save(), [=, this](const Status& status) {
         if (!status.is_ok()) return end(status);
-        here_.note(LogLevel::info, "VOLUME", change->name, change->what);
-        if (const DirectiveRow* old = VolumeMap::needless(leader_.cluster->directives()))
-            leader_.direct(*old, {}, true);
+        report_event_(LogLevel::info, "VOLUME", change->name, change->what);
+        if (const auto erasure = VolumeMap::erase_needless(leader_.cluster->records()))
+            leader_.propose(*erasure);
         end(change);
     });
 }

@@ -10,25 +10,35 @@
 // single-thread: the metad loop.
 #pragma once
 
-#include "metad/admin/health/facts.h"
-#include "metad/admin/here.h"
+#include "metad/jobs/base/job.h"
+#include "metad/jobs/volumes/volume_facts.h"
 
 namespace lumeofs::metad {
 
-class VolumeDesk {
+// The replicas of volumes on this metad.
+struct LocalReplicas {
+    std::function<Status(uint32_t group)> create;  // the first replica of a new group
+    std::function<uint32_t()> last_group;          // 0 if there are none
+};
+
+class VolumeDesk final : public Job {
 public:
     // It is given the map as it is when its turn has come.
     using Change = std::function<Result<wire::MapChangeT>(const VolumeMap&)>;
     using Changed = std::function<void(const Result<wire::MapChangeT>&)>;
 
-    VolumeDesk(Here& here, Leader& leader) : here_(here), leader_(leader) {}
+    VolumeDesk(const JobContext& context, LocalReplicas local)
+        : asker_(context.asker),
+          report_event_(context.report_event),
+          local_(std::move(local)),
+          leader_(context.parts.leader) {}
 
     // `then` comes when all was asked anew; from inside if there can be no volume.
     void survey(Task then);
     std::vector<VolumeFacts> facts() const;  // of the living, by the last survey
     const std::set<NodeId>& answered() const { return answered_; }
     bool has_surveyed() const { return surveyed_at_ != 0; }
-    void tick();
+    void tick() override;
 
     void change(const std::string& who, Change make, Changed done);
     std::vector<Host> hosts(const VolumeMap& map) const;
@@ -45,7 +55,9 @@ private:
     void keep_up();
     void change_next();
 
-    Here& here_;
+    Asker& asker_;
+    const EventSink report_event_;
+    const LocalReplicas local_;
     Leader& leader_;
     std::map<uint32_t, VolumeFacts> heard_;
     std::set<NodeId> answered_;
@@ -61,10 +73,7 @@ private:
 Status check_all_heard(const std::string& volume,
                        const ConsensusStatus& cluster,
                        const std::set<NodeId>& heard);
-// Of a replica that a metad has told of. The greater one has more, as in an election.
-std::pair<uint64_t, uint64_t> end_of_log(const Json& replica);
 std::string metads_of(const ConsensusStatus& cluster);
 wire::MapChangeT change_of(const Volume& volume, const std::string& what);
-std::string names_of(const std::vector<NodeId>& metads);
 
 }  // namespace lumeofs::metad

@@ -2,6 +2,7 @@
 // Status, metrics and events about changes that clients have acknowledged but not stored.
 #include "common/base/inode_flags.h"
 #include "common/wire/codec.h"
+#include "metad/namespace/records/sessions.h"
 #include "tests/unit/health/site.h"
 
 namespace lumeofs::client_test {
@@ -86,9 +87,10 @@ struct WriterSite : Site {
         return std::ranges::count_if(get("/events")["items"].items(),
                                      [&](const Json& one) { return one["code"].text() == code; });
     }
-    ptrdiff_t dormancy_rows() {
-        return std::ranges::count(
-            leading().state().directives(), metad::Directive::dormant, &metad::DirectiveRow::kind);
+    size_t dormancy_rows() {
+        const metad::Records records = leading().state().records();
+        return metad::record::DormantSession::load_all(records).size() +
+               metad::record::WriterNote::load_all(records).size();
     }
 
     std::function<void(wire::RenewT&)> amend_renewal;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // After a restore, the leader names the files with newer or lost data, and only those.
-#include "metad/jobs/restore/file_pages.h"
-#include "metad/namespace/restore_words.h"
+#include "metad/namespace/records/file_page.h"
+#include "metad/namespace/records/restore.h"
 #include "tests/unit/restore/restored_cluster.h"
 
 namespace lumeofs::client_test {
@@ -17,27 +17,7 @@ Listed newer_files(RestoredCluster& site) {
     return paths;
 }
 
-bool has_directive(RestoredCluster& site, std::string_view prefix) {
-    return std::ranges::any_of(site.state().directives(), [prefix](const metad::DirectiveRow& row) {
-        return row.word.starts_with(prefix);
-    });
-}
-
 }  // namespace
-
-TEST_CASE("review: pages hold each file once") {
-    std::set<metad::FileVersion> left;
-    for (uint64_t i = 1; i <= 3'000; ++i) left.insert({i % 3 * 77, InodeId{i * i}});
-    left.insert({UINT64_MAX, InodeId{UINT64_MAX}});
-    while (!left.empty()) {
-        const std::string page = metad::encode_file_page(left);
-        REQUIRE(page.size() <= metad::kFilePageBytes);
-        REQUIRE(metad::is_file_page(page));
-        const std::vector<metad::FileVersion> files = metad::decode_file_page(page);
-        REQUIRE(!files.empty());
-        for (const metad::FileVersion& file : files) REQUIRE(left.erase(file) == 1);
-    }
-}
 
 TEST_CASE("review: a chunk that was only moved is not newer, however often it moved") {
     RestoredCluster site(1, 4);
@@ -72,7 +52,8 @@ TEST_CASE("review: files that are written as soon as possible stay listed under 
     site.begin_restore(backup);
     for (const bool waits : {true, false}) {
         REQUIRE(site.cluster.run_until(
-            [&] { return has_directive(site, metad::kLocating) == waits; }, kMinute));
+            [&] { return metad::record::FirstSearch::exists(site.state().records()) == waits; },
+            kMinute));
     }
     // Clients may write from now on, which would hide the writes of the earlier generation.
     CHECK(newer_files(site) == paths);
@@ -83,7 +64,8 @@ TEST_CASE("review: files that are written as soon as possible stay listed under 
     CHECK(site.reports("CHUNKS_NEWER"));
 
     site.order({"DELETE", "/backup/newer"});
-    CHECK(site.soon([&] { return !has_directive(site, "files "); }));
+    CHECK(site.soon(
+        [&] { return metad::record::FilePage::load_all(site.state().records()).empty(); }));
     CHECK(!site.reports("CHUNKS_NEWER"));
 }
 
@@ -96,13 +78,18 @@ TEST_CASE("review: status reports unreferenced replicas until they are freed") {
     site.begin_restore(backup);
     const auto is_reported = [&] { return site.reports("3 unreferenced replicas"); };
     CHECK(site.soon(is_reported));
-    REQUIRE(site.soon([&] { return has_directive(site, "reviewed"); }));
+    const uint64_t generation = site.state().cluster().generation;
+    REQUIRE(site.soon([&] {
+        return metad::record::RestoreReviewed::exists(site.state().records(), generation);
+    }));
     site.restart_metad();
     CHECK(site.soon(is_reported));
     site.await_restore();
     site.order({"DELETE", "/gc/unknown", {{"copies", 3}}});
     CHECK(!site.reports("CHUNKS_UNKNOWN"));
-    CHECK(site.soon([&] { return has_directive(site, "freed"); }));  // no leader lists them again
+    // No leader lists them again.
+    CHECK(site.soon(
+        [&] { return metad::record::UnknownFreed::exists(site.state().records(), generation); }));
 }
 
 TEST_CASE("review: lost chunks are named by every file and snapshot that has them") {

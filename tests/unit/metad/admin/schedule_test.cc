@@ -18,9 +18,9 @@ TEST_CASE("a schedule is stored as it was given, and the newest counts") {
         {"to", "/b"}, {"daily", "02:05"}, {"keep", "36h"}, {"keep_full", 2}, {"log_every", "90s"}};
     const std::string word = Schedule::parse(given)->json().compact();
     CHECK(word == given.compact());
-    const auto found = schedule_in({{kDirective, {}, word, 2},
-                                    {kDirective, {}, "{\"to\":\"/old\"}", 1},
-                                    {kDirective, {}, std::string(kRestored), 3}});
+    constexpr auto kKind = wire::DirectiveKind::backup;
+    const auto found = schedule_in(metad::Records(
+        {{kKind, {}, "restored", 3}, {kKind, {}, word, 2}, {kKind, {}, "{\"to\":\"/old\"}", 1}}));
     CHECK(found->json().compact() == word);
     for (const auto& [key, value] : {std::pair("to", "b"),
                                      {"daily", "24:00"},

@@ -36,9 +36,10 @@ TEST_CASE("a leader proposes no command that the format lacks") {
     OneChunk t;
     const LogIndex before = t.box.fs.sm->applied();
     Status answer;
-    const auto later = static_cast<Directive>(static_cast<int>(Directive::MAX) + 1);
-    t.box.service->leader()->direct(
-        {later}, [&](const Status& status) { answer = status; }, false);
+    const auto later =
+        static_cast<wire::DirectiveKind>(static_cast<int>(wire::DirectiveKind::MAX) + 1);
+    t.box.service->leader()->propose(RecordChange({.kind = later}),
+                                     [&](const Status& status) { answer = status; });
     t.box.run(kMillisecond);
     CHECK(answer.code() == Errc::nosys);
     CHECK(t.box.fs.sm->applied() == before);
