@@ -42,7 +42,7 @@ void NamespaceService::handle_query(const RpcPeer& peer, const RpcRequest& reque
     leader_.consensus.read_barrier(leader_.guarded([this, asked](const Status& status) {
         if (!status.is_ok())
             return asked->responder.reply_ok(error_reply(status.code(), status.text()));
-        sessions_.when_recovered(leader_.guarded([this, asked] { query(asked); }));
+        sessions_.recovery().when_done(leader_.guarded([this, asked] { query(asked); }));
     }));
 }
 
@@ -118,7 +118,7 @@ bool NamespaceService::is_for_mirror(const std::shared_ptr<Asked>& asked) {
                    leader_.leases.held(session, InodeId{layout->ino}) != Lease::none))
         return false;
     return !planted_bug("metad.half_a_cut_is_shown") &&
-           sessions_.holds_back([this, asked] { query(asked); });
+           sessions_.hold_back().defers([this, asked] { query(asked); });
 }
 
 // True: it is answered. A session that has gone meanwhile has no export to be held to.

@@ -10,6 +10,7 @@
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/footprint.h"
+#include "metad/namespace/records/sessions.h"
 #include "metad/service/sessions/export_guard.h"
 
 namespace lumeofs::metad {
@@ -29,11 +30,6 @@ bool changed_since(const wire::AttrT& attr, const wire::LoggedOpT& logged) {
     return set && (set->valid & static_cast<uint32_t>(Bits::mode | Bits::uid | Bits::gid)) != 0;
 }
 
-// A row with a word is a note for operators.
-bool is_dormancy(const DirectiveRow& row) {
-    return row.kind == Directive::dormant && row.word.empty();
-}
-
 bool would_lose_data(const Leader& leader, const wire::AttrT& source, const wire::AttrT& target) {
     return may_be_incomplete(leader, source) && S_ISREG(target.mode) && target.size > 0 &&
            (target.flags & InodeFlags::kMayLackData) == 0;
@@ -49,16 +45,17 @@ bool may_be_incomplete(const Leader& leader, const wire::AttrT& file) {
     if (!S_ISREG(file.mode) || file.size > 0 || file.ctime_ns > elected ||
         planted_bug("metad.unknown_writer_trusted"))
         return false;
-    if (leader.leases.expects_strangers() && leader.format() >= 2) return true;
-    return std::ranges::any_of(leader.directives(), [&](const DirectiveRow& row) {
-        return is_dormancy(row) && row.amount != Dormancy::kAsleepMarked &&
-               row.since > file.ctime_ns;
+    if (leader.leases.expects_strangers() && leader.format().has(Feature::incomplete_files))
+        return true;
+    using record::DormantSession;
+    return std::ranges::any_of(DormantSession::load_all(leader.records()), [&](const auto& one) {
+        return one.phase != DormantSession::Phase::asleep_marked && one.since > file.ctime_ns;
     });
 }
 
 void keep_suspicion(Leader& leader, const std::vector<InodeId>& inodes) {
     if (!leader.leases.expects_strangers() &&
-        std::ranges::none_of(leader.directives(), is_dormancy))
+        record::DormantSession::load_all(leader.records()).empty())
         return;
     std::vector<InodeId> suspect;
     for (const InodeId ino : inodes) {
@@ -126,7 +123,7 @@ Status check_replacement(Leader& leader, SessionId session, const wire::Mutation
 
 // The caller's next command, which releases the files, follows these in the log.
 void mark_incomplete(Leader& leader, const std::vector<InodeId>& inodes) {
-    if (leader.format() < 2) return;
+    if (!leader.format().has(Feature::incomplete_files)) return;
     for (auto next = inodes.begin(); next != inodes.end();) {
         wire::ApplyTakeT command;
         for (; next != inodes.end() && command.incomplete.size() < kMarkedPerCommand; ++next) {
@@ -141,15 +138,16 @@ void mark_incomplete(Leader& leader, const std::vector<InodeId>& inodes) {
     }
 }
 
-void strip_for_format(uint64_t format, wire::MutationT* mutation) {
-    if (format >= 3) return;
+void strip_for_format(ClusterFormat format, wire::MutationT* mutation) {
+    if (format.has(Feature::data_pending)) return;
     const auto strip = [format](wire::MutationOpUnion& op) {
         if (auto* make = op.AsMake()) make->data_pending = false;
-        if (auto* commit = op.AsCommitWrite(); commit && format < 2) commit->incomplete = false;
+        if (auto* commit = op.AsCommitWrite(); commit && !format.has(Feature::incomplete_files))
+            commit->incomplete = false;
     };
     strip(mutation->op);
     if (!mutation->batch) return;
-    if (format < 2) mutation->batch->replay = false;
+    if (!format.has(Feature::dormant_sessions)) mutation->batch->replay = false;
     for (const auto& logged : mutation->batch->ops) strip(logged->op);
 }
 

@@ -17,12 +17,6 @@ namespace lumeofs::metad {
 // R2. Requires: other leases are recalled.
 Status check_replay(Leader& leader, SessionId session, const wire::LoggedOpT& logged);
 
-// The phase of a session, as the amount of its directive `dormant`.
-struct Dormancy {
-    static constexpr uint64_t kAwake = 0, kAsleep = 1, kWaking = 2;
-    static constexpr uint64_t kAsleepMarked = 3;  // the leader knew its files, and has marked them
-};
-
 bool may_be_incomplete(const Leader& leader, const wire::AttrT& file);
 
 // R3. Requires: other leases are recalled, so a responsive writer has committed everything.
@@ -35,6 +29,6 @@ void keep_suspicion(Leader& leader, const std::vector<InodeId>& inodes);
 void mark_incomplete(Leader& leader, const std::vector<InodeId>& inodes);
 
 // Clears the fields that metads of this format would apply differently.
-void strip_for_format(uint64_t format, wire::MutationT* mutation);
+void strip_for_format(ClusterFormat format, wire::MutationT* mutation);
 
 }  // namespace lumeofs::metad

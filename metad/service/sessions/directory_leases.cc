@@ -117,7 +117,8 @@ void DirectoryLeases::note_request(SessionId session, InodeId ino) {
 bool DirectoryLeases::is_in_scope(SessionId session, InodeId directory, wire::LeaseScope scope) {
     const auto created = creators_.extract(directory);
     if (scope == wire::LeaseScope::only_private) return created && created.mapped() == session;
-    return scope == wire::LeaseScope::any_directory || leader_.format() < 3;
+    return scope == wire::LeaseScope::any_directory ||
+           !leader_.format().has(Feature::directory_lease_scope);
 }
 
 bool DirectoryLeases::grant(SessionId session,

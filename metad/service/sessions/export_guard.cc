@@ -10,6 +10,7 @@
 #include "common/wire/id_map.h"
 #include "common/wire/mirror.h"
 #include "common/wire/views.h"
+#include "metad/namespace/records/write_fence.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -61,7 +62,7 @@ ExportGuard::ExportGuard(Leader& leader, SessionId session) : leader_(leader), s
 }
 
 bool ExportGuard::is_fenced() const {
-    return session_ && leader_.directive(Directive::write_fence) &&
+    return session_ && record::WriteFence::exists(leader_.records()) &&
            leader_.state.mirror().holder != session_.value;
 }
 

@@ -1,11 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// The part of SessionService that opens files and grants their leases.
-//
-//   F3  A partial write lease either lies wholly below the committed size, or covers everything
-//       from the chunk with the file's end onwards. So only one session grows the file.
-//
-// Leases are shared or split only in cluster format 2, because an older leader could not take
-// them over. An open revokes a write lease of the whole file, so its holder learns of the sharing.
+#include "metad/service/sessions/file_leases.h"
+
 #include <sys/stat.h>
 
 #include <algorithm>
@@ -15,20 +10,12 @@
 #include "common/base/planted_bug.h"
 #include "metad/service/sessions/conflicts.h"
 #include "metad/service/sessions/export_guard.h"
-#include "metad/service/sessions/session_service.h"
 
 namespace lumeofs::metad {
 namespace {
 
 constexpr uint32_t kLayoutWithOpen = 16;  // chunks whose grants ride on the reply of an open
 constexpr size_t kCacheableLeases = size_t{1} << 20;  // further ones end at their last close
-
-wire::MetaReplyT lease_error(Errc code, std::string_view text) {
-    wire::MetaReplyT reply;
-    reply.errc = static_cast<uint16_t>(code);
-    reply.text = text;
-    return reply;
-}
 
 // The smallest span that contains `wanted` and satisfies F3.
 ChunkSpan required_span(const std::optional<wire::AttrT>& attr, ChunkSpan wanted) {
@@ -60,29 +47,29 @@ void describe_lease(Leader& leader, LiveSession& session, InodeId ino, wire::Met
 
 }  // namespace
 
-void SessionService::open(SessionId id, const wire::OpenT& op, const Answer& answer) {
+void FileLeases::open(SessionId id, const wire::OpenT& op, const Answer& answer) {
     const InodeId ino{op.ino};
     const bool writer = (op.flags & static_cast<uint32_t>(wire::OpenFlags::write)) != 0;
     const Task again = [=, this] { open(id, op, answer); };
     if (leader_.sessions.active(id) == nullptr)
-        return answer(lease_error(Errc::no_session, "the session was ended"));
-    if (holds_back(again) || !is_allowed(id, ino, writer, answer)) return;
+        return answer(session_error(Errc::no_session, "the session was ended"));
+    if (hold_back_.defers(again) || !is_allowed(id, ino, writer, answer)) return;
     if (directories_.revoke_covers(id, {ino}, again)) return;
-    if (!leader_.state.inode(ino)) return answer(lease_error(Errc::stale, "the inode is gone"));
+    if (!leader_.state.inode(ino)) return answer(session_error(Errc::stale, "the inode is gone"));
     if (writer && gates_.bars_lease(id, ino)) return gates_.wait(nullptr, again);
     // Registered before the recall, so that an unlink meanwhile keeps the data.
     leader_.leases.add_opener(id, ino, writer);
-    const bool shares = op.shares && !writer && leader_.format() >= 2;
+    const bool shares = op.shares && !writer && leader_.format().has(Feature::shared_leases);
     const LeaseTable::Looked go = leader_.guarded([=, this](const wire::AttrT* shown) {
         LiveSession* session = leader_.sessions.active(id);
         if (session == nullptr)
-            return answer(lease_error(Errc::no_session, "the session was ended"));
-        if (holds_back(again)) return;
+            return answer(session_error(Errc::no_session, "the session was ended"));
+        if (hold_back_.defers(again)) return;
         wire::MetaReplyT reply;
         const auto attr = leader_.state.inode(ino);
         if (!attr) {
             close(id, ino);
-            return answer(lease_error(Errc::stale, "the inode is gone"));
+            return answer(session_error(Errc::stale, "the inode is gone"));
         }
         if (!is_allowed(id, ino, writer, answer)) return;  // it may have been moved
         reply.attr = std::make_unique<wire::AttrT>(*attr);
@@ -100,10 +87,7 @@ void SessionService::open(SessionId id, const wire::OpenT& op, const Answer& ans
 }
 
 // Also recalls the attributes that others cache, and grants none meanwhile.
-void SessionService::claim_for_writing(SessionId id,
-                                       InodeId ino,
-                                       ChunkSpan wanted,
-                                       const Task& go) {
+void FileLeases::claim_for_writing(SessionId id, InodeId ino, ChunkSpan wanted, const Task& go) {
     leader_.readers.block(ino);
     const Task claimed = leader_.guarded([=, this] {
         // SharePages may have been granted meanwhile.
@@ -120,7 +104,7 @@ void SessionService::claim_for_writing(SessionId id,
     }));
 }
 
-void SessionService::complete_open(
+void FileLeases::complete_open(
     LiveSession& session, InodeId ino, bool writer, wire::MetaReplyT* reply, bool shares) {
     LeaseTable& leases = leader_.leases;
     leases.add_opener(session.id, ino, writer);
@@ -130,7 +114,7 @@ void SessionService::complete_open(
     const bool free =
         shares ? leases.grantable(session.id, ino, mode)
                : leases.only_opener(session.id, ino) && leases.grantable(session.id, ino);
-    if (free && !barred && !leader_.state.tail_uncut(ino) && data_settled(ino) &&
+    if (free && !barred && !leader_.state.tail_uncut(ino) && fencing_.data_settled(ino) &&
         !leases.stranger_may_hold(ino))
         grant_lease(leader_, session.id, *reply->attr, mode, {});
     // The lock lease of a closed file would delay other sessions if its holder died.
@@ -141,31 +125,32 @@ void SessionService::complete_open(
     fill_layout(session.id, ino, writer && reply->lease == wire::LeaseMode::write, reply);
 }
 
-void SessionService::acquire(SessionId id, const wire::AcquireLeaseT& op, const Answer& answer) {
+void FileLeases::acquire(SessionId id, const wire::AcquireLeaseT& op, const Answer& answer) {
     const InodeId ino{op.ino};
     const auto mode = static_cast<Lease>(op.mode);
     const bool writes = mode == Lease::write;
     if (mode != Lease::read && !writes)
-        return answer(lease_error(Errc::protocol, "a lease is taken in mode read or write"));
+        return answer(session_error(Errc::protocol, "a lease is taken in mode read or write"));
     const Task again = [=, this] { acquire(id, op, answer); };
     if (!is_allowed(id, ino, writes, answer) || directories_.revoke_covers(id, {ino}, again))
         return;
-    if (!data_settled(ino)) return when_data_settled(ino, again);
-    const bool shares = !writes && leader_.format() >= 2;
-    const bool splits = writes && leader_.format() >= 2 && leader_.leases.written_by_other(id, ino);
+    if (!fencing_.data_settled(ino)) return fencing_.when_data_settled(ino, again);
+    const bool shares = !writes && leader_.format().has(Feature::shared_leases);
+    const bool splits = writes && leader_.format().has(Feature::partial_leases) &&
+                        leader_.leases.written_by_other(id, ino);
     const ChunkSpan wanted = splits ? ChunkSpan::of(op) : ChunkSpan{};
     const Task go = leader_.guarded([=, this] {
         LiveSession* session = leader_.sessions.active(id);
         if (session == nullptr)
-            return answer(lease_error(Errc::no_session, "the session was ended"));
-        if (holds_back(again)) return;
+            return answer(session_error(Errc::no_session, "the session was ended"));
+        if (hold_back_.defers(again)) return;
         if (!is_allowed(id, ino, writes, answer)) return;  // it may be new, or moved
-        if (!data_settled(ino)) return again();            // the holder has lapsed meanwhile
+        if (!fencing_.data_settled(ino)) return again();   // the holder has lapsed meanwhile
         if (writes && gates_.bars_lease(id, ino)) return gates_.wait(nullptr, again);
         const auto attr = leader_.state.inode(ino);
-        if (!attr) return answer(lease_error(Errc::stale, "the inode is gone"));
+        if (!attr) return answer(session_error(Errc::stale, "the inode is gone"));
         if (leader_.state.tail_uncut(ino))
-            return answer(lease_error(Errc::unavailable, "the file's tail is being cut"));
+            return answer(session_error(Errc::unavailable, "the file's tail is being cut"));
         LeaseTable& leases = leader_.leases;
         // A stream needs the following chunks next.
         const uint32_t last_full = std::max(ChunkSpan::index_of(attr->size), 1U) - 1;
@@ -183,10 +168,7 @@ void SessionService::acquire(SessionId id, const wire::AcquireLeaseT& op, const 
     leader_.leases.claim(id, ino, shares ? Claim::share : Claim::data, leader_.loop.now(), go);
 }
 
-void SessionService::fill_layout(SessionId id,
-                                 InodeId ino,
-                                 bool writable,
-                                 wire::MetaReplyT* reply) {
+void FileLeases::fill_layout(SessionId id, InodeId ino, bool writable, wire::MetaReplyT* reply) {
     wire::MetaReplyT layout = leader_.state.layout(ino, 0, kLayoutWithOpen, id, writable);
     if (layout.errc != 0) return;  // no regular file: nothing to lay out
     if (writable) leader_.state.add_quota_rooms(ino, reply);
@@ -195,6 +177,43 @@ void SessionService::fill_layout(SessionId id,
     // Whether these are all chunks of the file: the rest is asked for by GetLayout.
     const uint64_t size = reply->attr ? reply->attr->size : 0;
     reply->whole_layout = size <= uint64_t{kLayoutWithOpen} * kChunkSize;
+}
+
+bool FileLeases::is_allowed(SessionId id, InodeId ino, bool writes, const Answer& refuse) {
+    ExportGuard guard(leader_, id);
+    const Status allowed = guard.check_data(ino, writes);
+    guard.count(allowed.code());
+    if (!allowed.is_ok()) refuse(session_error(allowed));
+    return allowed.is_ok();
+}
+
+void FileLeases::show(SessionId id, uint64_t look, wire::AttrT attr) {
+    ExportGuard(leader_, id).take_in_shown(&attr);
+    attr.ctime_ns = std::min(attr.ctime_ns, leader_.latest_time());  // other mounts go by it
+    leader_.leases.show(id, look, attr, leader_.loop.now());
+}
+
+void FileLeases::close(SessionId id, InodeId ino) {
+    locks_.closed(id, ino);
+    leader_.leases.remove_opener(id, ino);
+    leader_.leases.give_back(id, ino, leader_.loop.now());
+}
+
+// Readers of pages and writers take turns: each goes behind whoever waits already.
+void FileLeases::share_pages(SessionId id, InodeId ino, const Answer& answer) {
+    if (hold_back_.defers([=, this] { share_pages(id, ino, answer); })) return;
+    if (!is_allowed(id, ino, false, answer)) return;
+    auto claimed = [=, this] {
+        LiveSession* session = leader_.sessions.active(id);
+        if (!session) return answer(session_error(Errc::no_session, "the session was ended"));
+        if (hold_back_.defers([=, this] { share_pages(id, ino, answer); })) return;
+        if (!leader_.readers.grant_or_wait(id, ino, [=, this] { share_pages(id, ino, answer); }))
+            return;
+        wire::MetaReplyT reply;
+        reply.grant_number = ++session->grants;
+        answer(reply);
+    };
+    leader_.leases.claim(id, ino, Claim::pages, leader_.loop.now(), leader_.guarded(claimed));
 }
 
 }  // namespace lumeofs::metad

@@ -15,7 +15,7 @@
 // - Nothing is decided while a session has not attached to this leader and is not ended, but for
 //   files that are younger than this leadership [55 a new leader gives a lock].
 // - Locks end with the session, after its fence is in force [9].
-// - A dormant session loses its locks file by file (session_dormancy.cc). The locks of a parked one
+// - A dormant session loses its locks file by file (dormant_sessions.h). The locks of a parked one
 //   are unknown, so a file is recorded as taken before its next lock or lock lease is granted.
 //
 // Waiters are served in order. A new one lets earlier ones go first for a second at most: so short

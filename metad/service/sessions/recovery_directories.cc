@@ -8,6 +8,7 @@
 #include "common/wire/footprint.h"
 #include "common/wire/id_map.h"
 #include "common/wire/recovery.h"
+#include "metad/namespace/records/sessions.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -38,19 +39,18 @@ bool is_in_recovery_directory(Leader& leader, InodeId root, InodeId ino) {
 }
 
 // 0 if it is gone or has no files.
-InodeId if_occupied(Leader& leader, const DirectiveRow& row) {
-    const auto dir = leader.state.resolve(InodeId{row.node.value}, row.word);
+InodeId if_occupied(Leader& leader, const record::RecoveryDirectory& row) {
+    const auto dir = leader.state.resolve(row.parent, row.name);
     return dir && leader.state.sums_below(*dir).files > 0 ? *dir : InodeId{};
 }
 
 // False if the register is full of directories that `status` reports.
 bool make_room_in_register(Leader& leader) {
-    std::vector<DirectiveRow> rows = leader.directives();
-    std::erase_if(rows, [](const DirectiveRow& row) { return row.kind != Directive::recovery; });
+    const auto rows = record::RecoveryDirectory::load_all(leader.records());
     if (rows.size() < kRegisteredMax) return true;
-    for (const DirectiveRow& row : rows) {
+    for (const auto& row : rows) {
         if (if_occupied(leader, row)) continue;
-        leader.direct(row, {}, true);
+        leader.propose(row.erase());
         return rows.size() == kRegisteredMax;
     }
     return false;
@@ -69,10 +69,11 @@ void register_recovery_directory(Leader& leader,
         return done(Status(Errc::inval, "this is not a valid recovery directory"));
     mutation->caller->ids.reset();
     mutation->caller->check = false;
-    if (leader.format() < 2 || leader.directive(Directive::recovery, NodeId{root}, make.name) ||
+    if (!leader.format().has(Feature::recovery_directories) ||
+        record::RecoveryDirectory::exists(leader.records(), InodeId{root}, make.name) ||
         !make_room_in_register(leader))
         return done({});
-    leader.direct({.kind = Directive::recovery, .node = NodeId{root}, .word = make.name}, done);
+    leader.propose(record::RecoveryDirectory{InodeId{root}, make.name}.save(), done);
 }
 
 void confine_quota_exemption(Leader& leader, wire::MutationT* mutation) {
@@ -96,8 +97,7 @@ void confine_quota_exemption(Leader& leader, wire::MutationT* mutation) {
 
 std::vector<InodeId> recovery_directories_with_files(Leader& leader) {
     std::vector<InodeId> found;
-    for (const DirectiveRow& row : leader.directives()) {
-        if (row.kind != Directive::recovery) continue;
+    for (const auto& row : record::RecoveryDirectory::load_all(leader.records())) {
         if (const InodeId dir = if_occupied(leader, row)) found.push_back(dir);
     }
     return found;

@@ -16,17 +16,6 @@ namespace {
 constexpr uint64_t kNearlyFullBytes = kChunkSize;
 constexpr size_t kLostMax = kMaxBodyBytes / 16;  // that an answer has room for
 
-wire::MetaReplyT failed(Errc code, std::string_view text) {
-    wire::MetaReplyT reply;
-    reply.errc = static_cast<uint16_t>(code);
-    reply.text = text;
-    return reply;
-}
-
-wire::MetaReplyT failed(const Status& status) {
-    return failed(status.code() == Errc::noent ? Errc::stale : status.code(), status.text());
-}
-
 // Offline chunkds make writes wait instead of failing, so they do not count as full.
 bool is_nearly_full(const Leader& leader) {
     uint32_t full = 0, with_room = 0;
@@ -50,10 +39,10 @@ void extend_recalls(Leader& leader, SessionId id, const wire::ObeyingT& op) {
 }  // namespace
 
 SessionService::SessionService(Leader& leader, ConfigService& configs)
-    : leader_(leader), configs_(configs), locks_(leader), last_tick_(leader.loop.now()) {
-    leader_.on_recall_from_absent = [this] { press_soon(); };
-    park_inherited();
-    check_recovered();
+    : leader_(leader), configs_(configs), locks_(leader) {
+    leader_.on_recall_from_absent = [this] { fencing_.press_soon(); };
+    dormant_.park_inherited();
+    recovery_.check();
 }
 
 void SessionService::handle(const std::shared_ptr<RpcPeer>& peer, const RpcRequest& request) {
@@ -82,7 +71,7 @@ void SessionService::handle(const std::shared_ptr<RpcPeer>& peer, const RpcReque
                          message = std::make_shared<wire::SessionRequestT>(std::move(*message))](
                             const Status& status) {
             if (!status.is_ok()) {
-                answer(failed(status.code(), status.text()));
+                answer(session_error(status.code(), status.text()));
             } else {
                 dispatch(peer, *message, answer);
             }
@@ -106,36 +95,40 @@ Status SessionService::check_share(const RpcPeer& peer, const wire::SessionReque
 void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
                               const wire::SessionRequestT& request,
                               const Answer& answer) {
-    if (const Status no = check_share(*peer, request); !no.is_ok()) return answer(failed(no));
+    if (const Status no = check_share(*peer, request); !no.is_ok())
+        return answer(session_error(no));
     if (const auto* op = request.op.AsOpenSession()) return open_session(peer, *op, answer);
     const SessionId id{request.session};
-    if (request.op.AsAttach() || request.op.AsCloseSession()) unpark(id);
+    if (request.op.AsAttach() || request.op.AsCloseSession()) dormant_.unpark(id);
     LiveSession* session = leader_.session_of(*peer, id);
-    if (!session) return answer(failed(why_inactive(id)));
-    if (session->evicted) return answer(failed(Errc::unavailable, "the session is being ended"));
+    if (!session) return answer(session_error(dormant_.why_inactive(id)));
+    if (session->evicted)
+        return answer(session_error(Errc::unavailable, "the session is being ended"));
     if (const auto* op = request.op.AsAttach()) return attach(peer, id, *op, answer);
     if (request.op.AsCloseSession()) return close_session(id, answer);
     // On another connection than the attached one it is late: what it undoes may be of later [27].
     if (!session->attached || session->peer != peer) {
-        return answer(failed(Errc::unavailable, "attach first"));
+        return answer(session_error(Errc::unavailable, "attach first"));
     }
     if (const auto* op = request.op.AsRenew()) return renew(*session, *op, answer);
     if (const auto* op = request.op.AsOpen()) {
-        when_recovered([this, id, op = *op, answer] { open(id, op, answer); });
+        recovery_.when_done([this, id, op = *op, answer] { files_.open(id, op, answer); });
     } else if (const auto* release = request.op.AsRelease()) {
-        close(id, InodeId{release->ino});
-        for (uint64_t ino : release->others) close(id, InodeId{ino});
+        files_.close(id, InodeId{release->ino});
+        for (uint64_t ino : release->others) files_.close(id, InodeId{ino});
         answer({});
     } else if (const auto* acquire_op = request.op.AsAcquireLease()) {
-        when_recovered([this, id, op = *acquire_op, answer] { acquire(id, op, answer); });
+        recovery_.when_done(
+            [this, id, op = *acquire_op, answer] { files_.acquire(id, op, answer); });
     } else if (const auto* pages = request.op.AsSharePages()) {
-        when_recovered(
-            [this, id, ino = InodeId{pages->ino}, answer] { share_pages(id, ino, answer); });
+        recovery_.when_done(
+            [this, id, ino = InodeId{pages->ino}, answer] { files_.share_pages(id, ino, answer); });
     } else if (const auto* locks = request.op.AsLocks()) {
         // A file may leave the export while it is open: its locks can still be given up.
         const bool is_open = leader_.leases.has_open(id, InodeId{locks->ino});
         const Status inside = ExportGuard(leader_, id).check_inside(InodeId{locks->ino});
-        answer(is_open || inside.is_ok() ? locks_.declare(*session, *locks) : failed(inside));
+        answer(is_open || inside.is_ok() ? locks_.declare(*session, *locks)
+                                         : session_error(inside));
     } else if (const auto* back = request.op.AsGiveBack()) {
         leader_.leases.give_back(id, InodeId{back->ino}, leader_.loop.now());
         for (uint64_t ino : back->others)
@@ -145,30 +138,35 @@ void SessionService::dispatch(const std::shared_ptr<RpcPeer>& peer,
         leader_.readers.drop_session(id);
         answer({});
     } else if (const auto* ack = request.op.AsRecallAck()) {
-        if (ack->kind == wire::RecallKind::drop) {
-            leader_.readers.acknowledge(id, InodeId{ack->ino}, ack->recall);
-        } else if (ack->kind == wire::RecallKind::moved || ack->kind == wire::RecallKind::removed) {
-            news_.followed(id, ack->recall);
-        } else {
-            leader_.leases.acknowledge(id, InodeId{ack->ino}, ack->recall, leader_.loop.now());
-        }
+        acknowledge_recall(id, *ack);
         answer({});
     } else if (const auto* known = request.op.AsShown()) {
         for (uint64_t ino : known->directories)
             DirectoryNews::shown(*leader_.sessions.active(id), InodeId{ino});
         answer({});
     } else if (const auto* shown = request.op.AsShow()) {
-        if (shown->attr) show(id, shown->look, *shown->attr);
+        if (shown->attr) files_.show(id, shown->look, *shown->attr);
         answer({});
     } else if (const auto* obeying = request.op.AsObeying()) {
         extend_recalls(leader_, id, *obeying);
         answer({});
     } else if (const auto* report = request.op.AsReportChunk()) {
         configs_.client_report(*report, id, [answer](const Result<wire::MetaReplyT>& reply) {
-            answer(reply ? *reply : failed(reply.code(), reply.status().text()));
+            answer(reply ? *reply : session_error(reply.code(), reply.status().text()));
         });
     } else {
-        answer(failed(Errc::protocol, "a session request without an operation that is known"));
+        answer(
+            session_error(Errc::protocol, "a session request without an operation that is known"));
+    }
+}
+
+void SessionService::acknowledge_recall(SessionId id, const wire::RecallAckT& ack) {
+    if (ack.kind == wire::RecallKind::drop) {
+        leader_.readers.acknowledge(id, InodeId{ack.ino}, ack.recall);
+    } else if (ack.kind == wire::RecallKind::moved || ack.kind == wire::RecallKind::removed) {
+        news_.followed(id, ack.recall);
+    } else {
+        leader_.leases.acknowledge(id, InodeId{ack.ino}, ack.recall, leader_.loop.now());
     }
 }
 
@@ -176,22 +174,22 @@ void SessionService::open_session(const std::shared_ptr<RpcPeer>& peer,
                                   const wire::OpenSessionT& op,
                                   const Answer& answer) {
     if (!leader_.state.is_bootstrapped()) {
-        return answer(failed(Errc::unavailable, "the cluster is being set up"));
+        return answer(session_error(Errc::unavailable, "the cluster is being set up"));
     }
     if (leader_.settings.group == 0) {
         const Result<uint32_t> group = group_for(*leader_.cluster, peer->hello(), op.volume);
-        if (!group) return answer(failed(group.status()));
+        if (!group) return answer(session_error(group.status()));
         if (*group != 0) return answer(way_to_group(*leader_.cluster, *group));
     }
     if (const auto exported = export_of(*peer); !exported)
-        return answer(failed(Errc::acces, exported.status().text()));
+        return answer(session_error(Errc::acces, exported.status().text()));
     wire::ApplyOpenSessionT command;
     command.credential = peer->hello().login.credential;
     const auto is_his = [&command](const auto& one) {
         return command.credential != 0 && one.second.credential == command.credential;
     };
     if (std::ranges::count_if(leader_.sessions, is_his) >= kMaxSessions / 2)
-        return answer(failed(Errc::busy, "this key has half of all sessions"));
+        return answer(session_error(Errc::busy, "this key has half of all sessions"));
     command.client_id_high = op.client_id_high;
     command.client_id_low = op.client_id_low;
     command.host = op.host;
@@ -199,13 +197,13 @@ void SessionService::open_session(const std::shared_ptr<RpcPeer>& peer,
     wire::CommandOpUnion command_op;
     command_op.Set(std::move(command));
     const auto applied = [this, peer, answer](const Result<wire::MetaReplyT>& opened) {
-        if (!opened) return answer(failed(opened.code(), opened.status().text()));
+        if (!opened) return answer(session_error(opened.code(), opened.status().text()));
         wire::MetaReplyT reply = *opened;
         if (reply.errc == 0) {
             const SessionId id{reply.session};
             // A session that is new holds nothing: nothing to declare. One that was there when this
             // leader came must attach all the same: this may be a late repeat of its first request.
-            unpark(id);
+            dormant_.unpark(id);
             const bool is_new = !leader_.sessions.contains(id);
             LiveSession& session = leader_.sessions.enroll(id);
             if (is_new) {
@@ -219,7 +217,7 @@ void SessionService::open_session(const std::shared_ptr<RpcPeer>& peer,
             }
             reply.keys = leader_.passes.give(peer->hello(), nullptr);
             fill_nodes(leader_, &reply);
-            check_recovered();
+            recovery_.check();
         }
         answer(reply);
     };
@@ -248,12 +246,12 @@ void SessionService::attach(const std::shared_ptr<RpcPeer>& peer,
                             const Answer& answer) {
     LiveSession& session = *leader_.sessions.active(id);
     if (op.number < session.last_attach) {
-        return answer(failed(Errc::superseded, "a later attach came first"));
+        return answer(session_error(Errc::superseded, "a later attach came first"));
     }
     auto exported = export_of(*peer);
     if (exported.code() == Errc::noent)  // it would lose its writes over a slip of somebody else
-        return answer(failed(Errc::unavailable, exported.status().text()));
-    if (!exported) return answer(failed(exported.status()));
+        return answer(session_error(Errc::unavailable, exported.status().text()));
+    if (!exported) return answer(session_error(exported.status()));
     if (op.number > session.last_attach) {
         session.declared = std::vector<wire::OpenRecordT>();
         session.declared_bytes = 0;
@@ -264,18 +262,18 @@ void SessionService::attach(const std::shared_ptr<RpcPeer>& peer,
         session.declared_bytes += KeyMemory::bytes_of(session.declared.emplace_back(*open));
     if (op.more) return answer({});
     std::vector<uint64_t> lost_locks;
-    if (const Status wait = resume(session, op, &lost_locks); !wait.is_ok()) {
-        wire::MetaReplyT refusal = failed(wait);
+    if (const Status wait = dormant_.resume(session, op, &lost_locks); !wait.is_ok()) {
+        wire::MetaReplyT refusal = session_error(wait);
         refusal.lost = std::move(lost_locks);
         return answer(refusal);
     }
     // Its writes from before a lapse must not land on those from now on [10], and a file that is
     // being taken from it is not its own any more.
     const auto row = leader_.state.session(id);
-    const bool lapsing = session.lapse == Lapse::wanted || proposed_.contains(id) || !row ||
-                         (row->lapsed != 0 && !fence_in_force(row->fence_number));
+    const bool lapsing = session.lapse == Lapse::wanted || fencing_.is_proposing(id) || !row ||
+                         (row->lapsed != 0 && !fence_in_force(leader_, row->fence_number));
     if (lapsing) {
-        return answer(failed(Errc::unavailable, "its lapse is not in force yet"));
+        return answer(session_error(Errc::unavailable, "its lapse is not in force yet"));
     }
     if (row->lapsed != 0) session.lapse = Lapse::told;
     session.peer = peer;
@@ -290,38 +288,14 @@ void SessionService::attach(const std::shared_ptr<RpcPeer>& peer,
     session.outage = {.resumes = op.resumes};
     locks_.stop_expecting(id);
     if (lost.size() > kLostMax) {
-        end(id, "others have had more of its leases than an answer can say");
-        return answer(failed(Errc::no_session, "the session was ended"));
+        fencing_.end(id, "others have had more of its leases than an answer can say");
+        return answer(session_error(Errc::no_session, "the session was ended"));
     }
-    cut_tails(id, lost, [this, id, lost, answer, number = op.number](bool ok) {
+    fencing_.cut_tails(id, lost, [this, id, lost, answer, number = op.number](bool ok) {
         if (ok) return end_attach(id, number, lost, answer);
-        answer(failed(Errc::unavailable, "what it wrote to a file that it lost is not cut yet"));
+        answer(session_error(Errc::unavailable,
+                             "what it wrote to a file that it lost is not cut yet"));
     });
-}
-
-// Bytes that the session has written beyond the sizes of files that it lost must never be seen, nor
-// grow into the file when it writes there again [7 uncommitted growth shows].
-void SessionService::cut_tails(SessionId id,
-                               const std::vector<InodeId>& lost,
-                               std::function<void(bool ok)> done) {
-    auto tails = [this, id, lost] {
-        std::vector<uint64_t> found;
-        for (InodeId ino : lost) {
-            const auto grower = leader_.state.grower(ino);
-            if (grower && grower->session == id) found.push_back(ino.value);
-        }
-        return found;
-    };
-    wire::ApplyCutTailsT command;
-    command.session = id.value;
-    command.inodes = tails();
-    if (command.inodes.empty()) return done(true);
-    wire::CommandOpUnion op;
-    op.Set(std::move(command));
-    leader_.propose(std::move(op),
-                    [tails, done = std::move(done)](const Result<wire::MetaReplyT>&) {
-                        done(tails().empty());
-                    });
 }
 
 // Takes over what the session says it holds. A lease that is not here is free only if this leader
@@ -358,7 +332,7 @@ std::vector<InodeId> SessionService::declare(LiveSession& session) {
         if (leases.held(id, ino) != Lease::none) continue;
         const bool exists = bool(leader_.state.directory_of(ino));
         if (!exists && (!row || row->lapsed == 0 || leader_.state.may_make(id, ino))) continue;
-        const bool free = exists && !session.known && !taken(ino) && !dormancy(id);
+        const bool free = exists && !session.known && !taken(ino) && !dormant_.find(id);
         if (free && leases.grantable(id, ino, mode, ChunkSpan::of(open))) {
             leases.grant(id, ino, mode, ChunkSpan::of(open));
             if (mode == Lease::write) leader_.readers.recall_all_but(id, ino, now);  // N1
@@ -370,7 +344,7 @@ std::vector<InodeId> SessionService::declare(LiveSession& session) {
         if (declared.contains(ino)) {
             continue;  // an open that was in doubt: asked again by the client
         }
-        close(id, ino);
+        files_.close(id, ino);
     }
     return lost;
 }
@@ -380,12 +354,12 @@ void SessionService::end_attach(SessionId id,
                                 const std::vector<InodeId>& lost,
                                 const Answer& answer) {
     LiveSession* session = leader_.sessions.active(id);
-    if (!session) return answer(failed(Errc::no_session, "the session was ended"));
+    if (!session) return answer(session_error(Errc::no_session, "the session was ended"));
     if (number < session->last_attach) {
-        return answer(failed(Errc::superseded, "a later attach came first"));
+        return answer(session_error(Errc::superseded, "a later attach came first"));
     }
     if (session->lapse == Lapse::wanted || session->lapse == Lapse::committed) {
-        return answer(failed(Errc::unavailable, "it has lapsed meanwhile"));
+        return answer(session_error(Errc::unavailable, "it has lapsed meanwhile"));
     }
     session->attached = session->known = true;
     wire::MetaReplyT reply;
@@ -402,14 +376,14 @@ void SessionService::end_attach(SessionId id,
     answer(reply);
     leader_.leases.resend(leader_.loop.now(), 0);
     leader_.readers.resend(leader_.loop.now(), 0);
-    watch_strangers();
-    check_recovered();
+    recovery_.watch_strangers();
+    recovery_.check();
 }
 
 void SessionService::renew(LiveSession& session, const wire::RenewT& op, const Answer& answer) {
     // It has had the answer to its attach, and so knows what it has lost: what it holds now counts
     // for the next leader too.
-    if (session.lapse == Lapse::told) come_back(session.id);
+    if (session.lapse == Lapse::told) fencing_.come_back(session.id);
     wire::MetaReplyT reply;
     if (!session.overdue) {
         session.last_renewed = leader_.loop.now();
@@ -437,49 +411,57 @@ void SessionService::close_session(SessionId id, const Answer& answer) {
     command.reason = "closed";
     wire::CommandOpUnion op;
     op.Set(std::move(command));
-    propose(id, std::move(op), [this, id, answer](bool ok) {
-        // In doubt: go_on_ending() ends it.
-        if (!ok) return answer(failed(Errc::unavailable, "the end of the session is in doubt"));
-        finish_end(id);
+    fencing_.propose(id, std::move(op), [this, id, answer](bool ok) {
+        // In doubt: fencing_.go_on_ending() ends it.
+        if (!ok)
+            return answer(session_error(Errc::unavailable, "the end of the session is in doubt"));
+        fencing_.finish_end(id);
         answer({});
     });
 }
 
-bool SessionService::is_allowed(SessionId id, InodeId ino, bool writes, const Answer& refuse) {
-    ExportGuard guard(leader_, id);
-    const Status allowed = guard.check_data(ino, writes);
-    guard.count(allowed.code());
-    if (!allowed.is_ok()) refuse(failed(allowed));
-    return allowed.is_ok();
+void SessionService::evict(SessionId id, std::function<void()> fenced) {
+    const auto row = leader_.state.session(id);
+    if (!row || row->state != SessionState::live) return fenced();
+    dormant_.unpark(id);
+    if (LiveSession* session = leader_.sessions.active(id)) {
+        session->evicted = true;
+        if (leader_.loop.now() - session->last_renewed > leader_.settings.client_lease) {
+            fencing_.end(id, "evicted by an administrator");
+        }
+    }
+    leader_.loop.after(kBeat / 4, leader_.guarded([this, id, fenced] { evict(id, fenced); }));
 }
 
-void SessionService::show(SessionId id, uint64_t look, wire::AttrT attr) {
-    ExportGuard(leader_, id).take_in_shown(&attr);
-    attr.ctime_ns = std::min(attr.ctime_ns, leader_.latest_time());  // other mounts go by it
-    leader_.leases.show(id, look, attr, leader_.loop.now());
-}
-
-void SessionService::close(SessionId id, InodeId ino) {
-    locks_.closed(id, ino);
-    leader_.leases.remove_opener(id, ino);
-    leader_.leases.give_back(id, ino, leader_.loop.now());
-}
-
-// Readers of pages and writers take turns: each goes behind whoever waits already.
-void SessionService::share_pages(SessionId id, InodeId ino, const Answer& answer) {
-    if (holds_back([=, this] { share_pages(id, ino, answer); })) return;
-    if (!is_allowed(id, ino, false, answer)) return;
-    auto claimed = [=, this] {
-        LiveSession* session = leader_.sessions.active(id);
-        if (!session) return answer(failed(Errc::no_session, "the session was ended"));
-        if (holds_back([=, this] { share_pages(id, ino, answer); })) return;
-        if (!leader_.readers.grant_or_wait(id, ino, [=, this] { share_pages(id, ino, answer); }))
-            return;
-        wire::MetaReplyT reply;
-        reply.grant_number = ++session->grants;
-        answer(reply);
-    };
-    leader_.leases.claim(id, ino, Claim::pages, leader_.loop.now(), leader_.guarded(claimed));
+void SessionService::tick() {
+    fencing_.enforce_recalls();
+    std::vector<SessionId> silent, absent, ending, revoked;
+    for (const auto& [id, session] : leader_.sessions) {
+        const Nanos silent_for = fencing_.silence(session.last_renewed);
+        if (session.ending) {
+            ending.push_back(id);
+        } else if (!session.evicted && leader_.passes.has_ended(session.credential)) {
+            revoked.push_back(id);
+        } else if (silent_for > kSessionTimeout) {
+            silent.push_back(id);
+        } else if (session.lapse == Lapse::wanted ||
+                   (recovery_.is_running() && !session.known && session.lapse != Lapse::committed &&
+                    silent_for > leader_.settings.client_lease)) {
+            absent.push_back(id);
+        }
+    }
+    for (SessionId id : revoked) evict(id, [] {});
+    for (SessionId id : memory_.count(leader_, locks_)) evict(id, [] {});
+    for (SessionId id : silent) dormant_.on_silent(id);
+    for (SessionId id : absent) {
+        if (planted_bug("metad.absent_is_ended"))
+            fencing_.end(id, "it has not attached");
+        else
+            fencing_.lapse(id);
+    }
+    for (SessionId id : ending) fencing_.go_on_ending(id);
+    fencing_.settle_data();
+    dormant_.tick();
 }
 
 }  // namespace lumeofs::metad
