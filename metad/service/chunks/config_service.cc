@@ -190,8 +190,7 @@ void ConfigService::acknowledged(NodeId id, const std::vector<uint64_t>& removal
 std::vector<uint64_t> ConfigService::surplus_copies(const ChunkRow& row, size_t members) const {
     std::vector<uint64_t> nodes;
     for (NodeId node : row.absent) {
-        const bool removed =
-            leader_.directive(Directive::removed, node) && !leader_.nodes.may_serve(node);
+        const bool removed = leader_.is_removed(node) && !leader_.nodes.may_serve(node);
         if (members >= row.wanted && (removed || leader_.nodes.knows_removed(node, row.id))) {
             nodes.push_back(node.value);
         }

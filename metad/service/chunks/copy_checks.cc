@@ -25,8 +25,7 @@ bool is_member(const ChunkRow& row, NodeId node) {
 void CopyChecks::reported(const wire::ChunkReportT& report) {
     Page page;
     page.node = NodeId{report.node};
-    page.after = ChunkId{report.after};
-    page.end = ChunkId{report.end};
+    page.scan = ChunkScan(ChunkId{report.after}, ChunkId{report.end});
     for (const auto& one : report.chunks) {
         if (!one->doubtful) page.held[ChunkId{one->chunk}] = from_wire(one->applied.get());
     }
@@ -46,17 +45,17 @@ void CopyChecks::look() {
          !pages_.empty() && rows_left >= kRowsAtOnce && missing_.size() < kChecksMax;
          rows_left -= kRowsAtOnce) {
         Page& page = pages_.front();
-        const auto rows = leader_.state.chunks_of_node(page.node, page.after, kRowsAtOnce);
-        for (const ChunkRow& row : rows) {
-            page.after = row.id;
-            if (row.id > page.end) break;
+        const auto expected = page.scan.of_node(leader_.state, page.node, kRowsAtOnce);
+        page.scan.advance(expected);
+        for (const ChunkRow& row : expected.rows) {
+            if (page.scan.is_beyond_end(row.id)) break;
             const auto copy = page.held.find(row.id);
             const bool whole = copy != page.held.end() && copy->second >= row.reached;
             if (!whole && is_member(row, page.node)) {
                 missing_[row.id].nodes.insert(page.node);
             }
         }
-        if (rows.size() < kRowsAtOnce || page.after >= page.end) pages_.pop_front();
+        if (expected.ends_pass) pages_.pop_front();
     }
 }
 

@@ -19,6 +19,7 @@
 #include <set>
 
 #include "metad/service/chunks/config_service.h"
+#include "metad/service/leader/chunk_scan.h"
 #include "metad/service/leader/leader.h"
 
 namespace lumeofs::metad {
@@ -41,7 +42,7 @@ public:
 private:
     struct Page {
         NodeId node;
-        ChunkId after, end;                 // still to be looked at: (after, end]
+        ChunkScan scan;                     // of the reported range
         std::map<ChunkId, WriteName> held;  // and where each ends
     };
     struct Check {

@@ -33,11 +33,11 @@ std::vector<ChunkRow> MarkTrimmer::next_chunks() {
     });
     uint32_t left = kChunksAtOnce;
     for (size_t marks = kMaxShrinkMarks; marks >= kMarksToTrim && left > 0; --marks) {
-        ChunkId& cursor = cursors_[marks];
-        auto page = leader_.state.chunks_with_marks(marks, cursor, left);
-        cursor = page.size() < left ? ChunkId{} : page.back().id;
-        left -= static_cast<uint32_t>(page.size());
-        for (ChunkRow& row : page) {
+        ChunkScan& scan = scans_[marks];
+        auto page = scan.with_marks(leader_.state, marks, left);
+        scan.advance_or_restart(page);
+        left -= static_cast<uint32_t>(page.rows.size());
+        for (ChunkRow& row : page.rows) {
             if (!known_.contains(row.id)) rows.push_back(std::move(row));
         }
     }

@@ -22,6 +22,7 @@
 #include <vector>
 
 #include "metad/service/chunks/config_service.h"
+#include "metad/service/leader/chunk_scan.h"
 #include "metad/service/leader/leader.h"
 
 namespace lumeofs::metad {
@@ -55,7 +56,7 @@ private:
     Leader& leader_;
     ConfigService& configs_;
     std::map<ChunkId, Copies> known_;    // those that are being trimmed
-    std::map<size_t, ChunkId> cursors_;  // by the number of marks
+    std::map<size_t, ChunkScan> scans_;  // by the number of marks
     bool trimming_ = false;
     bool changing_ = false;
     bool due_ = false;

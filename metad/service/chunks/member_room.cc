@@ -72,7 +72,7 @@ RoomMade make_room(Leader& leader, const ChunkRow& row, const std::vector<uint64
 bool lacks_space_for_repair(const Leader& leader, const ChunkRow& row) {
     size_t able = 0, full = 0;
     for (const auto& [id, node] : leader.nodes) {
-        if (leader.directive(Directive::removed, id)) continue;
+        if (leader.is_removed(id)) continue;
         // An outdated replica needs space only for what it has missed.
         const bool has_old =
             id == row.joiner || (!node.full && std::ranges::count(row.absent, id) != 0);

@@ -49,7 +49,7 @@ void place_copies(Leader& leader, InodeId ino, Placements* placements) {
 }
 
 void prepare_spares(Leader& leader, InodeId like, wire::AllocateT* op, Placements* placements) {
-    if (leader.format() < 2) return;
+    if (!leader.format().has(Feature::spare_chunks)) return;
     const auto spare = op->spare != 0 ? leader.state.any_chunk(ChunkId{op->spare}) : std::nullopt;
     const auto responds = [&leader](NodeId node) { return leader.nodes.heard(node); };
     if (spare && !std::ranges::all_of(spare->members, responds)) op->spare = 0;

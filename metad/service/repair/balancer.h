@@ -9,6 +9,7 @@
 #pragma once
 
 #include "metad/placement/moves.h"
+#include "metad/service/leader/chunk_scan.h"
 #include "metad/service/leader/leader.h"
 #include "metad/service/repair/chunk_weights.h"
 
@@ -35,7 +36,7 @@ private:
     struct Round {
         Loads counted;
         enum { counting, moving, waiting, ending } stage = counting;
-        ChunkId cursor = {};
+        ChunkScan scan = {};
         uint64_t chunks = 0, bytes = 0, moves = 0;
     };
     Loads empty_loads() const;

@@ -28,7 +28,7 @@ void Errand::give(Leader& leader,
     live.orders.at(order_).stripe = to_wire_ptr(stripe);
     live.orders.at(order_).shard = shard;
     live.orders.at(order_).shard_family = leader.state.shard_family(row).value;
-    if (kind == wire::OrderKind::encode && leader.format() >= 2) {
+    if (kind == wire::OrderKind::encode && leader.format().has(Feature::chunk_families)) {
         const auto known =
             static_cast<uint32_t>(leader.state.relatives(row, kNearRelatives).size());
         live.orders.at(order_).known_owners = known < kNearRelatives ? known + 1 : 0;

@@ -5,6 +5,7 @@
 
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
+#include "metad/namespace/records/upkeep.h"
 #include "metad/service/chunks/member_room.h"
 
 namespace lumeofs::metad {
@@ -26,8 +27,8 @@ bool holds(const std::vector<NodeId>& nodes, NodeId node) {
 }  // namespace
 
 void Housekeeper::tick() {
-    trash_.tick(!sessions_.recovering());
-    if (sessions_.recovering()) return;
+    trash_.tick(!recovery_.is_running());
+    if (recovery_.is_running()) return;
     free_orphans();
     clean_up();
     follow_directives();
@@ -36,7 +37,7 @@ void Housekeeper::tick() {
 }
 
 void Housekeeper::joined() {
-    if (!sessions_.recovering()) repair(false);
+    if (!recovery_.is_running()) repair(false);
 }
 
 // Not at once: who has just looked a name up that a rename has replaced may be about to open it,
@@ -103,13 +104,11 @@ void Housekeeper::clean_up() {
 }
 
 void Housekeeper::follow_directives() {
-    const DirectiveRow* speed = leader_.directive(Directive::speed);
-    leader_.pace.set_speed(speed ? static_cast<Speed>(speed->amount) : Speed::normal);
+    leader_.pace.set_speed(static_cast<Speed>(record::RepairSpeed::load(leader_.records()).speed));
     // Not at once: a clock that was set wrong for a while must end nothing for good.
-    for (const DirectiveRow& row : leader_.directives()) {
-        const bool over = row.until != 0 && leader_.loop.wall_now() - row.until > kDay;
-        if (over) return leader_.direct(row, {}, true);
-    }
+    const Nanos day_ago = leader_.loop.wall_now() - kDay;
+    if (const auto erasure = record::erase_one_ended_before(leader_.records(), day_ago))
+        leader_.propose(*erasure);
 }
 
 // Nobody can be filled from a lost chunk. A node that was taken out of it earlier may have all of
@@ -215,7 +214,7 @@ std::optional<wire::ConfigChangeT> Housekeeper::next_step(const ChunkRow& row) {
     NodeId target;
     bool expected = false;
     for (NodeId node : row.absent) {
-        if (leader_.directive(Directive::decommission, node)) continue;
+        if (leader_.is_decommissioning(node)) continue;
         // next_home() still picks it if there is no other.
         if (leader_.nodes.knows_removed(node, row.id) &&
             (std::ranges::any_of(leader_.nodes.at(node).disks, &wire::DiskInfoT::slow) ||
@@ -304,21 +303,21 @@ void Housekeeper::replace_offline(std::vector<wire::ConfigChangeT>* changes) {
     for (const auto& [id, node] : leader_.nodes) {
         if (leader_.state_of(id) == wire::NodeState::offline) offline.push_back(id);
     }
-    std::erase_if(offline_cursors_, [&](const auto& one) { return !holds(offline, one.first); });
+    std::erase_if(offline_scans_, [&](const auto& one) { return !holds(offline, one.first); });
     if (offline.empty()) return;
     if (planted_bug("metad.only_first_dead")) offline.resize(1);
     const auto candidates = leader_.candidates();
     const auto share = std::max(1u, kRowsLookedAt / static_cast<uint32_t>(offline.size()));
     const size_t most = std::max<size_t>(1, kChunksPerBeat / offline.size());
     for (NodeId id : offline) {
-        ChunkId& cursor = offline_cursors_[id];
-        const auto rows = leader_.state.chunks_of_node(id, cursor, share);
+        ChunkScan& scan = offline_scans_[id];
+        const auto page = scan.of_node(leader_.state, id, share);
         const size_t before = changes->size();
-        cursor = rows.size() < share ? ChunkId{} : rows.back().id;
-        for (const ChunkRow& row : rows) {
+        scan.advance_or_restart(page);
+        for (const ChunkRow& row : page.rows) {
             if (auto change = without(id, row, candidates)) changes->push_back(std::move(*change));
             if (changes->size() - before < most) continue;
-            cursor = row.id;
+            scan.advance_to(row.id);
             break;
         }
     }
@@ -328,7 +327,7 @@ void Housekeeper::take_out() {
     for (const NodeRow& row : leader_.node_rows()) {
         if (row.state != static_cast<uint8_t>(wire::NodeState::removed)) continue;
         const LiveNode* node = leader_.nodes.find(row.id);
-        if (leader_.directive(Directive::removed, row.id)) drop_garbage(row.id);
+        if (leader_.is_removed(row.id)) drop_garbage(row.id);
         if (!node || node->taken_out || leader_.nodes.may_serve(row.id)) continue;
         if (taking_out_.try_emplace(row.id).second) take_out_step(row.id);
     }
@@ -349,10 +348,10 @@ void Housekeeper::drop_garbage(NodeId id) {
 }
 
 void Housekeeper::take_out_step(NodeId id) {
-    ChunkId& after = taking_out_[id];
-    const auto rows = leader_.state.chunks_of_node(id, after, kChunksPerStep);
+    ChunkScan& scan = taking_out_[id];
+    const auto page = scan.of_node(leader_.state, id, kChunksPerStep);
     std::vector<wire::ConfigChangeT> changes;
-    for (const ChunkRow& row : rows) {
+    for (const ChunkRow& row : page.rows) {
         wire::ConfigChangeT change = change_of(row);
         if (row.joiner == id) change.joiner = 0;
         std::erase(change.members, id.value);
@@ -360,7 +359,7 @@ void Housekeeper::take_out_step(NodeId id) {
         if (row.joiner != id && change.members.size() == row.members.size()) {
             // Its old copy is remembered while the chunk may yet need it.
             const bool whole = row.members.size() >= row.wanted && !leader_.nodes.is_lost(row);
-            if (!whole || !leader_.directive(Directive::removed, id)) continue;
+            if (!whole || !leader_.is_removed(id)) continue;
             change.written_off = {id.value};
         }
         const auto well = [this](uint64_t node) { return leader_.nodes.usable(NodeId{node}); };
@@ -376,8 +375,8 @@ void Housekeeper::take_out_step(NodeId id) {
             taking_out_.erase(id);
         });
     }
-    if (rows.size() == kChunksPerStep) {
-        after = rows.back().id;
+    if (!page.ends_pass) {
+        scan.advance(page);
         return leader_.loop.post(leader_.guarded([this, id] { take_out_step(id); }));
     }
     taking_out_.erase(id);
@@ -400,15 +399,15 @@ void Housekeeper::repair(bool beat) {
     // A policy may want more than the cluster does by default.
     const uint32_t wanted = leader_.state.totals().under_replicated > 0 ? kMaxReplicas : 0;
     for (uint32_t members = 1; members < wanted && changes.size() < kChunksPerBeat; ++members) {
-        const auto first = leader_.state.under_replicated(members, ChunkId{}, kChunksPerBeat);
-        repair_page(first, &changes);
-        if (first.size() < kChunksPerBeat) continue;
+        const auto first = ChunkScan().under_replicated(leader_.state, members, kChunksPerBeat);
+        repair_page(first.rows, &changes);
+        if (first.ends_pass) continue;
         // Those may all have to wait for something; the others get their turn.
-        ChunkId& cursor = repair_cursors_[members];
-        cursor = std::max(cursor, first.back().id);
-        const auto more = leader_.state.under_replicated(members, cursor, kChunksPerBeat);
-        repair_page(more, &changes);
-        cursor = more.size() < kChunksPerBeat ? ChunkId{} : more.back().id;
+        ChunkScan& scan = repair_scans_[members];
+        if (!scan.has_passed(first.last_id)) scan.advance(first);
+        const auto more = scan.under_replicated(leader_.state, members, kChunksPerBeat);
+        repair_page(more.rows, &changes);
+        scan.advance_or_restart(more);
     }
     if (beat || changes.empty()) replace_offline(&changes);
     Changes all{std::move(changes), {}};
@@ -419,7 +418,7 @@ void Housekeeper::repair(bool beat) {
 
 void Housekeeper::move() {
     cuts_.tick();
-    if (repair_running_ || sessions_.recovering() || !mover_.has_work()) return;
+    if (repair_running_ || recovery_.is_running() || !mover_.has_work()) return;
     Changes changes;
     mover_.finish_moves(&changes);
     mover_.begin_moves(&changes);

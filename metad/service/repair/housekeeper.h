@@ -13,18 +13,19 @@
 #pragma once
 
 #include "metad/service/chunks/config_service.h"
+#include "metad/service/leader/chunk_scan.h"
 #include "metad/service/leader/leader.h"
 #include "metad/service/repair/cut_announcer.h"
 #include "metad/service/repair/mover.h"
 #include "metad/service/repair/trash_keeper.h"
-#include "metad/service/sessions/session_service.h"
+#include "metad/service/sessions/session_recovery.h"
 
 namespace lumeofs::metad {
 
 class Housekeeper {
 public:
-    Housekeeper(Leader& leader, ConfigService& configs, SessionService& sessions)
-        : leader_(leader), configs_(configs), sessions_(sessions), mover_(leader, configs) {}
+    Housekeeper(Leader& leader, ConfigService& configs, const SessionRecovery& recovery)
+        : leader_(leader), configs_(configs), recovery_(recovery), mover_(leader, configs) {}
 
     void tick();  // every beat, when recovered
     // A joiner was filled, or given up: the next one can be.
@@ -62,7 +63,7 @@ private:
 
     Leader& leader_;
     ConfigService& configs_;
-    SessionService& sessions_;
+    const SessionRecovery& recovery_;
     Mover mover_;
     bool orphans_running_ = false;
     std::map<InodeId, Nanos> unused_orphans_;  // not open since then, as far as we have looked
@@ -74,9 +75,9 @@ private:
     bool repair_due_ = false;             // a beat came meanwhile
     std::map<ChunkId, Search> searches_;  // of lost ones
     ChunkId lost_cursor_;
-    std::map<uint32_t, ChunkId> repair_cursors_;  // by the number of members
-    std::map<NodeId, ChunkId> offline_cursors_;
-    std::map<NodeId, ChunkId> taking_out_;  // a step is under way, for chunks after this one
+    std::map<uint32_t, ChunkScan> repair_scans_;  // by the number of members
+    std::map<NodeId, ChunkScan> offline_scans_;
+    std::map<NodeId, ChunkScan> taking_out_;  // a step is under way
 };
 
 }  // namespace lumeofs::metad

@@ -6,6 +6,7 @@
 
 #include "common/base/planted_bug.h"
 #include "common/base/words.h"
+#include "metad/namespace/records/nodes.h"
 #include "metad/service/chunks/families.h"
 
 namespace lumeofs::metad {
@@ -41,10 +42,10 @@ std::string Mover::hindrance(NodeId node) const {
 // --- the second step: a member goes --------------------------------------------------------------
 
 void Mover::finish_moves(Changes* changes) {
-    const auto rows = leader_.state.overfull(overfull_cursor_, kMovesPerPage);
-    if (rows.empty() && !overfull_cursor_) relieved_.clear();
-    overfull_cursor_ = rows.size() < kMovesPerPage ? ChunkId{} : rows.back().id;
-    for (const ChunkRow& row : rows) finish_move(row, changes);
+    const auto page = overfull_scan_.overfull(leader_.state, kMovesPerPage);
+    if (page.rows.empty() && !overfull_scan_.is_mid_pass()) relieved_.clear();
+    overfull_scan_.advance_or_restart(page);
+    for (const ChunkRow& row : page.rows) finish_move(row, changes);
 }
 
 void Mover::finish_move(const ChunkRow& row, Changes* changes) {
@@ -88,10 +89,10 @@ Holder Mover::holder(NodeId id, ChunkId chunk) const {
         result.zone = row.zone;
         result.host = host_of(row.address);
     }
-    if (leader_.directive(Directive::maintenance, id)) result.standing = Holder::in_maintenance;
+    if (leader_.is_in_maintenance(id)) result.standing = Holder::in_maintenance;
     if (node.full) result.standing = Holder::full;
     if (relieved_.contains(chunk) && relieved_.at(chunk) == id) result.standing = Holder::relieved;
-    if (leader_.directive(Directive::decommission, id)) result.standing = Holder::leaving;
+    if (leader_.is_decommissioning(id)) result.standing = Holder::leaving;
     return result;
 }
 
@@ -100,9 +101,11 @@ Holder Mover::holder(NodeId id, ChunkId chunk) const {
 // The drained nodes take turns.
 void Mover::begin_moves(Changes* changes) {
     std::erase_if(drains_, [this](const auto& one) { return !leader_.is_drained(one.first); });
-    for (const DirectiveRow& row : leader_.directives()) {
-        if (leader_.is_drained(row.node)) drains_.try_emplace(row.node);
+    for (const auto& order : record::Maintenance::load_all(leader_.records())) {
+        if (leader_.is_drained(order.node)) drains_.try_emplace(order.node);
     }
+    for (const auto& order : record::Decommission::load_all(leader_.records()))
+        drains_.try_emplace(order.node);
     for (size_t tried = 0; tried < drains_.size(); ++tried) {
         auto next = drains_.upper_bound(last_drained_);
         if (next == drains_.end()) next = drains_.begin();
@@ -179,17 +182,17 @@ size_t Mover::count_heard(const ChunkRow& row) const {
 }
 
 void Mover::drain(NodeId node, Drain& drain, Changes* changes) {
-    const bool for_good = leader_.directive(Directive::decommission, node) != nullptr;
+    const bool for_good = leader_.is_decommissioning(node);
     const Nanos now = leader_.loop.now();
     if (for_good ? leader_.pace.repairs(now) : !leader_.nodes.usable(node)) {
         drain.rests_until = now + kBeat;
         return;
     }
-    const auto rows = leader_.state.chunks_of_node(node, drain.cursor, kMovesPerPage);
+    const auto page = drain.scan.of_node(leader_.state, node, kMovesPerPage);
     const std::vector<Candidate> places = move_targets(leader_);
-    for (const ChunkRow& row : rows) {
+    for (const ChunkRow& row : page.rows) {
         const auto stay = std::count_if(row.members.begin(), row.members.end(), [this](NodeId one) {
-            return leader_.nodes.usable(one) && !leader_.directive(Directive::maintenance, one);
+            return leader_.nodes.usable(one) && !leader_.is_in_maintenance(one);
         });
         const bool member = std::count(row.members.begin(), row.members.end(), node) != 0;
         const bool needed = for_good ? count_heard(row) <= row.wanted
@@ -200,9 +203,9 @@ void Mover::drain(NodeId node, Drain& drain, Changes* changes) {
             if (needed && !copy_away(node, row, places, changes)) return;
             if (!needed && !for_good && row.members[0] == node && !hand_over(row, changes)) return;
         }
-        drain.cursor = row.id;
+        drain.scan.advance_to(row.id);
     }
-    if (rows.size() == kMovesPerPage) return;
+    if (!page.ends_pass) return;
     drain = {{}, now + 2 * kBeat, drain.of_this_pass, ""};
 }
 
@@ -219,7 +222,7 @@ bool Mover::copy_away(NodeId node,
             changes->list.push_back(std::move(*promotion));
         return hindered("the primaries of some chunks are offline");
     }
-    const bool for_good = leader_.directive(Directive::decommission, node) != nullptr;
+    const bool for_good = leader_.is_decommissioning(node);
     if (for_good && count_heard(row) < row.members.size()) {
         return hindered("some chunks are waiting for an offline replica");
     }

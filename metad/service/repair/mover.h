@@ -15,6 +15,7 @@
 
 #include <deque>
 #include "metad/service/chunks/config_service.h"
+#include "metad/service/leader/chunk_scan.h"
 #include "metad/service/repair/balancer.h"
 #include "metad/service/repair/shard_keeper.h"
 #include "metad/service/repair/spreader.h"
@@ -50,7 +51,7 @@ private:
         bool is_requested = false;  // by `rebalance start`
     };
     struct Drain {
-        ChunkId cursor;
+        ChunkScan scan;
         Nanos rests_until = 0;
         std::string hindrance, of_this_pass;
     };
@@ -83,7 +84,7 @@ private:
     std::deque<Follower> relatives_;  // of chunks that have moved
     std::map<NodeId, Drain> drains_;
     NodeId last_drained_;
-    ChunkId overfull_cursor_;
+    ChunkScan overfull_scan_;
     std::map<ChunkId, NodeId> relieved_;  // for whose sake the rebalance has added a joiner
 };
 

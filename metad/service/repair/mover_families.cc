@@ -2,6 +2,7 @@
 // The Mover's handling of families: when a rebalance moves a chunk, its relatives follow.
 #include <algorithm>
 
+#include "metad/namespace/records/upkeep.h"
 #include "metad/service/chunks/families.h"
 #include "metad/service/repair/mover.h"
 
@@ -13,7 +14,7 @@ void Mover::queue_relatives(const ChunkRow& row, const Loads::Move& move, bool i
 }
 
 bool Mover::move_relatives(Changes* changes) {
-    if (leader_.directive(Directive::rebalance) == nullptr) {  // it was stopped
+    if (!record::Rebalance::load(leader_.records())) {  // it was stopped
         std::erase_if(relatives_, [](const Follower& one) { return one.is_requested; });
         spreader_.restore_limits();
     }

@@ -24,7 +24,7 @@ constexpr int kLastChunkWaits = 24;      // times as long, up to a day
 
 void Planner::go_on() {
     growth_.go_on();
-    if (!cursor_ && leader_.loop.now() >= next_pass_) {
+    if (!scan_.is_mid_pass() && leader_.loop.now() >= next_pass_) {
         const bool has_policies = leader_.state.has_policies();
         // Stripes outlive their policy, and a new leader must count them once.
         if (!fewest_ && !has_policies) {
@@ -32,7 +32,7 @@ void Planner::go_on() {
             if (!is_pass_due_) fewest_ = kMaxReplicas;
         }
         if (std::exchange(is_pass_due_, has_policies) || has_policies) read_page();
-    } else if (cursor_) {
+    } else if (scan_.is_mid_pass()) {
         read_page();
     }
     begin_jobs();
@@ -74,14 +74,14 @@ void Planner::tick() {
 // --- the pass ------------------------------------------------------------------------------------
 
 void Planner::read_page() {
-    const auto rows = leader_.state.chunks(cursor_, kPlannedPerPage);
+    const auto page = scan_.all(leader_.state, kPlannedPerPage);
     const auto nodes =
         static_cast<size_t>(std::ranges::count_if(roomy_nodes(), &Candidate::usable));
     wire::ApplyWantedT command;
     size_t relatives_read = 0;
-    for (const ChunkRow& row : rows) {
+    for (const ChunkRow& row : page.rows) {
         if (relatives_read >= kPlannedPerPage) break;
-        cursor_ = row.id;
+        scan_.advance_to(row.id);
         fewest_of_this_pass_ = std::min<size_t>(fewest_of_this_pass_, row.copies_wanted());
         const std::optional<Policy> policy = policy_of(row);
         if (!policy) continue;
@@ -108,8 +108,8 @@ void Planner::read_page() {
     if (!command.chunks.empty()) {
         propose(leader_, std::move(command), [this](bool) { is_pass_due_ = true; });
     }
-    if (rows.empty() || (rows.size() < kPlannedPerPage && cursor_ == rows.back().id)) cursor_ = {};
-    if (cursor_) return;
+    if (page.ends_pass && scan_.has_passed(page.last_id)) scan_.restart();
+    if (scan_.is_mid_pass()) return;
     families_.clear();
     waiting_ = std::exchange(of_this_pass_, {});
     fewest_ = std::exchange(fewest_of_this_pass_, kMaxReplicas);

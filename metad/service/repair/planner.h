@@ -20,6 +20,7 @@
 
 #include "common/base/policy.h"
 #include "metad/service/chunks/config_service.h"
+#include "metad/service/leader/chunk_scan.h"
 #include "metad/service/repair/errands.h"
 #include "metad/service/repair/replica_growth.h"
 
@@ -81,7 +82,7 @@ private:
     ReplicaGrowth growth_{leader_};
     bool is_pass_due_ = false;
     Nanos next_pass_ = 0;
-    ChunkId cursor_;
+    ChunkScan scan_;
     Waiting waiting_, of_this_pass_;
     std::optional<size_t> fewest_;
     size_t fewest_of_this_pass_ = kMaxReplicas;

@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "common/base/log.h"
+#include "metad/service/leader/cluster_settings.h"
 #include "metad/service/repair/errands.h"
 
 namespace lumeofs::metad {
@@ -14,7 +15,7 @@ constexpr uint32_t kGrownPerPage = 200;
 void ReplicaGrowth::go_on() {
     if (is_proposing_ || !leader_.state.is_bootstrapped()) return;
     const ClusterRow now = leader_.state.cluster();
-    const ReplicaGoal goal = replica_goal(leader_.directives(), now, leader_.settings);
+    const ReplicaGoal goal = replica_goal(leader_.records(), now, leader_.settings);
     if (!goal.is_pursued) return;
     const auto online =
         static_cast<uint32_t>(std::ranges::count_if(leader_.nodes, [this](const auto& node) {
@@ -32,7 +33,7 @@ void ReplicaGrowth::go_on() {
         usual_ = usual;
         floor_ = next_least;
         has_passed_ = false;
-        cursor_ = {};
+        scan_.restart();
     }
     if (has_passed_ || !adjust_page()) return;
     // The pass stays open until the rise, for chunks that a policy allocates with fewer replicas.
@@ -56,9 +57,9 @@ void ReplicaGrowth::change(uint32_t replicas, uint32_t least) {
 // True at the end of the table. A page is left when nothing of it is to be changed. A chunk that
 // only a snapshot or a clone keeps has no owner, so its policy is unknown and it loses no replica.
 bool ReplicaGrowth::adjust_page() {
-    const auto rows = leader_.state.chunks(cursor_, kGrownPerPage);
+    const auto page = scan_.all(leader_.state, kGrownPerPage);
     wire::ApplyWantedT command;
-    for (const ChunkRow& row : rows) {
+    for (const ChunkRow& row : page.rows) {
         if (row.is_coded() || row.wanted == usual_) continue;
         const bool is_owned = leader_.state.inode(row.last_owner).has_value();
         const uint32_t wanted =
@@ -73,8 +74,8 @@ bool ReplicaGrowth::adjust_page() {
         propose(leader_, std::move(command), [this](bool) { is_proposing_ = false; });
         return false;
     }
-    if (!rows.empty()) cursor_ = rows.back().id;
-    return rows.size() < kGrownPerPage;
+    scan_.advance(page);
+    return page.ends_pass;
 }
 
 bool ReplicaGrowth::has_chunk_below(uint32_t members) const {

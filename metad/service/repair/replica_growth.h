@@ -11,6 +11,7 @@
 // single-thread: the metad loop.
 #pragma once
 
+#include "metad/service/leader/chunk_scan.h"
 #include "metad/service/leader/leader.h"
 
 namespace lumeofs::metad {
@@ -32,7 +33,7 @@ private:
     bool is_proposing_ = false;
     uint32_t usual_ = 0, floor_ = 0;  // the numbers of the current pass
     bool has_passed_ = false;
-    ChunkId cursor_;
+    ChunkScan scan_;
 };
 
 }  // namespace lumeofs::metad

@@ -40,8 +40,7 @@ void ShardKeeper::plan() {
     read_reports();
     mend_doubted();
     for (const auto& [id, node] : leader_.nodes) {
-        if (leader_.state_of(id) == wire::NodeState::offline ||
-            leader_.directive(Directive::decommission, id)) {
+        if (leader_.state_of(id) == wire::NodeState::offline || leader_.is_decommissioning(id)) {
             empty(id, leaving_[id]);
         } else {
             leaving_.erase(id);
@@ -95,7 +94,7 @@ std::string ShardKeeper::hindrance(NodeId node) const {
 // --- shards that may be gone ---------------------------------------------------------------------
 
 void ShardKeeper::reported(const wire::ChunkReportT& report) {
-    Report page{NodeId{report.node}, ChunkId{report.after}, ChunkId{report.end}, {}};
+    Report page{NodeId{report.node}, {ChunkId{report.after}, ChunkId{report.end}}, {}};
     for (const auto& one : report.chunks) {
         if (one->epoch == kShardWhole.value && !one->doubtful) page.whole.emplace(one->chunk);
         if (one->stripe) note_stray(page.node, *one);
@@ -110,12 +109,13 @@ void ShardKeeper::read_reports() {
          read < kReportedPerTurn && !reports_.empty() && doubts_.size() < kDoubtsMax;
          read += kStripesPerPage) {
         Report& report = reports_.front();
-        const auto ids = leader_.state.stripes_of_node(report.node, report.after, kStripesPerPage);
-        for (ChunkId id : ids) {
-            report.after = id;
-            if (id <= report.end && !report.whole.contains(id)) doubt(id, report.node);
+        const auto page = report.scan.stripes_of_node(leader_.state, report.node, kStripesPerPage);
+        report.scan.advance(page);
+        for (ChunkId id : page.rows) {
+            if (!report.scan.is_beyond_end(id) && !report.whole.contains(id))
+                doubt(id, report.node);
         }
-        if (ids.size() < kStripesPerPage || report.after >= report.end) reports_.pop_front();
+        if (page.ends_pass) reports_.pop_front();
     }
 }
 
@@ -207,9 +207,9 @@ std::optional<NodeId> ShardKeeper::new_home(const StripeRow& stripe, NodeId old)
 void ShardKeeper::empty(NodeId node, Leaving& leaving) {
     const bool is_repair = leader_.state_of(node) == wire::NodeState::offline;
     if (!is_repair && leader_.pace.repairs(leader_.loop.now())) return;
-    const auto ids = leader_.state.stripes_of_node(node, leaving.cursor, kStripesPerPage);
+    const auto page = leaving.scan.stripes_of_node(leader_.state, node, kStripesPerPage);
     std::multimap<int, ChunkRow> by_spare;
-    for (ChunkId id : ids) {
+    for (ChunkId id : page.rows) {
         auto row = leader_.state.any_chunk(id);
         if (!row || !row->stripe->lies_on(node) || !is_at_rest(*row->stripe)) continue;
         by_spare.emplace(int(online(*row->stripe)) - int(row->stripe->k), std::move(*row));
@@ -225,10 +225,10 @@ void ShardKeeper::empty(NodeId node, Leaving& leaving) {
             return;
         }
     }
-    if (ids.size() < kStripesPerPage) {
+    if (page.ends_pass) {
         leaving = {{}, leaving.of_this_pass, ""};
     } else {
-        leaving.cursor = ids.back();
+        leaving.scan.advance(page);
     }
 }
 

@@ -15,6 +15,7 @@
 #include <deque>
 #include <set>
 
+#include "metad/service/leader/chunk_scan.h"
 #include "metad/service/repair/errands.h"
 
 namespace lumeofs::metad {
@@ -53,11 +54,11 @@ private:
     };
     struct Report {
         NodeId node;
-        ChunkId after, end;  // still to be looked at
+        ChunkScan scan;  // of the reported range
         std::set<ChunkId> whole;
     };
     struct Leaving {
-        ChunkId cursor;
+        ChunkScan scan;
         std::string hindrance, of_this_pass;
     };
 

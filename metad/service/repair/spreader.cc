@@ -33,7 +33,7 @@ bool Spreader::is_due(const std::vector<Candidate>& targets) {
         is_unlimited_ = false;
         return false;
     }
-    if (is_running_ || cursor_) return true;
+    if (is_running_ || scan_.is_mid_pass()) return true;
     const Nanos rest = has_changed_ ? kBetweenPasses : crowded_ > 0 ? 2 * kMinute : kHour;
     if (leader_.loop.now() - ended_at_ < rest) return false;
     has_changed_ = false;
@@ -50,8 +50,8 @@ void Spreader::step(const Move& move, bool may_move) {
     if (!is_running_) return;
     // A chunk counts as crowded even if the better servers have no space for it.
     const std::vector<Candidate> online = leader_.candidates();
-    const auto rows = leader_.state.chunks(cursor_, kSpreadPerPage);
-    for (const ChunkRow& row : rows) {
+    const auto page = scan_.all(leader_.state, kSpreadPerPage);
+    for (const ChunkRow& row : page.rows) {
         const bool has_surplus = !row.stripe && row.members.size() > row.wanted;
         if (has_surplus) has_changed_ = true;
         if (!has_surplus && domains_.improvement(row.holders(), online, row.index)) {
@@ -63,13 +63,13 @@ void Spreader::step(const Move& move, bool may_move) {
             ++found_;
         }
         if (row.stripe && is_exposed(*row.stripe, domains_)) ++found_exposed_;
-        cursor_ = row.id;
+        scan_.advance_to(row.id);
     }
-    if (rows.size() == kSpreadPerPage) return;
+    if (!page.ends_pass) return;
     crowded_ = std::exchange(found_, 0);
     exposed_ = std::exchange(found_exposed_, 0);
     if (may_move && !has_changed_) is_unlimited_ = false;
-    cursor_ = {};
+    scan_.restart();
     is_running_ = false;
     ended_at_ = leader_.loop.now();
 }

@@ -12,6 +12,7 @@
 #include <functional>
 
 #include "metad/placement/spread.h"
+#include "metad/service/leader/chunk_scan.h"
 #include "metad/service/leader/leader.h"
 
 namespace lumeofs::metad {
@@ -41,7 +42,7 @@ private:
     Leader& leader_;
     FailureDomains domains_;
     std::vector<NodeId> targets_;
-    ChunkId cursor_;
+    ChunkScan scan_;
     bool is_running_ = false;
     bool is_unlimited_ = false;
     bool has_changed_ = true;  // since the last pass began

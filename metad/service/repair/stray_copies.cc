@@ -5,7 +5,7 @@
 
 #include "common/base/log.h"
 #include "common/base/words.h"
-#include "metad/namespace/restore_words.h"
+#include "metad/namespace/records/restore.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -25,7 +25,7 @@ bool is_unlisted(const ChunkRow& row, NodeId node, ChunkId copy) {
 }  // namespace
 
 void StrayCopies::reported(const wire::ChunkReportT& report) {
-    if (leader_.format() < 2) return;
+    if (!leader_.format().has(Feature::stray_replica_removal)) return;
     const NodeId node{report.node};
     for (const auto& held : report.chunks) {
         if (reported_at_.size() == kStraysMax) return;
@@ -54,7 +54,7 @@ bool StrayCopies::is_complete(const ChunkRow& row) const {
 // One command, and so one node, per turn.
 void StrayCopies::tick() {
     // The search after a restore may still need any replica.
-    if (reported_at_.empty() || leader_.directive(Directive::backup, {}, kUnlocated)) return;
+    if (reported_at_.empty() || record::UnlocatedChunks::exists(leader_.records())) return;
     auto at = reported_at_.upper_bound(cursor_);
     if (at == reported_at_.end()) at = reported_at_.begin();
     const NodeId node = at->first.first;

@@ -2,6 +2,7 @@
 #include "metad/service/repair/trash_clock.h"
 
 #include "common/base/planted_bug.h"
+#include "metad/namespace/records/upkeep.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -12,8 +13,7 @@ constexpr Nanos kStepFollowed = 15 * kMinute;  // an idle cluster commits every 
 
 TrashClock::TrashClock(Leader& leader)
     : leader_(leader), now_(leader.state.last_now_ns()), ticked_at_(leader.loop.now()) {
-    if (const DirectiveRow* saved = leader.directive(Directive::trash_clock))
-        now_ = static_cast<Nanos>(saved->amount);
+    if (const auto saved = record::TrashTime::load(leader.records())) now_ = saved->time;
 }
 
 void TrashClock::tick() {
@@ -27,14 +27,13 @@ void TrashClock::tick() {
     const bool lags = cluster - now_ > kStepFollowed && !planted_bug("metad.trash_follows_clock");
     if (!lags) now_ = cluster;
 
-    const DirectiveRow* saved = leader_.directive(Directive::trash_clock);
-    const bool is_current =
-        saved ? lags && now_ - static_cast<Nanos>(saved->amount) < kStepFollowed : !lags;
-    if (is_current || leader_.format() < 2 || std::exchange(saving_, true)) return;
-    leader_.direct(
-        {.kind = Directive::trash_clock, .amount = static_cast<uint64_t>(now_)},
-        [this](const Status&) { saving_ = false; },
-        !lags);
+    const auto saved = record::TrashTime::load(leader_.records());
+    const bool is_current = saved ? lags && now_ - saved->time < kStepFollowed : !lags;
+    if (is_current || !leader_.format().has(Feature::trash_clock) || std::exchange(saving_, true))
+        return;
+    const record::TrashTime current{now_};
+    leader_.propose(lags ? current.save() : current.erase(),
+                    [this](const Status&) { saving_ = false; });
 }
 
 }  // namespace lumeofs::metad

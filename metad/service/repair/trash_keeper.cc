@@ -37,7 +37,7 @@ wire::ApplyCleanupT TrashKeeper::next_cleanup() {
         if (leader_.state.trash_before(early_.trash_before, 1).empty()) early_.trash_before = 0;
     }
     wire::ApplyCleanupT op = early_;
-    if (leader_.format() >= 2) op.trash_time_ns = clock_.now();
+    if (leader_.format().has(Feature::trash_clock)) op.trash_time_ns = clock_.now();
     return op;
 }
 
@@ -48,7 +48,7 @@ void TrashKeeper::relieve_chunkds() {
     // An outage alone is no reason to purge.
     const ClusterSpace space = cluster_space(leader_, leader_.state.policy_of({}), true);
     const bool is_known = std::ranges::all_of(leader_.nodes, [this](const auto& one) {
-        return one.second.total_bytes != 0 || leader_.directive(Directive::removed, one.first);
+        return one.second.total_bytes != 0 || leader_.is_removed(one.first);
     });
     const uint64_t wanted = (space.used + space.free) / 100 * kFreePercentBeforeTrash;
     uint64_t lacking = is_known ? wanted - std::min(wanted, space.free) : 0;
@@ -65,7 +65,7 @@ void TrashKeeper::relieve_chunkds() {
 // has filled the disk, the trash is kept.
 void TrashKeeper::relieve_metads() {
     const DiskRoom& disk = leader_.disk;
-    if (leader_.consensus.has_room() || leader_.format() < 2 ||
+    if (leader_.consensus.has_room() || !leader_.format().has(Feature::early_trash_purge) ||
         disk.free_bytes < disk.ballast_bytes())
         return;
     const uint64_t margin = disk.kept_bytes / 64;

@@ -3,6 +3,7 @@
 // chunks that have to wait do not hold up the others.
 #include "metad/service/repair/housekeeper.h"
 
+#include "metad/service/sessions/session_service.h"
 #include "tests/unit/metad/service/leader_fixture.h"
 
 namespace lumeofs::metad {
@@ -68,7 +69,7 @@ struct KeptHouse : LeaderFixture {
     }
     ConfigService configs{*leader};
     SessionService sessions{*leader, configs};
-    Housekeeper housekeeper{*leader, configs, sessions};
+    Housekeeper housekeeper{*leader, configs, sessions.recovery()};
     int files = 0;
 };
 
