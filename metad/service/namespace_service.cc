@@ -11,33 +11,14 @@
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
 #include "common/wire/footprint.h"
+#include "metad/namespace/records/write_fence.h"
 #include "metad/service/mirror_service.h"
+#include "metad/service/namespace_mutation.h"
 #include "metad/service/sessions/conflicts.h"
 #include "metad/service/sessions/export_guard.h"
 #include "metad/service/sessions/recovery_directories.h"
 
 namespace lumeofs::metad {
-
-struct NamespaceService::Running {
-    wire::MutationT mutation;
-    SessionId session;
-    std::vector<InodeId> targets;  // leases to recall; blocked up to `claimed`
-    size_t claimed = 0;
-    InodeId source;  // as in wire::Footprint
-    bool takes_all_leases = false;
-    std::vector<InodeId> touched;      // all inodes that it changes: read leases to recall
-    std::vector<InodeId> directories;  // that it moves or removes: others are told afterwards
-    bool readers_blocked = false;
-    bool is_repeat = false;
-    bool replays = false;  // `mutation.op` is a copy of the first operation of its batch
-    size_t recalling = 0;  // of `touched`, not answered yet
-    int attempts = 0;
-    Gates::GatePtr gate;
-    OwnDone own;  // of a mutation without a session
-    std::function<Status()> own_check;
-    Trace trace;
-};
-
 namespace {
 
 void sort_unique(std::vector<InodeId>& inodes) {
@@ -45,16 +26,9 @@ void sort_unique(std::vector<InodeId>& inodes) {
     inodes.erase(std::unique(inodes.begin(), inodes.end()), inodes.end());
 }
 
-// Of our own reply: no need to verify it.
-Errc errc_of(const Bytes& reply) {
-    return static_cast<Errc>(flatbuffers::GetRoot<wire::MetaReply>(reply.data())->errc());
-}
-
-bool has_grants(const wire::MetaReply& reply) {
-    for (flatbuffers::uoffset_t i = 0; reply.outcomes() && i < reply.outcomes()->size(); ++i) {
-        if (has_grants(*reply.outcomes()->Get(i))) return true;
-    }
-    return reply.grants() && reply.grants()->size() > 0;
+bool has_grants(const wire::MetaReplyT* reply) {
+    const auto in_outcome = [](const auto& outcome) { return has_grants(outcome.get()); };
+    return reply && (!reply->grants.empty() || std::ranges::any_of(reply->outcomes, in_outcome));
 }
 
 // A mount that has lapsed may be dead, and its host at work again. If it lives, it asks anew.
@@ -78,7 +52,7 @@ LiveSession* NamespaceService::asker_of(const RpcPeer& peer,
                               (session->outage.resumes || !leader_.settings.exports->empty());
     if (session && session->attached && !is_elsewhere) return session;
     const Status why =
-        session ? Status(Errc::unavailable, "attach first") : sessions_.why_inactive(id);
+        session ? Status(Errc::unavailable, "attach first") : sessions_.dormant().why_inactive(id);
     responder.reply_ok(error_reply(why.code(), why.text()));
     return nullptr;
 }
@@ -89,7 +63,7 @@ void NamespaceService::handle_mutation(const RpcPeer& peer, const RpcRequest& re
         request.responder.reply_ok(error_reply(Errc::protocol, message.status().text()));
         return;
     }
-    auto run = std::make_shared<Running>();
+    auto run = std::make_shared<RunningMutation>();
     run->mutation = std::move(*message);
     run->session = SessionId{run->mutation.session};
     LiveSession* session = asker_of(peer, run->session, request.responder);
@@ -131,93 +105,293 @@ void NamespaceService::handle_mutation(const RpcPeer& peer, const RpcRequest& re
     run->trace = leader_.requests->begin(name, run->session);
     session->operations.add(count, run->trace.began);
     session->in_flight[slot] = {run->mutation.sequence, {request.responder}};
-    sessions_.when_recovered(leader_.guarded([this, run] { start(run); }));
+    sessions_.recovery().when_done(resume_at(run, Phase::admit));
 }
 
 void NamespaceService::carry_out(wire::MutationOpUnion op,
                                  OwnDone done,
                                  std::function<Status()> check) {
-    auto run = std::make_shared<Running>();
+    auto run = std::make_shared<RunningMutation>();
     run->mutation.op = std::move(op);
     run->own = std::move(done);
     run->own_check = check ? std::move(check) : [] { return Status(); };
     run->trace = leader_.requests->begin(wire::EnumNameMutationOp(run->mutation.op.type), {});
-    sessions_.when_recovered(leader_.guarded([this, run] { start(run); }));
+    sessions_.recovery().when_done(resume_at(run, Phase::admit));
 }
 
-// True: it is not to be carried out. Its session has ended, or its slot has the answer.
-bool NamespaceService::is_answered(const RunningPtr& run) {
+// Runs phases until one suspends the mutation.
+void NamespaceService::advance(RunningPtr run, Phase phase) {
+    for (;;) {
+        if (releases_inodes(phase)) unblock(run);
+        const bool is_batch = run->mutation.batch != nullptr;
+        switch (phase) {
+            case Phase::admit: phase = admit(run); break;
+            case Phase::claim: return claim_next(run);
+            case Phase::recall: return recall_readers(run);
+            case Phase::validate: phase = validate(run); break;
+            case Phase::propose: phase = is_batch ? propose_batch(run) : propose_single(run); break;
+            case Phase::complete:
+                phase = is_batch ? complete_batch(run) : complete_single(run);
+                break;
+            case Phase::notify: return is_batch ? notify_batch(run) : notify_single(run);
+            case Phase::restart: return restart(run);
+            case Phase::answer:
+            case Phase::abandon: return answer(run);
+            case Phase::suspended: return;
+        }
+    }
+}
+
+Task NamespaceService::resume_at(const RunningPtr& run, Phase phase) {
+    return leader_.guarded([this, run, phase] { advance(run, phase); });
+}
+
+void NamespaceService::restart(const RunningPtr& run) {
+    const Task again = resume_at(run, Phase::admit);
+    switch (std::exchange(run->restart_after, RestartAfter::nothing)) {
+        case RestartAfter::nothing: return again();
+        case RestartAfter::data_settled:
+            return sessions_.fencing().when_data_settled(run->unsettled, again);
+        case RestartAfter::gate: return sessions_.gates().wait(run->gate, again);
+        case RestartAfter::mirror_cut:
+            sessions_.gates().open(run->gate);
+            if (!sessions_.hold_back().defers(again)) again();
+            return;
+    }
+}
+
+// Nothing if it is to be carried out. Otherwise its session has ended, or its slot has the answer.
+std::optional<MutationPhase> NamespaceService::check_slot(const RunningPtr& run) {
     LiveSession* session = leader_.sessions.active(run->session);
-    const auto with = [&](const Bytes& reply) {
-        finish(run, reply);
-        return true;
-    };
-    if (!session) return with(error_reply(Errc::no_session, "the session was ended"));
+    if (!session) return run->refuse(Status(Errc::no_session, "the session was ended"));
     wire::MetaReplyT stored;
     const wire::MutationT& mutation = run->mutation;
     const SlotCheck seen =
         leader_.state.check_slot(run->session, mutation.slot, mutation.sequence, &stored);
-    if (seen == SlotCheck::fresh) return false;
+    if (seen == SlotCheck::fresh) return std::nullopt;
     run->is_repeat = true;
     if (seen == SlotCheck::superseded)
-        return with(error_reply(Errc::superseded, "a later request used the slot"));
+        return run->refuse(Status(Errc::superseded, "a later request used the slot"));
     const auto answered = session->answered.find(mutation.slot);
-    if (answered != session->answered.end() && answered->second.sequence == mutation.sequence)
-        return with(answered->second.reply);
+    if (answered != session->answered.end() && answered->second.sequence == mutation.sequence) {
+        run->reply = MutationReply(answered->second.reply);
+        return Phase::answer;
+    }
     const bool opens = stored.attr && mutation.op.AsMake();
-    if (opens && revoke_covers(run, {InodeId{stored.attr->ino}})) return true;
-    return with(with_volatile_parts(run, encoded(stored)));
+    if (opens && revoke_covers(run, {InodeId{stored.attr->ino}})) return Phase::suspended;
+    run->reply = MutationReply(std::move(stored));
+    add_volatile_parts(run);
+    return Phase::answer;
 }
 
-void NamespaceService::start(const RunningPtr& run) {
-    if (!run->own && is_answered(run)) return;
+MutationPhase NamespaceService::admit(const RunningPtr& run) {
+    if (const auto next = run->own ? std::nullopt : check_slot(run)) return *next;
     const wire::MutationT& mutation = run->mutation;
-    if (mutation.batch && !run->replays) return propose_batch(run);
+    if (mutation.batch && !run->replays) return Phase::propose;
     if (wire::MirrorStepT* step = run->mutation.op.AsMirrorStep()) {
         if (const Status no = mirror_.prepare(run->session, step); !no.is_ok())
-            return finish(run, error_reply(no.code(), no.text()));
+            return run->refuse(no);
     }
     if (const Status no = ExportGuard(leader_, run->session).check(mutation.op); !no.is_ok())
-        return finish(run, error_reply(no.code(), no.text()));
+        return run->refuse(no);
     if (!leader_.consensus.has_room() && leader_.state.needs_room(mutation)) {
-        return finish(run, error_reply(Errc::nospc, "the metadata disks are full"));
+        return run->refuse(Status(Errc::nospc, "the metadata disks are full"));
     }
     if (const auto* make = mutation.op.AsMake(); make && make->recovery) {
-        return register_recovery_directory(
-            leader_, &run->mutation, [this, run](const Status& status) {
-                status.is_ok() ? start(run)
-                               : finish(run, error_reply(status.code(), status.text()));
-            });
+        register_recovery_directory(leader_, &run->mutation, [this, run](const Status& status) {
+            advance(run, status.is_ok() ? Phase::restart : run->refuse(status));
+        });
+        return Phase::suspended;
     }
     const wire::Footprint print = wire::footprint_of(mutation.op);
     run->takes_all_leases = print.takes_all_leases && !planted_bug("metad.clone_leaves_lease");
     const InodeId leased = print.write_lease;
     if (leased && !run->replays && !leader_.leases.permits(run->session, leased, mutation.op)) {
-        return finish(run, error_reply(Errc::recall, "take the write lease first"));
+        return run->refuse(Status(Errc::recall, "take the write lease first"));
     }
     if (++run->attempts > 100) {
-        return finish(run, error_reply(Errc::unavailable, "the names keep changing; try again"));
+        return run->refuse(Status(Errc::unavailable, "the names keep changing; try again"));
     }
     run->targets = leader_.state.lease_targets(mutation.op);
     run->touched = run->targets;
     for (const auto& name : print.names) run->touched.push_back(name.parent);
     sort_unique(run->touched);
-    if (revoke_covers(run, run->touched)) return;
+    if (revoke_covers(run, run->touched)) return Phase::suspended;
     run->source = print.source;
-    if (print.source && revoke_covers(run, {print.source})) return;
+    if (print.source && revoke_covers(run, {print.source})) return Phase::suspended;
     if (print.source) run->targets.push_back(print.source);
     sort_unique(run->targets);
-    run->claimed = 0;
     leader_.requests->mark(run->trace, &TimeParts::queue);
-    claim_next(run);
+    return Phase::claim;
 }
 
 // True: the mutation starts over when another session has sent its log.
 bool NamespaceService::revoke_covers(const RunningPtr& run, const std::vector<InodeId>& inodes) {
-    return sessions_.directories().revoke_covers(run->session, inodes, [this, run] { start(run); });
+    return sessions_.directories().revoke_covers(
+        run->session, inodes, resume_at(run, Phase::restart));
 }
 
-void NamespaceService::propose_batch(const RunningPtr& run) {
+// In ascending order of inodes, each blocked once it is ours: two mutations cannot wait for each
+// other in a circle. Inodes whose lease this very session holds are claimed the same way: it
+// costs nothing and keeps others from getting a lease while the command is on its way.
+void NamespaceService::claim_next(const RunningPtr& run) {
+    if (run->claimed == run->targets.size()) return advance(run, Phase::recall);
+    const InodeId ino = run->targets[run->claimed];
+    const auto claimed = [this, run, ino] {
+        leader_.leases.block(ino);
+        ++run->claimed;
+        claim_next(run);
+    };
+    const Nanos now = leader_.loop.now();
+    // A clone takes even the asker's own [85 a right outlives the clone].
+    const Lease own = leader_.leases.held(run->session, ino);
+    if (ino == run->source && own == Lease::read) return claimed();
+    if (run->takes_all_leases)
+        return leader_.leases.claim({}, ino, Claim::data, now, leader_.guarded(claimed));
+    if (leader_.leases.may_skip_claim(run->session, ino, run->mutation.op)) return claimed();
+    leader_.leases.claim(run->session, ino, Claim::change, now, leader_.guarded(claimed));
+}
+
+// The read leases of all others on what it changes, all at once: nobody who is recalled waits for
+// anything but time.
+void NamespaceService::recall_readers(const RunningPtr& run) {
+    run->readers_blocked = true;
+    for (InodeId ino : run->touched) leader_.readers.block(ino);
+    run->recalling = 1;  // this very function
+    const std::function<void()> recalled = leader_.guarded([this, run] {
+        if (--run->recalling == 0) advance(run, Phase::validate);
+    });
+    for (InodeId ino : run->touched) {
+        ++run->recalling;
+        leader_.readers.recall_others(run->session, ino, leader_.loop.now(), recalled);
+    }
+    recalled();
+}
+
+MutationPhase NamespaceService::validate(const RunningPtr& run) {
+    leader_.requests->mark(run->trace, &TimeParts::recall);
+    if (const Status gone =
+            run->own ? run->own_check() : check_asker(leader_, run->session, run->mutation.op);
+        !gone.is_ok()) {
+        return run->refuse(gone);
+    }
+    // While we waited a name may have come to mean another inode, or somebody got a lease.
+    const auto is_new = [&](InodeId ino) { return !std::ranges::binary_search(run->targets, ino); };
+    const auto is_leased = [&](InodeId ino) {
+        return sessions_.directories().is_covered(run->session, ino) ||
+               (leader_.readers.others_have(run->session, ino) &&
+                !planted_bug("ns.no_read_recall"));
+    };
+    if (std::ranges::any_of(leader_.state.lease_targets(run->mutation.op), is_new) ||
+        std::ranges::any_of(run->touched, is_leased)) {
+        return Phase::restart;
+    }
+    // A write of a lapsed session that landed after the clone would show in both files [85].
+    for (InodeId ino : run->targets) {
+        if (!run->takes_all_leases || sessions_.fencing().data_settled(ino)) continue;
+        run->unsettled = ino;
+        return run->restart(RestartAfter::data_settled);
+    }
+    if (sessions_.gates().stops(run->mutation, run->gate)) return run->restart(RestartAfter::gate);
+    const Status conflict =
+        run->replays ? check_replay(leader_, run->session, *run->mutation.batch->ops.front())
+                     : check_replacement(leader_, run->session, run->mutation.op);
+    if (!conflict.is_ok()) return run->refuse(conflict);
+    if (!run->replays) keep_suspicion(leader_, run->targets);
+    return Phase::propose;
+}
+
+MutationPhase NamespaceService::propose_single(const RunningPtr& run) {
+    wire::ApplyMutationT command;
+    command.trash_ns = leader_.settings.trash;
+    if (auto* op = run->mutation.op.AsAllocate()) {
+        const InodeId ino{op->ino};
+        const auto missing = leader_.state.missing_chunks(ino, op->first, op->count, run->session);
+        if (Status placed = place_chunks(leader_, ino, missing, &command.placements);
+            !placed.is_ok()) {
+            return run->refuse(placed);
+        }
+        place_copies(leader_, ino, &command.placements);
+        prepare_spares(leader_, ino, op, &command.placements);
+    }
+    for (InodeId ino : run->targets) command.recalled.push_back(ino.value);
+    for (InodeId victim : leader_.state.victims(run->mutation)) {
+        command.recalled.push_back(victim.value);
+        // A file that a rename replaces can be opened for a moment longer, by those who have just
+        // looked its name up: open(2) of a name that is always there must not fail. The inode that
+        // a Make on its way finds is open before we hear of it.
+        const auto attr = leader_.state.inode(victim);
+        const bool file = attr && (S_ISREG(attr->mode) || S_ISLNK(attr->mode));
+        const bool wanted = file && (run->mutation.op.AsRename() != nullptr || opening_ > 0);
+        if (wanted || leader_.leases.is_open(victim)) command.openers.push_back(victim.value);
+    }
+    run->directories = sessions_.news().concerned(run->mutation);
+    command.mutation = std::make_unique<wire::MutationT>(run->mutation);
+    wire::CommandOpUnion op;
+    op.Set(std::move(command));
+    const auto* make = run->mutation.op.AsMake();
+    const int opens = make != nullptr && make->open_flags != 0 ? 1 : 0;
+    opening_ += opens;
+    sessions_.gates().proposed(run->mutation.op);
+    leader_.propose_raw(std::move(op), [this, run, opens](Result<Bytes> reply) {
+        advance(run, take_reply(run, std::move(reply)));
+        opening_ -= opens;
+    });
+    return Phase::suspended;
+}
+
+MutationPhase NamespaceService::take_reply(const RunningPtr& run, Result<Bytes> reply) {
+    if (reply.code() == Errc::not_leader) {
+        run->gate.reset();  // it stays closed, because another leader may still commit the command
+        run->reply = MutationReply(reply.status());
+        return Phase::abandon;
+    }
+    if (!run->mutation.batch || run->replays) sessions_.gates().applied(run->mutation.op);
+    if (!reply) return run->refuse(reply.status());
+    run->reply = MutationReply(std::move(*reply));
+    return Phase::complete;
+}
+
+MutationPhase NamespaceService::complete_single(const RunningPtr& run) {
+    const Errc code = run->reply.code();
+    // Apply found other inodes than we did: nothing happened, look again.
+    if (code == Errc::recall) return Phase::restart;
+    // A secondary site takes an administrator's change between two mirror snapshots.
+    if (code == Errc::busy && run->own && !run->mutation.op.AsMirrorStep() &&
+        record::WriteFence::exists(leader_.records())) {
+        return run->restart(RestartAfter::mirror_cut);
+    }
+    const wire::Footprint print = wire::footprint_of(run->mutation.op);
+    if (code == Errc::ok && print.gives_lease_back) {
+        leader_.leases.give_back(run->session, print.write_lease, leader_.loop.now());
+    }
+    if (run->mutation.op.AsAllocate() && code == Errc::ok) {
+        if (const auto* made = run->reply.read()) announce_chunks(leader_, *made);
+    }
+    if (const auto* make = run->mutation.op.AsMake(); make && S_ISDIR(make->mode)) {
+        if (const auto* made = run->reply.read())
+            sessions_.directories().on_mkdir(run->session, *made);
+    }
+    add_volatile_parts(run);
+    run->is_applied = code == Errc::ok;
+    run->may_cut = print.may_cut;
+    return Phase::notify;
+}
+
+void NamespaceService::notify_single(const RunningPtr& run) {
+    const auto go_on = [this, run](bool read_leases) {
+        add_changes(run, read_leases);
+        advance(run, Phase::answer);
+    };
+    // An answer that waits gives no read leases: others may change the same names meanwhile.
+    const bool waits =
+        run->is_applied && !run->directories.empty() &&
+        sessions_.news().tell(run->mutation, run->directories, [go_on] { go_on(false); });
+    if (!waits) go_on(true);
+    if (run->may_cut) cut_();
+}
+
+MutationPhase NamespaceService::propose_batch(const RunningPtr& run) {
     wire::ApplyMutationT command;
     command.mutation = std::make_unique<wire::MutationT>(run->mutation);
     command.trash_ns = leader_.settings.trash;
@@ -250,229 +424,71 @@ void NamespaceService::propose_batch(const RunningPtr& run) {
     }
     wire::CommandOpUnion op;
     op.Set(std::move(command));
-    leader_.propose_raw(std::move(op), [this, run](const Result<Bytes>& bytes) {
-        if (bytes.code() == Errc::not_leader) run->gate.reset();
-        if (run->replays && bytes.code() != Errc::not_leader)
-            sessions_.gates().applied(run->mutation.op);
-        if (!bytes) return applied(run, bytes);
-        auto reply = wire::decode<wire::MetaReply>(*bytes);
-        if (LiveSession* session = leader_.sessions.active(run->session); session && reply) {
-            sessions_.directories().applied(*session, *run->mutation.batch, *reply);
-            announce_chunks(leader_, *reply);
-        }
-        unblock(run);
-        const bool failed =
-            !reply || (!reply->outcomes.empty() && reply->outcomes.front()->op == 0);
-        if (!failed && !run->directories.empty())
-            sessions_.news().tell(run->mutation, run->directories, [] {});
-        finish(run, *bytes);
+    leader_.propose_raw(std::move(op), [this, run](Result<Bytes> reply) {
+        advance(run, take_reply(run, std::move(reply)));
     });
+    return Phase::suspended;
 }
 
-// In ascending order of inodes, each blocked once it is ours: two mutations cannot wait for each
-// other in a circle. Inodes whose lease this very session holds are claimed the same way: it
-// costs nothing and keeps others from getting a lease while the command is on its way.
-void NamespaceService::claim_next(const RunningPtr& run) {
-    if (run->claimed == run->targets.size()) return recall_readers(run);
-    const InodeId ino = run->targets[run->claimed];
-    const auto claimed = [this, run, ino] {
-        leader_.leases.block(ino);
-        ++run->claimed;
-        claim_next(run);
-    };
-    const Nanos now = leader_.loop.now();
-    // A clone takes even the asker's own [85 a right outlives the clone].
-    const Lease own = leader_.leases.held(run->session, ino);
-    if (ino == run->source && own == Lease::read) return claimed();
-    if (run->takes_all_leases)
-        return leader_.leases.claim({}, ino, Claim::data, now, leader_.guarded(claimed));
-    if (leader_.leases.may_skip_claim(run->session, ino, run->mutation.op)) return claimed();
-    leader_.leases.claim(run->session, ino, Claim::change, now, leader_.guarded(claimed));
+MutationPhase NamespaceService::complete_batch(const RunningPtr& run) {
+    const wire::MetaReplyT* reply = run->reply.read();
+    if (LiveSession* session = leader_.sessions.active(run->session); session && reply) {
+        sessions_.directories().applied(*session, *run->mutation.batch, *reply);
+        announce_chunks(leader_, *reply);
+    }
+    return Phase::notify;
 }
 
-// The read leases of all others on what it changes, all at once: nobody who is recalled waits for
-// anything but time.
-void NamespaceService::recall_readers(const RunningPtr& run) {
-    run->readers_blocked = true;
-    for (InodeId ino : run->touched) leader_.readers.block(ino);
-    run->recalling = 1;  // this very function
-    const std::function<void()> recalled = leader_.guarded([this, run] {
-        if (--run->recalling == 0) propose(run);
-    });
-    for (InodeId ino : run->touched) {
-        ++run->recalling;
-        leader_.readers.recall_others(run->session, ino, leader_.loop.now(), recalled);
-    }
-    recalled();
-}
-
-void NamespaceService::propose(const RunningPtr& run) {
-    leader_.requests->mark(run->trace, &TimeParts::recall);
-    if (const Status gone =
-            run->own ? run->own_check() : check_asker(leader_, run->session, run->mutation.op);
-        !gone.is_ok()) {
-        unblock(run);
-        return finish(run, error_reply(gone.code(), gone.text()));
-    }
-    // While we waited a name may have come to mean another inode, or somebody got a lease.
-    const auto is_new = [&](InodeId ino) { return !std::ranges::binary_search(run->targets, ino); };
-    const auto is_leased = [&](InodeId ino) {
-        return sessions_.directories().is_covered(run->session, ino) ||
-               (leader_.readers.others_have(run->session, ino) &&
-                !planted_bug("ns.no_read_recall"));
-    };
-    if (std::ranges::any_of(leader_.state.lease_targets(run->mutation.op), is_new) ||
-        std::ranges::any_of(run->touched, is_leased)) {
-        unblock(run);
-        return start(run);
-    }
-    // A write of a lapsed session that landed after the clone would show in both files [85].
-    for (InodeId ino : run->targets) {
-        if (!run->takes_all_leases || sessions_.data_settled(ino)) continue;
-        unblock(run);
-        return sessions_.when_data_settled(ino, [this, run] { start(run); });
-    }
-    if (sessions_.gates().stops(run->mutation, run->gate)) {
-        unblock(run);
-        return sessions_.gates().wait(run->gate, [this, run] { start(run); });
-    }
-    const Status conflict =
-        run->replays ? check_replay(leader_, run->session, *run->mutation.batch->ops.front())
-                     : check_replacement(leader_, run->session, run->mutation.op);
-    if (!conflict.is_ok()) {
-        unblock(run);
-        return finish(run, error_reply(conflict.code(), conflict.text()));
-    }
-    if (!run->replays) keep_suspicion(leader_, run->targets);
-    run->replays ? propose_batch(run) : propose_single(run);
-}
-
-void NamespaceService::propose_single(const RunningPtr& run) {
-    wire::ApplyMutationT command;
-    command.trash_ns = leader_.settings.trash;
-    if (auto* op = run->mutation.op.AsAllocate()) {
-        const InodeId ino{op->ino};
-        const auto missing = leader_.state.missing_chunks(ino, op->first, op->count, run->session);
-        if (Status placed = place_chunks(leader_, ino, missing, &command.placements);
-            !placed.is_ok()) {
-            unblock(run);
-            return finish(run, error_reply(placed.code(), placed.text()));
-        }
-        place_copies(leader_, ino, &command.placements);
-        prepare_spares(leader_, ino, op, &command.placements);
-    }
-    for (InodeId ino : run->targets) command.recalled.push_back(ino.value);
-    for (InodeId victim : leader_.state.victims(run->mutation)) {
-        command.recalled.push_back(victim.value);
-        // A file that a rename replaces can be opened for a moment longer, by those who have just
-        // looked its name up: open(2) of a name that is always there must not fail. The inode that
-        // a Make on its way finds is open before we hear of it.
-        const auto attr = leader_.state.inode(victim);
-        const bool file = attr && (S_ISREG(attr->mode) || S_ISLNK(attr->mode));
-        const bool wanted = file && (run->mutation.op.AsRename() != nullptr || opening_ > 0);
-        if (wanted || leader_.leases.is_open(victim)) command.openers.push_back(victim.value);
-    }
-    run->directories = sessions_.news().concerned(run->mutation);
-    command.mutation = std::make_unique<wire::MutationT>(run->mutation);
-    wire::CommandOpUnion op;
-    op.Set(std::move(command));
-    const auto* make = run->mutation.op.AsMake();
-    const int opens = make != nullptr && make->open_flags != 0 ? 1 : 0;
-    opening_ += opens;
-    sessions_.gates().proposed(run->mutation.op);
-    leader_.propose_raw(std::move(op), [this, run, opens](Result<Bytes> reply) {
-        // Another leader may commit it yet: no gate opens here.
-        if (reply.code() == Errc::not_leader) run->gate.reset();
-        if (reply.code() != Errc::not_leader) sessions_.gates().applied(run->mutation.op);
-        applied(run, std::move(reply));
-        opening_ -= opens;
-    });
-}
-
-void NamespaceService::applied(const RunningPtr& run, Result<Bytes> reply) {
-    if (!reply) {
-        // Another leader may commit it yet: who waits for these inodes is not let in here.
-        if (reply.code() != Errc::not_leader) unblock(run);
-        return finish(run, error_reply(reply.code(), reply.status().text()));
-    }
-    const Errc code = errc_of(*reply);
-    if (code ==
-        Errc::recall) {  // apply found other inodes than we did: nothing happened, look again
-        unblock(run);
-        return start(run);
-    }
-    // A secondary site takes an administrator's change between two mirror snapshots.
-    if (code == Errc::busy && run->own && !run->mutation.op.AsMirrorStep() &&
-        leader_.directive(Directive::write_fence)) {
-        unblock(run);
-        sessions_.gates().open(run->gate);
-        if (!sessions_.holds_back([this, run] { start(run); })) start(run);
-        return;
-    }
-    const wire::Footprint print = wire::footprint_of(run->mutation.op);
-    if (code == Errc::ok && print.gives_lease_back) {
-        leader_.leases.give_back(run->session, print.write_lease, leader_.loop.now());
-    }
-    if (run->mutation.op.AsAllocate() && code == Errc::ok) {
-        if (auto made = wire::decode<wire::MetaReply>(*reply)) announce_chunks(leader_, *made);
-    }
-    if (const auto* make = run->mutation.op.AsMake(); make && S_ISDIR(make->mode)) {
-        if (const auto made = wire::decode<wire::MetaReply>(*reply))
-            sessions_.directories().on_mkdir(run->session, *made);
-    }
-    Bytes full = with_volatile_parts(run, std::move(*reply));
-    unblock(run);
-    // An answer that waits gives no read leases: others may change the same names meanwhile.
-    const bool waits = code == Errc::ok && !run->directories.empty() &&
-                       sessions_.news().tell(run->mutation, run->directories, [=, this] {
-                           finish(run, with_changes(run, full, false));
-                       });
-    if (!waits) finish(run, with_changes(run, std::move(full), true));
-    if (print.may_cut) cut_();
+void NamespaceService::notify_batch(const RunningPtr& run) {
+    const wire::MetaReplyT* reply = run->reply.read();
+    const bool failed = !reply || (!reply->outcomes.empty() && reply->outcomes.front()->op == 0);
+    if (!failed && !run->directories.empty())
+        sessions_.news().tell(run->mutation, run->directories, [] {});
+    advance(run, Phase::answer);
 }
 
 // Adds the part that only this leader's memory knows: the lease that comes with an open.
-Bytes NamespaceService::with_volatile_parts(const RunningPtr& run, Bytes reply) {
+void NamespaceService::add_volatile_parts(const RunningPtr& run) {
     const auto* make = run->mutation.op.AsMake();
-    if (!make || make->open_flags == 0 || errc_of(reply) != Errc::ok) return reply;
+    if (!make || make->open_flags == 0 || run->reply.code() != Errc::ok) return;
     LiveSession* session = leader_.sessions.active(run->session);
-    auto message = wire::decode<wire::MetaReply>(reply);
-    if (!session || !message || !message->attr) return reply;
+    wire::MetaReplyT* message = run->reply.edit();
+    if (!session || !message || !message->attr) return;
     const InodeId ino{message->attr->ino};
     // The reply stored with the slot is as old as the command. A lease that is given now needs the
     // file as it is now; a file that is gone meanwhile gets none.
     auto now = leader_.state.inode(ino);
-    if (!now) return reply;
+    if (!now) return;
     message->attr = std::make_unique<wire::AttrT>(std::move(*now));
     const bool writer = (make->open_flags & static_cast<uint32_t>(wire::OpenFlags::write)) != 0;
-    if (const Status no = ExportGuard(leader_, run->session).check_data(ino, writer); !no.is_ok())
-        return error_reply(no.code(), no.text());
+    if (const Status no = ExportGuard(leader_, run->session).check_data(ino, writer); !no.is_ok()) {
+        run->reply = MutationReply(no);
+        return;
+    }
     // If it was there already its lease may have to be recalled first: complete_open() grants none
     // then, and the client asks for it when it needs it.
-    sessions_.complete_open(*session, ino, writer, &*message);
-    Bytes full = encoded(*message);
-    session->answered[run->mutation.slot] = {run->mutation.sequence, full};
-    return full;
+    sessions_.files().complete_open(*session, ino, writer, message);
+    session->answered[run->mutation.slot] = {run->mutation.sequence, run->reply.bytes()};
 }
 
 // The answer keeps the session's knowledge of the inodes that it has changed up to date, as they
 // are *now*: entries of the same batch may have changed them once more. An inode that somebody else
 // is changing is not kept.
-Bytes NamespaceService::with_changes(const RunningPtr& run, Bytes reply, bool read_leases) {
+void NamespaceService::add_changes(const RunningPtr& run, bool read_leases) {
     LiveSession* session = leader_.sessions.active(run->session);
-    if (!session || errc_of(reply) != Errc::ok) return reply;
-    auto message = wire::decode<wire::MetaReply>(reply);
-    if (!message) return reply;
+    if (!session || run->reply.code() != Errc::ok) return;
+    wire::MetaReplyT* message = run->reply.edit();
+    if (!message) return;
     if (message->attr) {
         if (auto now = leader_.state.inode(InodeId{message->attr->ino})) {
             *message->attr = *now;
-            if (read_leases) keep_changed(*session, *now, &*message);
+            if (read_leases) keep_changed(*session, *now, message);
         }
     }
     for (InodeId ino : run->touched) {
         auto now = leader_.state.inode(ino);
         if (now) {
-            if (read_leases) keep_changed(*session, *now, &*message);
+            if (read_leases) keep_changed(*session, *now, message);
         } else {
             leader_.readers.give_back(run->session, ino);
             now.emplace();
@@ -481,7 +497,6 @@ Bytes NamespaceService::with_changes(const RunningPtr& run, Bytes reply, bool re
         message->changed.push_back(std::make_unique<wire::AttrT>(*now));
     }
     if (message->grant_number == 0) message->grant_number = ++session->grants;
-    return encoded(*message);
 }
 
 void NamespaceService::keep_changed(LiveSession& session,
@@ -502,13 +517,17 @@ void NamespaceService::keep(LiveSession& session,
     reply->kept.push_back(ino.value);
 }
 
-void NamespaceService::finish(const RunningPtr& run, Bytes reply) {
+void NamespaceService::answer(const RunningPtr& run) {
     const auto& inodes = run->targets.empty() ? run->touched : run->targets;
     if (!inodes.empty()) run->trace.ino = inodes.front();
-    leader_.requests->end(run->trace, &TimeParts::peers, !is_failure(errc_of(reply)));
+    leader_.requests->end(run->trace, &TimeParts::peers, !is_failure(run->reply.code()));
     sessions_.gates().open(run->gate);
-    if (run->own) return run->own(*wire::decode<wire::MetaReply>(reply));
-    if (!run->mutation.op.AsTouch()) ExportGuard(leader_, run->session).count(errc_of(reply));
+    if (run->own) {
+        const wire::MetaReplyT* message = run->reply.read();
+        LFS_ASSERT(message != nullptr);
+        return run->own(*message);
+    }
+    if (!run->mutation.op.AsTouch()) ExportGuard(leader_, run->session).count(run->reply.code());
     LiveSession* session = leader_.sessions.find(run->session);
     if (!session) return;
     auto flight = session->in_flight.find(run->mutation.slot);
@@ -517,14 +536,13 @@ void NamespaceService::finish(const RunningPtr& run, Bytes reply) {
     const std::vector<Responder> waiting = std::move(flight->second.waiting);
     session->in_flight.erase(flight);
     // The grants of a repeat may be old, and get no capabilities [97 a repeat for ever].
-    const bool seals = leader_.settings.keys && !run->is_repeat &&
-                       has_grants(*flatbuffers::GetRoot<wire::MetaReply>(reply.data()));
+    const bool seals = leader_.settings.keys && !run->is_repeat && has_grants(run->reply.read());
     if (const ExportGuard guard(leader_, run->session); seals || guard.hides_ids()) {
-        wire::MetaReplyT message = *wire::decode<wire::MetaReply>(reply);
-        seals ? dress(leader_, run->session, &message) : guard.give_out(&message);
-        reply = encoded(message);
+        wire::MetaReplyT* message = run->reply.edit();
+        LFS_ASSERT(message != nullptr);
+        seals ? dress(leader_, run->session, message) : guard.give_out(message);
     }
-    for (const Responder& responder : waiting) responder.reply_ok(reply);
+    for (const Responder& responder : waiting) responder.reply_ok(run->reply.bytes());
 }
 
 void NamespaceService::unblock(const RunningPtr& run) {

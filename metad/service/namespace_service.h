@@ -5,7 +5,7 @@
 // joined), the leases that contradict it are recalled and their inodes blocked, *then* it is
 // proposed [22]; so nobody else holds a lease on what a committed entry changes, and a stored reply
 // is always safe to give: what a session may keep stands only in the first answer, never in a
-// repeat.
+// repeat. namespace_mutation.h lists its phases.
 // Some need a whole tree at rest first (gates.h).
 // A batch is proposed at once: its session has leased all that it touches (directory_leases.h).
 // A query: read barrier, then what another session has buffered for the inode is flushed, or shown
@@ -14,6 +14,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -24,6 +25,8 @@
 namespace lumeofs::metad {
 
 class MirrorService;
+struct RunningMutation;
+enum class MutationPhase : uint8_t;
 
 class NamespaceService {
 public:
@@ -43,26 +46,36 @@ public:
     void carry_out(wire::MutationOpUnion op, OwnDone done, std::function<Status()> check = {});
 
 private:
-    struct Running;  // one mutation on its way
-    struct Asked;    // one query
-    using RunningPtr = std::shared_ptr<Running>;
+    struct Asked;  // one query
+    using RunningPtr = std::shared_ptr<RunningMutation>;
+    using Phase = MutationPhase;
 
     // Null: the request is answered.
     LiveSession* asker_of(const RpcPeer& peer, SessionId id, const Responder& responder);
-    bool is_answered(const RunningPtr& run);
-    void start(const RunningPtr& run);
-    bool revoke_covers(const RunningPtr& run, const std::vector<InodeId>& inodes);
-    void propose_batch(const RunningPtr& run);
+    void advance(RunningPtr run, Phase phase);
+    Task resume_at(const RunningPtr& run, Phase phase);
+
+    // The phases. Each returns the next one, or calls advance() when it is done.
+    Phase admit(const RunningPtr& run);
     void claim_next(const RunningPtr& run);
     void recall_readers(const RunningPtr& run);
-    void propose(const RunningPtr& run);
-    void propose_single(const RunningPtr& run);
-    void applied(const RunningPtr& run, Result<Bytes> reply);
-    Bytes with_volatile_parts(const RunningPtr& run, Bytes reply);
-    Bytes with_changes(const RunningPtr& run, Bytes reply, bool read_leases);
+    Phase validate(const RunningPtr& run);
+    Phase propose_single(const RunningPtr& run);
+    Phase complete_single(const RunningPtr& run);
+    void notify_single(const RunningPtr& run);
+    Phase propose_batch(const RunningPtr& run);
+    Phase complete_batch(const RunningPtr& run);
+    void notify_batch(const RunningPtr& run);
+    void answer(const RunningPtr& run);
+    void restart(const RunningPtr& run);
+
+    std::optional<Phase> check_slot(const RunningPtr& run);
+    bool revoke_covers(const RunningPtr& run, const std::vector<InodeId>& inodes);
+    Phase take_reply(const RunningPtr& run, Result<Bytes> reply);
+    void add_volatile_parts(const RunningPtr& run);
+    void add_changes(const RunningPtr& run, bool read_leases);
     void keep(LiveSession& session, InodeId ino, uint32_t mode, wire::MetaReplyT* reply);
     void keep_changed(LiveSession& session, const wire::AttrT& attr, wire::MetaReplyT* reply);
-    void finish(const RunningPtr& run, Bytes reply);
     void unblock(const RunningPtr& run);
 
     // namespace_queries.cc
