@@ -550,10 +550,4 @@ std::vector<BadBlock> ChunkStore::quarantine() const {
     return out;
 }
 
-uint64_t ChunkStore::quarantine_dropped() const {
-    uint64_t count = 0;
-    for (const auto& disk : disks_) count += disk->bad_blocks().dropped();
-    return count;
-}
-
 }  // namespace lumeofs::store

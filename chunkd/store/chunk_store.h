@@ -220,10 +220,8 @@ public:
     // Reads what the index has of the chunk, and no data. Returns the blocks whose table is lost.
     // not_found: its own record is damaged, and the copy is gone.
     Result<std::vector<uint32_t>> check_tables(ChunkId chunk);
-    // Bad blocks that were met and not written again since, and how many were ever dropped from the
-    // list because it was full.
+    // Bad blocks that were met and not written again since. The list is bounded.
     std::vector<BadBlock> quarantine() const;
-    uint64_t quarantine_dropped() const;
     // Carries everything home now (tests, clean stop). The loop is blocked meanwhile.
     Status checkpoint_now();
     void begin_checkpoint();  // the same between other work

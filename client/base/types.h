@@ -202,9 +202,6 @@ inline bool opens_direct(uint32_t flags) {
 inline constexpr uint32_t kFallocateKeepSize = 1;
 inline constexpr uint32_t kFallocatePunchHole = 2;
 inline constexpr uint32_t kFallocateZeroRange = 16;
-// setxattr(2) flags.
-inline constexpr uint32_t kXattrCreate = 1;
-inline constexpr uint32_t kXattrReplace = 2;
 
 enum class Seek : uint8_t { data, hole };
 

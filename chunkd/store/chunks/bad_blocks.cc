@@ -15,11 +15,7 @@ void BadBlocks::note(ChunkId chunk, uint32_t block) {
                 chunk.value,
                 block);
     }
-    if (blocks_.size() >= options_.quarantine_max) {
-        ++dropped_;
-    } else {
-        blocks_.insert({chunk, block});
-    }
+    if (blocks_.size() < options_.quarantine_max) blocks_.insert({chunk, block});
     loop_.post([this, chunk, block] {
         if (options_.on_bad_block) options_.on_bad_block({chunk, block, health_.disk()});
     });

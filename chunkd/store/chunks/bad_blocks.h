@@ -22,7 +22,6 @@ public:
     void note(ChunkId chunk, uint32_t block);
     void written(ChunkId chunk, uint32_t first, uint32_t count);
     void list(std::vector<BadBlock>& out) const;
-    uint64_t dropped() const { return dropped_; }  // for want of room in the list
 
 private:
     Loop& loop_;
@@ -30,7 +29,6 @@ private:
     const Health& health_;
     StoreStats& stats_;
     std::set<std::pair<ChunkId, uint32_t>> blocks_;
-    uint64_t dropped_ = 0;
     ChunkId last_logged_;
 };
 
