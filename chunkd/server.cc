@@ -27,7 +27,7 @@ ChunkdServer::ChunkdServer(const ChunkdEnv& env, const ChunkdConfig& config)
       admission_(std::make_unique<Admission>(env.loop, env.keys, config.node_id)) {}
 
 ChunkdServer::~ChunkdServer() {
-    alive_.reset();
+    lifetime_.end();
     lanes_->stop();
 }
 
@@ -270,12 +270,13 @@ bool ChunkdServer::beaten(uint32_t group, const wire::HeartbeatReplyT& reply) {
                    : standings_->obey(group, newest);
     }
     if (group != 0) return true;
-    if (reply.format >= 2) store_->allow_holes();
+    const ClusterFormat format{reply.format};
+    if (format.has(Feature::chunk_holes)) store_->allow_holes();
     if (settings_.follow(reply.settings, &config_)) {
         store_->set_shares(config_.reserve_percent, config_.gc_keep_percent);
         if (upkeep_) upkeep_->set_scrub_rate(config_.scrub_rate_mbps * kMegabyte);
     }
-    if (reply.format >= 2 && disks_) disks_->allow_changes();
+    if (format.has(Feature::disk_changes) && disks_) disks_->allow_changes();
     if (planted_bug("volumes.one_lease_for_all"))
         for_each_tenant([&reply](Tenant& one) { one.metad().renew_lease(reply); });
     admission_->hear(reply.keys.get(), *server_);
@@ -331,10 +332,9 @@ void ChunkdServer::fail(const Status& status) {
     LFS_LOG(error, "{}", status.to_string());
     stop_serving();
     for_each_tenant([](Tenant& one) { one.leave(false, {}); });
-    env_.loop.post([this, status, alive = std::weak_ptr<char>(alive_)] {
-        if (alive.expired()) return;
+    env_.loop.post(lifetime_.guard([this, status] {
         if (env_.on_failure) env_.on_failure(status);
-    });
+    }));
 }
 
 void ChunkdServer::stop(std::function<void()> done) {
@@ -350,12 +350,12 @@ void ChunkdServer::stop(std::function<void()> done) {
         return;
     }
     const auto leaving = std::make_shared<size_t>(0);
-    const Task left = [=, this, alive = std::weak_ptr<char>(alive_)] {
-        if (alive.expired() || --*leaving > 0) return;
+    const Task left = lifetime_.guard([=, this] {
+        if (--*leaving > 0) return;
         server_->stop();
         lanes_->stop();
         if (done) done();
-    };
+    });
     for_each_tenant([&](Tenant&) { ++*leaving; });
     for_each_tenant([&](Tenant& one) { one.leave(true, left); });
 }

@@ -21,6 +21,7 @@
 #include "chunkd/live_settings.h"
 #include "chunkd/metads_file.h"
 #include "chunkd/replication/base/context.h"
+#include "common/base/lifetime.h"
 #include "common/base/prng.h"
 #include "common/env/file_system.h"
 #include "common/env/loop.h"
@@ -125,7 +126,7 @@ private:
     std::unique_ptr<Upkeep> upkeep_;
     std::unique_ptr<DiskManager> disks_;
     std::unique_ptr<AdminService> admin_;
-    std::shared_ptr<char> alive_ = std::make_shared<char>();
+    Lifetime lifetime_;
 };
 
 }  // namespace lumeofs::chunkd

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "mirror/file_copy.h"
+#include "common/base/cluster_format.h"
 #include "common/wire/codec.h"
 
 #include <sys/stat.h>
@@ -177,7 +178,7 @@ Status FileCopy::overwrite(const Attr& from,
                                       0600u,
                                       2 | client::OpenMode::kNameless));
         Status copied = copy_data(from, near);
-        const bool is_atomic = site.format >= 2;
+        const bool is_atomic = ClusterFormat{site.format}.has(Feature::mirror_resync);
         if (copied.is_ok())
             copied = is_atomic ? copy_attributes(from, near.attr.ino) : check_unchanged();
         if (copied.is_ok() && is_atomic) {

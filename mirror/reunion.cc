@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <sys/stat.h>
 
+#include "common/base/cluster_format.h"
 #include "common/base/words.h"
 #include "common/wire/merge_marker.h"
 #include "mirror/conflicts.h"
@@ -375,7 +376,8 @@ Status reunite(Line& line, Reunion what, const Say& say) {
         LFS_TRY(meeting.find_alike());
     }
     LFS_TRY(tell_items(meeting, what, replaced.common, say));
-    if (what != Reunion::apply || (is_home ? home : away).format < 2) return {};
+    const ClusterFormat format{(is_home ? home : away).format};
+    if (what != Reunion::apply || !format.has(Feature::mirror_resync)) return {};
     wire::MirrorOrderT merged;
     merged.verb = wire::MirrorVerb::merged;
     merged.pair = replaced.pair;

@@ -134,8 +134,8 @@ bool Driver::try_write(const std::shared_ptr<ClientWrite>& write, Nanos since, c
     if (write->deadline != 0) write->deadline += loop_.now() - since;  // it was told to wait
     write->answer = [answer = std::move(write->answer),
                      count = writes_,
-                     freed = while_alive([this] { slot_freed(); })](wire::ChunkReplyT reply,
-                                                                    Buffer bytes) {
+                     freed = lifetime().guard([this] { slot_freed(); })](wire::ChunkReplyT reply,
+                                                                         Buffer bytes) {
         --*count;
         freed();
         answer(std::move(reply), std::move(bytes));
@@ -146,7 +146,7 @@ bool Driver::try_write(const std::shared_ptr<ClientWrite>& write, Nanos since, c
 
 void Driver::slot_freed() {
     if (want_slot_.empty()) return;
-    loop_.post(while_alive([this] {
+    loop_.post(lifetime().guard([this] {
         while (!want_slot_.empty() &&
                *writes_ - *waiting_writes_ < options_.max_concurrent_writes) {
             want_slot_.pop()();
@@ -160,7 +160,7 @@ void Driver::hand_over(const wire::ChunkGrantT& grant) {
     const ChunkId chunk{grant.chunk};
     if (!started_ || grant.members.size() < 2 || !handed_over_.insert(chunk).second) return;
     outbox_->report(chunk, Epoch{grant.epoch}, {self()}, Errc::gap);
-    loop_.after(kRpcTimeout, while_alive([this, chunk] { handed_over_.erase(chunk); }));
+    loop_.after(kRpcTimeout, lifetime().guard([this, chunk] { handed_over_.erase(chunk); }));
 }
 
 void Driver::note_write(ChunkId chunk, const store::DiskLoad& load) {
@@ -179,7 +179,7 @@ std::vector<uint64_t> Driver::slow_chunks() {
 }
 
 void Driver::report_progress(ChunkId chunk, const Responder& to) {
-    to.report_progress([this, chunk, alive = lifetime()] {
+    to.report_progress([this, chunk, alive = lifetime().watch()] {
         if (alive.expired() || store_.load(chunk).stalled) return false;
         const Replica replica = table_.find(chunk);
         if (!replica) return true;

@@ -111,7 +111,7 @@ public:
     uint32_t group() const override { return options_.group; }
     Incarnation incarnation() const override { return incarnation_; }
     uint32_t min_write_replicas() const override { return min_write_replicas_; }
-    bool has_format_2() const override { return format_ >= 2; }
+    ClusterFormat format() const override { return {format_}; }
     bool believes_peers() const override { return options_.believes_peers; }
     bool session_fenced(SessionId session) const override { return fenced_.contains(session); }
     size_t fence_count() const override { return fenced_.size(); }

@@ -92,7 +92,7 @@ void Driver::with_chunk(NodeId sender, RpcRequest request, Act act) {
     if (!config.is_ok()) return to.reply(config.status());
     if (load.stalled) return to.reply(disk_hangs());
     if (peer_inbox_.is_full()) return to.reply(Status(Errc::busy, "too many requests wait"));
-    to.report_progress([this, chunk, alive = lifetime()] {
+    to.report_progress([this, chunk, alive = lifetime().watch()] {
         return !alive.expired() && !store_.load(chunk).stalled;
     });
     const uint64_t bytes = request.payload.size();
@@ -156,7 +156,7 @@ void Driver::answer_gather(NodeId sender, const wire::GatherT& message, Responde
         };
         gather_one(sender, Incarnation{message.incarnation}, message.configs[i].get(), gathered);
     }
-    open->to.report_progress([this, chunks, alive = lifetime()] {
+    open->to.report_progress([this, chunks, alive = lifetime().watch()] {
         return !alive.expired() && std::ranges::none_of(chunks, [this](ChunkId chunk) {
             return store_.load(chunk).stalled;
         });

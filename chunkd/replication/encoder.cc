@@ -75,7 +75,7 @@ bool Encoder::is_settled() {
 void Encoder::begin(int tries) {
     if (!is_settled() && tries < kSettleTries) {
         driver_.loop().after(kSettleAgain,
-                             driver_.shards().guarded(
+                             driver_.shards().lifetime().guard(
                                  [self = shared_from_this(), tries] { self->begin(tries + 1); }));
         return;
     }
@@ -186,7 +186,7 @@ void Encoder::send(const Row& row) {
     const auto first = static_cast<uint32_t>(row[0].first_block);
     const auto count = static_cast<uint32_t>(row[0].plain.size());
     const uint32_t previous = std::exchange(sent_to_, first + count);
-    const auto answered = driver_.shards().guarded(
+    const auto answered = driver_.shards().lifetime().guard(
         [self = shared_from_this()](const Status& status) { self->sent(status); });
     unanswered_ = row.size();
     for (uint32_t shard = 0; shard < row.size(); ++shard) {
@@ -221,7 +221,7 @@ void encode_chunk(Driver& driver, const wire::OrderT& order, Stripe stripe, Coun
     if (sealed.state != wire::ChunkState::sealed) return done(Status(Errc::inval));
     const auto job = std::make_shared<Encoder>(driver, order, std::move(stripe), std::move(done));
     if (planted_bug("chunkd.encodes_unsealed")) return job->begin();
-    driver.check_copies(sealed, driver.shards().guarded([job](const Status& status) {
+    driver.check_copies(sealed, driver.shards().lifetime().guard([job](const Status& status) {
         if (!status.is_ok()) return job->end(status);
         job->begin();
     }));

@@ -18,7 +18,7 @@ void Inbox::run(uint64_t payload_bytes, Attempt attempt, uint64_t owner) {
 }
 
 void Inbox::try_once(const std::shared_ptr<Request>& request) {
-    const Task retry = guarded_by(std::weak_ptr(alive_), [this, request] { try_once(request); });
+    const Task retry = lifetime_.guard([this, request] { try_once(request); });
     if (!request->attempt(retry)) return;
     bytes_ -= request->bytes;
     uint64_t& own = bytes_by_owner_[request->owner];
@@ -34,7 +34,7 @@ void Inbox::run_in_order(ChunkId chunk, uint64_t payload_bytes, Attempt attempt)
 }
 
 void Inbox::try_next(ChunkId chunk) {
-    const Task retry = guarded_by(std::weak_ptr(alive_), [this, chunk] { try_next(chunk); });
+    const Task retry = lifetime_.guard([this, chunk] { try_next(chunk); });
     for (std::deque<Request>& queue = ordered_.at(chunk); !queue.empty(); queue.pop_front()) {
         if (!queue.front().attempt(retry)) return;
         bytes_ -= queue.front().bytes;

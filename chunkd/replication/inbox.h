@@ -8,6 +8,7 @@
 #include <map>
 
 #include "chunkd/replication/base/context.h"
+#include "common/base/lifetime.h"
 
 namespace lumeofs::replication {
 
@@ -39,7 +40,7 @@ private:
     uint64_t bytes_ = 0;
     std::map<uint64_t, uint64_t> bytes_by_owner_;
     std::map<ChunkId, std::deque<Request>> ordered_;
-    const std::shared_ptr<char> alive_ = std::make_shared<char>();
+    Lifetime lifetime_;
 };
 
 }  // namespace lumeofs::replication

@@ -102,7 +102,7 @@ void DiskManager::apply_file() {
 // --- one order at a time -------------------------------------------------------------------------
 
 Status DiskManager::check_accepts(const Queue& queue) const {
-    if (!has_format_2_) {
+    if (!changes_allowed_) {
         return Status(Errc::conflict,
                       "changing disks online needs cluster format 2: run `lumeofs upgrade finish`");
     }

@@ -42,7 +42,7 @@ public:
     using Done = store::Done;
 
     DiskManager(Parts parts, DisksFile file);
-    void allow_changes() { has_format_2_ = true; }
+    void allow_changes() { changes_allowed_ = true; }
     // Moves wait for a registration, which names the disks that were rolled back. Before it, they
     // would take outdated chunks out of doubt, and advance the log that reveals the rollback.
     void note_registered() { mover_.set_paused(false); }
@@ -85,7 +85,7 @@ private:
     Parts parts_;
     OwnLoop loop_;
     DisksFile file_;
-    bool has_format_2_ = false;
+    bool changes_allowed_ = false;
     Queue orders_;
     std::map<std::string, Queue> openings_;  // by data directory
     std::string closing_;                    // a data directory

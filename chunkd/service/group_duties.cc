@@ -86,9 +86,7 @@ void GroupDuties::take_fences(const wire::HeartbeatReplyT& reply) {
     if (reply.fence_number > fence_wanted_) {
         if (fence_acked_ == fence_wanted_) fence_heard_at_ = loop_.now();
         fence_wanted_ = reply.fence_number;
-        loop_.after(kFencePatience, [this, alive = std::weak_ptr<char>(alive_)] {
-            if (!alive.expired()) acknowledge_fence();
-        });
+        loop_.after(kFencePatience, lifetime_.guard([this] { acknowledge_fence(); }));
     }
     acknowledge_fence();
 }
@@ -119,14 +117,12 @@ void GroupDuties::adopt_removal(const wire::ChunkGrantT& grant) {
     if (!adopting_.emplace(grant.chunk, grant.epoch).second) return;  // each heartbeat repeats it
     driver_.adopt(
         grant,
-        [this, chunk = grant.chunk, epoch = grant.epoch, alive = std::weak_ptr<char>(alive_)](
-            const Status& status) {
-            if (alive.expired()) return;
+        lifetime_.guard([this, chunk = grant.chunk, epoch = grant.epoch](const Status& status) {
             adopting_.erase({chunk, epoch});
             if (!status.is_ok()) return;
             note(removals_, chunk, epoch);
             beat_soon_();
-        });
+        }));
 }
 
 void GroupDuties::order_done(uint64_t number) {
@@ -137,33 +133,29 @@ void GroupDuties::order_done(uint64_t number) {
 void GroupDuties::obey(const wire::OrderT& order, uint64_t term) {
     if (!order.grant || order.term < term_ || term < term_) return;  // of a deposed leader
     if (!orders_open_.insert(order.number).second) return;           // repeated until it is done
-    auto done = [this,
-                 number = order.number,
-                 kind = order.kind,
-                 chunk = order.grant->chunk,
-                 term,
-                 alive = std::weak_ptr<char>(alive_)](const Status& status) {
-        // The number means something else to the leader of another term.
-        if (alive.expired() || term != term_) return;
-        if (status.is_ok()) return order_done(number);
-        orders_open_.erase(number);  // tried again with the next heartbeat
-        LFS_LOG(warn,
-                "order {} of kind {} on chunk {}: {}",
-                number,
-                static_cast<int>(kind),
-                chunk,
-                status.to_string());
-    };
+    auto done = lifetime_.guard(
+        [this, number = order.number, kind = order.kind, chunk = order.grant->chunk, term](
+            const Status& status) {
+            // The number means something else to the leader of another term.
+            if (term != term_) return;
+            if (status.is_ok()) return order_done(number);
+            orders_open_.erase(number);  // tried again with the next heartbeat
+            LFS_LOG(warn,
+                    "order {} of kind {} on chunk {}: {}",
+                    number,
+                    static_cast<int>(kind),
+                    chunk,
+                    status.to_string());
+        });
     switch (order.kind) {
         case wire::OrderKind::remove_chunk: {
-            const auto remove = [this,
-                                 done,
-                                 term,
-                                 chunk = ChunkId{order.grant->chunk},
-                                 epoch = Epoch{order.grant->epoch},
-                                 alive = std::weak_ptr(alive_)] {
-                if (!alive.expired() && term == term_) driver_.remove_chunk(chunk, epoch, done);
-            };
+            const auto remove = lifetime_.guard([this,
+                                                 done,
+                                                 term,
+                                                 chunk = ChunkId{order.grant->chunk},
+                                                 epoch = Epoch{order.grant->epoch}] {
+                if (term == term_) driver_.remove_chunk(chunk, epoch, done);
+            });
             const Result<Stripe> moved = stripe_of(order.stripe.get());
             return moved ? driver_.shards().offer(*moved, remove) : remove();
         }
@@ -181,12 +173,12 @@ void GroupDuties::obey(const wire::OrderT& order, uint64_t term) {
 
 // It is done also when it has failed: metad decides what comes next.
 void GroupDuties::obey_once(const wire::OrderT& order, const replication::StatusDone& done) {
-    auto ended = [this, done, number = order.number, term = term_, alive = std::weak_ptr(alive_)](
-                     const Result<uint32_t>& blocks) {
-        if (alive.expired() || term != term_) return;
+    auto ended = lifetime_.guard([this, done, number = order.number, term = term_](
+                                     const Result<uint32_t>& blocks) {
+        if (term != term_) return;
         outcomes_[number] = {number, blocks ? *blocks : 0, static_cast<uint16_t>(blocks.code())};
         done(Status());
-    };
+    });
     if (order.kind == wire::OrderKind::measure_sharing) {
         const wire::ChunkGrantT& grant = *order.grant;
         return driver_.measure_sharing(ChunkId{grant.stripe ? grant.stripe->id : grant.chunk},

@@ -29,10 +29,10 @@
 
 #include <functional>
 #include <map>
-#include <memory>
 #include <set>
 
 #include "chunkd/replication/driver.h"
+#include "common/base/lifetime.h"
 #include "common/env/loop.h"
 #include "common/wire/messages.h"
 
@@ -54,7 +54,7 @@ public:
     // Orders that are carried out are not told any more.
     std::set<std::pair<uint64_t, uint64_t>> adopting_;  // removals that wait for the disk
     std::vector<std::pair<uint64_t, uint64_t>> heard_;  // in the last reply, for stalled disks
-    void stop() { alive_.reset(); }
+    void stop() { lifetime_.end(); }
 
     uint64_t term() const { return term_; }
 
@@ -82,7 +82,7 @@ private:
     std::set<uint64_t> orders_sent_;
     std::set<uint64_t> orders_open_;                   // being carried out
     std::map<uint64_t, wire::OrderOutcome> outcomes_;  // of those that are done, by number
-    std::shared_ptr<char> alive_ = std::make_shared<char>();
+    Lifetime lifetime_;
 };
 
 }  // namespace lumeofs::chunkd

@@ -28,17 +28,17 @@ std::vector<store::ChunkListing> copies_of(const store::ChunkStore& store,
 
 void HoldingsReport::begin(uint64_t incarnation, bool by_id) {
     // Chunks that were to be named one by one still are.
-    const bool ids_left = turn_ && incarnation == incarnation_ && ids_to_ == kAll;
+    const bool ids_left = turn_.is_active() && incarnation == incarnation_ && ids_to_ == kAll;
     incarnation_ = incarnation;
     begun_at_ = loop_.now();
     after_ = {};
     ids_to_ = by_id || ids_left ? kAll : ChunkId{};
-    turn_ = std::make_shared<char>();
+    turn_.restart();
     timer_.start(kPause, [this] { next(); });
 }
 
 void HoldingsReport::stop() {
-    turn_.reset();
+    turn_.end();
     timer_.stop();
 }
 
@@ -114,17 +114,16 @@ void HoldingsReport::send(wire::NodeOpUnion op,
                           std::function<void(const wire::ConfigReplyT&)> answered) {
     needs_.call(std::move(op),
                 5 * kSecond,
-                [this, answered = std::move(answered), turn = std::weak_ptr<char>(turn_)](
-                    const Result<wire::ConfigReplyT>& reply) {
-                    if (turn.expired()) return;  // it was begun anew
+                turn_.guard([this, answered = std::move(answered)](
+                                const Result<wire::ConfigReplyT>& reply) {
                     if (reply.is_ok() && reply->errc == 0) return answered(*reply);
                     timer_.start(kPause, [this] { next(); });
-                });
+                }));
 }
 
 void HoldingsReport::went_to(ChunkId end) {
     after_ = end;
-    if (end == kAll) return turn_.reset();
+    if (end == kAll) return turn_.end();
     timer_.start(kPause, [this] { next(); });
 }
 

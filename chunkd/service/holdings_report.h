@@ -9,9 +9,9 @@
 #pragma once
 
 #include <functional>
-#include <memory>
 
 #include "chunkd/store/chunk_store.h"
+#include "common/base/lifetime.h"
 #include "common/base/result.h"
 #include "common/env/loop.h"
 #include "common/wire/messages.h"
@@ -59,9 +59,9 @@ private:
     Needs needs_;
     uint64_t incarnation_ = 0;
     Nanos begun_at_ = 0;
-    ChunkId after_;               // metad knows of all up to here
-    ChunkId ids_to_;              // from there on up to here it gets the ids
-    std::shared_ptr<char> turn_;  // of the answer that is awaited; null: all is said
+    ChunkId after_;                         // metad knows of all up to here
+    ChunkId ids_to_;                        // from there on up to here it gets the ids
+    Lifetime turn_ = Lifetime::inactive();  // of the report in progress
     Timer timer_;
 };
 

@@ -27,7 +27,7 @@ void IndexCheck::go_on(Nanos time) {
         // The first turn is part of the start, and may block.
         const auto tables = replication::in_background(
             next.front().chunk, 0, kBlocksPerChunk, replication::Use::tables);
-        const auto retry = replication::guarded_by(std::weak_ptr(alive_), [this] { go_on(kTurn); });
+        const auto retry = lifetime_.guard([this] { go_on(kTurn); });
         if (time != kFirstTurn && !store_.prepare(tables, retry)) return;
         check(checked_to_ = next.front().chunk);
     }
@@ -48,12 +48,11 @@ void IndexCheck::mend_next() {
     if (!mending_) return;
     const auto next = damaged_.upper_bound(mended_to_);
     mended_to_ = next == damaged_.end() ? *damaged_.begin() : *next;
-    auto tried = [this, alive = std::weak_ptr<char>(alive_)](const Status& status) {
-        if (alive.expired()) return;
+    auto tried = lifetime_.guard([this](const Status& status) {
         const bool again = status.code() == Errc::busy || status.code() == Errc::unavailable;
         if (!again) damaged_.erase(mended_to_);
         loop_.after(again ? kBeat : 0, [this] { mend_next(); });
-    };
+    });
     const auto lost = store_.check_tables(mended_to_);
     if (!lost || lost->empty()) return tried(Status());
     repair_(mended_to_, *lost, tried);

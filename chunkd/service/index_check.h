@@ -10,6 +10,7 @@
 #include <set>
 
 #include "chunkd/replication/driver.h"
+#include "common/base/lifetime.h"
 #include "common/env/own_loop.h"
 
 namespace lumeofs::chunkd {
@@ -38,7 +39,7 @@ private:
     std::set<ChunkId> damaged_;
     uint64_t gone_ = 0;  // and not reported yet
     bool mending_ = false;
-    const std::shared_ptr<char> alive_ = std::make_shared<char>();
+    Lifetime lifetime_;
 };
 
 }  // namespace lumeofs::chunkd

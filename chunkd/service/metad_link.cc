@@ -52,7 +52,7 @@ void MetadLink::on_push(size_t at, const RpcPush& push) {
     if (registered_) beat_soon();
 }
 
-MetadLink::~MetadLink() { alive_.reset(); }
+MetadLink::~MetadLink() { lifetime_.end(); }
 
 void MetadLink::start() {
     metads_.start(options_.addresses);
@@ -63,17 +63,15 @@ void MetadLink::start() {
 void MetadLink::stop(bool goodbye, std::function<void()> done) {
     timer_.stop();
     stopping_ = true;
-    alive_ = std::make_shared<char>();  // answers that are still to come find nobody
+    lifetime_.restart();  // answers that are still to come find nobody
     auto finish = [this, done = std::move(done), called = std::make_shared<bool>(false)] {
         if (std::exchange(*called, true)) return;
-        alive_ = std::make_shared<char>();
+        lifetime_.restart();
         metads_.stop();
         if (done) done();
     };
     if (!goodbye || !registered_) {
-        loop_.post([finish, alive = std::weak_ptr<char>(alive_)] {
-            if (!alive.expired()) finish();
-        });
+        loop_.post(lifetime_.guard(finish));
         return;
     }
     wire::HeartbeatT last;
@@ -93,7 +91,7 @@ void MetadLink::ask(std::shared_ptr<Bytes> body,
                     std::function<void(Result<typename Reply::NativeTableType>)> done) {
     const Nanos left = deadline - loop_.now();
     if (left <= 0) return done(Status(Errc::timeout, "no metad leader has answered"));
-    auto again = [this, body, deadline, done, alive = std::weak_ptr<char>(alive_)] {
+    auto again = [this, body, deadline, done, alive = lifetime_.watch()] {
         loop_.after(kAskAgain, [this, body, deadline, done, alive] {
             if (!alive.expired()) ask<Reply>(body, deadline, done);
         });
@@ -108,8 +106,7 @@ void MetadLink::ask(std::shared_ptr<Bytes> body,
                      *body,
                      {},
                      patience,
-                     [this, at, done, again, alive = std::weak_ptr<char>(alive_)](RpcReply rpc) {
-                         if (alive.expired()) return;
+                     lifetime_.guard([this, at, done, again](RpcReply rpc) {
                          if (!rpc.status.is_ok()) {
                              metads_.pass(at);
                              return again();
@@ -125,7 +122,7 @@ void MetadLink::ask(std::shared_ptr<Bytes> body,
                          }
                          metads_.guess(known_ = at);
                          done(std::move(reply));
-                     });
+                     }));
 }
 
 void MetadLink::try_register() {
@@ -182,9 +179,9 @@ void MetadLink::beat_soon() {
         beat_again_ = true;
         return;
     }
-    loop_.at_end_of_batch([this, alive = std::weak_ptr<char>(alive_)] {
-        if (!alive.expired() && registered_ && !stopping_ && !beating_) beat();
-    });
+    loop_.at_end_of_batch(lifetime_.guard([this] {
+        if (registered_ && !stopping_ && !beating_) beat();
+    }));
 }
 
 void MetadLink::beat() {

@@ -16,6 +16,7 @@
 #include <string>
 #include <vector>
 
+#include "common/base/lifetime.h"
 #include "common/base/prng.h"
 #include "common/base/result.h"
 #include "common/rpc/metads.h"
@@ -104,7 +105,7 @@ private:
     uint64_t logged_term_ = 0;  // of the last answer that the log has told of
     Nanos logged_at_ = 0;
     Timer timer_;
-    std::shared_ptr<char> alive_ = std::make_shared<char>();
+    Lifetime lifetime_;
 };
 
 }  // namespace lumeofs::chunkd

@@ -53,7 +53,7 @@ void Tenants::purge() {
     if (group_of(purged_to_) != group) purged_to_ = {};
     const auto page = copies_of(store_, group, purged_to_, kPurgedAtOnce);
     for (const store::ChunkListing& one : page) {
-        const auto retry = replication::guarded_by(std::weak_ptr(alive_), [this] { purge(); });
+        const auto retry = lifetime_.guard([this] { purge(); });
         if (!store_.prepare({one.chunk}, retry)) return;
         ignore(store_.remove(purged_to_ = one.chunk, [](const Status&) {}), "see above");
     }

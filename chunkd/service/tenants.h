@@ -5,6 +5,7 @@
 #pragma once
 
 #include "chunkd/service/tenant.h"
+#include "common/base/lifetime.h"
 #include "common/rpc/lanes.h"
 
 namespace lumeofs::chunkd {
@@ -40,7 +41,7 @@ private:
     std::map<uint32_t, Guest> guests_;
     std::set<uint32_t> deleted_;  // and not purged yet
     ChunkId purged_to_;
-    const std::shared_ptr<char> alive_ = std::make_shared<char>();
+    Lifetime lifetime_;
 };
 
 }  // namespace lumeofs::chunkd

@@ -119,7 +119,7 @@ void Upkeep::scrub(size_t disk) {
     if (remember) state.saved_at = began;
     state.is_reading = true;
     const auto done = [=, this](const auto& progress) { scrubbed(disk, progress, began); };
-    store_.scrub_step(disk, remember, replication::guarded_by(std::weak_ptr(alive_), done));
+    store_.scrub_step(disk, remember, lifetime_.guard(done));
 }
 
 void Upkeep::scrubbed(size_t disk, const store::ScrubProgress& progress, Nanos began) {

@@ -7,6 +7,7 @@
 
 #include "chunkd/replication/driver.h"
 #include "chunkd/service/index_check.h"
+#include "common/base/lifetime.h"
 #include "common/base/prng.h"
 #include "common/env/own_loop.h"
 
@@ -77,7 +78,7 @@ private:
     uint64_t purged_ = 0;
     Timer purging_, mending_;
     std::deque<DiskScrub> scrubs_;
-    const std::shared_ptr<char> alive_ = std::make_shared<char>();
+    Lifetime lifetime_;
     IndexCheck index_;
 };
 

@@ -58,11 +58,10 @@ void AppendCalls::admit(const InodePtr& inode, int32_t thread, Way way, const Ta
 void AppendCalls::inspect(int32_t thread, const Inspected& done) {
     const Inspected first = once(done);
     const TimerId timeout = loop_.after(kInspectionTimeout, [first] { first(std::nullopt); });
-    options_.inspect_thread(thread, [=, this, alive = std::weak_ptr(alive_)](ThreadState state) {
-        if (alive.expired()) return;
+    options_.inspect_thread(thread, lifetime_.guard([=, this](ThreadState state) {
         loop_.cancel(timeout);
         first(state);
-    });
+    }));
 }
 
 void AppendCalls::on_recall(const wire::RecallT& recall) {

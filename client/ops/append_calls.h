@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "client/coherence/pages.h"
+#include "common/base/lifetime.h"
 
 namespace lumeofs::client {
 
@@ -60,7 +61,7 @@ private:
     Pages& pages_;
     const ClientOptions& options_;
     std::map<InodeId, Call> calls_;
-    const std::shared_ptr<char> alive_ = std::make_shared<char>();
+    Lifetime lifetime_;
 };
 
 }  // namespace lumeofs::client

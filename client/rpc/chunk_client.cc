@@ -85,16 +85,12 @@ bool adopt_configuration(wire::ChunkGrantT& grant, const wire::ChunkGrantT& newe
 }
 
 ChunkClient::ChunkClient(Loop& loop, Transport& transport, Prng prng, ChunkEvents events)
-    : loop_(loop),
-      transport_(transport),
-      prng_(prng),
-      events_(std::move(events)),
-      alive_(std::make_shared<char>()) {}
+    : loop_(loop), transport_(transport), prng_(prng), events_(std::move(events)) {}
 
 ChunkClient::~ChunkClient() = default;
 
 void ChunkClient::stop() {
-    alive_ = std::make_shared<char>();  // what is under way finds its owner gone
+    lifetime_.restart();  // what is under way finds its owner gone
     writes_.clear();
     unsummed_.clear();
     reads_.clear();
@@ -108,9 +104,7 @@ void ChunkClient::stop() {
 }
 
 void ChunkClient::later(Nanos wait, Task task) {
-    loop_.after(wait, [alive = std::weak_ptr<char>(alive_), task = std::move(task)] {
-        if (!alive.expired()) task();
-    });
+    loop_.after(wait, lifetime_.guard(std::move(task)));
 }
 
 // --- links
@@ -152,8 +146,7 @@ void ChunkClient::link_failed(uint64_t id) {
 void ChunkClient::call(
     uint64_t id, uint16_t method, Bytes body, Buffer payload, Nanos timeout, Reply reply) {
     ++requests_sent_;
-    auto answered = [reply, alive = std::weak_ptr<char>(alive_)](RpcReply got) {
-        if (alive.expired()) return;
+    auto answered = lifetime_.guard([reply](RpcReply got) {
         wire::ChunkReplyT decoded;
         Status status = got.status;
         if (!got.body.empty()) {
@@ -170,11 +163,12 @@ void ChunkClient::call(
             status = Status(Errc::corrupt, "empty answer");
         }
         reply(status, std::move(decoded), std::move(got.payload));
-    };
+    });
     auto it = nodes_.find(id);
     if (it == nodes_.end()) {
         return later(0, [answered] {
-            answered({Status(Errc::disconnected, "no address of this chunkd is known"), {}, {}});
+            answered(
+                RpcReply{Status(Errc::disconnected, "no address of this chunkd is known"), {}, {}});
         });
     }
     it->second.connector->call(
@@ -242,14 +236,13 @@ void ChunkClient::checksum_next() {
     const auto sums = std::make_shared<std::vector<uint64_t>>();
     loop_.offload(
         [sums, at = write.offset, data = write.data] { *sums = piece_checksums(at, data); },
-        [this, sums, number, alive = std::weak_ptr(alive_)] {
-            if (alive.expired()) return;
+        lifetime_.guard([this, sums, number] {
             unsummed_.pop_front();
             checksum_next();
             if (const auto summed = writes_.find(number); summed != writes_.end())
                 summed->second.checksums = std::move(*sums);
             send_write(number);
-        });
+        }));
 }
 
 void ChunkClient::zero(
@@ -454,22 +447,19 @@ void ChunkClient::report(
                 message.chunk,
                 errc_name(why));
     }
-    events_.report(
-        message,
-        [this, chunk, alive = std::weak_ptr<char>(alive_)](Result<wire::ChunkGrantT> answer) {
-            if (alive.expired()) return;
-            if (answer.is_ok() && adopt_configuration(chunk->grant, *answer)) {
-                // A write that is with a removed member need not wait for its own timeout.
-                for (const auto& [number, write] : writes_) {
-                    if (write.chunk == chunk && write.node != 0 && chunk->grant.write_limit != 0 &&
-                        std::ranges::count(chunk->grant.members, write.node) == 0)
-                        send_write(number);
-                }
+    events_.report(message, lifetime_.guard([this, chunk](Result<wire::ChunkGrantT> answer) {
+        if (answer.is_ok() && adopt_configuration(chunk->grant, *answer)) {
+            // A write that is with a removed member need not wait for its own timeout.
+            for (const auto& [number, write] : writes_) {
+                if (write.chunk == chunk && write.node != 0 && chunk->grant.write_limit != 0 &&
+                    std::ranges::count(chunk->grant.members, write.node) == 0)
+                    send_write(number);
             }
-            auto told = std::move(reports_[chunk->grant.chunk]);
-            reports_.erase(chunk->grant.chunk);
-            for (StatusDone& call : told) call(answer.status());
-        });
+        }
+        auto told = std::move(reports_[chunk->grant.chunk]);
+        reports_.erase(chunk->grant.chunk);
+        for (StatusDone& call : told) call(answer.status());
+    }));
 }
 
 void ChunkClient::renew(
@@ -481,14 +471,13 @@ void ChunkClient::renew(
         next(told.is_ok() && !reaches ? Status(Errc::noent) : told);
     });
     if (waiting.size() > 1) return;
-    auto fetched = [this, chunk, alive = std::weak_ptr(alive_)](Result<wire::ChunkGrantT> now) {
-        if (alive.expired()) return;
+    auto fetched = lifetime_.guard([this, chunk](Result<wire::ChunkGrantT> now) {
         if (now && now->chunk != chunk->grant.chunk) now = Errc::noent;
         if (now) adopt_configuration(chunk->grant, *now);  // only its members have a seal
         if (now) chunk->grant.capability = std::move(now->capability);
         for (const StatusDone& call : std::vector(std::move(renewals_.extract(chunk).mapped())))
             call(now.status());
-    };
+    });
     events_.fetch_grant(ino, chunk->grant.index, std::move(fetched));
 }
 

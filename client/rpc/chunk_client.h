@@ -24,6 +24,7 @@
 
 #include "client/base/types.h"
 #include "client/rpc/flow_window.h"
+#include "common/base/lifetime.h"
 #include "common/base/prng.h"
 #include "common/env/loop.h"
 #include "common/env/transport.h"
@@ -228,10 +229,10 @@ private:
     std::map<uint64_t, std::vector<StatusDone>>
         reports_;  // by chunk: those who wait for the answer
     std::map<ChunkPtr, std::vector<StatusDone>> renewals_;  // likewise; never gone through
-    std::shared_ptr<char> alive_;                           // timers and links look at it
-    Nanos usual_read_ = 10 * kMillisecond;                  // moving average of answered reads
-    uint64_t read_count_ = 0;                               // also the serial numbers
-    uint64_t hedge_bytes_ = 128 << 10;                      // that hedges may still read
+    Lifetime lifetime_;
+    Nanos usual_read_ = 10 * kMillisecond;  // moving average of answered reads
+    uint64_t read_count_ = 0;               // also the serial numbers
+    uint64_t hedge_bytes_ = 128 << 10;      // that hedges may still read
     uint64_t requests_sent_ = 0;
     uint64_t retries_ = 0;
     uint64_t corrupt_replies_ = 0;

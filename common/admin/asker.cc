@@ -61,7 +61,7 @@ void Asker::ask(const std::string& address,
 void Asker::dial(const std::string& address) {
     Hello hello;
     hello.role = Role::admin;
-    auto dialled = [=, this, alive = std::weak_ptr(alive_)](Result<std::shared_ptr<Link>> link) {
+    auto dialled = [=, this, alive = lifetime_.watch()](Result<std::shared_ptr<Link>> link) {
         if (alive.expired()) return;
         const auto waiting = std::exchange(lines_[address].waiting, {});
         if (link) {
@@ -79,10 +79,9 @@ void Asker::dial(const std::string& address) {
 void Asker::probe(const std::string& address, std::function<void(bool)> done) {
     Hello hello;
     hello.role = Role::admin;
-    auto dialled = [done, alive = std::weak_ptr(alive_)](Result<std::shared_ptr<Link>> link) {
-        if (!alive.expired())
-            done(link.code() != Errc::timeout && link.code() != Errc::disconnected);
-    };
+    auto dialled = lifetime_.guard([done](Result<std::shared_ptr<Link>> link) {
+        done(link.code() != Errc::timeout && link.code() != Errc::disconnected);
+    });
     transport_.connect(address, hello, loop_.now() + kDialPatience, std::move(dialled));
 }
 
@@ -91,14 +90,12 @@ void Asker::send(const std::string& address,
                  Nanos patience,
                  const ApiDone& done) {
     const std::shared_ptr<RpcPeer>& peer = lines_[address].peer;
-    auto answered =
-        [=, used = std::weak_ptr(peer), alive = std::weak_ptr(alive_)](const RpcReply& reply) {
-            if (alive.expired()) return;
-            // The machine may be gone without a word: the next question dials anew.
-            const auto silent = reply.status.code() == Errc::timeout ? used.lock() : nullptr;
-            if (silent && silent->calls_pending() == 0) silent->close();
-            done(answer_of(address, reply, patience));
-        };
+    auto answered = lifetime_.guard([=, used = std::weak_ptr(peer)](const RpcReply& reply) {
+        // The machine may be gone without a word: the next question dials anew.
+        const auto silent = reply.status.code() == Errc::timeout ? used.lock() : nullptr;
+        if (silent && silent->calls_pending() == 0) silent->close();
+        done(answer_of(address, reply, patience));
+    });
     peer->call(static_cast<uint16_t>(Method::admin), body, {}, patience, std::move(answered));
 }
 
@@ -107,9 +104,7 @@ void Asker::ask_all(const std::vector<std::string>& addresses,
                     Nanos patience,
                     AllDone done) {
     if (addresses.empty()) {
-        return loop_.post([done, alive = std::weak_ptr(alive_)] {
-            if (!alive.expired()) done({});
-        });
+        return loop_.post(lifetime_.guard([done] { done({}); }));
     }
     struct Round {
         std::vector<ApiAnswer> answers;

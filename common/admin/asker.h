@@ -10,6 +10,7 @@
 #include <memory>
 
 #include "common/admin/api.h"
+#include "common/base/lifetime.h"
 #include "common/rpc/peer.h"
 
 namespace lumeofs {
@@ -40,7 +41,7 @@ private:
     Loop& loop_;
     Transport& transport_;
     std::map<std::string, Line> lines_;
-    std::shared_ptr<char> alive_ = std::make_shared<char>();
+    Lifetime lifetime_;
 };
 
 }  // namespace lumeofs

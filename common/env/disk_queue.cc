@@ -27,7 +27,7 @@ DiskQueue::DiskQueue(Loop& loop, std::unique_ptr<IoWorkers> workers, Events even
 
 // A hung call may outlive the queue, and must not take callbacks along.
 DiskQueue::~DiskQueue() {
-    alive_.reset();
+    lifetime_.end();
     for (const JobPtr& job : running_) job->done.clear();
 }
 
@@ -197,9 +197,8 @@ void DiskQueue::start_turns() {
     for (; !turns_.empty() && (turns_running_ < most || !failure_.is_ok()); turns_.pop_front()) {
         ++turns_running_;
         loop_.post([this, work = std::move(turns_.front())] {
-            work(Turn(this, [this, alive = std::weak_ptr(alive_), began = loop_.now()](void*) {
-                if (!alive.expired()) end_turn(began);
-            }));
+            work(Turn(this,
+                      lifetime_.guard([this, began = loop_.now()](void*) { end_turn(began); })));
         });
     }
 }

@@ -17,6 +17,7 @@
 #include <memory>
 #include <vector>
 
+#include "common/base/lifetime.h"
 #include "common/base/status.h"
 #include "common/env/fair_queue.h"
 #include "common/env/io_workers.h"
@@ -139,7 +140,7 @@ private:
     Timer retry_{loop_};
     Timer ticker_{loop_};
     const std::unique_ptr<IoWorkers> workers_;
-    std::shared_ptr<char> alive_ = std::make_shared<char>();
+    Lifetime lifetime_;
 };
 
 }  // namespace lumeofs

@@ -3,9 +3,9 @@
 // there are forgotten with it, or by forget_tasks(). single-thread: the loop.
 #pragma once
 
-#include <memory>
 #include <utility>
 
+#include "common/base/lifetime.h"
 #include "common/base/log_scope.h"
 #include "common/env/loop.h"
 
@@ -18,16 +18,14 @@ public:
 
     Nanos now() const override { return loop_.now(); }
     Nanos wall_now() const override { return loop_.wall_now(); }
-    void post(Task task) override { loop_.post(while_alive(std::move(task))); }
+    void post(Task task) override { loop_.post(own(std::move(task))); }
     TimerId after(Nanos delay, Task task) override {
-        return loop_.after(delay, while_alive(std::move(task)));
+        return loop_.after(delay, own(std::move(task)));
     }
     void cancel(TimerId timer) override { loop_.cancel(timer); }
-    void at_end_of_batch(Task idle) override {
-        loop_.at_end_of_batch(while_alive(std::move(idle)));
-    }
+    void at_end_of_batch(Task idle) override { loop_.at_end_of_batch(own(std::move(idle))); }
     void offload(Task work, Task done) override {
-        loop_.offload(std::move(work), while_alive(std::move(done)));
+        loop_.offload(std::move(work), own(std::move(done)));
     }
     const Timings* turns() const override { return loop_.turns(); }
     // At once if that time is past.
@@ -36,19 +34,19 @@ public:
         if (wait <= 0) return task();
         after(wait, std::move(task));
     }
-    void forget_tasks() { alive_ = std::make_shared<char>(); }
+    void forget_tasks() { lifetime_.restart(); }
 
 private:
-    Task while_alive(Task task) const {
-        return [alive = std::weak_ptr<char>(alive_), group = group_, task = std::move(task)] {
+    Task own(Task task) const {
+        return lifetime_.guard([group = group_, task = std::move(task)] {
             const LogScope scope(group != 0 ? group : LogScope::group());
-            if (!alive.expired()) task();
-        };
+            task();
+        });
     }
 
     Loop& loop_;
     uint32_t group_;
-    std::shared_ptr<char> alive_ = std::make_shared<char>();
+    Lifetime lifetime_;
 };
 
 }  // namespace lumeofs

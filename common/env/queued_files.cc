@@ -165,7 +165,7 @@ Buffer QueuedFiles::buffer_for(const FileRange& range) {
 }
 
 void QueuedFiles::run_with(std::shared_ptr<void> fetched, const Task& task) {
-    const std::weak_ptr alive = alive_;
+    const auto alive = lifetime_.watch();
     fetched_ = std::move(fetched);
     task();
     if (!alive.expired()) fetched_.reset();

@@ -15,6 +15,7 @@
 #include <map>
 #include <optional>
 
+#include "common/base/lifetime.h"
 #include "common/env/disk_queue.h"
 #include "common/env/file_system.h"
 
@@ -90,7 +91,7 @@ private:
     DiskQueue queue_;
     bool started_ = false;
     std::shared_ptr<void> fetched_;  // of the retry that is running
-    const std::shared_ptr<char> alive_ = std::make_shared<char>();
+    Lifetime lifetime_;
     uint64_t blocking_calls_ = 0;
     size_t preallocating_ = 0;
     std::map<std::string, std::shared_ptr<Preallocated>> preallocated_;

@@ -20,7 +20,6 @@ Connector::Connector(
       prng_(prng),
       options_(std::move(options)),
       events_(std::make_shared<ConnectorEvents>(std::move(events))),
-      alive_(std::make_shared<char>()),
       backoff_(options_.backoff_min),
       timer_(loop),
       silence_(loop) {}
@@ -85,7 +84,7 @@ void Connector::set_address(std::string address) { options_.address = std::move(
 void Connector::attempt() {
     connecting_ = true;
     const uint64_t number = ++attempt_;
-    std::weak_ptr<char> alive = alive_;
+    const auto alive = lifetime_.watch();
     const Nanos patience = waking_ ? kRpcTimeout : options_.connect_timeout;  // somebody waits
     transport_.connect(options_.address,
                        options_.hello(),
@@ -100,7 +99,7 @@ void Connector::attempt() {
 void Connector::attempt_ended(Result<std::shared_ptr<Link>> link) {
     connecting_ = false;
     auto events = events_;
-    const std::weak_ptr<char> alive = alive_;
+    const auto alive = lifetime_.watch();
     if (!link.is_ok()) {
         const Status why = link.status();
         LFS_LOG(debug, "no connection to {}: {}", options_.address, why.to_string());
@@ -161,7 +160,7 @@ void Connector::wait_for_link(std::function<void()> use) {
 
 void Connector::woke() {
     waking_ = false;
-    const std::weak_ptr<char> alive = alive_;
+    const auto alive = lifetime_.watch();
     for (auto& use : std::exchange(uses_, {})) {
         if (!alive.expired()) use();
     }
@@ -203,11 +202,9 @@ void Connector::call(uint16_t method, Bytes body, Buffer payload, Nanos timeout,
         });
         return;
     }
-    std::weak_ptr<char> alive = alive_;
-    loop_.post([alive, done = std::move(done), address = options_.address] {
-        if (alive.expired()) return;
+    loop_.post(lifetime_.guard([done = std::move(done), address = options_.address] {
         done(RpcReply{Status(Errc::disconnected, "not connected to " + address), {}, {}});
-    });
+    }));
 }
 
 bool Connector::push(uint16_t method, Bytes body, Buffer payload) {

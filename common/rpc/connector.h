@@ -23,6 +23,7 @@
 #include <string>
 #include <vector>
 
+#include "common/base/lifetime.h"
 #include "common/base/prng.h"
 #include "common/env/loop.h"
 #include "common/env/transport.h"
@@ -94,7 +95,7 @@ private:
     Prng prng_;
     ConnectorOptions options_;
     std::shared_ptr<ConnectorEvents> events_;  // counted: a callback may destroy the connector
-    std::shared_ptr<char> alive_;              // goes with us; the attempt's callback looks at it
+    Lifetime lifetime_;
     bool started_ = false;
     bool connecting_ = false;
     bool again_at_once_ = false;  // reconnect() closed the link

@@ -54,7 +54,10 @@ DetourTransport::DetourTransport(Loop& loop, std::unique_ptr<Transport> wires, P
       pipes_(loop, *wires_),
       timer_(loop) {}
 
-DetourTransport::~DetourTransport() { owner_.reset(); }
+DetourTransport::~DetourTransport() {
+    lifetime_.end();
+    owner_.reset();
+}
 
 void DetourTransport::learn(const std::string& address, Role role) { places_[address].role = role; }
 
@@ -77,14 +80,13 @@ void DetourTransport::connect(const std::string& address,
     }
     Target target{address, hello};
     if (deadline - loop_.now() <= kStraightPatience) {
-        wires_->connect(
-            address,
-            hello,
-            deadline,
-            [=, this, alive = std::weak_ptr(owner_)](Result<std::shared_ptr<Link>> link) {
-                if (alive.expired() || !link.is_ok()) return done(std::move(link));
-                done(std::shared_ptr<Link>(dialled(target, std::move(link).value())));
-            });
+        wires_->connect(address,
+                        hello,
+                        deadline,
+                        [=, this, alive = lifetime_.watch()](Result<std::shared_ptr<Link>> link) {
+                            if (alive.expired() || !link.is_ok()) return done(std::move(link));
+                            done(std::shared_ptr<Link>(dialled(target, std::move(link).value())));
+                        });
         return;
     }
     target.watched = true;
@@ -109,7 +111,7 @@ void DetourTransport::search(const Target& target, Nanos patience, Nanos deadlin
     one->target = target;
     one->deadline = deadline;
     one->found = std::move(found);
-    const std::weak_ptr alive = owner_;
+    const auto alive = lifetime_.watch();
     loop_.after(patience, [this, one, alive] {
         if (alive.expired() || !one->found) return;
         one->thirds = thirds_for(one->target.address);
@@ -160,22 +162,20 @@ void DetourTransport::ask_thirds(const std::shared_ptr<Search>& one) {
     one->thirds.pop_back();
     ++one->asked;
     ask_third(one, third);
-    loop_.after(kNextThird, [this, one, alive = std::weak_ptr(owner_)] {
-        if (!alive.expired()) ask_thirds(one);
-    });
+    loop_.after(kNextThird, lifetime_.guard([this, one] { ask_thirds(one); }));
 }
 
 void DetourTransport::ask_third(const std::shared_ptr<Search>& one, const std::string& third) {
     // Ends with the first of three: an answer, the end of the link, the end of the time.
     auto over = std::make_shared<std::function<void(Result<WatchedLinkPtr>)>>();
-    *over = [this, one, third, alive = std::weak_ptr(owner_)](Result<WatchedLinkPtr> way) {
-        if (alive.expired() || !one->found) return;
+    *over = lifetime_.guard([this, one, third](Result<WatchedLinkPtr> way) {
+        if (!one->found) return;
         --one->asked;
         if (!way.is_ok()) return ask_thirds(one);
         LFS_LOG(info, "{} does not answer: reached through {}", one->target.address, third);
         straight_again(*way);
         one->finish(std::move(way));
-    };
+    });
     auto once = [over](Result<WatchedLinkPtr> way) {
         if (auto call = std::exchange(*over, nullptr)) call(std::move(way));
     };
@@ -185,7 +185,7 @@ void DetourTransport::ask_third(const std::shared_ptr<Search>& one, const std::s
         third,
         one->target.hello,
         until,
-        [=, this, alive = std::weak_ptr(owner_)](Result<std::shared_ptr<Link>> link) {
+        [=, this, alive = lifetime_.watch()](Result<std::shared_ptr<Link>> link) {
             if (alive.expired() || !*over) return;
             if (!link.is_ok()) return once(link.status());
             // Held until the time is over, and by what has come of it.
@@ -219,11 +219,10 @@ void DetourTransport::third_answered(const std::shared_ptr<Link>& pipe,
         if (!fits.is_ok()) return found(fits);
         return found(WatchedLink::create(owner_, pipe, there->hello, std::move(target)));
     }
-    auto made = [=, this, alive = std::weak_ptr(owner_)](Result<std::shared_ptr<Link>> link) {
-        if (alive.expired()) return;
+    auto made = lifetime_.guard([=, this](Result<std::shared_ptr<Link>> link) {
         if (!link.is_ok()) return found(link.status());
         found(WatchedLink::create(owner_, *link, (*link)->peer(), target));
-    };
+    });
     tunnels->connect_through(pipe, target.address, target.hello, deadline, std::move(made));
 }
 
@@ -246,7 +245,7 @@ void DetourTransport::look() {
     for (const WatchedLinkPtr& link : silent) {
         link->searching = true;
         loop_.after(static_cast<Nanos>(prng_.below(kSpread)),
-                    [this, weak = std::weak_ptr(link), alive = std::weak_ptr(owner_)] {
+                    [this, weak = std::weak_ptr(link), alive = lifetime_.watch()] {
                         const WatchedLinkPtr still = weak.lock();
                         if (!alive.expired() && still) search_better(still);
                     });
@@ -268,7 +267,7 @@ void DetourTransport::search_better(const WatchedLinkPtr& link) {
                                ? kOldAnswers
                                : kSearchAgain + static_cast<Nanos>(prng_.below(kSearchAgain));
         const WatchedLinkPtr other = better.is_ok() ? *better : nullptr;
-        loop_.after(wait, [this, weak, other, alive = std::weak_ptr(owner_)] {
+        loop_.after(wait, [this, weak, other, alive = lifetime_.watch()] {
             const WatchedLinkPtr old = weak.lock();
             if (alive.expired() || !old) return;
             old->searching = false;
@@ -286,17 +285,15 @@ void DetourTransport::search_better(const WatchedLinkPtr& link) {
 void DetourTransport::replace(const WatchedLinkPtr& link, const WatchedLinkPtr& better) {
     const std::string address = link->target().address;
     better_[address] = better;
-    loop_.after(kKept,
-                [this, address, weak = std::weak_ptr(better), alive = std::weak_ptr(owner_)] {
-                    if (alive.expired()) return;
-                    const auto kept = better_.find(address);
-                    if (kept != better_.end() && kept->second == weak.lock()) better_.erase(kept);
-                });
+    loop_.after(kKept, lifetime_.guard([this, address, weak = std::weak_ptr(better)] {
+        const auto kept = better_.find(address);
+        if (kept != better_.end() && kept->second == weak.lock()) better_.erase(kept);
+    }));
     link->close();
 }
 
 void DetourTransport::straight_again(const WatchedLinkPtr& link) {
-    const std::weak_ptr alive = owner_;
+    const auto alive = lifetime_.watch();
     loop_.after(kStraightAgain, [this, weak = std::weak_ptr(link), alive] {
         const WatchedLinkPtr detour = weak.lock();
         if (alive.expired() || !detour || !detour->open()) return;
@@ -318,7 +315,7 @@ void DetourTransport::straight_again(const WatchedLinkPtr& link) {
 void DetourTransport::go_over(const WatchedLinkPtr& link, const WatchedLinkPtr& better, int tries) {
     if (link->idle() || tries == 0) return replace(link, better);
     loop_.after(kQuietWait,
-                [this, weak = std::weak_ptr(link), better, tries, alive = std::weak_ptr(owner_)] {
+                [this, weak = std::weak_ptr(link), better, tries, alive = lifetime_.watch()] {
                     const WatchedLinkPtr still = weak.lock();
                     if (!alive.expired() && still && still->open()) {
                         go_over(still, better, tries - 1);
@@ -333,15 +330,14 @@ Result<std::unique_ptr<Listener>> DetourTransport::listen(
     std::function<Hello()> hello,
     std::function<Status(const Hello&)> check,
     std::function<void(std::shared_ptr<Link>)> on_link) {
-    return wires_->listen(address,
-                          std::move(hello),
-                          std::move(check),
-                          [this, alive = std::weak_ptr(owner_), on_link = std::move(on_link)](
-                              std::shared_ptr<Link> link) {
-                              if (alive.expired()) return;
-                              const Hello peer = link->peer();
-                              on_link(WatchedLink::create(owner_, std::move(link), peer, {}));
-                          });
+    return wires_->listen(
+        address,
+        std::move(hello),
+        std::move(check),
+        lifetime_.guard([this, on_link = std::move(on_link)](std::shared_ptr<Link> link) {
+            const Hello peer = link->peer();
+            on_link(WatchedLink::create(owner_, std::move(link), peer, {}));
+        }));
 }
 
 void DetourTransport::pass_on(const WatchedLinkPtr& asker, const std::string& address) {

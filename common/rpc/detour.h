@@ -29,6 +29,7 @@
 #include <string>
 #include <vector>
 
+#include "common/base/lifetime.h"
 #include "common/base/prng.h"
 #include "common/env/loop.h"
 #include "common/env/transport.h"
@@ -88,9 +89,10 @@ private:
     Loop& loop_;
     Prng prng_;
     std::unique_ptr<Transport> wires_;
-    std::shared_ptr<WatchedLink::Owner> owner_;     // goes with us; what is under way looks at it
-    std::map<std::string, Place> places_;           // by address
-    std::map<std::string, WatchedLinkPtr> better_;  // found, for whoever connects there next
+    std::shared_ptr<WatchedLink::Owner> owner_;
+    Lifetime lifetime_;
+    std::map<std::string, Place> places_;              // by address
+    std::map<std::string, WatchedLinkPtr> better_;     // found, for whoever connects there next
     std::vector<std::weak_ptr<WatchedLink>> watched_;  // with a question open
     Pipes pipes_;
     Timer timer_;

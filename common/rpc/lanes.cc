@@ -69,9 +69,9 @@ public:
 private:
     template <typename F>
     Task later(F work) {
-        return [weak = weak_from_this(), work] {
-            if (const auto self = weak.lock(); self && self->is_open()) work(*self);
-        };
+        return guarded_by(weak_from_this(), [this, work] {
+            if (is_open()) work(*this);
+        });
     }
     wire::LaneFrameT& gather(uint32_t lane);
     void watch();
@@ -274,9 +274,8 @@ void Lanes::connect(
     if (line.trunk) std::exchange(line.trunk, nullptr)->end(Status(Errc::disconnected));
     line.waiting.push_back(wish);
     if (line.waiting.size() > 1) return;
-    transport_.connect(to, own, until, [=, this, alive = std::weak_ptr(alive_)](auto link) {
-        if (!alive.expired()) dialled(to, std::move(link));
-    });
+    transport_.connect(
+        to, own, until, lifetime_.guard([=, this](auto link) { dialled(to, std::move(link)); }));
 }
 
 void Lanes::dialled(const std::string& address, Result<std::shared_ptr<Link>> link) {
@@ -392,7 +391,7 @@ void Lanes::send_now() {
 
 void Lanes::stop() {
     const Status why(Errc::shutting_down);
-    alive_ = std::make_shared<char>();
+    lifetime_.restart();
     for (const auto& [address, line] : std::exchange(dialled_, {})) {
         if (line.trunk) line.trunk->end(why);
     }

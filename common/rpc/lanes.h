@@ -15,6 +15,7 @@
 #include <memory>
 #include <string>
 
+#include "common/base/lifetime.h"
 #include "common/rpc/server.h"
 
 namespace lumeofs {
@@ -55,7 +56,7 @@ private:
 
     Loop& loop_;
     Transport& transport_;
-    std::shared_ptr<char> alive_ = std::make_shared<char>();
+    Lifetime lifetime_;
     std::map<std::string, Dialling> dialled_;
     std::vector<std::shared_ptr<Trunk>> accepted_;  // by arrival
     std::map<const RpcPeer*, Trunk*> by_peer_;      // of them; never walked

@@ -19,7 +19,7 @@ constexpr Nanos kDrain = 5 * kMillisecond;
 
 Pipes::Pipes(Loop& loop, Transport& wires) : loop_(loop), wires_(wires), timer_(loop) {}
 
-Pipes::~Pipes() { alive_.reset(); }
+Pipes::~Pipes() { lifetime_.end(); }
 
 // The link closes then, as nobody has it.
 void Pipes::refuse(const std::shared_ptr<Link>& asker) {
@@ -37,8 +37,7 @@ void Pipes::open(std::shared_ptr<Link> asker, const Hello& hello, const std::str
     ++dials_[address];
     ++all_dials_;
     Tunnels* const tunnels = wires_.tunnels();
-    auto made = [=, this, alive = std::weak_ptr<char>(alive_)](Result<std::shared_ptr<Link>> link) {
-        if (alive.expired()) return;
+    auto made = lifetime_.guard([=, this](Result<std::shared_ptr<Link>> link) {
         --all_dials_;
         if (--dials_[address] == 0) dials_.erase(address);
         if (*gone) return;
@@ -46,7 +45,7 @@ void Pipes::open(std::shared_ptr<Link> asker, const Hello& hello, const std::str
         const HelloBytes there = encode_hello((*link)->peer());
         asker->send(own_reply(kPassOn, Errc::ok, tunnels ? View() : View(there)));
         join(asker, std::move(link).value());
-    };
+    });
     const Nanos deadline = loop_.now() + kConnect;
     tunnels ? tunnels->connect_relay(address, deadline, std::move(made))
             : wires_.connect(address, hello, deadline, std::move(made));
@@ -67,7 +66,7 @@ LinkEvents Pipes::hand_over(uint64_t number,
     LinkEvents events;
     events.on_frame = [=,
                        this,
-                       alive = std::weak_ptr<char>(alive_),
+                       alive = lifetime_.watch(),
                        from = std::weak_ptr<Link>(from),
                        weak = std::weak_ptr<Link>(to)](Frame frame) {
         const auto link = weak.lock();
@@ -78,16 +77,14 @@ LinkEvents Pipes::hand_over(uint64_t number,
             read_later(from, weak, paused);
         }
     };
-    events.on_closed = [this, number, alive = std::weak_ptr<char>(alive_)](const Status&) {
-        if (!alive.expired()) end(number);
-    };
+    events.on_closed = lifetime_.guard([this, number](const Status&) { end(number); });
     return events;
 }
 
 void Pipes::read_later(std::weak_ptr<Link> from,
                        std::weak_ptr<Link> to,
                        std::shared_ptr<bool> paused) {
-    loop_.after(kDrain, [=, this, alive = std::weak_ptr<char>(alive_)] {
+    loop_.after(kDrain, [=, this, alive = lifetime_.watch()] {
         const auto source = from.lock();
         const auto link = to.lock();
         if (alive.expired() || !source || !link) return;
@@ -105,9 +102,7 @@ bool Pipes::full(const Link& link) const {
 
 // Both links close, but not from inside one of their callbacks.
 void Pipes::end(uint64_t number) {
-    loop_.post([this, number, alive = std::weak_ptr<char>(alive_)] {
-        if (!alive.expired()) pipes_.erase(number);
-    });
+    loop_.post(lifetime_.guard([this, number] { pipes_.erase(number); }));
 }
 
 void Pipes::tell_life() {

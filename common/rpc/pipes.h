@@ -12,6 +12,7 @@
 #include <memory>
 #include <string>
 
+#include "common/base/lifetime.h"
 #include "common/env/loop.h"
 #include "common/env/transport.h"
 
@@ -56,7 +57,7 @@ private:
     size_t all_dials_ = 0;
     uint64_t last_pipe_ = 0;
     Timer timer_;
-    std::shared_ptr<char> alive_ = std::make_shared<char>();
+    Lifetime lifetime_;
 };
 
 }  // namespace lumeofs

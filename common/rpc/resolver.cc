@@ -66,7 +66,7 @@ void Resolver::resolve(const std::string& name, Nanos deadline, Done done) {
 void Resolver::begin_lookup(const std::string& name, Entry& entry) {
     entry.is_running = true;
     entry.began_at = loop_.now();
-    Task work = [this, name, look_up = look_up_, box = mailbox_, alive = std::weak_ptr(alive_)] {
+    Task work = [this, name, look_up = look_up_, box = mailbox_, alive = lifetime_.watch()] {
         const Result<Hosts> answer = look_up(name);
         const std::lock_guard lock(box->mutex);
         if (box->loop == nullptr) return;
@@ -92,15 +92,15 @@ void Resolver::lookup_ended(const std::string& name, const Result<Hosts>& answer
 }
 
 void Resolver::answer_after(Nanos delay, const std::string& name, uint64_t waiter) {
-    loop_.after(delay, [this, name, waiter, alive = std::weak_ptr(alive_)] {
-        if (alive.expired() || !entries_.contains(name)) return;
+    loop_.after(delay, lifetime_.guard([this, name, waiter] {
+        if (!entries_.contains(name)) return;
         Entry& entry = entries_.at(name);
         const auto taken = entry.waiting.extract(waiter);
         if (taken.empty()) return;
         if (!entry.addresses.empty()) return taken.mapped()(entry.addresses);
         if (!entry.failure.is_ok()) return taken.mapped()(entry.failure);
         taken.mapped()(Status(Errc::timeout, "DNS does not answer for " + name));
-    });
+    }));
 }
 
 }  // namespace lumeofs

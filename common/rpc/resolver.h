@@ -14,6 +14,7 @@
 #include <memory>
 #include <string>
 
+#include "common/base/lifetime.h"
 #include "common/env/host_lookup.h"
 #include "common/env/loop.h"
 
@@ -53,7 +54,7 @@ private:
     Loop& loop_;
     const LookUp look_up_;
     const std::shared_ptr<Mailbox> mailbox_;  // shared with the threads
-    const std::shared_ptr<char> alive_ = std::make_shared<char>();
+    Lifetime lifetime_;
     std::map<std::string, Entry> entries_;
     uint64_t last_waiter_ = 0;
 };

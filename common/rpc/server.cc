@@ -24,13 +24,12 @@ uint64_t key_of(const Hello& peer) { return peer.role == Role::chunkd ? 0 : peer
 RpcServer::RpcServer(Loop& loop, Transport& transport, RpcServerEvents events)
     : loop_(loop),
       transport_(transport),
-      events_(std::make_shared<RpcServerEvents>(std::move(events))),
-      alive_(std::make_shared<char>()) {}
+      events_(std::make_shared<RpcServerEvents>(std::move(events))) {}
 
 RpcServer::~RpcServer() { stop(); }
 
 Status RpcServer::listen(const std::string& address, std::function<Hello()> hello) {
-    std::weak_ptr<char> alive = alive_;
+    const auto alive = lifetime_.watch();
     auto check = [this, alive](const Hello& peer) {
         if (alive.expired()) return Status(Errc::shutting_down);
         if (peers_.size() >= kMaxPeers) return Status(Errc::busy, "too many connections");
@@ -48,7 +47,7 @@ Status RpcServer::listen(const std::string& address, std::function<Hello()> hell
 }
 
 void RpcServer::stop() {
-    alive_ = std::make_shared<char>();  // what is still under way from before is not ours any more
+    lifetime_.restart();  // what is still under way from before is not ours any more
     listeners_.clear();
     address_.clear();
     allowances_.clear();
@@ -119,7 +118,7 @@ void RpcServer::accepted(std::shared_ptr<Link> link) {
         if (!count_timer_.running())
             count_timer_.repeat(Allowance::kCountEvery, [this] { count_allowances(); });
     }
-    std::weak_ptr<char> alive = alive_;
+    const auto alive = lifetime_.watch();
     // The handlers must not hold the peer: it holds them.
     std::weak_ptr<RpcPeer> weak = peer;
     RpcHandlers handlers;

@@ -15,6 +15,7 @@
 #include <string>
 #include <vector>
 
+#include "common/base/lifetime.h"
 #include "common/env/loop.h"
 #include "common/env/transport.h"
 #include "common/rpc/peer.h"
@@ -64,7 +65,7 @@ private:
     Loop& loop_;
     Transport& transport_;
     std::shared_ptr<RpcServerEvents> events_;
-    std::shared_ptr<char> alive_;
+    Lifetime lifetime_;
     std::vector<std::unique_ptr<Listener>> listeners_;
     std::string address_;
     uint64_t last_peer_ = 0;

@@ -31,15 +31,8 @@ void WorkingDirectories::used_by(pid_t thread) {
 }
 
 void WorkingDirectories::end() {
-    running_.reset();
+    running_.end();
     loop_.forget_tasks();
-}
-
-template <typename F>
-auto WorkingDirectories::unless_ended(F callback) {
-    return [running = std::weak_ptr(running_), callback](const auto&... arguments) {
-        if (!running.expired()) callback(arguments...);
-    };
 }
 
 void WorkingDirectories::begin_round() {
@@ -62,7 +55,7 @@ void WorkingDirectories::begin_round() {
         callers_.merge(found->threads);
         next_directory();
     };
-    job_ = threads_.start(read, unless_ended(begin));
+    job_ = threads_.start(read, running_.guard(begin));
 }
 
 void WorkingDirectories::next_directory() {
@@ -93,7 +86,7 @@ void WorkingDirectories::check_name(InodeId at) {
         if (attr.is_ok() ? attr->ino != at : is_gone(attr.code())) return find(at);
         loop_.post([=, this] { check_name(place->parent); });
     };
-    session_.vfs().lookup({}, place->parent, place->name, unless_ended(compare));
+    session_.vfs().lookup({}, place->parent, place->name, running_.guard(compare));
 }
 
 // `moved` is the working directory, or one above it.

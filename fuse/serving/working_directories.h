@@ -14,6 +14,7 @@
 #include <set>
 #include <vector>
 
+#include "common/base/lifetime.h"
 #include "common/env/own_loop.h"
 #include "common/env/side_threads.h"
 #include "fuse/nodes/known_nodes.h"
@@ -37,15 +38,13 @@ private:
     void check_name(InodeId at);
     void find(InodeId moved);
     void give_up();
-    template <typename F>
-    auto unless_ended(F callback);
 
     OwnLoop loop_;
     Session& session_;
     const dev_t device_;
     int rounds_due_ = 0;
     std::set<pid_t> callers_;  // lately, or they stand here
-    std::shared_ptr<char> running_ = std::make_shared<char>();
+    Lifetime running_;
     SideThreads threads_;
     std::unique_ptr<SideJob> job_;
 

@@ -23,14 +23,12 @@ void Compaction::start(bool everything, std::function<void()> then) {
     if (running_) return;
     running_ = true;
     const uint64_t kept = everything ? 0 : bytes_kept_;
-    raft_.state().checkpoint(
-        [this, kept, alive = std::weak_ptr<char>(alive_)](const Result<LogIndex>& index) {
-            if (alive.expired()) return;
-            running_ = false;
-            if (!index) return raft_.fail(index.status().with_context("compacting the log"));
-            done_ = Checkpoint{*index, kept};
-            ready_();
-        });
+    raft_.state().checkpoint(lifetime_.guard([this, kept](const Result<LogIndex>& index) {
+        running_ = false;
+        if (!index) return raft_.fail(index.status().with_context("compacting the log"));
+        done_ = Checkpoint{*index, kept};
+        ready_();
+    }));
 }
 
 void Compaction::start_if_long() {

@@ -8,9 +8,9 @@
 #pragma once
 
 #include <functional>
-#include <memory>
 #include <optional>
 
+#include "common/base/lifetime.h"
 #include "metad/consensus/durable_raft.h"
 #include "metad/consensus/snapshot_sender.h"
 
@@ -47,7 +47,7 @@ private:
     bool running_ = false;
     std::optional<Checkpoint> done_;
     std::vector<std::function<void()>> waiting_;
-    std::shared_ptr<char> alive_ = std::make_shared<char>();  // goes with us
+    Lifetime lifetime_;
 };
 
 }  // namespace lumeofs::consensus

@@ -199,9 +199,7 @@ void RaftDriver::schedule_work() {
     if (work_scheduled_ || !running_) return;
     work_scheduled_ = true;
     if (options_.neighbours) return options_.neighbours->ask_for_turn(options_.group);
-    env_.loop.at_end_of_batch([this, alive = std::weak_ptr<char>(alive_)] {
-        if (!alive.expired()) work();
-    });
+    env_.loop.at_end_of_batch(lifetime_.guard([this] { work(); }));
 }
 
 void RaftDriver::take_turn(Neighbours::Part part) {
@@ -568,11 +566,11 @@ void RaftDriver::heard(const Sender& sender) {
 
 void RaftDriver::unreachable(NodeId node) {
     // Not at once: this may be inside a send, which may be inside a step's work.
-    env_.loop.post([this, node, alive = std::weak_ptr<char>(alive_)] {
-        if (alive.expired() || !running_) return;
+    env_.loop.post(lifetime_.guard([this, node] {
+        if (!running_) return;
         if (leadership_) leadership_->unreachable(node);
         raft_.step(raft::PeerUnreachable{node});
-    });
+    }));
 }
 
 void RaftDriver::on_request(const Hello& from, RpcRequest request) {

@@ -20,6 +20,7 @@
 #include <string>
 #include <vector>
 
+#include "common/base/lifetime.h"
 #include "metad/consensus/compaction.h"
 #include "metad/consensus/comparison.h"
 #include "metad/consensus/consensus.h"
@@ -212,7 +213,7 @@ private:
     bool ready_ = false;
     bool work_scheduled_ = false;
     std::vector<std::function<void(bool)>> leadership_changed_;
-    std::shared_ptr<char> alive_ = std::make_shared<char>();  // goes with us; posted tasks look
+    Lifetime lifetime_;
     Nanos last_tick_ = 0;
     Nanos calls_until_ = 0;
     Nanos passed_on_at_ = 0;                       // what is remembered of the others' disks

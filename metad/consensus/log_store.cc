@@ -174,9 +174,7 @@ void LogStore::start_queue(Loop& loop) {
 
 void LogStore::when_written(std::function<void(const Status&)> done) {
     queue_->files.queue().when_written(
-        [this, alive = std::weak_ptr(alive_), done = std::move(done)] {
-            if (!alive.expired()) done(poison(queue_->failure));
-        });
+        lifetime_.guard([this, done = std::move(done)] { done(poison(queue_->failure)); }));
 }
 
 bool LogStore::is_stalled() const { return queue_->files.queue().is_stalled(); }

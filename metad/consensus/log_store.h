@@ -19,6 +19,7 @@
 #include <vector>
 
 #include "common/base/bytes.h"
+#include "common/base/lifetime.h"
 #include "common/base/limits.h"
 #include "common/env/file_system.h"
 #include "metad/consensus/log_format.h"
@@ -143,7 +144,7 @@ private:
     FileSystem& fs_;
     LogStoreOptions options_;
     std::shared_ptr<LogQueue> queue_;  // null while opening, and in offline tools
-    const std::shared_ptr<char> alive_ = std::make_shared<char>();
+    Lifetime lifetime_;
     std::map<uint64_t, Segment> segments_;  // the last one is written to
     std::deque<BatchRef> refs_;             // of the entries after the floor, in order
     raft::SnapshotDescriptor floor_;

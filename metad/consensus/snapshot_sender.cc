@@ -29,7 +29,6 @@ SnapshotSender::SnapshotSender(Loop& loop,
       head_(head),
       done_(std::move(done)),
       chains_{0},
-      alive_(std::make_shared<char>()),
       retry_(loop) {}
 
 SnapshotSender::~SnapshotSender() = default;
@@ -56,9 +55,7 @@ void SnapshotSender::send_piece() {
     links_.call_piece(head_,
                       std::move(piece),
                       last ? kLastPieceTimeout : kPieceTimeout,
-                      [this, alive = std::weak_ptr<char>(alive_)](RpcReply reply) {
-                          if (!alive.expired()) answered(std::move(reply));
-                      });
+                      lifetime_.guard([this](RpcReply reply) { answered(std::move(reply)); }));
 }
 
 void SnapshotSender::answered(RpcReply reply) {
@@ -84,9 +81,7 @@ void SnapshotSender::try_again() {
 }
 
 void SnapshotSender::end(bool delivered) {
-    loop_.post([done = done_, delivered, alive = std::weak_ptr<char>(alive_)] {
-        if (!alive.expired()) done(delivered);
-    });
+    loop_.post(lifetime_.guard([done = done_, delivered] { done(delivered); }));
 }
 
 bool SnapshotSenders::offer(NodeId follower, LogIndex floor) {
@@ -103,9 +98,7 @@ void SnapshotSenders::start() {
     for (const raft::SnapshotNeed& need : std::exchange(needs_, {})) {
         pinning_for_.insert(need.follower);
         raft_.state().checkpoint(
-            [this, need, alive = std::weak_ptr<char>(alive_)](const Result<LogIndex>&) {
-                if (!alive.expired()) pinned(need);
-            });
+            lifetime_.guard([this, need](const Result<LogIndex>&) { pinned(need); }));
     }
 }
 

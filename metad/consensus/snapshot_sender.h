@@ -13,6 +13,7 @@
 #include <set>
 #include <vector>
 
+#include "common/base/lifetime.h"
 #include "common/env/loop.h"
 #include "common/rpc/peer.h"
 #include "metad/consensus/durable_raft.h"
@@ -50,7 +51,7 @@ private:
     std::function<void(bool)> done_;
     std::vector<uint64_t> chains_;  // [i] = chain before piece i
     int failures_ = 0;              // in a row
-    std::shared_ptr<char> alive_;   // goes with us; late answers look at it
+    Lifetime lifetime_;
     Timer retry_;
 };
 
@@ -89,7 +90,7 @@ private:
     std::map<NodeId, std::unique_ptr<SnapshotSender>> streams_;
     std::map<NodeId, uint64_t> snapshot_bytes_;  // the last one for each follower
     uint64_t last_stream_ = 0;
-    std::shared_ptr<char> alive_ = std::make_shared<char>();  // goes with us
+    Lifetime lifetime_;
 };
 
 }  // namespace lumeofs::consensus

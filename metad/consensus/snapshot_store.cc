@@ -178,10 +178,9 @@ void SnapshotReceiver::take(const SnapshotPieceHead& head, View bytes, const Res
     }
     arrived_ = head;
     waiters_.push_back(responder);
-    store_.finish([this, head, alive = std::weak_ptr<char>(alive_)](
-                      const Result<raft::SnapshotDescriptor>& snapshot) {
-        if (!alive.expired()) checked(head, snapshot);
-    });
+    store_.finish(lifetime_.guard([this, head](const Result<raft::SnapshotDescriptor>& snapshot) {
+        checked(head, snapshot);
+    }));
 }
 
 void SnapshotReceiver::checked(const SnapshotPieceHead& head,

@@ -28,6 +28,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/lifetime.h"
 #include "common/env/file_system.h"
 #include "common/env/loop.h"
 #include "common/rpc/peer.h"
@@ -105,7 +106,7 @@ private:
     Events events_;
     std::optional<SnapshotPieceHead> arrived_, ended_;  // all bytes are here; the last one that was
     std::vector<Responder> waiters_;                    // of arrived_
-    std::shared_ptr<char> alive_ = std::make_shared<char>();  // goes with us
+    Lifetime lifetime_;
 };
 
 }  // namespace lumeofs::consensus

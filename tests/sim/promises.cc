@@ -55,7 +55,6 @@ void Promises::tick() {
             watched.start = client.starts;
             // A session that it lost while it was being mounted was nobody's.
             watched.sessions_lost = client.vfs->status().sessions_lost;
-            watched.alive = std::make_shared<char>();
         }
         touch(watched, client, now);
         sessions(watched, client, now);
@@ -144,7 +143,7 @@ void Promises::probe(Watched& watched, Process& client, Nanos now) {
 void Promises::ask(Watched& watched, Process& client) {
     watched.asking = true;
     watched.asked = cluster_.world.now();
-    auto answered = [this, &watched, alive = std::weak_ptr<char>(watched.alive)] {
+    auto answered = [this, &watched, alive = watched.lifetime.watch()] {
         if (alive.expired()) return false;
         watched.asking = false;
         watched.asked = cluster_.world.now();

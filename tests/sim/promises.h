@@ -12,6 +12,7 @@
 #include <memory>
 #include <vector>
 
+#include "common/base/lifetime.h"
 #include "tests/support/world/cluster.h"
 
 namespace lumeofs::sim {
@@ -38,7 +39,7 @@ private:
         bool asking = false;
         Nanos asked = 0;
         Nanos slow_at = 0;  // when one was last seen to take long
-        std::shared_ptr<char> alive;
+        Lifetime lifetime;
     };
     void touch(Watched& watched, const Process& client, Nanos now);
     void sessions(Watched& watched, const Process& client, Nanos now);

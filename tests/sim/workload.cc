@@ -60,9 +60,7 @@ bool Actor::troubled(const Status& status, const std::vector<Errc>& allowed, con
         if (!status.is_ok()) {
             // Not at once: a session that is being lost, or a full disk, may fail
             // everything for a while.
-            process().loop->after(kSecond, [this, alive = std::weak_ptr<char>(alive_)] {
-                if (!alive.expired()) done();
-            });
+            process().loop->after(kSecond, lifetime_.guard([this] { done(); }));
             return true;
         }
     }
@@ -77,7 +75,7 @@ bool Actor::troubled(const Status& status, const std::vector<Errc>& allowed, con
 
 std::function<void(Status)> Actor::want_ok(Step next, std::vector<Errc> allowed, Step instead) {
     return [this,
-            alive = std::weak_ptr<char>(alive_),
+            alive = lifetime_.watch(),
             next = std::move(next),
             allowed = std::move(allowed),
             instead = std::move(instead)](const Status& status) {
@@ -90,14 +88,14 @@ std::function<void(Status)> Actor::want_ok(Step next, std::vector<Errc> allowed,
 }
 
 void Actor::client_started() {
-    alive_ = std::make_shared<char>();
+    lifetime_.restart();
     op_epoch_ = epoch();
     began_ = cluster_.world.now();
     done();
 }
 
 void Actor::client_died() {
-    alive_.reset();
+    lifetime_.end();
     kept_.clear();
     shared_.history.session_over(client_, cluster_.world.now());
     shared_.modes.session_over(client_);
@@ -125,9 +123,7 @@ void Actor::done() {
     if (!cluster_.violation().empty()) return;
     const Nanos pause = static_cast<Nanos>(random_.below(
         static_cast<uint64_t>(random_.chance(1, 20) ? 3 * kSecond : shared_.pause_max)));
-    process().loop->after(pause, [this, alive = std::weak_ptr<char>(alive_)] {
-        if (!alive.expired()) next();
-    });
+    process().loop->after(pause, lifetime_.guard([this] { next(); }));
 }
 
 void Actor::setup() {
@@ -179,9 +175,7 @@ void Actor::next() {
     if (recovering_needed_ && may_private) return recover();
     if (finishing_) {
         if (!may_private) {
-            process().loop->after(kSecond, [this, alive = std::weak_ptr<char>(alive_)] {
-                if (!alive.expired()) next();
-            });
+            process().loop->after(kSecond, lifetime_.guard([this] { next(); }));
             return;
         }
         if (++last_steps_ > kLastSteps) return final_checks(0);

@@ -22,6 +22,7 @@
 #include <string>
 #include <vector>
 
+#include "common/base/lifetime.h"
 #include "tests/sim/history.h"
 #include "tests/sim/modes.h"
 #include "tests/sim/pending_files.h"
@@ -169,7 +170,7 @@ private:
     const uint64_t shift_;  // where in private files the modelled bytes begin
     Prng random_;
     Prng aside_;  // of the modes and the log
-    std::shared_ptr<char> alive_;
+    Lifetime lifetime_ = Lifetime::inactive();
     const char* doing_ = "nothing";
     Nanos began_ = 0;
     uint64_t op_epoch_ = 0;
@@ -194,7 +195,7 @@ std::function<void(Result<T>)> Actor::want(std::function<void(T)> next,
                                            std::vector<Errc> allowed,
                                            std::function<void()> instead) {
     return [this,
-            alive = std::weak_ptr<char>(alive_),
+            alive = lifetime_.watch(),
             next = std::move(next),
             allowed = std::move(allowed),
             instead = std::move(instead)](Result<T> result) {

@@ -11,7 +11,9 @@
 
 #include "chunkd/replication/base/configuration.h"
 #include "chunkd/store/chunk_store.h"
+#include "common/base/cluster_format.h"
 #include "common/base/ids.h"
+#include "common/base/lifetime.h"
 #include "common/env/loop.h"
 #include "common/rpc/peer.h"
 #include "common/wire/messages.h"
@@ -59,14 +61,6 @@ struct ReplicationStats {
     uint64_t repaired_blocks = 0;
 };
 
-// Wraps a callback so that it does nothing once its owner is gone.
-template <typename Owner, typename F>
-auto guarded_by(std::weak_ptr<Owner> owner, F callback) {
-    return [owner = std::move(owner), callback = std::move(callback)](auto&&... args) {
-        if (const auto alive = owner.lock()) callback(std::forward<decltype(args)>(args)...);
-    };
-}
-
 using Use = store::Access::Use;
 
 // Of repair, moves and erasure coding, in blocks.
@@ -98,8 +92,8 @@ public:
     virtual Incarnation incarnation() const = 0;
     // Of the cluster: writes wait while the configuration has fewer members.
     virtual uint32_t min_write_replicas() const = 0;
-    // From cluster format 2 on, all chunkds understand families and lost blocks.
-    virtual bool has_format_2() const = 0;
+    // All chunkds understand the features of this format.
+    virtual ClusterFormat format() const = 0;
     //   I29  With keys a chunkd takes epochs and members from metad alone. Another chunkd's word
     //        only makes it ask.
     virtual bool believes_peers() const = 0;
@@ -143,19 +137,15 @@ public:
     virtual void repair(ChunkId chunk, const std::vector<uint32_t>& blocks, StatusDone done) = 0;
 
     // For callbacks of the store, which outlives the driver of a volume.
-    template <typename F>
-    auto while_alive(F callback) {
-        return guarded_by(std::weak_ptr(lifetime_), std::move(callback));
-    }
-    std::weak_ptr<char> lifetime() const { return lifetime_; }
+    const Lifetime& lifetime() const { return lifetime_; }
     // See ChunkStore::prepare().
     template <typename F>
     bool prepare(const store::Access& access, F retry) {
-        return store().prepare(access, while_alive(std::move(retry)));
+        return store().prepare(access, lifetime_.guard(std::move(retry)));
     }
 
 private:
-    const std::shared_ptr<char> lifetime_ = std::make_shared<char>();
+    Lifetime lifetime_;
 };
 
 }  // namespace lumeofs::replication

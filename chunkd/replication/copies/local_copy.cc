@@ -23,8 +23,7 @@ Status LocalCopy::load() {
     commit_point_ = meta.commit_point;
     // An earlier state machine of this chunk may have left records in the disk's queue.
     const auto queued = [this, name = applied_](const Status& status) { synced(name, status); };
-    if (host_.store().await_durable(chunk_,
-                                    host_.while_alive(guarded_by(std::weak_ptr(alive_), queued)))) {
+    if (host_.store().await_durable(chunk_, host_.lifetime().guard(lifetime_.guard(queued)))) {
         durable_ = {};
         ++unsynced_;
     }
@@ -195,13 +194,15 @@ Status LocalCopy::write(store::WriteRecord record,
     if (is_empty || record.blob) record.version_vector = hints.encode_with(versions_);
     // Only who serves can still refuse it.
     record.admitted = role_ == Role::member || role_ == Role::recovering;
-    auto answered = [this, name, done = std::move(done), alive = std::weak_ptr<char>(alive_)](
-                        const Status& status) {
-        if (!alive.expired()) synced(name, status);
-        if (done) done(status);
-    };
-    LFS_TRY(host_.store().write(
-        std::move(record), std::move(payload), host_.while_alive(std::move(answered)), bad_blocks));
+    auto answered =
+        [this, name, done = std::move(done), alive = lifetime_.watch()](const Status& status) {
+            if (!alive.expired()) synced(name, status);
+            if (done) done(status);
+        };
+    LFS_TRY(host_.store().write(std::move(record),
+                                std::move(payload),
+                                host_.lifetime().guard(std::move(answered)),
+                                bad_blocks));
     ++unsynced_;
     hints_ = hints;
     if (name.sequence == 0) return Status();

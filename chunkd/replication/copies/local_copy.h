@@ -20,6 +20,7 @@
 #include "chunkd/replication/copies/outbox.h"
 #include "chunkd/replication/copies/taken_writes.h"
 #include "chunkd/replication/copies/write_plan.h"
+#include "common/base/lifetime.h"
 
 namespace lumeofs::replication {
 
@@ -142,7 +143,7 @@ private:
     Voids voids_;
     uint64_t unsynced_ = 0;  // records whose answer from the disk is awaited
     std::multimap<WriteName, StatusDone> waiting_;
-    std::shared_ptr<char> alive_ = std::make_shared<char>();
+    Lifetime lifetime_;
 };
 
 }  // namespace lumeofs::replication

@@ -8,18 +8,18 @@
 
 #include <functional>
 #include <map>
-#include <memory>
 #include <set>
 #include <vector>
 
 #include "chunkd/replication/base/context.h"
+#include "common/base/lifetime.h"
 
 namespace lumeofs::replication {
 
 inline constexpr size_t kGathersPerMessage = 256;
 inline constexpr size_t kListedInDoubt = 16 * 1024;  // of a returning primary's chunks, at once
 
-class Outbox : public std::enable_shared_from_this<Outbox> {
+class Outbox : public SharedLifetime<Outbox> {
 public:
     struct Events {
         // Metad has said this: to be adopted.
@@ -56,10 +56,6 @@ private:
         GatherDone done;
     };
 
-    template <typename F>
-    auto guarded(F callback) {
-        return guarded_by(weak_from_this(), std::move(callback));
-    }
     void at_end(bool* asked, void (Outbox::*run)());
     void say(NodeId node, Errc why, ChunkId chunk);
     void send_gathers();

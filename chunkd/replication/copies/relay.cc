@@ -120,7 +120,8 @@ void Relay::verify(const Key& key, const Bytes& seal, const Task& retry) {
         }
         retry();
     };
-    loop_.offload([=] { *fits = auth::fits_seal(payload.view(), seal); }, host_.while_alive(done));
+    loop_.offload([=] { *fits = auth::fits_seal(payload.view(), seal); },
+                  host_.lifetime().guard(done));
 }
 
 void Relay::watch() {

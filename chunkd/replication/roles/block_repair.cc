@@ -26,7 +26,7 @@ void BlockRepair::repair(ChunkId chunk, const std::vector<uint32_t>& blocks, Sta
     job.waiters.push_back(std::move(done));
     if (!fresh) return;
     host_.stats().corrupt_blocks += blocks.size();
-    host_.loop().post(guarded([this, chunk] {
+    host_.loop().post(lifetime_.guard([this, chunk] {
         auto copy = look_(chunk);
         if (!copy.is_ok()) return finish(chunk, copy.status());
         if (!copy->tracking_elsewhere) host_.store().track_writes(chunk, true);
@@ -35,7 +35,7 @@ void BlockRepair::repair(ChunkId chunk, const std::vector<uint32_t>& blocks, Sta
 }
 
 void BlockRepair::later(ChunkId chunk) {
-    host_.loop().after(kTryAgain, guarded([this, chunk] { next_try(chunk); }));
+    host_.loop().after(kTryAgain, lifetime_.guard([this, chunk] { next_try(chunk); }));
 }
 
 void BlockRepair::next_try(ChunkId chunk) {
@@ -86,7 +86,7 @@ void BlockRepair::next_try(ChunkId chunk) {
                               wire::encode<wire::CompareBlocks>(message),
                               {},
                               kRpcTimeout,
-                              guarded([this, chunk, node, first, count](RpcReply reply) {
+                              lifetime_.guard([this, chunk, node, first, count](RpcReply reply) {
                                   fetched(chunk, node, first, count, std::move(reply));
                               }));
 }
@@ -122,13 +122,14 @@ void BlockRepair::rewrite(ChunkId chunk, const store::BlockData& blocks, const W
     const auto count = static_cast<uint32_t>(blocks.plain.size());
     store::Access access{chunk, first * kBlockSize, count * kBlockSize, Use::change};
     access.plain = blocks.plain;
-    if (!host_.prepare(access, guarded([=, this] { rewrite(chunk, blocks, as_of); }))) return;
+    if (!host_.prepare(access, lifetime_.guard([=, this] { rewrite(chunk, blocks, as_of); })))
+        return;
     // If a filling has restarted the tracking, a write newer than these blocks may be unknown.
     const auto job = jobs_.find(chunk);
     if (job == jobs_.end() || job->second.period != host_.store().tracking_period(chunk))
         return later(chunk);
     const Status status = host_.store().rewrite_blocks(
-        chunk, blocks, as_of, 0, guarded([this, chunk, first, count](const Status& result) {
+        chunk, blocks, as_of, 0, lifetime_.guard([this, chunk, first, count](const Status& result) {
             rewritten(chunk, first, count, result);
         }));
     if (!status.is_ok()) later(chunk);

@@ -12,12 +12,12 @@
 
 #include <cstdint>
 #include <map>
-#include <memory>
 #include <optional>
 #include <set>
 #include <vector>
 
 #include "chunkd/replication/roles/confirmation.h"
+#include "common/base/lifetime.h"
 
 namespace lumeofs::replication {
 
@@ -48,10 +48,6 @@ private:
         std::optional<uint64_t> period;  // of the store's tracking, at the last request
         uint32_t tries = 0;
     };
-    template <typename F>
-    auto guarded(F callback) {
-        return guarded_by(std::weak_ptr<char>(alive_), std::move(callback));
-    }
     void next_try(ChunkId chunk);
     void later(ChunkId chunk);
     void fetched(ChunkId chunk, NodeId from, uint32_t first, uint32_t count, RpcReply reply);
@@ -68,7 +64,7 @@ private:
         Nanos seen = 0;  // last; a block that went bad much later has its own time
     };
     std::map<ChunkId, Hopeless> hopeless_;
-    std::shared_ptr<char> alive_ = std::make_shared<char>();
+    Lifetime lifetime_;
 };
 
 // The other side: blocks that another member has lost, from our copy.

@@ -17,12 +17,13 @@
 #include "chunkd/replication/roles/client_requests.h"
 #include "chunkd/replication/roles/confirmation.h"
 #include "chunkd/replication/roles/following.h"
+#include "common/base/lifetime.h"
 
 namespace lumeofs::replication {
 
 class Primaryship;
 
-class ChunkReplica : public std::enable_shared_from_this<ChunkReplica> {
+class ChunkReplica : public SharedLifetime<ChunkReplica> {
 public:
     ChunkReplica(ReplicaHost& host, ChunkId chunk);
     ~ChunkReplica();
@@ -93,12 +94,6 @@ public:
     // This primary went just after a write, and has not asked us about this chunk since.
     bool doubts(NodeId primary) const;
     bool has_pending_of(const std::function<bool(SessionId)>& fenced) const;
-
-    // Wraps a callback so that it does nothing once this object is forgotten.
-    template <typename F>
-    auto guarded(F callback) {
-        return guarded_by(weak_from_this(), std::move(callback));
-    }
 
 private:
     void enter_role();

@@ -98,7 +98,11 @@ void Cloning::fetch(const Piece& piece) {
         if (has_failed(named.code())) return pieces_.push_front(piece);
         if (!named->data.empty()) write(piece, std::move(*named));
     };
-    salvage(origin_, piece.offset, piece.length, host_.has_format_2(), lead_.guarded(fetched));
+    salvage(origin_,
+            piece.offset,
+            piece.length,
+            host_.format().has(Feature::lost_blocks),
+            lead_.guarded(fetched));
 }
 
 void Cloning::fetch_sums(const Piece& piece) {

@@ -44,8 +44,8 @@ void Filling::give_up(Errc why) {
 
 // A callback does nothing once this try, or the primaryship, is over.
 template <typename F>
-auto Filling::guarded(F callback) {
-    return lead_.guarded(guarded_by(weak_from_this(), std::move(callback)));
+auto Filling::during_attempt(F callback) {
+    return lead_.guarded(guarded(std::move(callback)));
 }
 
 void Filling::tick(Nanos now) {
@@ -68,7 +68,7 @@ void Filling::tick(Nanos now) {
 
 void Filling::compare(bool start) {
     asking_ = true;
-    const auto retry = guarded([this, start] {
+    const auto retry = during_attempt([this, start] {
         asking_ = false;
         if (stage_ != Stage::giving_up) compare(start);
     });
@@ -80,7 +80,7 @@ void Filling::compare(bool start) {
     message.incarnation = host_.incarnation().value;
     message.fill = number_;
     message.start = start;
-    if (start && host_.has_format_2())
+    if (start && host_.format().has(Feature::chunk_families))
         message.sharing_group = store::Sharing::group(host_.store(), copy_.chunk()).value;
     message.first = next_block_;
     message.count = std::min(kCompareStep, static_cast<uint32_t>(kBlocksPerChunk - next_block_));
@@ -90,7 +90,7 @@ void Filling::compare(bool start) {
         wire::encode<wire::CompareBlocks>(message),
         {},
         kCallTimeout,
-        guarded([this, start](const RpcReply& reply) { compared(start, reply); }));
+        during_attempt([this, start](const RpcReply& reply) { compared(start, reply); }));
 }
 
 void Filling::compared(bool start, const RpcReply& rpc) {
@@ -144,7 +144,7 @@ void Filling::compared(bool start, const RpcReply& rpc) {
 void Filling::copy() {
     while (!runs_.empty() && copies_ < kCopiesInFlight && !repairing_ && !fetching_) {
         Run run = take_run();
-        const auto retry = guarded([this] {
+        const auto retry = during_attempt([this] {
             fetching_ = false;
             copy();
         });
@@ -224,7 +224,7 @@ Result<store::BlockData> Filling::lost_block(uint32_t block) {
 
 void Filling::repair(const std::vector<uint32_t>& bad) {
     repairing_ = true;
-    host_.repair(copy_.chunk(), bad, guarded([this, bad](const Status& status) {
+    host_.repair(copy_.chunk(), bad, during_attempt([this, bad](const Status& status) {
                      repairing_ = false;
                      if (status.code() == Errc::nodata) {
                          lost_.insert(bad.begin(), bad.end());
@@ -253,12 +253,13 @@ void Filling::send(const Run& run, store::BlockData blocks, const wire::Relative
     ++copies_;
     sent_bytes_ += blocks.data.size();
     host_.stats().filled_blocks += blocks.data.size() / kBlockSize;
-    host_.outside().call_node(node_,
-                              Method::copy_blocks,
-                              wire::encode<wire::CopyBlocks>(message),
-                              blocks.data,
-                              kCallTimeout,
-                              guarded([this, run](const RpcReply& reply) { copied(run, reply); }));
+    host_.outside().call_node(
+        node_,
+        Method::copy_blocks,
+        wire::encode<wire::CopyBlocks>(message),
+        blocks.data,
+        kCallTimeout,
+        during_attempt([this, run](const RpcReply& reply) { copied(run, reply); }));
 }
 
 void Filling::copied(const Run& run, const RpcReply& rpc) {
@@ -312,10 +313,11 @@ void Filling::join_done(bool ok) {
     if (!ok) done.errc = static_cast<uint16_t>(broke_off_);
     wire::NodeOpUnion op;
     op.Set(std::move(done));
-    host_.outside().call_metad(
-        std::move(op), kJoinTimeout, guarded([this, ok](const Result<wire::ConfigReplyT>& result) {
-            joined(ok, result);
-        }));
+    host_.outside().call_metad(std::move(op),
+                               kJoinTimeout,
+                               during_attempt([this, ok](const Result<wire::ConfigReplyT>& result) {
+                                   joined(ok, result);
+                               }));
 }
 
 void Filling::joined(bool ok, const Result<wire::ConfigReplyT>& result) {

@@ -23,19 +23,19 @@
 #pragma once
 
 #include <deque>
-#include <memory>
 #include <optional>
 #include <set>
 #include <utility>
 
 #include "chunkd/replication/copies/local_copy.h"
 #include "chunkd/replication/copies/other_copy.h"
+#include "common/base/lifetime.h"
 
 namespace lumeofs::replication {
 
 class Primaryship;
 
-class Filling : public std::enable_shared_from_this<Filling> {
+class Filling : public SharedLifetime<Filling> {
 public:
     Filling(ReplicaHost& host, Primaryship& lead, LocalCopy& copy, NodeId node)
         : host_(host), lead_(lead), copy_(copy), node_(node), number_(host.next_number()) {}
@@ -59,7 +59,7 @@ private:
     enum class Stage : uint8_t { starting, comparing, finishing, giving_up };
 
     template <typename F>
-    auto guarded(F callback);
+    auto during_attempt(F callback);
     void compare(bool start);
     void compared(bool start, const RpcReply& reply);
     void copy();

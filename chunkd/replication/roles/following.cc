@@ -347,9 +347,8 @@ void Following::on_copy(NodeId sender,
         blocks,
         as_of,
         message.length,
-        host_.while_alive([this, self = replica_.shared_from_this(), answer](const Status& result) {
-            answer(reply(result), {});
-        }));
+        host_.lifetime().guard([this, self = replica_.shared_from_this(), answer](
+                                   const Status& result) { answer(reply(result), {}); }));
     if (!status.is_ok()) answer(reply(status), {});
 }
 

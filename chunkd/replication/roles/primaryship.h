@@ -37,10 +37,11 @@
 #include "chunkd/replication/roles/recovery.h"
 #include "chunkd/replication/roles/room.h"
 #include "chunkd/replication/roles/window.h"
+#include "common/base/lifetime.h"
 
 namespace lumeofs::replication {
 
-class Primaryship : public std::enable_shared_from_this<Primaryship> {
+class Primaryship : public SharedLifetime<Primaryship> {
 public:
     Primaryship(ReplicaHost& host, ChunkReplica& replica);
     Primaryship(const Primaryship&) = delete;
@@ -104,12 +105,6 @@ public:
     Loss& loss() { return loss_; }
     Room& room() { return room_; }
     Cloning* cloning() { return cloning_.get(); }  // null: the chunk has no origin
-
-    // Wraps a callback so that it does nothing once this primaryship is over.
-    template <typename F>
-    auto guarded(F callback) {
-        return guarded_by(weak_from_this(), std::move(callback));
-    }
 
 private:
     // Those who wait for one write.

@@ -17,14 +17,14 @@ void Shards::offer(const Stripe& stripe, const Task& done, int tries) {
     const auto answered = [=, this](const RpcReply& reply) {
         const Errc code = reply.status.code();
         if (code == Errc::ok || code == Errc::inval || code == Errc::corrupt) return done();
-        host_.loop().after(kSecond, guarded([=, this] { offer(stripe, done, tries + 1); }));
+        host_.loop().after(kSecond, lifetime_.guard([=, this] { offer(stripe, done, tries + 1); }));
     };
     host_.outside().call_node(stripe.nodes[shard],
                               Method::put_shard,
                               wire::encode<wire::ShardBlocks>(shard_message(former, {shard, 0, 0})),
                               {},
                               kRpcTimeout,
-                              guarded(answered));
+                              lifetime_.guard(answered));
 }
 
 void Shards::take_offer(const wire::ShardBlocksT& message, const StatusDone& done) {

@@ -43,7 +43,7 @@ void answer_error(const ChunkAnswer& answer, const Status& status) {
 }  // namespace
 
 store::Lineage shard_lineage(const ReplicaHost& host, const wire::OrderT& order) {
-    if (!host.has_format_2()) return {};
+    if (!host.format().has(Feature::chunk_families)) return {};
     const wire::ChunkGrantT& chunk = *order.grant;
     if (order.shard_family != 0) return {ChunkId{~order.shard_family}, chunk.branch};
     return {ChunkId{~(chunk.family != 0 ? chunk.family : chunk.chunk)}, chunk.branch};
@@ -99,7 +99,7 @@ void Shards::on_request(RpcRequest request) {
     if (!stripe) return to.reply(stripe.status());
     const store::DiskLoad load = host_.store().load(stripe->id);
     if (!load.can_read()) return to.reply(Status(Errc::busy, "the disk is not ready"));
-    to.report_progress([&store = host_.store(), id = stripe->id, alive = host_.lifetime()] {
+    to.report_progress([&store = host_.store(), id = stripe->id, alive = host_.lifetime().watch()] {
         return !alive.expired() && !store.load(id).stalled;
     });
     if (request.method == static_cast<uint16_t>(Method::put_shard)) {
@@ -149,10 +149,10 @@ void Shards::append(const wire::ShardBlocksT& message,
     const bool is_last = message.first + message.count == table_of(stripe, 0).end();
     store::BlockData blocks{message.first, payload, message.checksums, message.holes, {}};
     blocks.deduplicate = true;
-    own_.write(id, blocks, guarded([this, id, is_last, done](const Status& status) {
-                   if (status.is_ok() && is_last) return own_.finish(id, done);
-                   done(status);
-               }));
+    own_.write(id, blocks, lifetime_.guard([this, id, is_last, done](const Status& status) {
+        if (status.is_ok() && is_last) return own_.finish(id, done);
+        done(status);
+    }));
 }
 
 void Shards::remove(ChunkId id, const StatusDone& done) {
@@ -183,7 +183,7 @@ void Shards::mend(const ShardOrder& order, CountDone done) {
 // Another shard of the stripe is here, and metad does not know it: this disk is older than a move,
 // or the metadata is [18]. That shard goes only if K others are there without it.
 void Shards::make_way(const MendingPtr& job) {
-    const auto removed = guarded([this, job](const Status& status) {
+    const auto removed = lifetime_.guard([this, job](const Status& status) {
         if (is_on(job)) status.is_ok() ? begin(job) : end(job, status);
     });
     const auto way = StripeReader::Way::holder_last;
@@ -218,7 +218,7 @@ void Shards::heal(ChunkId id, const std::vector<uint32_t>& bad, StatusDone done)
     host_.outside().call_metad(
         std::move(op),
         kRpcTimeout,
-        guarded([this, job, id](const Result<wire::ConfigReplyT>& reply) {
+        lifetime_.guard([this, job, id](const Result<wire::ConfigReplyT>& reply) {
             if (!reply || reply->errc != 0) return end(job, Status(Errc::unavailable));
             auto stripe =
                 stripe_of(reply->grants.empty() ? nullptr : reply->grants[0]->stripe.get());
@@ -238,7 +238,7 @@ bool Shards::is_on(const MendingPtr& job) const {
 }
 
 void Shards::go_on(const MendingPtr& job) {
-    host_.loop().post(guarded([this, job] {
+    host_.loop().post(lifetime_.guard([this, job] {
         if (!is_on(job)) return;
         // Marks the shard as incomplete, so its relatives look beyond it for units to share.
         host_.store().track_writes(job->stripe.id, true);
@@ -285,10 +285,10 @@ void Shards::mend_next(const MendingPtr& job) {
         return renew(job, table_of(job->stripe, job->shard), [this, job](const Status& status) {
             if (!status.is_ok()) return end(job, status);
             job->next.reset();
-            own_.finish(job->stripe.id, guarded([this, job](const Status& durable) {
-                            if (!durable.is_ok()) return end(job, durable);
-                            go_on(job);
-                        }));
+            own_.finish(job->stripe.id, lifetime_.guard([this, job](const Status& durable) {
+                if (!durable.is_ok()) return end(job, durable);
+                go_on(job);
+            }));
         });
     }
     const ShardRange range{
@@ -366,9 +366,9 @@ void Shards::write(const MendingPtr& job, const store::BlockData& blocks, const 
         id, static_cast<uint32_t>(blocks.first_block), blocks.plain.size(), Use::write);
     access.plain = blocks.plain;
     if (!is_on(job) || !host_.prepare(access, [=, this] { write(job, blocks, done); })) return;
-    own_.write(id, blocks, guarded([this, job, done](const Status& status) {
-                   if (is_on(job)) done(status);
-               }));
+    own_.write(id, blocks, lifetime_.guard([this, job, done](const Status& status) {
+        if (is_on(job)) done(status);
+    }));
 }
 
 void Shards::end(const MendingPtr& job, const Status& status) {

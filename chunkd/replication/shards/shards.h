@@ -9,6 +9,7 @@
 
 #include "chunkd/replication/roles/client_requests.h"
 #include "chunkd/replication/shards/stripe_reader.h"
+#include "common/base/lifetime.h"
 
 namespace lumeofs::replication {
 
@@ -45,10 +46,7 @@ public:
     // Before a removal: the shard's new holder takes the blocks that it could not rebuild.
     void offer(const Stripe& stripe, const Task& done, int tries = 0);
 
-    template <typename F>
-    auto guarded(F callback) {
-        return guarded_by(std::weak_ptr<char>(alive_), std::move(callback));
-    }
+    const Lifetime& lifetime() const { return lifetime_; }
 
 private:
     static constexpr uint32_t kMendedAtOnce = 256;  // blocks
@@ -86,7 +84,7 @@ private:
     ShardStore own_;
     StripeReader reader_{host_, own_};
     std::map<ChunkId, MendingPtr> mendings_;
-    std::shared_ptr<char> alive_ = std::make_shared<char>();
+    Lifetime lifetime_;
 };
 
 }  // namespace lumeofs::replication

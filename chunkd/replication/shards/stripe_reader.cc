@@ -150,16 +150,15 @@ void StripeReader::ask_more(const SearchPtr& search) {
     if (!search->done) return;
     if (search->asked.empty()) return give_up(*search);
     if (std::exchange(search->is_timed, true)) return;
-    host_.loop().after(kAskAllShards, guarded([this, weak = std::weak_ptr(search)] {
-                           const SearchPtr slow = weak.lock();
-                           if (!slow || !slow->done) return;
-                           for (uint32_t shard : slow->asked) {
-                               avoid_until_[slow->stripe.nodes[shard]] =
-                                   host_.loop().now() + kAvoidHolder;
-                           }
-                           slow->is_late = true;
-                           ask_more(slow);
-                       }));
+    host_.loop().after(kAskAllShards, lifetime_.guard([this, weak = std::weak_ptr(search)] {
+        const SearchPtr slow = weak.lock();
+        if (!slow || !slow->done) return;
+        for (uint32_t shard : slow->asked) {
+            avoid_until_[slow->stripe.nodes[shard]] = host_.loop().now() + kAvoidHolder;
+        }
+        slow->is_late = true;
+        ask_more(slow);
+    }));
 }
 
 void StripeReader::ask(const SearchPtr& search, uint32_t shard) {
@@ -173,7 +172,7 @@ void StripeReader::ask(const SearchPtr& search, uint32_t shard) {
         wire::encode<wire::ShardBlocks>(shard_message(search->stripe, range)),
         {},
         kRpcTimeout,
-        guarded([this, search, range](RpcReply rpc) {
+        lifetime_.guard([this, search, range](RpcReply rpc) {
             search->asked.erase(range.shard);
             const bool checked = search->is_enough(range.shard);
             answered(search, range.shard, blocks_in(std::move(rpc), range, checked));
@@ -183,7 +182,7 @@ void StripeReader::ask(const SearchPtr& search, uint32_t shard) {
 
 void StripeReader::read_own(const SearchPtr& search, const ShardRange& range) {
     const ChunkId id = search->stripe.id;
-    const auto retry = guarded([this, search, range] {
+    const auto retry = lifetime_.guard([this, search, range] {
         if (search->done) read_own(search, range);
         ask_more(search);
     });

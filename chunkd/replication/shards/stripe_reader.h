@@ -12,6 +12,7 @@
 #include <map>
 
 #include "chunkd/replication/shards/shard_store.h"
+#include "common/base/lifetime.h"
 
 namespace lumeofs::replication {
 
@@ -57,15 +58,10 @@ private:
     void rebuild(Search& search);
     void give_up(Search& search);
 
-    template <typename F>
-    auto guarded(F callback) {
-        return guarded_by(std::weak_ptr<char>(alive_), std::move(callback));
-    }
-
     ReplicaHost& host_;
     ShardStore& own_;
     std::map<NodeId, Nanos> avoid_until_;
-    std::shared_ptr<char> alive_ = std::make_shared<char>();
+    Lifetime lifetime_;
 };
 
 }  // namespace lumeofs::replication

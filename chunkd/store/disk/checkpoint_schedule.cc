@@ -30,18 +30,12 @@ void CheckpointSchedule::consider() {
 
 void CheckpointSchedule::start() {
     if (running()) return;
-    run_ = std::make_shared<char>();
+    run_.restart();
     slice_timer_.start(0, [this] { slice(); });
 }
 
-Task CheckpointSchedule::while_running(Task task) {
-    return [run = std::weak_ptr(run_), task = std::move(task)] {
-        if (!run.expired()) task();
-    };
-}
-
 void CheckpointSchedule::slice_after_writes(size_t writes) {
-    files_.queue().when_written(while_running([this, writes, began = loop_.now()] {
+    files_.queue().when_written(run_.guard([this, writes, began = loop_.now()] {
         const Nanos took = std::max(loop_.now() - began, kMicrosecond);
         const auto fitting = writes * static_cast<size_t>(kSliceTime) / static_cast<size_t>(took);
         slice_writes_ =
@@ -68,7 +62,7 @@ Result<bool> CheckpointSchedule::carry(Checkpoint& checkpoint) {
     bool done = false;
     for (uint32_t pieces = 0; pieces < kSlicePieces && !done && !enough(0); ++pieces) {
         const Task retry =
-            while_running([this, writes] { writes == 0 ? slice() : slice_after_writes(writes); });
+            run_.guard([this, writes] { writes == 0 ? slice() : slice_after_writes(writes); });
         if (!checkpoint.prepare_carry(kPieceBlocks, retry)) return false;
         LFS_TRY(checkpoint.carry_some(kPieceBlocks, &done, enough));
     }
@@ -88,15 +82,15 @@ void CheckpointSchedule::slice() {
             owed_ = 0;
         }
         LFS_ASSIGN(const bool carried, carry(*checkpoint));
-        return carried ? checkpoint->prepare_finish(while_running([this] { slice(); })) : false;
+        return carried ? checkpoint->prepare_finish(run_.guard([this] { slice(); })) : false;
     };
     const Result<bool> may_finish = advance();
     if (may_finish.is_ok() && !*may_finish) {
         under_way_ = std::move(checkpoint);
     } else {
         ignore(ended(may_finish.is_ok() ? checkpoint->finish() : may_finish.status()), "logged");
-        files_.queue().when_written(while_running([this] {
-            run_.reset();
+        files_.queue().when_written(run_.guard([this] {
+            run_.end();
             if (wal_.last_synced() != finished_at_) consider();
             ended_();
         }));
@@ -110,7 +104,7 @@ Status CheckpointSchedule::now() {
     LFS_TRY(log_.flush());
     slice_timer_.stop();
     under_way_.reset();
-    run_.reset();
+    run_.end();
     loop_.post(ended_);
     auto checkpoint = make_();
     Status status = checkpoint->begin();
@@ -141,7 +135,7 @@ void CheckpointSchedule::stop() {
     slice_timer_.stop();
     age_timer_.stop();
     under_way_.reset();
-    run_.reset();
+    run_.end();
 }
 
 }  // namespace lumeofs::store

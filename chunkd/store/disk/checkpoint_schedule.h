@@ -9,6 +9,7 @@
 
 #include "chunkd/store/chunk_store.h"
 #include "chunkd/store/disk/checkpoint.h"
+#include "common/base/lifetime.h"
 
 namespace lumeofs::store {
 
@@ -40,7 +41,7 @@ public:
     void consider();  // the log has grown
     Status now();     // a whole one, blocking
     void start();     // in slices
-    bool running() const { return run_ != nullptr; }
+    bool running() const { return run_.is_active(); }
     bool lacks_space() const { return loop_.now() < not_before_; }
     void stop();
 
@@ -48,7 +49,6 @@ private:
     uint64_t threshold() const;  // of live log bytes
     void slice();
     Result<bool> carry(Checkpoint& checkpoint);
-    Task while_running(Task task);
     void slice_after_writes(size_t writes);
     Status ended(const Status& status);
 
@@ -67,7 +67,7 @@ private:
     Nanos not_before_ = 0;                   // after one that found no space
     uint64_t owed_ = 0;                      // images that the next slice must carry
     size_t slice_writes_ = 1;                // that the disk does in about kSliceTime
-    std::shared_ptr<char> run_;              // from the start of one until its index is durable
+    Lifetime run_ = Lifetime::inactive();    // from the start of one until its index is durable
     Timer slice_timer_;
     Timer age_timer_;
 };

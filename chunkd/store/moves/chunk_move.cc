@@ -48,13 +48,6 @@ ChunkId MovedUnits::owner(uint32_t unit) const {
     return found == owners.end() ? ChunkId{} : found->second;
 }
 
-template <typename F>
-auto ChunkMove::while_running(F callback) {
-    return [running = std::weak_ptr(running_), callback](const auto&... arguments) {
-        if (!running.expired()) callback(arguments...);
-    };
-}
-
 ChunkMove::ChunkMove(Parts parts, ChunkId chunk, bool accepts_damage, Done done)
     : parts_(std::move(parts)),
       id_(chunk),
@@ -65,7 +58,7 @@ ChunkMove::ChunkMove(Parts parts, ChunkId chunk, bool accepts_damage, Done done)
 }
 
 Task ChunkMove::retry() {
-    return while_running([this] { step(); });
+    return running_.guard([this] { step(); });
 }
 
 IoPriority ChunkMove::priority() const {
@@ -280,7 +273,7 @@ Status ChunkMove::hand_over(Chunk& source) {
     if (!to.prepare({id_, 0, 0, Access::Use::write, priority()}, retry())) return ok_status();
     LFS_TRY(check_disks());
     LFS_TRY(to.take_over(
-        source, bad_, while_running([this](const Status& status) { handed_over(status); })));
+        source, bad_, running_.guard([this](const Status& status) { handed_over(status); })));
     parts_.moved.note(*parts_.from, {0, id_});
     parts_.from->chunks().set_hidden(id_, true);
     if (!planted_bug("store.move_acknowledges_early")) parts_.gate.defer_acknowledgements(id_);
@@ -296,15 +289,15 @@ void ChunkMove::handed_over(const Status& status) {
         finish(result);
     };
     if (!status.is_ok()) return release(Status(Errc::nodata, status.text()));
-    parts_.from->discard(id_, while_running([release] { release(ok_status()); }));
+    parts_.from->discard(id_, running_.guard([release] { release(ok_status()); }));
 }
 
 void ChunkMove::abort(const Status& why) {
-    running_ = std::make_shared<char>();
+    running_.restart();
     hold_timer_.stop();
     parts_.gate.release_changes(id_);
     const Status reason = why.code() == Errc::nodata ? Status(Errc::io, why.text()) : why;
-    const Task end = while_running([this, reason] { finish(reason); });
+    const Task end = running_.guard([this, reason] { finish(reason); });
     created_ ? parts_.to->discard(id_, end) : parts_.loop.post(end);
 }
 

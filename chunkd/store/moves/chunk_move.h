@@ -21,6 +21,7 @@
 
 #include "chunkd/store/disk/disk.h"
 #include "chunkd/store/moves/move_gate.h"
+#include "common/base/lifetime.h"
 
 namespace lumeofs::store {
 
@@ -53,8 +54,6 @@ private:
         uint32_t first = 0, end = 0;
     };
 
-    template <typename F>
-    auto while_running(F callback);
     Task retry();
     IoPriority priority() const;
     void step();
@@ -85,7 +84,7 @@ private:
     uint64_t length_ = 0;        // of the source, when piece_ was read
     std::vector<uint32_t> bad_;  // blocks that were copied as unreadable
     Timer hold_timer_;
-    std::shared_ptr<char> running_ = std::make_shared<char>();
+    Lifetime running_;
 };
 
 }  // namespace lumeofs::store

@@ -8,6 +8,7 @@
 
 #include "chunkd/store/moves/chunk_move.h"
 #include "chunkd/store/moves/move_plan.h"
+#include "common/base/lifetime.h"
 
 namespace lumeofs::store {
 namespace {
@@ -78,7 +79,6 @@ private:
     };
     using LaneAt = std::list<Lane>::iterator;
 
-    Task guarded(Task task);
     void pump();
     bool begin_sweep();
     bool is_sweep_wanted() const;
@@ -104,14 +104,8 @@ private:
     uint64_t moved_ = 0;
     Rate chunk_rate_, byte_rate_;
     Timer pause_{loop_};
-    const std::shared_ptr<char> alive_ = std::make_shared<char>();
+    Lifetime lifetime_;
 };
-
-Task Mover::Sweeps::guarded(Task task) {
-    return [alive = std::weak_ptr(alive_), task = std::move(task)] {
-        if (!alive.expired()) task();
-    };
-}
 
 void Mover::Sweeps::restart() {
     if (!source_ && !pause_.running()) moved_ = 0;
@@ -125,7 +119,7 @@ void Mover::Sweeps::pump() {
     for (int count = 0; is_sweep_wanted() && !plan_->is_finished(); ++count) {
         if (lanes_.size() >= kLanesMax || bytes_in_transit(nullptr) >= kChunkSize) return;
         if (count == kGroupsPerTask) return pause_.start(kMillisecond, [this] { pump(); });
-        std::optional<MoveGroup> group = plan_->next(guarded([this] {
+        std::optional<MoveGroup> group = plan_->next(lifetime_.guard([this] {
             is_scanning_ = false;
             pump();
         }));
@@ -134,7 +128,7 @@ void Mover::Sweeps::pump() {
         if (!group) break;
         if (std::shared_ptr<Disk> target = choose_target(*group)) {
             lanes_.push_back({std::move(*group), std::move(target)});
-            loop_.post(guarded([this, lane = std::prev(lanes_.end())] { advance(lane); }));
+            loop_.post(lifetime_.guard([this, lane = std::prev(lanes_.end())] { advance(lane); }));
         } else if (drains_) {
             failure_ = Status(Errc::nospc, "no other disk of this server responds and has space");
         }
@@ -225,7 +219,7 @@ void Mover::Sweeps::advance(LaneAt lane) {
     for (; !chunks.empty() && chunks.front().trash != 0; chunks.pop_front()) {
         const ChunkKey key = chunks.front();
         const Access tables{key.id, 0, kChunkSize, Access::Use::tables, IoPriority::background};
-        const Task retry = guarded([this, lane] { advance(lane); });
+        const Task retry = lifetime_.guard([this, lane] { advance(lane); });
         if (!source_->prefetch().prepare(tables, retry, key.trash)) return;
         lane->moved.note(*source_, key);
     }

@@ -88,21 +88,20 @@ Nanos SimLoop::now() const {
 Nanos SimLoop::wall_now() const { return kWallStart + world_.now() + skew_.wall_offset; }
 
 void SimLoop::schedule() {
-    if (scheduled_ || paused_ || !alive_) return;
+    if (scheduled_ || paused_ || !lifetime_.is_active()) return;
     scheduled_ = true;
     const Nanos when = std::max(busy_until_, world_.now()) +
                        static_cast<Nanos>(world_.random.below(kPostDelayMax));
-    world_.at(when, [this, alive = std::weak_ptr<char>(alive_)] {
-        if (alive.expired()) return;
+    world_.at(when, lifetime_.guard([this] {
         scheduled_ = false;
         if (paused_) return;
         if (world_.now() < busy_until_) return schedule();  // what ran took longer than was known
         run_batch();
-    });
+    }));
 }
 
 void SimLoop::post(Task task) {
-    if (!alive_) return;
+    if (!lifetime_.is_active()) return;
     queue_.push_back(std::move(task));
     ++posted_;
     schedule();
@@ -110,19 +109,17 @@ void SimLoop::post(Task task) {
 
 TimerId SimLoop::after(Nanos delay, Task task) {
     const TimerId id = ++last_timer_;
-    if (!alive_) return id;
+    if (!lifetime_.is_active()) return id;
     if (delay < 0) delay = 0;
     // Local to global time, rounded up so that a timer never rings early by the local clock.
     const Nanos global = delay / (1000 + skew_.drift_permille) * 1000 + 2000;
     auto shared = std::make_shared<Task>(std::move(task));
-    timers_[id] =
-        world_.at(world_.now() + global, [this, id, shared, alive = std::weak_ptr<char>(alive_)] {
-            if (alive.expired()) return;
-            timers_[id] = 0;
-            post([this, id, shared] {
-                if (timers_.erase(id) != 0) (*shared)();
-            });
+    timers_[id] = world_.at(world_.now() + global, lifetime_.guard([this, id, shared] {
+        timers_[id] = 0;
+        post([this, id, shared] {
+            if (timers_.erase(id) != 0) (*shared)();
         });
+    }));
     return id;
 }
 
@@ -135,13 +132,13 @@ void SimLoop::cancel(TimerId timer) {
 }
 
 void SimLoop::at_end_of_batch(Task idle) {
-    if (!alive_) return;
+    if (!lifetime_.is_active()) return;
     idle_.push_back({posted_, std::move(idle)});
     schedule();
 }
 
 void SimLoop::run_due_idle() {
-    const std::weak_ptr<char> alive = alive_;
+    const auto alive = lifetime_.watch();
     while (!alive.expired() && !idle_.empty() && idle_.front().due <= executed_) {
         Task task = std::move(idle_.front().task);
         idle_.pop_front();
@@ -151,7 +148,7 @@ void SimLoop::run_due_idle() {
 
 void SimLoop::run_batch() {
     world_.note(id_);
-    const std::weak_ptr<char> alive = alive_;
+    const auto alive = lifetime_.watch();
     world_.in_batch_ = true;
     run_tasks();
     world_.in_batch_ = false;
@@ -162,7 +159,7 @@ void SimLoop::run_batch() {
 }
 
 void SimLoop::run_tasks() {
-    const std::weak_ptr<char> alive = alive_;
+    const auto alive = lifetime_.watch();
     std::deque<Task> batch;
     batch.swap(queue_);
     world_.running = id_;
@@ -192,8 +189,8 @@ void SimLoop::resume() {
 }
 
 void SimLoop::kill() {
-    if (!alive_) return;
-    alive_.reset();
+    if (!lifetime_.is_active()) return;
+    lifetime_.end();
     for (auto& [timer, event] : std::exchange(timers_, {})) {
         if (event != 0) world_.forget(event);
     }

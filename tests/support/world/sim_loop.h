@@ -15,12 +15,12 @@
 #include <deque>
 #include <functional>
 #include <map>
-#include <memory>
 #include <queue>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include "common/base/lifetime.h"
 #include "common/base/prng.h"
 #include "common/env/loop.h"
 
@@ -99,7 +99,7 @@ public:
     void at_end_of_batch(Task idle) override;
 
     void kill();
-    bool alive() const { return alive_ != nullptr; }
+    bool alive() const { return lifetime_.is_active(); }
     void pause() { paused_ = true; }
     void resume();
     bool paused() const { return paused_; }
@@ -118,7 +118,7 @@ private:
     const uint64_t id_;
     const ClockSkew& skew_;
     Nanos busy_until_ = 0;  // with what ran
-    std::shared_ptr<char> alive_ = std::make_shared<char>();
+    Lifetime lifetime_;
     bool scheduled_ = false;
     bool paused_ = false;
     std::deque<Task> queue_;
