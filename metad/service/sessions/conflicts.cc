@@ -54,8 +54,7 @@ bool may_be_incomplete(const Leader& leader, const wire::AttrT& file) {
 }
 
 void keep_suspicion(Leader& leader, const std::vector<InodeId>& inodes) {
-    if (!leader.leases.expects_strangers() &&
-        record::DormantSession::load_all(leader.records()).empty())
+    if (!leader.leases.expects_strangers() && !record::DormantSession::any(leader.records()))
         return;
     std::vector<InodeId> suspect;
     for (const InodeId ino : inodes) {
