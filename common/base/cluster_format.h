@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+// The features that each cluster format enables (common/base/release.h explains formats).
+//
+// Code asks `format.has(Feature::shared_leases)` instead of comparing numbers. A new feature gets
+// the number of a format that no release has yet; the number of a released one never changes.
+// Pure.
+#pragma once
+
+#include <cstdint>
+
+namespace lumeofs {
+
+// The value is the first format with the feature, so features cannot be told apart at run time.
+enum class Feature : uint32_t {
+    restore_review = 1,  // the review of a restore is recorded, and can free unknown replicas
+
+    block_recount = 2,          // st_blocks is recounted after a writer's crash
+    chunk_families = 2,         // versions of a chunk share blocks on a chunkd
+    chunk_holes = 2,            // chunkds store holes inside a chunk
+    chunk_relinking = 2,        // after a restore, newer chunks are kept and searched for
+    cluster_settings = 2,       // `lumeofs config set`
+    depth_limit = 2,            // directories nest at most kDepthMax deep
+    disk_changes = 2,           // disks are added, drained and removed online
+    dormant_sessions = 2,       // a silent session can resume and replay its changes
+    early_trash_purge = 2,      // the trash is purged when the metads lack space
+    incomplete_files = 2,       // files that may lack a missing writer's data are marked
+    lost_blocks = 2,            // a replica can record single blocks as lost
+    mirror_resync = 2,          // the mirror steps from `resync` on
+    owner_quotas = 2,           // usage and quotas of users and groups
+    partial_leases = 2,         // several sessions write different chunks of a file
+    quota_recharge = 2,         // links and moves are charged by the quota that they enter
+    recorded_node_lease = 2,    // a leader inherits the lease length of its predecessors
+    recovery_directories = 2,   // they are registered, and exempt from quotas
+    shared_leases = 2,          // a reader does not revoke a writer's lease
+    snapshot_rollback = 2,      // `lumeofs snapshot rollback`
+    snapshot_schedules = 2,     // `lumeofs snapshot schedule`, and its reserved names
+    spare_chunks = 2,           // chunks are allocated ahead for new files
+    stray_replica_removal = 2,  // replicas that their chunk's row does not name are deleted
+    trash_clock = 2,            // trash expiry does not follow a clock step
+    trash_purge_order = 2,      // a mount purges a directory only after its contents
+    trash_versions = 2,         // a young file that replaced an older one goes to the trash
+
+    data_pending = 3,           // files are marked while their data is being written
+    data_versions = 3,          // changes of a file's data are counted
+    directory_lease_scope = 3,  // a request without a scope gets no directory lease
+    recovery_copies = 3,        // files saved in a recovery directory are marked
+    writer_notes = 3,           // verdicts on dormant sessions and lost changes are recorded
+};
+
+constexpr uint32_t first_format_with(Feature feature) { return static_cast<uint32_t>(feature); }
+
+struct ClusterFormat {
+    uint64_t number = 0;
+
+    constexpr bool has(Feature feature) const { return number >= first_format_with(feature); }
+};
+
+}  // namespace lumeofs
