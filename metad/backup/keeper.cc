@@ -5,7 +5,7 @@
 #include "common/base/cluster_id.h"
 #include "common/base/log.h"
 #include "common/base/words.h"
-#include "metad/namespace/restore_words.h"
+#include "metad/namespace/records/restore.h"
 
 namespace lumeofs::backup {
 namespace {
@@ -71,11 +71,11 @@ void Keeper::tick() {
 
 void Keeper::read_schedule() {
     metad::StateMachine& state = metad_.state;
-    is_outdated_ =
-        state.has_directive(wire::DirectiveKind::outdated, {}) ||
-        state.has_directive(wire::DirectiveKind::adoption, {}) ||
-        std::ranges::count(state.directives(), metad::kLocating, &metad::DirectiveRow::word) != 0;
-    const auto before = std::exchange(schedule_, schedule_in(metad_.cluster.directives()));
+    const metad::Records records = state.records();
+    is_outdated_ = metad::record::OutdatedMetadata::exists(records) ||
+                   metad::record::Adoption::exists(records) ||
+                   metad::record::FirstSearch::exists(records);
+    const auto before = std::exchange(schedule_, schedule_in(metad_.cluster.records()));
     if (schedule_ && metad_.group != 0) schedule_->to += fmt::format("/group-{}", metad_.group);
     const bool is_same = (before ? before->since : 0) == (schedule_ ? schedule_->since : 0);
     if (is_same && (!chain_ || chain_->generation == state.cluster().generation)) return;
@@ -154,13 +154,12 @@ void Keeper::begin(Job job) {
 
 void Keeper::open_source() {
     job_->file = std::make_shared<NewFile>(fs_, job_->dir);
-    auto made = [this, alive = std::weak_ptr(alive_)](Result<std::shared_ptr<Source>> source) {
-        if (alive.expired()) return;
+    auto made = lifetime_.guard([this](Result<std::shared_ptr<Source>> source) {
         if (source.code() == Errc::busy && job_->retention) return job_.reset();  // the next tick
         if (!source) return end(source.status());
         job_->source = *source;
         write_piece();
-    };
+    });
     if (job_->kind == Kind::log) return made(Source::log(metad_, chain_->at));
     Source::full(metad_, made);
 }
@@ -228,12 +227,11 @@ void Keeper::open_stream(std::function<void(Result<uint64_t>)> opened) {
     const auto is_busy = [this] { return stream_ && stream_->source; };
     const Status busy(Errc::busy, "another backup is being fetched from this metadata server");
     if (is_busy()) return opened(busy);
-    auto made = [=, this, alive = std::weak_ptr(alive_)](Result<std::shared_ptr<Source>> source) {
-        if (alive.expired()) return;
+    auto made = lifetime_.guard([=, this](Result<std::shared_ptr<Source>> source) {
         if (!source || is_busy()) return opened(source ? busy : source.status());
         stream_ = Stream{static_cast<uint64_t>(loop_.wall_now()), *source, loop_.now()};
         opened(stream_->id);
-    };
+    });
     Source::full(metad_, made);
 }
 

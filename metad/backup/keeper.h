@@ -10,6 +10,7 @@
 // single-thread: the metad loop.
 #pragma once
 
+#include "common/base/lifetime.h"
 #include "common/env/own_loop.h"
 #include "common/env/side_work.h"
 #include "metad/backup/schedule.h"
@@ -70,7 +71,7 @@ private:
     FileSystem& fs_;
     SideWork* const side_;
     std::optional<Schedule> schedule_;
-    uint64_t version_ = 0;  // of the directives that it was read from
+    uint64_t version_ = 0;  // of the records that it was read from
     bool is_outdated_ = false;
     bool has_looked_ = false;
     std::optional<Stored> last_;  // full backup, of either kind of job
@@ -81,7 +82,7 @@ private:
     std::string trouble_;
     Nanos failed_at_ = 0;
     std::optional<Stream> stream_;
-    std::shared_ptr<char> alive_ = std::make_shared<char>();
+    Lifetime lifetime_;
     std::unique_ptr<SideJob> aside_;  // goes first
 };
 

@@ -5,11 +5,13 @@
 
 #include "common/base/quantities.h"
 #include "common/base/words.h"
+#include "metad/namespace/records/backup_schedule.h"
+#include "metad/namespace/records/restore.h"
 
 namespace lumeofs::backup {
 namespace {
 
-constexpr size_t kFolderMax = 300;  // a directive's word is bounded
+constexpr size_t kFolderMax = 300;  // a record's size is bounded
 
 std::optional<Nanos> time_of_day(std::string_view text) {
     const size_t colon = text.find(':');
@@ -67,24 +69,21 @@ Nanos Schedule::last_due(Nanos now, size_t rank) const {
     return now - (now - daily - static_cast<Nanos>(rank) * kHour) % kDay;
 }
 
-std::optional<Schedule> schedule_in(const std::vector<metad::DirectiveRow>& directives) {
+std::optional<Schedule> schedule_in(const metad::Records& records) {
     std::optional<Schedule> newest;
-    for (const metad::DirectiveRow& row : directives) {
-        if (!is_schedule(row) || (newest && newest->since > row.since)) continue;
-        if (const Result<Schedule> one = Schedule::parse(Json::parse(row.word))) {
+    for (const auto& stored : metad::record::BackupSchedule::load_all(records)) {
+        if (newest && newest->since > stored.since) continue;
+        if (const Result<Schedule> one = Schedule::parse(Json::parse(stored.definition))) {
             newest = *one;
-            newest->since = row.since;
+            newest->since = stored.since;
         }
     }
     return newest;
 }
 
-Json restored_to(const std::vector<metad::DirectiveRow>& directives) {
-    for (const metad::DirectiveRow& row : directives) {
-        if (row.kind == kDirective && row.word == kRestored)
-            return date_text(static_cast<Nanos>(row.amount));
-    }
-    return {};
+Json restored_to(const metad::Records& records) {
+    const auto point = metad::record::RestorePoint::load(records);
+    return point ? Json(date_text(point->time)) : Json();
 }
 
 }  // namespace lumeofs::backup

@@ -1,9 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Schedule: when and where each metad writes backups. It is a directive, so all metads have it, and
+// Schedule: when and where each metad writes backups. It is a record, so all metads have it, and
 // it needs no timer of the host.
-//
-// Its word is the schedule as JSON; of several the newest counts. The row kRestored of the same
-// kind says to which time a restore has brought the metadata back; metad/admin/review.h has more.
 // Pure.
 #pragma once
 
@@ -11,12 +8,10 @@
 
 #include "common/admin/json.h"
 #include "common/backup/folder.h"
-#include "metad/namespace/tables/rows.h"
+#include "metad/namespace/records/records.h"
 
 namespace lumeofs::backup {
 
-inline constexpr auto kDirective = wire::DirectiveKind::backup;
-inline constexpr std::string_view kRestored = "restored";
 inline constexpr Nanos kLateAfter = 26 * kHour;
 
 struct Schedule {
@@ -33,10 +28,8 @@ struct Schedule {
     Nanos last_due(Nanos now, size_t rank) const;
 };
 
-inline bool is_schedule(const metad::DirectiveRow& row) {
-    return row.kind == kDirective && row.word.starts_with('{');
-}
-std::optional<Schedule> schedule_in(const std::vector<metad::DirectiveRow>& directives);
-Json restored_to(const std::vector<metad::DirectiveRow>& directives);  // a date, or null
+// The newest valid one.
+std::optional<Schedule> schedule_in(const metad::Records& records);
+Json restored_to(const metad::Records& records);  // a date, or null
 
 }  // namespace lumeofs::backup

@@ -59,12 +59,12 @@ std::optional<bool> exceeds_depth(Tables& t, InodeId top, uint64_t top_depth) {
 }  // namespace
 
 Errc check_depth_of_new(Tables& t, InodeId parent) {
-    const bool too_deep = depth_of(t, parent) >= kDepthMax && t.directives.format() >= 2;
+    const bool too_deep = depth_of(t, parent) >= kDepthMax && t.format().has(Feature::depth_limit);
     return too_deep ? Errc::nametoolong : Errc::ok;
 }
 
 Errc check_depth_of_move(Tables& t, const InodeRow& moved, InodeId new_parent) {
-    if (!moved.is_dir() || moved.parent == new_parent || t.directives.format() < 2 ||
+    if (!moved.is_dir() || moved.parent == new_parent || !t.format().has(Feature::depth_limit) ||
         planted_bug("ns.rename_depth_unchecked"))
         return Errc::ok;
     const uint64_t parent_depth = depth_of(t, new_parent);

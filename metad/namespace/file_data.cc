@@ -53,7 +53,8 @@ void mark_chunk(OpContext& ctx, const MapRow& map, uint64_t offset) {
     MapRow cut = map;
     cut.valid_to = std::min(map.valid_to, offset);
     // An adoption only hides appended data, so that newer metadata can still be restored.
-    if (ctx.t.directives.has(wire::DirectiveKind::adoption, {}) && ctx.t.directives.format() >= 2)
+    if (ctx.t.directives.has(wire::DirectiveKind::adoption, {}) &&
+        ctx.t.format().has(Feature::chunk_relinking))
         return replace_map_row(ctx, map, cut);
     // Only our view of the bytes ends here [42 layouts and sharing].
     if (is_frozen(ctx.t, map, *before) && !planted_bug("ns.frozen_is_marked"))
@@ -99,8 +100,8 @@ void drop_chunk_reference(OpContext& ctx, ChunkId id) {
     if (chunk->stripe) drop_stripe(ctx.t, *chunk->stripe);
     // Restored metadata cannot tell what became of a chunk that it knows as unwritten. Its replicas
     // stay as unknown ones, so that undoing the restore finds them.
-    if (ctx.t.directives.format() >= 2 && chunk->reached.sequence == 0 && !chunk->origin &&
-        !chunk->stripe && is_of_lost_history(ctx.t, id))
+    if (ctx.t.format().has(Feature::chunk_relinking) && chunk->reached.sequence == 0 &&
+        !chunk->origin && !chunk->stripe && is_of_lost_history(ctx.t, id))
         return;
     std::vector<NodeId> holders = chunk->members;
     if (chunk->joiner) holders.push_back(chunk->joiner);
@@ -209,7 +210,8 @@ bool tail_uncut(Tables& t, InodeId ino) {
 
 void count_data_change(Tables& t, InodeRow& row) {
     row.flags &= ~InodeFlags::kRecoveryCopy;
-    if (row.is_regular() && t.directives.format() >= 3 && !planted_bug("ns.changes_uncounted"))
+    if (row.is_regular() && t.format().has(Feature::data_versions) &&
+        !planted_bug("ns.changes_uncounted"))
         ++row.data_version;
 }
 

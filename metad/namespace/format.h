@@ -4,7 +4,8 @@
 // A leader proposes a command only in a format that has it. A metad that meets a command which it
 // does not know, or a format in which it cannot work, ends before it applies that entry: it would
 // else answer from another state than the others have. Its log is whole, and a later release goes
-// on from there. A new field of a command does not show here: whoever sets it asks for the format.
+// on from there. A new field of a command does not show here: whoever sets it asks for its Feature
+// (common/base/cluster_format.h).
 // Pure.
 #pragma once
 

@@ -119,7 +119,7 @@ bool attach_inode(OpContext& ctx, const wire::MirrorInodeT& sent) {
     row.last_cookie = sent.last_cookie;
     count_data_change(ctx.t, row);
     row.flags = (row.flags & kSiteFlags) | (attr.flags & kMirroredFlags);
-    if (ctx.t.directives.format() >= 3)
+    if (ctx.t.format().has(Feature::data_pending))
         row.flags |= attr.flags & (InodeFlags::kDataPending | InodeFlags::kRecoveryCopy);
     save_mirrored(ctx, row);
     return true;

@@ -18,7 +18,7 @@ constexpr Nanos kTrashedFromAge = kMinute;
 // the same name, or was renamed to a backup. A young version gives way to its direct successor.
 bool take_over_version(OpContext& ctx, const InodeRow& row, const DentryRow& name) {
     Tables& t = ctx.t;
-    if (t.directives.format() < 2) return false;
+    if (!t.format().has(Feature::trash_versions)) return false;
     if (const auto entry = t.trash.last_named(name.parent, name.name)) {
         const InodeRow before = t.inodes.load_any(entry->ino).value_or(InodeRow());
         const auto removed = static_cast<Nanos>(entry->entry);

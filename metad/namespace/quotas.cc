@@ -9,7 +9,7 @@ namespace lumeofs::metad {
 namespace {
 
 bool is_acknowledged(OpContext& ctx) {
-    return ctx.logged || (ctx.caller.recovers && ctx.t.directives.format() >= 2);
+    return ctx.logged || (ctx.caller.recovers && ctx.t.format().has(Feature::recovery_directories));
 }
 
 bool quota_refuses(OpContext& ctx, const RuleRow& rule, const Sums& more) {
@@ -40,7 +40,9 @@ wire::QuotaRoom merged_room(const std::vector<wire::QuotaRoom>& rooms) {
 constexpr uint32_t kLinksSearched = 256;
 constexpr uint32_t kNamesSearched = 10'000;
 
-bool charges_by_quota(Tables& t) { return t.rules.has_quotas() && t.directives.format() >= 2; }
+bool charges_by_quota(Tables& t) {
+    return t.rules.has_quotas() && t.format().has(Feature::quota_recharge);
+}
 
 // Some quota applies to `dir` but not to `other`.
 bool has_further_quota(Tables& t, InodeId dir, InodeId other) {

@@ -75,7 +75,7 @@ Status StateMachine::open_database() {
     if (tables_->state.bootstrapped) {
         tables_->state.group =
             static_cast<uint32_t>(tables_->directives.amount(wire::DirectiveKind::group));
-        const uint64_t format = tables_->directives.format();
+        const uint64_t format = tables_->format().number;
         if (!db_->failed()) LFS_TRY(own_release().check_format(format));
     }
     pins_ = nullptr;

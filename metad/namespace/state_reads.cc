@@ -42,7 +42,7 @@ Reply answer(const Moment& at, const wire::QueryT& query) {
 // all of them if a snapshot from before format 2 holds one.
 std::set<ChunkId> format_1_versions(Tables& t, const ChunkRow& row) {
     if (t.snapshots.all().empty()) return {};
-    const std::optional<Nanos> upgraded = t.directives.format_2_since();
+    const std::optional<Nanos> upgraded = t.directives.families_since();
     if (!upgraded) return {};
     const auto is_old = [&](uint64_t id) {
         const std::optional<SnapshotRow> snapshot = t.snapshots.load(id);
@@ -351,7 +351,7 @@ size_t FileReads::fewest_copies_by_policy() { return tables().rules.fewest_copie
 std::vector<NodeRow> ClusterReads::nodes() { return tables().nodes.all(); }
 std::optional<NodeRow> ClusterReads::node(NodeId node) { return tables().nodes.load(node); }
 uint64_t ClusterReads::nodes_version() const { return tables().state.nodes_version; }
-std::vector<DirectiveRow> ClusterReads::directives() { return tables().directives.all(); }
+Records ClusterReads::records() { return Records(tables().directives.all()); }
 Reign ClusterReads::reign() const { return tables().state.reign; }
 bool ClusterReads::has_applied(const Reign& so_far) {
     if (so_far.id == 0) return true;  // of before there were reigns
@@ -359,9 +359,16 @@ bool ClusterReads::has_applied(const Reign& so_far) {
                                        ? reign().last_command
                                        : tables().state_row.last_command_of(so_far.id));
 }
-bool ClusterReads::has_directive(wire::DirectiveKind kind, NodeId node) {
-    return tables().directives.has(kind, node);
+bool ClusterReads::is_removed(NodeId chunkd) {
+    return tables().directives.has(wire::DirectiveKind::removed, chunkd);
 }
+bool ClusterReads::is_retired(NodeId metad) {
+    return tables().directives.has(wire::DirectiveKind::retired, metad);
+}
+bool ClusterReads::is_outdated() {
+    return tables().directives.has(wire::DirectiveKind::outdated, {});
+}
+ClusterFormat ClusterReads::format() { return tables().format(); }
 const Credentials& ClusterReads::credentials() { return tables().credentials.all(); }
 const wire::CredentialT* ClusterReads::credential(uint64_t id) {
     const auto found = credentials().find(id);

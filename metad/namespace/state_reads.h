@@ -15,12 +15,14 @@
 #include <string_view>
 #include <vector>
 
+#include "common/base/cluster_format.h"
 #include "common/base/ids.h"
 #include "common/base/result.h"
 #include "common/wire/bounds.h"
 #include "common/wire/holdings.h"
 #include "common/wire/messages.h"
 #include "metad/namespace/quota_status.h"
+#include "metad/namespace/records/records.h"
 #include "metad/namespace/tables/rows.h"
 
 namespace lumeofs::wire {
@@ -42,13 +44,6 @@ inline constexpr uint32_t kMaxGrantsPerReply = 512;
 inline constexpr uint32_t kPurgedPerCommand = 48;
 // From one such command to the next. Without a rest they take all that the metads can do.
 inline constexpr Nanos kPurgeEvery = 4 * kMillisecond;
-
-// A file as it is, or as a snapshot shows it.
-struct FileVersion {
-    uint64_t snapshot = 0;  // 0: the live tree
-    InodeId ino;
-    auto operator<=>(const FileVersion&) const = default;
-};
 
 // A walk through all pieces: the live ones, and then those that only snapshots have. A piece that
 // becomes old meanwhile is met at least once.
@@ -282,9 +277,12 @@ public:
 
     std::vector<NodeRow> nodes();  // ascending
     std::optional<NodeRow> node(NodeId node);
-    uint64_t nodes_version() const;          // log index of the last change, 0 = none
-    std::vector<DirectiveRow> directives();  // a change raises nodes_version
-    bool has_directive(wire::DirectiveKind kind, NodeId node);
+    uint64_t nodes_version() const;  // log index of the last change, 0 = none
+    Records records();               // reads all of them; a change raises nodes_version
+    bool is_removed(NodeId chunkd);  // these four look up one record each
+    bool is_retired(NodeId metad);
+    bool is_outdated();
+    ClusterFormat format();
     const Credentials& credentials();  // until the next command
     const wire::CredentialT* credential(uint64_t id);
     std::vector<AuditRow> audit(uint64_t after, uint32_t limit);

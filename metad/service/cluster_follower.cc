@@ -11,20 +11,6 @@ constexpr uint64_t kUpToDate = 1'000;         // entries behind
 constexpr Nanos kSteadyAfter = 30 * kSecond;  // one that comes and goes does not lead
 constexpr Nanos kDetachedFor = 10 * kSecond;
 
-bool is_followed(const DirectiveRow& row) {
-    if (LeaseLengths::is_record(row)) return false;
-    return row.kind == Directive::maintenance || row.kind == Directive::decommission ||
-           row.kind == Directive::removed || row.kind == Directive::speed ||
-           row.kind == Directive::format || row.kind == Directive::setting;
-}
-
-const DirectiveRow* row_like(const std::vector<DirectiveRow>& all, const DirectiveRow& sought) {
-    const auto found = std::ranges::find_if(all, [&sought](const DirectiveRow& row) {
-        return row.kind == sought.kind && row.node == sought.node && row.word == sought.word;
-    });
-    return found == all.end() ? nullptr : &*found;
-}
-
 }  // namespace
 
 std::vector<Seat> seats_of(const ConsensusStatus& group) {
@@ -41,14 +27,13 @@ void ClusterFollower::tick() {
     if (is_proposing_ || !leader_.state.is_bootstrapped()) return;
     hand_over_if_detached();
     const uint64_t standing = leader_.cluster->standing();
-    const DirectiveRow* mark = leader_.directive(Directive::followed);
-    const uint64_t followed = mark ? mark->amount : 0;
+    const uint64_t followed = record::Followed::load(leader_.records()).standing;
     if (standing < followed && !planted_bug("volumes.follows_backwards")) return;
-    const std::optional<Difference> difference = find_difference();
+    const std::optional<record::FollowStep> difference = find_difference();
     const std::vector<SeatStep> steps = find_steps();
     if (!difference && steps.empty()) return;
-    if (standing > followed) return direct({{.kind = Directive::followed, .amount = standing}});
-    if (difference) direct(*difference);
+    if (standing > followed) return propose({record::Followed{standing}.save()});
+    if (difference) propose(*difference);
     for (const SeatStep& step : steps) take(step);
 }
 
@@ -66,23 +51,13 @@ void ClusterFollower::hand_over_if_detached() {
     if (leader_.loop.now() - detached_since_ > kDetachedFor) take({SeatStep::hand_over, next});
 }
 
-std::optional<ClusterFollower::Difference> ClusterFollower::find_difference() {
+std::optional<record::FollowStep> ClusterFollower::find_difference() {
     const std::pair now(leader_.cluster->standing(), leader_.state.nodes_version());
     if (now == alike_at_) return std::nullopt;
-    const auto &theirs = leader_.cluster->directives(), &own = leader_.directives();
-    for (const DirectiveRow& row : theirs) {
-        if (!is_followed(row)) continue;
-        const DirectiveRow* has = row_like(own, row);
-        if (has && has->until == row.until && has->amount == row.amount) continue;
-        if (row.kind == Directive::format && row.amount < leader_.format()) continue;
-        if (row.kind != Directive::removed || leader_.nodes.find(row.node)) return Difference{row};
-    }
-    for (const DirectiveRow& row : own) {
-        if (is_followed(row) && row.kind != Directive::format && !row_like(theirs, row))
-            return Difference{row, true};
-    }
-    alike_at_ = now;
-    return std::nullopt;
+    const auto is_known = [this](NodeId chunkd) { return leader_.nodes.find(chunkd) != nullptr; };
+    auto step = record::next_follow_step(leader_.cluster->records(), leader_.records(), is_known);
+    if (!step) alike_at_ = now;
+    return step;
 }
 
 std::vector<SeatStep> ClusterFollower::find_steps() {
@@ -100,13 +75,10 @@ std::vector<SeatStep> ClusterFollower::find_steps() {
     return next_steps(volume->wanted, seats, leader_.settings.self, is_steady);
 }
 
-void ClusterFollower::direct(const Difference& difference) {
-    const DirectiveRow& row = difference.row;
-    if (row.kind == Directive::removed && !difference.withdraw)
-        leader_.nodes.find(row.node)->taken_out = false;
+void ClusterFollower::propose(const record::FollowStep& step) {
+    if (step.removed_chunkd) leader_.nodes.find(step.removed_chunkd)->taken_out = false;
     is_proposing_ = true;
-    leader_.direct(
-        row, [this](const Status&) { is_proposing_ = false; }, difference.withdraw);
+    leader_.propose(step.change, [this](const Status&) { is_proposing_ = false; });
 }
 
 // A step that is refused is found again with the next tick.

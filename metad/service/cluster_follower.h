@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// ClusterFollower: the leader of a volume does what group 0 has decided. It copies the directives
+// ClusterFollower: the leader of a volume does what group 0 has decided. It copies the records
 // about chunkds into its own log, and brings its group to the metads that the map wants.
 //
 //   I30  A volume never follows group 0 backwards. Its log notes how far it has followed before it
@@ -9,6 +9,7 @@
 // does that volume's "it is empty" count. single-thread: the metad loop.
 #pragma once
 
+#include "metad/namespace/records/volumes.h"
 #include "metad/placement/hosts.h"
 #include "metad/service/leader/leader.h"
 
@@ -23,19 +24,15 @@ public:
     void tick();
 
 private:
-    struct Difference {
-        DirectiveRow row;
-        bool withdraw = false;
-    };
-    std::optional<Difference> find_difference();
+    std::optional<record::FollowStep> find_difference();
     std::vector<SeatStep> find_steps();
     void hand_over_if_detached();
-    void direct(const Difference& difference);
+    void propose(const record::FollowStep& step);
     void take(const SeatStep& step);
 
     Leader& leader_;
     bool is_proposing_ = false;
-    std::pair<uint64_t, uint64_t> alike_at_;  // the two standings when no directive differed
+    std::pair<uint64_t, uint64_t> alike_at_;  // the two standings when no record differed
     std::set<NodeId> under_way_;
     Nanos unsteady_at_;                     // the metad that is to lead was not well
     Nanos detached_since_ = leader_.since;  // from group 0, while another voter is not

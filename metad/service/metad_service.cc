@@ -5,10 +5,12 @@
 #include "common/base/release.h"
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
+#include "metad/namespace/records/cluster.h"
 #include "metad/service/chunks/config_service.h"
 #include "metad/service/chunks/copy_checks.h"
 #include "metad/service/chunks/mark_trimmer.h"
 #include "metad/service/cluster_follower.h"
+#include "metad/service/leader/cluster_settings.h"
 #include "metad/service/mirror_service.h"
 #include "metad/service/node_service.h"
 #include "metad/service/repair/housekeeper.h"
@@ -61,7 +63,7 @@ struct MetadService::Leadership {
                      planner.ended(stripe, order.number, blocks);
                      housekeeper.shards().ended(stripe, order.number, blocks);
                  }}),
-          housekeeper(*leader, configs, sessions),
+          housekeeper(*leader, configs, sessions.recovery()),
           planner(*leader, configs),
           strays(*leader, copies, housekeeper.shards()),
           follower(*leader),
@@ -92,7 +94,7 @@ struct MetadService::Leadership {
 
     // Metadata that may be old must not give up a job or a move that has ended since [18].
     bool may_plan() const {
-        return !sessions.recovering() && !old.stops_clients() && !old.awaits_witness();
+        return !sessions.recovery().is_running() && !old.stops_clients() && !old.awaits_witness();
     }
 
     std::shared_ptr<Leader> leader;
@@ -123,8 +125,7 @@ MetadService::MetadService(
       settings_(settings),
       prng_(prng),
       requests_(std::make_shared<RequestStats>(
-          loop, [&consensus] { return consensus.figures().syncs.times.ever().sum; })),
-      ended_(std::make_shared<std::vector<std::shared_ptr<Leadership>>>()) {
+          loop, [&consensus] { return consensus.figures().syncs.times.ever().sum; })) {
     consensus_.on_leadership([this](bool ready) { leadership_changed(ready); });
 }
 
@@ -169,10 +170,8 @@ void MetadService::keep_with_leadership(std::shared_ptr<void> part) {
 void MetadService::leadership_changed(bool ready) {
     // The old one may be on the stack below us (an answer that ended it): let it go a task later.
     if (leadership_) {
-        ended_->push_back(std::exchange(leadership_, nullptr));
-        loop_.post([ended = std::weak_ptr(ended_)] {
-            if (const auto all = ended.lock()) std::exchange(*all, {});
-        });
+        ended_.push_back(std::exchange(leadership_, nullptr));
+        loop_.post(lifetime_.guard([this] { std::exchange(ended_, {}); }));
     }
     if (!ready) return;
     LFS_LOG(info, "leading term {}", consensus_.term().value);
@@ -201,10 +200,8 @@ void MetadService::bootstrap() {
         command.cluster_id_low = cluster.cluster_id_low;
         command.default_replicas = cluster.default_replicas;
         command.min_write_replicas = cluster.min_write_replicas;
-        command.format = 0;
-        for (const DirectiveRow& row : settings_.cluster->directives()) {
-            if (row.kind == Directive::format) command.format = static_cast<uint32_t>(row.amount);
-        }
+        command.format =
+            static_cast<uint32_t>(record::Format::load(settings_.cluster->records()).number);
         command.group = settings_.group;
     }
     wire::CommandOpUnion op;

@@ -8,6 +8,7 @@
 #include <memory>
 #include <optional>
 
+#include "common/base/lifetime.h"
 #include "common/rpc/server.h"
 #include "metad/service/leader/leader.h"
 #include "metad/service/volume_directions.h"
@@ -89,7 +90,8 @@ private:
     const std::shared_ptr<RequestStats> requests_;
     std::function<void(const std::function<void(RpcPeer&)>&)> for_each_peer_;
     std::shared_ptr<Leadership> leadership_;
-    std::shared_ptr<std::vector<std::shared_ptr<Leadership>>> ended_;
+    std::vector<std::shared_ptr<Leadership>> ended_;
+    Lifetime lifetime_;
     VolumeDirections directions_;
     DiskRoom disk_;
     bool adopts_next_ = false;

@@ -4,6 +4,7 @@
 #include "common/base/log.h"
 #include "common/base/planted_bug.h"
 #include "common/wire/codec.h"
+#include "metad/namespace/records/write_fence.h"
 #include "metad/service/leader/cluster_space.h"
 #include "metad/service/repair/housekeeper.h"
 
@@ -50,7 +51,7 @@ Status MirrorService::prepare(SessionId asker, wire::MirrorStepT* step) {
         leader_.state.mirror().role == wire::MirrorRole::none) {
         for (const SessionRow& row : leader_.state.sessions()) {
             if (leader_.state.has_inode_numbers(row.id))  // they prevent it (M5)
-                LFS_TRY(sessions_.end_if_dormant(row, "the volume becomes a mirror"));
+                LFS_TRY(sessions_.dormant().end_if_dormant(row, "the volume becomes a mirror"));
         }
     }
     if (order->page) LFS_TRY(check_no_snapshot_goes(*order->page));
@@ -84,13 +85,13 @@ std::vector<wire::MirrorPieceT> MirrorService::lost_pieces() const {
 wire::MirrorViewT MirrorService::view() {
     wire::MirrorViewT view;
     view.state = std::make_unique<wire::MirrorStateT>(leader_.state.mirror());
-    if (const DirectiveRow* fence = leader_.directive(Directive::write_fence))
+    if (const auto fence = record::WriteFence::load(leader_.records()))
         view.fence_ns = fence->since;
     view.now_ns = leader_.cluster_time();
     if (leader_.loop.now() < wish_until_ && view.state->since_ns == wish_in_role_)
         view.wish = wish_;
     view.program = report_.program;
-    view.format = static_cast<uint32_t>(leader_.format());
+    view.format = static_cast<uint32_t>(leader_.format().number);
     return view;
 }
 
@@ -139,10 +140,13 @@ void MirrorService::evict_dead_daemons() {
 void MirrorService::release_if_full() {
     constexpr Nanos kCheckEvery = 5 * kSecond, kStalledAfter = 10 * kMinute;
     constexpr uint64_t kFullShare = 33;
-    if (leader_.loop.now() - space_checked_at_ < kCheckEvery || leader_.format() < 2) return;
+    if (leader_.loop.now() - space_checked_at_ < kCheckEvery ||
+        !leader_.format().has(Feature::mirror_resync))
+        return;
     space_checked_at_ = leader_.loop.now();
     if (hears_program() && report_.trouble.empty()) worked_at_ = space_checked_at_;
-    if (space_checked_at_ - worked_at_ < kStalledAfter || leader_.directive(Directive::write_fence))
+    if (space_checked_at_ - worked_at_ < kStalledAfter ||
+        record::WriteFence::exists(leader_.records()))
         return;
     const ClusterSpace space = cluster_space(leader_, leader_.state.policy_of(kRootInode), true);
     if (space.free >= (space.used + space.free) / kFullShare) return;
@@ -167,7 +171,8 @@ void MirrorService::go_on() {
     evict_dead_daemons();
     release_if_full();
     if (applying_) return;
-    if (!leader_.directive(Directive::mirror)) return sessions_.let_through();
+    if (!record::MirrorApplying::exists(leader_.records()))
+        return sessions_.hold_back().let_through();
     applying_ = true;
     order(wire::MirrorVerb::apply, [this](const wire::MetaReplyT& reply) {
         applying_ = false;

@@ -6,7 +6,7 @@
 //
 //   M1  Nobody is shown anything of a cut before all of it is applied.
 //
-// So questions and opens wait meanwhile (SessionService::holds_back), and nobody gets a lease. The
+// So questions and opens wait meanwhile (MirrorHoldBack), and nobody gets a lease. The
 // first pass recalls the leases of all that changes; who still has one sees the cut before.
 // single-thread: the metad loop.
 #pragma once

@@ -11,6 +11,7 @@
 #include "common/base/words.h"
 #include "common/wire/codec.h"
 #include "metad/service/leader/addresses.h"
+#include "metad/service/leader/cluster_settings.h"
 #include "metad/service/registration.h"
 #include "metad/service/repair/errands.h"
 #include "metad/service/sessions/session_service.h"
@@ -107,8 +108,8 @@ void NodeService::handle(const std::shared_ptr<RpcPeer>& peer, const RpcRequest&
     if (!message) return request.responder.reply(message.status());
     if (const Hello& caller = peer->hello(); caller.login.is_set()) {
         // One that is removed is told so when it registers.
-        const bool is_out = leader_.directive(Directive::removed, caller.node) &&
-                            !message->op.AsRegister() && !message->op.AsHeartbeat();
+        const bool is_out = leader_.is_removed(caller.node) && !message->op.AsRegister() &&
+                            !message->op.AsHeartbeat();
         if (is_out || sender_of(message->op) != caller.node)
             return request.responder.reply(Status(Errc::perm, "this key belongs to another node"));
     }
@@ -197,7 +198,7 @@ void NodeService::register_node(const std::shared_ptr<RpcPeer>& peer,
     };
     LiveNode* live = leader_.nodes.find(id);
     const bool taken_out = live && live->taken_out && !planted_bug("metad.no_way_back");
-    if (leader_.directive(Directive::removed, id)) return refuse(Errc::perm, "");
+    if (leader_.is_removed(id)) return refuse(Errc::perm, "");
     if (live && !taken_out && is_removed(id)) return refuse(Errc::busy, "");
     if (const Status taken = peer->hello().login.is_set() && leader_.settings.group == 0
                                  ? check_address(leader_, op, peer->address())
@@ -281,7 +282,7 @@ void NodeService::fill_cluster(wire::RegisterReplyT* reply) {
     reply->cluster_id_high = cluster.cluster_id_high;
     reply->cluster_id_low = cluster.cluster_id_low;
     reply->min_write_replicas = cluster.min_write_replicas;
-    reply->format = static_cast<uint32_t>(leader_.format());
+    reply->format = static_cast<uint32_t>(leader_.format().number);
     reply->last_chunk = leader_.state.last_chunk().value;
     reply->default_replicas = cluster.default_replicas;
     reply->nodes = node_addresses(leader_, 0);
@@ -328,9 +329,9 @@ void NodeService::heartbeat(const std::shared_ptr<RpcPeer>& peer,
         reply.volumes = volume_list();
     }
     reply.keys = leader_.passes.give(peer->hello(), op.keys.get());
-    reply.format = static_cast<uint32_t>(leader_.format());
+    reply.format = static_cast<uint32_t>(leader_.format().number);
     reply.copies = leader_.pace.uses(node->node, now);
-    if (leader_.settings.group == 0) reply.settings = chunkd_settings_text(leader_.directives());
+    if (leader_.settings.group == 0) reply.settings = chunkd_settings_text(leader_.records());
     reply.straight_clients = !leader_.settings.exports->empty();
     configs_.acknowledged(node->node, op.acked_removals);
     node->note_heard(op.heard_removals);

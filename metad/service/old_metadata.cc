@@ -4,7 +4,8 @@
 #include "common/base/log.h"
 #include "common/base/words.h"
 #include "common/wire/mirror.h"
-#include "metad/namespace/restore_words.h"
+#include "metad/namespace/records/restore.h"
+#include "metad/namespace/records/write_fence.h"
 #include "metad/service/chunks/config_service.h"
 
 namespace lumeofs::metad {
@@ -17,8 +18,8 @@ constexpr uint64_t kLastGeneration = (1u << kGenerationBits) - 1;
 }  // namespace
 
 bool OldMetadata::stops_service() const {
-    return proposed_ > 0 || leader_.directive(Directive::outdated) ||
-           leader_.directive(Directive::adoption);
+    return proposed_ > 0 || record::OutdatedMetadata::exists(leader_.records()) ||
+           record::Adoption::exists(leader_.records());
 }
 
 bool OldMetadata::stops_clients() const { return stops_service() || is_locating(); }
@@ -30,7 +31,7 @@ bool OldMetadata::has_chunkd() const {
 
 // Names are served while all chunkds are offline.
 bool OldMetadata::is_locating() const {
-    return leader_.directive(Directive::backup, {}, kLocating) &&
+    return record::FirstSearch::exists(leader_.records()) &&
            leader_.loop.now() - leader_.listens_since < (has_chunkd() ? kLocatingMax : kComeBack);
 }
 
@@ -40,7 +41,7 @@ bool OldMetadata::awaits_witness() const {
 }
 
 bool OldMetadata::is_adopting() const {
-    return leader_.directive(Directive::adoption) || leader_.loop.now() < adopting_until_ ||
+    return record::Adoption::exists(leader_.records()) || leader_.loop.now() < adopting_until_ ||
            is_locating();
 }
 
@@ -58,8 +59,8 @@ void OldMetadata::compare(NodeId node, const wire::Standing* obeyed) {
         leader_.state.has_applied({obeyed->reign(), obeyed->index()})) {
         return;
     }
-    const DirectiveRow* found = leader_.directive(Directive::outdated);
-    if (proposed_ > 0 || (found && found->amount >= obeyed->generation())) return;
+    const auto found = record::OutdatedMetadata::load(leader_.records());
+    if (proposed_ > 0 || (found && found->generation >= obeyed->generation())) return;
     LFS_LOG(error,
             "{} has seen generation {}, term {}, entry {}, which this leader (generation {}, term "
             "{}) does not have: {}",
@@ -70,22 +71,22 @@ void OldMetadata::compare(NodeId node, const wire::Standing* obeyed) {
             own.generation(),
             own.term(),
             kRefusal);
-    decide(Directive::outdated, obeyed->generation(), {});
+    note(record::OutdatedMetadata{obeyed->generation()}.save());
 }
 
 void OldMetadata::adopt(std::function<void(Status)> done) {
-    if (leader_.directive(Directive::adoption)) return done(Status());
-    const DirectiveRow* found = leader_.directive(Directive::outdated);
-    const uint64_t last = std::max(standing().generation(), found ? found->amount : 0);
+    if (record::Adoption::exists(leader_.records())) return done(Status());
+    const auto found = record::OutdatedMetadata::load(leader_.records());
+    const uint64_t last = std::max(standing().generation(), found ? found->generation : 0);
     if (last >= kLastGeneration) {
         return done(Status(Errc::conflict, "all 64 generations of this cluster are used up"));
     }
-    decide(Directive::adoption, last + 1, std::move(done));
+    note(record::Adoption{last + 1}.save(), std::move(done));
 }
 
-void OldMetadata::decide(Directive kind, uint64_t generation, std::function<void(Status)> done) {
+void OldMetadata::note(const RecordChange& change, std::function<void(Status)> done) {
     ++proposed_;
-    leader_.direct({.kind = kind, .amount = generation}, [this, done](const Status& status) {
+    leader_.propose(change, [this, done](const Status& status) {
         --proposed_;
         if (done) done(status);
     });
@@ -100,16 +101,17 @@ bool OldMetadata::is_unused_generation() const {
 
 void OldMetadata::tick() {
     if (proposed_ > 0) return;
-    const DirectiveRow* adoption = leader_.directive(Directive::adoption);
-    const DirectiveRow* found = leader_.directive(Directive::outdated);
-    if (adoption == nullptr) {
+    const auto adoption = record::Adoption::load(leader_.records());
+    const auto found = record::OutdatedMetadata::load(leader_.records());
+    if (!adoption) {
         if (found && is_unused_generation()) adopt([](const Status&) {});
         return;
     }
     // A chunkd has said since that this generation was begun once before.
-    if (found && found->amount >= adoption->amount && found->amount < kLastGeneration)
-        return decide(Directive::adoption, found->amount + 1, {});
-    if (adoption->amount > standing().generation()) return begin_generation(adoption->amount);
+    if (found && found->generation >= adoption->generation && found->generation < kLastGeneration)
+        return note(record::Adoption{found->generation + 1}.save());
+    if (adoption->generation > standing().generation())
+        return begin_generation(adoption->generation);
     // Also sessions that this metadata does not know have leases.
     if (leader_.loop.now() - leader_.since < leader_.settings.client_lease) return;
     if (leader_.state.sessions().empty()) return raise_epochs();
@@ -119,17 +121,12 @@ void OldMetadata::tick() {
     }
 }
 
-void OldMetadata::note(const DirectiveRow& row) {
-    ++proposed_;
-    leader_.direct(row, [this](const Status&) { --proposed_; });
-}
-
 void OldMetadata::begin_generation(uint64_t generation) {
-    const DirectiveRow* unlocated = leader_.directive(Directive::backup, {}, kUnlocated);
-    const uint64_t last = leader_.state.last_chunk().value;
-    const bool is_noted = unlocated && (unlocated->amount == last || is_unused_generation());
-    if (!is_noted && leader_.format() >= 2)
-        return note({.kind = Directive::backup, .word = kUnlocated, .amount = last});
+    const auto unlocated = record::UnlocatedChunks::load(leader_.records());
+    const ChunkId last = leader_.state.last_chunk();
+    const bool is_noted = unlocated && (unlocated->last_restored == last || is_unused_generation());
+    if (!is_noted && leader_.format().has(Feature::chunk_relinking))
+        return note(record::UnlocatedChunks{last}.save());
     const ClusterRow cluster = leader_.state.cluster();
     wire::ApplyBootstrapT command;
     command.cluster_id_high = cluster.cluster_id_high;
@@ -137,7 +134,7 @@ void OldMetadata::begin_generation(uint64_t generation) {
     command.generation = static_cast<uint32_t>(generation);
     command.default_replicas = cluster.default_replicas;
     command.min_write_replicas = cluster.min_write_replicas;
-    raised_to_ = {};
+    epoch_scan_.restart();
     wire::CommandOpUnion op;
     op.Set(std::move(command));
     step(std::move(op));
@@ -145,17 +142,17 @@ void OldMetadata::begin_generation(uint64_t generation) {
 
 // A page is left when none of its chunks has an old epoch.
 void OldMetadata::raise_epochs() {
-    const auto rows = leader_.state.chunks(raised_to_, kRaisedAtOnce);
-    if (rows.empty()) return end_adoption();
+    const auto page = epoch_scan_.all(leader_.state, kRaisedAtOnce);
+    if (page.rows.empty()) return end_adoption();
     wire::ApplyConfigChangesT command;
-    for (const ChunkRow& row : rows) {
+    for (const ChunkRow& row : page.rows) {
         // Shards have no epoch.
         if (row.is_coded() || generation_of(row.epoch) == standing().generation()) continue;
         command.changes.push_back(std::make_unique<wire::ConfigChangeT>(change_of(row)));
         command.changes.back()->joiner = 0;
     }
     if (command.changes.empty()) {
-        raised_to_ = rows.back().id;
+        epoch_scan_.advance(page);
         return leader_.loop.post(leader_.guarded([this] { tick(); }));
     }
     wire::CommandOpUnion op;
@@ -166,20 +163,18 @@ void OldMetadata::raise_epochs() {
 void OldMetadata::end_adoption() {
     // The other site may have been promoted since, or have newer data.
     if (leader_.state.mirror().role == wire::MirrorRole::serving &&
-        !leader_.directive(Directive::write_fence)) {
+        !record::WriteFence::exists(leader_.records())) {
         LFS_LOG(warn, "this mirrored volume is read-only until `lumeofs synceronly off`");
-        return note({.kind = Directive::write_fence});
+        return note(record::WriteFence::save());
     }
-    if (leader_.directive(Directive::backup, {}, kUnlocated) &&
-        !leader_.directive(Directive::backup, {}, kLocating)) {
-        return note({.kind = Directive::backup, .word = kLocating});
+    if (record::UnlocatedChunks::exists(leader_.records()) &&
+        !record::FirstSearch::exists(leader_.records())) {
+        return note(record::FirstSearch::save());
     }
-    wire::ApplyDirectiveT end;
-    end.kind = leader_.directive(Directive::outdated) ? Directive::outdated : Directive::adoption;
-    end.withdraw = true;
-    wire::CommandOpUnion op;
-    op.Set(std::move(end));
-    step(std::move(op));
+    const RecordChange end = record::OutdatedMetadata::exists(leader_.records())
+                                 ? record::OutdatedMetadata().erase()
+                                 : record::Adoption().erase();
+    step(end.command());
 }
 
 void OldMetadata::step(wire::CommandOpUnion op) {

@@ -12,9 +12,10 @@
 #include "common/env/daemon.h"
 #include "common/env/host_lookup.h"
 #include "common/env/legacy_data.h"
-#include "metad/backup/schedule.h"
 #include "metad/consensus/storage.h"
 #include "metad/namespace/format.h"
+#include "metad/namespace/records/nodes.h"
+#include "metad/namespace/records/restore.h"
 
 namespace lumeofs::metad::tool {
 namespace {
@@ -28,30 +29,22 @@ Status order_adoption(Image& image, const Credentials& keys) {
     const Nanos now = wall_time();
     const uint64_t reign = system_random() | 1;
     uint64_t generation = image.state->cluster().generation;
-    uint64_t format = 0;
-    for (const DirectiveRow& row : image.state->directives()) {
-        if (row.kind == wire::DirectiveKind::format) format = row.amount;
-        if (row.kind == wire::DirectiveKind::outdated || row.kind == wire::DirectiveKind::adoption)
-            generation = std::max(generation, row.amount);
-    }
+    const Records records = image.state->records();
+    const uint64_t format = image.state->format().number;
+    if (const auto outdated = record::OutdatedMetadata::load(records))
+        generation = std::max(generation, outdated->generation);
+    if (const auto adoption = record::Adoption::load(records))
+        generation = std::max(generation, adoption->generation);
     if (++generation >> kGenerationBits != 0)
         return Status(Errc::conflict, "all 64 generations of this cluster are used up");
-    const auto direct =
-        [&](wire::DirectiveKind kind, std::string_view word, uint64_t amount, NodeId node = {}) {
-            wire::ApplyDirectiveT directive;
-            directive.node = node.value;
-            directive.kind = kind;
-            directive.word = word;
-            directive.amount = amount;
-            wire::CommandOpUnion op;
-            op.Set(std::move(directive));
-            // Only the note of the restored time can be too new, and the cluster does without it.
-            return needed_format(op) > format ? Status() : image.command(std::move(op), now, reign);
-        };
-    LFS_TRY(direct(wire::DirectiveKind::adoption, "", generation));
-    LFS_TRY(direct(backup::kDirective, backup::kRestored, static_cast<uint64_t>(image.as_of)));
-    for (const raft::Member& one : image.lost)
-        LFS_TRY(direct(wire::DirectiveKind::retired, "", 0, one.id));
+    const auto apply = [&](const RecordChange& change) {
+        wire::CommandOpUnion op = change.command();
+        // Only the note of the restored time can be too new, and the cluster does without it.
+        return needed_format(op) > format ? Status() : image.command(std::move(op), now, reign);
+    };
+    LFS_TRY(apply(record::Adoption{generation}.save()));
+    LFS_TRY(apply(record::RestorePoint{image.as_of}.save()));
+    for (const raft::Member& one : image.lost) LFS_TRY(apply(record::RetiredMetad{one.id}.save()));
     for (auto [id, key] : keys) {
         const wire::CredentialT* old = image.state->credential(id);
         key.version = (old ? old->version : 0) + 1;

@@ -26,8 +26,7 @@ WriteName write_name_of(const Json& name) {
 
 Remains::Remains(StateMachine& state, AdminClient& admin) : state_(state), admin_(admin) {
     for (const NodeRow& row : state.nodes()) {
-        if (!state.has_directive(wire::DirectiveKind::removed, row.id))
-            chunkds_[row.id] = row.address;
+        if (!state.is_removed(row.id)) chunkds_[row.id] = row.address;
     }
     const ApiAnswer now =
         admin.ask_leader({"GET", "/nodes", {{"role", "chunkd"}, {"limit", 1'000}}});

@@ -94,14 +94,13 @@ void Trouble::operate() {
     }
     metad::Leader* book = leader->metad->service().leader();
     if (book == nullptr) return;
-    using metad::Directive;
     for (const auto& [id, node] : book->nodes) {
         const std::string path = "/nodes/" + chunkd_name(id);
         const bool refused = !node.refused.empty() && !book->nodes.usable(id);
-        if (refused || book->directive(Directive::removed, id)) ask({"POST", path + "/readmit"});
+        if (refused || book->is_removed(id)) ask({"POST", path + "/readmit"});
         if (!healing_) continue;
-        if (book->directive(Directive::maintenance, id)) ask({"DELETE", path + "/maintenance"});
-        if (book->directive(Directive::decommission, id)) ask({"DELETE", path + "/decommission"});
+        if (book->is_in_maintenance(id)) ask({"DELETE", path + "/maintenance"});
+        if (book->is_decommissioning(id)) ask({"DELETE", path + "/decommission"});
     }
 }
 

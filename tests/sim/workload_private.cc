@@ -7,6 +7,7 @@
 
 #include "common/base/inode_flags.h"
 #include "common/base/log.h"
+#include "metad/namespace/records/sessions.h"
 #include "metad/service/leader/leader.h"
 #include "metad/service/metad_service.h"
 #include "tests/sim/workload.h"
@@ -22,9 +23,10 @@ Nanos latest_dormancy(Cluster& cluster) {
     // A missing client may have returned while a refusal was on its way.
     if (leader->loop.now() - leader->since < kSessionTimeout + 10 * kSecond) return INT64_MAX;
     Nanos latest = 0;
-    for (const metad::DirectiveRow& row : leader->directives()) {
-        if (row.kind == metad::Directive::dormant) latest = std::max(latest, row.since);
-    }
+    for (const auto& dormant : metad::record::DormantSession::load_all(leader->records()))
+        latest = std::max(latest, dormant.since);
+    for (const auto& note : metad::record::WriterNote::load_all(leader->records()))
+        latest = std::max(latest, note.since);
     return latest;
 }
 

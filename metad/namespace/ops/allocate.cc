@@ -68,7 +68,8 @@ Errc make_plan(OpContext& ctx, const wire::AllocateT& op, const InodeRow& row, P
     plan->grows = end > row.size || row.is_inline;
     if (plan->grower && plan->grower->session != ctx.session) {
         // Under a partial lease, the grower may be the holder of the file's end (F3).
-        plan->cut_first = plan->grows || !op.partial_lease || ctx.t.directives.format() < 2 ||
+        plan->cut_first = plan->grows || !op.partial_lease ||
+                          !ctx.t.format().has(Feature::partial_leases) ||
                           tail_uncut(ctx.t, row.ino) || planted_bug("ns.partial_cuts_tail");
         if (Errc e = plan->cut_first ? can_cut_tail(ctx.t, row) : Errc::ok; e != Errc::ok) return e;
         plan->grower.reset();
@@ -82,7 +83,7 @@ Errc make_plan(OpContext& ctx, const wire::AllocateT& op, const InodeRow& row, P
     // replaces another. So only a file that has never had a chunk takes a spare.
     plan->uses_spares = row.is_inline && row.chunks == 0 && row.truncate_generation == 0 &&
                         op.first == 0 && op.count == 1 && !plan->cut_first &&
-                        ctx.t.directives.format() >= 2;
+                        ctx.t.format().has(Feature::spare_chunks);
     for (uint32_t i = 0; i < op.count; ++i) {
         if (Errc e = can_open(ctx, row, op.first + i, plan->cut_first); e != Errc::ok) return e;
     }
@@ -139,7 +140,7 @@ void put_copy(OpContext& ctx, const MapRow& map, const ChunkRow& frozen, ChunkRo
         source.valid_to = std::min(map.valid_to, frozen.origin_to);
     }
     copy.origin = source.chunk;
-    if (ctx.t.directives.format() >= 2) {
+    if (ctx.t.format().has(Feature::chunk_families)) {
         const std::optional<ChunkRow> origin = ctx.t.chunks.load(source.chunk);
         if (origin) copy.family = origin->family_id();
     }

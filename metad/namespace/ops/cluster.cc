@@ -114,10 +114,10 @@ Reply change_node(OpContext& ctx, const wire::ApplyNodeT& op) {
 // its row any more: it cannot register.
 Reply direct(OpContext& ctx, const wire::ApplyDirectiveT& op) {
     using Kind = wire::DirectiveKind;
-    if (op.word.size() > kTextMax) return reply_error(Errc::toobig);
+    if (op.word.size() > DirectiveRow::kWordBytesMax) return reply_error(Errc::toobig);
     const NodeId node{op.node};
     if (op.kind == Kind::format &&
-        (op.withdraw || node || !op.word.empty() || op.amount < ctx.t.directives.format())) {
+        (op.withdraw || node || !op.word.empty() || op.amount < ctx.t.format().number)) {
         return reply_error(Errc::inval);  // there is one, and it never falls
     }
     if (op.kind == Kind::group) return reply_error(Errc::inval);
@@ -134,8 +134,8 @@ Reply direct(OpContext& ctx, const wire::ApplyDirectiveT& op) {
     } else {
         Nanos since = ctx.now_ns;
         // This time identifies the snapshots of format 1, so later formats must not move it.
-        if (op.kind == Kind::format && op.amount > 2)
-            since = ctx.t.directives.format_2_since().value_or(since);
+        if (op.kind == Kind::format && op.amount > first_format_with(Feature::chunk_families))
+            since = ctx.t.directives.families_since().value_or(since);
         ctx.t.directives.save({op.kind, node, op.word, since, op.until_ns, op.amount});
     }
     ctx.t.state.nodes_version = ctx.index;

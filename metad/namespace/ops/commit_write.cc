@@ -95,7 +95,7 @@ static Reply commit_write(OpContext& ctx, const wire::CommitWriteT& op) {
         ctx.t.growers.save({row.ino, ctx.session, false});
     }
     // Holders of partial leases commit in any order, and only the grower knows the file's end.
-    const bool partial = op.partial_lease && ctx.t.directives.format() >= 2;
+    const bool partial = op.partial_lease && ctx.t.format().has(Feature::partial_leases);
     const bool overtaken =
         partial && FileTime(op.mtime) < row.mtime && row.mtime <= FileTime::of(ctx.now_ns);
     if (op.mtime != 0 && !overtaken)
@@ -107,7 +107,7 @@ static Reply commit_write(OpContext& ctx, const wire::CommitWriteT& op) {
         if (op.incomplete) row.flags |= InodeFlags::kIncomplete;
     }
     // A commit that states no size announces overwrites.
-    if (op.size == 0 && row.size > 0 && !row.is_inline && ctx.t.directives.format() >= 3)
+    if (op.size == 0 && row.size > 0 && !row.is_inline && ctx.t.format().has(Feature::data_pending))
         row.flags |= InodeFlags::kOverwriting;
     if (op.release) row.flags &= ~InodeFlags::kOverwriting;
     if (!op.data_pending) row.flags &= ~InodeFlags::kDataPending;

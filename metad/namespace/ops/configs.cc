@@ -94,7 +94,7 @@ void apply_change(OpContext& ctx, const wire::ConfigChangeT& change, const Chunk
 
 // A replica or shard of a living chunk, on a node that its row does not name.
 bool is_stray(Tables& t, NodeId node, ChunkId id, Epoch epoch) {
-    if (t.directives.format() < 2) return false;
+    if (!t.format().has(Feature::stray_replica_removal)) return false;
     if (const std::optional<ChunkRow> row = t.chunks.load(id)) {
         return epoch < row->epoch && !has(row->members, node) && !has(row->absent, node) &&
                row->joiner != node;

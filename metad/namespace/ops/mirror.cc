@@ -333,7 +333,7 @@ Status MirrorSteps::take() {
     const bool applies = mirror.pass != wire::MirrorPass::none;
     const bool overtakes = verb == MirrorVerb::force && planted_bug("ns.mirror_promoted_half_way");
     if (applies != (verb == MirrorVerb::apply) && !overtakes) return changed();
-    if (verb >= MirrorVerb::resync && t_.directives.format() < 2) return changed();
+    if (verb >= MirrorVerb::resync && !t_.format().has(Feature::mirror_resync)) return changed();
     const bool is_of_leader = (verb >= MirrorVerb::apply && verb <= MirrorVerb::forget) ||
                               verb == MirrorVerb::resync || verb == MirrorVerb::release;
     if (is_of_leader ? bool(ctx_.session) : verb > MirrorVerb::follow && order_.pair != mirror.pair)

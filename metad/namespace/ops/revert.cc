@@ -157,7 +157,7 @@ bool is_rollback_step(Tables& t, const wire::MutationT& mutation) {
     if (mutation.session != 0 || mutation.batch) return false;
     return (op.AsMake() || op.AsLink() || op.AsUnlink() || op.AsRename() || op.AsSetAttr() ||
             op.AsClone()) &&
-           t.directives.format() >= 2;
+           t.format().has(Feature::snapshot_rollback);
 }
 
 Reply revert_inode(OpContext& ctx, const wire::CloneT& op) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The commands of a snapshot rollback (metad/admin/rollback_run.h).
+// The commands of a snapshot rollback (metad/jobs/snapshots/rollback_run.h).
 //
 // From format 2 on the leader may change names without a session, using the clients' operations.
 // Its Clone reverts a whole inode: `to` gets the data, extended attributes, owner, mode, flags and

@@ -122,7 +122,7 @@ std::optional<OwnerField> parse_owner_field(std::string_view name) {
 // Before format 2 these names are unknown, as they are to the previous release.
 bool is_about_owners(Tables& t, const InodeRow& row, std::string_view name) {
     return row.ino == kRootInode && (name == kAccountingName || parse_owner_field(name)) &&
-           t.directives.format() >= 2;
+           t.format().has(Feature::owner_quotas);
 }
 
 Status change_owner_quota(RuleRow& rule,

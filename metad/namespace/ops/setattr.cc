@@ -202,7 +202,8 @@ static Reply setattr(OpContext& ctx, const wire::SetAttrT& op) {
     if (has(op, Bits::size) || has(op, Bits::mtime) || has(op, Bits::mtime_now))
         row.flags &= ~InodeFlags::kMayLackData;
     if (has(op, Bits::flags)) row.flags = (row.flags & ~InodeFlags::kOfChattr) | op.flags;
-    if (ctx.caller.recovers && row.is_regular() && !row.is_inline && ctx.t.directives.format() >= 3)
+    if (ctx.caller.recovers && row.is_regular() && !row.is_inline &&
+        ctx.t.format().has(Feature::recovery_copies))
         row.flags |= InodeFlags::kRecoveryCopy;
     touch(row, ctx.now_ns);
     ctx.t.inodes.update(row);

@@ -37,7 +37,7 @@ Reply of_mirror() {
 }
 
 bool is_reserved(OpContext& ctx, std::string_view name) {
-    return is_scheduled_name(name) && ctx.t.directives.format() >= 2;
+    return is_scheduled_name(name) && ctx.t.format().has(Feature::snapshot_schedules);
 }
 
 Reply refuse_reserved() {

@@ -68,7 +68,8 @@ bool has_trashed_contents(Tables& t, uint64_t number) {
 Reply purge(OpContext& ctx, const wire::PurgeT& op) {
     if (ctx.caller.uid != 0) return reply_error(Errc::perm);
     const bool is_of_mount = ctx.session && op.entries.size() == 1;
-    if (is_of_mount && ctx.t.directives.format() >= 2 && has_trashed_contents(ctx.t, op.entries[0]))
+    if (is_of_mount && ctx.t.format().has(Feature::trash_purge_order) &&
+        has_trashed_contents(ctx.t, op.entries[0]))
         return reply_error(Errc::notempty);
     uint64_t looked_at = 0;
     for (uint64_t number : op.entries) {

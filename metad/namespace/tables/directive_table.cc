@@ -35,9 +35,11 @@ uint64_t DirectiveTable::amount(wire::DirectiveKind kind) {
     return cursor.next() ? cursor.u64(0) : 0;
 }
 
-std::optional<Nanos> DirectiveTable::format_2_since() {
+std::optional<Nanos> DirectiveTable::families_since() {
     for (const DirectiveRow& row : all()) {
-        if (row.kind == wire::DirectiveKind::format && row.amount >= 2) return row.since;
+        if (row.kind == wire::DirectiveKind::format &&
+            ClusterFormat{row.amount}.has(Feature::chunk_families))
+            return row.since;
     }
     return std::nullopt;
 }

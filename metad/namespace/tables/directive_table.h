@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// What administrators have decided (DirectiveRow): rows only, no policy. There are few.
+// The stored records (metad/namespace/records): rows only, no policy. There are few.
 // single-thread: the metad loop.
 #pragma once
 
@@ -7,6 +7,7 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/cluster_format.h"
 #include "metad/namespace/sqlite/db.h"
 #include "metad/namespace/tables/rows.h"
 
@@ -20,10 +21,10 @@ public:
     explicit DirectiveTable(Db& db);
     std::vector<DirectiveRow> all();
     bool has(wire::DirectiveKind kind, NodeId node);
-    uint64_t amount(wire::DirectiveKind kind);                         // of its only row, or 0
-    uint64_t format() { return amount(wire::DirectiveKind::format); }  // of the cluster
-    // When the cluster first had format 2 or a later one; nullopt before that.
-    std::optional<Nanos> format_2_since();
+    uint64_t amount(wire::DirectiveKind kind);  // of its only row, or 0
+    ClusterFormat format() { return {amount(wire::DirectiveKind::format)}; }
+    // When the cluster first had Feature::chunk_families; nullopt before that.
+    std::optional<Nanos> families_since();
     void save(const DirectiveRow& row);
     void remove(wire::DirectiveKind kind, NodeId node, const std::string& word = "");
     // True if a setting was saved or removed since the last call.

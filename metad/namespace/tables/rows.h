@@ -79,25 +79,18 @@ struct NodeRow {
     std::string disk_logs;  // metad/service/leader/disk_logs.h
 };
 
-// A decision of an administrator. It holds under every leader.
-//
-//   kind          node    word            until          amount
-//   maintenance   chunkd                  its end
-//   decommission  chunkd                                 its chunks at the start
-//   removed       chunkd
-//   retired       metad
-//   mute          or 0    problem code    its end
-//   rebalance                             0: it runs     chunks moved, when it is done
-//   speed                                                Speed of metad/placement/pace.h
-//   outdated                                             the newest generation that chunkds know
-//   adoption                                             the generation that begins
-//   keys                  see porter.h                   a generation of the cluster key
-//   write_fence
-//   mirror        see mirror_state.h
-//   map           version a MapChange
-//   group                                                of a volume
-//   followed                                             how far it has followed group 0
+// A file as it is, or as a snapshot shows it.
+struct FileVersion {
+    uint64_t snapshot = 0;  // 0: the live tree
+    InodeId ino;
+    auto operator<=>(const FileVersion&) const = default;
+};
+
+// The stored form of a record, keyed by kind, node and word. The headers in metad/namespace/records
+// give the meaning of the columns for each kind.
 struct DirectiveRow {
+    static constexpr size_t kWordBytesMax = 512;  // in a command
+
     wire::DirectiveKind kind = {};
     NodeId node = {};
     std::string word = {};

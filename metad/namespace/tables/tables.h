@@ -159,6 +159,7 @@ struct Tables {
           credentials(db),
           audit(db) {}
 
+    ClusterFormat format() { return directives.format(); }
     // Something that only a mistake of ours can have brought about, on all nodes alike. Says
     // nothing after an error of the database, which explains it.
     void complain(std::string sentence);

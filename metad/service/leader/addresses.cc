@@ -29,7 +29,7 @@ std::vector<std::unique_ptr<wire::NodeAddressT>> node_addresses(const Leader& le
         address->role = row.role;
         address->state = static_cast<uint8_t>(leader.state_of(row.id));
         address->incarnation = row.incarnation.value;
-        address->removed = leader.directive(Directive::removed, row.id) != nullptr;
+        address->removed = leader.is_removed(row.id);
         address->zone = row.zone;
         result.push_back(std::move(address));
     }

@@ -10,32 +10,20 @@
 
 namespace lumeofs::metad {
 
-std::optional<StoredSetting> stored_setting(const std::vector<DirectiveRow>& directives,
-                                            const SettingSpec& spec) {
-    // The rows ascend by kind.
-    auto at = std::ranges::lower_bound(directives, Directive::setting, {}, &DirectiveRow::kind);
-    for (; at != directives.end() && at->kind == Directive::setting; ++at) {
-        const DirectiveRow& row = *at;
-        if (row.word != spec.key) continue;
-        return StoredSetting{std::clamp(row.amount & ~kSettingFromFile, spec.low, spec.high),
-                             (row.amount & kSettingFromFile) != 0};
-    }
-    return std::nullopt;
-}
-
-SettingValues stored_settings(const std::vector<DirectiveRow>& directives) {
+SettingValues stored_settings(const Records& records) {
     SettingValues values;
     for (const SettingSpec& spec : setting::kAll) {
-        if (const auto stored = stored_setting(directives, spec)) values[spec.key] = stored->value;
+        if (const auto stored = record::Setting::load(records, spec))
+            values[spec.key] = stored->value;
     }
     return values;
 }
 
-ReplicaGoal replica_goal(const std::vector<DirectiveRow>& directives,
+ReplicaGoal replica_goal(const Records& records,
                          const ClusterRow& now,
                          const ServiceSettings& file) {
-    const auto usual = stored_setting(directives, setting::kDefaultReplicas);
-    const auto least = stored_setting(directives, setting::kMinWriteReplicas);
+    const auto usual = record::Setting::load(records, setting::kDefaultReplicas);
+    const auto least = record::Setting::load(records, setting::kMinWriteReplicas);
     const bool grows = file.grow_replicas && (now.min_write_replicas == 1 || least);
     ReplicaGoal goal{
         now.default_replicas, now.min_write_replicas, least.has_value(), grows || usual || least};
@@ -49,24 +37,24 @@ ReplicaGoal replica_goal(const std::vector<DirectiveRow>& directives,
 }
 
 void apply_settings(Leader& leader, const ServiceSettings& file) {
-    const std::vector<DirectiveRow>& directives = leader.directives();
-    const auto time_of = [&directives](const SettingSpec& spec, Nanos unit, Nanos in_file) {
-        const auto stored = stored_setting(directives, spec);
+    const Records& records = leader.records();
+    const auto time_of = [&records](const SettingSpec& spec, Nanos unit, Nanos in_file) {
+        const auto stored = record::Setting::load(records, spec);
         return stored ? static_cast<Nanos>(stored->value) * unit : in_file;
     };
     ServiceSettings& live = leader.settings;
     live.node_timeout = time_of(setting::kNodeTimeout, kMillisecond, file.node_timeout);
     live.trash = time_of(setting::kTrashDays, kDay, file.trash);
-    const auto rate = stored_setting(directives, setting::kRecoveryRate);
+    const auto rate = record::Setting::load(records, setting::kRecoveryRate);
     live.recovery_rate = rate ? rate->value * kMegabyte : file.recovery_rate;
     leader.pace.set_rate(live.recovery_rate);
 }
 
-std::string chunkd_settings_text(const std::vector<DirectiveRow>& directives) {
+std::string chunkd_settings_text(const Records& records) {
     std::string text;
     for (const SettingSpec& spec : setting::kAll) {
         if (spec.daemon != SettingSpec::chunkd) continue;
-        if (const auto stored = stored_setting(directives, spec))
+        if (const auto stored = record::Setting::load(records, spec))
             text += fmt::format("{}\"{}\":{}", text.empty() ? "{" : ",", spec.key, stored->value);
     }
     return text.empty() ? text : text + "}";

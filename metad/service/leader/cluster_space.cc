@@ -43,11 +43,10 @@ ClusterSpace cluster_space(const Leader& leader, const Policy& policy, bool is_u
     std::vector<std::pair<std::string, const LiveNode*>> counted;
     for (const NodeRow& row : leader.node_rows()) {
         const LiveNode* node = leader.nodes.find(row.id);
-        if (!node || node->total_bytes == 0 || leader.directive(Directive::removed, row.id))
-            continue;
+        if (!node || node->total_bytes == 0 || leader.is_removed(row.id)) continue;
         if (!is_upper_bound && leader.state_of(row.id) == wire::NodeState::offline) continue;
         used += node->used_bytes;
-        if (leader.directive(Directive::decommission, row.id)) continue;
+        if (leader.is_decommissioning(row.id)) continue;
         shared.add(row.address, node->disks);
         counted.emplace_back(row.address, node);
     }

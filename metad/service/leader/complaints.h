@@ -4,7 +4,7 @@
 // memory: a new leader hears all complaints again.
 //
 // Clients complain too. A chunkd is *unreachable* if it sends heartbeats, but neither they nor the
-// leader can connect to it (metad/admin/address_watch.h). single-thread: the metad loop.
+// leader can connect to it (metad/jobs/address_watch.h). single-thread: the metad loop.
 #pragma once
 
 #include <algorithm>

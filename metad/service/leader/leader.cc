@@ -9,6 +9,9 @@
 #include "common/wire/codec.h"
 #include "common/wire/method.h"
 #include "metad/namespace/format.h"
+#include "metad/namespace/records/cluster.h"
+#include "metad/namespace/records/nodes.h"
+#include "metad/service/leader/cluster_settings.h"
 
 namespace lumeofs::metad {
 
@@ -79,7 +82,8 @@ void Leader::take(InodeId ino, std::function<void()> done) {
     // The holder is unknown. The mark lasts, so only a file from shortly before this leadership
     // gets it; older ones are suspect while that holder is missing (may_be_incomplete).
     const auto attr = state.inode(ino);
-    if (format() >= 2 && attr && cluster_time() - attr->ctime_ns < 2 * kMinute)
+    if (format().has(Feature::incomplete_files) && attr &&
+        cluster_time() - attr->ctime_ns < 2 * kMinute)
         command.incomplete.push_back(ino.value);
     wire::CommandOpUnion op;
     op.Set(std::move(command));
@@ -103,12 +107,12 @@ int64_t Leader::cluster_time() {
 Nanos Leader::latest_time() { return std::max(cluster_time(), loop.wall_now() + kMinute); }
 
 void Leader::propose_raw(wire::CommandOpUnion op, std::function<void(Result<Bytes>)> done) {
-    if (const uint32_t needed = needed_format(op); needed > 0 && needed > format()) {
+    if (const uint32_t needed = needed_format(op); needed > 0 && needed > format().number) {
         const Status refusal(Errc::nosys,
                              fmt::format("this needs cluster format {}, but the cluster has {}: "
                                          "see `lumeofs upgrade status`",
                                          needed,
-                                         format()));
+                                         format().number));
         return loop.post(guarded([done, refusal] { done(refusal); }));
     }
     wire::CommandT command;
@@ -157,46 +161,30 @@ void Leader::order_fill(const ChunkRow& row) {
           row.joiner);
 }
 
-const std::vector<DirectiveRow>& Leader::directives() const {
+const Records& Leader::records() const {
     node_rows();
-    return directives_;
+    return records_;
 }
 
-const DirectiveRow* Leader::directive(Directive kind, NodeId node, std::string_view word) const {
-    const std::vector<DirectiveRow>& all = directives();
-    const auto key = [](const DirectiveRow& row) {
-        return std::tuple(row.kind, row.node, std::string_view(row.word));
-    };
-    const std::tuple sought(kind, node, word);
-    const auto found = std::ranges::lower_bound(all, sought, {}, key);
-    if (found == all.end() || key(*found) != sought) return nullptr;
-    const bool ends = kind == Directive::maintenance || kind == Directive::mute;
-    return ends && found->until <= loop.wall_now() ? nullptr : &*found;
-}
+ClusterFormat Leader::format() const { return record::Format::load(records()); }
 
-uint64_t Leader::format() const {
-    const DirectiveRow* row = directive(Directive::format);
-    return row ? row->amount : 0;
-}
-
-void Leader::direct(const DirectiveRow& row, std::function<void(Status)> done, bool withdraw) {
-    wire::ApplyDirectiveT command;
-    command.kind = row.kind;
-    command.node = row.node.value;
-    command.word = row.word;
-    command.until_ns = row.until;
-    command.amount = row.amount;
-    command.withdraw = withdraw;
-    wire::CommandOpUnion op;
-    op.Set(std::move(command));
-    propose(std::move(op), [done = std::move(done)](const Result<wire::MetaReplyT>& reply) {
+void Leader::propose(const RecordChange& change, std::function<void(Status)> done) {
+    propose(change.command(), [done = std::move(done)](const Result<wire::MetaReplyT>& reply) {
         if (done) done(reply ? Status(static_cast<Errc>(reply->errc)) : reply.status());
     });
 }
 
-bool Leader::is_drained(NodeId id) const {
-    return directive(Directive::maintenance, id) || directive(Directive::decommission, id);
+bool Leader::is_removed(NodeId id) const { return record::RemovedChunkd::exists(records(), id); }
+
+bool Leader::is_decommissioning(NodeId id) const {
+    return record::Decommission::load(records(), id).has_value();
 }
+
+bool Leader::is_in_maintenance(NodeId id) const {
+    return record::Maintenance::load(records(), id, loop.wall_now()).has_value();
+}
+
+bool Leader::is_drained(NodeId id) const { return is_in_maintenance(id) || is_decommissioning(id); }
 
 void Leader::call_soon(LiveNode& node) {
     if (std::exchange(node.called, true)) return;
@@ -230,8 +218,8 @@ wire::NodeState Leader::state_of(NodeId id) const {
     const LiveNode* node = nodes.find(id);
     if (!node) return wire::NodeState::unknown;
     if (nodes.usable(id)) return wire::NodeState::online;
-    if (directive(Directive::maintenance, id)) return wire::NodeState::maintenance;
-    if (node->given_up || directive(Directive::removed, id)) return wire::NodeState::offline;
+    if (is_in_maintenance(id)) return wire::NodeState::maintenance;
+    if (node->given_up || is_removed(id)) return wire::NodeState::offline;
     const Nanos heard = std::max(node->last_beat, listens_since);
     const Nanos silent = loop.now() - heard;
     if (node->goodbye && silent < settings.maintenance) return wire::NodeState::maintenance;
@@ -257,7 +245,7 @@ const std::vector<NodeRow>& Leader::node_rows() const {
             if (old == node_rows_.end() || !same(*old, row)) node_versions_[row.id] = now;
         }
         node_rows_ = std::move(rows);
-        directives_ = state.directives();
+        records_ = state.records();
         node_rows_version_ = now;
     }
     return node_rows_;
@@ -301,10 +289,9 @@ std::vector<Candidate> Leader::candidates() const {
     for (const NodeRow& row : node_rows()) {
         if (!nodes.contains(row.id)) continue;
         const bool cut_off = choosy && is_cut_off(row.id);
-        const bool leaving =
-            row.state == static_cast<uint8_t>(wire::NodeState::removed) ||
-            (staying >= copies.min_write_replicas && directive(Directive::decommission, row.id)) ||
-            (staying >= copies.default_replicas && directive(Directive::maintenance, row.id));
+        const bool leaving = row.state == static_cast<uint8_t>(wire::NodeState::removed) ||
+                             (staying >= copies.min_write_replicas && is_decommissioning(row.id)) ||
+                             (staying >= copies.default_replicas && is_in_maintenance(row.id));
         const LiveNode& node = nodes.at(row.id);
         // Its last disk has failed: that is no want of room, and it will not beat much longer.
         const bool diskless = node.last_beat != 0 && node.total_bytes == 0;

@@ -19,10 +19,10 @@
 #include <utility>
 #include <vector>
 
+#include "common/base/lifetime.h"
 #include "common/env/request_stats.h"
 #include "metad/namespace/state_machine.h"
 #include "metad/placement/allocator.h"
-#include "metad/service/leader/cluster_settings.h"
 #include "metad/service/leader/complaints.h"
 #include "metad/service/leader/lease_lengths.h"
 #include "metad/service/leader/node_registry.h"
@@ -55,9 +55,7 @@ struct ServiceSettings {
     std::shared_ptr<ClusterView> cluster = {};  // null: the own state, of group 0
 };
 
-using Directive = wire::DirectiveKind;
-
-class Leader : public std::enable_shared_from_this<Leader> {
+class Leader : public SharedLifetime<Leader> {
 public:
     Leader(Loop& loop_in,
            Consensus& consensus_in,
@@ -94,16 +92,10 @@ public:
     void propose(wire::CommandOpUnion op, std::function<void(Result<wire::MetaReplyT>)> done);
     // The same, for a reply that is passed on as it is.
     void propose_raw(wire::CommandOpUnion op, std::function<void(Result<Bytes>)> done);
+    // The same, for the saving or erasure of a record. `done` may be empty.
+    void propose(const RecordChange& change, std::function<void(Status)> done = {});
     // Of the cluster. A command that it lacks is not proposed: Errc::nosys.
-    uint64_t format() const;
-
-    // Wraps a callback so that it does nothing once this leadership is over.
-    template <typename F>
-    auto guarded(F callback) {
-        return [weak = weak_from_this(), callback = std::move(callback)](auto&&... args) mutable {
-            if (auto alive = weak.lock()) callback(std::forward<decltype(args)>(args)...);
-        };
-    }
+    ClusterFormat format() const;
 
     // Gives the node an order: it comes with its heartbeats, of which the next is soon, until it is
     // reported done. The number.
@@ -115,12 +107,11 @@ public:
     // The primary is to fill the joiner. Harmless if it was told so.
     void order_fill(const ChunkRow& row);
 
-    // The decisions of administrators. Null: nothing, or its time is over.
-    const DirectiveRow* directive(Directive kind,
-                                  NodeId node = {},
-                                  std::string_view word = "") const;
-    const std::vector<DirectiveRow>& directives() const;
-    void direct(const DirectiveRow& row, std::function<void(Status)> done, bool withdraw = false);
+    // Read again when one has changed. The types in metad/namespace/records load from them.
+    const Records& records() const;
+    bool is_removed(NodeId id) const;
+    bool is_decommissioning(NodeId id) const;
+    bool is_in_maintenance(NodeId id) const;  // by an order that has not ended
     // In maintenance, or being decommissioned.
     bool is_drained(NodeId id) const;
 
@@ -155,7 +146,7 @@ private:
     int64_t last_time_ = 0;
     uint64_t last_order_ = 0;
     mutable std::vector<NodeRow> node_rows_;
-    mutable std::vector<DirectiveRow> directives_;
+    mutable Records records_;
     mutable std::map<NodeId, uint64_t> node_versions_;
     mutable uint64_t node_rows_version_ = 0;
 };

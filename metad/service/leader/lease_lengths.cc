@@ -2,29 +2,22 @@
 #include "metad/service/leader/lease_lengths.h"
 
 #include <algorithm>
-#include <string>
-#include <string_view>
 
 #include "common/base/planted_bug.h"
+#include "metad/namespace/records/settings.h"
 #include "metad/service/leader/leader.h"
 
 namespace lumeofs::metad {
 namespace {
 
-constexpr std::string_view kLeaseRecord = "longest_node_lease_ns";
-
 Nanos client_lease_beside(Nanos node_lease) { return std::max(kClientLease, node_lease); }
 
 }  // namespace
 
-bool LeaseLengths::is_record(const DirectiveRow& row) {
-    return row.kind == Directive::setting && row.word == kLeaseRecord;
-}
-
 Nanos LeaseLengths::recorded() const {
-    if (leader_.format() < 2) return own_node_lease_;
-    const DirectiveRow* const row = leader_.directive(Directive::setting, {}, kLeaseRecord);
-    return row == nullptr ? kNodeLease : static_cast<Nanos>(row->amount);
+    if (!leader_.format().has(Feature::recorded_node_lease)) return own_node_lease_;
+    const auto stored = record::LongestNodeLease::load(leader_.records());
+    return stored ? stored->length : kNodeLease;
 }
 
 void LeaseLengths::inherit() {
@@ -43,12 +36,9 @@ void LeaseLengths::tick() {
     leader_.settings.client_lease = own_client_lease_;
     if (is_proposing_ || recorded() == own_node_lease_) return;
     is_proposing_ = true;
-    leader_.direct(
-        {.kind = Directive::setting,
-         .word = std::string(kLeaseRecord),
-         .amount = static_cast<uint64_t>(own_node_lease_)},
-        [this](const Status&) { is_proposing_ = false; },
-        own_node_lease_ == kNodeLease);
+    const record::LongestNodeLease lease{own_node_lease_};
+    leader_.propose(lease.length == kNodeLease ? lease.erase() : lease.save(),
+                    [this](const Status&) { is_proposing_ = false; });
 }
 
 Nanos LeaseLengths::granted_to_nodes() const { return std::min(own_node_lease_, recorded()); }

@@ -6,13 +6,12 @@
 // there is none. A leader raises the record before it grants a longer lease, and lowers it only
 // after all earlier leases have expired. Until then, Leader::settings has the recorded lengths.
 //
-// The record is a directive of kind `setting` that each volume keeps for itself. Cluster format 1
-// has no such directives, so its leaders assume their own lengths.
+// Each volume keeps its own record::LongestNodeLease. Without Feature::recorded_node_lease, leaders
+// assume their own lengths.
 // single-thread: the metad loop.
 #pragma once
 
 #include "common/base/limits.h"
-#include "metad/namespace/tables/rows.h"
 
 namespace lumeofs::metad {
 
@@ -20,8 +19,6 @@ class Leader;
 
 class LeaseLengths {
 public:
-    static bool is_record(const DirectiveRow& row);
-
     explicit LeaseLengths(Leader& leader) : leader_(leader) {}
     void inherit();  // once, when the leadership begins
     void tick();     // requires: the metadata is known to be current

@@ -159,8 +159,7 @@ std::vector<uint64_t> Passes::find_barred() const {
     for (const auto& [id, key] : leader_.cluster->state.credentials()) {
         const Nanos end = key.revoked_ns != 0 ? key.revoked_ns : key.expires_ns;
         const bool has_tickets = Role{key.role} != Role::join && end > long_ago;
-        const bool is_out =
-            key.node != 0 && leader_.directive(Directive::removed, NodeId{key.node});
+        const bool is_out = key.node != 0 && leader_.is_removed(NodeId{key.node});
         if (is_out || (has_tickets && has_ended(id))) barred.push_back(id);
     }
     return barred;

@@ -34,23 +34,19 @@ std::map<std::string, auth::ChunkdKey> chunkd_keys(ClusterReads& state) {
     for (const auto& [id, key] : state.credentials()) {
         const NodeId node{key.node};
         const auto row = node && key.revoked_ns == 0 ? state.node(node) : std::nullopt;
-        if (row && !state.has_directive(wire::DirectiveKind::removed, node))
-            keys[row->address] = {node, id, key.generation};
+        if (row && !state.is_removed(node)) keys[row->address] = {node, id, key.generation};
     }
     return keys;
 }
 
-uint16_t generation_called(ClusterReads& state, std::string_view word) {
-    for (const DirectiveRow& row : state.directives()) {
-        if (row.kind == wire::DirectiveKind::keys && row.word == word)
-            return static_cast<uint16_t>(row.amount);
-    }
-    return 0;
+uint16_t generation_called(ClusterReads& state, record::KeyStage stage) {
+    const auto stored = record::KeyGeneration::load(state.records(), stage);
+    return stored ? stored->generation : 0;
 }
 
 Status follow_generations(ClusterReads& state, auth::ClusterKeys& keys) {
-    LFS_TRY(keys.use(generation_called(state, "current")));
-    return keys.retire_below(generation_called(state, "oldest"));
+    LFS_TRY(keys.use(generation_called(state, record::KeyStage::current)));
+    return keys.retire_below(generation_called(state, record::KeyStage::oldest));
 }
 
 Porter::Porter(Loop& loop, ClusterReads& state, auth::ClusterKeys& keys, RpcServer& server)

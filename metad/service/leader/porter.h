@@ -1,16 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 // Porter: whom a metad with keys lets in, whether it leads or not, by its own applied state.
 //
-// It also keeps the key file in step with three directives of the kind `keys`:
-//
-//   "newest"   a rotation has taken this number; so no two keys are ever of one generation
-//   "current"  every metad has it on disk: it is used, and holders are given theirs (I25)
-//   "oldest"   older ones are retired
+// It also keeps the key file in step with the three records of type KeyGeneration.
 // single-thread: the metad loop.
 #pragma once
 
 #include "common/auth/keyrings.h"
 #include "common/rpc/key_renewal.h"
+#include "metad/namespace/records/cluster.h"
 #include "metad/namespace/state_reads.h"
 
 namespace lumeofs::metad {
@@ -20,7 +17,7 @@ std::string name_of(const wire::CredentialT& key);  // key 17 ("web")
 Status check_in_force(const wire::CredentialT& key, Nanos now);
 // Of those that have not been revoked, by their addresses.
 std::map<std::string, auth::ChunkdKey> chunkd_keys(ClusterReads& state);
-uint16_t generation_called(ClusterReads& state, std::string_view word);  // 0: none
+uint16_t generation_called(ClusterReads& state, record::KeyStage stage);  // 0: none
 Status follow_generations(ClusterReads& state, auth::ClusterKeys& keys);
 
 class Porter {

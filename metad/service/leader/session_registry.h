@@ -24,7 +24,7 @@ enum class Lapse : uint8_t {
 };
 
 // A client session as the leader sees it. The replicated state has the rest; this part is volatile.
-// The fate of one that does not answer is told in session_service.h.
+// The fate of one that does not answer is told in session_fencing.h.
 struct LiveSession {
     SessionId id;
     std::shared_ptr<RpcPeer> peer;  // null: not connected
@@ -47,7 +47,7 @@ struct LiveSession {
     SessionId writer;                         // its name at the chunkds, since its last attach
     std::unique_ptr<wire::ExportT> exported;  // likewise; null: everything
 
-    struct Outage {                  // sessions/session_dormancy.cc
+    struct Outage {                  // sessions/dormant_sessions.h
         bool resumes = false;        // its client can resume a dormant session
         bool hung_up = false;        // its connection closed while it was responsive
         bool seems_dead = false;     // and its lease time is over

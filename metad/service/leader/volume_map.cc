@@ -1,44 +1,37 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/service/leader/volume_map.h"
 
-#include "common/wire/codec.h"
+#include "metad/namespace/records/volumes.h"
 
 namespace lumeofs::metad {
 
-std::optional<wire::MapChangeT> VolumeMap::change_in(const DirectiveRow& row) {
-    if (row.kind != wire::DirectiveKind::map) return std::nullopt;
-    const auto change = wire::decode<wire::MapChange>(Bytes(row.word.begin(), row.word.end()));
-    return change && change->group <= kLastGroup ? std::optional(*change) : std::nullopt;
-}
-
-VolumeMap VolumeMap::of(const std::vector<DirectiveRow>& directives, uint64_t version) {
+VolumeMap VolumeMap::of(const Records& records, uint64_t version) {
     VolumeMap map;
-    for (const DirectiveRow& row : directives) {
-        const auto change = row.node.value <= version ? change_in(row) : std::nullopt;
-        if (!change) continue;
-        map.version = row.node.value;
-        if (change->group == 0) {
-            map.hosts[NodeId{change->metad}] = change->hosts;
+    for (const record::MapVersion& one : record::MapVersion::load_all(records)) {
+        if (one.version > version) continue;
+        const wire::MapChangeT& change = one.change;
+        map.version = one.version;
+        if (change.group == 0) {
+            map.hosts[NodeId{change.metad}] = change.hosts;
             continue;
         }
-        Volume& volume = map.volumes[change->group];
-        volume = {change->group, change->name, change->state, {}, change->settled, row.since};
-        for (uint64_t node : change->wanted) volume.wanted.push_back(NodeId{node});
+        Volume& volume = map.volumes[change.group];
+        volume = {change.group, change.name, change.state, {}, change.settled, one.since};
+        for (uint64_t node : change.wanted) volume.wanted.push_back(NodeId{node});
     }
     return map;
 }
 
-const DirectiveRow* VolumeMap::needless(const std::vector<DirectiveRow>& directives) {
-    const uint64_t newest = of(directives).version;
-    std::map<std::pair<uint32_t, uint64_t>, const DirectiveRow*> seen;
-    for (const DirectiveRow& row : directives) {
-        const auto change =
-            row.node.value + kVersionsKept <= newest ? change_in(row) : std::nullopt;
-        if (!change) continue;
-        const auto [earlier, is_first] = seen.try_emplace({change->group, change->metad}, &row);
-        if (!is_first) return earlier->second;
+std::optional<RecordChange> VolumeMap::erase_needless(const Records& records) {
+    const std::vector<record::MapVersion> versions = record::MapVersion::load_all(records);
+    std::map<std::pair<uint32_t, uint64_t>, const record::MapVersion*> seen;
+    for (const record::MapVersion& one : versions) {
+        if (one.version + kVersionsKept > versions.back().version) continue;
+        const auto [earlier, is_first] =
+            seen.try_emplace({one.change.group, one.change.metad}, &one);
+        if (!is_first) return earlier->second->erase(records);
     }
-    return nullptr;
+    return std::nullopt;
 }
 
 const Volume* VolumeMap::find(uint32_t group) const {
@@ -67,16 +60,16 @@ uint64_t ClusterView::standing() const {
     return make_epoch(state.cluster().generation, state.nodes_version()).value;
 }
 
-const std::vector<DirectiveRow>& ClusterView::directives() {
+const Records& ClusterView::records() {
     if (const uint64_t now = standing(); std::exchange(read_at_, now) != now) {
-        directives_ = state.directives();
-        map_ = VolumeMap::of(directives_);
+        records_ = state.records();
+        map_ = VolumeMap::of(records_);
     }
-    return directives_;
+    return records_;
 }
 
 const VolumeMap& ClusterView::map() {
-    directives();
+    records();
     return map_;
 }
 

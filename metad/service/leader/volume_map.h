@@ -2,7 +2,7 @@
 // The cluster's map: which volumes there are, and on which metads each is wanted. Group 0 keeps it,
 // and every metad has a replica of that group.
 //
-// Each change is a version: one directive, which says all of one volume or one metad. The map is
+// Each change is a version: one record, which says all of one volume or one metad. The map is
 // the newest of each. A group's number is never given again, so "deleted" holds for ever, and is
 // believed of any replica, however far it lags. single-thread: the metad loop.
 #pragma once
@@ -29,10 +29,9 @@ struct VolumeMap {
     static constexpr uint64_t kVersionsKept = 1'000;
 
     // As it was at that version.
-    static VolumeMap of(const std::vector<DirectiveRow>& directives, uint64_t version = UINT64_MAX);
-    // A row that no version of the last kVersionsKept needs.
-    static const DirectiveRow* needless(const std::vector<DirectiveRow>& directives);
-    static std::optional<wire::MapChangeT> change_in(const DirectiveRow& row);
+    static VolumeMap of(const Records& records, uint64_t version = UINT64_MAX);
+    // Erases one record that no version of the last kVersionsKept needs.
+    static std::optional<RecordChange> erase_needless(const Records& records);
 
     const Volume* find(uint32_t group) const;
     Result<Volume> named(std::string_view name) const;  // of the living; Errc::not_found
@@ -54,15 +53,15 @@ public:
     // Shared by the leaders of all groups on this metad.
     const std::shared_ptr<CopyBudget> copy_budget = std::make_shared<CopyBudget>();
 
-    // It rises with each change of the nodes or the directives, also across a restore.
+    // It rises with each change of the nodes or the records, also across a restore.
     uint64_t standing() const;
-    const std::vector<DirectiveRow>& directives();
+    const Records& records();
     const VolumeMap& map();
     std::string address_of(NodeId metad) const;  // "": it is no member
 
 private:
     uint64_t read_at_ = 0;
-    std::vector<DirectiveRow> directives_;
+    Records records_;
     VolumeMap map_;
 };
 

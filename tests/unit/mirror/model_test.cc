@@ -2,6 +2,8 @@
 // Two real state machines and the real next_move(), with random changes, transfers that break off,
 // planned changes, forced promotions and rejoins. A chunk stands for its bytes by a label.
 // A site that follows must show exactly one cut of the other (M1), and all invariants must hold.
+#include "metad/namespace/records/cluster.h"
+#include "metad/namespace/records/write_fence.h"
 #include "mirror/next_move.h"
 #include "tests/unit/metad/namespace/random_trees.h"
 
@@ -37,9 +39,8 @@ public:
         view.state = std::make_unique<wire::MirrorStateT>(sm->mirror());
         view.now_ns = clock;
         view.wish = role() == MirrorRole::following ? wish : wire::MirrorWish::none;
-        for (const DirectiveRow& row : sm->directives()) {
-            if (row.kind == wire::DirectiveKind::write_fence) view.fence_ns = row.since;
-        }
+        if (const auto fence = record::WriteFence::load(sm->records()))
+            view.fence_ns = fence->since;
         return view;
     }
 
@@ -131,10 +132,7 @@ public:
     // Each site makes its files in a group of its own, and counts the usage of owners.
     void count_owners() {
         for (ModelSite& site : sites_) {
-            wire::ApplyDirectiveT raise;
-            raise.kind = wire::DirectiveKind::format;
-            raise.amount = 2;
-            REQUIRE(site.command(raise).errc == 0);
+            REQUIRE(site.command(record::Format{2}.save()).errc == 0);
             const uint64_t session = std::exchange(site.as, 0);
             REQUIRE(site.set(kRoot, kAccountingName, "on").errc == 0);
             site.as = session;

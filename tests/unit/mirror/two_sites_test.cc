@@ -2,6 +2,7 @@
 // Two simulated clusters, the real mirror, and a line that breaks. Numbers are written in turn into
 // two files, with a rename in between. The troubles aim at the moment in which a cut is applied.
 #include "common/base/planted_bug.h"
+#include "metad/namespace/records/write_fence.h"
 #include "metad/server.h"
 #include "mirror/rounds.h"
 #include "tests/unit/client/namer.h"
@@ -131,7 +132,7 @@ private:
             set_line(!is_line_up_), ++seen["line"];
         if (sometimes(40 * kSecond)) here.cluster.change_leader();
         const bool applies =
-            here.cluster.leading().state().has_directive(wire::DirectiveKind::mirror, {});
+            metad::record::MirrorApplying::exists(here.cluster.leading().state().records());
         if (!applies && !sometimes(150 * kMillisecond)) return;
         const wire::MirrorStateT state = here.state();
         if (state.role == MirrorRole::serving) return write(here, there);

@@ -5,6 +5,8 @@
 #include <cstdlib>
 
 #include "common/base/planted_bug.h"
+#include "metad/namespace/records/nodes.h"
+#include "metad/namespace/records/upkeep.h"
 #include "metad/service/leader/leader.h"
 #include "metad/service/metad_service.h"
 #include "tests/support/world/cluster.h"
@@ -142,7 +144,7 @@ TEST_CASE_FIXTURE(SmallCluster, "a clock that jumps ahead does not shorten the r
     CHECK(in_trash() == 3);
     cluster.run_for(kMinute);
     CHECK(in_trash() == 0);
-    CHECK(leader().directive(metad::Directive::trash_clock) == nullptr);
+    CHECK(!metad::record::TrashTime::load(leader().records()));
 }
 
 TEST_CASE_FIXTURE(SmallCluster,
@@ -161,8 +163,7 @@ TEST_CASE_FIXTURE(SmallCluster,
     client.vfs->fsync(client.caller, file, false, [&](const Status& status) { synced = status; });
     cluster.run_for(kMinute);
     CHECK(!synced);  // it may come back
-    leader().direct({.kind = metad::Directive::removed, .node = NodeId{Cluster::chunkd_id(dead)}},
-                    {});
+    leader().propose(metad::record::RemovedChunkd{NodeId{Cluster::chunkd_id(dead)}}.save());
     REQUIRE(cluster.run_until([&] { return synced.has_value(); }, kMinute));
     CHECK(synced->code() == Errc::nospc);
     cluster.empty_disks();

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The usage and the quotas of users and groups in apply (I22).
+#include "metad/namespace/records/cluster.h"
 #include "tests/unit/metad/namespace/random_trees.h"
 
 namespace lumeofs::metad {
@@ -9,10 +10,7 @@ constexpr Owner kAnna{Owner::Kind::user, 1000}, kStaff{Owner::Kind::group, 50};
 
 struct Owners : RandomTrees {
     explicit Owners(uint64_t format = 2, uint64_t seed = 1) : RandomTrees(seed) {
-        wire::ApplyDirectiveT raise;
-        raise.kind = wire::DirectiveKind::format;
-        raise.amount = format;
-        REQUIRE(command(raise).errc == 0);
+        REQUIRE(command(record::Format{format}.save()).errc == 0);
     }
     ~Owners() { check(); }
 

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The trash and quota rules of format 2. Format 1 must apply the same commands as it always did.
+#include "metad/namespace/records/cluster.h"
 #include "tests/unit/metad/namespace/trees.h"
 
 namespace lumeofs::metad {
@@ -7,10 +8,7 @@ namespace {
 
 struct InFormat : CheckedTrees {
     explicit InFormat(uint64_t format) {
-        wire::ApplyDirectiveT raise;
-        raise.kind = wire::DirectiveKind::format;
-        raise.amount = format;
-        REQUIRE(command(raise).errc == 0);
+        REQUIRE(command(record::Format{format}.save()).errc == 0);
         set(kRoot, kTrashName, "1d");
     }
     uint64_t limited(const std::string& name) {

@@ -81,6 +81,9 @@ public:
     wire::MetaReplyT command(Op op) {
         return raw(encode_command(std::move(op)));
     }
+    wire::MetaReplyT command(const RecordChange& change) {
+        return command(*change.command().AsApplyDirective());
+    }
 
     // --- mutations, by `caller` in session `as`
     template <typename Op>

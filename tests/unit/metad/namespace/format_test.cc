@@ -4,6 +4,7 @@
 
 #include <fstream>
 
+#include "metad/namespace/records/row_access.h"
 #include "metad/namespace/sqlite/db.h"
 #include "tests/unit/metad/namespace/fixture.h"
 
@@ -16,6 +17,8 @@ wire::ApplyDirectiveT format_order(uint64_t format) {
     op.amount = format;
     return op;
 }
+
+std::vector<DirectiveRow> stored_rows(Machine& fs) { return all_rows(fs.sm->records()); }
 
 // A later release has a further member in the union.
 Bytes command_of_later_release() {
@@ -34,21 +37,21 @@ TEST_CASE("format: it never falls") {
     wire::ApplyDirectiveT end = format_order(kNewestFormat);
     end.withdraw = true;
     CHECK_ERRC(fs.command(end), inval);
-    REQUIRE(fs.sm->directives().size() == 1);
-    CHECK(fs.sm->directives()[0].amount == kNewestFormat);
+    REQUIRE(stored_rows(fs).size() == 1);
+    CHECK(stored_rows(fs)[0].amount == kNewestFormat);
 }
 
 TEST_CASE("format: later formats keep the time at which format 1 ended") {
     Cluster fs;
     REQUIRE(fs.command(format_order(1)).errc == 0);
-    const Nanos format_1_began = fs.sm->directives().at(0).since;
+    const Nanos format_1_began = stored_rows(fs).at(0).since;
     SUBCASE("through format 2") { REQUIRE(fs.command(format_order(2)).errc == 0); }
     SUBCASE("past format 2") { REQUIRE(fs.command(format_order(3)).errc == 0); }
-    const Nanos format_1_ended = fs.sm->directives().at(0).since;
+    const Nanos format_1_ended = stored_rows(fs).at(0).since;
     CHECK(format_1_ended > format_1_began);
     REQUIRE(fs.command(format_order(kNewestFormat)).errc == 0);
-    CHECK(fs.sm->directives().at(0).amount == kNewestFormat);
-    CHECK(fs.sm->directives().at(0).since == format_1_ended);
+    CHECK(stored_rows(fs).at(0).amount == kNewestFormat);
+    CHECK(stored_rows(fs).at(0).since == format_1_ended);
 }
 
 TEST_CASE("format: a directive needs the format that introduced its kind") {

@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+// The records that steer background work and health reports.
+//
+//   record       kind         node  word  until        amount
+//   Mute         mute         or 0  code  its end
+//   Rebalance    rebalance                finished_at  chunks_moved
+//   RepairSpeed  speed                                 speed
+//   TrashTime    trash_clock                           time
+// Pure.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "metad/namespace/records/records.h"
+
+namespace lumeofs::metad::record {
+
+struct Mute {
+    NodeId node = {};       // 0: all nodes
+    std::string code = {};  // of the problem
+    Nanos until = 0;        // wall clock
+
+    // Of exactly this node. Nothing if it has ended.
+    static std::optional<Mute> load(const Records& records,
+                                    NodeId node,
+                                    std::string_view code,
+                                    Nanos wall_now);
+    static std::vector<Mute> load_all(const Records& records);  // also those that have ended
+    RecordChange save() const;
+    RecordChange erase() const { return save().as_erasure(); }
+};
+
+struct Rebalance {
+    Nanos finished_at = 0;      // wall clock
+    uint64_t chunks_moved = 0;  // once it has finished
+    Nanos since = 0;
+
+    bool is_running() const { return finished_at == 0; }
+    static std::optional<Rebalance> load(const Records& records);
+    RecordChange save() const;
+    RecordChange erase() const { return save().as_erasure(); }
+};
+
+struct RepairSpeed {
+    uint8_t speed = 0;  // Speed of metad/placement/pace.h
+
+    static RepairSpeed load(const Records& records);  // normal if none is stored
+    RecordChange save() const;
+};
+
+// The time by which the trash expires. It is stored only while it lags behind the cluster's.
+struct TrashTime {
+    Nanos time = 0;
+
+    static std::optional<TrashTime> load(const Records& records);
+    RecordChange save() const;
+    RecordChange erase() const { return save().as_erasure(); }
+};
+
+// Erases the first Maintenance, Mute or Rebalance that ended before this wall time.
+std::optional<RecordChange> erase_one_ended_before(const Records& records, Nanos wall);
+
+}  // namespace lumeofs::metad::record

@@ -1,0 +1,20 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/namespace/records/write_fence.h"
+
+#include "metad/namespace/records/row_access.h"
+
+namespace lumeofs::metad::record {
+
+std::optional<WriteFence> WriteFence::load(const Records& records) {
+    const DirectiveRow* row = find_row(records, Kind::write_fence);
+    if (row == nullptr) return std::nullopt;
+    return WriteFence{row->since};
+}
+
+RecordChange WriteFence::save() { return RecordChange({.kind = Kind::write_fence}); }
+
+bool MirrorApplying::exists(const Records& records) {
+    return find_row(records, Kind::mirror) != nullptr;
+}
+
+}  // namespace lumeofs::metad::record

@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+// The records that keep clients from changing a volume.
+//
+//   record          kind         node
+//   WriteFence      write_fence  0
+//   MirrorApplying  mirror       0     (node 1 has the mirror's state: mirror_state.h)
+// Pure.
+#pragma once
+
+#include <optional>
+
+#include "metad/namespace/records/records.h"
+
+namespace lumeofs::metad::record {
+
+// The volume is read-only (metad/namespace/ops/write_fence.cc).
+struct WriteFence {
+    Nanos since = 0;
+
+    static std::optional<WriteFence> load(const Records& records);
+    static bool exists(const Records& records) { return load(records).has_value(); }
+    // It revokes no lease. While sessions exist, use the mutation SetWriteFence.
+    static RecordChange save();
+};
+
+// The mirror is applying a cut. Only the state machine writes this record.
+struct MirrorApplying {
+    static bool exists(const Records& records);
+};
+
+}  // namespace lumeofs::metad::record
