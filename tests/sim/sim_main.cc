@@ -50,7 +50,7 @@ struct Args {
 struct Report {  // what a child writes into its pipe for each seed
     uint64_t seed = 0;
     uint64_t hash = 0, events = 0, faults = 0, operations = 0, reads = 0, writes = 0, chunks = 0,
-             leftovers = 0;
+             leftovers = 0, digest = 0;
     int64_t virtual_time = 0;
     double processor_seconds = 0;
     char violation[600] = {};

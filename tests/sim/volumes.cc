@@ -291,7 +291,7 @@ private:
             }
         }
         if (leaving_ == nullptr || is_healing_) return;
-        const bool knows = leader->directive(metad::Directive::decommission, NodeId{leaving_->id});
+        const bool knows = leader->is_decommissioning(NodeId{leaving_->id});
         if ((std::exchange(knew_[group], knows) || is_empty_) && !knows)
             cluster_.fail(
                 fmt::format("I30: group {} may use {}, which leaves", group, leaving_->name));
