@@ -82,12 +82,13 @@ class TidyTest(unittest.TestCase):
             self.fires({path: source}, path, 3, "must not include")
 
     def test_raw_directive_rows(self):
+        include = '#include "metad/namespace/records/row_access.h"'
         for line in ("DirectiveRow row;", "auto kind = wire::DirectiveKind::mute;",
-                     "wire::ApplyDirectiveT command;",
-                     '#include "metad/namespace/records/row_access.h"'):
+                     "wire::ApplyDirectiveT command;", include):
             source = SOURCE + line + "\n"
             self.fires({"metad/jobs/bad.cc": source}, "metad/jobs/bad.cc", 3, "use a typed record")
-            self.silent({"metad/namespace/records/good.cc": source})
+            self.silent({"metad/namespace/records/good.cc": source + include + "\n",
+                         "metad/namespace/records/row_access.h": HEADER})
 
     def test_private_callback_guard(self):
         self.fires({"chunkd/store/bad.cc": SOURCE + "std::shared_ptr<char> alive;\n"},
