@@ -4,6 +4,8 @@
 
 #include <doctest/doctest.h>
 
+#include "common/base/words.h"
+
 namespace lumeofs::metad {
 namespace {
 
@@ -15,7 +17,9 @@ Json listed_write(uint64_t sequence) {
 }
 
 ApiAnswer reply_with(const Json& item, const Json& next = {}) {
-    return {200, {{"id", "datanode-4"}, {"items", std::vector<Json>(1, item)}, {"next", next}}};
+    return {
+        200,
+        {{"id", chunkd_name(kQueriedNode)}, {"items", std::vector<Json>(1, item)}, {"next", next}}};
 }
 
 // Each variant of `object` that lacks one key, at any depth.
