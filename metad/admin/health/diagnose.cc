@@ -335,8 +335,8 @@ void look_at_conversions(const Facts& facts, Problems& found) {
 bool has_other_history(const Facts& facts, const std::string& metad) {
     const auto seen = facts.seen.find(metad);
     if (seen == facts.seen.end() || !seen->second.fresh) return false;
-    const Json own = seen->second.status["apart_in_generation"];
-    return !own.is_null() && own.number() != facts.generation;
+    const auto own = seen->second.status.apart_in_generation;
+    return own && *own != facts.generation;
 }
 
 Problem metad_down(const ConsensusStatus::Member& member,
@@ -428,16 +428,14 @@ void look_at_metads(const Facts& facts, Problems& found) {
 
 void look_at_daemon(const std::string& name,
                     const Seen& seen,
-                    const Json& leader,
+                    const DaemonStatus* leader,
                     Problems& found) {
-    const Json& own = seen.status;
-    if (!own["http_trouble"].is_null()) {
-        found.push_back(
-            {"HTTP_DOWN", name, name + " is not serving HTTP: " + own["http_trouble"].text()});
-    }
-    if (const Json why = own["backup"]["trouble"]; !why.is_null())
-        found.push_back({"BACKUP_FAILED", name, name + " cannot write a backup: " + why.text()});
-    if (own["backup"]["is_late"].flag())
+    const DaemonStatus& own = seen.status;
+    if (own.http_trouble)
+        found.push_back({"HTTP_DOWN", name, name + " is not serving HTTP: " + *own.http_trouble});
+    if (const auto& why = own.backup_trouble)
+        found.push_back({"BACKUP_FAILED", name, name + " cannot write a backup: " + *why});
+    if (own.backup_is_late)
         found.push_back({"BACKUP_OLD", name, name + " has written no backup for over 26 hours"});
     if (std::abs(seen.clock_ahead) > kSecond) {
         found.push_back({"CLOCK_SKEW",
@@ -447,16 +445,15 @@ void look_at_daemon(const std::string& name,
                                 time_text(std::abs(seen.clock_ahead)),
                                 seen.clock_ahead > 0 ? "ahead of" : "behind")});
     }
-    if (const std::string stalling(own["stalling"].text()); !stalling.empty()) {
+    if (!own.stalling.empty()) {
         found.push_back(
-            {"DISK_SLOW", name, format("{} has recently stalled on {}", name, stalling)});
-    } else if (own["io_latency_ms"].real() > 1'000) {
-        found.push_back(
-            {"DISK_SLOW",
-             name,
-             format("a disk of {} takes {:.0f} ms (p99)", name, own["io_latency_ms"].real())});
+            {"DISK_SLOW", name, format("{} has recently stalled on {}", name, own.stalling)});
+    } else if (own.io_latency_ms > 1'000) {
+        found.push_back({"DISK_SLOW",
+                         name,
+                         format("a disk of {} takes {:.0f} ms (p99)", name, own.io_latency_ms)});
     }
-    if (const uint64_t bad = own["bad_blocks"].number(); bad > 0) {
+    if (const uint64_t bad = own.bad_blocks; bad > 0) {
         found.push_back({"BLOCKS_CORRUPT",
                          name,
                          format("{} has {}", name, count_text(bad, "bad block")),
@@ -464,31 +461,31 @@ void look_at_daemon(const std::string& name,
                          "",
                          bad});
     }
-    if (own["is_open"].flag())
+    if (own.is_open)
         found.push_back({"AUTH_OFF", name, name + " accepts unauthenticated connections"});
-    if (own["debug_log"].flag()) {
+    if (own.debug_log) {
         found.push_back({"DEBUG_LOG", name, name + " has debug logging enabled"});
         found.back().told_after = kHour;
     }
-    if (own["restart_needed"].flag()) {
+    if (own.running.restart_needed) {
         found.push_back({"RESTART_NEEDED",
                          name,
                          name + " needs a restart to run the installed program",
                          {{"restart the nodes one at a time", "lumeofs upgrade"}}});
     }
-    if (leader.is_null()) return;
-    if (own["release"].text() != leader["release"].text()) {
-        found.push_back({"VERSIONS_MIXED",
-                         name,
-                         format("{} runs {}, the leader {}",
-                                name,
-                                own["release"].text(),
-                                leader["release"].text())});
+    if (leader == nullptr || leader->json.is_null()) return;
+    if (own.running.release != leader->running.release) {
+        found.push_back(
+            {"VERSIONS_MIXED",
+             name,
+             format(
+                 "{} runs {}, the leader {}", name, own.running.release, leader->running.release)});
         found.back().told_after = kDay;
     }
-    for (const std::string& key : own["config"].keys()) {
-        const std::string here = own["config"][key].text(), there = leader["config"][key].text();
-        if (here == there || leader["settings"][key]["is_set"].flag()) continue;
+    for (const std::string& key : own.config.keys()) {
+        const std::string here = own.config[key].text(), there = leader->config[key].text();
+        const auto stored = leader->settings.find(key);
+        if (here == there || (stored != leader->settings.end() && stored->second.is_set)) continue;
         found.push_back({"CONFIG_DIFFERS",
                          name,
                          format("{} has {} {}, the leader {}", name, key, here, there)});
@@ -567,7 +564,7 @@ std::vector<Problem> diagnose(const Facts& facts) {
     for (const auto& [name, seen] : facts.seen) {
         if (seen.fresh)
             look_at_daemon(
-                name, seen, leader == facts.seen.end() ? Json() : leader->second.status, found);
+                name, seen, leader == facts.seen.end() ? nullptr : &leader->second.status, found);
     }
     look_at_volumes(facts, found);
     Problems sorted;

@@ -20,15 +20,15 @@ void diagnose_setting(const Facts& facts, const SettingSpec& spec, std::vector<P
     std::vector<std::string> ignored, overridden, pending;
     std::string first_ignored;
     for (const auto& [name, seen] : facts.seen) {
-        const Json own = seen.status["settings"][spec.key];
-        if (!seen.fresh || own.is_null()) continue;
-        const uint64_t target = own["target"].number(), file = own["file"].number();
-        if (spec.effect == SettingSpec::at_start && own["value"].number() != target)
-            pending.push_back(name);
-        if (own["file"].is_null() || file == target) continue;
+        const auto reported = seen.status.settings.find(spec.key);
+        if (!seen.fresh || reported == seen.status.settings.end()) continue;
+        const DaemonStatus::Setting& own = reported->second;
+        const uint64_t target = own.target, file = own.file.value_or(target);
+        if (spec.effect == SettingSpec::at_start && own.value != target) pending.push_back(name);
+        if (file == target) continue;
         const std::string text = fmt::format("{} on {}", file, name);
-        if (!own["is_set"].flag()) {
-            if (ignored.empty()) first_ignored = own["file"].text();
+        if (!own.is_set) {
+            if (ignored.empty()) first_ignored = std::to_string(file);
             ignored.push_back(text);
         } else if (file != spec.fallback || setting::counts_replicas(spec)) {
             // `lumeofs join` writes the defaults of the other keys; nobody has chosen them.

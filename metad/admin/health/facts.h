@@ -8,6 +8,7 @@
 
 #include "common/admin/api.h"
 #include "common/wire/messages.h"
+#include "metad/admin/health/daemon_replies.h"
 #include "metad/jobs/snapshots/snapshot_trouble.h"
 #include "metad/jobs/volumes/volume_facts.h"
 #include "metad/jobs/writer_facts.h"
@@ -79,7 +80,7 @@ struct Daemon {
 
 // A daemon's account of itself (GET /status).
 struct Seen {
-    Json status;
+    DaemonStatus status;
     Nanos clock_ahead = 0;     // of the leader's, at least
     bool fresh = true;         // it has answered the last round
     bool refuses_key = false;  // of a later generation than it has

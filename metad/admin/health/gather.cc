@@ -123,7 +123,7 @@ ChunkdFacts chunkd_of(const LeaderParts& at,
     node.only_sends = node.online() && unanswered >= kUnreachableAfter;
     const bool was_reached =
         leader.settings.group != 0 ||
-        (survey != seen.end() && (unanswered == 0 || !survey->second.status.is_null()));
+        (survey != seen.end() && (unanswered == 0 || !survey->second.status.json.is_null()));
     const bool may_lack_replicas =
         !live.holdings_reported && std::ranges::any_of(live.disks, &wire::DiskInfoT::failed);
     node.unchecked = node.online() && !node.only_sends && (!was_reached || may_lack_replicas);
@@ -161,10 +161,8 @@ ChunkdFacts chunkd_of(const LeaderParts& at,
 std::set<ChunkId> unreadable_chunks(const Leader& leader, const std::map<std::string, Seen>& seen) {
     std::map<std::pair<ChunkId, uint64_t>, std::set<NodeId>> bad_at;
     for (const auto& [name, one] : seen) {
-        for (const Json& bad : one.status["first_bad_blocks"].items()) {
-            if (one.fresh)
-                bad_at[{ChunkId{bad["chunk"].number()}, bad["block"].number()}].insert(
-                    parse_node_name(name));
+        for (const auto& bad : one.status.first_bad_blocks) {
+            if (one.fresh) bad_at[bad].insert(parse_node_name(name));
         }
     }
     std::set<ChunkId> found;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/admin/health/health_monitor.h"
 
+#include "common/base/log.h"
 #include "common/base/words.h"
 #include "metad/admin/health/gather.h"
 #include "metad/admin/health/volume_trouble.h"
@@ -49,9 +50,9 @@ void HealthMonitor::measure() {
         reading.requests.add(one.times.ever());
     for (const auto& [name, seen] : seen_) {
         if (!seen.fresh) continue;
-        reading.read_mbps += seen.status["read_mbps"].real();
-        reading.write_mbps += seen.status["write_mbps"].real();
-        reading.servers[name] = seen.status;
+        reading.read_mbps += seen.status.read_mbps;
+        reading.write_mbps += seen.status.write_mbps;
+        reading.servers[name] = seen.status.json;
     }
     series_.measure(reading);
 }
@@ -212,21 +213,26 @@ void HealthMonitor::survey() {
         const auto [asked, first] = asked_at_.try_emplace(daemon.name, now);
         if (!first && now - asked->second < kSurveyEvery) continue;
         asked->second = now;
-        auto answered =
-            [this, name = daemon.name, sent = leader_.loop.wall_now()](const ApiAnswer& answer) {
-                Seen& seen = seen_[name];
-                seen.fresh = answer.json["id"].text() == name;
-                seen.unanswered = answer.error_code() == "unreachable" ? seen.unanswered + 1 : 0;
-                seen.refuses_key = answer.status == 403 && leader_.settings.keys &&
-                                   leader_.settings.keys->current().generation > 1;
-                if (!seen.fresh) return;
-                seen.status = answer.json;
-                const uint64_t ms =
-                    std::min<uint64_t>(answer.json["clock_ms"].number(), INT64_MAX / kMillisecond);
-                const Nanos clock = static_cast<Nanos>(ms) * kMillisecond;
-                seen.clock_ahead =
-                    clock - std::clamp(clock, sent, std::max(sent, leader_.loop.wall_now()));
-            };
+        auto answered = [this, name = daemon.name, sent = leader_.loop.wall_now()](
+                            const ApiAnswer& answer) {
+            Seen& seen = seen_[name];
+            seen.fresh = answer.json["id"].text() == name;
+            seen.unanswered = answer.error_code() == "unreachable" ? seen.unanswered + 1 : 0;
+            seen.refuses_key = answer.status == 403 && leader_.settings.keys &&
+                               leader_.settings.keys->current().generation > 1;
+            if (!seen.fresh) return;
+            const bool was_complete = seen.status.completeness.is_ok();
+            seen.status = parse_daemon_status(answer.json);
+            if (was_complete && !seen.status.completeness.is_ok())
+                LFS_LOG(warn,
+                        "the status of {} is incomplete: {}",
+                        name,
+                        seen.status.completeness.text());
+            const uint64_t ms = std::min<uint64_t>(seen.status.clock_ms, INT64_MAX / kMillisecond);
+            const Nanos clock = static_cast<Nanos>(ms) * kMillisecond;
+            seen.clock_ahead =
+                clock - std::clamp(clock, sent, std::max(sent, leader_.loop.wall_now()));
+        };
         context_.asker.ask(
             daemon.address, {"GET", "/status"}, kRpcTimeout, leader_.guarded(answered));
     }

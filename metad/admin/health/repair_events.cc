@@ -8,9 +8,9 @@ namespace lumeofs::metad {
 
 void RepairEvents::follow(const Facts& facts, Nanos now, const EventSink& report_event) {
     for (const auto& [name, seen] : facts.seen) {
-        const uint64_t blocks = seen.status["repaired_blocks"].number();
+        const uint64_t blocks = seen.status.repaired_blocks;
         Reported& last = reported_[name];
-        if (const std::string start = seen.status["start"].text();
+        if (const std::string& start = seen.status.start;
             start != last.start || blocks < last.blocks)
             last = {start, 0, 0};
         if (blocks == last.blocks || now < last.quiet_until) continue;

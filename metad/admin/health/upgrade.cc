@@ -31,8 +31,9 @@ void FormatWatch::ask_releases(const ReleasesDone& then) {
     const auto answered = [daemons, then](const std::vector<ApiAnswer>& answers) {
         Releases nodes;
         for (size_t i = 0; i < daemons.size(); ++i) {
-            const bool is_it = answers[i].json["id"].text() == daemons[i].name;
-            nodes.push_back({daemons[i].name, is_it ? answers[i].json : Json()});
+            nodes.push_back({daemons[i].name});
+            if (const auto reply = parse_release_reply(daemons[i].name, answers[i]))
+                nodes.back().said = *reply;
         }
         then(daemons, nodes);
     };
@@ -61,19 +62,21 @@ void FormatWatch::raise(const ApiDone& done) {
 
 FormatOutlook judge_format(uint64_t format, const std::vector<NodeRelease>& nodes) {
     FormatOutlook outlook{format};
-    for (const NodeRelease& node : nodes)
-        outlook.newest = std::max(outlook.newest, node.said["newest_format"].number());
+    for (const NodeRelease& node : nodes) {
+        if (node.said) outlook.newest = std::max(outlook.newest, node.said->running.newest_format);
+    }
     for (const auto& [name, said] : nodes) {
-        if (said["restart_needed"].flag()) {
+        if (said && said->running.restart_needed) {
             outlook.hindrance = name + " does not run the program that is installed";
-        } else if (outlook.newest == format || said["newest_format"].number() == outlook.newest) {
+        } else if (outlook.newest == format ||
+                   (said && said->running.newest_format == outlook.newest)) {
             continue;
-        } else if (said.is_null()) {
+        } else if (!said) {
             outlook.hindrance = name + " does not say its release: start it, or remove it";
         } else {
             outlook.hindrance = fmt::format("{} runs release {}, which has no format {}",
                                             name,
-                                            said["release"].text(),
+                                            said->running.release,
                                             outlook.newest);
         }
         break;
@@ -88,7 +91,8 @@ void FormatWatch::tick(const std::map<std::string, Seen>& surveyed) {
     for (const Daemon& one : all_daemons(leader_)) {
         const auto seen = surveyed.find(one.name);
         const bool is_heard = seen != surveyed.end() && seen->second.fresh;
-        nodes.push_back({one.name, is_heard ? seen->second.status : Json()});
+        nodes.push_back({one.name});
+        if (is_heard) nodes.back().said = ReleaseReply{seen->second.status.running};
     }
     const FormatOutlook outlook = judge_format(leader_.format().number, nodes);
     clock_.note(outlook.hindrance.empty(), now);

@@ -19,7 +19,7 @@ inline constexpr Nanos kFormatPatience = 10 * kMinute;
 
 struct NodeRelease {
     std::string name;
-    Json said;  // its answer to GET /release or GET /status; null: none
+    std::optional<ReleaseReply> said = {};  // the survey fills in only `running`
 };
 
 using Releases = std::vector<NodeRelease>;

@@ -2,6 +2,7 @@
 // Chunks and files: where their copies are, and whether these are good.
 #include "common/base/file_time.h"
 #include "common/base/words.h"
+#include "metad/admin/health/daemon_replies.h"
 #include "metad/admin/health/file_finder.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/legacy_fields.h"
@@ -73,20 +74,22 @@ Result<ChunkRow> chunk_named(const Leader& leader, const std::string& text) {
 // Copies of one version must be equal. Those of a chunk that is being written have none.
 Json judge_copies(const ChunkRow& row, const std::vector<ApiAnswer>& answers) {
     const std::vector<NodeId>& members = row.holders();
+    std::vector<Result<VerifiedCopy>> replies;
+    replies.reserve(answers.size());
+    for (const ApiAnswer& answer : answers) replies.push_back(parse_verified_copy(answer));
     std::vector<Json> copies;
-    for (size_t i = 0; i < answers.size(); ++i) {
-        const Json& own = answers[i].json;
-        const bool differs = std::ranges::any_of(answers, [&](const ApiAnswer& other) {
-            return !row.stripe && !own["version"].is_null() &&
-                   other.json["version"].text() == own["version"].text() &&
-                   other.json["digest"].text() != own["digest"].text();
+    for (size_t i = 0; i < replies.size(); ++i) {
+        const VerifiedCopy own = replies[i] ? *replies[i] : VerifiedCopy();
+        const bool differs = std::ranges::any_of(replies, [&](const Result<VerifiedCopy>& other) {
+            return !row.stripe && own.version && other && other->version == own.version &&
+                   other->digest != own.digest;
         });
-        const uint64_t bad = own["bad_blocks"].number(), repaired = own["repaired"].number();
+        const uint64_t bad = own.bad_blocks, repaired = own.repaired;
         std::string_view state = differs          ? "differs"
                                  : bad > repaired ? "corrupt"
                                  : bad > 0        ? "repaired"
                                                   : "good";
-        if (!answers[i].is_ok()) state = answers[i].status == 404 ? "missing" : "unreachable";
+        if (!replies[i]) state = replies[i].code() == Errc::noent ? "missing" : "unreachable";
         copies.push_back(
             {{"node", chunkd_name(members[i])}, {"state", state}, {"bad_blocks", bad}});
     }

@@ -111,8 +111,7 @@ Json status_json(const Leader& leader, const Report& report) {
             return one.kind->concern == Concern::advice;
         });
     uint64_t corrupt = 0;
-    for (const auto& [name, seen] : facts.seen)
-        corrupt += seen.fresh ? seen.status["bad_blocks"].number() : 0;
+    for (const auto& [name, seen] : facts.seen) corrupt += seen.fresh ? seen.status.bad_blocks : 0;
     Json out = health_json(report, leader.loop.wall_now());
     out.set("stable", stable);
     size_t spare = spare_metads(facts);

@@ -32,7 +32,7 @@ Json legacy_chunkd_fields(const Facts& facts, const ChunkdFacts& node) {
                 {"orders", node.pending_orders},
                 {"silent_ms", node.sent_heartbeat ? node.silent / kMillisecond : -1}};
     const auto seen = facts.seen.find(chunkd_name(node.id));
-    const Json reported = seen == facts.seen.end() ? Json() : seen->second.status;
+    const Json reported = seen == facts.seen.end() ? Json() : seen->second.status.json;
     for (const char* key : {"reads", "writes", "corrupt_blocks", "log_bytes"})
         out.set(key, reported[key].number());
     return out;

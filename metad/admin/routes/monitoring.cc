@@ -2,6 +2,7 @@
 // Figures: metrics, the times of requests, and the targets for Prometheus.
 #include "common/admin/figures.h"
 #include "common/base/words.h"
+#include "metad/admin/health/daemon_replies.h"
 #include "metad/admin/health/gather.h"
 #include "metad/admin/routes.h"
 #include "metad/jobs/base/paths.h"
@@ -91,21 +92,21 @@ Json writes_json(const WriteFigures& writes) {
              std::vector<Json>(writes.latencies.begin(), writes.latencies.end())}};
 }
 
-// `stats` is the chunkd's answer to GET /stats.
-void add_disk_stats(const ChunkdFacts& node, const Json& stats, std::vector<Json>* items) {
-    std::map<std::string, Json> measured;
-    for (const Json& disk : stats["disks"].items()) measured[disk["path"].text()] = disk;
+void add_disk_stats(const ChunkdFacts& node, DiskFiguresByPath measured, std::vector<Json>* items) {
     for (const wire::DiskInfoT& disk : node.disks) {
         const char* state = disk.failed ? "failed" : disk.slow ? "slow" : "ok";
-        Json item = {{"node_id", chunkd_name(node.id)},
-                     {"host", host_of(node.address)},
-                     {"path", disk.path},
-                     {"state", node.online() ? state : "unknown"},
-                     {"total_bytes", disk.total_bytes},
-                     {"free_bytes", disk.free_bytes},
-                     {"chunks", disk.chunks}};
-        for (const char* key : {"reads", "writes", "p50_ms", "p99_ms"})
-            item.set(key, measured[disk.path][key]);
+        const DiskFigures& figures = measured[disk.path];
+        const Json item = {{"node_id", chunkd_name(node.id)},
+                           {"host", host_of(node.address)},
+                           {"path", disk.path},
+                           {"state", node.online() ? state : "unknown"},
+                           {"total_bytes", disk.total_bytes},
+                           {"free_bytes", disk.free_bytes},
+                           {"chunks", disk.chunks},
+                           {"reads", figures.reads},
+                           {"writes", figures.writes},
+                           {"p50_ms", figures.p50_ms},
+                           {"p99_ms", figures.p99_ms}};
         items->push_back(item);
     }
 }
@@ -183,8 +184,11 @@ void disk_stats(Office& at, const ApiRequest&, const ApiDone& done) {
         const auto answered = [done, nodes = report.facts.chunkds](const auto& answers) {
             std::vector<Json> items;
             size_t next = 0;
-            for (const ChunkdFacts& node : nodes)
-                add_disk_stats(node, node.online() ? answers[next++].json : Json(), &items);
+            for (const ChunkdFacts& node : nodes) {
+                const auto measured = node.online() ? parse_disk_figures(answers[next++])
+                                                    : Result(DiskFiguresByPath());
+                add_disk_stats(node, measured ? *measured : DiskFiguresByPath(), &items);
+            }
             done(api_list(items));
         };
         at.here.asker.ask_all(addresses, {"GET", "/stats"}, kSecond, answered);
@@ -213,8 +217,7 @@ void scrape_targets(Office& at, const ApiRequest&, const ApiDone& done) {
         };
         for (const auto& member : report.facts.group.members) {
             const auto seen = report.facts.seen.find(metad_name(member.node));
-            if (seen != report.facts.seen.end())
-                add(seen->second.status["http_address"].text(), "metad");
+            if (seen != report.facts.seen.end()) add(seen->second.status.http_address, "metad");
         }
         for (const NodeRow& row : at.leader.node_rows()) {
             if (report.facts.chunkd(row.id) != nullptr) add(row.http_address, "chunkd");

@@ -25,11 +25,11 @@ Json common_fields(const Facts& facts,
                    const std::string& address,
                    const std::string& why_not) {
     const Seen seen = facts.seen.contains(name) ? facts.seen.at(name) : Seen();
-    const Json now = seen.fresh ? seen.status : Json();
+    const Json now = seen.fresh ? seen.status.json : Json();
     return {{"host", host_of(address)},
             {"address", address},
-            {"http_address", seen.status["http_address"]},
-            {"release", seen.status["release"]},
+            {"http_address", seen.status.json["http_address"]},
+            {"release", seen.status.json["release"]},
             {"safe_to_stop", why_not.empty()},
             {"stop_reason", Json::unless_empty(why_not)},
             {"read_mbps", now["read_mbps"].real()},

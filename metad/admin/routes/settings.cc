@@ -36,7 +36,7 @@ uint64_t target_of(Here& here, const Records& records, const SettingSpec& spec) 
 std::map<std::string, Json> accounts_of(Office& at, const Facts& facts, const SettingSpec& spec) {
     std::map<std::string, Json> accounts;
     for (const auto& [name, seen] : facts.seen) {
-        if (const Json one = seen.status["settings"][spec.key]; seen.fresh && !one.is_null())
+        if (const Json one = seen.status.json["settings"][spec.key]; seen.fresh && !one.is_null())
             accounts[name] = one;
     }
     if (spec.daemon == SettingSpec::metad)

@@ -9,14 +9,10 @@ namespace lumeofs::metad {
 namespace {
 
 // Why it would not come back from a restart; null if it would.
-Json restart_trouble(uint64_t format, const Json& said) {
-    if (said.is_null()) return "it does not say its release";
-    const Json installed = said["installed"];
-    if (installed.is_null()) return said["trouble"];
-    const Release next{installed["release"].text(),
-                       static_cast<uint32_t>(installed["oldest_format"].number()),
-                       static_cast<uint32_t>(installed["newest_format"].number())};
-    return Json::unless_empty(next.check_format(format).text());
+Json restart_trouble(uint64_t format, const std::optional<ReleaseReply>& said) {
+    if (!said) return "it does not say its release";
+    if (!said->installed) return said->trouble;
+    return Json::unless_empty(said->installed->check_format(format).text());
 }
 
 // Those whose release is known, and is not the leader's.
@@ -52,7 +48,7 @@ void upgrade_status(Office& at, const ApiRequest&, const ApiDone& done) {
             Json one = {{"id", daemons[i].name},
                         {"role", daemons[i].is_metad ? "metad" : "chunkd"},
                         {"address", daemons[i].address}};
-            if (!nodes[i].said.is_null()) one.merge(nodes[i].said);
+            if (const auto& said = nodes[i].said) one.merge(said->json);
             items.push_back(one.set("trouble", restart_trouble(format, nodes[i].said)));
         }
         const FormatOutlook outlook = judge_format(format, nodes);

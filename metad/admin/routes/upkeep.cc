@@ -2,6 +2,7 @@
 // Work on the whole cluster: repair, rebalance, garbage, and shortening the logs.
 #include "metad/namespace/records/upkeep.h"
 #include "common/base/words.h"
+#include "metad/admin/health/daemon_replies.h"
 #include "metad/admin/health/gather.h"
 #include "metad/admin/routes.h"
 #include "metad/service/repair/mover.h"
@@ -19,15 +20,18 @@ Json garbage_json(Office& at, const std::vector<ApiAnswer>& answers) {
     uint64_t copies = task.left, bytes = 0, bad = 0, hours = 0, silent = 0;
     std::string oldest;
     for (const ApiAnswer& answer : answers) {
-        const Json& node = answer.json;
-        silent += answer.is_ok() ? 0 : 1;
-        task.done += node["done"].number();
-        task.left += node["left"].number();
-        copies += node["copies_waiting"].number();
-        bytes += node["bytes_waiting"].number();
-        bad += node["quarantined_bytes"].number();
-        hours = std::max(hours, node["delay_hours"].number());
-        const std::string since = node["oldest_at"].text();
+        const auto node = parse_garbage(answer);
+        if (!node) {
+            ++silent;
+            continue;
+        }
+        task.done += node->done;
+        task.left += node->left;
+        copies += node->copies_waiting;
+        bytes += node->bytes_waiting;
+        bad += node->quarantined_bytes;
+        hours = std::max(hours, node->delay_hours);
+        const std::string& since = node->oldest_at;
         if (!since.empty() && (oldest.empty() || since < oldest)) oldest = since;
     }
     task.state = task.left > 0 ? "running" : task.done > 0 ? "done" : "idle";

@@ -1,59 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/jobs/base/chunkd_queries.h"
-#include <fmt/format.h>
 #include <algorithm>
 #include "common/base/words.h"
+#include "metad/jobs/base/reply_object.h"
 
 namespace lumeofs::metad {
 namespace {
 
-// A JSON object in a reply. Reading a missing key stores an error in `status`.
-class ReplyObject {
-public:
-    ReplyObject(const Json& json, Status* status) : json_(json), status_(status) {}
-
-    bool has(std::string_view key) const { return !json_[key].is_null(); }
-    Json value(std::string_view key) const {
-        Json found = json_[key];
-        if (found.is_null()) fail(key);
-        return found;
-    }
-    Json value_or_null(std::string_view key) const {
-        if (!has(key) && std::ranges::count(json_.keys(), key) == 0) fail(key);
-        return json_[key];
-    }
-    uint64_t number(std::string_view key) const { return value(key).number(); }
-    ReplyObject object(std::string_view key) const { return {value(key), status_}; }
-    WriteName write_name(std::string_view key) const {
-        const ReplyObject name = object(key);
-        return {Epoch{name.number("epoch")},
-                Incarnation{name.number("incarnation")},
-                name.number("sequence")};
-    }
-    std::vector<ReplyObject> items() const {
-        std::vector<ReplyObject> all;
-        for (const Json& item : value("items").items()) all.emplace_back(item, status_);
-        return all;
-    }
-
-private:
-    void fail(std::string_view key) const {
-        if (status_->is_ok())
-            *status_ = Status(Errc::protocol, fmt::format("the reply lacks the key '{}'", key));
-    }
-
-    Json json_;
-    Status* status_;
-};
-
-template <typename Reply, typename Read>
-Result<Reply> parse_reply(const ApiAnswer& answer, const Read& read) {
-    if (!answer.is_ok()) return Status(Errc::unavailable, answer.error_text());
-    Status status;
-    Reply reply;
-    read(ReplyObject(answer.json, &status), reply);
-    if (!status.is_ok()) return status;
-    return reply;
+WriteName write_name_in(const ReplyObject& name) {
+    return {Epoch{name.number("epoch")},
+            Incarnation{name.number("incarnation")},
+            name.number("sequence")};
 }
 
 // Another chunkd may have taken over the address.
@@ -75,8 +32,8 @@ OldCopy old_copy_in(const ReplyObject& item) {
                     Incarnation{item.number("write_incarnation")},
                     item.number("write_sequence")};
     if (item.has("empty_write") || item.has("same_as")) {
-        copy.empty_write = item.write_name("empty_write");
-        copy.same_as = item.write_name("same_as");
+        copy.empty_write = write_name_in(item.object("empty_write"));
+        copy.same_as = write_name_in(item.object("same_as"));
     }
     return copy;
 }
@@ -88,9 +45,9 @@ FoundCopy found_copy_in(NodeId node, const ReplyObject& item) {
     copy.id = ChunkId{item.number("id")};
     copy.deleted = item.value("deleted").flag();
     copy.complete = item.value("complete").flag();
-    copy.applied = item.write_name("write");
-    copy.empty_write = item.write_name("empty_write");
-    copy.same_as = item.write_name("same_as");
+    copy.applied = write_name_in(item.object("write"));
+    copy.empty_write = write_name_in(item.object("empty_write"));
+    copy.same_as = write_name_in(item.object("same_as"));
     copy.family = ChunkId{item.number("family")};
     copy.shrink_epoch = Epoch{item.number("shrink_epoch")};
     copy.position = {InodeId{item.number("inode")}, static_cast<uint32_t>(item.number("index"))};
@@ -133,7 +90,7 @@ Result<InventoryPage> parse_inventory(NodeId node, const ApiAnswer& answer) {
                                   ChunkId{item.number("id")},
                                   item.value("deleted").flag(),
                                   Epoch{item.number("epoch")},
-                                  item.write_name("write")});
+                                  write_name_in(item.object("write"))});
         }
         if (const Json next = reply.value_or_null("next"); !next.is_null()) page.next = next.text();
     };

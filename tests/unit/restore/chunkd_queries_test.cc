@@ -5,6 +5,7 @@
 #include <doctest/doctest.h>
 
 #include "common/base/words.h"
+#include "metad/admin/health/daemon_replies.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -51,6 +52,19 @@ void check_page_needs_every_key(Parse parse, const Json& item) {
     check_item_needs_every_key(parse, item);
     for (const Json& variant : without_one_key(reply_with(item).json))
         CHECK(!parse(kQueriedNode, {200, variant}));
+}
+
+template <typename Parse>
+auto parse_needing_every_key(Parse parse, std::string_view text) {
+    const Json json = Json::parse(text);
+    for (const Json& variant : without_one_key(json)) {
+        CAPTURE(variant.compact());
+        CHECK(!parse({200, variant}));
+    }
+    CHECK(parse(api_error(503, "unavailable", "not registered")).code() == Errc::unavailable);
+    const auto reply = parse({200, json});
+    REQUIRE(reply.code() == Errc::ok);
+    return *reply;
 }
 
 }  // namespace
@@ -119,6 +133,48 @@ TEST_CASE("chunkd queries: undeleted replicas and block counts") {
     CHECK(!parse_block_count(api_error(404, "not_found", "no such route"))->blocks);
     CHECK(parse_block_count(api_error(503, "unreachable", "timeout")).code() == Errc::unavailable);
     CHECK(parse_block_count({200, Json::object()}).code() == Errc::protocol);
+}
+
+TEST_CASE("chunkd queries: verification, garbage, disk figures and release need every key") {
+    const auto copy = parse_needing_every_key(
+        parse_verified_copy, R"({"bad_blocks":2,"repaired":1,"version":null,"digest":"0a"})");
+    CHECK((copy.bad_blocks == 2 && copy.repaired == 1 && !copy.version));
+    CHECK(parse_verified_copy(api_error(404, "not_found", "no chunk")).code() == Errc::noent);
+
+    const auto garbage = parse_needing_every_key(parse_garbage, R"({"done":1,"left":2,
+        "copies_waiting":3,"bytes_waiting":4,"oldest_at":null,"delay_hours":5,
+        "quarantined_bytes":6})");
+    CHECK((garbage.left == 2 && garbage.bytes_waiting == 4 && garbage.oldest_at.empty()));
+
+    auto disks = parse_needing_every_key(
+        parse_disk_figures,
+        R"({"disks":[{"path":"/a","reads":1,"writes":2,"p50_ms":0,"p99_ms":0}]})");
+    CHECK(disks["/a"].writes.number() == 2);
+
+    const auto parse = [](const ApiAnswer& answer) {
+        return parse_release_reply("datanode-4", answer);
+    };
+    const auto release = parse_needing_every_key(parse, R"({"id":"datanode-4","release":"1",
+        "newest_format":1,"restart_needed":true,"trouble":null,
+        "installed":{"release":"2","oldest_format":1,"newest_format":2}})");
+    CHECK(release.running.restart_needed);
+    CHECK((release.installed && release.installed->newest_format == 2));
+    CHECK(parse({200, Json(release.json).set("installed", Json())}).code() == Errc::ok);
+}
+
+TEST_CASE("chunkd queries: an incomplete status still reports its other problems") {
+    const Json oldest = Json::parse(R"({"release":"1","newest_format":1,"restart_needed":false,
+        "start":"9","clock_ms":1,"debug_log":false,"http_address":null,"http_trouble":null,
+        "role":"chunkd","is_open":true,"bad_blocks":3,"first_bad_blocks":[],"read_mbps":0,
+        "write_mbps":0,"io_latency_ms":0})");
+    CHECK(parse_daemon_status(oldest).completeness.is_ok());
+    for (const Json& variant : without_one_key(oldest)) {
+        CAPTURE(variant.compact());
+        const DaemonStatus status = parse_daemon_status(variant);
+        CHECK(status.completeness.is_ok() == variant["role"].is_null());
+        CHECK(status.bad_blocks == variant["bad_blocks"].number());
+        CHECK(status.is_open == variant["is_open"].flag());
+    }
 }
 
 }  // namespace lumeofs::metad

@@ -13,8 +13,8 @@ Facts all_well() {
     facts.group.leader = NodeId{1};
     for (uint64_t id = 1; id <= 3; ++id) {
         facts.group.members.emplace_back().node = NodeId{id};
-        facts.seen["master-" + std::to_string(id)].status = {{"release", "1"},
-                                                             {"config", {{"a", 1}}}};
+        facts.seen["master-" + std::to_string(id)].status =
+            parse_daemon_status({{"release", "1"}, {"config", {{"a", 1}}}});
     }
     for (uint64_t id = 101; id <= 104; ++id) {
         ChunkdFacts& node = facts.chunkds.emplace_back();
@@ -24,7 +24,10 @@ Facts all_well() {
     return facts;
 }
 
-Json& said(Facts& facts) { return facts.seen["master-2"].status; }
+void set_in_status(Facts& facts, std::string_view key, const Json& value) {
+    DaemonStatus& status = facts.seen["master-2"].status;
+    status = parse_daemon_status(Json(status.json).set(key, value));
+}
 
 // It is wanted on three metads, of which the first `well` ones answer.
 VolumeFacts& volume_on(Facts& facts, uint64_t well) {
@@ -58,7 +61,7 @@ const std::map<std::string_view, void (*)(Facts&)> kCauses = {
     {"METAD_DOWN", [](Facts& f) { f.group.members[1].silent_for = kMinute; }},
     {"METAD_REPLACED", [](Facts& f) { f.group.members[1].came_back_empty = true; }},
     {"METAD_FILLING", [](Facts& f) { f.group.members[1].learner = true; }},
-    {"AUTH_OFF", [](Facts& f) { said(f).set("is_open", true); }},
+    {"AUTH_OFF", [](Facts& f) { set_in_status(f, "is_open", true); }},
     {"METAD_TROUBLE", [](Facts& f) { f.group.trouble = "something"; }},
     {"LEADER_UNSTABLE", [](Facts& f) { f.leaders_fall_silent = true; }},
     {"NODE_DOWN", [](Facts& f) { f.chunkds[0].state = wire::NodeState::suspect; }},
@@ -97,36 +100,37 @@ const std::map<std::string_view, void (*)(Facts&)> kCauses = {
     {"MOVE_STUCK", [](Facts& f) { f.rebalance.state = "stuck"; }},
     {"CONVERTING", [](Facts& f) { f.to_convert[Planner::kTurn] = 1; }},
     {"CONVERSION_BLOCKED", [](Facts& f) { f.to_convert[Planner::kNodes] = 1; }},
-    {"HTTP_DOWN", [](Facts& f) { said(f).set("http_trouble", "it has ended"); }},
+    {"HTTP_DOWN", [](Facts& f) { set_in_status(f, "http_trouble", "it has ended"); }},
     {"BACKUP_FAILED",
      [](Facts& f) {
-         said(f).set("backup", {{"trouble", "it is full"}});
+         set_in_status(f, "backup", {{"trouble", "it is full"}});
      }},
     {"BACKUP_OLD",
      [](Facts& f) {
-         said(f).set("backup", {{"is_late", true}});
+         set_in_status(f, "backup", {{"is_late", true}});
      }},
     {"CLOCK_SKEW", [](Facts& f) { f.seen["master-2"].clock_ahead = -2 * kSecond; }},
-    {"DISK_SLOW", [](Facts& f) { said(f).set("io_latency_ms", 1'500); }},
-    {"BLOCKS_CORRUPT", [](Facts& f) { said(f).set("bad_blocks", 1); }},
-    {"DEBUG_LOG", [](Facts& f) { said(f).set("debug_log", true); }},
-    {"VERSIONS_MIXED", [](Facts& f) { said(f).set("release", "2"); }},
-    {"RESTART_NEEDED", [](Facts& f) { said(f).set("restart_needed", true); }},
+    {"DISK_SLOW", [](Facts& f) { set_in_status(f, "io_latency_ms", 1'500); }},
+    {"BLOCKS_CORRUPT", [](Facts& f) { set_in_status(f, "bad_blocks", 1); }},
+    {"DEBUG_LOG", [](Facts& f) { set_in_status(f, "debug_log", true); }},
+    {"VERSIONS_MIXED", [](Facts& f) { set_in_status(f, "release", "2"); }},
+    {"RESTART_NEEDED", [](Facts& f) { set_in_status(f, "restart_needed", true); }},
     {"CONFIG_DIFFERS",
      [](Facts& f) {
-         said(f).set("config", {{"a", 2}});
+         set_in_status(f, "config", {{"a", 2}});
      }},
     {"CONFIG_IGNORED",
      [](Facts& f) {
-         said(f).set("settings", Json::parse(R"({"default_replicas":{"target":3,"file":2}})"));
+         set_in_status(f, "settings", Json::parse(R"({"default_replicas":{"target":3,"file":2}})"));
      }},
     {"CONFIG_OVERRIDDEN",
      [](Facts& f) {
-         said(f).set("settings", Json::parse(R"({"trash_days":{"file":2,"is_set":true}})"));
+         set_in_status(f, "settings", Json::parse(R"({"trash_days":{"file":2,"is_set":true}})"));
      }},
     {"CONFIG_PENDING",
      [](Facts& f) {
-         said(f).set("settings", Json::parse(R"({"election_timeout":{"value":1,"target":2}})"));
+         set_in_status(
+             f, "settings", Json::parse(R"({"election_timeout":{"value":1,"target":2}})"));
      }},
     {"SNAPSHOT_SCHEDULE", [](Facts& f) { f.snapshots.emplace_back(); }},
     {"SNAPSHOT_ROLLBACK", [](Facts& f) { f.snapshots.emplace_back().is_rollback = true; }},

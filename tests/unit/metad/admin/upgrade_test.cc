@@ -8,16 +8,16 @@
 namespace lumeofs::metad {
 
 TEST_CASE("the format rises only when each node is known to have it, and to keep it") {
-    const Json ready = {{"release", "2"}, {"newest_format", 2}};
-    const auto hindrance = [&](uint64_t format, const Json& last) {
+    const ReleaseReply ready{{"2", 2}};
+    const auto hindrance = [&](uint64_t format, const std::optional<ReleaseReply>& last) {
         return judge_format(format, {{"master-1", ready}, {"datanode-1", last}}).hindrance;
     };
     CHECK(judge_format(1, {{"master-1", ready}}).newest == 2);
     CHECK(hindrance(1, ready) == "");
-    CHECK(hindrance(1, Json()).starts_with("datanode-1 does not say"));
-    CHECK(hindrance(2, Json()) == "");
-    CHECK(hindrance(1, {{"release", "1"}, {"newest_format", 1}}).ends_with("has no format 2"));
-    CHECK(hindrance(1, Json(ready).set("restart_needed", true)).ends_with("is installed"));
+    CHECK(hindrance(1, std::nullopt).starts_with("datanode-1 does not say"));
+    CHECK(hindrance(2, std::nullopt) == "");
+    CHECK(hindrance(1, ReleaseReply{{"1", 1}}).ends_with("has no format 2"));
+    CHECK(hindrance(1, ReleaseReply{{"2", 2, true}}).ends_with("is installed"));
 }
 
 TEST_CASE("the ten minutes of the format begin anew after each hindrance") {
