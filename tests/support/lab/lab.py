@@ -20,8 +20,12 @@ import time
 import leaks
 
 CLONE_FILES = 0x400
-# For sh(retry_on=…): a metad has just started, or has missed its heartbeats on a busy machine.
-METAD_NOT_READY = "does not respond|no response from|try again|start the new metad first"
+# Patterns for sh(retry_on=…). README.md says when each applies.
+ELECTION = ("cannot reach a metadata leader|not the leader|the leadership was lost|"
+            "another leader's entry|there is no leader for|has not responded for")
+METAD_NOT_READY = (ELECTION + "|does not respond|no response from|try again|"
+                   "start the new metad first|would be online, leaving no majority|"
+                   "no other server (can lead|took over)|cannot transfer leadership now")
 TOP = os.path.realpath(os.path.dirname(__file__) + "/../../..")
 BUILD = os.path.realpath(os.environ.get("BUILD", TOP + "/build"))
 with open(TOP + "/docs/api/openapi.json", encoding="utf-8") as described:
@@ -97,6 +101,13 @@ def sh(command, sees="", status=0, retry_on=None):
         time.sleep(0.3)
 
 
+def create_volume(arguments):
+    """Only refusals that precede the creation are repeated: a second one would fail."""
+    return sh(f"lumeofs volume create {arguments}",
+              retry_on="start it first|too few of the metadata servers|must be online|"
+                       "lumeofs: cannot reach a metadata leader")
+
+
 def figure(name, value):
     """Prints a measurement for bench/targets. Tests do not judge speed."""
     print(f"figure {name} {value:.4g}")
@@ -110,7 +121,7 @@ def until(attempt, seconds=60):
             result = attempt()
             assert result, f"not within {seconds} s"
             return result
-        except (AssertionError, ConnectionError):
+        except (AssertionError, ConnectionError, http.client.IncompleteRead):
             if time.monotonic() > deadline:
                 print(sh("lumeofs status", status=None))
                 raise
@@ -154,9 +165,23 @@ def http_port(name):
     return (8999 if name.startswith("master") else 10000) + int(name[-1])
 
 
+def http_request(method, path, at):
+    """Returns the status and the validated answer."""
+    connection = http.client.HTTPConnection("127.0.0.1", http_port(at), timeout=60)
+    connection.request(method, "/api/v1" + path)
+    response = connection.getresponse()
+    answer = response.read()
+    connection.close()
+    if response.getheader("Content-Type") == "application/json":
+        answer = json.loads(answer)
+        check_answer(method, path, response.status, answer)
+    return response.status, answer
+
+
 class Lab:
     def __init__(self, keys):
         self.running, self.keys = {}, keys
+        self.stopped = set()  # and not seen to serve since
 
     def give_key(self, name):
         """Each chunkd has a directory for it, since all are on one host."""
@@ -209,6 +234,7 @@ class Lab:
                                               start_new_session=True)
 
     def stop(self, name, how=signal.SIGTERM):
+        self.stopped.add(name)
         self.running[name].send_signal(how)
         return self.running.pop(name).wait(60)
 
@@ -229,23 +255,35 @@ class Lab:
     def chunkds(self):
         return sorted(name for name in self.running if name.startswith("datanode"))
 
+    def serves(self, name):
+        return self.api("GET /health", name)["serving"]
+
     def wait_until_stable(self, chunkds):
+        # The leader reports a killed daemon as online for some seconds, so each is asked itself.
+        for name in sorted(self.stopped & set(self.running)):
+            until(lambda: self.serves(name))
+            self.stopped.remove(name)
         until(lambda: (now := self.status())["stable"] and now["chunkds"]["online"] == chunkds)
 
     def api(self, request, at=None, expect=(200, 202)):
-        """`request`: "GET /nodes"; of the first metad that runs, unless `at` names a daemon."""
+        """`request`: "GET /nodes"; of the first metad that runs, unless `at` names a daemon.
+        Waits for a daemon that is starting. A GET also waits for the end of an election."""
         method, path = request.split()
         at = at or min(name for name in list(self.running) if name.startswith("master"))
-        connection = http.client.HTTPConnection("127.0.0.1", http_port(at), timeout=60)
-        connection.request(method, "/api/v1" + path)
-        response = connection.getresponse()
-        answer = response.read()
-        connection.close()
-        if response.getheader("Content-Type") == "application/json":
-            answer = json.loads(answer)
-            check_answer(method, path, response.status, answer)
-        assert response.status in expect, f"{request} at {at}: {response.status} {answer}"
-        return answer
+        deadline = time.monotonic() + 60
+        while True:
+            try:
+                status, answer = http_request(method, path, at)
+            except ConnectionRefusedError:
+                if at not in self.running or time.monotonic() > deadline:
+                    raise
+            else:
+                if status in expect:
+                    return answer
+                is_electing = status == 503 and answer.get("error", {}).get("code") == "no_leader"
+                assert is_electing and method == "GET" and time.monotonic() < deadline, (
+                    f"{request} at {at}: {status} {answer}")
+            time.sleep(0.2)
 
     def status(self):
         return self.api("GET /cluster/status")

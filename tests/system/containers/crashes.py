@@ -97,7 +97,8 @@ def losses(lab):
     assert Path("mnt/c/rewritten").read_bytes() == b"n" * 100_000
     sh("lumeofs sync crashing", "were lost", 1)
     until(lambda: "CHANGES_LOST" in lab.problems())
-    sh("timeout 60 flock mnt/c/lock true")
+    # After an election, locks wait about a minute for the sessions of the killed clients.
+    sh("timeout 170 flock mnt/c/lock true")
     bystander.communicate(b"\n", timeout=60)
     assert bystander.returncode == 0
     holder.communicate(b"\n", timeout=60)
@@ -134,7 +135,7 @@ print(flush=True); input(); os.write(file, b"record")"""
         signal_metads(lab, signal.SIGCONT)
         assert b"Errno 5" in writer.communicate(timeout=60)[1]
         assert waiter.poll() is None
-    assert waiter.wait(60) == 0
+    assert waiter.wait(170) == 0
     assert Path("mnt/c/journal").read_bytes() in (b"", b"record")
 
 

@@ -81,7 +81,7 @@ class Programs:
 def refused(mount, why, options=""):
     client = mount.client()
     sh(f"lumeofs upgrade mount {mount.path} {options}", "was not upgraded: .*" + why, 1)
-    assert mount.clients() == [client]
+    assert mount.client() == client  # once the failed successor has exited
 
 
 def failures(mount, programs):
