@@ -85,8 +85,13 @@ Status LocalCopy::adopt(const Configuration& config, StatusDone done) {
         if (status.code() == Errc::corrupt && cut_whole_blocks_) {
             cut.length -= cut.length % kBlockSize;
             status = write(std::move(cut), {});
+        } else if (status.code() == Errc::corrupt && gives_up_cut_block(config)) {
+            store::Payload lost;
+            lost.lost = {static_cast<uint32_t>(cut.length / kBlockSize)};
+            status = write(std::move(cut), std::move(lost));
         }
         LFS_TRY(status);
+        cut_blocked_since_ = 0;
     }
     // Adopted metadata may name a member that had been taken out since [18].
     if (generation_of(config.epoch) != generation_of(config_.epoch)) confirmed_ = false;
@@ -99,6 +104,18 @@ Status LocalCopy::adopt(const Configuration& config, StatusDone done) {
         complete_ = was_complete;
     }
     return status;
+}
+
+// A member that cannot cut a bad block is replaced. The last member cannot be, and a former member
+// must still confirm its removal, so these leave the block unreadable if no repair arrives.
+// Other members must not: a repair from one that has not cut yet would bring back the old bytes.
+bool LocalCopy::gives_up_cut_block(const Configuration& config) {
+    constexpr Nanos kRepairPatience = 30 * kSecond;
+    const bool is_replaceable = config.is_member(host_.self()) && config.members.size() > 1;
+    if (is_replaceable || !host_.format().has(Feature::lost_blocks)) return false;
+    const Nanos now = host_.loop().now();
+    if (cut_blocked_since_ == 0) cut_blocked_since_ = now;
+    return now - cut_blocked_since_ >= kRepairPatience;
 }
 
 Status LocalCopy::write_config(StatusDone done) {

@@ -121,6 +121,7 @@ public:
     Nanos last_write_at = 0;  // or when one was last sent
 
 private:
+    bool gives_up_cut_block(const Configuration& config);
     Status write_config(StatusDone done);
     void synced(const WriteName& name, const Status& status);
     void run_waiting(std::multimap<WriteName, StatusDone>::iterator end, const Status& status);
@@ -135,6 +136,7 @@ private:
     bool from_start_ = false;
     bool confirmed_ = false;
     bool cut_whole_blocks_ = false;
+    Nanos cut_blocked_since_ = 0;  // see gives_up_cut_block(); 0: it is not
     WriteName applied_;
     WriteName durable_;
     WriteName commit_point_;

@@ -71,6 +71,9 @@ void ChunkReplica::cannot_adopt(const Configuration& config, const Status& statu
         if (why == Errc::corrupt) copy_.trouble.reported_at = host_.loop().now();
     }
     host_.wake(copy_.chunk());
+    // A node that should begin to lead has no primaryship yet that would ask for its replacement.
+    if (why == Errc::corrupt && !primaryship_ && config.primary() == host_.self())
+        Complaints(host_, copy_).about_us(host_.loop().now());
     // We serve nothing all the same if we were taken out [3]. Metad repeats it until it is
     // acknowledged.
     if (config.is_member(host_.self()) || copy_.role() == Role::outside) return;

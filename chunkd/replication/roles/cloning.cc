@@ -5,6 +5,7 @@
 
 #include "chunkd/replication/roles/primaryship.h"
 #include "chunkd/replication/roles/salvage.h"
+#include "common/base/checksum.h"
 #include "common/base/planted_bug.h"
 
 namespace lumeofs::replication {
@@ -15,6 +16,15 @@ constexpr uint64_t kPiecesUnderWay = 4;  // so much is done in one task of the l
 constexpr uint64_t kSaltedUnderWay = kChunkSize / kMaxIoBytes + 1;  // one sync for a whole chunk
 constexpr Nanos kCloneAgain = 200 * kMillisecond;
 constexpr Nanos kTellTimeout = 5 * kSecond;
+
+// Zeros complete the last block, so that the write needs none of that block's old contents.
+NamedWrite padded_to_block(NamedWrite write) {
+    Bytes bytes((write.data.size() / kBlockSize + 1) * kBlockSize);
+    std::ranges::copy(write.data.view(), bytes.begin());
+    write.data = Buffer::copy_of(bytes);
+    write.checksums.back() = checksum(write.data.view().last(kBlockSize));
+    return write;
+}
 
 }  // namespace
 
@@ -167,14 +177,16 @@ void Cloning::write(const Piece& piece, NamedWrite named) {
     named.length = named.data.empty() ? piece.length : named.data.size();
     named.of_origin = piece.data && named.length % kBlockSize == 0;
     std::vector<uint32_t> bad;
-    const Status status = lead_.submit(std::move(named), &bad);
+    const Status status = lead_.submit(named, &bad);
     if (status.is_ok()) return lead_.send_and_answer();
     if (status.code() == Errc::nodata && piece.salted) return queue_as_data(piece);
+    // The last block of an earlier try is damaged, and no member may have a good copy.
+    if (!bad.empty() && named.data.size() % kBlockSize != 0)
+        return write(piece, padded_to_block(std::move(named)));
     pieces_.push_front(piece);
     retry_at_ = host_.loop().now() + kCloneAgain;
     if (status.code() == Errc::nospc) lead_.room().refused();
     if (status.code() == Errc::io || status.code() == Errc::poisoned) copy_.trouble.why = Errc::io;
-    // The last block, of an earlier try.
     if (!bad.empty()) host_.repair(copy_.chunk(), bad, [](const Status&) {});
 }
 

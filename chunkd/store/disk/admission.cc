@@ -116,7 +116,7 @@ Status Admission::plan(const WriteRecord& record,
             return record.origin || !payload.lost.empty() ? plan_clone(record, payload)
                                                           : plan_data(record, payload, bad);
         case RecordKind::zero: return plan_zero(record, bad);
-        case RecordKind::truncate: return plan_truncate(record.length, bad);
+        case RecordKind::truncate: return plan_truncate(record.length, payload, bad);
         case RecordKind::create:
         case RecordKind::set_epoch:
         case RecordKind::commit_point: break;
@@ -354,12 +354,18 @@ Status Admission::plan_zero(const WriteRecord& record, std::vector<uint32_t>* ba
     return ok_status();
 }
 
-Status Admission::plan_truncate(uint64_t length, std::vector<uint32_t>* bad) {
+Status Admission::plan_truncate(uint64_t length,
+                                const Payload& payload,
+                                std::vector<uint32_t>* bad) {
     auto first = static_cast<uint32_t>(length / kBlock);
     LFS_TRY(chunks_.load_pages(chunk_, first, chunk_.end_block()));
     const auto keep = static_cast<uint32_t>(length % kBlock);
     if (keep != 0) {
-        if (!chunk_.is_hole(first)) LFS_TRY(merge(first, keep, {}, kBlock - keep, bad));
+        if (std::ranges::binary_search(payload.lost, first)) {
+            LFS_TRY(add_lost(first, Buffer::copy_of(Bytes(kBlock)), &kLostSum));
+        } else if (!chunk_.is_hole(first)) {
+            LFS_TRY(merge(first, keep, {}, kBlock - keep, bad));
+        }
         ++first;
     }
     if (!planted_bug("store.truncate_keeps_blocks")) add_hole(first, kChunkBlocks);  // [6]

@@ -89,7 +89,7 @@ private:
                        bool deduplicate);
     Status add_deduplicated(uint32_t first, const Buffer& data, const uint64_t* plain);
     Status plan_zero(const WriteRecord& record, std::vector<uint32_t>* bad);
-    Status plan_truncate(uint64_t length, std::vector<uint32_t>* bad);
+    Status plan_truncate(uint64_t length, const Payload& payload, std::vector<uint32_t>* bad);
     Status merge(
         uint32_t block, uint32_t from, View bytes, uint32_t zeros, std::vector<uint32_t>* bad);
     Status add_blocks(uint32_t first, const Buffer& data, const uint64_t* plain);

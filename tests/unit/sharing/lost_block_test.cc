@@ -12,6 +12,19 @@ void check_only_first_block_is_lost(Image& f) {
     CHECK(f.has({"image"}, f.bytes));
 }
 
+// Writes a zero far behind the end, runs `trouble` during the fsync, and waits for its success.
+void append_during(Image& f, const Task& trouble) {
+    const HandleId handle = f.client.open(f.ino)->handle;
+    REQUIRE(f.client.write(handle, kImageSize / 2, Bytes(1)).is_ok());
+    f.bytes.resize(kImageSize / 2 + 1);
+    const auto synced = std::make_shared<std::optional<Status>>();
+    f.client.vfs->fsync({}, handle, false, [synced](const Status& status) { *synced = status; });
+    trouble();
+    REQUIRE(f.soon([&] { return synced->has_value(); }));
+    CHECK(synced->value_or(Status(Errc::timeout)).is_ok());
+    REQUIRE(f.client.close(handle).is_ok());
+}
+
 TEST_CASE("lost block: a shard is rebuilt, and the coded chunk can be written") {
     Image f(4);
     f.encode("ec:2+1");
@@ -49,6 +62,43 @@ TEST_CASE("lost block: a shared chunk can be written") {
     for (const NodeId node : members) f.damage_first_block(node);
     f.cluster.run_for(3 * kSecond);
     check_only_first_block_is_lost(f);
+}
+
+TEST_CASE("lost block: a file that is truncated inside it can be written") {
+    Image f(3);
+    f.cluster.run_for(3 * kSecond);
+    const std::vector<NodeId> members = f.row().members;
+    for (const NodeId node : members) f.damage_first_block(node);
+    f.cluster.run_for(3 * kSecond);
+    REQUIRE(f.client.truncate(f.ino, 100).is_ok());
+    f.bytes.resize(100);
+    append_during(f, [] {});
+    // The lost block must survive a replay of the log.
+    for (const NodeId node : members) f.kill(node);
+    for (const NodeId node : members) f.start(node);
+    check_only_first_block_is_lost(f);
+}
+
+TEST_CASE("lost block: an unfinished clone takes its damaged last block from the origin again") {
+    Image f(3);
+    f.snapshot();
+    REQUIRE(f.client.truncate(f.ino, 100).is_ok());
+    f.bytes.resize(100);
+    append_during(f, [&] {
+        const auto is_copying = [&] {
+            const metad::ChunkRow row = f.row();
+            const auto meta = f.store(row.members[0]).meta(row.id);
+            return row.origin && meta && meta->length == 100;
+        };
+        REQUIRE(f.cluster.run_until(is_copying, 10 * kSecond));
+        const std::vector<NodeId> members = f.row().members;
+        f.cluster.kill_metad(0);
+        f.cluster.run_for(kSecond);
+        // Only the clone has zeros behind these 100 bytes.
+        for (const NodeId node : members) f.damage(node, View(f.bytes).first(200));
+        f.cluster.start_metad(0);
+    });
+    f.check();
 }
 
 TEST_CASE("lost block: a chunk whose checksums are lost everywhere gets a new replica") {
