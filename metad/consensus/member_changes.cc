@@ -204,7 +204,7 @@ bool MemberChanges::readmitted(const Readmission& asked) {
         const raft::MembershipProposed change{member == nullptr ? Kind::add_learner : Kind::replace,
                                               {node, asked.role, here->address, here->disk}};
         const Errc code = propose(change, [asked, vote](const Result<Bytes>& reply) {
-            if (!reply) return asked.done(Status(Errc::unavailable, reply.status().text()));
+            if (!reply) return asked.done(reply.status());
             asked.done(
                 fmt::format("metad {} is admitted with its new disk{}", asked.node.value, vote));
         });

@@ -56,6 +56,19 @@ TEST_CASE("an emptied metad does not vote: what the third one has is not lost") 
     CHECK(cluster.node(b).state->log.size() == 21);
 }
 
+TEST_CASE("a leader that is deposed during a readmission sends the caller to the next one") {
+    FakeCluster cluster(3);
+    cluster.start_all();
+    const uint64_t leader = cluster.wait_for_leader();
+    const uint64_t node = other_than(leader), third = other_than(leader, node);
+    REQUIRE(cluster.propose(leader, "x").is_ok());
+    cluster.wipe(node);
+    REQUIRE(cluster.start(node).is_ok());
+    cluster.loop.run_for(3 * kSecond);
+    cluster.stop(third);
+    CHECK(cluster.readmit(leader, node).code() == Errc::not_leader);
+}
+
 TEST_CASE("two emptied metads do not begin a new cluster") {
     FakeCluster cluster(3);
     cluster.start_all();
