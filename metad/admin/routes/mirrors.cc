@@ -123,7 +123,8 @@ void promote_if_other_is_gone(Office& at, const ApiDone& done) {
     };
     at.leader.loop.after(kBeat, at.leader.guarded([decide, &at, &service] {
         const uint64_t answers = service.report().other_answers;
-        at.leader.loop.after(kBeat, at.leader.guarded([decide, answers] { decide(answers); }));
+        // Longer than an election at the other site.
+        at.leader.loop.after(4 * kBeat, at.leader.guarded([decide, answers] { decide(answers); }));
     }));
 }
 
