@@ -71,10 +71,8 @@ void Keeper::tick() {
 
 void Keeper::read_schedule() {
     metad::StateMachine& state = metad_.state;
-    const metad::Records records = state.records();
-    is_outdated_ = metad::record::OutdatedMetadata::exists(records) ||
-                   metad::record::Adoption::exists(records) ||
-                   metad::record::FirstSearch::exists(records);
+    is_outdated_ = state.is_outdated() || state.is_adopting() ||
+                   metad::record::FirstSearch::exists(state.records());
     const auto before = std::exchange(schedule_, schedule_in(metad_.cluster.records()));
     if (schedule_ && metad_.group != 0) schedule_->to += fmt::format("/group-{}", metad_.group);
     const bool is_same = (before ? before->since : 0) == (schedule_ ? schedule_->since : 0);

@@ -368,6 +368,9 @@ bool ClusterReads::is_retired(NodeId metad) {
 bool ClusterReads::is_outdated() {
     return tables().directives.has(wire::DirectiveKind::outdated, {});
 }
+bool ClusterReads::is_adopting() {
+    return tables().directives.has(wire::DirectiveKind::adoption, {});
+}
 ClusterFormat ClusterReads::format() { return tables().format(); }
 const Credentials& ClusterReads::credentials() { return tables().credentials.all(); }
 const wire::CredentialT* ClusterReads::credential(uint64_t id) {

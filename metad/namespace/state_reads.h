@@ -279,9 +279,10 @@ public:
     std::optional<NodeRow> node(NodeId node);
     uint64_t nodes_version() const;  // log index of the last change, 0 = none
     Records records();               // reads all of them; a change raises nodes_version
-    bool is_removed(NodeId chunkd);  // these four look up one record each
+    bool is_removed(NodeId chunkd);  // these five look up one record each
     bool is_retired(NodeId metad);
     bool is_outdated();
+    bool is_adopting();
     ClusterFormat format();
     const Credentials& credentials();  // until the next command
     const wire::CredentialT* credential(uint64_t id);
