@@ -33,6 +33,7 @@ struct CommitBook {
         uint8_t byte = 0;  // it is filled with it
         bool committed = false;
         std::string removed_later = {};  // a committed name that its mount removes after the close
+        std::string subdirectory = {};   // the name of its parent, unless that is the shared one
         Acknowledged visible{0};         // synced: its writer was never out of reach
     };
 

@@ -4,6 +4,7 @@
 // afterwards. All clients read the newest files, and all files at the end.
 #include <sys/stat.h>
 
+#include "common/base/cluster_format.h"
 #include "common/base/release.h"
 #include "tests/sim/keepers.h"
 
@@ -51,13 +52,15 @@ private:
     // --- writing
 
     void choose_directory() {
-        if (random_.chance(1, 3)) return publish(dir_);
-        const auto made = [this](const Result<client::Attr>& dir) { publish(dir->ino); };
-        vfs_.mkdir({}, dir_, unique_name(), 0755, then("mkdir", made));
+        if (random_.chance(1, 3)) return publish(dir_, "");
+        const std::string name = unique_name();
+        const auto made = [=, this](const Result<client::Attr>& dir) { publish(dir->ino, name); };
+        vfs_.mkdir({}, dir_, name, 0755, then("mkdir", made));
     }
 
-    void publish(InodeId dir) {
+    void publish(InodeId dir, const std::string& subdirectory) {
         File file{{dir, unique_name()}};
+        file.subdirectory = subdirectory;
         file.size = random_.between(2, random_.chance(1, 3) ? kInlineMax : 30'000);
         file.byte = static_cast<uint8_t>(random_.between(1, 200));
         file.committed = !mode_.names || !mode_.close || (dir == dir_ && !mode_.sole_writer);
@@ -163,7 +166,9 @@ private:
             if (!bytes) return is_sound() ? lacks("cannot be read") : rest();
             if (*bytes == Bytes(file.size, file.byte)) return rest();
             // Format 2 has no mark that fails an open.
-            if (bytes->empty() && own_release().newest_format < 3) return lacks("is empty");
+            if (bytes->empty() &&
+                own_release().newest_format < first_format_with(Feature::data_pending))
+                return lacks("is empty");
             cluster_.fail(wrong(fmt::format(
                 "has {} of its {} bytes", std::ranges::count(*bytes, file.byte), file.size)));
         };
@@ -171,10 +176,19 @@ private:
             if (!attr) return lacks("is absent");
             read_file(attr->ino, {0, file.size + 1}, then("read", check, Errc::io));
         };
-        const auto checked = then("lookup", found, Errc::noent);
-        vfs_.lookup({}, file.name.parent, file.name.name, [=](const Result<client::Attr>& attr) {
-            attr.code() == Errc::stale ? lacks("has no directory") : checked(attr);
-        });
+        const auto look_in = [=, this, &file](InodeId dir) {
+            const auto checked = then("lookup", found, Errc::noent);
+            vfs_.lookup({}, dir, file.name.name, [=](const Result<client::Attr>& attr) {
+                attr.code() == Errc::stale ? lacks("has no directory") : checked(attr);
+            });
+        };
+        if (file.subdirectory.empty()) return look_in(dir_);
+        // By its path, as the kernel does: a directory's number means nothing to other clients
+        // before a lookup has made its creator send the mkdir.
+        const auto entered = [=](const Result<client::Attr>& dir) {
+            dir ? look_in(dir->ino) : lacks("has no directory");
+        };
+        vfs_.lookup({}, dir_, file.subdirectory, then("lookup", entered, Errc::noent));
     }
 
     const Shared& shared_;
