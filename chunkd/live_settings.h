@@ -15,7 +15,7 @@ public:
 
     // Takes HeartbeatReply.settings. True if it has changed, and `config` with it.
     bool follow(const std::string& text, ChunkdConfig* config);
-    Json account() const;  // for GET /status; see metad/admin/settings.h
+    Json account() const;  // for GET /status; see metad/admin/routes/settings.h
 
 private:
     uint64_t value_of(const SettingSpec& spec) const;

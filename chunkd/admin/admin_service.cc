@@ -315,7 +315,7 @@ void old_copies(Here& here, const ApiRequest& request, const ApiDone& done) {
     done({200, api_list(items, next).json.set("id", here.name)});
 }
 
-// For metad/admin/block_recount.h: the blocks with data or a reservation below `length`.
+// For metad/jobs/block_recount.h: the blocks with data or a reservation below `length`.
 void count_blocks(Here& here, const ApiRequest& request, const ApiDone& done) {
     const ChunkId chunk{parse_number(request.subject).value_or(0)};
     LFS_OR_ANSWER(const uint64_t length, request.number("length", kChunkSize, 1, kChunkSize));

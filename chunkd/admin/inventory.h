@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// The routes with which the leader locates chunks after a restore (metad/admin/chunk_locator.h).
+// The routes with which the leader locates chunks after a restore (metad/jobs/restore).
 // A stored replica or shard is addressed as DISK:TRASH:CHUNK. single-thread: the chunkd loop.
 #pragma once
 

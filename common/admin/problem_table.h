@@ -2,7 +2,7 @@
 // THE TABLE of what can be wrong: each kind of problem with its cause, its impact and what helps.
 // `lumeofs explain CODE` prints a row. Codes stay as they are: scripts and alerts look for them.
 //
-// To add a problem, add its row, and find it in metad/admin/diagnose.cc. A row without its three
+// To add a problem, add its row, and find it in metad/admin/health. A row without its three
 // texts does not compile, nor does a code without a row. A test fails for a row that nothing finds.
 // Pure.
 #pragma once

@@ -25,13 +25,13 @@ enum class Feature : uint32_t {
     early_trash_purge = 2,      // the trash is purged when the metads lack space
     incomplete_files = 2,       // files that may lack a missing writer's data are marked
     lost_blocks = 2,            // a replica can record single blocks as lost
-    mirror_resync = 2,          // the mirror steps from `resync` on
+    mirror_resync = 2,          // the mirror verbs resync, release, merged and replace
     owner_quotas = 2,           // usage and quotas of users and groups
     partial_leases = 2,         // several sessions write different chunks of a file
     quota_recharge = 2,         // links and moves are charged by the quota that they enter
     recorded_node_lease = 2,    // a leader inherits the lease length of its predecessors
     recovery_directories = 2,   // they are registered, and exempt from quotas
-    shared_leases = 2,          // a reader does not revoke a writer's lease
+    shared_leases = 2,          // several readers hold a file's lease at once
     snapshot_rollback = 2,      // `lumeofs snapshot rollback`
     snapshot_schedules = 2,     // `lumeofs snapshot schedule`, and its reserved names
     spare_chunks = 2,           // chunks are allocated ahead for new files

@@ -4,7 +4,7 @@
 // The FORMAT of a cluster is one replicated number. It says which commands the log may hold, and
 // what may be written to disks. Invariant: nothing is written that a program of the cluster's
 // format cannot read. So each node can go back to the release before until the format rises, and it
-// rises only when all nodes can work in the new one (metad/admin/upgrade.h). It never falls.
+// rises only when all nodes can work in the new one (metad/admin/health). It never falls.
 // Format 0 is that of a cluster in which none is recorded.
 // Pure.
 #pragma once

@@ -4,7 +4,7 @@
 //   F3  A partial write lease either lies wholly below the committed size, or covers everything
 //       from the chunk with the file's end onwards. So only one session grows the file.
 //
-// Leases are shared or split only in cluster format 2, because an older leader could not take
+// Leases are shared or split only from cluster format 2, because an older leader could not take
 // them over. An open revokes a write lease of the whole file, so its holder learns of the sharing.
 // single-thread: the metad loop.
 #pragma once
