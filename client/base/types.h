@@ -78,6 +78,7 @@ struct Caller {
     bool recovers = false;                // it saves acknowledged data, which no quota refuses
     std::optional<bool> has_fsetid = {};  // where the kernel says so
     bool keeps_setgid = false;            // the kernel's verdict on a new ACL
+    bool has_exact_ids = true;            // with `idmap`, the kernel sends them only for creations
 
     bool waits() const { return is_waited_for(fate); }
 

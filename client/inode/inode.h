@@ -212,7 +212,7 @@ struct Handle {
     uint32_t flags = 0;  // OpenMode
     HandleId id = 0;
     int32_t opener = 0;            // pid
-    std::optional<Author> author;  // unknown after a handover
+    std::optional<Author> author;  // unknown after a handover, and with `idmap`
     bool writer = false;
     bool cached = false;  // reads go through the kernel's pages
     // How many failures of write-back an fsync has told, and how many a write has shown.

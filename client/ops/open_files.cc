@@ -137,7 +137,7 @@ void OpenFiles::add_handle(const InodePtr& inode,
     file->flags = flags;
     file->opener = caller.pid;
     file->writer = wants_write(flags);
-    file->author = Author{caller.uid, caller.gid, file->may_map()};
+    if (caller.has_exact_ids) file->author = Author{caller.uid, caller.gid, file->may_map()};
     if (!file->writer && inode->held) inode->held->mtime_committed = false;  // it may be a backup
     file->errors_told = file->errors_shown = inode->unwritten.error_count;
     inode->opens.wanted_elsewhere = false;

@@ -38,6 +38,7 @@ Request::Request(Session& session, fuse_req_t req, const char* name)
     const FileUser user = user_of(session, *context);
     caller_.uid = local_uid_ = user.uid;
     caller_.gid = user.gid;
+    caller_.has_exact_ids = context->uid != kNoUid;
     // With id mapping, one thread's requests name different users.
     caller_.pid = caller_id(context->pid, session.maps_ids() ? 0 : user.uid);
     caller_.has_fsetid = facts_.has_fsetid;

@@ -195,6 +195,20 @@ TEST_CASE_FIXTURE(Outage, "a recovery copy belongs to the writer, and its holes 
     CHECK(charged() == kSize);
 }
 
+TEST_CASE_FIXTURE(Outage, "a recovery copy belongs to the file's owner if its writer is unknown") {
+    other.caller.uid = 2000;
+    const InodeId file = *other.file(kRootInode, "shared");
+    away.caller.has_exact_ids = false;
+    const HandleId handle = away.open(file, 1)->handle;
+    away.cut_off();
+    REQUIRE(away.write(handle, 0, data_of_size(100'000)).is_ok());
+    overwrite("shared", 5);
+    reconnect();
+    const Result<Attr> copy = stat("lost+found-2000/shared");
+    REQUIRE(copy.is_ok());
+    CHECK(copy->uid == 2000);
+}
+
 TEST_CASE_FIXTURE(Outage, "a recovery copy shows a writer no contents that it could not read") {
     const InodeId file = *other.file(kRootInode, "dropbox", 100);
     const HandleId handle = away.open(file, 1)->handle;
