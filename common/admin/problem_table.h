@@ -87,7 +87,8 @@ inline constexpr ProblemKind kProblemKinds[] = {
      Concern::service,
      "The metadata servers were rolled back, from a backup or from machine snapshots.",
      "All file operations block. Nothing is changed or deleted on the chunk servers.",
-     "To lose nothing, stop all metadata servers, restore their newer data_dirs and start them. If "
+     "After `lumeofs backup restore`, wait: this ends by itself. Otherwise, "
+     "to lose nothing, stop all metadata servers, restore their newer data_dirs and start them. If "
      "those are gone, `lumeofs raft adopt --lost` continues from this state. Names and sizes then "
      "revert: files created since are gone, files deleted since are CHUNKS_LOST, ranges truncated "
      "since read as zeros, and open files return EIO. If the servers were emptied or a newer "
