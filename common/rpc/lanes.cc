@@ -415,7 +415,8 @@ Result<std::unique_ptr<Listener>> LaneTransport::listen(
     std::function<void(std::shared_ptr<Link>)> on_link) {
     LFS_ASSERT(group_ != 0);
     auto listener = std::make_unique<LanePort>();
-    listener->port = std::make_shared<Lanes::Port>(std::move(check), std::move(on_link));
+    listener->port =
+        std::make_shared<Lanes::Port>(Lanes::Port{std::move(check), std::move(on_link)});
     listener->at = address;
     lanes_.ports_[group_] = listener->port;
     return std::unique_ptr<Listener>(std::move(listener));

@@ -26,7 +26,7 @@ struct Event {
 };
 
 class AdminService;
-class Office;
+struct Office;
 
 // The replicas of volumes that this metad has besides that of group 0.
 struct OwnVolume {

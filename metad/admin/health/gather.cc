@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/admin/health/gather.h"
 
-#include <ranges>
+#include <span>
 
 #include "common/base/words.h"
 #include "metad/admin/health/quota_states.h"
@@ -239,7 +239,8 @@ NewerFiles gather_newer(const Review& review, StateMachine& state) {
     if (!review.is_open()) return {};
     NewerFiles newer{review.most_files(), review.is_done(), {}};
     Paths paths(state, kRowsForNames);
-    for (const FileVersion& file : review.files() | std::views::take(kFilesNamed)) {
+    const std::span files(review.files());
+    for (const FileVersion& file : files.first(std::min(files.size(), kFilesNamed))) {
         if (std::string name = version_name(state, file, paths); !name.empty())
             newer.first.push_back(std::move(name));
     }
