@@ -31,6 +31,7 @@
 #include "common/rpc/detour.h"
 #include "common/rpc/nng_transport.h"
 #include "fuse/guard/guard.h"
+#include "fuse/guard/host_order.h"
 #include "fuse/kernel/kernel_mount.h"
 #include "fuse/reach.h"
 #include "fuse/takeover.h"
@@ -114,6 +115,7 @@ void signal_thread(const sigset_t& signals,
             session.abort();
             kill(getpid(), SIGKILL);
         } else {
+            await_mount_users(ended);
             session.stop();
         }
     }
@@ -226,6 +228,7 @@ Status start_client(RealLoop& loop,
         lock.unlock();
         detach_if_wanted(options, guard);
         say_waiting(options, waited);
+        retry_mount_unit_on_timeout();
         lock.lock();
         next_line = std::min(next_line * 4, next_line + std::chrono::minutes(1));
     }
@@ -315,7 +318,11 @@ int serve(Session& session, RealLoop& loop, GuardLink& guard, const Task& usable
     std::atomic<bool> stopped_serving = false;
     std::thread watcher([&] { signal_thread(signals, session, loop, stopped_serving); });
     prctl(PR_SET_PDEATHSIG, kGuardDied);
-    if (session.announce()) session.serve(usable);
+    const Task settle = [&] {
+        if (!session.options().foreground) enter_mount_scope(session.options().mount_point);
+        usable();
+    };
+    if (session.announce()) session.serve(settle);
     // After a signal the mount is still there, and the kernel uses its names until they expire.
     Nanos cached_for = 0;
     if (session.stopping()) {
@@ -430,6 +437,10 @@ int main(int argc, char** argv) {
     using namespace lumeofs::fusefs;
     if (argc > 1 && argv[1] == std::string_view(kGuardedFlag))
         return run_client(parse_mount_options({argv + 2, argv + argc}), OwnedFd(kGuardLinkFd));
+    if (argc == 2 && argv[1] == std::string_view(kAwaitUsersFlag)) {
+        await_mount_users(false);
+        return 0;
+    }
     auto options = parse_mount_options(std::vector<std::string>(argv + 1, argv + argc));
     if (!options) {
         std::fprintf(stderr, "lumeofs-fuse: %s\n", std::string(options.status().text()).c_str());

@@ -10,7 +10,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 #include <cerrno>
-#include <climits>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
@@ -18,19 +17,9 @@
 #include <utility>
 #include <vector>
 
-namespace {
+#include "mount-helper/invocation.h"
 
-// `place` beside the directory that we are in; symbolic links to us are followed first.
-std::string beside_us(const char* place) {
-    char path[PATH_MAX];
-    const ssize_t size = readlink("/proc/self/exe", path, sizeof path - 1);
-    if (size <= 0) return "";
-    path[size] = '\0';
-    char* slash = std::strrchr(path, '/');
-    if (!slash) return "";
-    *slash = '\0';
-    return std::string(path) + place;
-}
+namespace {
 
 using FileIdentity = std::pair<dev_t, ino_t>;
 
@@ -62,12 +51,6 @@ std::string enter_namespace(const std::string& name, const std::string& program)
     return "it is a container's. Mount on the host and bind that, or run mount in the container";
 }
 
-// systemd fails a unit whose mount(8) returns without a mount, and kills its processes.
-bool is_run_by_systemd() {
-    const char* pid = std::getenv("SYSTEMD_EXEC_PID");
-    return pid != nullptr && pid == std::to_string(getppid());
-}
-
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -86,17 +69,14 @@ int main(int argc, char** argv) {
         if (flag == 'N') mount_namespace = optarg;
     }
     places.insert(places.end(), argv + optind, argv + argc);
+    // systemd fails a unit whose mount(8) returns without a mount, and kills its processes.
     if (is_run_by_systemd()) options += ",fg";
     if (places.size() != 2) {
         std::fprintf(stderr, "usage: mount.fuse.lumeofs SOURCE DIR [-o OPTIONS]\n");
         return 1;
     }
     if (fake) return 0;
-    std::string program = LUMEO_BINDIR "/lumeofs-fuse";
-    for (const char* place : {"/../bin/lumeofs-fuse", "/lumeofs-fuse"}) {
-        const std::string near = beside_us(place);
-        if (!near.empty() && access(near.c_str(), X_OK) == 0) program = near;
-    }
+    const std::string program = find_client_program();
     const std::string obstacle =
         mount_namespace.empty() ? "" : enter_namespace(mount_namespace, program);
     if (!obstacle.empty()) {

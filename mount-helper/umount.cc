@@ -4,7 +4,8 @@
 // The kernel unmounts a FUSE file system without a word to it. So the helper keeps a copy of the
 // mount that nobody else can reach, lets umount(8) do its work, and then waits through the copy
 // until all that was answered is durable, as `lumeofs sync` does. Only root can make that copy. For
-// others the wait comes first. It may run as root: nothing of the environment is looked at.
+// others the wait comes first. It may run as root: of the environment, it reads only
+// SYSTEMD_EXEC_PID.
 #include <fcntl.h>
 #include <poll.h>
 #include <sched.h>
@@ -23,6 +24,8 @@
 #include <string_view>
 #include <utility>
 #include <vector>
+
+#include "mount-helper/invocation.h"
 
 namespace {
 
@@ -160,8 +163,7 @@ int sync_and_tell(const Order& order, int copy) {
     return error == ENOTCONN ? 0 : 1;
 }
 
-int unmount(std::vector<std::string> words) {
-    words.insert(words.begin(), {"/bin/umount", "--internal-only", "--no-canonicalize"});
+int run_program(std::vector<std::string> words) {
     std::vector<char*> pointers;
     for (std::string& word : words) pointers.push_back(word.data());
     pointers.push_back(nullptr);
@@ -178,6 +180,11 @@ int unmount(std::vector<std::string> words) {
     return 32;
 }
 
+int unmount(std::vector<std::string> words) {
+    words.insert(words.begin(), {"/bin/umount", "--internal-only", "--no-canonicalize"});
+    return run_program(std::move(words));
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -187,6 +194,8 @@ int main(int argc, char** argv) {
         std::fprintf(stderr, "usage: umount.fuse.lumeofs DIR [-flnrv] [-N NAMESPACE] [-t TYPE]\n");
         return 1;
     }
+    // At a shutdown, systemd unmounts while services still run (fuse/guard/host_order.h).
+    if (is_run_by_systemd()) run_program({find_client_program(), "--await-users"});
     if (order.at_once) return unmount(words);
     const int copy = copy_of_mount(order);
     const int synced = copy < 0 ? sync_and_tell(order, copy) : 0;
