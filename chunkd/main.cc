@@ -75,7 +75,9 @@ int main(int argc, char** argv) {
             "chunkd {} listens on {}",
             program.config().node_id.value,
             program.config().listen_address());
-    program.run(loop, [&] { server->stop([&] { loop.stop(); }); });
+    program.run(loop, [&] {
+        server->await_mounts(claim_shutdown_wait(), [&] { server->stop([&] { loop.stop(); }); });
+    });
     server.reset();
     return program.end(argv);
 }

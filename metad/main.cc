@@ -69,6 +69,10 @@ void stop_server(RealLoop& loop, metad::MetadServer& server, const std::function
     });
 }
 
+void stop_when_free(RealLoop& loop, metad::MetadServer& server, const std::function<int()>& end) {
+    server.await_mounts(claim_shutdown_wait(), [&, end] { stop_server(loop, server, end); });
+}
+
 }  // namespace
 
 int main(int argc, char** argv) {
@@ -135,7 +139,7 @@ int main(int argc, char** argv) {
             program.config().node_id.value,
             program.config().listen_address());
     StateTeller teller(loop, [&] { return server->state_line(); });
-    const auto stop = [&] { stop_server(loop, *server, [&] { return program.end(argv); }); };
+    const auto stop = [&] { stop_when_free(loop, *server, [&] { return program.end(argv); }); };
     program.run(loop, stop, [&](const auto& config) { server->set_exports(config.exports); });
     server.reset();
     return failure.is_ok() ? program.end(argv) : end(failure);

@@ -67,6 +67,8 @@ public:
     // config: the data directory is foreign, an address cannot be listened on. corrupt: damage.
     // nospc: the disk is full, and this can begin as soon as there is room.
     Status start();
+    // Before a clean stop at a host shutdown: see common/admin/shutdown_wait.h.
+    void await_mounts(Nanos limit, Task done);
     // Before a clean stop: a leader hands over, so that nobody waits for an election.
     void step_aside(std::function<void()> done);
     void stop();

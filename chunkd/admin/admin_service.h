@@ -8,7 +8,7 @@
 #include "chunkd/service/upkeep.h"
 #include "chunkd/store/remains.h"
 #include "common/admin/asker.h"
-#include "common/admin/router.h"
+#include "common/admin/shutdown_wait.h"
 #include "common/env/http_companion.h"
 #include "common/env/request_stats.h"
 
@@ -44,6 +44,7 @@ public:
     AdminService(Loop& loop, Transport& transport, Here here);
 
     Router& router() { return router_; }
+    ShutdownWait& shutdown() { return shutdown_; }
     void begin_serving(replication::Driver& driver, Upkeep& upkeep, DiskManager& disks);
     void end_serving();
 
@@ -51,6 +52,7 @@ private:
     Here here_;
     Asker asker_;
     Router router_;
+    ShutdownWait shutdown_{here_.loop, asker_, router_};
 };
 
 }  // namespace lumeofs::chunkd

@@ -15,6 +15,10 @@ namespace lumeofs {
 // It never waits. False: nobody has got it.
 bool tell_service_manager(std::string_view state);
 
+// For a stopping daemon: how long it may wait for mounts. That is 0 unless its unit's ExecStop has
+// found the whole host shutting down. It extends systemd's timeout accordingly.
+Nanos claim_shutdown_wait();
+
 // Tells `state` now, and again whenever it has changed.
 class StateTeller {
 public:

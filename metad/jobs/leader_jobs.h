@@ -10,6 +10,7 @@
 #include "metad/jobs/restore/review.h"
 #include "metad/jobs/snapshots/rollbacks.h"
 #include "metad/jobs/snapshots/snapshot_schedules.h"
+#include "metad/jobs/stop_drain.h"
 #include "metad/jobs/volumes/volume_desk.h"
 #include "metad/jobs/writer_watch.h"
 
@@ -32,6 +33,7 @@ public:
     Rollbacks rollbacks{context_};
     SnapshotSchedules schedules{context_, rollbacks};
     WriterWatch writers{context_};
+    StopDrain stop_drain{context_};
     IncompleteFiles incomplete{context_};
 };
 

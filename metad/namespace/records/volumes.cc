@@ -10,8 +10,9 @@ namespace {
 
 bool is_followed(const DirectiveRow& row) {
     if (row.kind == Kind::setting) return row.word != LongestNodeLease::kKey;
-    return row.kind == Kind::maintenance || row.kind == Kind::decommission ||
-           row.kind == Kind::removed || row.kind == Kind::speed || row.kind == Kind::format;
+    return row.kind == Kind::cluster_stop || row.kind == Kind::maintenance ||
+           row.kind == Kind::decommission || row.kind == Kind::removed || row.kind == Kind::speed ||
+           row.kind == Kind::format;
 }
 
 }  // namespace

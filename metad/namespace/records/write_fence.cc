@@ -13,6 +13,14 @@ std::optional<WriteFence> WriteFence::load(const Records& records) {
 
 RecordChange WriteFence::save() { return RecordChange({.kind = Kind::write_fence}); }
 
+std::optional<ClusterStop> ClusterStop::load(const Records& records) {
+    const DirectiveRow* row = find_row(records, Kind::cluster_stop);
+    if (row == nullptr) return std::nullopt;
+    return ClusterStop{row->since};
+}
+
+RecordChange ClusterStop::save() { return RecordChange({.kind = Kind::cluster_stop}); }
+
 bool MirrorApplying::exists(const Records& records) {
     return find_row(records, Kind::mirror) != nullptr;
 }

@@ -3,6 +3,7 @@
 //
 //   record          kind         node
 //   WriteFence      write_fence  0
+//   ClusterStop     cluster_stop 0
 //   MirrorApplying  mirror       0     (node 1 has the mirror's state: mirror_state.h)
 // Pure.
 #pragma once
@@ -21,6 +22,15 @@ struct WriteFence {
     static bool exists(const Records& records) { return load(records).has_value(); }
     // It revokes no lease. While sessions exist, use the mutation SetWriteFence.
     static RecordChange save();
+};
+
+// `lumeofs cluster stop` is in force (metad/jobs/stop_drain.h). Volumes copy it from group 0.
+struct ClusterStop {
+    Nanos since = 0;
+
+    static std::optional<ClusterStop> load(const Records& records);
+    static RecordChange save();
+    static RecordChange erase() { return save().as_erasure(); }
 };
 
 // The mirror is applying a cut. Only the state machine writes this record.

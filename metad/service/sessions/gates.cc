@@ -73,6 +73,7 @@ std::vector<InodeId> Gates::leases_below(const Gate& gate) const {
 }
 
 bool Gates::bars_lease(SessionId session, InodeId ino) const {
+    if (!leader_.check_not_stopped(session, ino).is_ok()) return true;
     return !closed_.empty() && leader_.leases.held(session, ino) != Lease::write &&
            is_behind_gate(ino) && !planted_bug("metad.gate_gives_leases");
 }
