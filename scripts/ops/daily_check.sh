@@ -12,22 +12,22 @@ logs=${LOG_DIR:-/var/log/lumeofs}
 report=$logs/daily_report_$(date +%Y%m%d).txt
 mkdir -p "$logs" && true >"$report" || exit 1
 {
-    echo "=== LumeoFS 每日巡检报告 / daily report, $(date '+%Y-%m-%d %H:%M:%S') ==="
-    printf '\n1. 集群状态 / cluster status\n'
+    echo "=== LumeoFS daily report, $(date '+%Y-%m-%d %H:%M:%S') ==="
+    printf '\n1. Cluster status\n'
     lumeofs status
     status=$?
-    printf '\n2. 节点状态 / nodes\n'
+    printf '\n2. Nodes\n'
     lumeofs nodes
-    printf '\n3. Raft 状态 / Raft\n'
+    printf '\n3. Raft\n'
     lumeofs raft
-    printf '\n4. 磁盘使用 / disks and backups\n'
+    printf '\n4. Disks and backups\n'
     df -hl -x tmpfs -x devtmpfs
     lumeofs gc status
     lumeofs backup
-    printf '\n5. 错误日志 / latest errors logged today on this host\n'
+    printf '\n5. Latest errors logged today on this host\n'
     grep -hs "^$(date +%Y-%m-%d) [^ ]* error " "$logs"/*.log | sort | tail -n 20
 } >"$report" 2>&1
-echo "巡检完成 / report: $report"
+echo "report: $report"
 health=$(sed -n 4p "$report")
 [ $# = 0 ] || mail -s "LumeoFS daily report: $health" "$2" <"$report" || status=1
 exit "$status"
