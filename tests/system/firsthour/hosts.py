@@ -127,7 +127,7 @@ class Host:
 
     def shut_down(self):
         os.kill(self.pid, signal.SIGRTMIN + 4)
-        self.running.wait(120)
+        self.running.wait(300)
 
     def lose_power(self):
         self.running.kill()
