@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "cli/process.h"
+#include "common/env/mount_table.h"
 
 namespace lumeofs::cli {
 namespace {
@@ -53,40 +54,10 @@ std::vector<std::string> mount_command(const std::string& dir, const DevShape& s
     return command;
 }
 
-// As /proc/self/mountinfo shows a path: space, tab, newline and backslash in octal.
-std::string escaped(const std::string& path) {
-    std::string out;
-    for (const char c : path) {
-        if (c == ' ') {
-            out += "\\040";
-        } else if (c == '\t') {
-            out += "\\011";
-        } else if (c == '\n') {
-            out += "\\012";
-        } else if (c == '\\') {
-            out += "\\134";
-        } else {
-            out += c;
-        }
-    }
-    return out;
-}
-
 }  // namespace
 
 bool is_mounted(const std::string& directory) {
-    auto table = read_whole_file("/proc/self/mountinfo");
-    if (!table) return false;
-    // "36 35 98:0 /root /mount/point options …": the fifth field
-    const std::string wanted = " " + escaped(directory) + " ";
-    for (size_t at = 0; at < table->size();) {
-        const size_t end = std::min(table->find('\n', at), table->size());
-        size_t field = at;
-        for (int i = 0; i < 4 && field < end; ++i) field = table->find(' ', field + (i > 0));
-        if (field < end && table->compare(field, wanted.size(), wanted) == 0) return true;
-        at = end + 1;
-    }
-    return false;
+    return std::ranges::count(read_mount_table(), directory, &HostMount::point) > 0;
 }
 
 pid_t mount_pid(const std::string& dir, const DevShape& shape) {

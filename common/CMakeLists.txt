@@ -4,7 +4,7 @@ target_compile_options(lumeo_base PRIVATE -fexceptions)  # spdlog catches its ow
 set_source_files_properties(base/own_release.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
 lumeo_room(coding common/coding LINKS lumeo_base ${ERASURECODE_LIBRARY})
 target_include_directories(lumeo_coding SYSTEM PRIVATE ${ERASURECODE_INCLUDE})
-lumeo_room(env common/env LINKS lumeo_base Threads::Threads)
+lumeo_room(env common/env LINKS lumeo_base ${MOUNT_LIBRARY} Threads::Threads)
 lumeo_room(wire common/wire LINKS lumeo_env lumeo_schema)
 
 file(CONFIGURE OUTPUT ${CMAKE_BINARY_DIR}/precompiled.cc CONTENT "// A target needs a source.\n")

@@ -10,20 +10,19 @@
 #include <string>
 #include <vector>
 
-#include "cli/mount_table.h"
 #include "cli/ops/ops.h"
 #include "cli/process.h"
 #include "common/admin/figures.h"
 #include "common/admin/mount_upgrade.h"
+#include "common/env/mount_table.h"
 
 namespace lumeofs::cli {
 namespace {
 
 // One for each client: bind mounts share theirs.
 std::vector<std::string> mounts_of_this_host() {
-    const Result<std::string> mountinfo = read_whole_file("/proc/self/mountinfo");
-    const std::vector<HostMount> table = parse_mount_table(mountinfo ? *mountinfo : "");
-    std::set<std::string> devices;
+    const std::vector<HostMount> table = read_mount_table();
+    std::set<dev_t> devices;
     std::vector<std::string> points;
     for (const HostMount& mount : table) {
         const HostMount* visible = lumeofs_mount_at(table, mount.point);

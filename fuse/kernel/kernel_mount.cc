@@ -13,14 +13,12 @@
 #include <cerrno>
 #include <cstring>
 
-#include <mntent.h>
 #include "common/admin/figures.h"
 #include "common/base/log.h"
+#include "common/env/mount_table.h"
 
 namespace lumeofs::fusefs {
 namespace {
-
-constexpr const char* kType = "fuse.lumeofs";
 
 Status refused(const MountOptions& options, const char* what) {
     return Status(Errc::io,
@@ -34,19 +32,10 @@ struct Mounted {
 
 // If what is uppermost on the mount point is a LumeoFS.
 std::optional<Mounted> mounted_on(const std::string& mount_point) {
-    std::optional<Mounted> top;
-    FILE* const table = setmntent("/proc/self/mounts", "re");
-    if (table == nullptr) return top;
-    while (const mntent* line = getmntent(table)) {
-        if (line->mnt_dir != mount_point) continue;
-        std::string source = line->mnt_fsname;  // getmntent() decodes all but '#'
-        for (size_t at; (at = source.find("\\043")) != std::string::npos;)
-            source.replace(at, 4, "#");
-        top = Mounted{source, flags_of(line->mnt_opts)};
-        if (std::strcmp(line->mnt_type, kType) != 0) top.reset();
-    }
-    endmntent(table);
-    return top;
+    const std::vector<HostMount> table = read_mount_table();
+    const HostMount* top = lumeofs_mount_at(table, mount_point);
+    if (top == nullptr || top->point != mount_point) return std::nullopt;
+    return Mounted{top->source, flags_of(top->options)};
 }
 
 // mount(8) repeats the options of fstab at a remount.
@@ -77,7 +66,7 @@ Result<int> mount_kernel(const MountOptions& options) {
     for (const std::string& context : options.contexts) data += "," + context;
     const int done = ::mount(options.source.c_str(),
                              options.mount_point.c_str(),
-                             kType,
+                             kMountType,
                              options.mount_flags,
                              data.c_str());
     if (done == 0) return device;
@@ -142,7 +131,7 @@ Status remount_kernel(const MountOptions& options) {
 
 MountFlags::MountFlags(const MountOptions& options, bool is_mounted)
     : mount_point_(options.mount_point),
-      table_(setmntent("/proc/self/mounts", "re"), endmntent),
+      table_(fopen(kOwnMountTable, "re"), fclose),
       flags_(options.mount_flags) {
     if (const auto top = is_mounted ? mounted_on(mount_point_) : std::nullopt) flags_ = top->flags;
 }

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "cli/arguments.h"
-#include "cli/mount_table.h"
 
 #include <doctest/doctest.h>
 
@@ -104,18 +103,6 @@ TEST_CASE("arguments keep their bytes through JSON, and --json may come first") 
     const Json given = parse_arguments({"--json", "rm", "caf\xe9"}).given;
     CHECK(given["json"].flag());
     CHECK(Json::parse(given.compact())["remote"].text() == "caf\xe9");
-}
-
-TEST_CASE("a path belongs to the innermost mount") {
-    const auto table = parse_mount_table(
-        "1 0 8:1 / / rw - ext4 /dev/sda1 rw\n"
-        "2 1 0:7 / /a\\040b rw shared:1 - fuse.lumeofs h:@v/x\\134040 rw\n"
-        "3 2 0:8 / /a\\040b/tmp rw - tmpfs  rw\n");
-    REQUIRE(table.size() == 3);
-    CHECK(table[1].source == "h:@v/x\\040");
-    for (const char* path : {"/a b", "/a b/tmp2"})
-        CHECK(lumeofs_mount_at(table, path) == &table[1]);
-    for (const char* path : {"/", "/a bc", "/a b/tmp/f"}) CHECK(!lumeofs_mount_at(table, path));
 }
 
 TEST_CASE("addresses of metads") {
