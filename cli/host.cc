@@ -17,6 +17,8 @@
 #include "cli/process.h"
 #include "common/base/words.h"
 #include "common/env/file_system.h"
+#include "common/env/own_file_system.h"
+#include "common/env/posix_file_system.h"
 #include "common/wire/frame.h"
 
 namespace lumeofs::cli {
@@ -123,6 +125,17 @@ Status check_can_listen(const std::string& host, uint16_t port) {
                     std::strerror(-fd),
                     fd == -EADDRINUSE ? "Stop the program that uses the port (see `ss -ltnp`)"
                                       : "--address must be an address of this host"));
+}
+
+Status check_disks_mounted(const std::vector<std::string>& dirs) {
+    PosixFileSystem fs;
+    FileSystemsInUse in_use;
+    for (const std::string& dir : dirs) {
+        LFS_ASSIGN(const bool exists, fs.exists(dir));
+        const Status own = claim_file_system(fs, exists ? dir : parent_dir(dir), &in_use);
+        if (!own.is_ok()) return Status(Errc::config, own.text());
+    }
+    return ok_status();
 }
 
 Status check_installed(Role daemon) {

@@ -6,6 +6,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "common/base/result.h"
 #include "common/env/transport.h"
@@ -20,6 +21,8 @@ inline constexpr std::string_view kLogDirectory = "/var/log/lumeofs";
 Result<std::string> own_address(const std::string& peer);
 Status check_can_listen(const std::string& host, uint16_t port);
 Status check_installed(Role daemon);
+// Each of these new data directories must be on a file system of its own.
+Status check_disks_mounted(const std::vector<std::string>& dirs);
 
 // To the user lumeofs, if there is one and we are root. Only for what was just made.
 void give_to_daemons(const std::string& path);

@@ -181,7 +181,7 @@ Status HostSetup::plan_daemon(Role role) const {
         if (!std::filesystem::is_empty(dir, absent) && !absent)
             return wrong_setup(dir + " is not empty. Move it away before setting up a new server");
     }
-    return ok_status();
+    return is_named && !call_["anyway"].flag() ? check_disks_mounted(dirs) : ok_status();
 }
 
 Status HostSetup::plan_metad(const Json& offer) {

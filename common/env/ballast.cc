@@ -3,10 +3,22 @@
 
 #include <algorithm>
 
+#include "common/base/log.h"
+
 namespace lumeofs {
 namespace {
 
 constexpr uint64_t kFillStep = 1 << 20;
+
+// ZFS accepts fallocate, but only extends the file.
+void warn_if_sparse(File& file, const std::string& path, uint64_t size) {
+    const uint64_t allocated = file.allocated_bytes();
+    if (allocated == 0 || allocated >= size / 2) return;
+    LFS_LOG(warn,
+            "{}: this file system does not reserve space for fallocate, so the server has no "
+            "emergency reserve. Keep other programs from filling it; on ZFS, set a refreservation",
+            path);
+}
 
 }  // namespace
 
@@ -15,6 +27,7 @@ Status Ballast::open() {
     LFS_ASSIGN(held_, file_->size());
     if (held_ == 0) return ok_status();
     const Status whole = file_->allocate(0, held_);  // a copy of the directory may have holes
+    if (whole.is_ok()) warn_if_sparse(*file_, path_, held_);
     if (whole.code() != Errc::nospc) return whole;
     held_ = 0;
     return file_->truncate(0);
@@ -30,6 +43,7 @@ Status Ballast::fill(uint64_t bytes) {
     }
     short_ = held_ < bytes;
     if (held_ != before && status.is_ok()) status = file_->sync();
+    if (before == 0 && held_ > 0) warn_if_sparse(*file_, path_, held_);
     return status.code() == Errc::nospc ? ok_status() : status;
 }
 

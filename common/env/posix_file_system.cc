@@ -7,6 +7,7 @@
 #include <sys/file.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/sysmacros.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -14,8 +15,11 @@
 #include <cerrno>
 #include <climits>
 #include <cstring>
+#include <filesystem>
+#include <optional>
 
 #include "common/base/assert.h"
+#include "common/env/mount_table.h"
 
 namespace lumeofs {
 namespace {
@@ -208,6 +212,30 @@ private:
     const Descriptor fd_;  // flock() belongs to the open file, so it ends with the descriptor
 };
 
+std::optional<dev_t> btrfs_superblock(const std::string& dir) {
+    std::error_code error;
+    const std::string real = std::filesystem::canonical(dir, error);
+    const std::vector<HostMount> table = read_mount_table();
+    const HostMount* mount = error ? nullptr : mount_at(table, real);
+    if (mount == nullptr || mount->type != "btrfs") return std::nullopt;
+    return mount->device;
+}
+
+// f_fsid alone is not enough. ext4 derives it from the UUID, which cloned disks share, and btrfs
+// gives each subvolume its own, as well as its own st_dev.
+uint64_t file_system_id(const std::string& dir, uint64_t fsid, dev_t device) {
+    // Not XOR: the f_fsid of XFS is the device number.
+    if (major(device) != 0) return fsid + device;
+    // Each disk has its own workers, which ask several times a second.
+    thread_local struct {
+        std::pair<uint64_t, dev_t> key;
+        uint64_t id = 0;
+    } last;
+    if (last.key != std::pair(fsid, device))
+        last = {{fsid, device}, btrfs_superblock(dir).value_or(fsid)};
+    return last.id;
+}
+
 }  // namespace
 
 Result<std::unique_ptr<File>> PosixFileSystem::open(const std::string& path,
@@ -289,7 +317,11 @@ Result<DiskSpace> PosixFileSystem::space(const std::string& dir) {
     if (retried([&] { return statvfs(dir.c_str(), &info); }) < 0) {
         return failed("statvfs", dir, errno);
     }
-    return DiskSpace{info.f_frsize * info.f_blocks, info.f_frsize * info.f_bavail, info.f_fsid};
+    struct stat attributes {};
+    if (stat(dir.c_str(), &attributes) < 0) return failed("stat", dir, errno);
+    return DiskSpace{info.f_frsize * info.f_blocks,
+                     info.f_frsize * info.f_bavail,
+                     file_system_id(dir, info.f_fsid, attributes.st_dev)};
 }
 
 Result<std::unique_ptr<FileLock>> PosixFileSystem::lock(const std::string& path) {
