@@ -35,7 +35,10 @@ Driver::Driver(Loop& loop, store::ChunkStore& store, Outside& outside, DriverOpt
           LFS_ASSIGN(const Replica found, table_.get(chunk));
           const LocalCopy& copy = found->copy();
           if (!copy.has()) return Status(Errc::not_found);
-          return BlockRepair::Copy{copy.config(), copy.applied(), copy.role() == Role::joiner};
+          return BlockRepair::Copy{copy.config(),
+                                   copy.applied(),
+                                   copy.role() == Role::joiner,
+                                   found->following().repair_floor()};
       }) {
     open_outbox();
 }

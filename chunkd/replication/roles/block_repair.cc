@@ -47,10 +47,15 @@ void BlockRepair::next_try(ChunkId chunk) {
     }
     auto copy = look_(chunk);
     if (!copy.is_ok()) return finish(chunk, copy.status());
+    if (!copy->floor) {
+        if (job.tries++ < kTriesMax) return later(chunk);
+        return finish(chunk, Status(Errc::busy, "the replica is being rebuilt"));
+    }
     if (const uint64_t period = host_.store().tracking_period(chunk); job.period != period) {
         job.period = period;
         job.from = copy->applied;
     }
+    job.from = std::max(job.from, *copy->floor);
     std::vector<NodeId> others;
     for (NodeId node : copy->config.members) {
         if (node != host_.self() && !job.without.contains(node)) others.push_back(node);

@@ -28,6 +28,7 @@ public:
         Configuration config;
         WriteName applied;
         bool tracking_elsewhere = false;  // a filling watches the writes already
+        std::optional<WriteName> floor;   // Following::repair_floor()
     };
     using Look = std::function<Result<Copy>(ChunkId)>;
 

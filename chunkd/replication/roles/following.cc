@@ -77,6 +77,8 @@ void Following::on_replicate(NodeId sender,
     if (status.is_ok() && joiner && followed_.filling != message.fill) {
         status = Status(Errc::conflict, "this filling is not known here");
     }
+    if (status.is_ok() && joiner && !followed_.chain_start)
+        followed_.chain_start = from_wire(message.commit_point.get());
     const WriteName name = from_wire(message.name.get());
     if (status.is_ok() && name.sequence == 0) {
         status = Status(Errc::corrupt, "a write without name");
@@ -239,6 +241,11 @@ void Following::tick_joiner(Nanos now) {
     host_.outbox().ask_config(copy_.chunk());
 }
 
+std::optional<WriteName> Following::repair_floor() const {
+    const bool is_filling = copy_.role() == Role::joiner && followed_.filling;
+    return is_filling ? followed_.chain_start : WriteName{};
+}
+
 void Following::on_compare(NodeId sender,
                            const Configuration& config,
                            const wire::CompareBlocksT& message,
@@ -272,6 +279,7 @@ void Following::on_compare(NodeId sender,
     if (!status.is_ok()) return refuse(status);
     store::Sharing::join_group(host_.store(), copy_.chunk(), ChunkId{message.sharing_group});
     followed_.filling = message.fill;
+    followed_.chain_start.reset();
     host_.store().track_writes(copy_.chunk(), false);
     host_.store().track_writes(copy_.chunk(), true);
     status = copy_.be_replaced([this,

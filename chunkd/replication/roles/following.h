@@ -49,11 +49,16 @@ public:
     void primary_went() { unsure_ = unsure_ || copy_.last_write_at != 0; }
     // The primary went after a write, and has not asked us about this chunk since.
     bool is_unsure() const { return unsure_; }
+    // The source of a block repair must have reached this write. None: no repair may run.
+    // Once a filling starts, the primary relies on our checksums, and never sends the writes that
+    // commit before it has compared them. Only its first write tells us where those end.
+    std::optional<WriteName> repair_floor() const;
 
 private:
     struct Followed {
         PrimaryshipName name;
         std::optional<uint64_t> filling;  // as a joiner: the number of the filling that goes on
+        std::optional<WriteName> chain_start = {};  // the commit point at its first write
     };
 
     Status follow(NodeId sender, Incarnation incarnation, const Configuration& config, bool joiner);

@@ -279,3 +279,28 @@ TEST_CASE("a table that has rotted in an older file of the index is mended after
     CHECK(c.servers[12]->driver()->statistics().repaired_blocks >= 256);
     CHECK((c.raw(12, kX, 0, 1 << 20) == fill('a', 1 << 20)));
 }
+
+// The primary copies no block whose checksum it finds equal to its own, however late it compares.
+TEST_CASE("a repair does not change a joiner's block before the primary has compared it") {
+    Cluster c;
+    const ChunkId id{kX};
+    c.metad.chunk(kX, {11, 12, 13});
+    REQUIRE(c.write(kX, 0, fill('a', 1 << 20)) == Errc::ok);
+    rot(c, 12, 300'000);
+    c.metad.change_members(kX, {11, 13});
+    REQUIRE(c.write(kX, 0, fill('b', 1 << 20)) == Errc::ok);
+    c.run_for(3 * kSecond);
+    store::ChunkStore& joiner = *c.servers[12]->store();
+    c.metad.order_fill(kX, 12);
+    REQUIRE(c.loop.run_until([&] { return joiner.tracking_period(id) != 0; }, 10 * kSecond));
+    c.kill(11);
+    const std::vector<uint64_t> reported = *joiner.block_checksums(id, 0, 256);
+    REQUIRE(joiner.read(id, 300'000, 1).code() == Errc::corrupt);
+    c.run_for(8 * kSecond);
+    CHECK((*joiner.block_checksums(id, 0, 256) == reported));
+    c.start(11);
+    c.wait_serving(11);
+    c.metad.order_fill(kX, 12);
+    REQUIRE(c.joined(1));
+    CHECK((c.raw(12, kX, 0, 1 << 20) == fill('b', 1 << 20)));
+}
