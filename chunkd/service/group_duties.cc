@@ -19,6 +19,19 @@ void note(std::map<uint64_t, uint64_t>& removals, uint64_t chunk, uint64_t epoch
     known = std::max(known, epoch);
 }
 
+std::string_view order_action(wire::OrderKind kind) {
+    switch (kind) {
+        case wire::OrderKind::remove_chunk: return "delete";
+        case wire::OrderKind::fill_joiner: return "copy";
+        case wire::OrderKind::adopt: return "update the replica list of";
+        case wire::OrderKind::check_copies: return "check the replicas of";
+        case wire::OrderKind::encode: return "erasure-code";
+        case wire::OrderKind::mend_shard: return "rebuild a shard of";
+        case wire::OrderKind::measure_sharing: return "measure";
+    }
+    return "work on";
+}
+
 }  // namespace
 
 GroupDuties::GroupDuties(Loop& loop,
@@ -130,6 +143,18 @@ void GroupDuties::order_done(uint64_t number) {
     beat_soon_();
 }
 
+// One cause usually fails the orders of many chunks, and again with each heartbeat.
+void GroupDuties::log_failure(wire::OrderKind kind, uint64_t chunk, const Status& why) {
+    const auto [logged, is_first] = logged_at_.try_emplace({kind, why.code()}, loop_.now());
+    if (!is_first && loop_.now() - logged->second < kMinute) return;
+    logged->second = loop_.now();
+    LFS_LOG(warn,
+            "cannot {} chunk {}, and maybe others: {}; the leader retries if necessary",
+            order_action(kind),
+            chunk,
+            why.to_string());
+}
+
 void GroupDuties::obey(const wire::OrderT& order, uint64_t term) {
     if (!order.grant || order.term < term_ || term < term_) return;  // of a deposed leader
     if (!orders_open_.insert(order.number).second) return;           // repeated until it is done
@@ -140,12 +165,7 @@ void GroupDuties::obey(const wire::OrderT& order, uint64_t term) {
             if (term != term_) return;
             if (status.is_ok()) return order_done(number);
             orders_open_.erase(number);  // tried again with the next heartbeat
-            LFS_LOG(warn,
-                    "order {} of kind {} on chunk {}: {}",
-                    number,
-                    static_cast<int>(kind),
-                    chunk,
-                    status.to_string());
+            log_failure(kind, chunk, status);
         });
     switch (order.kind) {
         case wire::OrderKind::remove_chunk: {

@@ -66,6 +66,7 @@ private:
     void adopt_removal(const wire::ChunkGrantT& grant);
     void obey(const wire::OrderT& order, uint64_t term);
     void order_done(uint64_t number);
+    void log_failure(wire::OrderKind kind, uint64_t chunk, const Status& why);
     void obey_once(const wire::OrderT& order, const replication::StatusDone& done);
 
     Loop& loop_;
@@ -82,6 +83,7 @@ private:
     std::set<uint64_t> orders_sent_;
     std::set<uint64_t> orders_open_;                   // being carried out
     std::map<uint64_t, wire::OrderOutcome> outcomes_;  // of those that are done, by number
+    std::map<std::pair<wire::OrderKind, Errc>, Nanos> logged_at_;
     Lifetime lifetime_;
 };
 

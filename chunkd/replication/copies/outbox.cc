@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/base/words.h"
 #include "common/wire/codec.h"
 
 namespace lumeofs::replication {
@@ -162,10 +163,11 @@ void Outbox::say(NodeId node, Errc why, ChunkId chunk) {
         return;
     }
     LFS_LOG(warn,
-            "node {} fails us ({}), in chunk {} and maybe others; telling metad",
-            node.value,
-            errc_name(why),
-            chunk.value);
+            "cannot update the replica of chunk {} on {}, and maybe others: {}; reporting it to "
+            "the leader",
+            chunk.value,
+            chunkd_name(node),
+            errc_text(why));
 }
 
 void Outbox::ask_to_go_on(ChunkId chunk, Epoch epoch, const WriteName& left, NodeId holder) {
