@@ -99,8 +99,10 @@ void ChunkCensus::count(const ChunkRow& row) {
     size_t online = 0, others = 0;
     NodeId last_watched;
     for (NodeId member : row.holders()) {
-        online += is_away(member) ? 0 : 1;
-        others += is_away(member) || member == node_ ? 0 : 1;
+        const bool serves =
+            !is_away(member) && !(row.stripe && keeper_.lacks(row.stripe->id, member));
+        online += serves ? 1 : 0;
+        others += serves && member != node_ ? 1 : 0;
         if (watched_.contains(member)) last_watched = std::max(last_watched, member);
     }
     online = row.as_copies(online);

@@ -11,6 +11,7 @@
 #include "metad/admin/health/facts.h"
 #include "metad/service/leader/chunk_scan.h"
 #include "metad/service/leader/leader.h"
+#include "metad/service/repair/shard_keeper.h"
 
 namespace lumeofs::metad {
 
@@ -18,8 +19,9 @@ class ChunkCensus {
 public:
     using Counted = std::function<void(const ChunkCount&)>;
 
-    ChunkCensus(Leader& leader, Counted counted)
+    ChunkCensus(Leader& leader, const ShardKeeper& keeper, Counted counted)
         : leader_(leader),
+          keeper_(keeper),
           counted_(std::move(counted)),
           next_(leader.loop),
           patience_(leader.loop) {}
@@ -40,6 +42,7 @@ private:
     void answer();
 
     Leader& leader_;
+    const ShardKeeper& keeper_;
     const Counted counted_;
     Timer next_;
     Timer patience_;

@@ -112,8 +112,13 @@ void ShardKeeper::read_reports() {
         const auto page = report.scan.stripes_of_node(leader_.state, report.node, kStripesPerPage);
         report.scan.advance(page);
         for (ChunkId id : page.rows) {
-            if (!report.scan.is_beyond_end(id) && !report.whole.contains(id))
+            if (report.scan.is_beyond_end(id)) continue;
+            if (report.whole.contains(id)) {
+                absent_.erase({id, report.node});
+            } else {
+                absent_.emplace(id, report.node);
                 doubt(id, report.node);
+            }
         }
         if (page.ends_pass) reports_.pop_front();
     }
@@ -126,6 +131,7 @@ void ShardKeeper::mend_doubted() {
         const auto stripe = leader_.state.stripe(id);
         if (!stripe || !(stripe->lies_on(node) || stripe->joiner == node)) {
             doubts_.erase({id, node});
+            absent_.erase({id, node});
             continue;
         }
         if (!is_at_rest(*stripe) || !leader_.nodes.usable(node)) continue;
@@ -286,14 +292,16 @@ void ShardKeeper::ended(ChunkId id, uint64_t order, const Result<uint32_t>& bloc
         LFS_LOG(error, "chunk {}: too many of its shards are damaged or gone", row->id.value);
     }
     if (!blocks || !row) return fail(id);
-    const auto finish = [this, id, bytes = *blocks * kBlockSize](bool well) {
-        if (!well) return fail(id);
-        tasks_.erase(id);
-        rests_.forget(id);
-        lost_.erase(id);
-        leader_.pace.finish(id, bytes, leader_.loop.now());
-        if (tasks_.size() < leader_.settings.joins_per_node) plan();
-    };
+    const auto finish =
+        [this, id, node = task->second.node, bytes = *blocks * kBlockSize](bool well) {
+            if (!well) return fail(id);
+            tasks_.erase(id);
+            rests_.forget(id);
+            lost_.erase(id);
+            absent_.erase({id, node});
+            leader_.pace.finish(id, bytes, leader_.loop.now());
+            if (tasks_.size() < leader_.settings.joins_per_node) plan();
+        };
     if (!task->second.moves) return finish(true);
     task->second.errand = {};
     commit(*row, task->second, true, finish);

@@ -35,6 +35,8 @@ public:
     bool is_at_rest(const StripeRow& stripe) const;
     // Shards on nodes that are online, as far as they are not known to be gone.
     uint32_t online(const Stripe& stripe) const;
+    // The node has reported its holdings without this shard, which was not rebuilt since.
+    bool lacks(ChunkId stripe, NodeId node) const { return absent_.contains({stripe, node}); }
     size_t doubted() const;                     // shards that a node online may lack
     std::set<ChunkId> doubted_or_lost() const;  // stripes
     // All its shards are online, and none is doubted or moving.
@@ -80,6 +82,7 @@ private:
     Rests rests_;
     std::deque<Report> reports_;
     std::set<std::pair<ChunkId, NodeId>> doubts_;
+    std::set<std::pair<ChunkId, NodeId>> absent_;  // each is doubted, or being rebuilt in place
     std::pair<ChunkId, NodeId> doubt_cursor_;
     std::set<ChunkId> lost_;
     std::map<NodeId, Leaving> leaving_;

@@ -529,8 +529,15 @@ TEST_CASE("status speaks of shards, and a chunk with two faults counts once") {
         const Json counts = c.cluster.admin({"POST", "/recovery/erasure-code"}).json;
         CHECK(counts["rebuildable"].number() + counts["not_rebuildable"].number() == 1);
     }
+    CHECK(c.tells("1 erasure-coded chunk with too few shards online"));
+    CHECK(c.problems().find("none to spare") == std::string::npos);
     c.kill(stripe.nodes[2]);
     CHECK(c.tells("1 erasure-coded chunk with too few shards online"));
+    for (const size_t shard : {0, 2}) c.start(stripe.nodes[shard]);
+    c.await_rest();
+    c.cluster.run_for(5 * kSecond);
+    c.kill(stripe.nodes[0]);
+    CHECK(c.tells("1 with none to spare"));
 }
 
 TEST_CASE("chunks follow a changed number of copies, also when the policy is removed") {
