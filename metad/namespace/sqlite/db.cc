@@ -91,6 +91,8 @@ Status Db::configure(const DbOptions& options) {
     exec("PRAGMA cache_spill=OFF");  // see page_sums.h
     exec("PRAGMA temp_store=MEMORY");
     exec("PRAGMA foreign_keys=OFF");
+    // Debian's default, ON, rewrites every freed page as zeros, which a full disk has no space for.
+    exec("PRAGMA secure_delete=FAST");
     if (failed()) return error_;
     const int64_t tables = ask(handle_, "SELECT count(*) FROM sqlite_master");
     if (tables < 0) return Status(errc_of(sqlite3_extended_errcode(handle_)), "cannot be read");
