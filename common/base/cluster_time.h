@@ -4,9 +4,9 @@
 //
 // A clock that was wrong by years must not stamp everything after it: when a later one says
 // that the last time is more than kClockErrorMax ahead, that time is not followed any more, and
-// times begin anew from the later clock. Up to that they stand nearly still until the clocks
-// have caught up. A clock from before this program was written has not been set yet: it never
-// takes times back. Pure.
+// times begin anew from the later clock. A smaller lead is slewed away: time runs 1/16 slow until
+// the clock has caught up, so that changes still get distinct times. A clock from before this
+// program was written has not been set yet: it never takes times back. Pure.
 #pragma once
 
 #include <algorithm>
@@ -18,6 +18,11 @@ namespace lumeofs {
 inline constexpr Nanos kClockErrorMax = 3'600 * kSecond;
 inline constexpr Nanos kEarliestClock = Nanos{1'700'000'000} * kSecond;  // November 2023
 inline constexpr Nanos kLatestTime = INT64_MAX / 2;  // in 2116: no sum of times overflows
+
+inline constexpr Nanos kSlewDivisor = 16;
+
+// The part of a `lead` over the wall clock that is given up during `elapsed`.
+constexpr Nanos slewed(Nanos lead, Nanos elapsed) { return std::min(lead, elapsed / kSlewDivisor); }
 
 // The time of a command after one at `last`, when a clock shows `clock`.
 constexpr Nanos next_time(Nanos last, Nanos clock) {
