@@ -71,6 +71,14 @@ void list_disks(Here& here, const ApiRequest&, const ApiDone& done) {
     done({200, disks_json(here)});
 }
 
+void probe_disks(Here& here, const ApiRequest&, const ApiDone& done) {
+    here.disks->probe_all([&here, done] {
+        if (here.disks == nullptr)
+            return done(api_error(Status(Errc::unavailable, "this chunkd is stopping")));
+        done({200, disks_json(here)});
+    });
+}
+
 void add_disk(Here& here, const ApiRequest& request, const ApiDone& done) {
     const std::string path = request.arguments["path"].text();
     here.disks->add(path, request.arguments["anyway"].flag(), answer_with_disks(here, done, path));

@@ -1,28 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "chunkd/service/disk_check.h"
 
-#include <fmt/format.h>
-
+#include "chunkd/store/chunk_store.h"
 #include "common/env/legacy_data.h"
 
 namespace lumeofs::chunkd {
-namespace {
-
-// A mount point without its disk looks like an empty disk.
-Status check_own_file_system(FileSystem& fs, const DiskCandidate& disk, const std::string& place) {
-    LFS_ASSIGN(const DiskSpace space, fs.space(place));
-    std::map<uint64_t, std::string> taken = disk.file_systems;
-    if (const auto root = fs.space("/")) taken.emplace(root->file_system, "/");
-    const auto other = taken.find(space.file_system);
-    if (space.file_system == 0 || other == taken.end()) return ok_status();
-    return Status(Errc::conflict,
-                  fmt::format("{} is on the same file system as {}. Mount the disk first, or add "
-                              "--anyway if this is intended",
-                              place,
-                              other->second));
-}
-
-}  // namespace
 
 Result<bool> holds_store(FileSystem& fs, const std::string& dir) {
     return fs.exists(dir + "/store/identity");
@@ -50,8 +32,12 @@ Status check_candidate(FileSystem& fs, const NodeIdentity& identity, const DiskC
     }
     LFS_TRY(refuse_legacy_data(fs, {disk.dir}));
     LFS_TRY(identity.check_owner(disk.dir));
-    if (!is_used && !disk.anyway)
-        LFS_TRY(check_own_file_system(fs, disk, exists ? disk.dir : parent));
+    // A removed directory may lie below the mount point of its successor.
+    if (!disk.anyway &&
+        (!is_used || store::holds_one_of(fs, disk.dir + "/store", disk.removed_uuids))) {
+        FileSystemsInUse in_use = disk.file_systems;
+        LFS_TRY(claim_file_system(fs, exists ? disk.dir : parent, &in_use));
+    }
     Status made = fs.make_dirs(disk.dir + "/store");
     if (made.code() != Errc::rofs) return made;
     return Status(Errc::conflict,

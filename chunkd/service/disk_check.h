@@ -2,9 +2,10 @@
 // Checks a directory before a running chunkd takes it as a disk. Blocking; for a worker.
 #pragma once
 
-#include <map>
+#include <set>
 
 #include "chunkd/service/identity.h"
+#include "common/env/own_file_system.h"
 
 namespace lumeofs::chunkd {
 
@@ -13,8 +14,9 @@ struct DiskCandidate {
 
     std::string dir;
     Contents expected = Contents::any;
-    bool anyway = false;                                // it need not have its own file system
-    std::map<uint64_t, std::string> file_systems = {};  // of the disks in use, with their paths
+    bool anyway = false;  // it need not have its own file system
+    FileSystemsInUse file_systems = {};
+    std::set<std::string> removed_uuids = {};
 };
 
 Result<bool> holds_store(FileSystem& fs, const std::string& dir);

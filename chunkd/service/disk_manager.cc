@@ -94,6 +94,9 @@ void DiskManager::apply_file() {
     for (const ManagedDisk& disk : disks()) {
         mover_.set_draining(disk.number, !disk.info.removed && file_.draining.contains(disk.dir));
         needs_watching = needs_watching || disk.info.missing;
+        if (file_.revision == 0 || !works(disk)) continue;
+        parts_.store.save_beside(DisksFile::copy_path(parent_dir(disk.info.dir)),
+                                 as_view(file_.copy_text(disk.dir)));
     }
     if (!needs_watching) return watch_timer_.stop();
     if (!watch_timer_.running()) watch_timer_.repeat(kWatchEvery, [this] { watch(); });
@@ -150,7 +153,8 @@ void DiskManager::on_worker(std::function<Status()> call, const Done& done) {
     workers_->run(step, [this, result, done] { loop_.post([result, done] { done(*result); }); });
 }
 
-void DiskManager::save(const DisksFile& file, const Done& done) {
+void DiskManager::save(DisksFile file, const Done& done) {
+    file.revision = file_.revision + 1;
     on_worker([file, &fs = parts_.fs] { return file.write(fs); },
               on_success(done, [this, file, done] {
                   file_ = file;
@@ -196,6 +200,7 @@ void DiskManager::replace(const std::string& path,
 
 void DiskManager::add_now(DiskCandidate candidate, bool balances, const Done& done) {
     const std::string dir = candidate.dir;
+    candidate.removed_uuids = file_.removed_uuids;
     for (const ManagedDisk& disk : disks()) {
         if (disk.dir == dir && works(disk)) return done(ok_status());
         if (works(disk)) candidate.file_systems.emplace(disk.info.file_system, disk.dir);
@@ -208,6 +213,7 @@ void DiskManager::add_now(DiskCandidate candidate, bool balances, const Done& do
     const Order record = [this, dir, balances, drains, leaves](const Done& ended) {
         DisksFile file = file_;
         file.note_added(dir);
+        file.removed_uuids.erase(set_.opened_uuid(store_dir_of(dir)));
         if (drains) file.draining.insert(dir);
         if (leaves) file.removing.insert(dir);
         file.balancing = file.balancing || balances;
@@ -232,13 +238,17 @@ void DiskManager::add_now(DiskCandidate candidate, bool balances, const Done& do
         on_success(done, [=, this] { enqueue(orders_, make_way, on_success(done, open_it)); }));
 }
 
+// The store knows a configured directory by its spelling there.
+std::string DiskManager::store_dir_of(const std::string& dir) const {
+    for (const ManagedDisk& disk : disks()) {
+        if (disk.dir == dir) return disk.info.dir;
+    }
+    return dir + "/store";
+}
+
 // The disk is used only if the order `record` succeeds.
 void DiskManager::open(const std::string& dir, const Order& record, const Done& done) {
-    // The store knows a configured directory by its spelling there.
-    std::string store_dir = dir + "/store";
-    for (const ManagedDisk& disk : disks()) {
-        if (disk.dir == dir) store_dir = disk.info.dir;
-    }
+    const std::string store_dir = store_dir_of(dir);
     const std::shared_ptr<NodeIdentity> identity = parts_.identity.detached();
     const auto claim = [identity, store_dir]() -> Status {
         LFS_TRY(identity->check_owner(parent_dir(store_dir)));
@@ -339,6 +349,7 @@ void DiskManager::remove_now(const std::string& path, bool lost, const Done& don
 void DiskManager::detach(const ManagedDisk& disk, const Done& done) {
     DisksFile file = file_;
     file.note_removed(disk.dir);
+    file.removed_uuids.insert(disk.info.uuid);
     const Done end = [this, dir = disk.dir, done](const Status& status) {
         closing_.clear();
         apply_file();
@@ -408,7 +419,8 @@ void DiskManager::watch() {
 void DiskManager::probe(const std::string& dir) {
     Probe& state = probes_[dir];
     if (loop_.now() < state.not_before || std::exchange(state.running, true)) return;
-    const auto look = [dir, &fs = parts_.fs] {
+    const auto look = [dir, removed = file_.removed_uuids, &fs = parts_.fs] {
+        if (store::holds_one_of(fs, dir + "/store", removed)) return Status(Errc::noent);
         const Result<bool> is_mounted = holds_store(fs, dir);
         return is_mounted && *is_mounted ? ok_status() : Status(Errc::noent);
     };

@@ -52,6 +52,7 @@ public:
     void remove(const std::string& path, bool lost, const Done& done);
     void drain(const std::string& path, bool on, const Done& done);
     void balance(bool on, const Done& done);
+    void probe_all(const Task& done) { set_.probe(done); }
 
     std::vector<ManagedDisk> disks() const;
     Result<std::string> directory_of(const std::string& path) const;  // also of a new disk
@@ -70,9 +71,10 @@ private:
     void submit_opening(const std::string& dir, const Order& opening, const Done& done);
     void enqueue(Queue& queue, const Order& order, const Done& done);
     void on_worker(std::function<Status()> call, const Done& done);
-    void save(const DisksFile& file, const Done& done);
+    void save(DisksFile file, const Done& done);
     void apply_file();
     Result<ManagedDisk> find(const std::string& path) const;
+    std::string store_dir_of(const std::string& dir) const;
     Status check_can_drain(const ManagedDisk& disk, bool needs_space) const;
     void add_now(DiskCandidate candidate, bool balances, const Done& done);
     void open(const std::string& dir, const Order& record, const Done& done);

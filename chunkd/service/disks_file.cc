@@ -6,6 +6,9 @@
 #include <algorithm>
 #include <sstream>
 
+#include "common/base/log.h"
+#include "common/base/words.h"
+
 namespace lumeofs::chunkd {
 namespace {
 
@@ -43,6 +46,50 @@ Status read_disks_line(const std::string& line, DisksFile* file) {
     return Status(Errc::config, "expected node, added, removed, draining, removing or balancing");
 }
 
+// Unknown annotations are left to later releases.
+void read_annotation(const std::string& line, DisksFile* file) {
+    const size_t space = line.find(' ');
+    if (space == line.npos) return;
+    const std::string word = line.substr(0, space), value = line.substr(space + 1);
+    if (word == "revision") file->revision = parse_number(value).value_or(0);
+    if (word == "removed") file->removed_uuids.insert(value);
+    if (word == "copy-in") file->copy_in = value;
+}
+
+std::string disks_text(const DisksFile& file) {
+    std::string text = fmt::format("# Changes to data_dir, written by `lumeofs disk`.\nnode {}\n",
+                                   file.node.value);
+    for (const auto& [name, list] : kDiskLists) {
+        for (const std::string& dir : file.*list) text += fmt::format("{} {}\n", name, dir);
+    }
+    if (file.balancing) text += "balancing\n";
+    for (const std::string& uuid : file.removed_uuids) text += fmt::format("#: removed {}\n", uuid);
+    return text + fmt::format("#: revision {}\n", file.revision);
+}
+
+// The copy on a removed disk is outdated, but leads to the disks that were added before it left.
+DisksFile newest_disks_copy(FileSystem& fs,
+                            std::vector<std::string> dirs,
+                            NodeId node,
+                            bool follows_added) {
+    DisksFile newest;
+    const size_t configured = dirs.size();
+    std::set<std::string> moved;
+    for (size_t i = 0; i < dirs.size(); ++i) {
+        const Result<std::string> dir = normal_disk_path(dirs[i]);
+        const Result<DisksFile> copy = DisksFile::read(fs, DisksFile::copy_path(dirs[i]), node);
+        if (!dir || !copy || copy->copy_in.empty()) continue;
+        if (i < configured && copy->copy_in != *dir) moved.insert(copy->copy_in);
+        if (copy->revision > newest.revision) newest = *copy;
+        for (const std::string& other : copy->added) {
+            if (follows_added && std::ranges::count(dirs, other) == 0) dirs.push_back(other);
+        }
+    }
+    // The disk is configured under another path now.
+    for (const std::string& dir : moved) newest.added.erase(dir);
+    return newest;
+}
+
 }  // namespace
 
 Result<std::string> normal_disk_path(std::string_view path) {
@@ -75,6 +122,7 @@ Result<DisksFile> DisksFile::read(FileSystem& fs, const std::string& path, NodeI
     const Result<Bytes> bytes = read_file(fs, path, kDisksFileMax);
     if (bytes.code() == Errc::noent) return file;
     if (!bytes) return Status(Errc::config, bytes.status().text());
+    file.was_read = true;
     constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
     std::string_view text = as_text(*bytes);
     if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
@@ -83,6 +131,7 @@ Result<DisksFile> DisksFile::read(FileSystem& fs, const std::string& path, NodeI
     for (std::string line; std::getline(lines, line);) {
         ++number;
         if (line.ends_with('\r')) line.pop_back();
+        if (line.starts_with("#: ")) read_annotation(line.substr(3), &file);
         if (line.empty() || line.starts_with('#')) continue;
         if (const Status status = read_disks_line(line, &file); !status.is_ok())
             return Status(Errc::config, fmt::format("{}:{}: {}", path, number, status.text()));
@@ -90,13 +139,37 @@ Result<DisksFile> DisksFile::read(FileSystem& fs, const std::string& path, NodeI
     return file;
 }
 
-Status DisksFile::write(FileSystem& fs) const {
-    std::string text =
-        fmt::format("# Changes to data_dir, written by `lumeofs disk`.\nnode {}\n", node.value);
-    for (const auto& [name, list] : kDiskLists) {
-        for (const std::string& dir : this->*list) text += fmt::format("{} {}\n", name, dir);
+std::string DisksFile::copy_text(const std::string& dir) const {
+    return disks_text(*this) + fmt::format("#: copy-in {}\n", dir);
+}
+
+void DisksFile::recover(FileSystem& fs, std::vector<std::string>* data_dirs) {
+    if (path.empty()) return;
+    DisksFile copy = newest_disks_copy(fs, *data_dirs, node, !was_read);
+    if (was_read && revision == 0) revision = copy.revision + 1;
+    if (copy.revision <= revision) return;
+    const bool was_lost = !was_read;
+    copy.path = path;
+    *this = std::move(copy);
+    const std::vector<std::string> configured = *data_dirs;
+    std::string remark;
+    apply(data_dirs, &remark);
+    if (was_lost && *data_dirs == configured) {  // a return to data_dir alone
+        added.clear();
+        removed.clear();
+        ++revision;
+        return;
     }
-    if (balancing) text += "balancing\n";
+    LFS_LOG(warn,
+            "{} is {}; restoring it from the copy in {}",
+            path,
+            was_lost ? "missing" : "outdated",
+            copy_in);
+    if (const Status written = write(fs); !written.is_ok()) LFS_LOG(warn, "{}", written.text());
+}
+
+Status DisksFile::write(FileSystem& fs) const {
+    const std::string text = disks_text(*this);
     Status status =
         path.empty() ? Status(Errc::noent, "no file") : replace_file(fs, path, as_view(text));
     if (status.is_ok()) return status;

@@ -4,7 +4,12 @@
 // It lies beside the configuration file, because any disk may be the one that goes. Text: a line
 // "node N", then lines "added DIR", "removed DIR", "draining DIR", "removing DIR" and "balancing".
 // Empty lines and those that begin with # are ignored. The file is replaced as a whole, and does
-// not exist before the first change. Plain value; thread-compatible.
+// not exist before the first change.
+//
+// Lines that begin with "#: " are comments to older releases: "#: revision N" counts the changes,
+// and "#: removed UUID" keeps a removed disk out of use if it reappears at its successor's path.
+// Each disk has a copy, DIR/chunkd.disks-copy, which ends with "#: copy-in DIR". Copies are written
+// after the file and at each start, so they can only lag. Plain value; thread-compatible.
 #pragma once
 
 #include <set>
@@ -27,6 +32,10 @@ struct DisksFile {
 
     // Appends to `remark` if a configured directory is left out.
     void apply(std::vector<std::string>* data_dirs, std::string* remark) const;
+    // At a start, after apply(): a lost or outdated file is replaced by the newest copy.
+    void recover(FileSystem& fs, std::vector<std::string>* data_dirs);
+    static std::string copy_path(const std::string& dir) { return dir + "/chunkd.disks-copy"; }
+    std::string copy_text(const std::string& dir) const;
     void note_added(const std::string& dir);
     void note_removed(const std::string& dir);
 
@@ -35,6 +44,10 @@ struct DisksFile {
     std::set<std::string> added = {}, removed = {};
     std::set<std::string> draining = {}, removing = {};  // the latter go once they are empty
     bool balancing = false;
+    std::set<std::string> removed_uuids = {};
+    uint64_t revision = 0;  // 0: written by hand or by an older release, or not at all
+    bool was_read = false;
+    std::string copy_in = {};
 };
 
 }  // namespace lumeofs::chunkd

@@ -22,6 +22,7 @@
 
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -44,6 +45,8 @@ struct StoreOptions {
     uint64_t seed = 0;  // for the uuids of new disks
     // The node's own record of its disks, kept outside them; "" = only the copies on the disks.
     std::string record_path;
+    // UUIDs. At a start, a directory with such a disk counts as one whose disk is not mounted.
+    std::set<std::string> removed_disks;
     uint64_t wal_max_size = uint64_t{256} << 20;
     uint64_t wal_segment_size = uint64_t{16} << 20;  // made when needed, then recycled
     // A checkpoint starts when this much of the log is live; 0 = a quarter of wal_max_size.
@@ -73,7 +76,10 @@ using Done = std::function<void(const Status&)>;
 
 // Those of `dirs` in which a disk is, or a new one may begin (identity.cc). Where one should be
 // mounted nothing may be written.
-std::vector<std::string> mounted_dirs(FileSystem& fs, const std::vector<std::string>& dirs);
+std::vector<std::string> mounted_dirs(FileSystem& fs,
+                                      const std::vector<std::string>& dirs,
+                                      const std::set<std::string>& removed_disks);
+bool holds_one_of(FileSystem& fs, const std::string& dir, const std::set<std::string>& uuids);
 
 // ChunkStore is large on purpose: it is the store's only interface, and mostly forwards to a disk.
 class ChunkStore {

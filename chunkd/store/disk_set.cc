@@ -156,6 +156,23 @@ void DiskSet::close(size_t number, Task done) {
     await_unused(closing_.insert(closing_.end(), disk), done);
 }
 
+void DiskSet::probe(const Task& done) {
+    const auto left = std::make_shared<size_t>(1);
+    const Task answered = [left, done] {
+        if (*left > 0 && --*left == 0) done();
+    };
+    for (const auto& disk : store_.disks_) {
+        if (!disk->health().ok() || disk->queue().is_stalled()) continue;
+        ++*left;
+        disk->probe().run();
+        disk->queue().when_written(answered);
+    }
+    loop_.post(answered);
+    loop_.after(2 * DiskQueue::kStalledAfter, [left, done] {
+        if (std::exchange(*left, 0) > 0) done();
+    });
+}
+
 // Its queue has posted all callbacks, which run before a timer does. Moves let go of it later.
 void DiskSet::await_unused(std::list<std::shared_ptr<Disk>>::iterator disk, const Task& done) {
     constexpr Nanos kPollEvery = 50 * kMillisecond;

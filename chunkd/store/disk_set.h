@@ -28,8 +28,11 @@ public:
     void open(const std::string& dir, uint64_t seed, std::function<Status()> prepare, Done done);
     Status attach(const std::string& dir);  // after an error, the disk is listed as failed
     void drop(const std::string& dir);
+    const std::string& opened_uuid(const std::string& dir) const { return openings_.at(dir).uuid; }
     // The disk is out of use at once. `done` when its files are closed. Nothing on it is erased.
     void close(size_t number, Task done);
+    // Writes to each disk in use. `done` when all have answered, failed or stalled.
+    void probe(const Task& done);
 
 private:
     struct Job;

@@ -102,7 +102,7 @@ int add_disk(Call& call) { return open_disk(call, "POST /nodes/*/disks anyway");
 int replace_disk(Call& call) { return open_disk(call, "POST /nodes/*/disks/replace with anyway"); }
 
 int remove_disk(Call& call) {
-    return tell_disks(call, call.ask(disk_request(call, "DELETE /nodes/*/disks lost")));
+    return tell_disks(call, call.ask(disk_request(call, "DELETE /nodes/*/disks lost anyway")));
 }
 
 int drain_disk(Call& call) {

@@ -60,6 +60,47 @@ void try_links(Call& call, Visit& visit) {
     }
 }
 
+// Each chunkd writes to its disks now. The leader hears of a failure only with the next heartbeat.
+void probe_disks(Call& call, Visit& visit) {
+    std::vector<Json> servers = visit.nodes;
+    std::erase_if(servers, [](const Json& node) { return node["role"].text() != "chunkd"; });
+    const auto answers = call.admin().ask_all(addresses_of(servers), {"POST", "/disks/probe"});
+    for (size_t i = 0; i < servers.size(); ++i) {
+        const std::string name = servers[i]["id"].text();
+        if (!answers[i].is_ok()) {
+            // Older releases lack the route, and a viewer's key may not use it.
+            visit.find(
+                answers[i].status < 500 ? kAdvice : "NODE_DOWN",
+                format("the disks of {} were not tested: {}", name, answers[i].error_text()),
+                "A failed disk may be unreported. A chunk server exits when its last disk fails.",
+                "check its disks",
+                "lumeofs disk list " + name);
+        }
+        for (const Json& disk : answers[i].json["disks"].items()) {
+            const bool has_failed = !disk["error"].is_null();
+            const std::string code = has_failed ? "DISK_FAILED" : "DISK_SLOW";
+            const std::string path = disk["path"].text();
+            const auto is_reported = [&](const Json& one) {
+                const std::string title = one["title"].text();
+                return one["code"].text() == code && title.find(path) != title.npos &&
+                       (title.starts_with(name + ":") || title.starts_with(name + " "));
+            };
+            if (!(has_failed || disk["slow"].flag()) ||
+                std::ranges::any_of(visit.findings, is_reported))
+                continue;
+            visit.find(code,
+                       format("{}: disk {}: {}",
+                              name,
+                              path,
+                              has_failed ? disk["error"].text() : "writes stall"),
+                       has_failed ? "Its chunks are re-replicated from other servers."
+                                  : "Writes to its chunks are delayed.",
+                       "check the disk",
+                       "lumeofs disk list " + name);
+        }
+    }
+}
+
 void look_at_disks(Visit& visit) {
     std::map<std::pair<std::string, std::string>, std::vector<std::string>> sharing;
     for (const Json& node : visit.nodes) {
@@ -155,6 +196,7 @@ int doctor(Call& call) {
         }
     }
     try_links(call, visit);
+    probe_disks(call, visit);
     look_at_disks(visit);
     look_at_releases(visit);
     look_at_vip(call, visit);

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "chunkd/store/disk/headroom.h"
+#include "chunkd/store/disk/probe.h"
 #include "chunkd/store/disk/reclaimer.h"
 #include "chunkd/store/disk/scrub.h"
 #include "chunkd/store/disk/space.h"
@@ -95,6 +96,7 @@ public:
     CheckpointSchedule& checkpoints() { return checkpoints_; }
     Health& health() { return health_; }
     Scrub& scrub() { return scrub_; }
+    Probe& probe() { return probe_; }
     Space& space() { return space_; }
     const BadBlocks& bad_blocks() const { return bad_blocks_; }
     bool is_missing() const { return claimed_.missing; }
@@ -129,6 +131,7 @@ private:
     IndexLog index_;
     Witness witness_;
     Space space_;
+    Probe probe_;
     ChunkTable chunks_;
     BadBlocks bad_blocks_;
     Blocks blocks_;

@@ -242,8 +242,8 @@ void tell_forgotten(const std::map<std::string, RecordedDisk>& record,
                     const std::vector<ClaimedDisk>& claimed) {
     for (const auto& [uuid, disk] : record) {
         const bool found =
-            std::any_of(claimed.begin(), claimed.end(), [&](const ClaimedDisk& item) {
-                return item.identity.uuid_text() == uuid;
+            std::any_of(claimed.begin(), claimed.end(), [&wanted = uuid](const ClaimedDisk& item) {
+                return item.identity.uuid_text() == wanted;
             });
         if (found) continue;
         LFS_LOG(warn,
@@ -376,13 +376,47 @@ Result<ClaimedDisk> broken_disk(const std::string& dir,
     return why;
 }
 
+// A removed disk keeps its old record, in which it still has the directory of its successor.
+void drop_replaced(std::map<std::string, RecordedDisk>& record,
+                   const std::set<std::string>& removed) {
+    for (const std::string& uuid : removed) {
+        const auto old = record.find(uuid);
+        if (old == record.end()) continue;
+        const auto is_there = [&](const auto& one) { return one.second.dir == old->second.dir; };
+        if (std::ranges::count_if(record, is_there) > 1) record.erase(old);
+    }
+}
+
+// The directory holds a removed disk. It is listed as missing, with its successor's UUID if known.
+Result<ClaimedDisk> missing_successor(FileSystem& fs,
+                                      const std::string& dir,
+                                      const std::map<std::string, RecordedDisk>& record) {
+    const Status why(Errc::io,
+                     fmt::format("{}: {} holds a disk that was removed. Mount its successor there, "
+                                 "or take it back with `lumeofs disk add`",
+                                 kMissing,
+                                 dir));
+    if (auto successor = broken_disk(dir, record, why)) return successor;
+    LFS_ASSIGN(const Identity own, read_identity(fs, dir));
+    return ClaimedDisk{own, nullptr, why, true};
+}
+
 }  // namespace
 
-std::vector<std::string> mounted_dirs(FileSystem& fs, const std::vector<std::string>& dirs) {
+bool holds_one_of(FileSystem& fs, const std::string& dir, const std::set<std::string>& uuids) {
+    if (uuids.empty()) return false;
+    const Result<Identity> found = read_identity(fs, dir);
+    return found && uuids.contains(found->uuid_text());
+}
+
+std::vector<std::string> mounted_dirs(FileSystem& fs,
+                                      const std::vector<std::string>& dirs,
+                                      const std::set<std::string>& removed_disks) {
     const auto record = read_records(fs, dirs);
     std::vector<std::string> mounted;
     for (const std::string& dir : dirs) {
-        if (check_mounted(fs, dir, record).is_ok()) mounted.push_back(dir);
+        if (check_mounted(fs, dir, record).is_ok() && !holds_one_of(fs, dir, removed_disks))
+            mounted.push_back(dir);
     }
     return mounted;
 }
@@ -399,11 +433,14 @@ Result<ClaimedDisk> claim_disk(FileSystem& fs,
 Result<std::vector<ClaimedDisk>> claim_disks(FileSystem& fs, const StoreOptions& options) {
     auto record = read_records(fs, options.dirs);
     if (!options.record_path.empty()) read_record(fs, options.record_path, record);
+    drop_replaced(record, options.removed_disks);
 
     Prng random(options.seed);
     std::vector<ClaimedDisk> claimed;
     for (const std::string& dir : options.dirs) {
-        auto disk = claim_dir(fs, options, dir, record, random);
+        auto disk = holds_one_of(fs, dir, options.removed_disks)
+                        ? missing_successor(fs, dir, record)
+                        : claim_dir(fs, options, dir, record, random);
         if (!disk.is_ok()) disk = broken_disk(dir, record, disk.status());
         LFS_TRY(disk.status());
         for (const ClaimedDisk& other : claimed) {

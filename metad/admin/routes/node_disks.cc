@@ -1,10 +1,45 @@
 // SPDX-License-Identifier: Apache-2.0
 // /nodes/*/disks: a chunkd manages its disks by itself, and the leader passes each request on.
+// Only the leader knows the other replicas, so it checks whether a working disk may be dropped.
+#include <filesystem>
+
+#include "common/base/text.h"
 #include "common/base/words.h"
 #include "metad/admin/routes.h"
 #include "metad/admin/routes/node_names.h"
 
 namespace lumeofs::metad {
+namespace {
+
+// False also where the chunkd refuses by itself: for an unknown path, and for its last disk.
+bool would_drop_replicas(const Json& server, const std::string& path) {
+    const std::string given = std::filesystem::path(path + "/").lexically_normal();
+    size_t working = 0;
+    bool holds_replicas = false;
+    for (const Json& disk : server["disks"].items()) {
+        const std::string state = disk["state"].text(), dir = disk["path"].text() + "/";
+        if (state == "failed" || state == "missing" || state == "removed") continue;
+        ++working;
+        if (dir == given || dir == given + "lumeofs/" || dir + "store/" == given)
+            holds_replicas |= disk["chunks"].number() > 0;
+    }
+    return holds_replicas && working > 1;
+}
+
+// The metadata does not say which disk holds a replica, so every chunk must have one to spare.
+std::string why_no_disk_is_spare(const Facts& facts) {
+    if (!facts.count.whole) return facts.why_not_whole;
+    for (const ChunkdFacts& node : facts.chunkds) {
+        if (node.late) return chunkd_name(node.id) + " has just stopped responding";
+        if (node.unchecked) return chunkd_name(node.id) + " has not been checked yet";
+    }
+    if (spare_chunkds(facts) == 0) return "some chunks have no replica or shard to spare";
+    if (facts.doubted_chunks + facts.of_volumes("doubted") > 0)
+        return "other replicas are being checked or rebuilt";
+    return "";
+}
+
+}  // namespace
 
 void ask_about_disks(Office& at, const ApiRequest& request, const ApiDone& done) {
     LFS_OR_ANSWER(const NodeId id, find_chunkd(at.leader, request.subject));
@@ -21,6 +56,37 @@ void ask_about_disks(Office& at, const ApiRequest& request, const ApiDone& done)
     };
     at.here.asker.ask(
         row->address, passed, request.patience() * 3 / 4, at.leader.guarded(answered));
+}
+
+void remove_disk(Office& at, const ApiRequest& request, const ApiDone& done) {
+    ApiRequest listing = request;
+    listing.arguments = {};
+    ApiRequest removal = listing;
+    listing.method = "GET";
+    for (const char* key : {"path", "lost"}) {
+        if (!request.arguments[key].is_null()) removal.arguments.set(key, request.arguments[key]);
+    }
+    const Task pass_on = [&at, removal, done] { ask_about_disks(at, removal, done); };
+    if (!request.arguments["lost"].flag() || request.arguments["anyway"].flag()) return pass_on();
+    const std::string path = request.arguments["path"].text();
+    ask_about_disks(at, listing, [=, &at](const ApiAnswer& server) {
+        if (!server.is_ok()) return done(server);
+        if (!would_drop_replicas(server.json, path)) return pass_on();
+        at.health.report([=](const Report& report) {
+            const std::string why = why_no_disk_is_spare(report.facts);
+            if (why.empty()) return pass_on();
+            done(api_error(
+                409,
+                "would_lose_data",
+                fmt::format("{} is working and may hold the last online replica of a chunk: {}. "
+                            "Remove it without --lost, which moves its data first, or add --anyway",
+                            path,
+                            why),
+                fmt::format("lumeofs disk remove {} {} --wait",
+                            server.json["id"].text(),
+                            shell_word(path))));
+        });
+    });
 }
 
 }  // namespace lumeofs::metad
