@@ -78,6 +78,8 @@ Json traffic_json(const ClientTraffic& traffic, Nanos now) {
             {"unwritten_bytes", known(traffic.unwritten_bytes)},
             {"stalled_ms", traffic.stalled > 0 ? Json(traffic.stalled / kMillisecond) : Json()},
             {"stalled_on", Json::unless_empty(traffic.stalled_on)},
+            {"kernel", Json::unless_empty(traffic.kernel)},
+            {"restarts_after_crash", traffic.kernel.empty() ? Json() : Json(traffic.restarts)},
             {"lost_in_crash", known(traffic.lost_in_crash)}};
 }
 

@@ -41,7 +41,8 @@ struct LiveSession {
     uint64_t locks_serial = 0;  // of its last declaration of locks
     Rate operations;
     ClientTraffic traffic;
-    bool evicted = false;  // by a person: not renewed, and ended when its leases are over
+    bool evicted = false;      // by a person: not renewed, and ended when its leases are over
+    bool reports_use = false;  // sessions/running_programs.h
     uint64_t credential = 0;
     uint16_t key_generation = 0;              // that it has on disk; 0: it has not said
     SessionId writer;                         // its name at the chunkds, since its last attach

@@ -14,6 +14,7 @@
 #include "metad/service/sessions/directory_leases.h"
 #include "metad/service/sessions/key_memory.h"
 #include "metad/service/sessions/mirror_hold_back.h"
+#include "metad/service/sessions/running_programs.h"
 #include "metad/service/sessions/session_answer.h"
 #include "metad/service/sessions/session_fencing.h"
 
@@ -53,6 +54,7 @@ public:
     // A writer reports its uncommitted attributes.
     void show(SessionId id, uint64_t look, wire::AttrT attr);
     void close(SessionId id, InodeId ino);
+    RunningPrograms& programs() { return programs_; }
 
 private:
     bool is_allowed(SessionId id, InodeId ino, bool writes, const Answer& refuse);
@@ -66,6 +68,7 @@ private:
     DirectoryLeases& directories_;
     MirrorHoldBack& hold_back_;
     SessionFencing& fencing_;
+    RunningPrograms programs_{leader_};
 };
 
 }  // namespace lumeofs::metad
