@@ -38,6 +38,8 @@ public:
     ClientStatus status() const;
     const wire::ExportT* exported() const { return meta_.exported(); }
     std::vector<OpStatus> waiting() const;
+    // For `lumeofs client list`.
+    void describe_host(std::string kernel_release, bool restarts);
     void flush_all(const Task& done);
     void sync_all(const Caller& caller, StatusDone done);
     void count_view(InodeId number, int64_t more) { meta_.views.count(number, more); }
@@ -87,6 +89,8 @@ private:
     Leases leases_;
     Atimes atimes_;
     Timer tick_timer_;
+    std::string kernel_release_;
+    bool restarts_ = false;  // after a crash
 
 public:
     OpTracker tracker;

@@ -139,6 +139,7 @@ void StateTransfer::resume(const wire::SavedClientT& state) {
         } else {
             inode->opens.registered = true;
             inode->opens.registered_writer = inode->opens.writers > 0;
+            inode->opens.registered_executor = inode->opens.executors > 0;
             inode->opens.keeps_locks = inode->opens.handles == 0;
         }
     }

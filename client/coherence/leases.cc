@@ -404,6 +404,7 @@ std::vector<wire::OpenRecordT> Leases::declare() const {
         record.ino = ino.value;
         record.readers = inode->opens.registered ? 1 : 0;
         record.writers = inode->opens.registered_writer ? 1 : 0;
+        record.executes = inode->opens.registered_executor;
         record.lease = inode->lease.mode();
         inode->lease.span().put(&record);
         if (auto slot = meta_.slot_of(inode->release_request); slot && inode->lease.releasing()) {

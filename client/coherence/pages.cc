@@ -29,7 +29,7 @@ void serve_held(KernelPages& pages, const Status& status = {}) {
 std::vector<DataRange> all_but_held(const KernelPages& pages) {
     std::vector<DataRange> held;
     for (const KernelPages::Request& one : pages.held) {
-        if (is_waited_for(one.fate)) held.push_back(one.locked);
+        if (one.locked.length > 0 && is_waited_for(one.fate)) held.push_back(one.locked);
     }
     return all_but(std::move(held), {0, kFileSizeLimit});
 }
@@ -56,6 +56,7 @@ void Pages::read(const InodePtr& inode,
                  const Done<ReadData>& done) {
     const auto go = [=, this](const Status& status) {
         if (!status.is_ok()) return done(status);
+        inode->pages.valid_end = std::max(inode->pages.valid_end, range.end());
         auto& refilled = inode->pages.refilled;
         if (refilled.size() == 2 * kRefillsNoted)
             refilled.erase(refilled.begin(), refilled.begin() + kRefillsNoted);
@@ -71,15 +72,71 @@ void Pages::read(const InodePtr& inode,
     advance(inode);
 }
 
-// A write is never held for a sweep: its last page may be locked, or not.
+// A plain write is never held for a sweep: its last page may be locked, or not.
 void Pages::begin_write(const InodePtr& inode, StatusDone go) {
     if (inode->pages.lease != Under::none) return go(Status());
-    inode->pages.held.push_back({{}, std::move(go)});
+    inode->pages.held.push_back({{}, std::move(go), {}, true});
     advance(inode);
 }
 
+// The kernel keeps this page locked during the request if it was not valid, and no other one.
+DataRange Pages::last_partial_page(DataRange write) const {
+    const uint64_t start = page_start(write.end() - 1);
+    const bool is_whole = write.offset <= start && write.end() == start + page_bytes_;
+    return is_whole ? DataRange{write.end(), 0} : DataRange{start, page_bytes_};
+}
+
+// The rest of its call would come after the lease has gone (N14), so it is held like a read. If it
+// blocks the sweep and has to be served, the lease stays.
+void Pages::begin_append(const InodePtr& inode,
+                         DataRange assumed,
+                         const FatePtr& fate,
+                         StatusDone go) {
+    KernelPages& pages = inode->pages;
+    if (!pages.revoked || planted_bug("client.append_during_sweep"))
+        return begin_write(inode, std::move(go));
+    const auto served = [inode, go = std::move(go)](const Status& status) {
+        inode->pages.revoked = false;
+        go(status);
+    };
+    const DataRange last = last_partial_page(assumed);
+    pages.held.push_back({last.offset >= pages.valid_end ? last : DataRange{}, served, fate, true});
+}
+
+Done<uint64_t> Pages::appended(
+    const InodePtr& inode, Way way, DataRange assumed, uint64_t offset, Done<uint64_t> done) {
+    if (offset == assumed.offset || !forget_) return done;
+    return [=, this](const Result<uint64_t>& written) {
+        const Task answer = once([=] {
+            if (inode->lost) return done(Status(Errc::io, "the session was ended"));
+            if (!planted_bug("client.displaced_end_untold"))
+                inode->pages.displaced_end = offset + assumed.length;
+            done(written);
+        });
+        if (way != Way::through_pages || planted_bug("client.displaced_pages_stay"))
+            return answer();
+        const uint64_t from = page_start(std::min(offset, assumed.offset));
+        const uint64_t last = last_partial_page(assumed).offset;
+        const Task drop_rest = once([=, this] {
+            if (inode->pages.valid_end <= last) return answer();
+            inode->pages.valid_end = last;
+            loop_.after(kOwnLockPatience, answer);
+            drop_(inode->ino, {{last, kFileSizeLimit - last}}, answer);
+        });
+        if (from == last) return drop_rest();
+        // Not by drop_, which may queue behind a raise that waits for the locked page.
+        const TimerId timeout = loop_.after(kReadPatience, drop_rest);
+        forget_(inode->ino, {{from, last - from}}, [=, this] {
+            loop_.cancel(timeout);
+            drop_rest();
+        });
+    };
+}
+
 // Whole pages of it stay in the kernel, and a sweep may have passed them.
-void Pages::end_write(const Inode& inode, DataRange range) {
+void Pages::end_write(Inode& inode, DataRange range) {
+    if (range.length >= page_bytes_)
+        inode.pages.valid_end = std::max(inode.pages.valid_end, page_start(range.end()));
     const bool kept = inode.has_pages_alone() && inode.pages.phase != Phase::sweeping;
     if (!kept && range.length >= kBlockSize) forget_(inode.ino, {range}, [] {});
 }
@@ -142,6 +199,7 @@ void Pages::opened(const InodePtr& inode, bool still_right, const std::function<
         return take_back(inode, [go] { go(false); });
     }
     const bool keeps = still_right && is_alone(*inode);
+    if (keeps) inode->pages.valid_end = kFileSizeLimit;
     if (keeps) granted(inode, Under::alone, {});
     go(keeps);
 }
@@ -155,9 +213,10 @@ bool Pages::is_alone(const Inode& inode) const {
 void Pages::advance(const InodePtr& inode) {
     KernelPages& pages = inode->pages;
     if (pages.held.empty() || pages.phase > Phase::due) return;
+    const bool has_write = std::ranges::any_of(pages.held, &KernelPages::Request::is_write);
+    if (has_write && pages.revoked) return;
     if (pages.lease != Under::none || inode->lost) return serve_held(pages);
-    const auto is_read = [](const KernelPages::Request& one) { return one.locked.length > 0; };
-    if (holds_reads_ && std::ranges::all_of(pages.held, is_read)) return;
+    if (holds_reads_ && !has_write) return;
     if (is_alone(*inode)) return granted(inode, Under::alone, {});
     if (std::exchange(pages.asking, true)) return;
     if (inode->opens.mappers == 0) return ask_shared(inode);
@@ -189,20 +248,25 @@ void Pages::granted(const InodePtr& inode, Under lease, const Status& status) {
 
 uint64_t Pages::size_to_raise(const Attr& attr) {
     const InodePtr inode = inodes_.find(attr.ino);
-    if (!inode || inode->opens.handles == 0 || (inode->held && !inode->lease.shared())) return 0;
+    if (!inode || inode->opens.handles == 0) return 0;
+    const uint64_t displaced_end = inode->pages.displaced_end;
+    if (displaced_end == 0 && inode->held && !inode->lease.shared()) return 0;
     const std::optional<Attr> before = std::exchange(inode->pages.told, attr);
-    if (before && before->version == attr.version && before->size == attr.size) return 0;
+    const bool is_told = before && before->version == attr.version && before->size == attr.size;
+    if (displaced_end == 0 && is_told) return 0;
     // A raise makes it drop `attr`: it would keep old rights, and pages whose lease is gone.
     const auto rights = [](const Attr& one) { return std::tuple(one.mode, one.uid, one.gid); };
     if (rights(before.value_or(inode->opens.attr)) != rights(attr) || stale_.contains(inode.get()))
         return 0;
-    // Our own writes tell of their ends when they are answered.
-    return inode->held ? std::min(attr.size, inode->held->attr.size) : attr.size;
+    if (inode->held || attr.size >= displaced_end) inode->pages.displaced_end = 0;
+    // Our other writes tell of their ends when they are answered.
+    return inode->held ? std::min(attr.size, std::max(inode->held->attr.size, displaced_end))
+                       : attr.size;
 }
 
 // --- giving them back
 
-void Pages::on_recall(const wire::RecallT& recall) {
+void Pages::on_recall(const wire::RecallT& recall, const Task& overtaken) {
     const InodePtr inode = inodes_.find(InodeId{recall.ino});
     if (!inode) return leases_.on_recall(recall);
     KernelPages& pages = inode->pages;
@@ -212,14 +276,28 @@ void Pages::on_recall(const wire::RecallT& recall) {
                             (recall.kind == wire::RecallKind::revoke && inode->has_pages_alone()) ||
                             (recall.kind == wire::RecallKind::flush && inode->may_store());
     if (!in_the_way || planted_bug("client.pages_stay")) return leases_.on_recall(recall);
-    take_back(inode, [this, inode, recall] {
-        if (!inode->lost) leases_.on_recall(recall);
+    const bool revokes = recall.kind == wire::RecallKind::revoke;
+    pages.revoked |= revokes;
+    take_back(inode, [=, this] {
+        if (inode->lost) return;
+        if (revokes && !inode->pages.revoked) return overtaken();
+        leases_.on_recall(recall);
     });
 }
 
 void Pages::collect_stores(InodeId ino, const Task& done) {
     const InodePtr inode = inodes_.find(ino);
     inode && inode->may_store() ? take_back(inode, done) : done();
+}
+
+// A flag of chattr(1) would refuse earlier stores, and they would replace an mtime. The kernel
+// writes no page back during a truncation.
+void Pages::before_setattr(InodeId ino, const SetAttrs& attrs, const Task& done) {
+    const InodePtr inode = inodes_.find(ino);
+    const bool sets_time = attrs.mtime && !attrs.size && inode && inode->pages.valid_end > 0 &&
+                           !planted_bug("client.store_after_utimes");
+    if (attrs.flags || sets_time) return collect_stores(ino, done);
+    done();
 }
 
 void Pages::write_back(const InodePtr& inode, const Task& done) {
@@ -259,7 +337,9 @@ void Pages::return_idle_leases() {
         if (!is_cached && loop_.now() - used > kIdleLeaseKept) idle.push_back(inode);
     }
     for (const InodePtr& inode : idle) {
-        const Task give_back = [this, inode] { leases_.wind_down(inode); };
+        const Task give_back = [this, inode, written_at = inode->use.written_at] {
+            if (inode->use.written_at == written_at) leases_.wind_down(inode);  // N14
+        };
         inode->has_pages_alone() ? take_back(inode, give_back) : give_back();
     }
 }
@@ -292,6 +372,7 @@ bool Pages::give_up(const InodePtr& inode) {
 
 void Pages::drop_inherited(const InodePtr& inode) {
     if (!forget_) return;
+    inode->pages.valid_end = kFileSizeLimit;
     inode->pages.lease = inode->opens.mappers > 0 ? Under::alone : Under::shared;
     drop_stale(inode);
 }
@@ -335,7 +416,9 @@ void Pages::sweep(const InodePtr& inode, Nanos patience) {
         inode->pages.phase = Phase::open;
         inode->pages.passing.clear();
         inode->pages.refilled.clear();
+        inode->pages.valid_end = 0;
         for (const Task& gone : std::exchange(inode->pages.gone, {})) gone();
+        inode->pages.revoked = false;
         if (stale_.erase(inode.get()) > 0 && stale_.empty()) {
             for (const Task& go : std::exchange(wait_for_fresh_, {})) go();
         }

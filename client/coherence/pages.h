@@ -23,6 +23,10 @@
 // A write through the pages may pass them, too: a sweep, or the kernel itself, may have taken the
 // page that it had changed, and a read brought the old one anew. Only pages that other threads
 // have read are dropped, and not for long: the write may hold the lock of its page.
+//
+// An append is *displaced* if the file does not end where the kernel assumed. The kernel derives
+// the size from its own offset, and without a direct handle it keeps the bytes there too. So those
+// pages are dropped before the answer, and the size is raised before the next attributes.
 // single-thread: the loop.
 #pragma once
 
@@ -40,6 +44,13 @@ public:
         drop_ = std::move(drop);
     }
 
+    using RaiseSize = std::function<void(InodeId, uint64_t size)>;
+    void set_kernel_sizes(uint64_t page_bytes, RaiseSize raise) {
+        page_bytes_ = page_bytes;
+        raise_ = std::move(raise);
+    }
+    uint64_t page_bytes() const { return page_bytes_; }
+
     // A read into pages. It may be fetched more than once. An error may say why there is no lease.
     using Fetch = std::function<void(Done<ReadData>)>;
     void read(const InodePtr& inode,
@@ -49,7 +60,11 @@ public:
               const Done<ReadData>& done);
     // Around a write through them.
     void begin_write(const InodePtr& inode, StatusDone go);
-    void end_write(const Inode& inode, DataRange range);
+    void begin_append(const InodePtr& inode, DataRange assumed, const FatePtr& fate, StatusDone go);
+    void end_write(Inode& inode, DataRange range);
+    // An append is taken in at `offset`. Its answer goes through the result.
+    Done<uint64_t> appended(
+        const InodePtr& inode, Way way, DataRange assumed, uint64_t offset, Done<uint64_t> done);
     // A program's write is taken in. Its answer goes through the result, and so after `old` pages.
     Done<uint64_t> pass(const InodePtr& inode,
                         Way way,
@@ -66,6 +81,7 @@ public:
 
     // The stores of programs so far come here as writes.
     void collect_stores(InodeId ino, const Task& done);
+    void before_setattr(InodeId ino, const SetAttrs& attrs, const Task& done);
     // Before a write lock ends. Other mounts that have the file open count on its stores as on
     // shared memory, also if this one dies.
     void write_back(const InodePtr& inode, const Task& done);
@@ -74,8 +90,12 @@ public:
     // So a size that other mounts have made is told apart from them [61 the kernel drops a size].
     // Returns the size that the kernel must have before it gets `attr`, or 0.
     uint64_t size_to_raise(const Attr& attr);
+    // Without a request of the kernel. A stale last page would show zeros after its old end.
+    bool can_raise_sizes() const { return raise_ && !holds_reads_ && stale_.empty(); }
+    void raise_size(InodeId ino, uint64_t size) { raise_(ino, size); }
 
-    void on_recall(const wire::RecallT& recall);  // of any lease: it is passed on
+    // Of any lease. It is passed on, or to `overtaken` if an append call began during its sweep.
+    void on_recall(const wire::RecallT& recall, const Task& overtaken);
     // Leases that end without a recall. Other mounts do not wait for these sweeps; a program here
     // that gets a lock does.
     void on_read_leases_gone();
@@ -100,6 +120,8 @@ private:
         bool spoiled = false;  // reads were served meanwhile
     };
 
+    uint64_t page_start(uint64_t offset) const { return offset - offset % page_bytes_; }
+    DataRange last_partial_page(DataRange write) const;
     bool is_alone(const Inode& inode) const;
     void advance(const InodePtr& inode);
     void ask_shared(const InodePtr& inode);
@@ -116,6 +138,8 @@ private:
     Leases& leases_;
     Flusher& flusher_;
     ForgetPages forget_, drop_;
+    RaiseSize raise_;
+    uint64_t page_bytes_ = kBlockSize;
     uint64_t last_number_ = 0;  // of reads, and of writes that pass
     uint64_t read_lease_ends_ = 0;
     bool holds_reads_ = false;

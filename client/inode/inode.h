@@ -32,9 +32,11 @@ struct Opens {
     uint32_t past = 0;        // writers that go past the kernel's pages
     uint32_t cached = 0;      // handles that read through them
     uint32_t mappers = 0;     // handles whose mappings may be stored into: O_RDWR
+    uint32_t executors = 0;   // handles of running programs
     uint32_t pending = 0;     // operations that keep it in the table
     bool registered = false;  // the leader knows us as an opener
     bool registered_writer = false;
+    bool registered_executor = false;
     bool maybe_closed = false;  // since the last write; the kernel tells of the last close late
     bool keeps_locks = false;   // of handles from before the file was taken from us
     // Closed here, but the leader is told only after a while: it may be opened again, and many are
@@ -88,6 +90,7 @@ struct KernelPages {
         DataRange locked;  // pages that are empty until it is answered
         StatusDone go;
         FatePtr fate = {};  // its pages are not locked any more once it is given up
+        bool is_write = false;
     };
     struct Refill {
         DataRange range;
@@ -108,8 +111,12 @@ struct KernelPages {
     std::map<uint64_t, Passing> passing;
     std::vector<Refill> refilled;  // since the last sweep or write through them
     std::vector<Request> held;
-    std::vector<Task> gone;    // wait until the kernel has none
-    std::optional<Attr> told;  // when its size was raised last
+    std::vector<Task> gone;      // wait until the kernel has none
+    std::optional<Attr> told;    // when its size was raised last
+    bool revoked = false;        // the sweep ends the write lease, unless an append is served first
+    uint64_t valid_end = 0;      // the kernel has no valid page from here on
+    uint64_t displaced_end = 0;  // of an answered append, if the kernel may not know it
+    uint64_t watched_size = 0;   // as SizeWatch saw it last
 };
 
 // The write lease was lost with changes pending, and is being taken again (leases.h).
@@ -227,6 +234,7 @@ struct Handle {
     std::optional<Listing> listing;  // directories
 
     bool may_map() const { return (flags & OpenMode::kAccess) == 2; }  // and store
+    bool executes() const { return (flags & OpenMode::kExecute) != 0; }
     bool is_dir() const { return listing.has_value(); }
     bool is_view() const { return ViewNumbers::is_view(ino); }
 };

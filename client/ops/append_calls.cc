@@ -8,7 +8,7 @@
 namespace lumeofs::client {
 namespace {
 
-constexpr uint64_t kSplitBytesMin = 256;  // segments of one byte
+constexpr uint64_t kAppendRequestBytesMax = uint64_t{1} << 20;
 constexpr Nanos kCallPoll = kMillisecond;
 constexpr Nanos kInspectionTimeout = 200 * kMillisecond;
 constexpr Nanos kProcessorBetweenParts = 20 * kMillisecond;
@@ -21,26 +21,51 @@ static_assert(kRecallDelayMax < kSessionTimeout);
 
 }  // namespace
 
-Done<uint64_t> AppendCalls::begin(InodeId ino, Way way, uint64_t size, Done<uint64_t> done) {
-    // Writes through the page cache are also split at partial pages.
-    const bool may_continue = size >= kSplitBytesMin || way == Way::through_pages;
+Done<uint64_t> AppendCalls::begin(InodeId ino, Way way, DataRange assumed, Done<uint64_t> done) {
+    // A segment can have one byte. Writes through the page cache are also split at partial pages.
+    const bool may_continue = assumed.length >= segments_max_ || way == Way::through_pages;
     if (!options_.inspect_thread || (!may_continue && !calls_.contains(ino))) return done;
     Call& call = calls_[ino];
     ++call.unanswered;
     ++call.requests;
-    return [this, &call, may_continue, done = std::move(done)](const Result<uint64_t>& written) {
+    call.fills_pages = way == Way::through_pages;
+    const uint64_t page = pages_.page_bytes();
+    const bool fills_more =
+        call.fills_pages &&
+        (assumed.length < page ? assumed.end() % page == 0
+                               : assumed.length + page > kAppendRequestBytesMax);
+    return [this, &call, ino, may_continue, fills_more, done = std::move(done)](
+               const Result<uint64_t>& written) {
         --call.unanswered;
         call.may_continue = may_continue && written.is_ok();
         call.answered_at = loop_.now();
+        const auto end = [this, ino, requests = call.requests] { end_filling(ino, requests); };
         done(written);
+        fills_more ? void(loop_.after(kBlindGapBetweenParts, end)) : end();
     };
+}
+
+void AppendCalls::end_filling(InodeId ino, uint64_t requests) {
+    const auto found = calls_.find(ino);
+    if (found == calls_.end() || found->second.requests != requests) return;
+    found->second.fills_pages = false;
+    for (const Task& go : std::exchange(found->second.readers, {})) go();
+}
+
+void AppendCalls::before_attributes(InodeId ino, bool raised, const Task& go) {
+    const auto found = calls_.find(ino);
+    if (found == calls_.end() || planted_bug("client.read_during_displaced_call")) return go();
+    Call& call = found->second;
+    if (!call.fills_pages || (!raised && call.readers.empty())) return go();
+    call.readers.emplace_back(once(go));
+    loop_.after(kGapBetweenParts, call.readers.back());  // no signal can end this wait
 }
 
 void AppendCalls::admit(const InodePtr& inode, int32_t thread, Way way, const Task& write) {
     const auto found = calls_.find(inode->ino);
     if (found == calls_.end()) return write();
     Call& call = found->second;
-    // A recall may be waiting for the kernel's pages to go. A write through them may lock one.
+    // A recall may be waiting for the kernel's pages to go. Pages holds a write through them.
     const Task after_pages = [inode, way, write] {
         const bool sweeps = !inode->pages.gone.empty() && inode->has_pages_alone();
         sweeps&& way == Way::past_pages ? inode->pages.gone.push_back(write) : write();
@@ -69,7 +94,7 @@ void AppendCalls::on_recall(const wire::RecallT& recall) {
     const auto found = calls_.find(ino);
     if (recall.kind != wire::RecallKind::revoke || found == calls_.end() ||
         !may_be_running(ino, found->second) || planted_bug("client.append_call_split"))
-        return pages_.on_recall(recall);
+        return pass_on(recall);
     delay(ino, found->second, recall);
 }
 
@@ -127,9 +152,13 @@ void AppendCalls::poll(InodeId ino) {
     });
 }
 
+void AppendCalls::pass_on(const wire::RecallT& recall) {
+    pages_.on_recall(recall, [this, recall] { on_recall(recall); });
+}
+
 void AppendCalls::pass_recalls_on(Call& call) {
     for (const wire::RecallT& recall : std::exchange(call.recalls, {})) {
-        if (recall.ino != 0) pages_.on_recall(recall);
+        if (recall.ino != 0) pass_on(recall);
     }
 }
 

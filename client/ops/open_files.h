@@ -19,6 +19,7 @@
 #include "client/names/known_names.h"
 #include "client/ops/attributes.h"
 #include "client/ops/changes.h"
+#include "client/ops/size_watch.h"
 #include "client/rpc/meta_client.h"
 
 namespace lumeofs::client {
@@ -51,6 +52,8 @@ public:
         if (file.writer) file.inode->opens.maybe_closed = true;
     }
     void release(HandleId id);
+    // The leader asks whether the file is being executed, or is open for writing (F7).
+    void report_use(const wire::RecallT& question, bool has_waited = false);
     // A program that has lost a lock closes that file and opens it anew. Its open may overtake the
     // kernel's word of the last close, and would be refused.
     template <typename F>
@@ -92,6 +95,7 @@ private:
     Attributes& attributes_;
     Locks& locks_;
     Pages& pages_;
+    SizeWatch sizes_{loop_, names_, inodes_, pages_};
     std::map<InodeId, uint64_t> kernel_pages_;  // version of the pages that the kernel has
     bool lingers_ = true;
     std::multimap<Nanos, InodePtr> lingering_;  // by when the leader is told of the close

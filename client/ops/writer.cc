@@ -32,6 +32,23 @@ bool too_large(uint64_t offset, const Buffer& data) {
 
 }  // namespace
 
+void Writer::submit(const Caller& caller,
+                    const HandlePtr& file,
+                    const WriteJob& job,
+                    Done<uint64_t> done) {
+    if (job.way != Way::through_pages) return write(caller, file, job, std::move(done));
+    const DataRange range{job.offset, job.data.size()};
+    const auto ended = [=, this](const Result<uint64_t>& written) {
+        done(written);
+        pages_.end_write(*file->inode, range);
+    };
+    const auto go = [=, this](const Status& status) {
+        status.is_ok() ? write(caller, file, job, ended) : ended(status);
+    };
+    job.at_end ? pages_.begin_append(file->inode, range, caller.fate, go)
+               : pages_.begin_write(file->inode, go);
+}
+
 void Writer::write(const Caller& caller,
                    const HandlePtr& file,
                    const WriteJob& job,
@@ -95,6 +112,8 @@ void Writer::admit(const Caller& caller,
         job.way == Way::of_page ? Pages::under_passing(*inode, offset, job.data) : job.data,
         meta_.cluster_now());
     if (!job.at_end) inode->unwritten.last_overwrite = inode->last_change();
+    if (job.at_end)
+        done = pages_.appended(inode, job.way, {job.offset, size}, offset, std::move(done));
     if (job.way != Way::of_page) {
         const uint64_t from = std::min(offset, job.offset);
         const DataRange old{from, job.at_end ? kFileSizeLimit - from : size};

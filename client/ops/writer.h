@@ -47,6 +47,11 @@ public:
           locks_(locks),
           lost_locks_(lost_locks) {}
 
+    // As write(), for a request that may have gone through the kernel's pages.
+    void submit(const Caller& caller,
+                const HandlePtr& file,
+                const WriteJob& job,
+                Done<uint64_t> done);
     void write(const Caller& caller,
                const HandlePtr& file,
                const WriteJob& job,

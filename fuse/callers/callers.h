@@ -1,5 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 // What /proc says of the programs whose calls wait here. thread-safe.
+//
+// On many kernels execve(2) holds exec_update_lock while it closes files, and so waits for this
+// mount. That lock guards stat, syscall, io and the links (cwd, root, exe, fd, ns). The loop may
+// read these only of a thread that waits here in another system call, because execve first waits
+// for all other threads to end. Otherwise they need a side thread (thread_inspector.h).
+// status, comm, mountinfo and fdinfo do not take the lock.
 #pragma once
 
 #include <sys/types.h>
@@ -22,7 +28,8 @@ struct FileUser {
     gid_t gid;
 };
 std::optional<FileUser> file_user_of(pid_t pid);
-bool shares_our_files(pid_t pid);  // it has our mount namespace and root directory
+// It has our mount namespace and root directory. Requires: it waits for our answer to a getxattr.
+bool shares_our_files(pid_t pid);
 
 // "" if it cannot be known: the program is gone, or in a PID namespace that is not ours.
 std::string command_of(pid_t pid);
@@ -35,6 +42,7 @@ bool belongs_to(pid_t pid, pid_t process);
 // Has it, or one of its ancestors, a descriptor of this inode on this mount?
 bool has_open(pid_t pid, dev_t device, uint64_t ino);
 // Does it wait in F_SETLKW? FUSE does not tell that from F_OFD_SETLKW. True if it cannot be known.
+// Requires: it waits for our answer to a lock request.
 bool waits_as_process(pid_t pid);
 struct SystemCall {
     long number = -1;  // if it cannot be known

@@ -24,6 +24,8 @@ constexpr uint32_t kExpiresNames = 1u << 3;  // FUSE_HAS_EXPIRE_ONLY, likewise
 constexpr uint32_t kResends = 1u << 7;       // FUSE_HAS_RESEND
 constexpr uint32_t kAllowsIdmap = 1u << 8;   // FUSE_ALLOW_IDMAP
 constexpr uint32_t kTmpfile = 51, kStatx = 52;
+// libfuse divides max_write by the page size, but each segment of a writev(2) takes a page too.
+constexpr uint16_t kPagesPerRequest = 256;
 constexpr int32_t kNotifyResend = 7;
 constexpr uint64_t kIsResent = uint64_t{1} << 63;  // FUSE_UNIQUE_RESEND
 
@@ -162,20 +164,22 @@ Bytes statx_reply(const client::Attr& attr) {
 }
 
 void InitFlags::offered(const fuse_in_header& request, size_t size) {
-    if (size < sizeof request + sizeof(fuse_init_in)) return;
-    const auto* init = reinterpret_cast<const fuse_init_in*>(&request + 1);
-    const uint32_t more = (init->flags & FUSE_INIT_EXT) != 0 ? init->flags2 : 0;
+    if (size < sizeof request) return;
+    fuse_init_in init = {};  // before Linux 5.17 it ends with `flags`
+    std::memcpy(&init, &request + 1, std::min(size - sizeof request, sizeof init));
+    const uint32_t more = (init.flags & FUSE_INIT_EXT) != 0 ? init.flags2 : 0;
     maps_direct_ = (more & kMapsDirect) != 0;
     expires_names_ = (more & kExpiresNames) != 0;
     resends_ = (more & kResends) != 0;
     maps_ids_ = (more & kAllowsIdmap) != 0;
-    tells_fsetid_ = (init->flags & FUSE_HANDLE_KILLPRIV_V2) != 0;
-    extends_setxattr_ = (init->flags & FUSE_SETXATTR_EXT) != 0;
+    tells_fsetid_ = (init.flags & FUSE_HANDLE_KILLPRIV_V2) != 0;
+    extends_setxattr_ = (init.flags & FUSE_SETXATTR_EXT) != 0;
 }
 
 void InitFlags::add_to(fuse_init_out* reply, size_t size, bool idmap) {
     if (size >= offsetof(fuse_init_out, flags2) + sizeof reply->flags2) {
         reply->flags |= FUSE_HANDLE_KILLPRIV_V2;
+        if ((reply->flags & FUSE_MAX_PAGES) != 0) reply->max_pages = kPagesPerRequest;
         if (extends_setxattr_) reply->flags |= FUSE_SETXATTR_EXT;
         if (maps_direct_) reply->flags2 |= kMapsDirect;
         if (maps_ids_ && idmap) reply->flags2 |= kAllowsIdmap;
@@ -187,6 +191,7 @@ void InitFlags::add_to(fuse_init_out* reply, size_t size, bool idmap) {
 void InitFlags::agreed(View reply) {
     fuse_init_out out = {};
     std::memcpy(&out, reply.data(), std::min(reply.size(), sizeof out));
+    max_pages_ = out.max_pages;
     maps_direct_ &= (out.flags2 & kMapsDirect) != 0;
     maps_ids_ &= (out.flags2 & kAllowsIdmap) != 0;
     tells_fsetid_ &= (out.flags & FUSE_HANDLE_KILLPRIV_V2) != 0;

@@ -32,6 +32,7 @@ public:
     bool maps_ids() const { return maps_ids_; }
     bool tells_fsetid() const { return tells_fsetid_; }          // Linux 5.11
     bool extends_setxattr() const { return extends_setxattr_; }  // Linux 5.13
+    uint16_t max_pages() const { return max_pages_; }            // of one request
 
 private:
     bool maps_direct_ = false;
@@ -40,6 +41,7 @@ private:
     bool maps_ids_ = false;
     bool tells_fsetid_ = false;
     bool extends_setxattr_ = false;
+    uint16_t max_pages_ = 0;
 };
 
 // The parts of a request that libfuse does not pass on. Two that it does not know are turned into

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // The part of Session that connects to the kernel, as a mount's first client or as a successor.
+#include <sys/utsname.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -7,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "client/mount.h"
 #include "common/base/log.h"
 #include "common/base/release.h"
 #include "fuse/kernel/kernel_connection.h"
@@ -67,7 +69,10 @@ Status Session::initialize() {
     }
     Bytes request = init_request_;
     init_flags_.offered(*reinterpret_cast<const fuse_in_header*>(request.data()), request.size());
-    loop_.run_and_wait([&] { dispatch(request); });
+    loop_.run_and_wait([&] {
+        dispatch(request);
+        vfs_.parts().appends.set_segments_max(init_flags_.max_pages());
+    });
     if (init_reply_.empty() || fuse_session_exited(session_) != 0)
         return {Errc::io, "libfuse and the kernel have not agreed on a protocol"};
     if (is_first && options_.idmap && !maps_ids())
@@ -107,6 +112,10 @@ void Session::start_notifier() {
     }
     loop_.run_and_wait([&] {
         telling_ = std::make_unique<Telling>(loop_, *this, device_);
+        vfs_.parts().pages.set_kernel_sizes(
+            static_cast<uint64_t>(getpagesize()), [this](InodeId ino, uint64_t size) {
+                telling_->notifier.raise_size(number(ino), size, [] {});
+            });
         vfs_.set_kernel(
             [this](InodeId ino, auto ranges, auto done) {
                 telling_->notifier.sweep(
@@ -154,7 +163,12 @@ void Session::start_ledger() {
 }
 
 bool Session::announce() {
-    loop_.run_and_wait([this] { start_ledger(); });
+    loop_.run_and_wait([this] {
+        start_ledger();
+        utsname host = {};
+        uname(&host);
+        vfs_.parts().describe_host(host.release, ledger_ != nullptr);
+    });
     wire::GuardMessageT message;
     message.kind = GuardLink::Kind::serving;
     message.text = own_release().name;
