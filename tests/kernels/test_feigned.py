@@ -1,9 +1,11 @@
 # SPDX-License-Identifier: Apache-2.0
 """The client takes the paths of other kernels when they are feigned, and conforms on them."""
+import json
+import os
 import subprocess
 
 import pytest
-from lab import TOP
+from lab import BUILD, TOP, sh, until
 
 FUSE_INIT_EXT = 1 << 30
 FUSE_HEADERS_BYTES = 4096
@@ -13,9 +15,9 @@ BEFORE_6_4 = ["append/several", "append/with_", "append/two_", "append/append_",
               "mmap/", "direct/", "two_mounts/", "second/coherence", "lfsx/two_mounts/"]
 CONFORMANCE = {
     "6.1": BEFORE_6_4,
-    # The client also has to decide without the kernel's help who may keep set-ID bits.
+    # The flags for set-ID bits come in a shorter FUSE_INIT.
     "5.15": ["attr/", "umask/", "two_mounts/appends_", "two_mounts/written_is_read"],
-    # The kernel splits requests after 16 pages.
+    # libfuse sizes its buffers and requests differently.
     "64k": ["append/several", "direct/", "open/vectors", "mmap/shared", "lfsx/all/"],
 }
 
@@ -56,3 +58,17 @@ def test_writes_fit_the_buffer_with_large_pages(mount):
     data = b"".join(b"%d\n" % number for number in range(500_000))
     (client.path / "data").write_bytes(data)
     assert (mount("64k").path / "data").read_bytes() == data
+
+
+def test_the_client_list_shows_which_mounts_survive_a_crash(mount):
+    release = os.uname().release
+    resends = tuple(map(int, release.split(".")[:2])) >= (6, 9)
+    expected = {(str(mount("6.1").path), release, False),
+                (str(mount("running").path), release, resends)}
+
+    def listed():
+        answer = sh(f"{BUILD}/bin/lumeofs client list --json --dir $STATE")
+        return {(one["mount"], one["kernel"], one["restarts_after_crash"])
+                for one in json.loads(answer)["items"]}
+
+    until(lambda: expected <= listed())

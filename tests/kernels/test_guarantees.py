@@ -1,29 +1,18 @@
 # SPDX-License-Identifier: Apache-2.0
-"""Guarantees that depend on the kernel, with the known failures. No test relies on a race."""
+"""Guarantees that depend on the kernel."""
 import concurrent.futures
 import contextlib
+import errno
+import mmap
 import os
 import re
+import shutil
+import subprocess
 
 import pytest
-from lab import sh
+from lab import sh, until
 
-RUNNING = tuple(map(int, re.findall(r"\d+", os.uname().release)[:2]))
 RECORD_BYTES = 9000  # two whole pages and a partial one
-
-
-class Violation(AssertionError):
-    """Only this counts as the known failure. Any other error fails the test."""
-
-
-def guarantee(found, expected):
-    if found != expected:
-        raise Violation(f"expected {expected}, found {found}")
-
-
-def known_failure(kernel, reason, condition=True):
-    return pytest.param(kernel, marks=pytest.mark.xfail(
-        condition, reason=reason, raises=Violation, strict=True))
 
 
 def append_in_turns(clients, name, flag_sets):
@@ -47,45 +36,33 @@ def append_in_turns(clients, name, flag_sets):
 
 
 def check_appends(mount, kernel, flag_sets):
-    """Uses several files, so that one stall, which ends a lease, cannot hide a known failure."""
+    """Uses several files, so that one stall, which ends a lease, cannot hide a fault."""
     clients = [mount(kernel), mount(kernel)]
     for name in ("one", "two", "three"):
-        guarantee(append_in_turns(clients, name, flag_sets),
-                  [(letter, RECORD_BYTES) for letter in "abcd"])
+        assert append_in_turns(clients, name, flag_sets) == [(one, RECORD_BYTES) for one in "abcd"]
 
 
-STALE_PAGES = "the kernel keeps appended pages at the offset that it assumed"
-STALE_SIZE = "the kernel derives the size from the offset that it assumed"
-
-
-@pytest.mark.parametrize("kernel", [known_failure("running", STALE_PAGES, RUNNING < (6, 6)),
-                                    known_failure("6.1", STALE_PAGES)])
+@pytest.mark.parametrize("kernel", ["running", "6.1"])
 def test_a_descriptor_for_appending_and_reading_sees_all_records(mount, kernel):
     check_appends(mount, kernel, [os.O_RDWR | os.O_APPEND])
 
 
-@pytest.mark.parametrize("kernel", [known_failure("running", STALE_SIZE, RUNNING < (6, 6)),
-                                    known_failure("6.1", STALE_SIZE)])
+@pytest.mark.parametrize("kernel", ["running", "6.1"])
 def test_a_reader_opened_after_the_writer_sees_all_records(mount, kernel):
     check_appends(mount, kernel, [os.O_WRONLY | os.O_APPEND, os.O_RDONLY])
 
 
-@pytest.mark.parametrize("kernel", [known_failure("running", STALE_SIZE)])
+@pytest.mark.parametrize("kernel", ["running"])
 def test_a_reader_opened_before_the_writer_sees_all_records(mount, kernel):
     check_appends(mount, kernel, [os.O_RDONLY, os.O_WRONLY | os.O_APPEND])
 
 
-@pytest.mark.parametrize("kernel", ["6.1", known_failure("64k", "libfuse limits it to 16 pages")])
+@pytest.mark.parametrize("kernel", ["6.1", "64k"])
 def test_an_append_of_256_segments_is_one_request(mount, kernel):
-    guarantee(min(mount(kernel).negotiated()["max_pages"], 256), 256)
+    assert mount(kernel).negotiated()["max_pages"] >= 256
 
 
-SHORT_INIT = "the client ignores the flags of a FUSE_INIT without flags2"
-
-
-@pytest.mark.parametrize("kernel", [known_failure("running", SHORT_INIT, RUNNING < (5, 17)),
-                                    known_failure("6.1", SHORT_INIT, RUNNING < (5, 17)),
-                                    known_failure("5.15", SHORT_INIT)])
+@pytest.mark.parametrize("kernel", ["running", "6.1", "5.15"])
 def test_set_id_bits_stay_with_the_client_in_a_container(mount, kernel):
     modes = sh(f"""
         cd {mount(kernel, in_container=True).path}
@@ -94,4 +71,61 @@ def test_set_id_bits_stay_with_the_client_in_a_container(mount, kernel):
         install -m 4755 /dev/null tool
         echo more >>tool
         stat --cached=never -c %a team tool""")
-    guarantee(modes.split(), ["2770", "4755"])
+    assert modes.split() == ["2770", "4755"]
+
+
+@pytest.mark.parametrize("kernel", ["running", "6.1"])
+def test_simultaneous_appends_stay_whole(mount, kernel):
+    paths, count = [mount(kernel).path / "log" for _ in range(2)], 100
+
+    def append(host):
+        with open(paths[host], "a+b", buffering=0) as log:
+            for number in range(count):
+                log.write(bytes([host * count + number]) * RECORD_BYTES)
+
+    with concurrent.futures.ThreadPoolExecutor(2) as threads:
+        list(threads.map(append, range(2)))
+    data = paths[0].read_bytes()
+    records = [set(data[at:at + RECORD_BYTES]) for at in range(0, len(data), RECORD_BYTES)]
+    assert sorted(map(list, records)) == [[number] for number in range(2 * count)]
+
+
+@pytest.mark.parametrize("kernel", ["running"])
+def test_sendfile_follows_another_host(mount, kernel):
+    here, there = (mount(kernel).path / "stream" for _ in range(2))
+    with open(there, "ab", buffering=0) as writer, open(here, "rb") as reader, \
+            open(os.memfd_create("sent"), "rb") as sent:
+        for offset in (0, 5000):
+            writer.write(b"x" * 5000)
+            until(lambda: os.sendfile(sent.fileno(), reader.fileno(), offset, 9000))
+        assert os.pread(sent.fileno(), 20_000, 0) == b"x" * 10_000
+
+
+@pytest.mark.parametrize("kernel", ["running"])
+def test_a_time_set_after_a_store_stays(mount, kernel):
+    path = mount(kernel).path / "copy"
+    with open(path, "w+b") as file:
+        file.truncate(RECORD_BYTES)
+        with mmap.mmap(file.fileno(), 0) as mapping:
+            mapping[:] = b"x" * RECORD_BYTES
+            os.utime(file.fileno(), (10**9, 10**9))
+    assert (path.stat().st_mtime, path.read_bytes()) == (10**9, b"x" * RECORD_BYTES)
+
+
+@pytest.mark.parametrize("kernel", ["running"])
+def test_a_program_is_executed_or_written_but_not_both(mount, kernel):
+    here, there = (mount(kernel).path / "cat" for _ in range(2))
+
+    def busy():
+        return pytest.raises(OSError, match=os.strerror(errno.ETXTBSY))
+
+    shutil.copy("/bin/cat", there)
+    with subprocess.Popen([here], stdin=subprocess.PIPE) as program:
+        with busy():
+            there.write_bytes(b"")
+        with busy():
+            os.truncate(there, 0)
+    assert program.returncode == 0
+    with open(there, "ab"), busy():
+        subprocess.call([here, os.devnull])
+    assert subprocess.call([here, os.devnull]) == 0

@@ -256,8 +256,9 @@ bool grant_overtaken_by_recall_is_stale(const char* bug) {
     cluster.run_for(kSecond / 10);
     // The answer of the open, with its grant, is slow; the recall of that grant is not [27].
     cluster.traffic.meta.delay_once = 300 * kMillisecond;
-    auto slow = begin<Opened>(
-        [&](Done<Opened> done) { one.vfs->open({}, made->attr.ino, 0, std::move(done)); });
+    auto slow = begin<Opened>([&](Done<Opened> done) {
+        written.one.vfs->open({}, written.made->attr.ino, 0, std::move(done));
+    });
     cluster.run_for(kMillisecond);
     auto writer = two.open(made->attr.ino);
     LFS_ASSERT(cluster.run_until([&] { return slow->has_value(); }));
@@ -271,8 +272,9 @@ bool grant_of_a_create_after_a_release_is_stale() {
     auto& [cluster, one, two, made] = written;
     cluster.run_for(kSecond);
     cluster.traffic.meta.delay_once = 500 * kMillisecond;
-    auto slow = begin<Opened>(
-        [&](Done<Opened> done) { one.vfs->create({}, kRootInode, "f", 0644, 2, std::move(done)); });
+    auto slow = begin<Opened>([&](Done<Opened> done) {
+        written.one.vfs->create({}, kRootInode, "f", 0644, 2, std::move(done));
+    });
     cluster.run_for(kMillisecond);
     auto other = one.open(made->attr.ino);
     LFS_ASSERT(one.close(other->handle).is_ok());

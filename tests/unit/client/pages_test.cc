@@ -197,6 +197,17 @@ TEST_CASE("what was stored before a file became immutable stays") {
     CHECK(t.elsewhere(0, 1) == Bytes{7});
 }
 
+TEST_CASE("a store into a mapping does not undo a later utimes") {
+    Mapped t;
+    t.store(7);
+    SetAttrs times;
+    times.mtime = FileTime::of(1'000 * kSecond);
+    REQUIRE(
+        t.a.wait<Attr>([&](auto done) { t.a.vfs->setattr({}, t.ino, 0, times, done); }).is_ok());
+    CHECK(t.elsewhere(0, 1) == Bytes{7});
+    CHECK(t.b.getattr(t.ino)->mtime == times.mtime);
+}
+
 TEST_CASE("a read that waits for its chunkds keeps no other mount waiting") {
     constexpr uint64_t kFar = 900 * 1024;
     Mapped t;
