@@ -48,7 +48,8 @@ struct ApiRequest {
     // For a door, which has no table. Router::add() holds each route's right against it.
     bool needs_more_than_view() const {
         return is_order() || path.starts_with("/debug/") || path == "/tokens" || path == "/keys" ||
-               path == "/audit" || path.starts_with("/backup/");
+               path == "/audit" || path == "/activity" || path == "/snapshots/diff" ||
+               path == "/dirstat/largest" || path.starts_with("/backup/");
     }
     // Errc::inval says what was expected.
     Result<uint64_t> number(std::string_view key,

@@ -25,16 +25,17 @@ std::string path_text(const std::vector<std::string>& names) {
     return fmt::format("/{}", fmt::join(names, "/"));
 }
 
-void after_logs(Office& at, const std::vector<std::string>& names, const Task& then) {
+void after_logs(Office& at, const std::vector<std::string>& names, const Task& then, InodeId root) {
     at.parts.sessions.recovery().when_done(at.leader.guarded([=, &at] {
-        if (at.parts.sessions.hold_back().defers([=, &at] { after_logs(at, names, then); })) return;
-        std::vector<InodeId> way{kRootInode};
+        if (at.parts.sessions.hold_back().defers([=, &at] { after_logs(at, names, then, root); }))
+            return;
+        std::vector<InodeId> way{root};
         for (const std::string& name : names) {
             const std::optional<InodeId> next = at.leader.state.resolve(way.back(), name);
             if (!next) break;
             way.push_back(*next);
         }
-        const Task again = [=, &at] { after_logs(at, names, then); };
+        const Task again = [=, &at] { after_logs(at, names, then, root); };
         if (!at.parts.sessions.directories().revoke_covers({}, way, again)) then();
     }));
 }

@@ -13,7 +13,10 @@ Result<std::vector<std::string>> names_in(const ApiRequest& request, std::string
 std::string path_text(const std::vector<std::string>& names);
 
 // `then` is called when all that mounts have answered on the way there is in the state.
-void after_logs(Office& at, const std::vector<std::string>& names, const Task& then);
+void after_logs(Office& at,
+                const std::vector<std::string>& names,
+                const Task& then,
+                InodeId root = kRootInode);
 // The same for the argument `path`, which must be there.
 using Found = std::function<void(InodeId ino, const std::string& path)>;
 void with_path(Office& at, const ApiRequest& request, const ApiDone& done, const Found& then);
