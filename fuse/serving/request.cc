@@ -7,6 +7,7 @@
 #include "common/base/log.h"
 #include "fuse/callers/callers.h"
 #include "fuse/callers/file_user_lookup.h"
+#include "fuse/serving/control_channel.h"
 #include "fuse/serving/session.h"
 
 namespace lumeofs::fusefs {
@@ -30,6 +31,19 @@ FileUser user_of(Session& session, const fuse_ctx& context) {
     return users.of(context.pid).value_or(unknown);
 }
 
+std::unique_ptr<Operation> begin_watching(Session& session,
+                                          const char* kind,
+                                          uid_t uid,
+                                          pid_t thread) {
+    static_assert(kNoUid == wire::kUnknownUid);
+    auto op = std::make_unique<Operation>(Operation{kind, uid, thread});
+    op->inode = session.inode(session.raw().node).value;
+    op->other_inode = session.inode(session.raw().other_node).value;
+    op->read_arguments(session.dispatched());
+    session.control()->activity().begin(op.get());
+    return op;
+}
+
 }  // namespace
 
 Request::Request(Session& session, fuse_req_t req, const char* name)
@@ -47,7 +61,11 @@ Request::Request(Session& session, fuse_req_t req, const char* name)
     caller_.lacks_fsetid = lacks_fsetid;
     caller_.op = session.vfs().new_op();
     caller_ = session.vfs().as_exported(std::move(caller_));
+    if (ControlChannel* control = session.control(); control && control->activity().is_on())
+        watched_ = begin_watching(session, name, context->uid, caller_.pid);
 }
+
+void Request::hide_from_activity() { watched_.reset(); }
 
 Request::~Request() {
     if (!req_) return;
@@ -59,6 +77,7 @@ Request::~Request() {
 
 fuse_req_t Request::take() {
     LFS_ASSERT(req_ != nullptr);
+    if (watched_ && session_.control()) session_.control()->activity().end(std::move(*watched_));
     session_.record(*this);
     session_.answering(req_);
     return std::exchange(req_, nullptr);
@@ -69,12 +88,15 @@ void Request::error(const Status& status) {
         LFS_LOG(error, "{}: internal error came to the edge: {}", name_, status.to_string());
     }
     if (status.code() == Errc::stale) session_.stale_retries().failed(caller_.pid);
+    if (watched_) watched_->error = to_errno(status.code());
     fuse_reply_err(take(), to_errno(status.code()));
 }
 
 void Request::none() { fuse_reply_none(take()); }
 
 void Request::entry(const client::Attr& attr, const Place& place) {
+    if (watched_) watched_->other_inode = attr.ino.value;
+    if (watched_ && !attr.ino) watched_->error = ENOENT;
     fuse_entry_param param = to_entry(attr);
     param.ino = session_.number(attr.ino);
     param.attr.st_ino = session_.vfs().shown_number(attr.ino).value;
@@ -134,6 +156,7 @@ void Request::opened(const client::Opened& opened, fuse_file_info info) {
 }
 
 void Request::created(const client::Opened& opened, fuse_file_info info) {
+    if (watched_) watched_->other_inode = opened.attr.ino.value;
     session_.stale_retries().finished(caller_.pid);
     fill_info(session_, opened, &info);
     fuse_entry_param param = to_entry(opened.attr);
@@ -142,13 +165,17 @@ void Request::created(const client::Opened& opened, fuse_file_info info) {
     if (fuse_reply_create(take(), &param, &info) != 0) session_.release(opened.handle);
 }
 
-void Request::written(uint64_t count) { fuse_reply_write(take(), count); }
+void Request::written(uint64_t count) {
+    if (watched_) watched_->bytes_written = count;
+    fuse_reply_write(take(), count);
+}
 
 void Request::bytes(View data) {
     fuse_reply_buf(take(), reinterpret_cast<const char*>(data.data()), data.size());
 }
 
 void Request::data(const client::ReadData& data, size_t requested) {
+    if (watched_) watched_->bytes_read = data.size;
     session_.reply_to_read(take(), data, requested);
 }
 

@@ -18,6 +18,7 @@
 namespace lumeofs::fusefs {
 
 class Session;
+struct Operation;
 
 class Request {
 public:
@@ -32,6 +33,8 @@ public:
     const RawFacts& facts() const { return facts_; }
     uid_t local_uid() const { return local_uid_; }  // before any squash
     std::optional<SystemCall> call;                 // of its thread: see Session::with_call()
+
+    void hide_from_activity();
 
     void error(const Status& status);
     void ok() { error(Status()); }
@@ -62,6 +65,7 @@ private:
     client::Caller caller_;
     const RawFacts facts_;
     uid_t local_uid_ = 0;
+    std::unique_ptr<Operation> watched_;  // only while somebody watches the activity
 };
 
 using RequestPtr = std::shared_ptr<Request>;

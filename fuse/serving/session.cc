@@ -14,6 +14,7 @@
 #include "common/env/daemon.h"
 #include "fuse/callers/callers.h"
 #include "fuse/serving/bulk_copies.h"
+#include "fuse/serving/control_channel.h"
 
 namespace lumeofs::fusefs {
 namespace {
@@ -52,6 +53,7 @@ Session::Telling::Telling(RealLoop& loop, Session& session, dev_t device)
       expiry(loop, notifier, device, session.options_.mount_point) {}
 
 Session::~Session() {
+    control_.reset();
     copies_->wait();
     inspector_.reset();
     telling_.reset();
@@ -86,6 +88,7 @@ void Session::serve(const Task& usable) {
     const bool served = loop_.run_and_wait([&] {
         LFS_ASSERT(fcntl(device, F_SETFL, O_RDWR | O_NONBLOCK) == 0);
         serving_ = true;
+        control_ = std::make_unique<ControlChannel>(loop_, vfs_);
         // Also an ACL from a crashed client. On a new mount the kernel would discard the reply to a
         // first GETATTR, and refuse its caller because the root has no mode yet.
         if (is_successor_) forget_attributes(vfs_.root());
@@ -110,6 +113,7 @@ void Session::serve(const Task& usable) {
         copies_->wait();
         unmount_timer_.stop();
         upgrade_.end();
+        control_.reset();
         ledger_.reset();
         if (!telling_) return;
         telling_->expiry.end();
@@ -220,6 +224,7 @@ void Session::record(const Request& request) {
 }
 
 void Session::release(client::HandleId handle) {
+    if (control_) control_->closed(handle);
     vfs_.releasedir(handle);
     vfs_.release(handle, [](const Status&) {});
     if (ledger_) ledger_->closed(handle);
