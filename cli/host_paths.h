@@ -8,6 +8,7 @@
 #pragma once
 
 #include "cli/arguments.h"
+#include "common/env/mount_table.h"
 
 namespace lumeofs::cli {
 
@@ -15,5 +16,7 @@ namespace lumeofs::cli {
 // stands for one, lies in a mount.
 // The original of a translated argument KEY is kept as "typed_KEY".
 Result<Arguments> resolve_host_paths(const Arguments& typed);
+// Chooses the servers and the key of the cluster that is mounted.
+Result<Arguments> with_cluster_of(const HostMount& mount, Arguments typed);
 
 }  // namespace lumeofs::cli

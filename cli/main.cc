@@ -6,6 +6,7 @@
 
 #include "cli/arguments.h"
 #include "cli/host_paths.h"
+#include "cli/own_files.h"
 #include "common/base/log.h"
 #include "common/base/text.h"
 #include "common/config/json_config.h"
@@ -22,10 +23,12 @@ int main(int argc, char** argv) {
     log.level = LogLevel::off;  // what matters is said once, by the command itself
     log.program = "lumeofs";
     init_log(log);
+    if (const std::optional<int> status = cli::run_for_own_files(typed)) return *status;
     const Result<cli::Arguments> resolved = cli::resolve_host_paths(typed);
     const cli::Arguments& arguments = resolved ? *resolved : typed;
     cli::Call call(arguments.given, arguments.metads);
-    const Status ready = resolved && typed.command->asks() ? call.read_key() : resolved.status();
+    const bool needs_key = typed.command->asks() && typed.given["mounted"].is_null();
+    const Status ready = resolved && needs_key ? call.read_key() : resolved.status();
     if (ready.code() == Errc::unavailable)
         return call.complain(api_error(503, "no_leader", ready.text()));
     if (!resolved && ready.code() != Errc::config) return call.complain(api_error(ready));

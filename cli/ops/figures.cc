@@ -138,7 +138,7 @@ std::string top_text(const Json& all) {
            table_text(all["clients"],
                       "CLIENT=host MOUNT=mount VOLUME=volume RELEASE=release READ=read_mbps "
                       "WRITE=write_mbps FILE-OPS/S=file_ops_per_s OPS/S=ops_per_s OPEN=open_files "
-                      "OWES=owes") +
+                      "OWES=owes ADDRESS=address") +
            missing + "\n" +
            table_text(all["operations"],
                       "OPERATION=name OPS/S=per_second MEAN=mean_ms P99=p99_ms ERRORS=errors");
@@ -147,6 +147,9 @@ std::string top_text(const Json& all) {
 }  // namespace
 
 int top(Call& call) {
+    for (const char* option : {"by", "mounted", "volume", "rows"}) {
+        if (!call[option].is_null()) return show_activity(call);
+    }
     const std::map<std::string, std::string> keys = {{"", ""},
                                                      {"name", ""},
                                                      {"read", "read_mbps"},

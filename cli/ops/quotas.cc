@@ -119,7 +119,8 @@ int list_quotas(Call& call) {
     if (!answer.is_ok()) return call.complain(answer);
     request.path = "/owner-quotas";
     request.arguments.set("limited", true);
-    const ApiAnswer owners = call.ask(request);
+    const ApiAnswer owners =
+        call.through_mount ? api_list(answer.json["owners"].items()) : call.ask(request);
     // A leader of release 3cbf8ef has no such route, and no such quotas.
     if (!owners.is_ok() && owners.status != 404) return call.complain(owners);
     answer.json.set("owners", with_owner_names(owners.json["items"]));

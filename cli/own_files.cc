@@ -1,0 +1,103 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "cli/own_files.h"
+
+#include <algorithm>
+#include <array>
+#include <filesystem>
+
+#include "cli/host_paths.h"
+#include "cli/mount_channel.h"
+#include "cli/ops/ops.h"
+#include "common/env/mount_table.h"
+
+namespace lumeofs::cli {
+namespace {
+
+// The last name of a trash entry may have been a symbolic link, or be one now.
+Result<std::string> real_host_path(const std::string& given, bool keeps_last_name) {
+    std::error_code error;
+    std::filesystem::path path = std::filesystem::absolute(given, error);
+    if (!path.has_filename()) path = path.parent_path();
+    const std::filesystem::path name = path.filename();
+    const bool keeps = keeps_last_name && name != "." && name != "..";
+    if (!error) path = std::filesystem::weakly_canonical(keeps ? path.parent_path() : path, error);
+    if (error) return Status(Errc::acces, "'" + given + "': " + error.message());
+    if (keeps) path /= name;
+    return (path.has_filename() ? path : path.parent_path()).string();
+}
+
+// Without a path: the working directory if it is in a mount, or else the home directory.
+std::string default_own_path() {
+    const Result<std::string> here = real_host_path(".", false);
+    const char* home = std::getenv("HOME");
+    const bool is_in_mount = here && lumeofs_mount_at(read_mount_table(), *here) != nullptr;
+    return is_in_mount || home == nullptr ? "." : home;
+}
+
+Result<std::shared_ptr<MountChannel>> open_own_channel(const Command& command, Json* given) {
+    const bool has_path = !(*given)["remote"].is_null();
+    const bool of_trash = command.run != list_quotas;
+    const std::string typed = has_path ? (*given)["remote"].text() : default_own_path();
+    std::error_code error;
+    const bool lists_directory =
+        command.run == list_trash && std::filesystem::is_directory(typed, error);
+    LFS_ASSIGN(const std::string path, real_host_path(typed, of_trash && !lists_directory));
+    LFS_ASSIGN(auto channel, MountChannel::open(path));
+    given->set("remote", has_path || !of_trash ? path : channel->root());
+    if ((*given)["to"].is_null()) return channel;
+    LFS_ASSIGN(const std::string to, real_host_path((*given)["to"].text(), true));
+    const std::vector<HostMount> table = read_mount_table();
+    if (mount_at(table, to) != mount_at(table, path))
+        return Status(Errc::inval, "--to must be in the same mount as " + path);
+    given->set("to", to);
+    return channel;
+}
+
+bool has_key_beyond_mounts(const Arguments& typed) {
+    Call call(typed.given, typed.metads);
+    if (!call.read_key().is_ok()) return false;
+    const std::optional<auth::Token>& key = call.key();
+    return key && right_of(key->role) >= Right::view;
+}
+
+// The mount may be of another cluster than the default one, and then has its own key.
+bool lacks_key(const Arguments& typed) {
+    if (has_key_beyond_mounts(typed)) return false;
+    const Json named = typed.given["remote"];
+    const std::string given = named.is_null() ? default_own_path() : named.text();
+    const Result<std::string> real = real_host_path(given, false);
+    std::error_code error;
+    const std::string path = real ? *real : std::filesystem::absolute(given, error).string();
+    const auto channel = MountChannel::open(path);
+    if (!channel || !(*channel)->ask({"GET", "/mount"}).json["authenticated"].flag()) return false;
+    const std::vector<HostMount> table = read_mount_table();
+    const HostMount* mount = lumeofs_mount_at(table, path);
+    if (mount == nullptr) return false;
+    const Result<Arguments> directed = with_cluster_of(*mount, typed);
+    return !directed || !has_key_beyond_mounts(*directed);
+}
+
+}  // namespace
+
+std::optional<int> run_for_own_files(const Arguments& typed) {
+    const auto runs = {list_trash, restore_trash, list_quotas};
+    if (std::ranges::count(runs, typed.command->run) == 0) return std::nullopt;
+    const bool names_cluster =
+        std::ranges::any_of(std::array{"metads", "dir", "key", "volume"},
+                            [&typed](const char* key) { return !typed.given[key].is_null(); });
+    if (!typed.given["mine"].flag() && (names_cluster || !lacks_key(typed))) return std::nullopt;
+    Json given = typed.given;
+    const auto channel = open_own_channel(*typed.command, &given);
+    Call call(given, typed.metads);
+    if (names_cluster) {
+        return call.complain(
+            api_error(400,
+                      "bad_request",
+                      "--mine works through a mount, without --metads, --dir, --key or --volume"));
+    }
+    if (!channel) return call.complain(api_error(channel.status()));
+    call.through_mount = [&channel](const ApiRequest& request) { return (*channel)->ask(request); };
+    return typed.command->run(call);
+}
+
+}  // namespace lumeofs::cli

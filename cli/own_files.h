@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+// Runs `trash list`, `trash restore` and `quota list` through a mount, for the caller's own files.
+// Blocking; single-thread: main.
+#pragma once
+
+#include "cli/arguments.h"
+
+namespace lumeofs::cli {
+
+// It applies with --mine, and in the mount of a cluster for which the caller lacks a key.
+// Returns the exit status, or nothing if the command is to ask the cluster itself.
+std::optional<int> run_for_own_files(const Arguments& typed);
+
+}  // namespace lumeofs::cli
