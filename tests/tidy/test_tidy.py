@@ -3,11 +3,13 @@
 """Each rule of scripts/tidy fires on a small planted tree and is silent on a good one."""
 import importlib.util
 import os
+import sys
 import tempfile
 import unittest
 from importlib.machinery import SourceFileLoader
 
 TOP = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abspath(__file__))))
+sys.path.insert(0, os.path.join(TOP, "scripts"))
 LOADER = SourceFileLoader("tidy", os.path.join(TOP, "scripts", "tidy"))
 tidy = importlib.util.module_from_spec(importlib.util.spec_from_loader("tidy", LOADER))
 LOADER.exec_module(tidy)
