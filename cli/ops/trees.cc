@@ -162,8 +162,7 @@ int keep_trash(Call& call) {
         const bool keeps = answer["keep_seconds"].number() != 0;
         return format("{}: {}{}\n",
                       printable(answer["path"].text()),
-                      keeps ? "removed files that were older than a minute are kept for " +
-                                  span_of(answer["keep_seconds"])
+                      keeps ? "removed files are kept for " + span_of(answer["keep_seconds"])
                             : "removed files are not kept",
                       answer["inherited"].flag() ? " (inherited)" : "");
     };

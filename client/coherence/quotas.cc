@@ -6,10 +6,22 @@
 namespace lumeofs::client {
 namespace {
 
+constexpr Nanos kReleaseAwaited = 2 * kSecond;
+
+uint64_t growth_to(uint64_t size, const Held& held) {
+    return size - std::min(size, std::max(held.size, held.attr.reserved_end));
+}
+
+// A closed file that may be unlinked. It counts towards quotas until the leader hears of the close.
+bool awaits_release(const Inode& inode) {
+    return inode.opens.registered && !inode.opens.wanted() && !inode.lost &&
+           (!inode.held || inode.held->attr.nlink == 0);
+}
+
 uint64_t uncommitted_growth(const Inode& inode) {
     const Held* held = inode.held.get();
     if (!held || held->quota_accounts.empty() || !inode.dirty()) return 0;
-    return held->size - std::min(held->size, held->attr.size);
+    return held->size - std::min(held->size, std::max(held->attr.size, held->attr.reserved_end));
 }
 
 uint64_t growth_charged_to(InodeId account, const Inode& inode) {
@@ -49,8 +61,8 @@ uint64_t Quotas::uncommitted(InodeId account) const {
 Quotas::Verdict Quotas::judge(const Inode& inode, uint64_t size, bool asked) const {
     const Held& held = *inode.held;
     Verdict verdict = Verdict::fits;
-    if (size <= held.size) return verdict;
-    const uint64_t growth = size - held.size;
+    const uint64_t growth = growth_to(size, held);
+    if (growth == 0) return verdict;
     for (const InodeId account : held.quota_accounts) {
         const uint64_t room = rooms_.at(account).bytes(), all = uncommitted(account) + growth;
         if (asked && growth > room) return Verdict::refused;
@@ -63,7 +75,7 @@ Quotas::Verdict Quotas::judge(const Inode& inode, uint64_t size, bool asked) con
 
 void Quotas::ask(const InodePtr& inode, uint64_t size, const Task& then) {
     const std::vector<InodeId> accounts = inode->held->quota_accounts;
-    const uint64_t growth = size - inode->held->size;
+    const uint64_t growth = growth_to(size, *inode->held);
     const Task flushed = [=, this] {
         wire::StatFsT op;
         op.ino = inode->ino.value;
@@ -74,12 +86,22 @@ void Quotas::ask(const InodePtr& inode, uint64_t size, const Task& then) {
         });
     };
     Inodes::Table growing;
+    std::vector<InodePtr> closed;
     for (const auto& entry : inodes_.all()) {
         const InodePtr& other = entry.second;
         const auto grows = [&](InodeId account) { return growth_charged_to(account, *other) != 0; };
         if (std::ranges::any_of(accounts, grows)) growing.insert(entry);
+        if (awaits_release(*other)) closed.push_back(other);
     }
-    flusher_.flush_each(growing, flushed);
+    flusher_.flush_each(
+        growing, [=, this] { after_releases(closed, loop_.now() + kReleaseAwaited, flushed); });
+}
+
+// The deadline keeps one file whose write-back is stuck from holding up the others.
+void Quotas::after_releases(std::vector<InodePtr> closed, Nanos until, const Task& then) {
+    std::erase_if(closed, [](const InodePtr& inode) { return !awaits_release(*inode); });
+    if (closed.empty() || loop_.now() >= until) return then();
+    loop_.after(kMillisecond, lifetime_.guard([=, this] { after_releases(closed, until, then); }));
 }
 
 void Quotas::commit_if_due(const InodePtr& inode) {

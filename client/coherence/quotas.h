@@ -13,6 +13,7 @@
 #include <map>
 
 #include "client/coherence/flusher.h"
+#include "common/base/lifetime.h"
 
 namespace lumeofs::client {
 
@@ -20,8 +21,8 @@ class Quotas {
 public:
     static constexpr uint64_t kUncommittedMax = uint64_t{64} << 20;
 
-    Quotas(MetaClient& meta, Inodes& inodes, Flusher& flusher)
-        : meta_(meta), inodes_(inodes), flusher_(flusher) {}
+    Quotas(Loop& loop, MetaClient& meta, Inodes& inodes, Flusher& flusher)
+        : loop_(loop), meta_(meta), inodes_(inodes), flusher_(flusher) {}
 
     void learn(const wire::MetaReplyT& reply);  // requires: `quota` or `owner_quotas`
     void on_attached();                         // another leader may count its log anew
@@ -35,11 +36,14 @@ public:
 
 private:
     uint64_t uncommitted(InodeId account) const;
+    void after_releases(std::vector<InodePtr> closed, Nanos until, const Task& then);
 
+    Loop& loop_;
     MetaClient& meta_;
     Inodes& inodes_;
     Flusher& flusher_;
     std::map<InodeId, wire::QuotaRoom> rooms_;  // by account
+    Lifetime lifetime_;
 };
 
 }  // namespace lumeofs::client

@@ -31,6 +31,7 @@ struct Space::Job {
 
     // Of the step under way.
     uint64_t step_end = 0;
+    bool is_tail_announced = false;
     std::deque<DataRange> ranges = {};
     uint32_t errors_before = 0;
     Task leave = {};
@@ -75,6 +76,7 @@ auto Space::then(const JobPtr& job, Next next) {
 void Space::begin_step(const JobPtr& job) {
     leases_.need_alone(job->inode, job->done, [=, this](const Status& flushed, const Task& leave) {
         job->leave = leave;
+        job->is_tail_announced = false;
         job->errors_before = job->inode->unwritten.error_count;
         if (!flushed.is_ok()) return end_step(job, flushed);
         if (!job->caller.waits()) return end_step(job, Status(Errc::canceled));
@@ -182,7 +184,7 @@ void Space::punch_whole(const JobPtr& job) {
 
 // --- reserving
 
-// Of all that is left. Space behind the end of the file is not charged, but it must fit.
+// Of all that is left.
 void Space::check_quota(const JobPtr& job, bool asked) {
     switch (quotas_.judge(*job->inode, job->end, asked)) {
         case Quotas::Verdict::fits: return reserve(job);
@@ -197,8 +199,8 @@ void Space::reserve(const JobPtr& job) {
     const Held& held = job->held();
     if (held.small() && (job->end <= kInlineMax || !held.inline_data.empty()))
         return reserve_inline(job);
-    const bool tail = job->has(kFallocateKeepSize) && job->step_end > held.size &&
-                      (held.attr.flags & InodeFlags::kReservesTail) == 0;
+    const bool tail =
+        job->has(kFallocateKeepSize) && job->step_end > held.size && !job->is_tail_announced;
     const ChunkPtr chunk =
         flusher_.writable_chunk(*job->inode, job->from, job->step_end - job->from);
     if (!chunk || tail) return make_writable(job, tail, [=, this] { reserve(job); });
@@ -243,6 +245,8 @@ void Space::make_writable(const JobPtr& job, bool tail, const Task& next) {
     op.count = 1;
     op.truncate_generation = job->held().truncate_generation;
     op.reserves_tail = tail;
+    op.reserved_end = tail ? job->step_end : 0;
+    job->is_tail_announced |= tail;
     names_.write_back(op, [=, this](const MetaAnswer& answer) {
         if (answer.reply.attr) job->inode->learn(*answer.reply.attr);
         if (!answer.status.is_ok() || job->inode->lost) return end_step(job, answer.status);

@@ -49,6 +49,8 @@ struct InodeFlags {
     // Format 3: a writer has announced overwrites and has not returned its lease. If it has
     // crashed, only the primaries know the outcome of its last writes [100].
     static constexpr uint32_t kOverwriting = 0x8000;
+    // Format 3: an orphan that a session has open. Clients never see this flag.
+    static constexpr uint32_t kHeld = 0x100000;
 
     // The flag that says whether an inode has this extended attribute; 0: none does.
     static constexpr uint32_t of_xattr(std::string_view name) {

@@ -35,7 +35,14 @@ void append_column(Bytes* bytes, sqlite3_stmt* stmt, int column) {
 
 constexpr uint64_t kEncoding = 1;  // of append_column(): raise it with every change
 constexpr size_t kTables = std::size(kDigestOrder);
-constexpr size_t kParts = kTables + std::size(kIndexOrder);
+constexpr size_t kParts = kTables + std::size(kIndexOrder);  // without late tables
+
+const TableOrder& table_of(size_t part) {
+    if (part >= kParts) return kLateOrder[part - kParts];
+    return part >= kTables ? kIndexOrder[part - kTables] : kDigestOrder[part];
+}
+bool is_index(size_t part) { return part >= kTables && part < kParts; }
+size_t parts_in(Db& db) { return kParts + (LateTables(db).exist() ? std::size(kLateOrder) : 0); }
 
 // Binds the values that append_column() wrote; false if they are not as many as it takes.
 bool bind_place(sqlite3_stmt* stmt, View values) {
@@ -60,8 +67,8 @@ bool bind_place(sqlite3_stmt* stmt, View values) {
 }
 
 std::string sql_of(size_t part, bool from_start) {
-    const bool index = part >= kTables;
-    const TableOrder& table = index ? kIndexOrder[part - kTables] : kDigestOrder[part];
+    const bool index = is_index(part);
+    const TableOrder& table = table_of(part);
     const std::string_view order = table.order;
     std::string values = "?";
     for (char c : order) values += c == ',' ? ", ?" : "";
@@ -74,7 +81,7 @@ std::string sql_of(size_t part, bool from_start) {
 }
 
 int keys_of(size_t part) {
-    const TableOrder& table = part >= kTables ? kIndexOrder[part - kTables] : kDigestOrder[part];
+    const TableOrder& table = table_of(part);
     const std::string_view order = table.order;
     return 1 + static_cast<int>(std::count(order.begin(), order.end(), ','));
 }
@@ -83,14 +90,15 @@ int keys_of(size_t part) {
 
 Result<Compared> compare_rows(Db& db, View place, uint64_t seed) {
     size_t part = place.empty() ? 0 : place[0];
-    if (part >= kParts) part = 0;
+    const size_t parts = parts_in(db);
+    if (part >= parts) part = 0;
     View after = place.empty() || part != place[0] ? View() : place.subspan(1);
     Compared result;
     result.digest = seed;
     uint32_t rows = 0;
     size_t bytes = 0;
     Bytes row;
-    for (; part < kParts; ++part, after = {}) {
+    for (; part < parts; ++part, after = {}) {
         const auto table = static_cast<uint8_t>(part);
         result.digest = checksum_seeded(View(&table, 1), result.digest);
         sqlite3_stmt* stmt = nullptr;
@@ -135,7 +143,9 @@ Result<uint64_t> digest_of(Db& db) {
     db.ensure_read();
     uint64_t digest = 0;
     Bytes bytes;
-    for (const TableOrder& table : kDigestOrder) {
+    for (size_t part = 0, parts = parts_in(db); part < parts; ++part) {
+        if (is_index(part)) continue;
+        const TableOrder& table = table_of(part);
         digest = checksum_seeded(as_view(table.table), digest);
         const std::string sql =
             fmt::format("SELECT * FROM {} ORDER BY {}", table.table, table.order);

@@ -169,7 +169,7 @@ Errc can_cut(Tables& t, const InodeRow& row, uint64_t size) {
 void cut_data(OpContext& ctx, InodeRow& row, uint64_t size) {
     const uint64_t offset = size % kChunkSize;
     const uint64_t index = size / kChunkSize;
-    row.flags &= ~InodeFlags::kReservesTail;
+    row.end_reservation();
     if (row.chunks == 0 || index > kLastChunkIndex) return;
     if (offset != 0) {
         const std::optional<MapRow> map = live_map(ctx.t, row, static_cast<uint32_t>(index));

@@ -166,6 +166,27 @@ constexpr Rule kRules[] = {
      " FROM inline_data) WHERE s.inline_bytes<>n"},
 };
 
+static_assert(InodeFlags::kReservesTail == 0x100 && InodeFlags::kHeld == 0x100000);
+constexpr Rule kLateRules[] = {
+    {"I34: piece {1} of inode {0} is missing from the index of chunk users",
+     "SELECT m.ino, m.idx FROM map m LEFT JOIN chunk_user u USING(chunk, ino, idx)"
+     " WHERE u.chunk IS NULL AND NOT EXISTS (SELECT 1 FROM chunk_user k WHERE k.chunk=0"
+     " AND (k.ino, k.idx)<(m.ino, m.idx))"},
+    {"I34: chunk {} is indexed for inode {}, which does not map it",
+     "SELECT u.chunk, u.ino FROM chunk_user u LEFT JOIN map m USING(chunk, ino, idx)"
+     " WHERE u.chunk<>0 AND m.chunk IS NULL"},
+    {"I35: inode {} has holders or recorded quotas, but is no orphan",
+     "SELECT ino, 0 FROM (SELECT ino FROM orphan_holder UNION SELECT ino FROM orphan_quota)"
+     " WHERE ino NOT IN (SELECT ino FROM orphan)"},
+    {"I35: inode {} has the flags {}, which disagree with its holders",
+     "SELECT ino, flags FROM inode"
+     " WHERE (flags&0x100000<>0)<>(ino IN (SELECT ino FROM orphan_holder))"},
+    {"I22: inode {} is charged up to {} for a reservation that has ended",
+     "SELECT ino, -rdev FROM inode WHERE rdev<0 AND flags&0x100=0"},
+    {"I23: young entry {} is not in the trash",
+     "SELECT entry, 0 FROM young_trash WHERE entry NOT IN (SELECT entry FROM trash)"},
+};
+
 constexpr size_t kSentencesMax = 200;
 
 void check_rule(Db& db, const Rule& rule, std::vector<std::string>* broken) {
@@ -213,8 +234,9 @@ void check_tree(Db& db, std::vector<std::string>* broken) {
 }
 
 // The sums of each directory are those of its children, and the children themselves.
-// The usage of each owner is that of its named inodes, as far as the count has got.
+// The usage of each owner is that of its named and held inodes, as far as the count has got.
 void check_sums(Db& db, std::vector<std::string>* broken) {
+    LateTables late(db);
     std::map<InodeId, Sums> stored, counted;
     Statement sums(db, "SELECT * FROM tree"), inodes(db, "SELECT * FROM inode");
     for (Statement::Cursor row = sums.start(); row.next();)
@@ -225,9 +247,13 @@ void check_sums(Db& db, std::vector<std::string>* broken) {
         const std::optional<InodeId> account = TreeTable::account_of(row);
         const Sums inside = row.is_dir() ? stored[row.ino] : Sums();
         if (account) counted[*account] = counted[*account] + TreeTable::own(row) + inside;
-        if (row.nlink == 0 || row.ino.value >= counted_below) continue;
+        if (row.has(InodeFlags::kHeld)) {
+            for (const InodeId dir : HoldTable(late).quota_dirs(row.ino))
+                counted[unlinked_account(dir)].bytes += TreeTable::own(row).bytes;
+        }
+        if (row.ino.value >= counted_below) continue;
         for (const InodeId owner : Owner::accounts(row.uid, row.gid))
-            counted[owner] = counted[owner] + TreeTable::own(row);
+            counted[owner] = counted[owner] + TreeTable::for_owners(row);
     }
     for (const auto& [dir, unused] : counted) stored[dir];
     for (const auto& [dir, has] : stored) {
@@ -254,6 +280,9 @@ std::vector<std::string> broken_invariants(Db& db) {
     // While a mirror applies a cut, names and inodes do not agree (mirror_rows.h).
     if (!DirectiveTable(db).has(wire::DirectiveKind::mirror, {})) {
         for (const Rule& rule : kRules) check_rule(db, rule, &broken);
+    }
+    if (LateTables(db).exist()) {
+        for (const Rule& rule : kLateRules) check_rule(db, rule, &broken);
     }
     check_tree(db, &broken);
     check_sums(db, &broken);

@@ -5,6 +5,7 @@
 
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/names.h"
+#include "metad/namespace/orphans.h"
 
 namespace lumeofs::metad {
 namespace {
@@ -42,7 +43,8 @@ bool empty_nameless(OpContext& ctx, InodeRow& row) {
         ctx.t.xattrs.remove(row.ino, names[0]);
         return false;
     }
-    ctx.t.orphans.remove(row.ino);
+    end_orphan(ctx.t, row);
+    row.end_reservation();
     drop_range(ctx, row, 0, kLastChunkIndex);
     set_mirrored_data(ctx.t, row, View());
     row.flags &= kSiteFlags;
@@ -118,6 +120,7 @@ bool attach_inode(OpContext& ctx, const wire::MirrorInodeT& sent) {
     row.parent = parent;
     row.last_cookie = sent.last_cookie;
     count_data_change(ctx.t, row);
+    row.end_reservation();
     row.flags = (row.flags & kSiteFlags) | (attr.flags & kMirroredFlags);
     if (ctx.t.format().has(Feature::data_pending))
         row.flags |= attr.flags & (InodeFlags::kDataPending | InodeFlags::kRecoveryCopy);

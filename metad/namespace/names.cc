@@ -6,12 +6,14 @@
 
 #include "common/base/planted_bug.h"
 #include "metad/namespace/file_data.h"
+#include "metad/namespace/orphans.h"
 #include "metad/namespace/quotas.h"
 
 namespace lumeofs::metad {
 namespace {
 
-// Compilers and editors remove their temporary files sooner.
+// Compilers and editors remove their temporary files sooner. Younger files are purged first;
+// before Feature::trash_keeps_young they are not kept.
 constexpr Nanos kTrashedFromAge = kMinute;
 
 // A young file is not temporary if it has replaced an older one, which is then in the trash under
@@ -38,9 +40,12 @@ void put_in_trash(OpContext& ctx, const InodeRow& row, const DentryRow& name, Fi
     const Nanos kept = ctx.t.rules.trash_of(name.parent).value_or(ctx.command->trash_ns);
     const Nanos now = ctx.t.state.now_ns;
     bool young = ctx.now_ns - row.btime_ns < kTrashedFromAge;
-    if (young && kept > 0 && !row.is_dir()) young = !take_over_version(ctx, row, name);
-    Nanos until = kept <= 0 || young ? 0 : now + std::min(kept, INT64_MAX - now);
-    if (row.is_dir()) until = std::max(until, ctx.t.trash.names_kept_until(row.ino));
+    const bool keeps_young = young && kept > 0 && ctx.t.format().has(Feature::trash_keeps_young);
+    if (young && !keeps_young && kept > 0 && !row.is_dir())
+        young = !take_over_version(ctx, row, name);
+    Nanos until = kept <= 0 || (young && !keeps_young) ? 0 : now + std::min(kept, INT64_MAX - now);
+    const Nanos contents_until = row.is_dir() ? ctx.t.trash.names_kept_until(row.ino) : 0;
+    until = std::max(until, contents_until);
     if (until == 0) return;
     ctx.t.trash.insert({static_cast<uint64_t>(now),
                         until,
@@ -48,7 +53,8 @@ void put_in_trash(OpContext& ctx, const InodeRow& row, const DentryRow& name, Fi
                         name.parent,
                         name.name,
                         dir_mtime,
-                        FileTime::of(ctx.now_ns)});
+                        FileTime::of(ctx.now_ns)},
+                       keeps_young && contents_until == 0);
 }
 
 }  // namespace
@@ -103,7 +109,7 @@ InodeRow drop_name(OpContext& ctx, InodeRow row, const DentryRow& name, FileTime
         follow_names(ctx.t, row);
         ctx.t.inodes.update(row);
     } else if (ctx.logged ? ctx.logged->open : listed(ctx.command->openers, row.ino)) {
-        ctx.t.orphans.insert(row.ino);
+        orphan_unlinked(ctx, row);
         ctx.t.inodes.update(row);
     } else {
         free_inode(ctx, row);
@@ -116,7 +122,7 @@ void add_name(OpContext& ctx, InodeRow& row, InodeRow& dir, const std::string& n
     if (row.is_dir()) ++dir.nlink;
     ctx.t.inodes.update(dir);
     if (row.nlink == 0) {
-        ctx.t.orphans.remove(row.ino);
+        end_orphan(ctx.t, row);
         row.flags &= ~(InodeFlags::kLinkable | InodeFlags::kTrashed);
         row.parent = dir.ino;
     }

@@ -30,12 +30,20 @@ void TreeReads::add_quota_rooms(InodeId ino, wire::MetaReplyT* reply) {
     metad::add_quota_rooms(tables(), ino, reply);
 }
 
+bool TreeReads::counts_towards_quota(InodeId orphan) {
+    Tables& t = tables();
+    if (!t.rules.has_quotas() && !t.rules.has_owner_quotas()) return false;
+    const std::optional<InodeRow> row = t.inodes.load_any(orphan);
+    return row && TreeTable::while_held(*row) != Sums() && !quotas_of(t, *row).empty();
+}
+
 void TreeReads::note_growth(InodeId ino, uint64_t bytes, Nanos now) {
     Tables& t = tables();
     const std::optional<InodeRow> file = t.inodes.load(ino);
     if (!file) return;
     for (const RuleRow& rule : quotas_of(t, *file)) {
-        const uint64_t room = rule.room(rule.bytes, t.tree.below(rule.ino).bytes, t.state.now_ns);
+        const uint64_t room =
+            rule.room(rule.bytes, t.tree.quota_usage(rule.ino).bytes, t.state.now_ns);
         if (rule.bytes.is_set() && bytes > room) t.quota_watch.refused(rule.ino, {now, true, room});
     }
 }
@@ -43,7 +51,7 @@ void TreeReads::note_growth(InodeId ino, uint64_t bytes, Nanos now) {
 QuotaStatus TreeReads::quota_status(InodeId account, Nanos now) {
     Tables& t = tables();
     const RuleRow rule = t.rules.load(account);
-    const Sums used = t.tree.below(account);
+    const Sums used = t.tree.quota_usage(account);
     const uint64_t bytes = rule.room(rule.bytes, used.bytes, now);
     const uint64_t inodes = rule.room(rule.inodes, used.inodes(), now);
     if (bytes == 0 || inodes == 0) return {rule, used, QuotaStatus::Level::full, bytes == 0};

@@ -12,9 +12,13 @@ bool is_acknowledged(OpContext& ctx) {
     return ctx.logged || (ctx.caller.recovers && ctx.t.format().has(Feature::recovery_directories));
 }
 
-bool quota_refuses(OpContext& ctx, const RuleRow& rule, const Sums& more) {
+bool quota_refuses(OpContext& ctx,
+                   const RuleRow& rule,
+                   const Sums& more,
+                   const Sums& ignored = {}) {
     if (!rule.has_quota()) return false;
-    const Sums used = ctx.t.tree.below(rule.ino);
+    Sums used = ctx.t.tree.quota_usage(rule.ino);
+    used.bytes -= std::min(used.bytes, ignored.bytes);
     const auto passes = [&](const Quota& quota, uint64_t has, uint64_t wants) {
         const uint64_t room = rule.room(quota, has, ctx.now_ns);
         if (!quota.is_set() || static_cast<int64_t>(wants) <= 0 || wants <= room) return false;
@@ -23,6 +27,30 @@ bool quota_refuses(OpContext& ctx, const RuleRow& rule, const Sums& more) {
     };
     return passes(rule.bytes, used.bytes, more.bytes) ||
            passes(rule.inodes, used.inodes(), more.inodes());
+}
+
+// If `source` is a held orphan, its charge is about to end and is ignored.
+Errc check_all(OpContext& ctx,
+               const std::vector<RuleRow>& rules,
+               const Sums& more,
+               const InodeRow& source) {
+    if (rules.empty() || is_acknowledged(ctx)) return Errc::ok;
+    const Sums held = TreeTable::while_held(source);
+    std::vector<InodeId> charged;
+    if (held != Sums()) charged = ctx.t.holds.quota_dirs(source.ino);
+    for (const InodeId owner : Owner::accounts(source.uid, source.gid)) charged.push_back(owner);
+    for (const RuleRow& rule : rules) {
+        const bool has_source = std::ranges::count(charged, rule.ino) != 0;
+        if (quota_refuses(ctx, rule, more, has_source ? held : Sums())) return Errc::dquot;
+    }
+    return Errc::ok;
+}
+
+void add_owner_quotas(Tables& t, const InodeRow& row, std::vector<RuleRow>* rules) {
+    if (!t.rules.has_owner_quotas()) return;
+    for (const InodeId owner : Owner::accounts(row.uid, row.gid)) {
+        if (const RuleRow rule = t.rules.load(owner); rule.has_quota()) rules->push_back(rule);
+    }
 }
 
 // A client of release 3cbf8ef knows one room for each file, and shares it between the files with
@@ -63,11 +91,19 @@ Errc check_quota(OpContext& ctx, InodeId dir, const Sums& more, InodeId from) {
     return Errc::ok;
 }
 
-Errc check_growth(OpContext& ctx, const InodeRow& file, uint64_t size) {
-    if (size <= file.size || file.nlink == 0) return Errc::ok;
-    const Sums more{0, 0, size - file.size};
-    if (Errc e = check_quota(ctx, file.parent, more); e != Errc::ok) return e;
-    return check_owners(ctx, file, more);
+Errc check_growth(OpContext& ctx, const InodeRow& file, uint64_t size, const InodeRow& source) {
+    const bool is_charged = file.nlink != 0 || file.has(InodeFlags::kHeld);
+    if (size <= file.charged_size() || !is_charged) return Errc::ok;
+    return check_all(ctx,
+                     quotas_of(ctx.t, file),
+                     {.bytes = size - file.charged_size()},
+                     file.nlink != 0 ? source : InodeRow());
+}
+
+Errc check_first_name(OpContext& ctx, const InodeRow& row, InodeId dir) {
+    std::vector<RuleRow> rules = ctx.t.rules.quotas_over(dir);
+    add_owner_quotas(ctx.t, row, &rules);
+    return check_all(ctx, rules, TreeTable::own(row), row);
 }
 
 Errc check_owners(OpContext& ctx, const InodeRow& row, const Sums& more) {
@@ -85,13 +121,12 @@ Errc check_owners_of_new(OpContext& ctx, const InodeRow& parent) {
 }
 
 Errc check_new_owners(OpContext& ctx, const InodeRow& before, const InodeRow& after) {
-    if (!ctx.t.rules.has_owner_quotas() || ctx.caller.uid == 0 || after.nlink == 0 ||
-        is_acknowledged(ctx))
+    if (!ctx.t.rules.has_owner_quotas() || ctx.caller.uid == 0 || is_acknowledged(ctx))
         return Errc::ok;
     const auto old = Owner::accounts(before.uid, before.gid);
     for (const InodeId owner : Owner::accounts(after.uid, after.gid)) {
         if (std::ranges::count(old, owner) == 0 &&
-            quota_refuses(ctx, ctx.t.rules.load(owner), TreeTable::own(after)))
+            quota_refuses(ctx, ctx.t.rules.load(owner), TreeTable::for_owners(after)))
             return Errc::dquot;
     }
     return Errc::ok;
@@ -137,16 +172,18 @@ void keep_charge_in_quota(Tables& t, InodeRow& file) {
 }
 
 std::vector<RuleRow> quotas_of(Tables& t, const InodeRow& row) {
-    std::vector<RuleRow> found = t.rules.quotas_over(row.is_dir() ? row.ino : row.parent);
-    if (!t.rules.has_owner_quotas()) return found;
-    for (const InodeId owner : Owner::accounts(row.uid, row.gid)) {
-        if (const RuleRow rule = t.rules.load(owner); rule.has_quota()) found.push_back(rule);
+    std::vector<RuleRow> found;
+    if (row.nlink == 0 && t.rules.has_quotas()) {
+        for (const InodeId dir : t.holds.quota_dirs(row.ino)) {
+            if (const RuleRow rule = t.rules.load(dir); rule.has_quota()) found.push_back(rule);
+        }
     }
+    if (found.empty()) found = t.rules.quotas_over(row.is_dir() ? row.ino : row.parent);
+    add_owner_quotas(t, row, &found);
     return found;
 }
 
-// A file without a name is held against its quotas, though it is not charged. The quotas of its
-// directories are one room, under the number of the nearest.
+// The quotas of the file's directories are one room, under the number of the nearest.
 void add_quota_rooms(Tables& t, InodeId ino, Reply* reply) {
     reply->quota.reset();
     reply->rooms.clear();
@@ -157,7 +194,8 @@ void add_quota_rooms(Tables& t, InodeId ino, Reply* reply) {
     std::vector<wire::QuotaRoom> rooms;
     for (const RuleRow& rule : quotas_of(t, *row)) {
         if (!rule.bytes.is_set()) continue;
-        const uint64_t room = rule.room(rule.bytes, t.tree.below(rule.ino).bytes, t.state.now_ns);
+        const uint64_t room =
+            rule.room(rule.bytes, t.tree.quota_usage(rule.ino).bytes, t.state.now_ns);
         if (rooms.empty() || Owner::is_account(rule.ino)) {
             rooms.emplace_back(rule.ino.value, room, t.state.applied);
         } else if (room < rooms.front().bytes()) {
@@ -174,7 +212,7 @@ void follow_soft_limits(Tables& t, RuleRow& rule) {
         const bool passed = quota.soft != 0 && used > quota.soft;
         if (passed != (quota.since != 0)) quota.since = passed ? t.state.now_ns : 0;
     };
-    const Sums used = t.tree.below(rule.ino);
+    const Sums used = t.tree.quota_usage(rule.ino);
     follow(rule.bytes, used.bytes);
     follow(rule.inodes, used.inodes());
 }

@@ -8,7 +8,8 @@
 //        lengths of the regular files among them. During the first count this holds for the inodes
 //        that the count has passed. Only root's chown takes an owner past an inode limit.
 //        No quota refuses what a client has acknowledged: a commit, a logged operation, or a copy
-//        in a recovery directory.
+//        in a recovery directory. From format 3 on, a length includes the space reserved beyond it,
+//        and the bytes of held orphans count too (orphans.h).
 //
 // The quota of an owner covers the whole volume, so no directory is leased while there is one.
 // single-thread: the metad loop.
@@ -22,7 +23,10 @@ namespace lumeofs::metad {
 
 // Errc::dquot if `more` does not fit below `dir`. Quotas that are also over `from` do not count.
 Errc check_quota(OpContext& ctx, InodeId dir, const Sums& more, InodeId from = {});
-Errc check_growth(OpContext& ctx, const InodeRow& file, uint64_t size);  // all its quotas
+// Checks all quotas of the file. `source` is the file whose chunks it takes, if any.
+Errc check_growth(OpContext& ctx, const InodeRow& file, uint64_t size, const InodeRow& source = {});
+// An orphan or a trashed inode is to get a name in `dir`.
+Errc check_first_name(OpContext& ctx, const InodeRow& row, InodeId dir);
 // Errc::dquot if `more` does not fit into the quotas of the inode's user and group.
 Errc check_owners(OpContext& ctx, const InodeRow& row, const Sums& more);
 Errc check_owners_of_new(OpContext& ctx, const InodeRow& parent);  // of the caller's new inode

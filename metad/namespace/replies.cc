@@ -34,7 +34,8 @@ wire::AttrT to_attr(const InodeRow& row) {
     attr.truncate_generation = row.truncate_generation;
     attr.is_inline = row.is_inline;
     attr.parent = row.is_dir() ? row.parent.value : 0;
-    attr.flags = row.flags;
+    attr.flags = row.flags & ~InodeFlags::kHeld;
+    attr.reserved_end = row.reserved_end;
     return attr;
 }
 

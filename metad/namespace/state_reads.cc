@@ -276,6 +276,40 @@ std::vector<ChunkRow> ChunkReads::relatives(const ChunkRow& row, uint32_t per_si
     return with_lengths(std::move(found));
 }
 
+static bool is_mapped_at(Tables& t, ChunkId chunk, const Piece& piece) {
+    const std::optional<InodeRow> file = t.inodes.load_any(piece.ino);
+    return file && live_map(t, *file, piece.index).value_or(MapRow()).chunk == chunk;
+}
+
+ChunkUsers ChunkReads::users_of(const ChunkRow& row, Piece after, uint32_t limit) {
+    Tables& t = tables();
+    ChunkUsers users;
+    const Piece owner{row.owner, row.index};
+    const bool is_owned = is_mapped_at(t, row.id, owner);
+    if ((is_owned && row.references == 1) || !t.chunk_users.is_complete()) {
+        if (is_owned) users.pieces.push_back(owner);
+        return users;
+    }
+    users.pieces = t.chunk_users.page(row.id, after, limit);
+    if (users.pieces.size() == limit) users.next = users.pieces.back();
+    std::erase_if(users.pieces,
+                  [&](const Piece& piece) { return !is_mapped_at(t, row.id, piece); });
+    return users;
+}
+
+Piece ChunkReads::user_of(const ChunkRow& row) {
+    constexpr uint32_t kUsersTried = 16;
+    const auto has_name = [this](const Piece& piece) {
+        return tables().inodes.load_any(piece.ino).value_or(InodeRow()).nlink != 0;
+    };
+    const Piece owner{row.owner, row.index};
+    if (has_name(owner) && is_mapped_at(tables(), row.id, owner)) return owner;
+    const std::vector<Piece> users = users_of(row, {}, kUsersTried).pieces;
+    if (const auto named = std::ranges::find_if(users, has_name); named != users.end())
+        return *named;
+    return users.empty() ? owner : users.front();
+}
+
 std::optional<FileVersion> ChunkReads::old_version_with(const ChunkRow& row) {
     for (const auto& [chunk, snapshot] : tables().chunks.old_versions(row.last_owner, row.index)) {
         if (chunk == row.id) return FileVersion{snapshot, row.last_owner};
@@ -319,6 +353,10 @@ std::vector<GarbageRow> ChunkReads::garbage_of_node(NodeId node, ChunkId after, 
 bool ChunkReads::is_garbage(ChunkId chunk) { return tables().garbage.contains(chunk); }
 std::vector<InodeId> FileReads::orphans(InodeId after, uint32_t limit) {
     return tables().orphans.page(after, limit);
+}
+bool FileReads::records_holders() { return tables().late.exist(); }
+std::vector<SessionId> FileReads::holders_of(InodeId orphan) {
+    return tables().holds.holders(orphan);
 }
 std::vector<InodeId> FileReads::flagged_inodes(uint32_t flag, InodeId* below, uint32_t limit) {
     Statement page(tables().db,

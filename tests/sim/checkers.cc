@@ -59,6 +59,7 @@ void Checkers::tick() {
     node_leases();
     if (++ticks_ % kTicksPerRound == 0 && cluster_.removals_must_be_known) removals();
     if (ticks_ % (5 * kTicksPerRound) == 0) rights();
+    if (ticks_ % kTicksPerRound == 0) holds();
     if (cluster_.copies_must_stay) copies();
     if (cluster_.codes) stripes();
 }
@@ -76,6 +77,28 @@ void Checkers::rights() {
         if (grant && grant->chunk == row.id.value && grant->write_limit > 0)
             cluster_.fail(fmt::format("I17: chunk {} is shared, and may be written", row.id.value));
     }
+}
+
+void Checkers::holds() {
+    metad::MetadServer* server = cluster_.leader();
+    const metad::Leader* leader = server ? server->service().leader() : nullptr;
+    if (leader == nullptr) return;
+    metad::StateMachine& state = leader->state;
+    if (std::exchange(holds_term_, leader->term.value) != leader->term.value) {
+        unknown_holds_.clear();
+        for (const InodeId ino : state.orphans({}, 200)) {
+            for (const SessionId id : state.holders_of(ino)) unknown_holds_.emplace(ino, id);
+        }
+    }
+    std::erase_if(unknown_holds_, [&](const auto& hold) {
+        const auto [ino, id] = hold;
+        const metad::LiveSession* session = leader->sessions.find(id);
+        if (!state.session(id) || (session && session->known) || state.place_of(ino)) return true;
+        if (std::ranges::count(state.holders_of(ino), id) == 0)
+            cluster_.fail(
+                fmt::format("I35: session {} has lost its orphan {}", id.value, ino.value));
+        return false;
+    });
 }
 
 void Checkers::copies() {

@@ -5,13 +5,15 @@
 // tick: one leader per term (I2); equal histories at equal applied indices (I4); no chunkd believes
 // in its node lease when the leader knows it to be over (I10); no primary goes on without a member
 // that does not know of its removal and may still serve [3]; no right to write into a shared chunk
-// (I17). quiet: equal digests; the invariants between the tables; every chunk has its members, and
+// (I17); no hold of an orphan ends while the leader does not know its session (I35).
+// quiet: equal digests; the invariants between the tables; every chunk has its members, and
 // their copies are equal, block by block (I9).
 // single-thread: the simulation.
 #pragma once
 
 #include <cstdint>
 #include <map>
+#include <set>
 #include <string>
 
 #include "tests/support/world/cluster.h"
@@ -45,6 +47,7 @@ private:
     void removals();
     void copies();
     void rights();
+    void holds();
     void compare_chunks(metad::MetadServer& leader);
     store::ChunkStore* store_of(NodeId node);
     std::string describe_copies(const metad::ChunkRow& row, uint64_t block);
@@ -55,6 +58,8 @@ private:
     std::map<uint64_t, uint64_t> leader_of_;  // by term
     std::map<uint64_t, uint64_t> history_;    // by applied index
     std::map<uint64_t, size_t> copies_;       // by chunk, up to those that it wants
+    uint64_t holds_term_ = 0;
+    std::set<std::pair<InodeId, SessionId>> unknown_holds_;  // to the leader of that term
     uint64_t ticks_ = 0;
     uint64_t chunks_compared_ = 0;
     uint64_t leftover_copies_ = 0;

@@ -2,6 +2,7 @@
 #include "tests/sim/keepers.h"
 
 #include "client/coherence/quotas.h"
+#include "metad/namespace/state_machine.h"
 #include "metad/server.h"
 #include "tests/support/world/mount_mode.h"
 
@@ -17,6 +18,7 @@ constexpr Nanos kTrashTime = 6 * kSecond;
 
 // Each client has a directory below the quota, and one beside it from which files are moved in.
 // With `of_group` the quota is a group's, and a file is given to that group before it moves.
+// One file reserves space before it grows, and one is unlinked first.
 class Filler : public Keeper {
 public:
     Filler(Cluster& cluster, size_t client, Prng random, Kept& kept, bool of_group)
@@ -41,7 +43,17 @@ private:
         const auto opened = [=, this](const Result<Opened>& file) {
             if (!file) return next(file);
             file_ = file->handle;
-            grow(file->attr.size, random_.between(1, 30));
+            const auto fill = [this, size = file->attr.size](const Status&) {
+                grow(size, random_.between(1, 30));
+            };
+            if (name == "4") return vfs_.unlink({}, inside_, name, then("unlink", fill));
+            if (name != "3") return fill({});
+            vfs_.fallocate({},
+                           file_,
+                           client::kFallocateKeepSize,
+                           file->attr.size + 2 * kStride,
+                           1,
+                           then("fallocate", fill, Errc::dquot));
         };
         const auto done = then("create", opened, Errc::dquot);
         create_or_touch(cluster_, client_, {inside_, name}, kReadWrite, done, member());
@@ -114,20 +126,20 @@ private:
     client::HandleId file_ = 0;
 };
 
-// Only files that are a minute old go there. It makes some, and then uses them up.
+// It makes some files, and removes the first while they are young.
 class Trasher : public Keeper {
 public:
     Trasher(Cluster& cluster, size_t client, Prng random, Kept& kept)
         : Keeper(cluster, client, random, kept, "trasher") {}
 
 private:
-    static constexpr int kFiles = 5;
+    static constexpr int kFiles = 7, kYoungFiles = 2;
     bool has_more_to_do() const override { return next_ < kFiles && ++last_rounds_ < 100; }
 
     void round() override {
         close(file_);
         if (made_ < kFiles) return make_file();
-        if (next_ == kFiles || loop_.now() < old_from_)
+        if (next_ == kFiles || (next_ >= kYoungFiles && loop_.now() < old_from_))
             return soon(4 * kSecond, [this] { begin(); });
         const std::string name = std::to_string(next_++);
         const auto found = [=, this](const Result<Attr>& attr) {

@@ -15,7 +15,7 @@ from .tree import Model, Tree, verify_file, verify_names
 from .worker import Steps, Worker
 
 ARCHIVE_FILES = 8
-TRASH_MINIMUM_AGE = 65  # the trash skips files younger than a minute
+TRASH_MINIMUM_AGE = 65  # the trash purges younger files first
 BACKGROUND_SECONDS_MAX = 300  # for encoding a cold file, or purging an expired one
 SNAPSHOTS_KEPT, SNAPSHOT_PAUSE_SECONDS = 2, 40
 COUNTS = [

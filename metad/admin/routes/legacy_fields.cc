@@ -45,7 +45,7 @@ Json legacy_chunk_fields(const Leader& leader, const ChunkRow& row) {
             {{"node", node.value}, {"state", wire::EnumNameNodeState(leader.state_of(node))}});
     }
     return {{"chunk", row.id.value},
-            {"inode", row.owner.value},
+            {"inode", leader.state.user_of(row).ino.value},
             {"length", row.length},
             {"joiner", row.stripe ? row.stripe->joiner.value : row.joiner.value},
             {"members", members}};

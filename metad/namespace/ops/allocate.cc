@@ -10,6 +10,7 @@
 #include "metad/namespace/file_data.h"
 #include "metad/namespace/names.h"
 #include "metad/namespace/ops/mutations.h"
+#include "metad/namespace/quotas.h"
 #include "metad/namespace/replies.h"
 #include "metad/namespace/spare_chunks.h"
 #include "metad/namespace/state_reads.h"
@@ -57,6 +58,7 @@ struct Plan {
     bool becomes_chunked = false;  // was inline, without a byte
     bool grows = false;
     bool uses_spares = false;
+    uint64_t reserved_end = 0;
 };
 
 Errc make_plan(OpContext& ctx, const wire::AllocateT& op, const InodeRow& row, Plan* plan) {
@@ -65,6 +67,11 @@ Errc make_plan(OpContext& ctx, const wire::AllocateT& op, const InodeRow& row, P
     if (uint64_t{op.first} + op.count - 1 > kLastChunkIndex) return Errc::fbig;
     plan->grower = ctx.t.growers.load(row.ino);
     const uint64_t end = (uint64_t{op.first} + op.count) * kChunkSize;
+    if (op.reserves_tail && ctx.t.format().has(Feature::charged_reservations)) {
+        if (op.reserved_end > end) return Errc::inval;
+        if (Errc e = check_growth(ctx, row, op.reserved_end); e != Errc::ok) return e;
+        plan->reserved_end = op.reserved_end;
+    }
     plan->grows = end > row.size || row.is_inline;
     if (plan->grower && plan->grower->session != ctx.session) {
         // Under a partial lease, the grower may be the holder of the file's end (F3).
@@ -187,6 +194,7 @@ static Reply allocate(OpContext& ctx, const wire::AllocateT& op) {
     bool changed =
         plan.cut_first || plan.becomes_chunked || plan.begins_move_out || op.reserves_tail;
     if (op.reserves_tail) row.flags |= InodeFlags::kReservesTail;
+    row.reserved_end = std::max(row.reserved_end, plan.reserved_end);
     if (plan.becomes_chunked) row.is_inline = false;
     if (plan.uses_spares && op.spare != 0) {
         const std::optional<ChunkRow> spare = take_spare(ctx, ChunkId{op.spare}, row);

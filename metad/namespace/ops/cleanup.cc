@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Long clean-ups in steps of bounded size [40]: hidden ranges of maps, xattrs of dead inodes,
-// growers of ended sessions, the trash, the rows of removed snapshots; and unlinked inodes
-// that nobody has open any more. The first count of the usage of owners advances here too.
+// growers of ended sessions, the trash, the rows of removed snapshots. The first count of the
+// usage of owners and the index of chunk users advance here too.
 #include <algorithm>
 
 #include "metad/namespace/file_data.h"
@@ -54,6 +54,11 @@ std::optional<TrashRow> next_to_purge(Tables& t, const wire::ApplyCleanupT& op, 
     if (!due || due->until <= (op.trash_time_ns != 0 ? op.trash_time_ns : now)) return due;
     const bool is_too_large = op.trash_bytes >= 0 && t.tree.below(kTrashAccount).bytes >
                                                          static_cast<uint64_t>(op.trash_bytes);
+    if (is_too_large || op.young_before != 0) {
+        const auto young =
+            t.trash.oldest_young(is_too_large ? TrashTable::kEnd : op.young_before, 1);
+        if (!young.empty()) return young.front();
+    }
     const std::vector<TrashRow> oldest =
         t.trash.oldest_first(0, is_too_large ? TrashTable::kEnd : op.trash_before, 1);
     return oldest.empty() ? std::nullopt : std::optional(oldest.front());
@@ -91,7 +96,8 @@ bool count_owners(OpContext& ctx) {
 
 bool has_cleanup(Tables& t, const wire::ApplyCleanupT& op, Nanos now) {
     return t.cleanup.first() || t.sessions.next_ending({}) || !t.snapshots.removed().empty() ||
-           t.tree.accounting() == Accounting::counting || next_to_purge(t, op, now);
+           t.tree.accounting() == Accounting::counting || t.chunk_users.indexed_to() ||
+           next_to_purge(t, op, now);
 }
 
 Reply cleanup(OpContext& ctx, const wire::ApplyCleanupT& op) {
@@ -109,26 +115,11 @@ Reply cleanup(OpContext& ctx, const wire::ApplyCleanupT& op) {
     clean_history(ctx);
     clean_trash(ctx, op);
     const bool counted = count_owners(ctx);
+    const std::optional<Piece> indexed = ctx.t.chunk_users.indexed_to();
+    if (indexed) ctx.t.chunk_users.index_after(*indexed);
     Reply reply;
-    reply.more = (ctx.rows_used() > 0 || counted) && has_cleanup(ctx.t, op, ctx.now_ns);
+    reply.more = (ctx.rows_used() > 0 || counted || indexed) && has_cleanup(ctx.t, op, ctx.now_ns);
     return reply;
-}
-
-Reply free_orphans(OpContext& ctx, const wire::ApplyFreeOrphansT& op) {
-    uint64_t freed = 0;
-    for (uint64_t ino : op.inodes) {
-        if (room(ctx) < kRowsPerFreeMax) break;
-        if (!ctx.t.orphans.contains(InodeId{ino})) continue;
-        ctx.t.orphans.remove(InodeId{ino});
-        const std::optional<InodeRow> row = ctx.t.inodes.load(InodeId{ino});
-        if (!row) {
-            ctx.t.complain("an orphan without an inode");
-            continue;
-        }
-        free_inode(ctx, *row);
-        ++freed;
-    }
-    return reply_changes(freed);
 }
 
 }  // namespace lumeofs::metad

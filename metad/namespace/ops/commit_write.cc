@@ -47,6 +47,15 @@ void note_reached(OpContext& ctx, const ChunkRow& row, const WriteName& reached)
     ctx.t.chunks.set_reached(row.id, reached);
 }
 
+// A client of release 0.2.0 does not say where its reservation ends. The blocks give a lower bound.
+void infer_reservation(Tables& t, InodeRow& row, uint32_t index, uint32_t blocks) {
+    if (!row.has(InodeFlags::kReservesTail) || blocks == 0 || blocks > kBlocksPerChunk ||
+        !t.format().has(Feature::charged_reservations))
+        return;
+    const uint64_t end = index * kChunkSize + (blocks - 1) * kBlockSize + 1;
+    row.reserved_end = std::max(row.reserved_end, end);
+}
+
 }  // namespace
 
 static Reply commit_write(OpContext& ctx, const wire::CommitWriteT& op) {
@@ -77,6 +86,7 @@ static Reply commit_write(OpContext& ctx, const wire::CommitWriteT& op) {
         const auto at = static_cast<size_t>(by_client - op.written.data());
         const uint32_t said = at < op.blocks.size() ? op.blocks[at] : UINT32_MAX;
         set_blocks(ctx.t, row, chunk.index, chunk.id, std::min<uint32_t>(said, kBlocksPerChunk));
+        infer_reservation(ctx.t, row, chunk.index, said);
     }
     if (op.mtime != 0 || op.size > row.size || !op.written.empty()) count_data_change(ctx.t, row);
     set_size(ctx.t, row, std::max(row.size, op.size));

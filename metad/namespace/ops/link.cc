@@ -32,11 +32,9 @@ static Reply link(OpContext& ctx, const wire::LinkT& op) {
     if (ctx.caller.ids && !may_pin(ctx.caller, *row)) return reply_error(Errc::perm);
     if (row->nlink >= kMaxLinks) return reply_error(Errc::mlink);
     if (Errc e = may_add(ctx.caller, parent); e != Errc::ok) return reply_error(e);
-    const Errc fits = first_name ? check_quota(ctx, parent.ino, TreeTable::own(*row))
-                                 : check_link(ctx, *row, parent.ino);
+    const Errc fits =
+        first_name ? check_first_name(ctx, *row, parent.ino) : check_link(ctx, *row, parent.ino);
     if (fits != Errc::ok) return reply_error(fits);
-    if (first_name && check_owners(ctx, *row, TreeTable::own(*row)) != Errc::ok)
-        return reply_error(Errc::dquot);
 
     touch_dir(parent, ctx.now_ns);
     add_name(ctx, *row, parent, op.new_name);

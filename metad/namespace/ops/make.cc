@@ -7,6 +7,7 @@
 #include "metad/namespace/mirror_state.h"
 #include "metad/namespace/names.h"
 #include "metad/namespace/ops/mutations.h"
+#include "metad/namespace/orphans.h"
 #include "metad/namespace/permission.h"
 #include "metad/namespace/quotas.h"
 #include "metad/namespace/replies.h"
@@ -80,8 +81,8 @@ Reply make_nameless(OpContext& ctx, const wire::MakeT& op, const InodeRow& paren
     InodeRow row = new_inode(ctx, op, parent);
     row.nlink = 0;
     if (!op.exclusive) row.flags |= InodeFlags::kLinkable;
+    orphan_created(ctx, row);
     ctx.t.inodes.insert(row);
-    ctx.t.orphans.insert(row.ino);
     return reply_attr(row);
 }
 

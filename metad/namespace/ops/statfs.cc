@@ -16,7 +16,7 @@ Reply stat_fs(Tables& t, InodeId ino) {
     const InodeRow row = t.inodes.load(ino).value_or(InodeRow());
     wire::StatFsInfoT& info = *reply.statfs;
     for (const RuleRow& rule : t.rules.quotas_over(row.is_dir() ? ino : row.parent)) {
-        const Sums used = t.tree.below(rule.ino);
+        const Sums used = t.tree.quota_usage(rule.ino);
         const auto shown = [&](const Quota& quota) {
             const uint64_t limit = rule.limit(quota, t.state.now_ns);
             return limit == Quota::kNoLimit ? quota.soft : limit;

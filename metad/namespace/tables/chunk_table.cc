@@ -73,8 +73,9 @@ uint64_t is_short(const ChunkRow& row) { return row.members.size() < row.wanted 
 
 }  // namespace
 
-MapTable::MapTable(Db& db)
-    : select_(db, "SELECT * FROM map WHERE ino=?1 AND idx=?2"),
+MapTable::MapTable(Db& db, ChunkUserTable& users)
+    : users_(users),
+      select_(db, "SELECT * FROM map WHERE ino=?1 AND idx=?2"),
       range_(db,
              "SELECT * FROM map WHERE ino=?1 AND idx>=?2"
              " AND idx<=?3 AND born<?4 ORDER BY idx LIMIT ?5"),
@@ -118,11 +119,16 @@ uint64_t MapTable::live_blocks(InodeId ino, uint32_t first, uint32_t last) {
 }
 
 void MapTable::save(const MapRow& row) {
+    if (const auto old = load(row.ino, row.index); !old || old->chunk != row.chunk) {
+        if (old) users_.remove(old->chunk, {row.ino, row.index});
+        users_.insert(row.chunk, {row.ino, row.index});
+    }
     replace_.run(row.ino, row.index, row.chunk, row.valid_to, row.born, row.blocks);
     recent_.put({row.ino.value, row.index}, row);
 }
 
 void MapTable::remove(InodeId ino, uint32_t index) {
+    if (const auto old = load(ino, index)) users_.remove(old->chunk, {ino, index});
     delete_.run(ino, index);
     recent_.forget({ino.value, index});
 }

@@ -19,6 +19,7 @@
 
 #include "common/wire/holdings.h"
 #include "metad/namespace/sqlite/db.h"
+#include "metad/namespace/tables/chunk_user_table.h"
 #include "metad/namespace/tables/recent_rows.h"
 #include "metad/namespace/tables/rows.h"
 #include "metad/namespace/tables/stripe_table.h"
@@ -44,7 +45,7 @@ public:
     static constexpr const char* kCreate =
         "CREATE TABLE map(ino INTEGER, idx INTEGER, chunk INTEGER, valid_to INTEGER,"
         " born INTEGER, blocks INTEGER, PRIMARY KEY(ino, idx)) WITHOUT ROWID";
-    explicit MapTable(Db& db);
+    MapTable(Db& db, ChunkUserTable& users);
     std::optional<MapRow> load(InodeId ino, uint32_t index);
     // Ascending, [first, last], born before `born_before`.
     std::vector<MapRow> range(
@@ -56,6 +57,7 @@ public:
     void remove(InodeId ino, uint32_t index);
 
 private:
+    ChunkUserTable& users_;
     Statement select_;
     Statement range_;
     Statement blocks_;

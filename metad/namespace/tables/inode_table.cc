@@ -37,7 +37,9 @@ InodeRow InodeTable::read(const Statement::Cursor& cursor, int first) {
     row.nlink = cursor.u32(column++);
     row.uid = cursor.u32(column++);
     row.gid = cursor.u32(column++);
-    row.rdev = cursor.u32(column++);
+    const int64_t device = cursor.i64(column++);
+    row.rdev = device < 0 ? 0 : static_cast<uint32_t>(device);
+    row.reserved_end = device < 0 ? -static_cast<uint64_t>(device) : 0;
     row.size = cursor.u64(column++);
     row.atime = FileTime(cursor.u64(column++));
     row.mtime = FileTime(cursor.u64(column++));
@@ -77,6 +79,7 @@ namespace {
 
 InodeRow as_stored(InodeRow row, uint64_t born) {
     row.acl.reset();
+    if (row.reserved_end != 0) row.rdev = 0;
     row.born = born;
     return row;
 }
@@ -87,7 +90,7 @@ void write_inode(Statement& statement, const InodeRow& row) {
                   row.nlink,
                   row.uid,
                   row.gid,
-                  row.rdev,
+                  row.reserved_end != 0 ? -row.reserved_end : uint64_t{row.rdev},
                   row.size,
                   row.atime.bits(),
                   row.mtime.bits(),

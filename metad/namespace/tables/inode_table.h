@@ -46,8 +46,16 @@ struct InodeRow {
     // Regular files, from format 3: counts changes of the contents. It shares the column of
     // last_cookie, so that metads of format 2 can still exchange the database.
     uint64_t data_version = 0;
+    // Regular files, from format 3: the end of the space that was reserved with kReservesTail.
+    // It is stored negated in the column of rdev.
+    uint64_t reserved_end = 0;
 
     bool has(uint32_t any_flag) const { return (flags & any_flag) != 0; }
+    uint64_t charged_size() const { return size > reserved_end ? size : reserved_end; }
+    void end_reservation() {
+        flags &= ~InodeFlags::kReservesTail;
+        reserved_end = 0;
+    }
     bool is_dir() const;
     bool is_regular() const;
     bool is_symlink() const;

@@ -86,6 +86,18 @@ struct FileVersion {
     auto operator<=>(const FileVersion&) const = default;
 };
 
+// The place of a chunk in a file.
+struct Piece {
+    InodeId ino = {};
+    uint32_t index = 0;
+};
+
+// One page of the pieces that map a chunk. Their files may be in the trash.
+struct ChunkUsers {
+    std::vector<Piece> pieces;
+    std::optional<Piece> next;  // the next page begins after this
+};
+
 // The stored form of a record, keyed by kind, node and word. The headers in metad/namespace/records
 // give the meaning of the columns for each kind.
 struct DirectiveRow {
@@ -137,7 +149,7 @@ struct ChunkRow {
     uint64_t origin_to = 0;
     uint64_t kept = 0;    // about its length when it was shared: for when its owner has let it go
     uint64_t length = 0;  // bytes of it below its owner's committed size (0: not visible yet)
-    InodeId last_owner;   // also if it has let the chunk go: its policy counts
+    InodeId last_owner;   // also if it has let the chunk go
     std::optional<StripeRow> stripe;  // if it is coded
     // The first ancestor of a copy-on-write chunk; else 0. Its replicas salt checksums with it.
     ChunkId family = {};
@@ -203,7 +215,7 @@ struct Totals {
 struct Sums {
     uint64_t files = 0;  // all that is no directory
     uint64_t dirs = 0;
-    uint64_t bytes = 0;  // lengths of regular files
+    uint64_t bytes = 0;  // lengths of regular files, with the space reserved beyond them
 
     uint64_t inodes() const { return files + dirs; }
     Sums operator+(const Sums& more) const {

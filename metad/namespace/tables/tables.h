@@ -4,6 +4,7 @@
 // kCreateStatements and kDigestOrder name every table once; a new table goes into both. The former
 // are the format of the database, with what the headers of the tables say of packed columns, and
 // the checksums of page_sums.h. Its file says application_id "LUME" and user_version Db::kRevision.
+// The tables that a cluster format adds are in late_tables.h and kLateOrder instead.
 // single-thread: the metad loop.
 #pragma once
 
@@ -130,6 +131,13 @@ inline constexpr TableOrder kIndexOrder[] = {
     {"trash INDEXED BY trash_name", "parent, name, entry"},
 };
 
+inline constexpr TableOrder kLateOrder[] = {
+    {"chunk_user", "chunk, ino, idx"},
+    {"orphan_holder", "ino, session"},
+    {"orphan_quota", "ino, level"},
+    {"young_trash", "entry"},
+};
+
 // Tables is large on purpose: it has one field for each table of the database.
 struct Tables {
     explicit Tables(Db& database)
@@ -138,16 +146,16 @@ struct Tables {
           snapshots(db),
           history(db, state, snapshots, inodes),
           past(db),
-          tree(db, inodes),
+          tree(db, inodes, holds),
           rules(db, inodes),
-          trash(db),
+          trash(db, late),
           inodes(db, history, tree),
           inline_data(db, history),
           orphans(db),
           growers(db),
           dentries(db, history),
           xattrs(db, history),
-          map(db),
+          map(db, chunk_users),
           stripes(db),
           chunks(db, state.totals, stripes),
           garbage(db, state.totals),
@@ -164,7 +172,7 @@ struct Tables {
     // nothing after an error of the database, which explains it.
     void complain(std::string sentence);
     // Rows changed so far. The history may have kept a copy of each besides.
-    uint64_t changes() const { return db.changes() - history.changes(); }
+    uint64_t changes() const { return db.changes() - history.changes() - late.changes(); }
     void write_memory();  // the state row and the sums, before a commit
 
     Db& db;
@@ -172,6 +180,9 @@ struct Tables {
     std::vector<std::string> complaints;  // since the start, not too many
     std::set<ChunkId> truncated;          // see FileReads::take_truncated()
     QuotaWatch quota_watch;
+    LateTables late{db};
+    ChunkUserTable chunk_users{late};
+    HoldTable holds{late};
     StateTable state_row;
     SnapshotTable snapshots;
     History history;

@@ -10,9 +10,10 @@ constexpr uint64_t kAllCounted = INT64_MAX;
 
 }  // namespace
 
-TreeTable::TreeTable(Db& db, InodeTable& inodes)
+TreeTable::TreeTable(Db& db, InodeTable& inodes, HoldTable& holds)
     : db_(db),
       inodes_(inodes),
+      holds_(holds),
       select_(db, "SELECT files, dirs, bytes FROM tree WHERE ino=?1"),
       replace_(db, "INSERT OR REPLACE INTO tree VALUES(?1,?2,?3,?4)"),
       delete_(db, "DELETE FROM tree WHERE ino=?1"),
@@ -24,7 +25,15 @@ TreeTable::TreeTable(Db& db, InodeTable& inodes)
 Sums TreeTable::own(const InodeRow& row) {
     if (row.has(InodeFlags::kRecoveryCopy))
         return {1, 0, std::min(row.size, row.blocks * kBlockSize)};
-    return row.is_dir() ? Sums{0, 1, 0} : Sums{1, 0, row.is_regular() ? row.size : 0};
+    return row.is_dir() ? Sums{0, 1, 0} : Sums{1, 0, row.is_regular() ? row.charged_size() : 0};
+}
+
+Sums TreeTable::while_held(const InodeRow& row) {
+    return {.bytes = row.has(InodeFlags::kHeld) ? own(row).bytes : 0};
+}
+
+Sums TreeTable::for_owners(const InodeRow& row) {
+    return row.nlink != 0 ? own(row) : while_held(row);
 }
 
 // [72 charged without a name]
@@ -45,6 +54,11 @@ Sums TreeTable::below(InodeId dir) {
     return stored(dir);
 }
 
+Sums TreeTable::quota_usage(InodeId account) {
+    const Sums sums = below(account);
+    return Owner::is_account(account) ? sums : sums + stored(unlinked_account(account));
+}
+
 Sums TreeTable::with_all_below(const InodeRow& row) {
     return row.is_dir() ? own(row) + below(row.ino) : own(row);
 }
@@ -52,6 +66,7 @@ Sums TreeTable::with_all_below(const InodeRow& row) {
 // A directory that moves takes its stored sums along. Changes noted below it go up the new way.
 void TreeTable::charge(const InodeRow* before, const InodeRow* after) {
     if ((before ? before : after)->ino.value < counted_below_) charge_owners(before, after);
+    charge_held(before, after);
     const std::optional<InodeId> from = before ? account_of(*before) : std::nullopt;
     const std::optional<InodeId> to = after ? account_of(*after) : std::nullopt;
     if (from == to && (!from || own(*before) == own(*after))) return;
@@ -69,16 +84,26 @@ void TreeTable::charge(const InodeRow* before, const InodeRow* after) {
 }
 
 void TreeTable::charge_owners(const InodeRow* before, const InodeRow* after) {
-    if (before && before->nlink == 0) before = nullptr;
-    if (after && after->nlink == 0) after = nullptr;
-    if (before && after && before->uid == after->uid && before->gid == after->gid &&
-        own(*before) == own(*after))
+    const Sums was = before ? for_owners(*before) : Sums();
+    const Sums now = after ? for_owners(*after) : Sums();
+    if (before && after && before->uid == after->uid && before->gid == after->gid && was == now)
         return;
-    if (before) {
-        for (InodeId owner : Owner::accounts(before->uid, before->gid)) add(owner, -own(*before));
+    if (before && was != Sums()) {
+        for (InodeId owner : Owner::accounts(before->uid, before->gid)) add(owner, -was);
     }
-    if (after) {
-        for (InodeId owner : Owner::accounts(after->uid, after->gid)) add(owner, own(*after));
+    if (after && now != Sums()) {
+        for (InodeId owner : Owner::accounts(after->uid, after->gid)) add(owner, now);
+    }
+}
+
+void TreeTable::charge_held(const InodeRow* before, const InodeRow* after) {
+    const Sums more =
+        (after ? while_held(*after) : Sums()) + -(before ? while_held(*before) : Sums());
+    if (more == Sums()) return;
+    for (const InodeId dir : holds_.quota_dirs((before ? before : after)->ino)) {
+        const Sums now = stored(unlinked_account(dir)) + more;
+        unwritten_[unlinked_account(dir)] = now;
+        charged_.insert(dir);
     }
 }
 

@@ -8,6 +8,9 @@
 // The table also has the usage of each user and group (owner.h). An inode is charged to both while
 // it has a name, provided that the count has passed its number. The count advances in bounded
 // steps and is stored with the sums, so each inode is charged once, whatever changes meanwhile.
+//
+// The bytes of a held orphan (metad/namespace/orphans.h) count for its owners, and in a separate
+// account of each of its quota directories. Those accounts are not carried up.
 // single-thread: the metad loop.
 #pragma once
 
@@ -16,12 +19,15 @@
 #include <set>
 #include <utility>
 
+#include "metad/namespace/tables/hold_table.h"
 #include "metad/namespace/tables/inode_table.h"
 #include "metad/namespace/tables/owner.h"
 
 namespace lumeofs::metad {
 
 inline constexpr InodeId kTrashAccount{0};
+inline constexpr uint64_t kUnlinkedBit = uint64_t{1} << 62;  // no inode number has it
+constexpr InodeId unlinked_account(InodeId dir) { return InodeId{dir.value | kUnlinkedBit}; }
 
 class TreeTable {
 public:
@@ -30,11 +36,14 @@ public:
     // One step of the count reads this many inodes, and stops early at this many owners.
     static constexpr uint32_t kInodesPerCount = 1'000;
     static constexpr uint32_t kOwnersPerCount = 200;
-    TreeTable(Db& db, InodeTable& inodes);
+    TreeTable(Db& db, InodeTable& inodes, HoldTable& holds);
 
-    Sums below(InodeId dir);  // or of an owner's account
+    Sums below(InodeId dir);            // or of an owner's account
+    Sums quota_usage(InodeId account);  // with the held orphans
     Sums with_all_below(const InodeRow& row);
     static Sums own(const InodeRow& row);
+    static Sums while_held(const InodeRow& row);  // zero unless it is a held orphan
+    static Sums for_owners(const InodeRow& row);
     static std::optional<InodeId> account_of(const InodeRow& row);
 
     // Before a row changes; null: it is not there yet, or any more.
@@ -51,12 +60,14 @@ public:
 
 private:
     void charge_owners(const InodeRow* before, const InodeRow* after);
+    void charge_held(const InodeRow* before, const InodeRow* after);
     void add(InodeId dir, const Sums& more);
     void carry_up();
     Sums stored(InodeId dir);
 
     Db& db_;
     InodeTable& inodes_;
+    HoldTable& holds_;
     Statement select_;
     Statement replace_;
     Statement delete_;

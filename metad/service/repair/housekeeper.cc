@@ -12,9 +12,6 @@ namespace lumeofs::metad {
 namespace {
 
 constexpr uint32_t kRowsLookedAt = 500;  // in one turn of one duty
-constexpr uint32_t kOrphansLookedAt = 4'000;
-constexpr uint32_t kOrphansPerCommand = 256;
-constexpr Nanos kOrphanGrace = kSecond;
 constexpr uint32_t kChunksPerBeat = 64;
 constexpr uint32_t kChunksPerStep = 200;  // their changes fit into one command
 constexpr Nanos kSoughtAt = 5 * kSecond;  // one node, by the primary of a lost chunk
@@ -29,7 +26,6 @@ bool holds(const std::vector<NodeId>& nodes, NodeId node) {
 void Housekeeper::tick() {
     trash_.tick(!recovery_.is_running());
     if (recovery_.is_running()) return;
-    free_orphans();
     clean_up();
     follow_directives();
     take_out();
@@ -38,48 +34,6 @@ void Housekeeper::tick() {
 
 void Housekeeper::joined() {
     if (!recovery_.is_running()) repair(false);
-}
-
-// Not at once: who has just looked a name up that a rename has replaced may be about to open it,
-// and must find what it has looked up. A client that comes while it is being freed waits, and finds
-// it gone.
-void Housekeeper::free_orphans() {
-    if (orphans_running_) return;
-    const Nanos now = leader_.loop.now();
-    const InodeId first = orphan_cursor_;
-    const auto page = leader_.state.orphans(first, kOrphansLookedAt);
-    const bool last = page.size() < kOrphansLookedAt;
-    orphan_cursor_ = last ? InodeId{} : page.back();
-    std::map<InodeId, Nanos> unused;
-    wire::ApplyFreeOrphansT command;
-    for (InodeId ino : page) {
-        if (leader_.leases.is_open(ino)) continue;
-        const auto known = unused_orphans_.find(ino);
-        const Nanos since = known == unused_orphans_.end() ? now : known->second;
-        unused.emplace(ino, since);
-        if (now - since < kOrphanGrace || command.inodes.size() >= kOrphansPerCommand) continue;
-        command.inodes.push_back(ino.value);
-    }
-    unused_orphans_.erase(unused_orphans_.upper_bound(first),
-                          last ? unused_orphans_.end() : unused_orphans_.upper_bound(page.back()));
-    unused_orphans_.merge(unused);
-    if (command.inodes.empty()) return;
-    orphans_running_ = true;
-    const std::vector<uint64_t> freed = command.inodes;
-    for (uint64_t ino : freed) leader_.leases.block(InodeId{ino});
-    wire::CommandOpUnion op;
-    op.Set(std::move(command));
-    leader_.propose(std::move(op), [this, first, freed](const Result<wire::MetaReplyT>& reply) {
-        orphans_running_ = false;
-        if (reply.code() == Errc::not_leader) return;  // another one may free them yet
-        for (uint64_t ino : freed) leader_.leases.unblock(InodeId{ino}, leader_.loop.now());
-        if (!reply) return;
-        for (uint64_t ino : freed) {
-            if (!leader_.state.directory_of(InodeId{ino})) leader_.readers.forget(InodeId{ino});
-        }
-        orphan_cursor_ = first;
-        free_orphans();
-    });
 }
 
 void Housekeeper::clean_up() {

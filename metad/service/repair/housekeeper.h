@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-// Housekeeper: what the leader does on its own, a bounded bit every beat: frees unlinked files that
-// nobody has open, cuts tails, works through clean-ups, and repairs: promotes where the primary is
+// Housekeeper: what the leader does on its own, a bounded bit every beat:
+// cuts tails, works through clean-ups, and repairs: promotes where the primary is
 // gone, fills new or returning replicas (first for programs that wait, then fewest copies), gives
 // up on joiners that died, moves replicas away from nodes that stay offline. Garbage is handed out
 // with heartbeats (node_service). The rate that repair leaves goes to the moves that
@@ -41,7 +41,6 @@ private:
         Nanos since = 0;
         std::map<NodeId, Nanos> asked;
     };
-    void free_orphans();
     void clean_up();
     void follow_directives();
     void repair(bool beat);
@@ -65,9 +64,6 @@ private:
     ConfigService& configs_;
     const SessionRecovery& recovery_;
     Mover mover_;
-    bool orphans_running_ = false;
-    std::map<InodeId, Nanos> unused_orphans_;  // not open since then, as far as we have looked
-    InodeId orphan_cursor_;
     bool cleanup_running_ = false;
     TrashKeeper trash_{leader_};
     CutAnnouncer cuts_{leader_, configs_};

@@ -24,7 +24,7 @@ constexpr int kLastChunkWaits = 24;      // times as long, up to a day
 
 void Planner::go_on() {
     growth_.go_on();
-    if (!scan_.is_mid_pass() && leader_.loop.now() >= next_pass_) {
+    if (!is_mid_pass_ && leader_.loop.now() >= next_pass_) {
         const bool has_policies = leader_.state.has_policies();
         // Stripes outlive their policy, and a new leader must count them once.
         if (!fewest_ && !has_policies) {
@@ -32,7 +32,7 @@ void Planner::go_on() {
             if (!is_pass_due_) fewest_ = kMaxReplicas;
         }
         if (std::exchange(is_pass_due_, has_policies) || has_policies) read_page();
-    } else if (scan_.is_mid_pass()) {
+    } else if (is_mid_pass_) {
         read_page();
     }
     begin_jobs();
@@ -81,6 +81,8 @@ void Planner::read_page() {
     size_t relatives_read = 0;
     for (const ChunkRow& row : page.rows) {
         if (relatives_read >= kPlannedPerPage) break;
+        if (!row.is_coded() && !policies_.refresh(row)) break;
+        relatives_read += row.references - 1;
         scan_.advance_to(row.id);
         fewest_of_this_pass_ = std::min<size_t>(fewest_of_this_pass_, row.copies_wanted());
         const std::optional<Policy> policy = policy_of(row);
@@ -108,8 +110,9 @@ void Planner::read_page() {
     if (!command.chunks.empty()) {
         propose(leader_, std::move(command), [this](bool) { is_pass_due_ = true; });
     }
-    if (page.ends_pass && scan_.has_passed(page.last_id)) scan_.restart();
-    if (scan_.is_mid_pass()) return;
+    is_mid_pass_ = !page.ends_pass || !scan_.has_passed(page.last_id);
+    if (is_mid_pass_) return;
+    scan_.restart();
     families_.clear();
     waiting_ = std::exchange(of_this_pass_, {});
     fewest_ = std::exchange(fewest_of_this_pass_, kMaxReplicas);
@@ -119,11 +122,12 @@ void Planner::read_page() {
 // Nothing: the chunk stays as it is.
 std::optional<Policy> Planner::policy_of(const ChunkRow& row) const {
     if (row.is_coded()) return std::nullopt;
-    if (leader_.state.inode(row.last_owner)) return leader_.state.policy_of(row.last_owner);
+    if (const auto own = policies_.of(row)) return own->policy;
     // Its file is gone. It is coded with its relatives, since it would keep their replicas' space.
     for (const ChunkRow& other : newest_in_family(leader_, row)) {
-        if (!leader_.state.inode(other.last_owner)) continue;
-        Policy policy = leader_.state.policy_of(other.last_owner);
+        const auto theirs = policies_.of(other);
+        if (!theirs) continue;
+        Policy policy = theirs->policy;
         policy.replicas = row.wanted;
         if (policy.is_coded()) return policy;
     }
@@ -138,9 +142,8 @@ Planner::FamilyState Planner::family_state(const ChunkRow& row,
     FamilyState state{row.id};
     for (const ChunkRow& other : relatives) {
         if (other.is_coded() || !is_to_be_coded(other, policy)) continue;
-        const bool has_own =
-            other.last_owner != row.last_owner && leader_.state.inode(other.last_owner);
-        const Policy own = has_own ? leader_.state.policy_of(other.last_owner) : policy;
+        const auto theirs = policies_.of(other);
+        const Policy own = theirs ? theirs->policy : policy;
         const bool is_alike = own.k == policy.k && own.m == policy.m;
         state.waits_for = is_alike ? waits_for(other, own, nodes) : kClones;
         if (state.waits_for != kTurn) break;
@@ -167,15 +170,13 @@ std::vector<Candidate> Planner::roomy_nodes() const {
 // not to go to and fro [42].
 bool Planner::is_cold(const ChunkRow& row, const Policy& policy) const {
     if (planted_bug("chunkd.encodes_unsealed")) return true;  // else it seldom meets a writer
-    const auto attr = leader_.state.inode(row.last_owner);
-    if (!attr) return true;
-    if (leader_.leases.written_by_other({}, row.last_owner) ||
-        leader_.state.grower(row.last_owner)) {
-        return false;
-    }
+    const auto files = policies_.of(row);
+    if (!files) return true;
+    const InodeId newest = files->newest_file;
+    if (leader_.leases.written_by_other({}, newest) || leader_.state.grower(newest)) return false;
     const bool is_end = row.length < kChunkSize && policy.cold < kDay;
     const Nanos cold = is_end ? std::min(kLastChunkWaits * policy.cold, kDay) : policy.cold;
-    return std::max(leader_.loop.wall_now(), leader_.state.last_now_ns()) - attr->ctime_ns >= cold;
+    return std::max(leader_.loop.wall_now(), leader_.state.last_now_ns()) - files->changed >= cold;
 }
 
 // After the swap nobody tells a node that it was taken out, so each must know it before [3].

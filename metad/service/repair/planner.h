@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-// Planner: makes chunks follow the policy of their owner. While any policy is set it goes round the
+// Planner: makes chunks follow the policy of their files. While any policy is set it goes round the
 // chunk table, a page at a time, and once more after the last one was removed.
 //
 // `replica:N` changes how many copies a chunk wants; repair and the mover do the rest. `ec:K+M`
@@ -79,8 +79,10 @@ private:
 
     Leader& leader_;
     ConfigService& configs_;
-    ReplicaGrowth growth_{leader_};
+    ChunkPolicies policies_{leader_.state};
+    ReplicaGrowth growth_{leader_, policies_};
     bool is_pass_due_ = false;
+    bool is_mid_pass_ = false;  // also while the files of the first chunk are read
     Nanos next_pass_ = 0;
     ChunkScan scan_;
     Waiting waiting_, of_this_pass_;

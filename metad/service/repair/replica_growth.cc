@@ -55,16 +55,15 @@ void ReplicaGrowth::change(uint32_t replicas, uint32_t least) {
 }
 
 // True at the end of the table. A page is left when nothing of it is to be changed. A chunk that
-// only a snapshot or a clone keeps has no owner, so its policy is unknown and it loses no replica.
+// only a snapshot or the trash keeps has no file, so its policy is unknown and it loses no replica.
 bool ReplicaGrowth::adjust_page() {
     const auto page = scan_.all(leader_.state, kGrownPerPage);
     wire::ApplyWantedT command;
     for (const ChunkRow& row : page.rows) {
         if (row.is_coded() || row.wanted == usual_) continue;
-        const bool is_owned = leader_.state.inode(row.last_owner).has_value();
+        const auto files = policies_.of(row);
         const uint32_t wanted =
-            is_owned ? std::max(leader_.state.policy_of(row.last_owner).replicas, floor_)
-                     : std::max(row.wanted, usual_);
+            files ? std::max(files->policy.replicas, floor_) : std::max(row.wanted, usual_);
         if (wanted == row.wanted) continue;
         command.chunks.push_back(row.id.value);
         command.wanted.push_back(wanted);

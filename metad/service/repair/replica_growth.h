@@ -13,12 +13,14 @@
 
 #include "metad/service/leader/chunk_scan.h"
 #include "metad/service/leader/leader.h"
+#include "metad/service/repair/chunk_policies.h"
 
 namespace lumeofs::metad {
 
 class ReplicaGrowth {
 public:
-    explicit ReplicaGrowth(Leader& leader) : leader_(leader) {}
+    ReplicaGrowth(Leader& leader, const ChunkPolicies& policies)
+        : leader_(leader), policies_(policies) {}
 
     void go_on();  // often
     // Every chunk is to want at least so many replicas, whatever its policy says.
@@ -30,6 +32,7 @@ private:
     bool has_chunk_below(uint32_t members) const;
 
     Leader& leader_;
+    const ChunkPolicies& policies_;
     bool is_proposing_ = false;
     uint32_t usual_ = 0, floor_ = 0;  // the numbers of the current pass
     bool has_passed_ = false;

@@ -56,7 +56,8 @@ void Spreader::step(const Move& move, bool may_move) {
         if (has_surplus) has_changed_ = true;
         if (!has_surplus && domains_.improvement(row.holders(), online, row.index)) {
             const auto better = domains_.improvement(row.holders(), targets, row.index);
-            if (better && (row.owner || is_unlimited_) && !move(row, better->first, better->second))
+            if (better && (is_unlimited_ || leader_.state.user_of(row).ino) &&
+                !move(row, better->first, better->second))
                 return;
             if (leader_.pace.under_way().contains(row.stripe ? row.stripe->id : row.id))
                 has_changed_ = true;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 #include "metad/service/repair/trash_keeper.h"
 
+#include "common/base/inode_flags.h"
 #include "common/base/log.h"
 #include "common/base/words.h"
 #include "metad/service/leader/cluster_space.h"
@@ -12,7 +13,9 @@ constexpr uint64_t kFreePercentBeforeTrash = 5;
 constexpr uint64_t kDatabaseBytesPerInode = 512;
 constexpr uint64_t kPurgedPerBeat = 2'000;
 
-bool is_purge(const wire::ApplyCleanupT& op) { return op.trash_bytes >= 0 || op.trash_before != 0; }
+bool is_purge(const wire::ApplyCleanupT& op) {
+    return op.trash_bytes >= 0 || op.trash_before != 0 || op.young_before != 0;
+}
 
 }  // namespace
 
@@ -21,6 +24,7 @@ void TrashKeeper::tick(bool may_purge) {
     if (leader_.loop.now() - purged_at_ > kDay) leader_.pressure.purged_inodes = 0;
     if (!may_purge || is_purge(next_cleanup())) return;
     inodes_ = leader_.state.in_trash().inodes();
+    is_only_young_ = true;
     relieve_chunkds();
     relieve_metads();
 }
@@ -28,17 +32,33 @@ void TrashKeeper::tick(bool may_purge) {
 wire::ApplyCleanupT TrashKeeper::next_cleanup() {
     if (is_purge(early_)) {
         const Sums held = leader_.state.in_trash();
-        leader_.pressure.purged_inodes += inodes_ - std::min(inodes_, held.inodes());
+        if (!is_only_young_) {
+            leader_.pressure.purged_inodes += inodes_ - std::min(inodes_, held.inodes());
+            purged_at_ = leader_.loop.now();
+        }
         inodes_ = held.inodes();
-        purged_at_ = leader_.loop.now();
         leader_.pressure.requested = false;
         leader_.pressure.freeing.reset();
         if (held.bytes <= static_cast<uint64_t>(early_.trash_bytes)) early_.trash_bytes = -1;
         if (leader_.state.trash_before(early_.trash_before, 1).empty()) early_.trash_before = 0;
+        if (leader_.state.young_trash(early_.young_before, 1).empty()) early_.young_before = 0;
     }
     wire::ApplyCleanupT op = early_;
     if (leader_.format().has(Feature::trash_clock)) op.trash_time_ns = clock_.now();
     return op;
+}
+
+// A lower bound.
+uint64_t TrashKeeper::young_bytes(uint64_t enough) const {
+    uint64_t bytes = 0;
+    std::set<InodeId> seen;
+    for (const TrashRow& entry : leader_.state.young_trash(INT64_MAX, kPurgedPerBeat)) {
+        const auto file = leader_.state.any_inode(entry.ino);
+        if (file && (file->flags & InodeFlags::kTrashed) != 0 && seen.insert(entry.ino).second)
+            bytes += std::max(file->size, file->reserved_end);
+        if (bytes >= enough) break;
+    }
+    return bytes;
 }
 
 void TrashKeeper::relieve_chunkds() {
@@ -55,9 +75,14 @@ void TrashKeeper::relieve_chunkds() {
     if (is_requested) lacking = std::max({lacking, wanted / 5, kChunkSize});
     lacking = std::min(lacking, held);
     if (lacking == 0 || awaits_freed_space(leader_)) return;
+    // Young files get a round of their own, unless a trickle of them would stall the purge.
+    const uint64_t young = young_bytes(lacking);
+    is_only_young_ = young > lacking / 4;
+    if (is_only_young_) lacking = std::min(lacking, young);
     LFS_LOG(warn,
-            "the chunkds are nearly full: purging the oldest {} of the trash",
-            size_text(lacking));
+            "the chunkds are nearly full: purging the oldest {} of the trash{}",
+            size_text(lacking),
+            is_only_young_ ? "'s young files" : "");
     early_.trash_bytes = static_cast<int64_t>(std::min<uint64_t>(held - lacking, INT64_MAX));
 }
 
@@ -78,6 +103,15 @@ void TrashKeeper::relieve_metads() {
     if (occupied <= lacking) return;
     const uint64_t count =
         std::min((lacking + margin) / (occupied / held.inodes()) + 1, kPurgedPerBeat);
+    const auto young = leader_.state.young_trash(INT64_MAX, static_cast<uint32_t>(count));
+    if (!young.empty()) {
+        LFS_LOG(warn,
+                "the metadata disks are full: purging {} from the trash",
+                count_text(young.size(), "young item"));
+        early_.young_before = young.back().entry + 1;
+        if (young.size() > count / 4) return;
+    }
+    is_only_young_ = false;
     const auto oldest = leader_.state.trash_after(0, static_cast<uint32_t>(count));
     if (oldest.empty()) return;
     LFS_LOG(warn,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 // Decides which trash entries the next clean-up purges: those that have expired, and the oldest
-// when the chunkds or the metads run out of space.
+// when the chunkds or the metads run out of space. The entries of young files go first, and
+// purging only those raises no warning.
 //
 // Sparse and shared files free less than their size, so an early purge proceeds in rounds. Each
 // waits until the chunkds have reported all earlier deletions, and then purges what still lacks.
@@ -21,11 +22,13 @@ public:
 private:
     void relieve_chunkds();
     void relieve_metads();
+    uint64_t young_bytes(uint64_t enough) const;
 
     Leader& leader_;
     TrashClock clock_;
     wire::ApplyCleanupT early_;  // the bounds of the purge in progress
     uint64_t inodes_ = 0;        // in the trash, at the last look during that purge
+    bool is_only_young_ = false;
     Nanos purged_at_ = 0;
 };
 

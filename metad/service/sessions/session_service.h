@@ -17,6 +17,7 @@
 #include "metad/service/sessions/directory_news.h"
 #include "metad/service/sessions/dormant_sessions.h"
 #include "metad/service/sessions/file_leases.h"
+#include "metad/service/sessions/orphan_keeper.h"
 
 namespace lumeofs::metad {
 
@@ -41,6 +42,7 @@ public:
     DormantSessions& dormant() { return dormant_; }
     const DormantSessions& dormant() const { return dormant_; }
     FileLeases& files() { return files_; }
+    OrphanKeeper& orphans() { return orphans_; }
     LockService& locks() { return locks_; }
     DirectoryNews& news() { return news_; }
     DirectoryLeases& directories() { return directories_; }
@@ -67,6 +69,7 @@ private:
                 const Answer& answer);
     void renew(LiveSession& session, const wire::RenewT& op, const Answer& answer);
     void acknowledge_recall(SessionId id, const wire::RecallAckT& ack);
+    void close_file(SessionId id, InodeId ino);
     void close_session(SessionId id, const Answer& answer);
     void dispatch(const std::shared_ptr<RpcPeer>& peer,
                   const wire::SessionRequestT& request,
@@ -87,6 +90,7 @@ private:
         locks_,
         fencing_,
         {.tick_sessions = [this] { tick(); }, .evict = [this](SessionId id) { evict(id, [] {}); }}};
+    OrphanKeeper orphans_{leader_, dormant_};
     FileLeases files_{leader_, locks_, memory_, gates_, directories_, hold_back_, fencing_};
 };
 

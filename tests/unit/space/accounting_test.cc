@@ -101,7 +101,7 @@ TEST_CASE_FIXTURE(SmallCluster, "scratch files neither fill the cluster nor purg
                     .is_ok());
     }
     cluster.run_for(10 * kSecond);
-    CHECK(in_trash() == 5);
+    CHECK(in_trash() - leader().state.young_trash(INT64_MAX, 100).size() == 5);
     CHECK(!warns());
 }
 
@@ -172,6 +172,59 @@ TEST_CASE_FIXTURE(SmallCluster,
     CHECK(client.fsync(file).is_ok());
     CHECK(*client.read(file, 0, 100'000) == pattern(1, 100'000));
     CHECK(*client.read(file, 100'000, 10'000) == pattern(3, 10'000));
+}
+
+TEST_CASE_FIXTURE(SmallCluster, "a copy follows its own policy after its original is removed") {
+    const InodeId original = client.written("original", pattern(1, 4 * kMiB));
+    const HandleId from = client.open(original, 0)->handle;
+    const Opened copy = *client.create("copy");
+    REQUIRE(client
+                .wait<uint64_t>([&](auto done) {
+                    client.vfs->copy_file_range({}, from, 0, copy.handle, 0, 4 * kMiB, done);
+                })
+                .is_ok());
+    for (const HandleId handle : {from, copy.handle}) REQUIRE(client.close(handle).is_ok());
+    REQUIRE(leader().state.chunk_at(original, 0)->references == 2);
+    REQUIRE(client.unlink(kRootInode, "original").is_ok());
+    const auto chunk_under = [&](std::string_view policy) {
+        REQUIRE(client.set_xattr(copy.attr.ino, "lumeofs.policy", {policy.begin(), policy.end()})
+                    .is_ok());
+        cluster.run_for(20 * kSecond);
+        return *leader().state.chunk_at(copy.attr.ino, 0);
+    };
+    CHECK(chunk_under("replica:2").members.size() == 2);
+    CHECK(chunk_under("ec:2+1,cold=0s").is_coded());
+    CHECK(cluster.admin({"GET", "/chunks"}).json.indented().find("/copy") != std::string::npos);
+}
+
+TEST_CASE("reservations on nearly equal, nearly full chunkds end with ENOSPC") {
+    const char* seeds = std::getenv("LUMEO_SEEDS");
+    for (uint64_t seed = 1; seed <= (seeds ? std::strtoull(seeds, nullptr, 10) : 2); ++seed) {
+        CAPTURE(seed);
+        Prng random(seed);
+        SmallCluster small;
+        const auto space = [&] { return random.between(126, 132) + 64 * random.below(2); };
+        small.leave({space(), space(), space()});
+        for (int i = 0, refused = 0; refused < 3; ++i) {
+            const Nanos began = small.cluster.now();
+            const Status status = small.allocate(std::to_string(i), 64);
+            REQUIRE((status.is_ok() || status.code() == Errc::nospc));
+            REQUIRE(small.cluster.now() - began < 30 * kSecond);
+            refused += status.is_ok() ? 0 : 1;
+        }
+    }
+}
+
+TEST_CASE_FIXTURE(SmallCluster, "a restore does not follow temporary files to earlier deletions") {
+    fill_trash(1, 100);
+    for (const char* name : {"a", "b", "c"}) {
+        cluster.run_for(40 * kSecond);
+        REQUIRE(client.file(kRootInode, name, 10'000).is_ok());
+        REQUIRE(client.unlink(kRootInode, name).is_ok());
+    }
+    REQUIRE(cluster.admin({"POST", "/trash/restore", {{"path", "/"}}}).is_ok());
+    CHECK(client.lookup("c")->size == 10'000);
+    CHECK(!client.lookup("0"));
 }
 
 TEST_CASE("runaway nesting of directories ends with an error, and loses nothing") {

@@ -56,6 +56,29 @@ TEST_CASE("the trash keeps a file whose previous version was renamed to a backup
     }
 }
 
+TEST_CASE("format 3 keeps young files in the trash, and purges them first") {
+    InFormat fs(3);
+    fs.big_file(kRoot, "old", 100);
+    fs.clock += kMinute;
+    const uint64_t dir = fs.dir(kRoot, "dir");
+    fs.rename(kRoot, "old", dir, "old");
+    fs.unlink(dir, "old");
+    fs.rmdir(kRoot, "dir");
+    for (int i = 0; i < 3; ++i) {
+        fs.big_file(kRoot, "young", 100);
+        fs.unlink(kRoot, "young");
+    }
+    REQUIRE(fs.trash().size() == 5);
+    CHECK_ERRC(fs.restore(fs.trash().front()), ok);
+    wire::ApplyCleanupT purge;
+    SUBCASE("for the chunkds") { purge.trash_bytes = 100; }
+    SUBCASE("for the metads") { purge.young_before = INT64_MAX; }
+    fs.command(purge);
+    REQUIRE(fs.trash().size() == 2);
+    CHECK(fs.trash().front().name == "dir");
+    CHECK(fs.trash().back().name == "old");
+}
+
 TEST_CASE("a mount cannot purge a directory before its former contents") {
     for (const uint64_t format : {1U, 2U}) {
         InFormat fs(format);

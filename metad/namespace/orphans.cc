@@ -1,0 +1,92 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/namespace/orphans.h"
+
+#include "metad/namespace/file_data.h"
+#include "metad/namespace/mirror_state.h"
+#include "metad/namespace/replies.h"
+
+namespace lumeofs::metad {
+namespace {
+
+bool records_holds(Tables& t) { return t.late.exist() && t.format().has(Feature::orphan_holders); }
+
+void record_holds(Tables& t, InodeRow& row, const std::vector<SessionId>& holders) {
+    if (!records_holds(t)) return;
+    uint32_t level = 0;
+    for (const RuleRow& rule : t.rules.quotas_over(row.parent))
+        t.holds.add_quota_dir(row.ino, level++, rule.ino);
+    for (const SessionId session : holders) t.holds.add_holder(row.ino, session);
+    if (!holders.empty()) row.flags |= InodeFlags::kHeld;
+}
+
+void store_held(Tables& t, InodeId ino, bool is_held) {
+    std::optional<InodeRow> row = t.inodes.load_any(ino);
+    if (!row || row->has(InodeFlags::kHeld) == is_held) return;
+    row->flags ^= InodeFlags::kHeld;
+    t.inodes.update(*row);
+}
+
+bool has_rows_left(const OpContext& ctx) {
+    return ctx.rows_used() + kRowsPerFreeMax <= kMaxRowsPerCommand;
+}
+
+void change_holds(OpContext& ctx, const std::vector<wire::OrphanHold>& holds, bool begin) {
+    Tables& t = ctx.t;
+    for (const wire::OrphanHold& hold : holds) {
+        const InodeId ino{hold.ino()};
+        const SessionId session{hold.session()};
+        if (!has_rows_left(ctx) || !t.orphans.contains(ino)) continue;
+        begin ? t.holds.add_holder(ino, session) : t.holds.remove_holder(ino, session);
+        store_held(t, ino, begin || !t.holds.holders(ino).empty());
+    }
+}
+
+}  // namespace
+
+void orphan_unlinked(OpContext& ctx, InodeRow& row) {
+    ctx.t.orphans.insert(row.ino);
+    if (ctx.logged) return record_holds(ctx.t, row, {ctx.session});
+    std::vector<SessionId> holders;
+    for (const wire::OrphanHold& hold : ctx.command->holds) {
+        if (hold.ino() == row.ino.value) holders.emplace_back(hold.session());
+    }
+    record_holds(ctx.t, row, holders);
+}
+
+void orphan_created(OpContext& ctx, InodeRow& row) {
+    ctx.t.orphans.insert(row.ino);
+    // A mirror's scratch files must not fill the quota of the root directory.
+    if (ctx.t.rules.has_quotas() && load_mirror(ctx.t).holder == ctx.session.value) return;
+    record_holds(ctx.t, row, {ctx.session});
+}
+
+void end_orphan(Tables& t, InodeRow& row) {
+    store_held(t, row.ino, false);  // while its quotas are still recorded
+    row.flags &= ~InodeFlags::kHeld;
+    t.holds.remove_all(row.ino);
+    t.orphans.remove(row.ino);
+}
+
+Reply free_orphans(OpContext& ctx, const wire::ApplyFreeOrphansT& op) {
+    if (records_holds(ctx.t)) {
+        change_holds(ctx, op.opened, true);
+        change_holds(ctx, op.closed, false);
+    }
+    uint64_t freed = 0;
+    for (const uint64_t ino : op.inodes) {
+        if (!has_rows_left(ctx)) break;
+        if (!ctx.t.orphans.contains(InodeId{ino})) continue;
+        std::optional<InodeRow> row = ctx.t.inodes.load(InodeId{ino});
+        if (!row) {
+            ctx.t.orphans.remove(InodeId{ino});
+            ctx.t.complain("an orphan without an inode");
+            continue;
+        }
+        end_orphan(ctx.t, *row);
+        free_inode(ctx, *row);
+        ++freed;
+    }
+    return reply_changes(freed);
+}
+
+}  // namespace lumeofs::metad

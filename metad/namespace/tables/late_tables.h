@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+// LateTables: the tables of cluster format 3. The command that sets this format creates them, so
+// the previous release can open the database until then.
+//
+// Their rows are index entries of other rows, and do not count towards kMaxRowsPerCommand.
+// single-thread: the metad loop.
+#pragma once
+
+#include <map>
+#include <string_view>
+
+#include "metad/namespace/sqlite/db.h"
+
+namespace lumeofs::metad {
+
+class LateTables {
+public:
+    static constexpr const char* kCreate =
+        "CREATE TABLE chunk_user(chunk INTEGER, ino INTEGER, idx INTEGER,"
+        " PRIMARY KEY(chunk, ino, idx)) WITHOUT ROWID;"
+        "CREATE TABLE orphan_holder(ino INTEGER, session INTEGER,"
+        " PRIMARY KEY(ino, session)) WITHOUT ROWID;"
+        "CREATE TABLE orphan_quota(ino INTEGER, level INTEGER, dir INTEGER,"
+        " PRIMARY KEY(ino, level)) WITHOUT ROWID;"
+        "CREATE TABLE young_trash(entry INTEGER PRIMARY KEY)";
+
+    explicit LateTables(Db& db)
+        : db_(db),
+          exist_(
+              Statement(db, "SELECT 1 FROM sqlite_master WHERE name='chunk_user'").start().next()) {
+    }
+
+    bool exist() const { return exist_; }
+    void create() {
+        db_.exec(kCreate);
+        exist_ = true;
+    }
+
+    // `sql` must be a literal. Both do nothing while the tables do not exist.
+    template <typename... Args>
+    void change(const char* sql, const Args&... args) {
+        if (!exist_) return;
+        const uint64_t before = db_.changes();
+        prepared(sql).run(args...);
+        changes_ += db_.changes() - before;
+    }
+    template <typename OnRow, typename... Args>
+    void select(const char* sql, const OnRow& on_row, const Args&... args) {
+        if (!exist_) return;
+        for (Statement::Cursor row = prepared(sql).start(args...); row.next();) on_row(row);
+    }
+    uint64_t changes() const { return changes_; }
+
+private:
+    Statement& prepared(const char* sql) {
+        return prepared_.try_emplace(sql, db_, sql).first->second;
+    }
+
+    Db& db_;
+    bool exist_;
+    uint64_t changes_ = 0;
+    std::map<std::string_view, Statement> prepared_;
+};
+
+}  // namespace lumeofs::metad

@@ -1,0 +1,121 @@
+// SPDX-License-Identifier: Apache-2.0
+#include "metad/service/sessions/orphan_keeper.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/base/planted_bug.h"
+
+namespace lumeofs::metad {
+namespace {
+
+constexpr uint32_t kOrphansLookedAt = 4'000;
+constexpr uint32_t kOrphansPerCommand = 256;
+constexpr Nanos kOrphanGrace = kSecond;
+
+}  // namespace
+
+void OrphanKeeper::add_holds(InodeId ino, std::vector<wire::OrphanHold>* holds) const {
+    if (!leader_.state.records_holders()) return;
+    for (const SessionId id : leader_.leases.openers_of(ino))
+        holds->emplace_back(ino.value, id.value);
+}
+
+// A known session is parked only if its process seems dead, and has nothing open then.
+bool OrphanKeeper::may_have_open(SessionId id, InodeId ino) const {
+    const auto parked = dormant_.parked().find(id);
+    const LiveSession* session =
+        parked != dormant_.parked().end() ? &parked->second : leader_.sessions.find(id);
+    if (session == nullptr) return false;
+    if (planted_bug("metad.unknown_holds_end")) return leader_.leases.has_open(id, ino);
+    const bool has_declared = session->known && !session->outage.locks_unknown;
+    return !has_declared || leader_.leases.has_open(id, ino);
+}
+
+bool OrphanKeeper::compare_holds(InodeId ino, wire::ApplyFreeOrphansT* command) const {
+    if (!leader_.state.records_holders()) return false;
+    const std::vector<SessionId> holders = leader_.state.holders_of(ino);
+    bool is_held = false;
+    for (const SessionId id : holders) {
+        if (may_have_open(id, ino)) {
+            is_held = true;
+        } else if (command->closed.size() < kOrphansPerCommand) {
+            command->closed.emplace_back(ino.value, id.value);
+        }
+    }
+    for (const SessionId id : leader_.leases.openers_of(ino)) {
+        if (command->opened.size() < kOrphansPerCommand && may_have_open(id, ino) &&
+            !std::ranges::binary_search(holders, id))
+            command->opened.emplace_back(ino.value, id.value);
+    }
+    return is_held;
+}
+
+void OrphanKeeper::tick() {
+    if (is_proposing_) return;
+    const Nanos now = leader_.loop.now();
+    const InodeId after = cursor_;
+    const std::vector<InodeId> page = leader_.state.orphans(after, kOrphansLookedAt);
+    const bool is_last = page.size() < kOrphansLookedAt;
+    cursor_ = is_last ? InodeId{} : page.back();
+    std::map<InodeId, Nanos> unused;
+    wire::ApplyFreeOrphansT command;
+    for (const InodeId ino : page) {
+        if (compare_holds(ino, &command) || leader_.leases.is_open(ino)) continue;
+        const auto known = unused_since_.find(ino);
+        const Nanos since = known == unused_since_.end() ? now : known->second;
+        unused.emplace(ino, since);
+        if (now - since >= kOrphanGrace && command.inodes.size() < kOrphansPerCommand)
+            command.inodes.push_back(ino.value);
+    }
+    unused_since_.erase(unused_since_.upper_bound(after),
+                        is_last ? unused_since_.end() : unused_since_.upper_bound(page.back()));
+    unused_since_.merge(unused);
+    if (!command.inodes.empty() || !command.opened.empty() || !command.closed.empty())
+        propose(std::move(command), after);
+}
+
+// A client that opens a file while it is being freed waits, and finds it gone.
+void OrphanKeeper::propose(wire::ApplyFreeOrphansT command, InodeId page_after) {
+    is_proposing_ = true;
+    const std::vector<uint64_t> freed = command.inodes;
+    const bool has_more = !freed.empty() || std::max(command.opened.size(),
+                                                     command.closed.size()) == kOrphansPerCommand;
+    for (const uint64_t ino : freed) leader_.leases.block(InodeId{ino});
+    wire::CommandOpUnion op;
+    op.Set(std::move(command));
+    leader_.propose(std::move(op), [=, this](const Result<wire::MetaReplyT>& reply) {
+        is_proposing_ = false;
+        if (reply.code() == Errc::not_leader) return;  // another one may free them yet
+        for (const uint64_t ino : freed) leader_.leases.unblock(InodeId{ino}, leader_.loop.now());
+        if (!reply || !has_more) return;
+        for (const uint64_t ino : freed) {
+            if (!leader_.state.directory_of(InodeId{ino})) leader_.readers.forget(InodeId{ino});
+        }
+        cursor_ = page_after;
+        tick();
+    });
+}
+
+void OrphanKeeper::check_closed(SessionId id, InodeId ino) {
+    if (!leader_.state.counts_towards_quota(ino) || may_have_open(id, ino)) return;
+    wire::ApplyFreeOrphansT command;
+    command.closed.emplace_back(ino.value, id.value);
+    wire::CommandOpUnion op;
+    op.Set(std::move(command));
+    const uint64_t number = ++closes_;
+    closing_.try_emplace(number);
+    // If this fails, tick() repeats it.
+    leader_.propose(std::move(op), [this, number](const Result<wire::MetaReplyT>&) {
+        const auto done = closing_.extract(number);
+        for (const Task& go : done.mapped()) go();
+    });
+}
+
+bool OrphanKeeper::defers(const Task& go) {
+    if (closing_.empty()) return false;
+    closing_.rbegin()->second.push_back(go);
+    return true;
+}
+
+}  // namespace lumeofs::metad

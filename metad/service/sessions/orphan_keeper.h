@@ -1,0 +1,44 @@
+// SPDX-License-Identifier: Apache-2.0
+// OrphanKeeper: keeps the recorded holders of unlinked files equal to their openers, and frees the
+// files that have none (I35 in metad/namespace/orphans.h).
+//
+// A file is freed only after a second without openers: a client that has just looked up a name that
+// a rename replaced may be about to open it. Its quotas get the space back at the close.
+// single-thread: the metad loop.
+#pragma once
+
+#include <map>
+#include <vector>
+
+#include "metad/service/sessions/dormant_sessions.h"
+
+namespace lumeofs::metad {
+
+class OrphanKeeper {
+public:
+    OrphanKeeper(Leader& leader, const DormantSessions& dormant)
+        : leader_(leader), dormant_(dormant) {}
+
+    void tick();  // every beat, after the recovery of sessions
+    // For a command that may unlink the inode.
+    void add_holds(InodeId ino, std::vector<wire::OrphanHold>* holds) const;
+    // The session may have closed the inode. Later commands no longer find it charged to a quota.
+    void check_closed(SessionId id, InodeId ino);
+    // True if such a change is not applied yet; `go` is called when it is.
+    bool defers(const Task& go);
+
+private:
+    bool may_have_open(SessionId id, InodeId ino) const;
+    bool compare_holds(InodeId ino, wire::ApplyFreeOrphansT* command) const;  // true: it is held
+    void propose(wire::ApplyFreeOrphansT command, InodeId page_after);
+
+    Leader& leader_;
+    const DormantSessions& dormant_;
+    bool is_proposing_ = false;
+    InodeId cursor_;
+    std::map<InodeId, Nanos> unused_since_;
+    uint64_t closes_ = 0;
+    std::map<uint64_t, std::vector<Task>> closing_;  // in the order of the log, with their waiters
+};
+
+}  // namespace lumeofs::metad
