@@ -90,7 +90,8 @@ void Origin::begin(const RoundPtr& round) {
     if (!grant_->stripe && round->question.settled && !round->left.empty())
         holder = round->left.front();
     for (NodeId first : {host_.self(), last_good_, holder}) {
-        std::ranges::stable_partition(round->left, [first](NodeId one) { return one == first; });
+        std::stable_partition(
+            round->left.begin(), round->left.end(), [first](NodeId one) { return one == first; });
     }
     ask_next(round);
 }
