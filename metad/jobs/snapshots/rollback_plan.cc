@@ -53,7 +53,17 @@ bool RollbackPlan::is_untouched(InodeId ino) const {
 }
 
 bool RollbackPlan::keeps_directory(InodeId dir, InodeId past) const {
-    return dir == past || (!target.attr(dir) && !(is_in_tree(past) && is_untouched(past)));
+    return dir == past || (!target.attr(dir) && !(is_in_tree(past) && is_untouched(past)) &&
+                           can_stand_for(dir, past));
+}
+
+bool RollbackPlan::can_stand_for(InodeId dir, InodeId past) const {
+    if (dir == past) return true;
+    const auto now = live.attr(dir), then = target.attr(past);
+    if (!now || !then || now->uid != then->uid || now->gid != then->gid || now->mode != then->mode)
+        return false;
+    return ((now->flags | then->flags) & InodeFlags::kAcl) == 0 ||
+           live.xattrs(dir) == target.xattrs(past);
 }
 
 // The atime does not count: reading a file is no reason to rewrite it.

@@ -55,6 +55,9 @@ public:
 
     // The live directory `dir` stays in the place that `past` had.
     bool keeps_directory(InodeId dir, InodeId past) const;
+    // It is `past`, or has the same owners, mode and ACL. Users may have a directory open in any
+    // other, and would keep their access to the files that are restored below it.
+    bool can_stand_for(InodeId dir, InodeId past) const;
     bool is_new(InodeId ino) const { return !versions_.contains(ino) && !saved.attr(ino); }
 
 private:

@@ -135,7 +135,8 @@ void RollbackRun::remove_entries() {
         const auto then = frame.past ? plan_.target.child(frame.past, one.name) : std::nullopt;
         const bool is_last = pass_ == Pass::sweep;
         if (then && one.is_directory && S_ISDIR(then->mode) &&
-            (is_last || plan_.keeps_directory(one.ino, InodeId{then->ino})))
+            (is_last ? plan_.can_stand_for(one.ino, InodeId{then->ino})
+                     : plan_.keeps_directory(one.ino, InodeId{then->ino})))
             return stack_.push_back({.live = one.ino, .past = InodeId{then->ino}});
         if (then && (is_last || !one.is_directory)) continue;  // the second pass replaces it
         if (plan_.is_new(one.ino) || (!is_last && plan_.target.attr(one.ino))) continue;

@@ -120,6 +120,27 @@ TEST_CASE_FIXTURE(SnapshotCluster, "rollback: open and moved files keep their in
     CHECK(b.get("/top/.snap/then/small") == pattern(2, 50));
 }
 
+TEST_CASE_FIXTURE(SnapshotCluster, "rollback: files do not return into a more open directory") {
+    const auto make_tree = [this](uint32_t mode, uint32_t owner) {
+        for (const char* dir : {"/top/p", "/top/p/sub"}) REQUIRE(a.make_directory(dir).is_ok());
+        REQUIRE(a.set_mode(a.ino("/top/p"), mode, owner).is_ok());
+    };
+    make_tree(0700, 1000);
+    REQUIRE(a.put("/top/p/sub/f", pattern(1, 50)).is_ok());
+    const Survey then = b.survey("/top");
+    snapshot("then");
+    for (const auto& [mode, owner] : {std::pair(0700U, 1001U), {0755U, 1000U}, {0700U, 1000U}}) {
+        for (const char* path : {"/top/p/sub/f", "/top/p/sub", "/top/p"})
+            REQUIRE(a.remove(path).is_ok());
+        make_tree(mode, owner);
+        const InodeId entered = b.ino("/top/p/sub");
+        roll_back("then");
+        const bool is_as_private = mode == 0700 && owner == 1000;
+        CHECK(state().resolve(entered, "f").has_value() == is_as_private);
+        CHECK(differences(then, b.survey("/top")) == "");
+    }
+}
+
 TEST_CASE_FIXTURE(SnapshotCluster, "rollback: a file that is written meanwhile is skipped") {
     make_files(a, "/top", 0);
     snapshot("then");
