@@ -57,8 +57,9 @@ size_t spare_chunkds(const Facts& facts) {
         if (one.share["is_counted"].flag())
             spare = std::min<size_t>(spare, one.share["spare_chunkds"].number());
     }
-    const auto unreachable = std::ranges::count_if(
-        facts.chunkds, [](const ChunkdFacts& one) { return one.only_sends || one.unchecked; });
+    const auto unreachable = std::ranges::count_if(facts.chunkds, [](const ChunkdFacts& one) {
+        return one.missing || one.only_sends || one.unchecked;
+    });
     return spare - std::min(spare, static_cast<size_t>(unreachable));
 }
 

@@ -97,6 +97,19 @@ struct WriterSite : Site {
     std::unique_ptr<TestClient> writer = mount_at("/mnt");
 };
 
+TEST_CASE_FIXTURE(WriterSite, "the wait for a silent client's directory counts as a recall") {
+    const auto other = mount_at("/other");
+    const InodeId dir = make_directory(kRootInode, "dir");
+    for (const char* name : {"a", "b", "c", "d", "e"}) close_new_file(dir, name, 0);
+    partition();
+    ignore(other->wait<Attr>([&](auto done) { other->vfs->lookup({}, dir, "x", done); }).status(),
+           "only its time matters");
+    const Json slow = get("/stats/slow-requests")["items"].items().at(0);
+    INFO(slow.compact());
+    CHECK(slow["parts"]["recall_ms"].real() > 1'000);
+    CHECK(slow["parts"]["queue_ms"].real() < 100);
+}
+
 }  // namespace
 
 TEST_CASE_FIXTURE(WriterSite, "writers: a client that reaches no chunkd is named until it does") {
