@@ -15,6 +15,8 @@ namespace {
 constexpr const char* kCiphers = "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256";
 // Security level 4 in openssl.cnf rules out X25519.
 constexpr const char* kGroups = "X25519:P-384";
+// A FIPS provider lacks X25519, and one unknown name makes a whole list invalid.
+constexpr const char* kFipsGroups = "P-384";
 constexpr uint8_t kAes128GcmSha256[] = {0x13, 0x01};
 
 }  // namespace
@@ -86,11 +88,18 @@ struct TlsChannel::Hooks {
     static SSL_CTX* new_context(Side side) {
         SSL_CTX* context =
             SSL_CTX_new(side == Side::dialler ? TLS_client_method() : TLS_server_method());
-        LFS_ASSERT(context != nullptr && SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) &&
-                   SSL_CTX_set_max_proto_version(context, TLS1_3_VERSION) &&
-                   SSL_CTX_set_ciphersuites(context, kCiphers) &&
-                   SSL_CTX_set1_groups_list(context, kGroups) &&
-                   SSL_CTX_set_num_tickets(context, 0));
+        const bool is_usable = context != nullptr &&
+                               SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION) &&
+                               SSL_CTX_set_max_proto_version(context, TLS1_3_VERSION) &&
+                               SSL_CTX_set_ciphersuites(context, kCiphers) &&
+                               (SSL_CTX_set1_groups_list(context, kGroups) ||
+                                SSL_CTX_set1_groups_list(context, kFipsGroups)) &&
+                               SSL_CTX_set_num_tickets(context, 0);
+        ERR_clear_error();
+        if (!is_usable) {
+            SSL_CTX_free(context);
+            return nullptr;
+        }
         SSL_CTX_clear_options(context, SSL_OP_ENABLE_MIDDLEBOX_COMPAT | SSL_OP_ALLOW_NO_DHE_KEX);
         SSL_CTX_set_keylog_callback(context, take_secret);
         SSL_CTX_set_read_ahead(context, 0);  // the records behind the handshake are ours
@@ -122,10 +131,11 @@ TlsChannel::TlsChannel(Side side, const Secret& secret, View name, uint64_t reco
       key_(secret.derive("tls")),
       name_(name.begin(), name.end()),
       records_per_key_(records_per_key),
-      ssl_(SSL_new(Hooks::context_of(side)), SSL_free) {
+      ssl_(Hooks::context_of(side) ? SSL_new(Hooks::context_of(side)) : nullptr, SSL_free) {
+    if (!ssl_) return;  // shake() reports it
     static BIO_METHOD* const method = Hooks::new_method();
     BIO* bio = BIO_new(method);
-    LFS_ASSERT(ssl_ && bio != nullptr);
+    LFS_ASSERT(bio != nullptr);
     BIO_set_data(bio, this);
     BIO_set_init(bio, 1);
     SSL_set_bio(ssl_.get(), bio, bio);
@@ -143,7 +153,12 @@ Status TlsChannel::failure(int result) {
 }
 
 Result<bool> TlsChannel::shake() {
-    if (!ssl_) return true;
+    if (sealer_) return true;
+    if (!ssl_) {
+        return Status(
+            Errc::protocol,
+            "TLS: OpenSSL on this host must allow TLS 1.3 with X25519 or P-384; check openssl.cnf");
+    }
     ERR_clear_error();
     if (const int result = SSL_do_handshake(ssl_.get()); result != 1) {
         LFS_TRY(failure(result));

@@ -61,6 +61,14 @@ def test_tls_works_under_a_system_policy(policy):
     sh("bin/lumeofs cat /data --dir cluster | cmp data")  # a client without that policy
 
 
+def test_tls_works_without_x25519():
+    sh(f"cc -shared -fPIC -o groups.so {TOP}/tests/system/platform/missing_groups.c")
+    without = "LD_PRELOAD=$PWD/groups.so MISSING_GROUP="
+    sh(f"{without}X25519 {UP} --secure; {WRITE_AND_READ}")
+    sh("bin/lumeofs cat /data --dir cluster | cmp data")
+    sh(f"{without}P-384 bin/lumeofs nodes --dir cluster", "must allow TLS 1.3", 2)
+
+
 def test_chunkd_names_a_missing_coding_backend():
     Path("libisal.so.2").touch()
     sh(f"LD_LIBRARY_PATH=$PWD {UP}", "isa_l_rs_cauchy.*apt install libisal2", 1)
