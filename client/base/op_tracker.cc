@@ -126,7 +126,7 @@ void OpTracker::expire() {
                 "stopped waiting for {} of inode {} ({})",
                 it->second.name,
                 it->second.ino.to_string(),
-                errc_name(code));
+                errc_text(code));
         remove(serial, code);
         give_up(code);
     }

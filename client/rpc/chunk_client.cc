@@ -445,7 +445,7 @@ void ChunkClient::report(
                 "chunkd {} failed for chunk {} ({}): asking metad",
                 node,
                 message.chunk,
-                errc_name(why));
+                errc_text(why));
     }
     events_.report(message, lifetime_.guard([this, chunk](Result<wire::ChunkGrantT> answer) {
         if (answer.is_ok() && adopt_configuration(chunk->grant, *answer)) {

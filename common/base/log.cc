@@ -2,16 +2,20 @@
 #include "common/base/log.h"
 
 #include "common/base/log_scope.h"
+#include "common/base/text.h"
 
 #include <spdlog/sinks/basic_file_sink.h>
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/sinks/syslog_sink.h>
 #include <spdlog/spdlog.h>
+#include <strings.h>
 
 #include <atomic>
 #include <cstdlib>
+#include <iomanip>
 #include <memory>
 #include <mutex>
+#include <sstream>
 
 namespace lumeofs {
 namespace {
@@ -57,21 +61,11 @@ std::shared_ptr<spdlog::logger> make_logger(const LogOptions& options) {
     return logger;
 }
 
-std::string json_quoted(std::string_view text) {
-    std::string out = "\"";
-    for (char c : text) {
-        auto byte = static_cast<unsigned char>(c);
-        if (c == '"' || c == '\\') {
-            out += '\\';
-            out += c;
-        } else if (byte < 0x20) {
-            out += fmt::format("\\u{:04x}", byte);
-        } else {
-            out += c;
-        }
-    }
-    out += '"';
-    return out;
+// After escape_controls(), only quotes and backslashes are special in JSON.
+std::string json_quoted(const std::string& printable) {
+    std::ostringstream out;
+    out << std::quoted(printable);
+    return out.str();
 }
 
 }  // namespace
@@ -114,7 +108,7 @@ bool parse_log_level(std::string_view text, LogLevel* level) {
                                                                 {"error", LogLevel::error},
                                                                 {"off", LogLevel::off}};
     for (const auto& [name, value] : kNames) {
-        if (name == text) {
+        if (name.size() == text.size() && strncasecmp(name.data(), text.data(), text.size()) == 0) {
             *level = value;
             return true;
         }
@@ -144,11 +138,9 @@ void log_line(LogLevel level, std::string_view line) {
         json = state().options.json;
     }
     auto spd_level = static_cast<spdlog::level::level_enum>(level);
-    if (json) {
-        logger->log(spd_level, "{}", json_quoted(line));
-    } else {
-        logger->log(spd_level, "{}", line);
-    }
+    // Any user can choose a file name, so no message may start a line or steer a terminal.
+    const std::string printable = escape_controls(line);
+    logger->log(spd_level, "{}", json ? json_quoted(printable) : printable);
 }
 
 }  // namespace lumeofs

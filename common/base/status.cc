@@ -12,6 +12,7 @@ namespace {
 struct Row {
     Errc code;
     const char* name;
+    const char* text = nullptr;  // of an internal code
 };
 
 constexpr std::array kRows = {
@@ -56,28 +57,28 @@ constexpr std::array kRows = {
     Row{Errc::stale, "stale"},
     Row{Errc::dquot, "dquot"},
     Row{Errc::canceled, "canceled"},
-    Row{Errc::not_leader, "not_leader"},
-    Row{Errc::unavailable, "unavailable"},
-    Row{Errc::timeout, "timeout"},
-    Row{Errc::disconnected, "disconnected"},
-    Row{Errc::stale_epoch, "stale_epoch"},
-    Row{Errc::newer_epoch, "newer_epoch"},
-    Row{Errc::corrupt, "corrupt"},
-    Row{Errc::busy, "busy"},
-    Row{Errc::no_session, "no_session"},
-    Row{Errc::fenced, "fenced"},
-    Row{Errc::not_member, "not_member"},
-    Row{Errc::conflict, "conflict"},
-    Row{Errc::recall, "recall"},
-    Row{Errc::protocol, "protocol"},
-    Row{Errc::poisoned, "poisoned"},
-    Row{Errc::gap, "gap"},
-    Row{Errc::not_inline, "not_inline"},
-    Row{Errc::config, "config"},
-    Row{Errc::shutting_down, "shutting_down"},
-    Row{Errc::not_found, "not_found"},
-    Row{Errc::superseded, "superseded"},
-    Row{Errc::no_capability, "no_capability"},
+    Row{Errc::not_leader, "not_leader", "this metad is not the leader"},
+    Row{Errc::unavailable, "unavailable", "the service is unavailable"},
+    Row{Errc::timeout, "timeout", "no response in time"},
+    Row{Errc::disconnected, "disconnected", "the connection was closed"},
+    Row{Errc::stale_epoch, "stale_epoch", "the chunk's configuration has changed"},
+    Row{Errc::newer_epoch, "newer_epoch", "the server lacks the chunk's new configuration"},
+    Row{Errc::corrupt, "corrupt", "corrupt data"},
+    Row{Errc::busy, "busy", "the server is busy"},
+    Row{Errc::no_session, "no_session", "the session has ended"},
+    Row{Errc::fenced, "fenced", "the session or server was fenced"},
+    Row{Errc::not_member, "not_member", "the server has no replica of the chunk"},
+    Row{Errc::conflict, "conflict", "a concurrent change conflicts"},
+    Row{Errc::recall, "recall", "the lease was recalled"},
+    Row{Errc::protocol, "protocol", "protocol error"},
+    Row{Errc::poisoned, "poisoned", "an earlier sync has failed"},
+    Row{Errc::gap, "gap", "earlier writes are missing"},
+    Row{Errc::not_inline, "not_inline", "the file's data has moved to chunks"},
+    Row{Errc::config, "config", "invalid configuration"},
+    Row{Errc::shutting_down, "shutting_down", "the server is stopping"},
+    Row{Errc::not_found, "not_found", "not found"},
+    Row{Errc::superseded, "superseded", "a newer request has replaced this one"},
+    Row{Errc::no_capability, "no_capability", "the capability is invalid or has expired"},
 };
 
 const Row* find(uint16_t number) {
@@ -85,6 +86,12 @@ const Row* find(uint16_t number) {
         if (static_cast<uint16_t>(row.code) == number) return &row;
     }
     return nullptr;
+}
+
+// Such a code adds nothing to a text that gives the cause.
+bool is_generic(Errc code) {
+    return code == Errc::io || code == Errc::inval ||
+           (code >= Errc::not_leader && code != Errc::corrupt);
 }
 
 }  // namespace
@@ -95,8 +102,10 @@ std::string errc_name(Errc code) {
 }
 
 std::string errc_text(Errc code) {
-    return code < Errc::not_leader ? std::generic_category().message(static_cast<int>(code))
-                                   : errc_name(code);
+    const auto number = static_cast<uint16_t>(code);
+    if (code < Errc::not_leader) return std::generic_category().message(number);
+    const Row* row = find(number);
+    return row && row->text ? row->text : "error " + std::to_string(number);
 }
 
 bool errc_known(uint16_t number) { return find(number) != nullptr; }
@@ -106,20 +115,18 @@ Status::Status(Errc code, std::string_view text) : code_(code) {
 }
 
 std::string Status::to_string() const {
-    std::string out = errc_name(code_);
-    if (text_) {
-        out += ": ";
-        out += *text_;
-    }
-    return out;
+    std::string meaning = is_ok() ? "ok" : errc_text(code_);
+    if (!text_) return meaning;
+    if (is_generic(code_) || text_->find(meaning) != std::string::npos) return *text_;
+    return *text_ + " (" + meaning + ")";
 }
 
 Status Status::with_context(std::string_view prefix) const {
     if (is_ok()) return *this;
     std::string joined(prefix);
-    if (text_) {
+    if (text_ || is_generic(code_)) {
         joined += ": ";
-        joined += *text_;
+        joined += text_ ? *text_ : errc_text(code_);
     }
     return Status(code_, joined);
 }

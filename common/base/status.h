@@ -86,7 +86,7 @@ enum class Errc : uint16_t {
 
 // The stable lower-case name ("noent", "stale_epoch"); "errc_N" for a number we do not know.
 std::string errc_name(Errc code);
-// For people: "No such file or directory"; of an internal code its name.
+// For people: "No such file or directory", "no response in time".
 std::string errc_text(Errc code);
 // The cluster could not serve. "No such file" is an answer, and no failure.
 inline bool is_failure(Errc code) {
@@ -106,7 +106,7 @@ public:
     Errc code() const { return code_; }
     // The text given by whoever made it, "" if none.
     std::string_view text() const { return text_ ? std::string_view(*text_) : std::string_view(); }
-    // "noent: no such name 'x'" for logs and people.
+    // For logs and people: the text, and errc_text() where that adds something.
     std::string to_string() const;
     // The same code with `prefix: ` before the text.
     Status with_context(std::string_view prefix) const;

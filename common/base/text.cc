@@ -12,9 +12,11 @@ namespace {
 bool is_control(std::string_view character) {
     if (character.size() == 3 && character[0] == '\xe2') {
         const std::string_view rest = character.substr(1);
-        return (rest >= "\x80\xa8" && rest <= "\x80\xae") ||  // U+2028 to U+202E
+        return rest == "\x80\x8e" || rest == "\x80\x8f" ||    // U+200E, U+200F
+               (rest >= "\x80\xa8" && rest <= "\x80\xae") ||  // U+2028 to U+202E
                (rest >= "\x81\xa6" && rest <= "\x81\xa9");    // U+2066 to U+2069
     }
+    if (character == "\xd8\x9c") return true;  // U+061C
     return character < " " || (character >= "\x7f" && character <= "\xc2\x9f");
 }
 

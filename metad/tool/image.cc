@@ -268,7 +268,7 @@ Status Image::command(wire::CommandOpUnion op, Nanos now, uint64_t reign) {
     LFS_ASSIGN(const auto replies, state->apply(LogIndex{state->applied().value + 1}, {bytes}));
     LFS_ASSIGN(const auto reply, wire::decode<wire::MetaReply>(replies[0]));
     if (reply.errc == 0) return {};
-    return Status(Errc::conflict, "the metadata refuses a change: " + errc_name(Errc{reply.errc}));
+    return Status(Errc::conflict, "the metadata refuses a change: " + errc_text(Errc{reply.errc}));
 }
 
 Result<Image> image_of_backup(FileSystem& fs,

@@ -34,8 +34,9 @@ TEST_CASE("each role may send only its own methods, and only to their listener")
         }
     }
     CHECK(check_role(client, metad, 60).to_string() ==
-          "perm: method 60 of a metad is not permitted for the role client");
-    CHECK(check_role(client, metad, 40).to_string() == "nosys: a metad has no method 40");
+          "method 60 of a metad is not permitted for the role client (Operation not permitted)");
+    CHECK(check_role(client, metad, 40).to_string() ==
+          "a metad has no method 40 (Function not implemented)");
 }
 
 }  // namespace

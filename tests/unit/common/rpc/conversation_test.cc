@@ -194,12 +194,13 @@ TEST_CASE("login: only the holder of a key hears why it is refused") {
     keys->gatekeeper = [&admits](const Hello&, const std::string& from) {
         return admits-- > 0 ? Status() : Status(Errc::fenced, "not from " + from + "\x1b");
     };
-    const std::string by = "acces: refused by " + describe(hello_of(Role::metad)) + ": ";
+    const std::string by = "refused by " + describe(hello_of(Role::metad)) + ": ";
     Call holder(kClient, pass_of(kClient), keys);
     CHECK(holder.is_refused_early());
-    CHECK(holder.dialler.status.to_string() == by + "not from 10.0.0.9:1\\x1b");  // [92]
+    CHECK(holder.dialler.status.to_string() ==
+          by + "not from 10.0.0.9:1\\x1b (Permission denied)");  // [92]
     CHECK(Call(kClient, pass_of(kClient, 2), keys).talk().to_string() ==
-          by + "it does not know our key");
+          by + "it does not know our key (Permission denied)");
     admits = 1;  // it is revoked during the handshake
     Call late(kClient, pass_of(kClient), keys);
     CHECK(late.talk().code() == Errc::fenced);

@@ -68,12 +68,13 @@ TEST_CASE("errors carry their text, or the body that was given with them") {
         pair.serve(std::move(events));
         REQUIRE(pair.connect().is_ok());
         RpcReply text = pair.ask(1, {});
-        CHECK(text.status.to_string() == "not_leader: ask metad 3");
+        CHECK(text.status.code() == Errc::not_leader);
+        CHECK(text.status.text() == "ask metad 3");
         CHECK(text.body.empty());
         RpcReply body = pair.ask(2, {});
-        CHECK(body.status.to_string() == "not_leader");
+        CHECK(body.status.to_string() == errc_text(Errc::not_leader));
         CHECK(as_text(body.body) == "hint");
-        CHECK(pair.ask(3, {}).status.to_string() == "noent");
+        CHECK(pair.ask(3, {}).status.to_string() == errc_text(Errc::noent));
         CHECK(pair.ask(4, {}).status.code() == Errc::unavailable);  // the responder was dropped
         pair.end();
     });

@@ -106,7 +106,9 @@ TEST_CASE("a name that never had an address gives the error of its lookup") {
     Resolving names;
     names.service->fails = true;
     names.service->released.add();
-    CHECK(names.resolve("held").status().to_string() == "inval: unknown host held");
+    const Status unknown = names.resolve("held").status();
+    CHECK(unknown.code() == Errc::inval);
+    CHECK(unknown.text() == "unknown host held");
 }
 
 TEST_CASE("a lookup for which no thread can start fails, and the last answer still counts") {

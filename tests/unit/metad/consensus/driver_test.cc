@@ -520,7 +520,7 @@ TEST_CASE("a failed sync fences the node and the others go on") {
     CHECK_FALSE(cluster.propose(leader, "lost").is_ok());
     CHECK(cluster.node(leader).failures.size() == 1);
     CHECK(cluster.node(leader).failures[0].code() == Errc::io);
-    CHECK(cluster.driver(leader).status().trouble.find("io") != std::string::npos);
+    CHECK(cluster.driver(leader).status().trouble == cluster.node(leader).failures[0].to_string());
     CHECK_FALSE(cluster.driver(leader).is_ready_leader());
     CHECK(cluster.driver(leader).quorum_contact() == -1);
     CHECK(cluster.propose(leader, "y").code() == Errc::unavailable);
